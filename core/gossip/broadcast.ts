@@ -8,7 +8,7 @@ import type { ActorId, Address } from "../base/ids.ts";
 import type { Rng } from "../base/rng.ts";
 import type { Effect, MemberState, Now } from "../node/event.ts";
 import { notify } from "../node/notify.ts";
-import { IdSource, machines } from "../node/ids.ts";
+import type { IdSource } from "../node/ids.ts";
 import type { Chunk } from "../node/store.ts";
 import { maxVersion, type Verdict } from "../sync/actor-ledger.ts";
 import { decodeMessage, wireVersion } from "../wire/envelope.ts";
@@ -17,12 +17,13 @@ import {
   expressHops,
   gossipDecoders,
   hopsAt,
-  markAhead,
+  markUntimed,
   maxGossipBytes,
   peekPush,
-  wentAhead,
+  isUntimed,
 } from "../wire/gossip-messages.ts";
 import { messageKinds } from "../wire/kinds.ts";
+import type { Batching } from "./batching.ts";
 import type { GossipConfig } from "./config.ts";
 import { Flood } from "./flood.ts";
 import { Outbox } from "./outbox.ts";
@@ -47,6 +48,8 @@ export interface BroadcastOptions {
   readonly rng: Rng;
   readonly peers: Peers;
   readonly intake: Intake;
+  readonly ids: IdSource;
+  readonly batching: Batching;
 }
 
 /** Sizes of the bounded queues, and counts since the start. */
@@ -70,18 +73,19 @@ export class Broadcast {
   readonly #recent: RecentMessages;
   readonly #outbox: Outbox;
   readonly #overlay: Overlay;
+  readonly #batching: Batching;
   #spreading: Spreading;
   #fresh = 0;
   #duplicates = 0;
 
   constructor(options: BroadcastOptions) {
-    const { self, config, rng, peers, intake } = options;
-    const ids = new IdSource(machines.gossip);
+    const { self, config, rng, peers, intake, ids, batching } = options;
     this.#intake = intake;
     this.#config = config;
     this.#recent = new RecentMessages(config);
     this.#outbox = new Outbox(config.bytesPerSec, ids);
     this.#overlay = new Overlay(self, config, peers, this.#recent);
+    this.#batching = batching;
     const parts = {
       self,
       config,
@@ -89,6 +93,7 @@ export class Broadcast {
       peers,
       intake,
       ids,
+      batching,
       recent: this.#recent,
       outbox: this.#outbox,
       overlay: this.#overlay,
@@ -108,7 +113,12 @@ export class Broadcast {
       if (this.#recent.find(chunk.actor, chunk.version, chunk.index) !== undefined) continue;
       const push = encodePush(chunk, 1);
       const alone = chunk.count === 1;
-      if (alone && this.#spreading.goesAhead(now, chunk.actor, push.length)) markAhead(push);
+      const isAhead = alone && this.#spreading.goesAhead(now, chunk.actor, push.length);
+      const isBatched =
+        !isAhead &&
+        this.#batching.delayMs(now) > 0 &&
+        this.#spreading.shapes?.(now, chunk.actor) !== true;
+      if (isAhead || isBatched) markUntimed(push);
       this.#spread(now, chunk, push, 0, null, out);
     }
   }
@@ -176,7 +186,7 @@ export class Broadcast {
   }
 
   timer(now: Now, token: number, out: Effect[]): void {
-    if (this.#outbox.timer(now, token, out)) return;
+    if (this.#batching.timer(now, token, out) || this.#outbox.timer(now, token, out)) return;
     this.#spreading.timer(now, token, out);
   }
 
@@ -236,7 +246,7 @@ export class Broadcast {
       bytes,
       hops,
       parent,
-      ahead: wentAhead(bytes),
+      untimed: isUntimed(bytes),
       told: 0,
       atMs: now.monoMs,
       announcedMs: 0,
@@ -244,7 +254,10 @@ export class Broadcast {
     };
     this.#recent.add(message);
     this.#overlay.expire(now.monoMs);
+    const waits = this.#batching.waits(now, message, out);
+    const before = out.length;
     this.#spreading.spread(now, message, out);
+    if (waits) this.#batching.hold(before, out);
   }
 
   #reject(from: Address, why: string, out: Effect[]): void {

@@ -8,6 +8,8 @@ export interface GossipConfig {
   readonly mode: "flood" | "tree";
   /** Rate limit for pushes and announcements. A burst may be one second's worth. */
   readonly bytesPerSec: number;
+  /** Under load, a node forwards and stores new versions together, at this interval. 0 or absent: each at once. */
+  readonly batchMs?: number;
   /** Flood: the second round of pushes comes after this long. */
   readonly repeatDelayMs: number;
   /** Flood: the number of members pushed to in the second round. */
@@ -45,6 +47,7 @@ export interface GossipConfig {
 export const lanGossip: GossipConfig = {
   mode: "tree",
   bytesPerSec: 64 * 1024 * 1024,
+  batchMs: 40,
   repeatDelayMs: 100,
   repeatFanout: 2,
   rings: 3,

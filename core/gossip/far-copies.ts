@@ -50,7 +50,9 @@ export class FarCopies {
     return nth >= firstShaping && nth % shapingEvery !== 0;
   }
 
+  /** Sends the copies of this node's own message, if it fits a datagram. */
   send(now: Now, message: Recent, out: Effect[]): void {
+    if (message.count > 1 || message.bytes.length > maxDatagramBytes) return;
     const bytes = copyPush(message.bytes, expressHops);
     for (const to of this.#targetsAt(now.monoMs)) {
       this.#parts.outbox.sendDatagram(now, to, "push", bytes, out);

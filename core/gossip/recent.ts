@@ -18,8 +18,8 @@ export interface Recent {
   readonly hops: number;
   /** The peer it first came from; null for this node's own messages. */
   readonly parent: Address | null;
-  /** Whether copies of it were sent ahead of the tree. */
-  readonly ahead: boolean;
+  /** Whether copies of it were sent ahead of the tree, or may wait in batches. The others shape the tree. */
+  readonly untimed: boolean;
   /** A bit mask of the neighbours that have the message or were sent an announcement. */
   told: number;
   readonly atMs: number;

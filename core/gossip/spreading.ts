@@ -4,6 +4,7 @@ import type { Rng } from "../base/rng.ts";
 import type { Effect, Now } from "../node/event.ts";
 import type { IdSource } from "../node/ids.ts";
 import type { Announcement, ChunkRef } from "../wire/gossip-messages.ts";
+import type { BatchDelay } from "./batching.ts";
 import type { Intake } from "./broadcast.ts";
 import type { GossipConfig } from "./config.ts";
 import type { Outbox } from "./outbox.ts";
@@ -19,6 +20,8 @@ export interface Spreading {
   spread(now: Now, message: Recent, out: Effect[]): void;
   /** Whether to send this node's own push of size `bytes` ahead to other regions. Called once, before `spread`. */
   goesAhead(now: Now, actor: ActorId, bytes: number): boolean;
+  /** Whether this node's own push must travel without waiting in batches, to measure the links. Default: never. */
+  shapes?(now: Now, actor: ActorId): boolean;
   /** `from` pushed a message this node already has. `known` is undefined if it came long ago or by sync. */
   duplicate(now: Now, known: Recent | undefined, from: Address, out: Effect[]): void;
   ihave(now: Now, from: Address, have: readonly Announcement[], out: Effect[]): void;
@@ -41,6 +44,7 @@ export interface SpreadingParts {
   readonly peers: Peers;
   readonly intake: Intake;
   readonly ids: IdSource;
+  readonly batching: BatchDelay;
   readonly recent: RecentMessages;
   readonly outbox: Outbox;
   readonly overlay: Overlay;

@@ -28,6 +28,12 @@ import { Trunk } from "./trunk.ts";
 /** The most messages waiting to be announced. Overflow policy: they are announced at once. */
 const maxAnnounced = maxRefs;
 
+/**
+ * While versions wait in batches, the order in which their copies arrive is chance, and pruning by it would never
+ * settle. So the reference source sends one message this often that waits nowhere.
+ */
+const shapeEveryMs = 1000;
+
 /** Scratch space of `#flush`: the messages announced to the previous neighbour. Emptied before it returns. */
 const toldLast: Recent[] = [];
 
@@ -42,6 +48,7 @@ export class Tree implements Spreading {
   readonly #rng: Rng;
   readonly #announce: Recent[] = [];
   #shortcutFromMs = 0;
+  #shapeFromMs = 0;
 
   constructor(parts: SpreadingParts) {
     this.#parts = parts;
@@ -59,10 +66,10 @@ export class Tree implements Spreading {
   spread(now: Now, message: Recent, out: Effect[]): void {
     const { overlay, outbox, config } = this.#parts;
     this.#learn(now, message);
-    if (message.ahead) this.#trunk.heard(now.monoMs, message.actor);
+    if (message.untimed) this.#trunk.heard(now.monoMs, message.actor);
     else this.#trunk.fresh(now.monoMs, message.actor, message.parent);
-    if (message.parent !== null) this.#from(message, message.parent);
-    else if (message.ahead) this.#express.send(now, message, out);
+    if (message.parent !== null) this.#from(now, message, message.parent);
+    else if (message.untimed) this.#express.send(now, message, out);
     let lazy = false;
     for (const neighbour of overlay.neighbours()) {
       if ((message.told & neighbour.bit) !== 0) continue;
@@ -95,7 +102,7 @@ export class Tree implements Spreading {
       if (!this.#trunk.isParent(hasty)) this.#cut(now, hasty, out);
       return;
     }
-    if (known.ahead) return;
+    if (known.untimed) return;
     const redundant = this.#trunk.duplicate(known.actor, known.parent, from);
     if (redundant !== null) this.#cut(now, redundant, out);
   }
@@ -104,10 +111,16 @@ export class Tree implements Spreading {
     return this.#express.takes(now, actor, bytes);
   }
 
+  shapes(now: Now, actor: ActorId): boolean {
+    if (!this.#trunk.isReference(actor) || now.monoMs < this.#shapeFromMs) return false;
+    this.#shapeFromMs = now.monoMs + shapeEveryMs;
+    return true;
+  }
+
   ihave(now: Now, from: Address, have: readonly Announcement[], out: Effect[]): void {
-    const { intake, recent, overlay } = this.#parts;
+    const { intake, recent, overlay, batching, config } = this.#parts;
     const neighbour = overlay.find(from);
-    const { delayMs } = this.#graftDelay;
+    const delayMs = Math.max(this.#graftDelay.delayMs, config.graftDelayMs + batching.delayMs(now));
     let overflow = 0;
     for (const ref of have) {
       const known = recent.find(ref.actor, ref.version, ref.index);
@@ -167,14 +180,17 @@ export class Tree implements Spreading {
     this.#trunk.drop(peer);
   }
 
-  /** Records that `parent` has the message. Its link becomes eager, unless this copy came ahead of the tree. */
-  #from(message: Recent, parent: Address): void {
-    const { overlay } = this.#parts;
-    const ahead = message.hops === expressHops;
-    const neighbour = ahead ? overlay.find(parent) : overlay.accept(parent);
+  /**
+   * Records that `parent` has the message. Its link becomes eager, unless this copy came ahead of the tree, or may have
+   * waited in a batch since before the link was cut.
+   */
+  #from(now: Now, message: Recent, parent: Address): void {
+    const { overlay, batching } = this.#parts;
+    const isChance = message.hops === expressHops || (message.untimed && batching.delayMs(now) > 0);
+    const neighbour = isChance ? overlay.find(parent) : overlay.accept(parent);
     if (neighbour === undefined) return;
     message.told |= neighbour.bit;
-    if (!ahead) neighbour.eager = true;
+    if (!isChance) neighbour.eager = true;
   }
 
   /** Makes the link lazy on both sides. */
@@ -280,7 +296,8 @@ export class Tree implements Spreading {
     out: Effect[],
   ): void {
     const { outbox, config } = this.#parts;
-    if (neighbour === undefined || neighbour.eager || known.parent === null || known.ahead) return;
+    if (neighbour === undefined || neighbour.eager || known.parent === null || known.untimed)
+      return;
     if (!this.#trunk.isReference(known.actor) || !this.#trunk.isParent(known.parent)) return;
     const gainMs = known.atMs - (now.monoMs - ageMs);
     neighbour.gainMs += (gainMs - neighbour.gainMs) / 4;

@@ -56,6 +56,8 @@ export type Event =
       readonly type: "committed";
       readonly chunks: readonly Chunk[];
       readonly summary: StoreSummary;
+      /** From 0, the default, to 1 if the machine's cores are saturated. Commits are then batched at any rate. */
+      readonly busy?: number;
     }
   | { readonly type: "stored"; readonly id: number; readonly response: StoreResponse }
   /** A reliable message could not be delivered (connection refused, broken or timed out). */
@@ -74,6 +76,8 @@ export type Event =
    * are in regional tables, so the member tells the leader.
    */
   | { readonly type: "collect"; readonly regional?: boolean }
+  /** Somebody waits for a version, or the host is about to stop: versions that wait for their batch leave now. */
+  | { readonly type: "hurry" }
   /** The operator asks for a graceful leave; `{notice: left}` follows once it has been announced. */
   | { readonly type: "leave" };
 

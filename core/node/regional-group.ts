@@ -159,6 +159,12 @@ export class RegionalGroup {
     this.#tellOutside(before, out);
   }
 
+  hurry(now: Now, out: Effect[]): void {
+    const before = out.length;
+    this.#group.hurry(now, out);
+    this.#tellOutside(before, out);
+  }
+
   /** @param outside the timer's number as the host sees it */
   timer(now: Now, outside: number, out: Effect[]): void {
     const token = this.#inside(outside);
@@ -169,10 +175,16 @@ export class RegionalGroup {
     this.#tellOutside(before, out);
   }
 
-  committed(now: Now, chunks: readonly Chunk[], summary: StoreSummary, out: Effect[]): void {
+  committed(
+    now: Now,
+    chunks: readonly Chunk[],
+    summary: StoreSummary,
+    busy: number,
+    out: Effect[],
+  ): void {
     const before = out.length;
     this.summarised(summary);
-    this.#group.committed(now, chunks, out);
+    this.#group.committed(now, chunks, busy, out);
     this.#tellOutside(before, out);
   }
 

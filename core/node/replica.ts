@@ -29,7 +29,7 @@ import type { QueueSize } from "./queue-sizes.ts";
 import { isOfRegion, markOf } from "./region.ts";
 import { RegionalGroup } from "./regional-group.ts";
 import { type Collection, nothingCollected } from "./collection.ts";
-import type { ActorHoldings, Chunk, StoreSummary } from "./store.ts";
+import type { ActorHoldings, StoreSummary } from "./store.ts";
 
 export interface ReplicaOptions {
   readonly self: Identity;
@@ -227,7 +227,7 @@ export class Replica {
         this.#timer(now, event.token, out);
         break;
       case "committed":
-        this.#committed(now, event.chunks, event.summary, out);
+        this.#committed(now, event, out);
         break;
       case "stored":
         this.#stored(now, event.id, event.response, out);
@@ -249,7 +249,11 @@ export class Replica {
         if (event.regional === true) this.#collector.collectRegion(now, out);
         else this.#collector.collect(now, out);
         break;
+      case "hurry":
+        this.#hurry(now, out);
+        break;
       case "leave":
+        this.#hurry(now, out);
         this.membership.leave(now, out);
         this.#passOnMembers(now, before, out);
         break;
@@ -291,6 +295,11 @@ export class Replica {
     this.#passOnMembers(now, before, out);
   }
 
+  #hurry(now: Now, out: Effect[]): void {
+    this.#all.hurry(now, out);
+    this.#region?.hurry(now, out);
+  }
+
   #timer(now: Now, token: number, out: Effect[]): void {
     if (token < 0) {
       this.#region?.timer(now, token, out);
@@ -309,17 +318,18 @@ export class Replica {
     }
   }
 
-  #committed(now: Now, chunks: readonly Chunk[], summary: StoreSummary, out: Effect[]): void {
+  #committed(now: Now, event: Extract<Event, { type: "committed" }>, out: Effect[]): void {
+    const { chunks, summary, busy = 0 } = event;
     this.#summarised(now, summary, out);
     const first = chunks[0];
     if (first === undefined) return;
     assert(first.count === chunks.length, "a commit hands over all of its chunks");
     if (first.actor === this.#region?.author) {
-      this.#region.committed(now, chunks, summary, out);
+      this.#region.committed(now, chunks, summary, busy, out);
       return;
     }
     assert(first.actor === this.#actor, "a local commit is of this node's actor");
-    this.#all.committed(now, chunks, out);
+    this.#all.committed(now, chunks, busy, out);
   }
 
   #stored(now: Now, id: number, response: StoreResponse, out: Effect[]): void {

@@ -4,6 +4,7 @@
  */
 import type { Address } from "../base/ids.ts";
 import type { Rng } from "../base/rng.ts";
+import { Batching } from "../gossip/batching.ts";
 import { Broadcast } from "../gossip/broadcast.ts";
 import type { Peers } from "../gossip/overlay.ts";
 import type { ChunkPool } from "../sync/chunk-pool.ts";
@@ -14,7 +15,7 @@ import type { StateView } from "../sync/state-view.ts";
 import { Sync, type SyncOptions } from "../sync/sync.ts";
 import type { ReplicaConfig } from "./config.ts";
 import type { Effect, MemberState, Now, Plane, StoreResponse } from "./event.ts";
-import { type IdSource, machineOf, machines } from "./ids.ts";
+import { IdSource, machineOf, machines } from "./ids.ts";
 import { PushIntake } from "./push-intake.ts";
 import { type QueueSize, queueSizes } from "./queue-sizes.ts";
 import type { Chunk } from "./store.ts";
@@ -36,6 +37,7 @@ export class ReplicationGroup {
   readonly state: StateView;
   readonly broadcast: Broadcast;
   readonly sync: Sync;
+  readonly #batching: Batching;
   readonly #inbox: Inbox;
   readonly #intake: PushIntake;
 
@@ -44,6 +46,8 @@ export class ReplicationGroup {
     this.ledger = ledger;
     this.state = state;
     this.#inbox = new Inbox(ledger, config.sync, ids, chunks);
+    const gossipIds = new IdSource(machines.gossip);
+    this.#batching = new Batching(config.gossip.batchMs ?? 0, members, gossipIds);
     this.sync = new Sync({
       self,
       ledger,
@@ -51,6 +55,7 @@ export class ReplicationGroup {
       state,
       members,
       authorWatch,
+      batching: this.#batching,
       config: config.sync,
       rng: rng.fork("sync"),
     });
@@ -61,6 +66,8 @@ export class ReplicationGroup {
       rng: rng.fork("gossip"),
       peers: members,
       intake: this.#intake,
+      ids: gossipIds,
+      batching: this.#batching,
     });
   }
 
@@ -84,22 +91,30 @@ export class ReplicationGroup {
     this.sync.pushesLost(now, to, out);
   }
 
-  /** Ends a batch of messages: hands their contents to the store. */
+  /** Hands pushed chunks to the store, unless they wait for their batch to leave. */
   flush(out: Effect[]): void {
-    this.#intake.flush(out);
+    if (!this.#batching.isHolding) this.#intake.flush(out);
+  }
+
+  hurry(now: Now, out: Effect[]): void {
+    this.#batching.hurry(now, out);
+    this.flush(out);
   }
 
   timer(now: Now, token: number, out: Effect[]): void {
     if (machineOf(token) === machines.gossip) this.broadcast.timer(now, token, out);
     else this.sync.timer(now, token, out);
+    this.flush(out);
   }
 
   /** Call when a transaction of this node is durable. */
-  committed(now: Now, chunks: readonly Chunk[], out: Effect[]): void {
+  committed(now: Now, chunks: readonly Chunk[], busy: number, out: Effect[]): void {
     const { actor, version } = chunks[0] as Chunk;
     this.ledger.hold(actor, version, version);
+    this.#batching.busy = busy;
     this.broadcast.committed(now, chunks, out);
     this.sync.committed(now, out);
+    this.flush(out);
   }
 
   /** Handles the store's answer about received chunks. */

@@ -6,6 +6,7 @@
  */
 import type { ActorId, Address } from "../base/ids.ts";
 import type { Rng } from "../base/rng.ts";
+import type { BatchDelay } from "../gossip/batching.ts";
 import type { Effect, Now } from "../node/event.ts";
 import { notify } from "../node/notify.ts";
 import type { VersionRange, Want } from "../node/store.ts";
@@ -40,6 +41,7 @@ export class Pulls {
   readonly #inbox: Inbox;
   readonly #markers: MarkerPool;
   readonly #config: SyncConfig;
+  readonly #batching: BatchDelay;
   /** The running pulls. The array is replaced, never mutated, so that it can be iterated during changes. */
   #pulls: readonly Pull[] = [];
   readonly #ended: PullEnd[] = [];
@@ -50,7 +52,15 @@ export class Pulls {
   /** How many received chunks this node already had. */
   duplicates = 0;
 
-  constructor(ledger: Ledger, inbox: Inbox, markers: MarkerPool, config: SyncConfig, rng: Rng) {
+  constructor(
+    ledger: Ledger,
+    inbox: Inbox,
+    markers: MarkerPool,
+    config: SyncConfig,
+    rng: Rng,
+    batching: BatchDelay,
+  ) {
+    this.#batching = batching;
     this.#ledger = ledger;
     this.catchUp = new CatchUp(ledger);
     this.#inbox = inbox;
@@ -93,7 +103,7 @@ export class Pulls {
       if (holdings !== null) known.since = { hi: holdings.hi, lo: holdings.lo };
       if (urgent) {
         known.urgent = true;
-        known.askFromMs = 0;
+        known.askFromMs = Math.min(known.askFromMs, now.monoMs + this.#batching.delayMs(now));
       }
       return true;
     }
@@ -121,8 +131,12 @@ export class Pulls {
     pull.told = message.holdings;
     pull.rounds++;
     if (!pull.incomplete) this.#markers.close(now.monoMs, from, pull.offered);
-    const fresh = !pull.urgent && pull.offeredVersions <= this.#config.graceVersions;
-    pull.askFromMs = fresh ? now.monoMs + this.#config.graceMs : 0;
+    const { graceVersions, graceMs } = this.#config;
+    const onTheirWay = graceVersions + this.#batching.delayedVersions(now);
+    // Even an urgent pull leaves batches their time. What sync fetches is not forwarded, so the nodes further down the
+    // tree would have to fetch it too.
+    const waitMs = (pull.urgent ? 0 : graceMs) + this.#batching.delayMs(now);
+    pull.askFromMs = pull.offeredVersions <= onTheirWay ? now.monoMs + waitMs : 0;
     this.pump(now, out);
     return null;
   }

@@ -7,6 +7,7 @@
 import { unreachable } from "../base/assert.ts";
 import type { Address } from "../base/ids.ts";
 import type { Rng } from "../base/rng.ts";
+import type { BatchDelay } from "../gossip/batching.ts";
 import type { Effect, MemberState, Now, StoreResponse } from "../node/event.ts";
 import { notify } from "../node/notify.ts";
 import { IdSource, machines } from "../node/ids.ts";
@@ -48,6 +49,7 @@ export interface SyncOptions {
   readonly members: Members;
   readonly config: SyncConfig;
   readonly rng: Rng;
+  readonly batching: BatchDelay;
   readonly authorWatch: Pick<AuthorWatch, "told" | "agreed">;
 }
 
@@ -77,7 +79,14 @@ export class Sync {
     this.#state = state;
     this.#config = config;
     this.#contacts = new Contacts(self, config, rng.fork("contacts"), members);
-    this.#pulls = new Pulls(ledger, inbox, this.#markers, config, rng.fork("pulls"));
+    this.#pulls = new Pulls(
+      ledger,
+      inbox,
+      this.#markers,
+      config,
+      rng.fork("pulls"),
+      options.batching,
+    );
     this.#serving = new Serving(ledger, config, ids);
     this.#repair = new Repair(ledger, state, config, ids, rng.fork("repair"));
     this.#digestTimer = new TimerSlot(ids);

@@ -26,6 +26,8 @@ export type WaitEffect =
   /** A message to send reliably, on a stream. */
   | { readonly type: "send"; readonly to: Address; readonly message: WaitMessage }
   | { readonly type: "timer"; readonly token: number; readonly delayMs: number }
+  /** Hand this event to the replica: the awaited version may be in a batch. */
+  | { readonly type: "hurry" }
   | { readonly type: "done"; readonly id: number; readonly result: WaitResult };
 
 export interface WaitRequest extends Awaited {
@@ -131,6 +133,7 @@ export class Waits {
     const state = this.#versions.add(wait);
     if (state === "here" || (state === "full" && wait.peers !== null)) this.#arrived(wait, out);
     else if (state === "full") this.#end(wait, out);
+    else out.push({ type: "hurry" });
     this.#arm(nowMs, wait, out);
     return wait.id;
   }
@@ -151,6 +154,8 @@ export class Waits {
     if (message.kind === "askApplied") {
       const { actor, version, isForDecision = false } = message;
       const question = { ...ofPeer, actor, version, isForDecision };
+      // Even if the version is here: it may wait to be forwarded.
+      out.push({ type: "hurry" });
       if (this.#versions.add(question) === "here") this.#answer(nowMs, question, out);
       else this.#sweepLater(out);
       return;
@@ -214,6 +219,7 @@ export class Waits {
   #widen(wait: Wait, out: WaitEffect[]): readonly Address[] {
     const { address: self } = this.#replica.membership.identity;
     const audience = audienceOf(this.#replica, wait.actor, wait.peers ?? 0);
+    if (wait.asked === null) out.push({ type: "hurry" });
     wait.asked ??= new Set();
     for (const peer of audience) {
       if (peer === self || wait.asked.has(peer)) continue;

@@ -51,10 +51,10 @@ export const maxRefs = 1024;
 /** Flag of a push: a seal follows the chunk. */
 const sealed = 1;
 /**
- * Flag on every copy of a push: some copies were sent ahead of the tree, so a duplicate does not prove a link
- * redundant.
+ * Flag on every copy of a push: its time of arrival says nothing about the links, because some copies were sent ahead
+ * of the tree, or because it may wait in batches. So a duplicate does not prove a link redundant.
  */
-const ahead = 2;
+const untimed = 2;
 
 /** The offset of the hop count in a push. */
 export const hopsAt = envelopeBytes;
@@ -83,14 +83,13 @@ export function copyPush(push: Uint8Array, hops: number): Uint8Array {
   return copy;
 }
 
-/** Marks a push, before it is sent, as one whose copies will go ahead of the tree. */
-export function markAhead(push: Uint8Array): void {
-  push[flagsAt] = (push[flagsAt] as number) | ahead;
+/** Call before the push is sent. */
+export function markUntimed(push: Uint8Array): void {
+  push[flagsAt] = (push[flagsAt] as number) | untimed;
 }
 
-/** Whether copies of this push were sent ahead of the tree. */
-export function wentAhead(push: Uint8Array): boolean {
-  return ((push[flagsAt] as number) & ahead) !== 0;
+export function isUntimed(push: Uint8Array): boolean {
+  return ((push[flagsAt] as number) & untimed) !== 0;
 }
 
 /** @param atMs when each of `have` arrived, on the same clock as `nowMs`. */

@@ -18,6 +18,8 @@ export type Cell = Readonly<{
   writers: number;
   /** The size of the committed row. */
   characters: number;
+  /** Whether nodes batch versions, as they do by default at this rate. */
+  batches: boolean;
   seed: string;
 }>;
 
@@ -38,6 +40,8 @@ export type Row = Readonly<{
   boundP99: number;
   /** Pushes that arrived, per node and commit. */
   copies: number;
+  /** How often pushes woke a node, per node and commit. */
+  wakeUps: number;
   /** Bytes for broadcast, per node and commit. */
   bytes: number;
   /** Share of pairs of commit and node that came at all, and that came by broadcast. */
@@ -50,7 +54,8 @@ const perSecond = 200;
 const settling = { commits: 100, everyMs: 100 };
 const afterMs = 8000;
 
-export function measure({ mode, nodes, loss, commits, writers, characters, seed }: Cell): Row {
+export function measure(cell: Cell): Row {
+  const { mode, nodes, loss, commits, writers, characters, batches, seed } = cell;
   const fleet = new Fleet(
     {
       nodes: Array.from({ length: nodes }, (_, i) => ({ name: `n${i}`, region: regionOf(i) })),
@@ -58,6 +63,7 @@ export function measure({ mode, nodes, loss, commits, writers, characters, seed 
       network: { latencyMs: { geo: "world" }, loss },
       broadcast: mode,
       start: "warm",
+      settings: { gossip: batches ? {} : { batchMs: 0 } },
     },
     seed,
   );
@@ -114,6 +120,7 @@ function figures(fleet: Fleet, skip: number, before: ReturnType<Fleet["mark"]>):
     boundP50: ms(bound, 0.5),
     boundP99: ms(bound, 0.99),
     copies: rounded((after.pushes - before.pushes) / others / writes.length, 3),
+    wakeUps: rounded((after.wakeUps - before.wakeUps) / others / writes.length, 3),
     bytes: rounded((after.bytes - before.bytes) / fleet.nodes.length / writes.length, 0),
     delivered: rounded(pairs.length / others / writes.length, 6),
     byBroadcast: rounded(byGossip / pairs.length, 6),
@@ -137,8 +144,9 @@ function ascending(values: readonly number[]): Float64Array {
 }
 
 /** The label that distinguishes a line from the others. */
-export function nameOf({ mode, loss, writers, nodes, characters }: Line): string {
+export function nameOf({ mode, loss, writers, nodes, characters, batches }: Line): string {
   const parts = [`${mode}, ${loss * 100} %`];
+  if (!batches) parts.push("no batches");
   if (writers < nodes) parts.push("one writer");
   if (characters > 100) parts.push(`${characters.toLocaleString("en-US")} characters`);
   return parts.join(", ");

@@ -19,6 +19,7 @@ const columns = [
   "boundP50",
   "boundP99",
   "copies",
+  "wakeUps",
   "bytes",
   "delivered",
   "byBroadcast",
@@ -38,7 +39,7 @@ const goalCopies = 1.3;
 const usual = 0.01;
 
 function cells(size: Size, seed: string): Cell[] {
-  const base = { mode: "tree", loss: usual, characters: 100 } as const;
+  const base = { mode: "tree", loss: usual, characters: 100, batches: true } as const;
   if (size === "quick") {
     const quick = { ...base, nodes: 80, writers: 80 };
     const two: Omit<Cell, "seed">[] = [
@@ -50,6 +51,7 @@ function cells(size: Size, seed: string): Cell[] {
   const full = { ...base, nodes: 800, writers: 800, commits: 600 };
   const all: Omit<Cell, "seed">[] = [
     full,
+    { ...full, batches: false },
     { ...full, loss: 0 },
     { ...full, loss: 0.05 },
     { ...full, writers: 1 },
@@ -61,15 +63,15 @@ function cells(size: Size, seed: string): Cell[] {
 
 function summarise(rows: readonly (Cell & Row)[]): Summary {
   const keyOf = (row: Cell): string =>
-    [row.mode, row.nodes, row.loss, row.writers, row.characters].join("/");
+    [row.mode, row.nodes, row.loss, row.writers, row.characters, row.batches].join("/");
   return {
     lines: Array.from(groupBy(rows, keyOf).values(), (group) => {
-      const { mode, nodes, loss, commits, writers, characters } = group[0] as Cell;
+      const { mode, nodes, loss, commits, writers, characters, batches } = group[0] as Cell;
       const estimates = columns.map((column) => [
         column,
         estimate(group.map((row) => row[column])),
       ]);
-      const cell = { mode, nodes, loss, commits, writers, characters };
+      const cell = { mode, nodes, loss, commits, writers, characters, batches };
       return { ...cell, ...Object.fromEntries(estimates) } as Line;
     }),
   };
@@ -80,7 +82,7 @@ function find({ lines }: Summary, wanted: Partial<Omit<Cell, "seed">> = {}): Lin
   const line = lines.find((each) => {
     const { mode = "tree", loss = usual, writers = each.nodes, characters = 100 } = wanted;
     const same = each.mode === mode && each.loss === loss && each.writers === writers;
-    return same && each.characters === characters;
+    return same && each.characters === characters && each.batches === (wanted.batches ?? true);
   });
   if (line === undefined) throw new RangeError(`no line ${JSON.stringify(wanted)}`);
   return line;
@@ -103,7 +105,7 @@ function claims(summary: Summary, size: Size): Claim[] {
     },
   ];
   if (size === "quick") return always;
-  const lossless = find(summary, { loss: 0 });
+  const single = find(summary, { batches: false });
   const lossy = find(summary, { loss: 0.05 });
   const one = find(summary, { writers: 1 });
   const long = find(summary, { characters: 2000 });
@@ -116,6 +118,13 @@ function claims(summary: Summary, size: Size): Claim[] {
         `is ${goalMs} ms), with ${tree.copies.median.toFixed(2)} copies per node and commit ` +
         `(the goal is ${goalCopies}).`,
       holds: tree.allP99.median < goalMs && copies <= goalCopies,
+    },
+    {
+      text:
+        `Batches wake a node ${tree.wakeUps.median.toFixed(2)} times per commit instead of ` +
+        `${single.wakeUps.median.toFixed(2)}. Without them the last node has a commit after ` +
+        `${ms(single.allP50)} (median) and ${ms(single.allP99)} (99th percentile).`,
+      holds: tree.wakeUps.most < single.wakeUps.least / 2,
     },
     {
       text:
@@ -132,9 +141,9 @@ function claims(summary: Summary, size: Size): Claim[] {
         `The direct path from the writer to the furthest node takes ${ms(tree.boundP50)} ` +
         `(median) and ${ms(tree.boundP99)} (99th percentile); the broadcast takes ` +
         `${times(tree.allP50, tree.boundP50)} and ${times(tree.allP99, tree.boundP99)} times ` +
-        `as long, and without loss ${times(lossless.allP50, lossless.boundP50)} and ` +
-        `${times(lossless.allP99, lossless.boundP99)} times.`,
-      holds: lossless.allP99.median < 2 * lossless.boundP99.median,
+        `as long, and without batches ${times(single.allP50, single.boundP50)} and ` +
+        `${times(single.allP99, single.boundP99)} times.`,
+      holds: single.allP99.median < 2 * single.boundP99.median,
     },
     {
       text:
@@ -176,6 +185,7 @@ function values(summary: Summary): Record<string, string> {
       "pairs: p99",
       "bound: p50, p99",
       "copies",
+      "wake-ups",
       "bytes",
     ],
     ...summary.lines.map((line) => [
@@ -188,6 +198,7 @@ function values(summary: Summary): Record<string, string> {
       text(line.pairP99),
       `${text(line.boundP50)}, ${text(line.boundP99)}`,
       text(line.copies, 2),
+      text(line.wakeUps, 2),
       text(line.bytes),
     ]),
   ]);

@@ -28,6 +28,8 @@ export interface Write {
 /** Counts since the last `mark`. */
 export interface Mark {
   readonly pushes: number;
+  /** How often pushes woke a node: those within a millisecond count as one batch. */
+  readonly wakeUps: number;
   readonly bytes: number;
   readonly messages: number;
 }
@@ -38,6 +40,8 @@ export class Fleet {
   readonly writes: Write[] = [];
   readonly #byVersion = new Map<string, Write>();
   readonly #hops: number[] = [];
+  readonly #wokenUs: number[] = [];
+  #wakeUps = 0;
   #count = 0;
 
   /** @param scenario as in a scenario file; no checks are made. */
@@ -87,6 +91,7 @@ export class Fleet {
     }
     return {
       pushes,
+      wakeUps: this.#wakeUps,
       bytes: traffic.bytes[1] as number,
       messages: traffic.messages[1] as number,
     };
@@ -104,11 +109,15 @@ export class Fleet {
   }
 
   /**
-   * Records the hop count of a push. In the simulator, the node's next apply is always of that
-   * push.
+   * Records the hop count of a push. At rates too low for batches, the node's next apply is always of
+   * that push.
    */
   #received({ to, kind, bytes }: Packet): void {
-    if (kind === "push") this.#hops[to] = peekPush(bytes)?.hops ?? 0;
+    if (kind !== "push") return;
+    this.#hops[to] = peekPush(bytes)?.hops ?? 0;
+    if (this.run.nowUs - (this.#wokenUs[to] ?? -Infinity) <= 1000) return;
+    this.#wokenUs[to] = this.run.nowUs;
+    this.#wakeUps++;
   }
 
   #stored(node: number, request: StoreRequest, response: StoreResponse): void {

@@ -243,6 +243,7 @@ function assemble(values: ReadonlyMap<string, unknown>): NodeConfig {
       region: get("gossip.region"),
       profile: get("gossip.profile"),
       broadcast: get("gossip.broadcast"),
+      batchMs: get("gossip.batch_ms"),
       transport: get("gossip.transport"),
       plaintext: get("gossip.plaintext"),
       tls,

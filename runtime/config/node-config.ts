@@ -24,6 +24,8 @@ export interface NodeConfig {
     readonly region: string;
     readonly profile: "lan" | "wan" | "fast";
     readonly broadcast: "tree" | "flood";
+    /** Default: that of the profile. */
+    readonly batchMs?: number | undefined;
     readonly transport: "auto" | "quic" | "tcp";
     /** `force` allows plaintext on non-loopback addresses too. */
     readonly plaintext: boolean | "force";

@@ -246,6 +246,12 @@ export const settings: Readonly<Record<string, Setting>> = {
     initial: "tree",
     about: "how changes spread",
   },
+  "gossip.batch_ms": {
+    form: "number",
+    schema: whole(0, 100),
+    about:
+      "under load, versions are forwarded and stored together at this interval; 0: never; default: 40",
+  },
   "gossip.transport": {
     form: "text",
     schema: choice("auto", "quic", "tcp"),

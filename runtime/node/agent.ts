@@ -291,6 +291,7 @@ function netOptions(
       region,
       profile,
       broadcast,
+      batchMs: gossip.batchMs,
       transport,
     },
     sign: gossip.sign,

@@ -41,6 +41,7 @@ export interface NetOptions {
     readonly region: string;
     readonly profile: "lan" | "wan" | "fast";
     readonly broadcast: "tree" | "flood";
+    readonly batchMs?: number | undefined;
     readonly transport: "auto" | "quic" | "tcp";
   };
   readonly tls: TransportTls | null;

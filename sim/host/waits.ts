@@ -141,6 +141,8 @@ export class NodeWaits {
     } else if (effect.type === "timer") {
       const afterUs = Math.ceil(effect.delayMs * 1000);
       this.#soon(afterUs, (out) => this.#waits.timer(this.#nowMs, effect.token, out));
+    } else if (effect.type === "hurry") {
+      this.#soon(0, () => this.#node.signal(effect));
     } else {
       this.#done.get(effect.id)?.(effect.result);
       this.#done.delete(effect.id);

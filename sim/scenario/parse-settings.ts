@@ -21,6 +21,7 @@ const mayBeZero = new Set([
   "lastWordMs",
   "localHealthMax",
   "suspicionConfirmations",
+  "batchMs",
   "repeatFanout",
   "nearLinks",
   "expressPerRegion",

@@ -86,6 +86,29 @@ export const regionScenarios: readonly BuiltIn[] = [
     }),
   },
   {
+    name: "busy-nemesis",
+    summary: "So many writes that they travel in batches, amid faults, moves and schema changes.",
+    nodes: 8,
+    minNodes: 4,
+    build: (nodes) => ({
+      nodes: spread(nodes),
+      durationMs: 3000,
+      schema: tables,
+      start: "warm",
+      network: ordinaryNetwork,
+      workload: [
+        writes(3000, 300, { keys: 40, mix: manyDeletes }),
+        writes(3000, 1500, { table: "near", keys: 2000, mix: { insert: 8, update: 1, delete: 1 } }),
+      ],
+      faults: [
+        { kind: "random", fromMs: 500, toMs: 2900, everyMs: 300, kinds: regionFaults },
+        { kind: "random", fromMs: 500, toMs: 2900, everyMs: 800, kinds: ["alter"] },
+      ],
+      collect: { everyMs: 400, forgetAfterMs: 3500 },
+      expect: { convergeWithinMs: 60_000 },
+    }),
+  },
+  {
     name: "region-forgets",
     summary: "Regions purge their own deleted rows, while nodes fail, stay away and move.",
     nodes: 8,

@@ -556,6 +556,7 @@ export class NetNode {
     await this.#leave(graceMs);
     const { store, host, transport } = this.#parts;
     await store?.close(storeGraceMs);
+    host?.handle({ type: "hurry" });
     host?.stop();
     this.#requests.stop();
     await transport?.close(closeGraceMs);
@@ -570,10 +571,7 @@ export class NetNode {
         resolve();
       };
       if (this.#parts.host === null) this.#left();
-      else {
-        this.#parts.host.hurry();
-        this.#parts.host.handle({ type: "leave" });
-      }
+      else this.#parts.host.handle({ type: "leave" });
     });
   }
 }

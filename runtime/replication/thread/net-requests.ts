@@ -71,11 +71,11 @@ export class NetRequests {
   start(host: ReplicaHost, join: JoinWatch): void {
     assert(this.#waits === null, "the network thread starts one replica");
     const isQuarantined = this.quarantined.hasAny.bind(this.quarantined);
-    this.#waits = new WaitHost({ replica: host.replica, join, isQuarantined }, (to, message) => {
-      // The version in question may still be in a batch.
-      if (message.kind === "askApplied") host.hurry();
-      this.#parts.transport?.send(to, "host", true, encodeHost(message));
-    });
+    this.#waits = new WaitHost(
+      { replica: host.replica, join, isQuarantined },
+      (to, message) => this.#parts.transport?.send(to, "host", true, encodeHost(message)),
+      () => host.handle({ type: "hurry" }),
+    );
   }
 
   stop(): void {

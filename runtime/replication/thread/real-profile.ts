@@ -19,7 +19,7 @@ const nearLinks = 0;
 
 /** @param signed whether versions are signed, in which case members are not trusted */
 export function realProfile(
-  { profile, broadcast }: Pick<NetOptions["gossip"], "profile" | "broadcast">,
+  { profile, broadcast, batchMs }: Pick<NetOptions["gossip"], "profile" | "broadcast" | "batchMs">,
   { forgetAfterMinutes, forgetStoppedAfterMinutes }: NetOptions["db"],
   signed: boolean,
 ): ReplicaConfig {
@@ -29,7 +29,7 @@ export function realProfile(
   const gossip = { ...config.gossip, mode: broadcast, ihaveDelayMs, shortcutMs, nearLinks };
   return {
     ...config,
-    gossip,
+    gossip: batchMs === undefined ? gossip : { ...gossip, batchMs },
     sync: { ...config.sync, exchangesRows: !signed },
     collect: {
       forgetAfterMs: forgetAfterMinutes * 60_000,

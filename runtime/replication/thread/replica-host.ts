@@ -33,7 +33,6 @@ import type { HeldVersion } from "../../store/merge/quarantine.ts";
 import type { Opened } from "../../writer/client/store-client.ts";
 import { ClockWatch } from "./monitoring/clock-watch.ts";
 import { DueTimers } from "./due-timers.ts";
-import { SendBatcher } from "./send-batcher.ts";
 import { LagWindow } from "./monitoring/lag-window.ts";
 import { SystemRng } from "../../process/random.ts";
 import { RefusedVersions } from "./refused-versions.ts";
@@ -121,14 +120,14 @@ export class ReplicaHost {
   tracing = false;
   readonly #options: ReplicaHostOptions;
   readonly #timers: DueTimers;
-  /** Batches the outgoing messages for this node's own commits. */
-  readonly #commitBatcher: SendBatcher<Extract<Effect, { type: "send" }>>;
+  readonly #contention = new Contention();
   readonly #refused = new RefusedVersions();
   readonly #rareEvents: RareEvents;
   #schemaHash: string;
   readonly #now = { monoMs: 0, wallMs: 0 };
   readonly #out: Effect[] = [];
   readonly #waiting: Event[] = [];
+  readonly #arrived: { readonly from: Address; readonly bytes: Uint8Array }[] = [];
   #handling = false;
   #stopped = false;
 
@@ -151,12 +150,10 @@ export class ReplicaHost {
     });
     this.#rareEvents = new RareEvents(opened.collection);
     this.#schemaHash = opened.schema.hash;
-    const contention = new Contention();
-    this.#commitBatcher = new SendBatcher(contention, (effect) => this.#send(effect));
     this.#timers = new DueTimers(
       (token) => this.handle({ type: "timer", token }),
       (ms) => {
-        contention.late(ms);
+        this.#contention.late(ms);
         options.late(ms);
       },
     );
@@ -177,13 +174,23 @@ export class ReplicaHost {
     return regional?.ledger.get(regional.author)?.head ?? 0;
   }
 
-  /** @param more whether other messages of the same batch follow at once */
-  message(from: Address, plane: Plane, bytes: Uint8Array, more = false): void {
+  message(from: Address, plane: Plane, bytes: Uint8Array): void {
     if (this.tracing) {
       const msg = kindOf(bytes) ?? "unknown";
       this.#options.trace({ k: "recv", from, plane, msg, bytes: bytes.length });
     }
-    this.handle({ type: "message", from, plane, bytes, more });
+    if (plane !== "gossip") this.handle({ type: "message", from, plane, bytes });
+    else if (this.#arrived.push({ from, bytes }) === 1) queueMicrotask(() => this.#handleArrived());
+  }
+
+  /** Pushes that were read together get one time of arrival, so that they are forwarded and stored together. */
+  #handleArrived(): void {
+    const arrived = this.#arrived.splice(0);
+    const atMs = performance.now();
+    arrived.forEach(({ from, bytes }, i) => {
+      const more = i + 1 < arrived.length;
+      this.handle({ type: "message", from, plane: "gossip", bytes, more }, atMs);
+    });
   }
 
   committed(chunks: readonly Chunk[], summary: StoreSummary): void {
@@ -198,7 +205,7 @@ export class ReplicaHost {
         this.#options.trace({ k: "commit", actor, version, hlc: formatHlc(hlc), changes });
       }
     }
-    this.handle({ type: "committed", chunks, summary });
+    this.handle({ type: "committed", chunks, summary, busy: this.#contention.busy });
     if (first !== undefined) this.#reportApplied(first.actor);
   }
 
@@ -216,7 +223,7 @@ export class ReplicaHost {
   }
 
   /** Handles an event, then any events that were raised meanwhile. */
-  handle(event: Event): void {
+  handle(event: Event, atMs = performance.now()): void {
     if (this.#stopped) return;
     if (this.#handling) {
       this.#waiting.push(event);
@@ -224,9 +231,9 @@ export class ReplicaHost {
     }
     this.#handling = true;
     try {
-      this.#handleOne(event);
+      this.#handleOne(event, atMs);
       for (let next = this.#waiting.shift(); next !== undefined; next = this.#waiting.shift()) {
-        this.#handleOne(next);
+        this.#handleOne(next, atMs);
       }
     } catch (error) {
       this.stop();
@@ -236,34 +243,23 @@ export class ReplicaHost {
     }
   }
 
-  /** Sends the batched commits now, because a client is waiting for them to arrive. */
-  hurry(): void {
-    this.#commitBatcher.flush();
-  }
-
   absentMembers(): readonly AbsentMember[] {
     return this.replica.absentMembers({ monoMs: performance.now(), wallMs: Date.now() });
   }
 
   stop(): void {
     this.#stopped = true;
-    this.#commitBatcher.flush();
     this.#timers.stop();
   }
 
-  #handleOne(event: Event): void {
+  #handleOne(event: Event, atMs: number): void {
     const now = this.#now;
-    now.monoMs = performance.now();
+    now.monoMs = atMs;
     now.wallMs = Date.now();
     const out = this.#out;
     assert(out.length === 0, "the effects of one event are run before the next event");
     this.replica.handle(now, event, out);
-    const own = event.type === "committed";
-    for (let i = 0; i < out.length; i++) {
-      const effect = out[i] as Effect;
-      if (own && effect.type === "send") this.#commitBatcher.put(effect);
-      else this.#runEffect(effect);
-    }
+    for (let i = 0; i < out.length; i++) this.#runEffect(out[i] as Effect);
     out.length = 0;
   }
 

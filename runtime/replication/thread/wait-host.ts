@@ -15,6 +15,7 @@ import { assert } from "../../../core/base/assert.ts";
 export class WaitHost {
   readonly machine: Waits;
   readonly #send: (to: Address, message: WaitMessage) => void;
+  readonly #hurry: () => void;
   readonly #done = new Map<number, (result: WaitResult) => void>();
   readonly #timers = new DueTimers(
     (token) => this.#run((nowMs, out) => this.machine.timer(nowMs, token, out)),
@@ -24,9 +25,11 @@ export class WaitHost {
   constructor(
     options: Omit<WaitsOptions, "rng">,
     send: (to: Address, message: WaitMessage) => void,
+    hurry: () => void,
   ) {
     this.machine = new Waits({ ...options, rng: new SystemRng() });
     this.#send = send;
+    this.#hurry = hurry;
   }
 
   wait(request: WaitRequest): Promise<WaitResult> {
@@ -54,6 +57,7 @@ export class WaitHost {
     for (const effect of out) {
       if (effect.type === "send") this.#send(effect.to, effect.message);
       else if (effect.type === "timer") this.#timers.add(nowMs, effect.token, effect.delayMs);
+      else if (effect.type === "hurry") this.#hurry();
       else {
         const done = this.#done.get(effect.id);
         assert(done !== undefined, "a wait ends once");

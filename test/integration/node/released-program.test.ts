@@ -95,7 +95,16 @@ test(
       await expect.poll(alive, { timeout: 60_000 }).toEqual([3, 3, 3]);
       await write();
       await write();
+      // Under load today's node sends in batches, and stores in batches what the others send.
+      const crowd = Array.from({ length: 48 }, async (_, client) => {
+        const node = nodes[client % 8 === 0 ? 0 : 1] as NodeProcess;
+        for (let i = 0; i < 25; i++) {
+          await node.transact([["INSERT INTO note VALUES (?, 'crowd', NULL)", [client * 100 + i]]]);
+        }
+      });
+      await Promise.all(crowd);
       const before = await agree();
+      expect(before.match(/crowd/g)).toHaveLength(48 * 25);
       expect(JSON.parse(before)[1]).toHaveLength(3);
       for (const i of [0, 2]) {
         await nodes[i]?.end("SIGTERM");

@@ -20,8 +20,7 @@ export function makeSigning(
     ca,
     credentials: opened.credentials,
     nowMs: () => performance.now(),
-    deliver: ({ address }, channel, bytes, more) =>
-      parts.host?.message(address, channel, bytes, more),
+    deliver: ({ address }, channel, bytes) => parts.host?.message(address, channel, bytes),
     rejected: ({ address, name }, why, count) => {
       parts.reports.rareLog("warn", "rejected data without a valid signature", {
         from: address,

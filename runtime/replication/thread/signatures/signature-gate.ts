@@ -29,8 +29,8 @@ export interface GateOptions {
   readonly pace: VerifyBudget;
   /** A monotonic clock, in ms. */
   readonly nowMs: () => number;
-  /** Passes a message to the replica. `more`: whether others follow at once. */
-  readonly deliver: (from: Peer, channel: GatedChannel, bytes: Uint8Array, more: boolean) => void;
+  /** Passes a message to the replica. */
+  readonly deliver: (from: Peer, channel: GatedChannel, bytes: Uint8Array) => void;
   /** Asks a peer for the credentials of these keys. Call `learnt` when they arrive. */
   readonly ask: (peer: Address, keyIds: readonly string[]) => void;
   /** Whether a version signed under a former authority may be accepted from this peer. */
@@ -123,7 +123,7 @@ export class SignatureGate {
     let lane = this.#lanes.get(name);
     if (lane === undefined) {
       if (!needsCheck(bytes)) {
-        this.#options.deliver(from, channel, whole, false);
+        this.#options.deliver(from, channel, whole);
         return;
       }
       lane = { items: [], bytes: 0, busy: false };
@@ -176,7 +176,6 @@ export class SignatureGate {
     const whys = chunks.length === 0 ? [] : await this.#check(batch[0]?.item.from as Peer, chunks);
     assert(whys.length === chunks.length, "every chunk has a verdict");
     lane.items = lane.items.slice(batch.length);
-    const good: Item[] = [];
     let at = 0;
     for (const { item, chunks: own } of batch) {
       lane.bytes -= item.bytes.length;
@@ -192,13 +191,11 @@ export class SignatureGate {
       const verdicts = whys.slice(at, at + own.length);
       at += own.length;
       const proven = this.#filterMessage(item, verdicts);
-      if (proven !== null) good.push(proven);
+      if (proven === null) continue;
+      const { from, channel, bytes, head } = proven;
+      this.#options.deliver(from, channel, head === null ? bytes : Buffer.concat([head, bytes]));
     }
     assert(this.#waiting >= 0, "a message leaves the gate once");
-    good.forEach(({ from, channel, bytes, head }, i) => {
-      const message = head === null ? bytes : Buffer.concat([head, bytes]);
-      this.#options.deliver(from, channel, message, i + 1 < good.length);
-    });
   }
 
   async #check(from: Peer, chunks: readonly Chunk[]): Promise<readonly (string | null)[]> {

@@ -3,7 +3,7 @@ import { describe, expect, test } from "vitest";
 import { maxFarCopies } from "../../../../core/gossip/far-copies.ts";
 import { seedOfId } from "../../../../core/sync/set-hash.ts";
 import { profileConfig, type ReplicaConfig } from "../../../../core/node/config.ts";
-import { expressHops, wentAhead } from "../../../../core/wire/gossip-messages.ts";
+import { expressHops, isUntimed } from "../../../../core/wire/gossip-messages.ts";
 import { maxDatagramBytes } from "../../../../core/wire/limits.ts";
 import { actorOf, Cluster, identityOf, type Sent } from "../node/cluster.ts";
 import { messages, type Told } from "./messages.ts";
@@ -58,7 +58,7 @@ describe("express", () => {
     // All other copies say so too.
     const pushes = messages(cluster.sent.slice(since), "push");
     expect(pushes.length).toBeGreaterThanOrEqual(26);
-    for (const { bytes } of pushes) expect(wentAhead(bytes)).toBe(true);
+    for (const { bytes } of pushes) expect(isUntimed(bytes)).toBe(true);
   });
 
   test("GO21: an author always picks the same members, and other authors pick different ones", () => {
@@ -172,7 +172,11 @@ describe("express", () => {
 
   test("GO22: of the reference's messages the first sixteen and one in 256 go along the tree alone", () => {
     const cluster = new Cluster({ nodes: 27, config: wan, regionOf });
-    const ahead = Array.from({ length: 300 }, () => commit(cluster).length > 0);
+    const ahead = Array.from({ length: 300 }, () => {
+      // Too seldom for batches.
+      cluster.run(50);
+      return commit(cluster).length > 0;
+    });
     // By its first it becomes the reference.
     expect(ahead[0]).toBe(true);
     expect(ahead.slice(1, 17).some(Boolean)).toBe(false);

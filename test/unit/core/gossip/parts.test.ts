@@ -265,7 +265,7 @@ describe("recent messages", () => {
       bytes: new Uint8Array(bytes),
       hops: 1,
       parent: null,
-      ahead: false,
+      untimed: false,
       told: 0,
       atMs,
       announcedMs: 0,

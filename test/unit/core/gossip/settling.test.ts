@@ -21,3 +21,20 @@ test.each(["a", "b"])(
     expect(copiesSettled).toBeLessThan(1.1);
   },
 );
+
+test("GO26: versions that wait in batches are not grafted, so the tree stays a tree", () => {
+  const { lastMs, copiesSettled, byBroadcast } = measureBroadcast({
+    seed: "a",
+    nodes: 40,
+    mode: "tree",
+    latencyMs: { min: 0.25, max: 0.75 },
+    profile: "lan",
+    loss: 0,
+    messages: 1500,
+    everyMs: 10,
+    valueBytes: 10,
+  });
+  expect(lastMs.p50).toBeGreaterThan(40);
+  expect(copiesSettled).toBeLessThan(1.06);
+  expect(byBroadcast).toBe(1);
+});

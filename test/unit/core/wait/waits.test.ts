@@ -115,6 +115,14 @@ describe("a wait for a version", () => {
     expect([b.results, b.waits.forVersions]).toEqual([[{ wanted: 1, applied: 1 }], 0]);
   });
 
+  test("GO25: hurries the batches of the node that waits, and of the peers that it asks", () => {
+    const { a, b, c } = written();
+    a.begin(1);
+    a.tell(b);
+    c.begin(null, 1, actorOf(0));
+    for (const { out } of [a, b, c]) expect(out).toContainEqual({ type: "hurry" });
+  });
+
   test("WT01: fails when its time is over", () => {
     const { b } = written();
     const id = b.begin(null, 7, actorOf(0));

@@ -20,7 +20,6 @@ export interface HostOptions {
 export function hostOf(fleet: Fleet, options: HostOptions = {}) {
   const { known = [], others = 4 } = options;
   const delivered: Uint8Array[] = [];
-  const followed: boolean[] = [];
   const rejected: string[] = [];
   const sent: { to: Address; bytes: Uint8Array }[] = [];
   const saved: Uint8Array[] = [];
@@ -34,10 +33,9 @@ export function hostOf(fleet: Fleet, options: HostOptions = {}) {
     ca: fleet.authority.cert,
     credentials: known.map(({ credential }) => credential.bytes),
     nowMs: () => clock.ms,
-    deliver: (_, channel, bytes, more) => {
+    deliver: (_, channel, bytes) => {
       expect(["gossip", "sync"]).toContain(channel);
       delivered.push(bytes);
-      followed.push(more);
     },
     rejected: (from, why, count) => rejected.push(`${from.name}: ${why} (${count})`),
     others: () => others,
@@ -52,7 +50,6 @@ export function hostOf(fleet: Fleet, options: HostOptions = {}) {
   return {
     sealing,
     delivered,
-    followed,
     rejected,
     sent,
     saved,

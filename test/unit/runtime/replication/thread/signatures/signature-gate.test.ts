@@ -122,12 +122,11 @@ describe("the gate", () => {
     expect(sealing.stats().signatures).toBeLessThan(20);
   });
 
-  test("what one turn of the event loop brought is handed on as one, and its last good message ends it", async () => {
-    const { sealing, delivered, followed, settled } = host([alice, bob]);
+  test("one signature proves the versions of an author that arrive together, but no forged one after them", async () => {
+    const { sealing, delivered, settled } = host([alice, bob]);
     const written = alice.write(3).map(push);
     for (const bytes of written) sealing.message(peer, "gossip", bytes);
     await settled();
-    expect(followed).toEqual([true, true, false]);
     // Each names the one before it: one signature proves all three.
     expect(sealing.stats().signatures).toBe(1);
     const [good, forged] = bob.write(2) as [Chunk, Chunk];
@@ -135,7 +134,6 @@ describe("the gate", () => {
     sealing.message(peer, "gossip", push({ ...forged, payload: Uint8Array.of(6) }));
     await settled();
     expect(delivered).toEqual([...written, push(good)]);
-    expect(followed.at(-1)).toBe(false);
   });
 
   test("a forged version is rejected and reported with its peer, which is then ignored for a while", async () => {

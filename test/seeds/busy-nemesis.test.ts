@@ -1,0 +1,14 @@
+/** Versions that travel in batches, under faults of every kind. */
+import { expect, test } from "vitest";
+import { runScenario } from "../../sim/run.ts";
+import { buildScenario, findBuiltIn } from "../../sim/scenarios/built-in.ts";
+
+test.each(["1", "2", "3"])(
+  "GO24: batches lose nothing amid faults, moves, schema changes and collection, seed %s",
+  (seed) => {
+    const result = runScenario(buildScenario(findBuiltIn("busy-nemesis")!), { seed });
+    expect(result.violations).toEqual([]);
+    expect(result.ok).toBe(true);
+  },
+  60_000,
+);

@@ -1,0 +1,184 @@
+/** Batching under load: what waits, for how long, and what never does. */
+import fc from "fast-check";
+import { describe, expect, test } from "vitest";
+import { maxBatchBytes } from "../../../../core/gossip/batching.ts";
+import { isUntimed } from "../../../../core/wire/gossip-messages.ts";
+import { createRng } from "../../../../sim/rng.ts";
+import { Cluster } from "../node/cluster.ts";
+import { messages } from "./messages.ts";
+
+const batchMs = 20;
+const delayMs = 1;
+
+/** Records when each node stores each version. Sync never helps. */
+function watched(nodes: number, gossip = {}) {
+  const cluster = new Cluster({
+    nodes,
+    delayMs,
+    config: (config) => ({ ...config, gossip: { ...config.gossip, batchMs, ...gossip } }),
+  });
+  cluster.run(1000);
+  cluster.loses = ({ effect }) => effect.plane === "sync";
+  const seen = { transactions: 0, delays: [] as number[] };
+  const committedMs = new Map<string, number>();
+  cluster.watch = (_, effect) => {
+    if (effect.type !== "store" || effect.request.type !== "receive") return;
+    seen.transactions++;
+    for (const { actor, version } of effect.request.chunks) {
+      seen.delays.push(cluster.nowMs - (committedMs.get(`${actor}/${version}`) as number));
+    }
+  };
+  const write = (n: number, value = "x"): void => {
+    const { actor, ledger } = cluster.node(n).replica;
+    committedMs.set(`${actor}/${(ledger.get(actor)?.head ?? 0) + 1}`, cluster.nowMs);
+    cluster.put(n, `k${committedMs.size}`, value);
+  };
+  /** Each of the first `writers` nodes in turn. */
+  const load = (perSec: number, ms: number, writers = 1): void => {
+    for (let i = 0; i < (perSec * ms) / 1000; i++) {
+      cluster.run(1000 / perSec);
+      write(i % writers);
+    }
+  };
+  const reset = (): void => void Object.assign(seen, { transactions: 0, delays: [] });
+  return { cluster, seen, write, load, reset };
+}
+
+describe("a quiet cluster", () => {
+  test.each([
+    [3, 200],
+    [12, 50],
+  ])("GO23: %i nodes at %i versions a second hold nothing back", (nodes, perSec) => {
+    const { cluster, load, seen } = watched(nodes);
+    const { cluster: never, load: same, seen: expected } = watched(nodes, { batchMs: 0 });
+    load(perSec, 2000);
+    same(perSec, 2000);
+    cluster.run(100);
+    never.run(100);
+    expect(seen.delays).toHaveLength(2 * perSec * (nodes - 1));
+    expect(seen).toEqual(expected);
+  });
+
+  test("GO23: a write that follows a pause leaves at once, however high the rate was", () => {
+    const { cluster, load, write, seen, reset } = watched(3);
+    load(1000, 1000);
+    cluster.run(3 * batchMs);
+    reset();
+    write(1);
+    cluster.run(2 * delayMs);
+    expect(seen.delays).toHaveLength(2);
+  });
+});
+
+describe("under load", () => {
+  test("GO24: one author's versions are stored in batches, and wait only at the author", () => {
+    const { cluster, load, seen, reset } = watched(8);
+    load(500, 2000);
+    reset();
+    load(500, 1000);
+    cluster.run(100);
+    expect(cluster.agrees).toBe(true);
+    // The harness delivers a batch one message at a time, so its first version is stored alone.
+    expect(seen.transactions / 7).toBeLessThanOrEqual(2.1 * (1000 / batchMs));
+    expect(Math.max(...seen.delays)).toBeLessThanOrEqual(batchMs + 7 * delayMs);
+  });
+
+  test("GO24: versions of many authors, each of whom seldom writes, are batched on their way", () => {
+    const [batched, single] = [batchMs, 0].map((ms) => {
+      const { cluster, load, seen, reset } = watched(24, { batchMs: ms });
+      load(400, 1000, 24);
+      reset();
+      load(400, 500, 24);
+      cluster.run(1000);
+      expect(cluster.agrees).toBe(true);
+      return seen.transactions;
+    }) as [number, number];
+    expect(batched).toBeLessThan(single / 3);
+  });
+
+  test("GO24: a saturated machine batches its own commits at any rate", () => {
+    const { cluster } = watched(2);
+    const { store } = cluster.node(0);
+    for (let i = 0; i < 12; i++) {
+      const outcome = store.commit(cluster.nowMs, [["insert", "kv", { k: `k${i}` }]]);
+      if (outcome.type === "failed") throw new Error(outcome.error);
+      cluster.handle(0, { ...outcome, type: "committed", busy: 1 });
+      cluster.run(19);
+    }
+    cluster.run(100);
+    const times = cluster.sentOf("push").map(({ atMs }) => atMs - 1000);
+    expect([times.length, ...new Set(times)]).toEqual([12, 0, 60, 120, 180, 240]);
+  });
+
+  test("GO24: a full batch leaves at once", () => {
+    const { cluster, load, write } = watched(2);
+    load(1000, 1005);
+    const since = cluster.sent.length;
+    for (let bytes = 0; bytes < maxBatchBytes; bytes += 16_000) write(0, "x".repeat(16_000));
+    expect(cluster.sentOf("push", since).length).toBeGreaterThanOrEqual(4);
+  });
+
+  test("GO27: one version of the reference source a second travels without waiting, to shape the tree", () => {
+    const { cluster, load } = watched(8);
+    load(400, 1500, 8);
+    const since = cluster.sent.length;
+    load(400, 3000, 8);
+    const shaping = messages(cluster.sent.slice(since), "push").filter(
+      ({ bytes }) => !isUntimed(bytes),
+    );
+    const versions = Map.groupBy(
+      shaping,
+      ({ message: { chunk } }) => `${chunk.actor}/${chunk.version}`,
+    );
+    expect(versions.size).toBe(3);
+    for (const pushes of versions.values()) {
+      const times = cluster.sent.flatMap(({ atMs, effect }) =>
+        pushes.some(({ bytes }) => bytes === effect.bytes) ? [atMs] : [],
+      );
+      expect(Math.max(...times) - Math.min(...times)).toBeLessThan(7 * delayMs);
+    }
+  });
+
+  test("GO26: sync does not fetch versions that wait in batches", () => {
+    const { cluster, load } = watched(8);
+    cluster.heal();
+    load(2000, 2500, 8);
+    expect(cluster.sentOf("syncSummary").length).toBeGreaterThan(0);
+    expect(cluster.sentOf("syncRequest")).toEqual([]);
+  });
+
+  test.each(["hurry", "leave"] as const)("GO25: %s releases the batch", (type) => {
+    const { cluster, load, write } = watched(2);
+    load(1000, 1000);
+    write(0);
+    expect(cluster.sentOf("push").length).toBeLessThan(1001);
+    cluster.handle(0, { type });
+    expect(cluster.sentOf("push")).toHaveLength(1001);
+  });
+
+  test("GO24: whatever the bursts, each version reaches every store once, and waits at most one interval a node", () => {
+    const plan = fc.record({
+      nodes: fc.integer({ min: 2, max: 7 }),
+      seed: fc.nat(),
+      meanGapMs: fc.constantFrom(0.2, 1, 3),
+    });
+    fc.assert(
+      fc.property(plan, ({ nodes, seed, meanGapMs }) => {
+        const { cluster, write, load, seen, reset } = watched(nodes);
+        load(20, 500);
+        cluster.run(1000);
+        reset();
+        const rng = createRng(`bursts/${seed}`);
+        for (let i = 0; i < 400; i++) {
+          write(rng.below(nodes));
+          cluster.run(rng.below(100) === 0 ? rng.below(60) : 2 * meanGapMs * rng.unit());
+          if (rng.below(100) === 0) cluster.handle(rng.below(nodes), { type: "hurry" });
+        }
+        cluster.run(nodes * (batchMs + delayMs));
+        expect(seen.delays).toHaveLength(400 * (nodes - 1));
+        expect(Math.max(...seen.delays)).toBeLessThanOrEqual(nodes * (batchMs + delayMs));
+      }),
+      { numRuns: 10 },
+    );
+  });
+});
