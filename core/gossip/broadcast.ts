@@ -65,6 +65,8 @@ export interface BroadcastStats {
   readonly fresh: number;
   /** Received pushes that were already known. */
   readonly duplicates: number;
+  /** New chunks, own or received, that waited for a batch. */
+  readonly batched: number;
 }
 
 export class Broadcast {
@@ -77,6 +79,7 @@ export class Broadcast {
   #spreading: Spreading;
   #fresh = 0;
   #duplicates = 0;
+  #batched = 0;
 
   constructor(options: BroadcastOptions) {
     const { self, config, rng, peers, intake, ids, batching } = options;
@@ -216,6 +219,7 @@ export class Broadcast {
       eager: this.#overlay.eagerCount,
       fresh: this.#fresh,
       duplicates: this.#duplicates,
+      batched: this.#batched,
     };
   }
 
@@ -257,7 +261,9 @@ export class Broadcast {
     const waits = this.#batching.waits(now, message, out);
     const before = out.length;
     this.#spreading.spread(now, message, out);
-    if (waits) this.#batching.hold(before, out);
+    if (!waits) return;
+    this.#batched++;
+    this.#batching.hold(before, out);
   }
 
   #reject(from: Address, why: string, out: Effect[]): void {

@@ -50,6 +50,7 @@ export const counterHelp: Readonly<Record<string, string>> = {
   peer_waits: "Transactions that wait for peers.",
   net_loop_delay_p99_seconds: "Delay of the network thread, 99th percentile.",
   net_loop_delay_max_seconds: "Longest delay of the network thread.",
+  broadcast_batched_total: "Versions that waited on this node for a batch to leave.",
   broadcast_fresh_total: "New versions received by broadcast.",
   broadcast_duplicates_total: "Duplicate versions received by broadcast.",
   swim_health: "Lifeguard's local health score: 0 is healthy, more means that this node is slow.",

@@ -45,6 +45,7 @@ export function netStatus(sources: StatusSources): NetStatus {
         {
           broadcastFresh: replica?.broadcast.fresh ?? 0,
           broadcastDuplicates: replica?.broadcast.duplicates ?? 0,
+          broadcastBatched: replica?.broadcast.batched ?? 0,
           storeRestarts: store?.restarts ?? 0,
         },
         "",

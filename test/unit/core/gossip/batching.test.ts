@@ -78,6 +78,7 @@ describe("under load", () => {
     load(500, 1000);
     cluster.run(100);
     expect(cluster.agrees).toBe(true);
+    expect(cluster.node(0).replica.stats().broadcast.batched).toBeGreaterThan(1000);
     // The harness delivers a batch one message at a time, so its first version is stored alone.
     expect(seen.transactions / 7).toBeLessThanOrEqual(2.1 * (1000 / batchMs));
     expect(Math.max(...seen.delays)).toBeLessThanOrEqual(batchMs + 7 * delayMs);
