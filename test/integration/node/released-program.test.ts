@@ -95,7 +95,7 @@ test(
       await expect.poll(alive, { timeout: 60_000 }).toEqual([3, 3, 3]);
       await write();
       await write();
-      // Under load today's node sends in batches, and stores in batches what the others send.
+      // Under load today's node sends in batches, which the release must understand.
       const crowd = Array.from({ length: 48 }, async (_, client) => {
         const node = nodes[client % 8 === 0 ? 0 : 1] as NodeProcess;
         for (let i = 0; i < 25; i++) {
