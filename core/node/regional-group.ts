@@ -179,8 +179,8 @@ export class RegionalGroup {
     now: Now,
     chunks: readonly Chunk[],
     summary: StoreSummary,
-    busy: number,
     out: Effect[],
+    busy = 0,
   ): void {
     const before = out.length;
     this.summarised(summary);

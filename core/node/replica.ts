@@ -325,7 +325,7 @@ export class Replica {
     if (first === undefined) return;
     assert(first.count === chunks.length, "a commit hands over all of its chunks");
     if (first.actor === this.#region?.author) {
-      this.#region.committed(now, chunks, summary, busy, out);
+      this.#region.committed(now, chunks, summary, out, busy);
       return;
     }
     assert(first.actor === this.#actor, "a local commit is of this node's actor");
