@@ -1,6 +1,7 @@
 /** One kind of request, from many connections, each as fast as it can. */
 import { quantile, throughput } from "./http-load.ts";
-import { hasWrk, loadByWrk } from "./wrk.ts";
+import { has } from "./installed.ts";
+import { loadByWrk } from "./wrk.ts";
 
 export interface Load {
   readonly path: string;
@@ -27,7 +28,7 @@ export async function takeLoad(
   connections: number,
   seconds: number,
 ): Promise<Taken> {
-  if (hasWrk()) return await loadByWrk(url, load, connections, seconds);
+  if (has("wrk")) return await loadByWrk(url, load, connections, seconds);
   const { path, body, firstId, ids } = load;
   const text = (n: number): string => body.replace("ID", String(firstId + (n % ids)));
   const { perSecond, latencies } = await throughput(url, path, connections, seconds * 1000, text);

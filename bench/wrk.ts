@@ -2,7 +2,7 @@
  * Load by wrk (github.com/wg/wrk), where it is installed: it uses far less CPU than a client in
  * JavaScript.
  */
-import { execFile, spawnSync } from "node:child_process";
+import { execFile } from "node:child_process";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -36,11 +36,6 @@ interface Told {
   readonly us: number;
   readonly p99: number;
   readonly failed: number;
-}
-
-/** Whether wrk is installed. */
-export function hasWrk(): boolean {
-  return spawnSync("wrk", ["-v"]).error === undefined;
 }
 
 /** As many requests as `connections` can make one after the other. @throws Error when one fails */
