@@ -115,7 +115,7 @@ export class Registry {
       if (node !== this.self.name) continue;
       const entry = { definition: JSON.parse(text), registration, source };
       // SQL can write this table, and must not make the node run a program.
-      if (source === "api" && entry.definition.probe?.type === "script") continue;
+      if (source !== "removed" && entry.definition.probe?.type === "script") continue;
       if (source === "removed") this.#removed.set(`${kind}:${id}`, entry);
       else if (kind === "instance") this.#instances.set(id, entry);
       else {
