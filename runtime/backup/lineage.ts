@@ -4,7 +4,7 @@
  * holds: those with the smallest hashes, so that the samples of related databases overlap.
  */
 import { hash } from "node:crypto";
-import type { Db } from "../store/file/db.ts";
+import type { Db } from "../sqlite/db.ts";
 import type { Head } from "./manifest.ts";
 
 const sampleSize = 16;

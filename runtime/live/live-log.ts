@@ -10,7 +10,7 @@ import { rmSync } from "node:fs";
 import { deserialize, serialize } from "node:v8";
 import Database from "better-sqlite3";
 import type { LiveChange, LiveRequest, LiveRow } from "../service/live.ts";
-import type { Db, Statement } from "../store/file/db.ts";
+import type { Db, Statement } from "../sqlite/db.ts";
 import { createLike } from "../store/engine/backup-access.ts";
 import { readBootId } from "../store/engine/renewal.ts";
 import { finish, partsOf, type Steps } from "./steps.ts";

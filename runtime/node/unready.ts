@@ -2,7 +2,7 @@
 import type { Logger } from "../observe/logger.ts";
 import { ofClients, StoreFailures, LastStoreFailure } from "../replication/store-failures.ts";
 import type { TransactResult } from "../service/node-service.ts";
-import { isFileTrouble } from "../store/file/error-class.ts";
+import { isFileTrouble } from "../sqlite/error-class.ts";
 import { transientStates } from "../../core/wait/readiness.ts";
 
 export class Unready {

@@ -4,8 +4,8 @@
  */
 import { foldCase } from "../../core/crdt/parse-schema.ts";
 import type { Token } from "../../core/crdt/sql-tokens.ts";
-import { isPunctuation, isWord } from "../store/sql/quoting.ts";
-import { type SchemaObject, splitSchema } from "../store/sql/schema-source.ts";
+import { isPunctuation, isWord } from "../sqlite/text/quoting.ts";
+import { type SchemaObject, splitSchema } from "../sqlite/text/schema-source.ts";
 
 export type Constraint = {
   readonly table: string;

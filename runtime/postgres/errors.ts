@@ -1,11 +1,11 @@
 /** Gives every error the SQLSTATE, wording and fields that PostgreSQL has for it: programs branch on them. */
 import { foldCase } from "../../core/crdt/parse-schema.ts";
-import { PgError } from "../pg-values/pg-error.ts";
+import { PgError } from "../sqlite/pg-values/pg-error.ts";
 import { ServiceError, type ServiceErrorCode } from "../service/node-service.ts";
 import { TransactionError } from "../service/transaction-error.ts";
 import { type Constraint, constraintsOf, objectsOf } from "./constraints.ts";
 
-export { type ErrorFields, notSupported, PgError } from "../pg-values/pg-error.ts";
+export { type ErrorFields, notSupported, PgError } from "../sqlite/pg-values/pg-error.ts";
 
 const ofService: Partial<Record<ServiceErrorCode, string>> = {
   timeout: "57014",

@@ -1,20 +1,20 @@
 /**
- * Runs queries that are certain to be short (`../analysis/bounded-query.ts`) directly on the main thread, without starting or
+ * Runs queries that are certain to be short (`../sqlite/analysis/bounded-query.ts`) directly on the main thread, without starting or
  * waiting for a process. Any other query, and any that fails here, goes to a reader process.
  *
  * Queries of one batch (`http/routes/query-batch.ts`) share a snapshot, so that its locks are taken once. The snapshot ends
  * before any socket is read again, so a query always sees everything that was committed before it arrived.
  */
 import type { SchemaInfo, Statement as Query, WholeResult } from "../service/node-service.ts";
-import type { Statement } from "../store/file/db.ts";
+import type { Statement } from "../sqlite/db.ts";
 import { storedStatements } from "../store/file/stored-statements.ts";
-import { fromSqlExact } from "../store/file/sql-value.ts";
+import { fromSqlExact } from "../sqlite/sql-value.ts";
 import { batchBytes, batchRows, type Row } from "./messages.ts";
-import { PlanRisks } from "../analysis/plan-risks.ts";
+import { PlanRisks } from "../sqlite/analysis/plan-risks.ts";
 import { bound, refuseWrites, sizeOf } from "../service/query-rules.ts";
 import { ReadConnection } from "./read-connection.ts";
-import { explain, type Program } from "../analysis/bytecode.ts";
-import { lengthOf, type ProgramLength } from "../analysis/bounded-query.ts";
+import { explain, type Program } from "../sqlite/analysis/bytecode.ts";
+import { lengthOf, type ProgramLength } from "../sqlite/analysis/bounded-query.ts";
 
 /** The size of the statement cache. It is cleared when full. */
 const maxKnown = 256;

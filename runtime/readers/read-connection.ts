@@ -4,7 +4,7 @@
  * snapshot therefore checks the schema version first. If that has changed, the connection is replaced, along with all
  * its prepared statements.
  */
-import type { Db, Statement } from "../store/file/db.ts";
+import type { Db, Statement } from "../sqlite/db.ts";
 import { openReader } from "../store/local/reader.ts";
 
 /** The size of the statement cache. It is cleared when full. */

@@ -7,7 +7,7 @@ import { beginWork } from "../process/clock.ts";
 import { assert } from "../../core/base/assert.ts";
 import { backupDatabase } from "../store/engine/backup.ts";
 import { StoreOpenError } from "../store/engine/open-database.ts";
-import { fromSqlExact } from "../store/file/sql-value.ts";
+import { fromSqlExact } from "../sqlite/sql-value.ts";
 import { type SentRows, withSent, nothingSent } from "./sent-rows.ts";
 import { ServiceError } from "../service/node-service.ts";
 import { type PlainError, plainError } from "../service/result.ts";

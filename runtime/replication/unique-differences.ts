@@ -5,8 +5,8 @@
 import { foldCase } from "../../core/crdt/parse-schema.ts";
 import type { SchemaDifference } from "../../core/crdt/schema-difference.ts";
 import type { Token } from "../../core/crdt/sql-tokens.ts";
-import { type SchemaObject, splitSchema } from "../store/sql/schema-source.ts";
-import { isPunctuation } from "../store/sql/quoting.ts";
+import { type SchemaObject, splitSchema } from "../sqlite/text/schema-source.ts";
+import { isPunctuation } from "../sqlite/text/quoting.ts";
 
 /** The value of `what` for a difference in a UNIQUE index. */
 export const uniqueIndex = "UNIQUE index";

@@ -5,9 +5,9 @@
  */
 import type { DatabaseSync } from "node:sqlite";
 import { corrosionViews } from "../store/local/corrosion-views.ts";
-import { conflictColumns } from "../store/sql/conflict-columns.ts";
-import { leftOutColumns, leftOutTable } from "../store/sql/left-out-columns.ts";
-import { quoteName } from "../store/sql/quoting.ts";
+import { conflictColumns } from "../sqlite/text/conflict-columns.ts";
+import { leftOutColumns, leftOutTable } from "../sqlite/text/left-out-columns.ts";
+import { quoteName } from "../sqlite/text/quoting.ts";
 
 const conflicts = "patina_conflicts";
 const asidePrefix = "patina_aside_";

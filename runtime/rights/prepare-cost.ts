@@ -6,8 +6,8 @@
  */
 import { upperCase } from "../../core/crdt/sql-tokens.ts";
 import { foldCase } from "../../core/crdt/parse-schema.ts";
-import type { Definition } from "../analysis/opened-tables.ts";
-import { eachPart } from "../store/sql/sql-text.ts";
+import type { Definition } from "../sqlite/analysis/opened-tables.ts";
+import { eachPart } from "../sqlite/text/sql-text.ts";
 
 /** Names, terms and values are not counted; only the length limits them. */
 const maxLength = 4096;

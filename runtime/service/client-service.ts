@@ -2,14 +2,14 @@
  * Client requests, independent of the front end: binds parameters, checks permissions, and applies limits and waits. A
  * front end parses a request, calls this service and writes the answer.
  */
-import { pragmaInTransaction, transactionPragma } from "../store/sql/refused-statements.ts";
+import { pragmaInTransaction, transactionPragma } from "../sqlite/text/refused-statements.ts";
 import { rm } from "node:fs/promises";
 import type { ApiConfig, TokenConfig } from "../config/node-config.ts";
 import { Authenticator } from "../rights/authenticator.ts";
 import { Inspections } from "../rights/inspections.ts";
 import { isForQueries } from "../rights/own-tables.ts";
 import type { ResultColumn } from "../rights/sql-inspector.ts";
-import type { SchemaSource } from "../store/sql/schema-source.ts";
+import type { SchemaSource } from "../sqlite/text/schema-source.ts";
 import type { OperatorCommand } from "./operator-command.ts";
 import { reportOf, type SchemaReport } from "./schema-service.ts";
 import { type CanaryRequest, canaryOrderOf } from "./canary-service.ts";

@@ -4,8 +4,8 @@
  */
 import { foldCase } from "../../core/crdt/parse-schema.ts";
 import { everything } from "../rights/authenticator.ts";
-import { quoteName } from "../store/sql/quoting.ts";
-import { ownPrefix } from "../store/sql/schema-source.ts";
+import { quoteName } from "../sqlite/text/quoting.ts";
+import { ownPrefix } from "../sqlite/text/schema-source.ts";
 import { type HeldRights, withCurrentSchema } from "./held-rights.ts";
 import { holdStream } from "./held-stream.ts";
 import { GuardedSink } from "./guarded-sink.ts";

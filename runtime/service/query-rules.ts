@@ -2,9 +2,9 @@
 import type { Value } from "../../core/crdt/value.ts";
 import type { Parameters, Statement } from "./node-service.ts";
 import { checkRead } from "../store/local/reader.ts";
-import { isWriteVerb } from "../store/sql/refused-statements.ts";
-import { firstWord } from "../store/sql/sql-text.ts";
-import { type SqlValue, toSqlExact } from "../store/file/sql-value.ts";
+import { isWriteVerb } from "../sqlite/text/refused-statements.ts";
+import { firstWord } from "../sqlite/text/sql-text.ts";
+import { type SqlValue, toSqlExact } from "../sqlite/sql-value.ts";
 import { withoutPrefixes } from "./result.ts";
 
 export const notReadonly: Error & { readonly notReadonly?: true } = Object.assign(

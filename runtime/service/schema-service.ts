@@ -1,7 +1,7 @@
 /** Reports to an operator how a change of the cluster's schema would affect rows, nodes and live queries. */
 import { foldCase } from "../../core/crdt/parse-schema.ts";
 import { SchemaError, tokenize } from "../../core/crdt/sql-tokens.ts";
-import type { SchemaSource } from "../store/sql/schema-source.ts";
+import type { SchemaSource } from "../sqlite/text/schema-source.ts";
 import type { LiveInfo } from "./live.ts";
 import type { NodeService, SchemaPlan } from "./node-service.ts";
 

@@ -1,6 +1,6 @@
 /** Maps the error of a failed statement to the error that its client gets. */
 import { OpError } from "../../core/crdt/op-values.ts";
-import { classOfCode } from "../store/file/error-class.ts";
+import { classOfCode } from "../sqlite/error-class.ts";
 import type { PlainError } from "./result.ts";
 
 const busyHint = "try again in a moment";

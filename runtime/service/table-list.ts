@@ -4,8 +4,8 @@ import type { Value } from "../../core/crdt/value.ts";
 import { holds, type Principal } from "../rights/authenticator.ts";
 import type { Inspections } from "../rights/inspections.ts";
 import { whyDenied } from "../rights/rights.ts";
-import { quoteName } from "../store/sql/quoting.ts";
-import { ownPrefix } from "../store/sql/schema-source.ts";
+import { quoteName } from "../sqlite/text/quoting.ts";
+import { ownPrefix } from "../sqlite/text/schema-source.ts";
 import type { NodeService } from "./node-service.ts";
 
 export interface ListedTable {

@@ -1,6 +1,6 @@
 /** Lists or counts, on demand, the live rows that violate a constraint after a merge. */
 import type { Engine } from "./engine/engine.ts";
-import { isAboutRow } from "./file/store-error.ts";
+import { isAboutRow } from "../sqlite/store-error.ts";
 import type { GuardedWork } from "./guarded-work.ts";
 import { type Conflict, countConflicts, findConflicts } from "./schema/constraints.ts";
 

@@ -4,7 +4,7 @@
  */
 import type { Capture } from "./capture/capture.ts";
 import type { Engine } from "./engine/engine.ts";
-import { StoreError, storeError } from "./file/store-error.ts";
+import { StoreError, storeError } from "../sqlite/store-error.ts";
 import { putFailingAside } from "./merge/row-places.ts";
 import { installCapture } from "./schema/apply-schema.ts";
 import { makeAside } from "./schema/aside-tables.ts";

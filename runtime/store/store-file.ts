@@ -9,7 +9,7 @@ import {
   walBytesOf,
   walPagesLeftOf,
 } from "./engine/upkeep.ts";
-import type { Db } from "./file/db.ts";
+import type { Db } from "../sqlite/db.ts";
 import type { GuardedWork } from "./guarded-work.ts";
 
 export class StoreFile {

@@ -4,8 +4,8 @@ import type { Sealer } from "./engine/engine.ts";
 import type { Synchronous } from "./engine/open-database.ts";
 import type { Renewal } from "./engine/renewal.ts";
 import type { UpgradeCopy } from "./engine/upgrade-copy.ts";
-import type { Db } from "./file/db.ts";
-import type { SchemaSource } from "./sql/schema-source.ts";
+import type { Db } from "../sqlite/db.ts";
+import type { SchemaSource } from "../sqlite/text/schema-source.ts";
 import type { Thresholds } from "../process/thresholds.ts";
 
 export interface SqliteStoreOptions {

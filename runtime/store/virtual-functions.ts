@@ -4,8 +4,8 @@
  */
 import { createHash } from "node:crypto";
 import Database from "better-sqlite3";
-import type { Db } from "./file/db.ts";
-import { timeFunctions, timeKeywords, withNow } from "./time-functions.ts";
+import type { Db } from "../sqlite/db.ts";
+import { timeFunctions, timeKeywords, withNow } from "../sqlite/time-functions.ts";
 
 export class VirtualFunctions {
   readonly #seed: string;

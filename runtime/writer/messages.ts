@@ -13,7 +13,7 @@ import type { CellOrigin } from "../store/merge/row-origins.ts";
 import type { HeldVersion } from "../store/merge/quarantine.ts";
 import type { ListenOrder, TableChanges, Versions } from "./change-listeners.ts";
 import type { UpgradeCopy } from "../store/engine/upgrade-copy.ts";
-import type { SchemaSource } from "../store/sql/schema-source.ts";
+import type { SchemaSource } from "../sqlite/text/schema-source.ts";
 import type { SigningKey } from "./signing-key.ts";
 import type { CanaryInfo, Replay, SchemaPlan } from "../service/node-service.ts";
 import type { OperatorCommand } from "../service/operator-command.ts";

@@ -31,7 +31,7 @@ describe("floors", () => {
 });
 
 describe("bytecode", () => {
-  test("only runtime/analysis reads it", () => {
+  test("only runtime/sqlite/analysis reads it", () => {
     expect(files.flatMap(bytecodeRule)).toEqual([]);
   });
 
@@ -39,7 +39,7 @@ describe("bytecode", () => {
     ["runtime/live/x.ts", "const a = program.some(({ opcode }) => b);", 1],
     ["runtime/live/x.ts", "db.prepare(`EXPLAIN ${sql}`);", 1],
     ["runtime/live/x.ts", 'db.prepare(`EXPLAIN QUERY PLAN ${sql}`); verb === "EXPLAIN";', 0],
-    ["runtime/analysis/x.ts", "db.prepare(`EXPLAIN ${sql}`).get().opcode;", 0],
+    ["runtime/sqlite/analysis/x.ts", "db.prepare(`EXPLAIN ${sql}`).get().opcode;", 0],
   ])("in %s, %s has %d problems", (path, text, count) => {
     expect(bytecodeRule(sourceFile(path, text))).toHaveLength(count);
   });

@@ -17,7 +17,6 @@ export const floors: readonly (readonly string[])[] = [
   ["observe", "readers", "writer"],
   ["service"],
   ["rights"],
-  ["analysis"],
   ["config", "cluster"],
   ["store/simulated"],
   ["transport", "store"],
@@ -30,8 +29,8 @@ export const floors: readonly (readonly string[])[] = [
   ["store/clocks"],
   ["store/log"],
   ["store/file"],
-  ["store/sql"],
-  ["security", "process", "replay", "pg-values"],
+  ["sqlite"],
+  ["security", "process", "replay"],
 ];
 
 /** A file directly in `store/` belongs to `store`, one in a folder there to that folder. */
@@ -61,10 +60,13 @@ export const floorRule: Rule = (file) => {
 
 /** Bytecode may change with any version of SQLite, so one folder holds all code that asks for it or reads it. */
 export const bytecodeRule: Rule = ({ path, tokens }) => {
-  if (!path.startsWith("runtime/") || path.startsWith("runtime/analysis/")) return [];
+  if (!path.startsWith("runtime/") || path.startsWith("runtime/sqlite/analysis/")) return [];
   return tokens
     .filter(({ text }) => text === "opcode" || /^EXPLAIN (?!QUERY PLAN)/i.test(text))
-    .map(({ line }) => `${path}:${line} reads SQLite's bytecode; move that to runtime/analysis/`);
+    .map(
+      ({ line }) =>
+        `${path}:${line} reads SQLite's bytecode; move that to runtime/sqlite/analysis/`,
+    );
 };
 
 /** Circles of files that import each other by value, each as the files on its way round. */

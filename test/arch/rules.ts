@@ -32,7 +32,7 @@ const forConsole: ReadonlySet<string> = new Set([
   "runtime/client/client.ts",
   "runtime/service/csv.ts",
   "runtime/service/value-text.ts",
-  "runtime/store/sql/quoting.ts",
+  "runtime/sqlite/text/quoting.ts",
 ]);
 
 /** Packages of the rooms that run in browsers as well as in Node.js. */

@@ -11,7 +11,7 @@ const matchForeignMessages = [
   "runtime/postgres/errors.ts",
   "runtime/rights/sql-inspector.ts",
   "runtime/service/permissions.ts",
-  "runtime/store/file/db.ts",
+  "runtime/sqlite/db.ts",
   "runtime/store/local/aside-writes.ts",
   "runtime/store/schema/add-columns.ts",
   "runtime/store/schema/apply-schema.ts",

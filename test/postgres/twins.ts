@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { connect } from "node:net";
 import { PGlite, protocol } from "@electric-sql/pglite";
 import Database from "better-sqlite3";
-import { addPgFunctions } from "../../runtime/pg-values/functions.ts";
+import { addPgFunctions } from "../../runtime/sqlite/pg-values/functions.ts";
 import { toPgError } from "../../runtime/postgres/errors.ts";
 import type { SessionFacts } from "../../runtime/postgres/sql/statement.ts";
 import { Translator } from "../../runtime/postgres/sql/translator.ts";
@@ -11,7 +11,7 @@ import { typeOfOid } from "../../runtime/postgres/types/types.ts";
 import { operator } from "../../runtime/rights/authenticator.ts";
 import { ServiceError } from "../../runtime/service/node-service.ts";
 import { bound } from "../../runtime/service/query-rules.ts";
-import { fromSqlExact } from "../../runtime/store/file/sql-value.ts";
+import { fromSqlExact } from "../../runtime/sqlite/sql-value.ts";
 
 /** Valid in both. */
 export const schema = [

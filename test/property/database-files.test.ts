@@ -13,7 +13,7 @@ import type { Chunk, Served } from "../../core/node/store.ts";
 import { SchemaRefusedError } from "../../runtime/store/schema/schema-refusal.ts";
 import { StoreOpenError } from "../../runtime/store/engine/open-database.ts";
 import { SqliteStore } from "../../runtime/store/sqlite-store.ts";
-import { InconsistencyError, StoreError } from "../../runtime/store/file/store-error.ts";
+import { InconsistencyError, StoreError } from "../../runtime/sqlite/store-error.ts";
 import { chunkBytes, here, History, schema } from "../integration/store/store-history.ts";
 
 type Damage =

@@ -2,7 +2,7 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { actorId } from "../../core/base/ids.ts";
-import type { Db } from "../../runtime/store/file/db.ts";
+import type { Db } from "../../runtime/sqlite/db.ts";
 import { SchemaRefusedError } from "../../runtime/store/schema/schema-refusal.ts";
 import { NodeStore } from "../../runtime/writer/process/node-store.ts";
 import { deep } from "../depth.ts";

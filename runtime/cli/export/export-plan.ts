@@ -2,11 +2,11 @@
 import { foldCase } from "../../../core/crdt/parse-schema.ts";
 import { SchemaError, tokenize } from "../../../core/crdt/sql-tokens.ts";
 import type { PatinaClient } from "../../client/client.ts";
-import { isPunctuation, quoteName } from "../../store/sql/quoting.ts";
-import type { SchemaObject } from "../../store/sql/schema-source.ts";
-import { readTrigger } from "../../store/sql/trigger-text.ts";
-import { readVirtual } from "../../store/sql/virtual-table.ts";
-import { VirtualTriggers } from "../../store/sql/virtual-triggers.ts";
+import { isPunctuation, quoteName } from "../../sqlite/text/quoting.ts";
+import type { SchemaObject } from "../../sqlite/text/schema-source.ts";
+import { readTrigger } from "../../sqlite/text/trigger-text.ts";
+import { readVirtual } from "../../sqlite/text/virtual-table.ts";
+import { VirtualTriggers } from "../../sqlite/text/virtual-triggers.ts";
 import { CliError, exitCodes, usageError } from "../exit-codes.ts";
 import { columnsOf, modelOf, objectsOf, sameName, withoutCatalog } from "../node/schema-model.ts";
 

@@ -2,7 +2,7 @@
 import { isReal, type Value } from "../../../core/crdt/value.ts";
 import { toSheetText } from "../../service/csv.ts";
 import { valueText } from "../../service/value-text.ts";
-import { quoteName, quoteText } from "../../store/sql/quoting.ts";
+import { quoteName, quoteText } from "../../sqlite/text/quoting.ts";
 import type { ExportPlan } from "./export-plan.ts";
 import type { TableRow } from "./read-tables.ts";
 

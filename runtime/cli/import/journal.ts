@@ -19,7 +19,7 @@ import { homedir } from "node:os";
 import { dirname, join, resolve } from "node:path";
 import { type PatinaClient, PatinaError } from "../../client/client.ts";
 import { parameterText } from "../../client/parameter-text.ts";
-import { quoteName } from "../../store/sql/quoting.ts";
+import { quoteName } from "../../sqlite/text/quoting.ts";
 import { CliError, exitCodes, systemReason, usageError } from "../exit-codes.ts";
 import { headBytes, type Input } from "./input.ts";
 import type { Group, ImportFlags } from "./source.ts";

@@ -4,7 +4,7 @@ import { useAnother } from "../../store/engine/backup.ts";
 import { StoreOpenError } from "../../store/engine/open-database.ts";
 import { openStoreFile } from "../../store/open-file.ts";
 import type { SqliteStore } from "../../store/sqlite-store.ts";
-import { afterDamage } from "../../store/file/store-error.ts";
+import { afterDamage } from "../../sqlite/store-error.ts";
 
 /**
  * Works on a temporary copy, because opening a store upgrades it and gives it a new actor.

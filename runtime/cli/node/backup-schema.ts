@@ -14,7 +14,7 @@ import { storedSchema, storedStatements } from "../../store/file/stored-statemen
 import { openStoreFile } from "../../store/open-file.ts";
 import { describeSchemaChange } from "../../store/schema/change-summary.ts";
 import { SchemaRefusedError } from "../../store/schema/schema-refusal.ts";
-import type { SchemaSource } from "../../store/sql/schema-source.ts";
+import type { SchemaSource } from "../../sqlite/text/schema-source.ts";
 import type { SqliteStore } from "../../store/sqlite-store.ts";
 import { CliError, exitCodes } from "../exit-codes.ts";
 import { clusterRowsOf, followClusterRows } from "./stored-schema.ts";

@@ -19,7 +19,7 @@ import { hasRestoredMark } from "../../store/engine/restored-mark.ts";
 import { openReader } from "../../store/local/reader.ts";
 import { deadReferences } from "../../store/schema/dead-references.ts";
 import { misspeltIn } from "../../store/schema/misspelt-policies.ts";
-import { formatRefusal, type SchemaSource, splitSchema } from "../../store/sql/schema-source.ts";
+import { formatRefusal, type SchemaSource, splitSchema } from "../../sqlite/text/schema-source.ts";
 import { SqliteStore } from "../../store/sqlite-store.ts";
 import type { ConfigFlags } from "../commands/shared.ts";
 import { sourcesOf } from "./config-source.ts";

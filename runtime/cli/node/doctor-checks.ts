@@ -23,10 +23,10 @@ import {
 import { configuredSchema } from "../../catalog/schema.ts";
 import { StoreOpenError } from "../../store/engine/open-database.ts";
 import { type SchemaDifference, unlikeCluster } from "../../store/schema/cluster-sources.ts";
-import { splitSchema } from "../../store/sql/schema-source.ts";
+import { splitSchema } from "../../sqlite/text/schema-source.ts";
 import { SqliteStore } from "../../store/sqlite-store.ts";
 import { quickCheck } from "../../store/file/quick-check.ts";
-import { afterDamage } from "../../store/file/store-error.ts";
+import { afterDamage } from "../../sqlite/store-error.ts";
 import { openReader } from "../../store/local/reader.ts";
 import type { Finding, Verdict } from "./doctor-command.ts";
 import { formerSignatures } from "../tls/former-signatures.ts";

@@ -1,7 +1,7 @@
 /** `patina left-out`: the writes that a rebuilt node could not bring into the cluster. */
 import type { PatinaClient } from "../../client/client.ts";
 import { PatinaError } from "../../client/patina-error.ts";
-import { leftOutTable } from "../../store/sql/left-out-columns.ts";
+import { leftOutTable } from "../../sqlite/text/left-out-columns.ts";
 import { CliError, type ExitCode, exitCodes, usageError } from "../exit-codes.ts";
 import { formatTable, plural } from "../format.ts";
 import type { Terminal } from "../terminal.ts";

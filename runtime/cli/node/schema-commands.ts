@@ -2,7 +2,7 @@
 import type { SchemaPlan } from "../../client/client.ts";
 import { readSchemaFiles } from "../../config/schema-files.ts";
 import { ConfigError } from "../../config/config-error.ts";
-import type { SchemaSource } from "../../store/sql/schema-source.ts";
+import type { SchemaSource } from "../../sqlite/text/schema-source.ts";
 import { CliError, type ExitCode, exitCodes } from "../exit-codes.ts";
 import type { Terminal } from "../terminal.ts";
 import { type NodeFlags, withNode } from "./find-node.ts";

@@ -2,8 +2,8 @@
 import Database from "better-sqlite3";
 import { foldCase } from "../../../core/crdt/parse-schema.ts";
 import { catalogSchema } from "../../catalog/schema.ts";
-import type { Db } from "../../store/file/db.ts";
-import { formatRefusal, type SchemaObject, splitSchema } from "../../store/sql/schema-source.ts";
+import type { Db } from "../../sqlite/db.ts";
+import { formatRefusal, type SchemaObject, splitSchema } from "../../sqlite/text/schema-source.ts";
 import { CliError, exitCodes } from "../exit-codes.ts";
 
 export interface Column {

@@ -10,7 +10,7 @@ import {
   type SchemaSource,
   splitSchema,
   statementAt,
-} from "../../store/sql/schema-source.ts";
+} from "../../sqlite/text/schema-source.ts";
 
 /** Further refusals would only be repetitive. */
 const maxReported = 50;

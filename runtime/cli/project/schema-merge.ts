@@ -19,7 +19,7 @@ import {
   type SchemaObject,
   splitSchema,
   targetOf,
-} from "../../store/sql/schema-source.ts";
+} from "../../sqlite/text/schema-source.ts";
 import { CliError, exitCodes } from "../exit-codes.ts";
 import { errorAt } from "../shell/error-place.ts";
 import { objectsOf } from "../shell/schema-draft.ts";

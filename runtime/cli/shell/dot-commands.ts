@@ -7,7 +7,7 @@ import { ownValue } from "../../../core/base/own-value.ts";
 import { foldCase } from "../../../core/crdt/parse-schema.ts";
 import { catalogSchema } from "../../catalog/schema.ts";
 import { shownLine } from "../../observe/terminal-escape.ts";
-import { ownPrefix, type SchemaObject, targetOf } from "../../store/sql/schema-source.ts";
+import { ownPrefix, type SchemaObject, targetOf } from "../../sqlite/text/schema-source.ts";
 import { add as addImport } from "../commands/import.ts";
 import { modes } from "../commands/sql.ts";
 import { CliError, exitCodes, usageError } from "../exit-codes.ts";

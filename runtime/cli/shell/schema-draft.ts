@@ -8,9 +8,9 @@ import { withIds } from "../../../core/crdt/schema-text.ts";
 import { tokenize } from "../../../core/crdt/sql-tokens.ts";
 import type { SchemaFile } from "../../client/client.ts";
 import { addAsides, addConflicts, addCorrosionViews } from "../../rights/own-tables.ts";
-import { isPunctuation, isWord } from "../../store/sql/quoting.ts";
-import { type SchemaObject, splitSchema } from "../../store/sql/schema-source.ts";
-import { firstWord } from "../../store/sql/sql-text.ts";
+import { isPunctuation, isWord } from "../../sqlite/text/quoting.ts";
+import { type SchemaObject, splitSchema } from "../../sqlite/text/schema-source.ts";
+import { firstWord } from "../../sqlite/text/sql-text.ts";
 import { CliError, exitCodes } from "../exit-codes.ts";
 
 interface Drafted extends Pick<SchemaObject, "kind" | "name" | "local" | "sql"> {

@@ -4,8 +4,8 @@
  */
 import { SchemaError } from "../../../core/crdt/sql-tokens.ts";
 import { type PatinaClient, PatinaError, type Value } from "../../client/client.ts";
-import { isWriteVerb } from "../../store/sql/refused-statements.ts";
-import { eachPart, firstWord } from "../../store/sql/sql-text.ts";
+import { isWriteVerb } from "../../sqlite/text/refused-statements.ts";
+import { eachPart, firstWord } from "../../sqlite/text/sql-text.ts";
 import { CliError, exitCodes } from "../exit-codes.ts";
 import { formatDuration, plural } from "../format.ts";
 import { exitCodeOf, hintOf } from "../node/find-node.ts";

@@ -7,7 +7,7 @@ import { foldCase } from "../../../core/crdt/parse-schema.ts";
 import type { LiveSubscription, RowUpdate, UpdateSink } from "../../service/live.ts";
 import { type NodeService, ServiceError, type TableChange } from "../../service/node-service.ts";
 import { rowText } from "../../service/value-text.ts";
-import { splitSchema } from "../../store/sql/schema-source.ts";
+import { splitSchema } from "../../sqlite/text/schema-source.ts";
 import { hints } from "../../service/hints.ts";
 
 /** The updates kept per table: at least this many, at most twice as many. */

@@ -2,8 +2,8 @@
 import Database from "better-sqlite3";
 import { foldCase } from "../../../core/crdt/parse-schema.ts";
 import { constantOf } from "../../store/schema/expression-defaults.ts";
-import { isWord, quoteName, quoteText } from "../../store/sql/quoting.ts";
-import type { SchemaObject } from "../../store/sql/schema-source.ts";
+import { isWord, quoteName, quoteText } from "../../sqlite/text/quoting.ts";
+import type { SchemaObject } from "../../sqlite/text/schema-source.ts";
 import { type Constraint, constraintsOf, objectsOf } from "../constraints.ts";
 import { modifierOfDeclared, type PgType, typeOfDeclared } from "../types/types.ts";
 

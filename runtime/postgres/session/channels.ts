@@ -4,7 +4,7 @@ import type { ClientService } from "../../service/client-service.ts";
 import type { RowUpdate } from "../../service/live.ts";
 import { ServiceError } from "../../service/node-service.ts";
 import type { Caller } from "../../service/permissions.ts";
-import { quoteName } from "../../store/sql/quoting.ts";
+import { quoteName } from "../../sqlite/text/quoting.ts";
 import { PgError, toPgError } from "../errors.ts";
 import type { Connection } from "../wire/connection.ts";
 import { Outbox } from "../wire/outbox.ts";

@@ -1,7 +1,7 @@
 /** How a listener reads a client's text: as PostgreSQL's SQL, which is translated, or as SQLite's, which is not. */
 import type { PgConfig } from "../../config/node-config.ts";
 import { ServiceError } from "../../service/node-service.ts";
-import { eachPart, firstWord } from "../../store/sql/sql-text.ts";
+import { eachPart, firstWord } from "../../sqlite/text/sql-text.ts";
 import { PgError } from "../errors.ts";
 import type { Query, Translated } from "../sql/statement.ts";
 import { type PgType, typeOfDeclared, typeOfOid, types } from "../types/types.ts";

@@ -1,6 +1,6 @@
 /** Conversions between types, by PostgreSQL's rules for when each is allowed. SQLite's own CAST never fails. */
 import type { TypeName } from "libpg-query";
-import type { PgFunctionName } from "../../pg-values/functions.ts";
+import type { PgFunctionName } from "../../sqlite/pg-values/functions.ts";
 import { PgError } from "../errors.ts";
 import { typeNamed as knownType } from "../types/types.ts";
 import type { Context } from "./context.ts";

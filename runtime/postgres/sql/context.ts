@@ -1,11 +1,11 @@
 /** The state of one statement's translation: its parameters, the values to bind, and the rights that it needs. */
 import type { Node, SelectStmt } from "libpg-query";
 import { isReal, type Value } from "../../../core/crdt/value.ts";
-import { type PgFunctionName, pgFunctions } from "../../pg-values/functions.ts";
+import { type PgFunctionName, pgFunctions } from "../../sqlite/pg-values/functions.ts";
 import type { Statement } from "../../service/node-service.ts";
-import { fromSqlExact, toSqlExact } from "../../store/file/sql-value.ts";
-import { quoteText } from "../../store/sql/quoting.ts";
-import { maxVariables } from "../../store/sql/sql-text.ts";
+import { fromSqlExact, toSqlExact } from "../../sqlite/sql-value.ts";
+import { quoteText } from "../../sqlite/text/quoting.ts";
+import { maxVariables } from "../../sqlite/text/sql-text.ts";
 import { PgError } from "../errors.ts";
 import type { Relation, Right } from "./relations.ts";
 import type { Rows, Scope } from "./scope.ts";

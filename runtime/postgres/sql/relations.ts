@@ -1,12 +1,12 @@
 /** The tables and views of the node's schema, read on demand from an empty copy of it. */
 import Database from "better-sqlite3";
 import { foldCase } from "../../../core/crdt/parse-schema.ts";
-import type { Modifier } from "../../pg-values/modifiers.ts";
+import type { Modifier } from "../../sqlite/pg-values/modifiers.ts";
 import type { Principal } from "../../rights/authenticator.ts";
 import { whyDenied } from "../../rights/rights.ts";
 import { SqlInspector } from "../../rights/sql-inspector.ts";
-import { quoteName } from "../../store/sql/quoting.ts";
-import { ownPrefix } from "../../store/sql/schema-source.ts";
+import { quoteName } from "../../sqlite/text/quoting.ts";
+import { ownPrefix } from "../../sqlite/text/schema-source.ts";
 import { PgError } from "../errors.ts";
 import { modifierOfDeclared, typeOfDeclared } from "../types/types.ts";
 import type { Type } from "./typed.ts";

@@ -1,6 +1,6 @@
 /** Translated expressions, and what is known about their types. */
 import type { Value } from "../../../core/crdt/value.ts";
-import { decimalOf } from "../../pg-values/numbers.ts";
+import { decimalOf } from "../../sqlite/pg-values/numbers.ts";
 import { numericWithScale, type PgType, typeNamed } from "../types/types.ts";
 import type { SessionFacts } from "./statement.ts";
 

@@ -1,13 +1,13 @@
 /** The binary format of each type, as PostgreSQL's send and receive functions have it. All numbers are big-endian. */
-import { elementsOf, oneDimensionOnly, storedArray } from "../../pg-values/arrays.ts";
-import { intervalText, parseInterval } from "../../pg-values/intervals.ts";
+import { elementsOf, oneDimensionOnly, storedArray } from "../../sqlite/pg-values/arrays.ts";
+import { intervalText, parseInterval } from "../../sqlite/pg-values/intervals.ts";
 import {
   type Decimal,
   decimalOf,
   type IntegerType,
   parseNumeric,
   refusedNaN,
-} from "../../pg-values/numbers.ts";
+} from "../../sqlite/pg-values/numbers.ts";
 import {
   booleanOf,
   bytesOf,
@@ -20,7 +20,7 @@ import {
   type TextForm,
   textForms,
   textOf,
-} from "../../pg-values/text-forms.ts";
+} from "../../sqlite/pg-values/text-forms.ts";
 import {
   clockText,
   dateOf,
@@ -29,7 +29,7 @@ import {
   floorTo,
   parseTime,
   timestampText,
-} from "../../pg-values/times.ts";
+} from "../../sqlite/pg-values/times.ts";
 import { PgError } from "../errors.ts";
 
 export interface BinaryForm {

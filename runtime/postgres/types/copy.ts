@@ -1,6 +1,6 @@
 /** The three formats of COPY. Input may be cut anywhere, and each byte of it is scanned a fixed number of times. */
 import type { Value } from "../../../core/crdt/value.ts";
-import { decodeUtf8 } from "../../pg-values/text-forms.ts";
+import { decodeUtf8 } from "../../sqlite/pg-values/text-forms.ts";
 import { notSupported, PgError } from "../errors.ts";
 import { withLengths } from "./binary-forms.ts";
 import { decodeValue, encodeValue, type PgType } from "./types.ts";

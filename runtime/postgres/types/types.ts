@@ -1,15 +1,15 @@
 /** The PostgreSQL types that a node knows, each with its conversions between the wire and stored values. */
 import type { Value } from "../../../core/crdt/value.ts";
-import { arrayForm } from "../../pg-values/arrays.ts";
-import { fit, type Modifier, modifierOf, withZeros } from "../../pg-values/modifiers.ts";
+import { arrayForm } from "../../sqlite/pg-values/arrays.ts";
+import { fit, type Modifier, modifierOf, withZeros } from "../../sqlite/pg-values/modifiers.ts";
 import {
   decodeUtf8,
   type ScalarName,
   type Stored,
   type TextForm,
   textForms,
-} from "../../pg-values/text-forms.ts";
-import { fromSqlExact, toSqlExact } from "../../store/file/sql-value.ts";
+} from "../../sqlite/pg-values/text-forms.ts";
+import { fromSqlExact, toSqlExact } from "../../sqlite/sql-value.ts";
 import { PgError } from "../errors.ts";
 import { binaryArray, type BinaryForm, binaryForms } from "./binary-forms.ts";
 

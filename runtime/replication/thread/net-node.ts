@@ -35,7 +35,7 @@ import { Unreached } from "./peers/unreached.ts";
 import { explainRefusal } from "./peers/other-cluster.ts";
 import { answerCall, type Reply } from "../../process/rpc.ts";
 import { assert } from "../../../core/base/assert.ts";
-import { afterDamage } from "../../store/file/store-error.ts";
+import { afterDamage } from "../../sqlite/store-error.ts";
 
 export type OpenTransport = (options: TransportOptions) => Promise<Transport>;
 

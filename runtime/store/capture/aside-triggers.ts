@@ -5,13 +5,17 @@
  */
 import { foldCase, parseSchema } from "../../../core/crdt/parse-schema.ts";
 import { tokenize } from "../../../core/crdt/sql-tokens.ts";
-import type { Db } from "../file/db.ts";
+import type { Db } from "../../sqlite/db.ts";
 import { storedSchema } from "../file/stored-statements.ts";
-import { isPunctuation, isWord, quoteName } from "../sql/quoting.ts";
-import type { SchemaObject } from "../sql/schema-source.ts";
-import { type Edit, edited } from "../sql/sql-edits.ts";
-import { readTrigger, type TriggerStatement, type TriggerText } from "../sql/trigger-text.ts";
-import { guardedTrigger } from "../sql/user-trigger.ts";
+import { isPunctuation, isWord, quoteName } from "../../sqlite/text/quoting.ts";
+import type { SchemaObject } from "../../sqlite/text/schema-source.ts";
+import { type Edit, edited } from "../../sqlite/text/sql-edits.ts";
+import {
+  readTrigger,
+  type TriggerStatement,
+  type TriggerText,
+} from "../../sqlite/text/trigger-text.ts";
+import { guardedTrigger } from "../../sqlite/text/user-trigger.ts";
 import { tablesFiringTriggers } from "../tables/reentrant-tables.ts";
 import { askInTrigger, keyedTables } from "../tables/keyless-insert.ts";
 import { asideNameOf, type TablePlan } from "../tables/table-plan.ts";

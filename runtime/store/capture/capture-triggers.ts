@@ -2,7 +2,7 @@
  * Builds the SQL of the triggers that report changed rows to `capture.ts`, and of those that refuse writes from other
  * connections.
  */
-import { quoteName, quoteText } from "../sql/quoting.ts";
+import { quoteName, quoteText } from "../../sqlite/text/quoting.ts";
 import type { Affinity } from "../../../core/crdt/schema.ts";
 import type { CapturedKind } from "./capture.ts";
 import { rowidName, rowidNames } from "../tables/rowid-clocks.ts";

@@ -19,9 +19,9 @@ import {
   triggerNames,
   triggersOf,
 } from "./capture-triggers.ts";
-import type { Db } from "../file/db.ts";
+import type { Db } from "../../sqlite/db.ts";
 import { KeysAside } from "./keys-aside.ts";
-import { isAmbiguous, notUtf8 } from "../file/sql-value.ts";
+import { isAmbiguous, notUtf8 } from "../../sqlite/sql-value.ts";
 import type { TablePlan } from "../tables/table-plan.ts";
 import { TriggerFrames } from "./trigger-frames.ts";
 

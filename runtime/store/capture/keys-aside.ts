@@ -7,11 +7,15 @@ import { encodeKeyText } from "../../../core/crdt/key.ts";
 import { OpError } from "../../../core/crdt/op-values.ts";
 import { foldCase } from "../../../core/crdt/parse-schema.ts";
 import { tokenize } from "../../../core/crdt/sql-tokens.ts";
-import type { Db } from "../file/db.ts";
+import type { Db } from "../../sqlite/db.ts";
 import { storedSchema } from "../file/stored-statements.ts";
-import { type InsertConflict, insertConflict, type OnConflict } from "../sql/insert-conflict.ts";
-import { isWord, quoteName } from "../sql/quoting.ts";
-import { readTrigger } from "../sql/trigger-text.ts";
+import {
+  type InsertConflict,
+  insertConflict,
+  type OnConflict,
+} from "../../sqlite/text/insert-conflict.ts";
+import { isWord, quoteName } from "../../sqlite/text/quoting.ts";
+import { readTrigger } from "../../sqlite/text/trigger-text.ts";
 import { isRefusedSql } from "../tables/reasons.ts";
 import { asideNameOf, type TablePlan } from "../tables/table-plan.ts";
 import type { UniqueIndex } from "../tables/unique-index.ts";

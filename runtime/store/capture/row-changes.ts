@@ -8,7 +8,7 @@ import { encodeKeyText, normaliseKey } from "../../../core/crdt/key.ts";
 import type { Affinity } from "../../../core/crdt/schema.ts";
 import type { Value } from "../../../core/crdt/value.ts";
 import type { CapturedChanges, CapturedStream } from "./capture.ts";
-import { fromSql, fromSqlExact, type SqlValue } from "../file/sql-value.ts";
+import { fromSql, fromSqlExact, type SqlValue } from "../../sqlite/sql-value.ts";
 import { rowidOf } from "../tables/rowid-clocks.ts";
 import type { TablePlan } from "../tables/table-plan.ts";
 

@@ -3,7 +3,7 @@
  * REPLACE removes. This connection has `recursive_triggers` on so that those rows are captured; this class cancels the
  * setting's other effects. Each trigger reports when it runs, and which of its statements (`user-trigger.ts`).
  */
-import type { Db } from "../file/db.ts";
+import type { Db } from "../../sqlite/db.ts";
 
 interface Frame {
   readonly trigger: string;

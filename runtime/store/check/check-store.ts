@@ -8,14 +8,14 @@ import { addRow, type Row } from "../../../core/crdt/row.ts";
 import { StateSum } from "../../../core/crdt/state-hash.ts";
 import { decodeChanges } from "../../../core/wire/changes.ts";
 import { causalLengthOf } from "../clocks/clock-cell.ts";
-import type { Db } from "../file/db.ts";
+import type { Db } from "../../sqlite/db.ts";
 import { quickCheck } from "../file/quick-check.ts";
 import type { Engine } from "../engine/engine.ts";
 import { KeyRange } from "../merge/key-range.ts";
 import type { LogOrigin } from "../log/log-origin.ts";
 import { describeKey } from "../tables/row-table.ts";
 import type { TablePlan } from "../tables/table-plan.ts";
-import { findingOf } from "../file/store-error.ts";
+import { findingOf } from "../../sqlite/store-error.ts";
 
 export interface Problem {
   /** The part of the store affected: a user table, or one of the store's own. */

@@ -2,7 +2,7 @@
  * Scans the log for undetected damage, a little at a time. Checks that every version still referenced exists and that
  * its content is intact. Table contents need no scrub: they are compared with peers by digest. Changes nothing.
  */
-import { CorruptionError, findingOf, InconsistencyError } from "../file/store-error.ts";
+import { CorruptionError, findingOf, InconsistencyError } from "../../sqlite/store-error.ts";
 import type { Engine } from "../engine/engine.ts";
 
 /** The limit on messages per pass; more would add nothing. */

@@ -9,7 +9,7 @@
  * - a blob for a live row with counters: the same, then for each counter its slot + 1, its base, and (log row, total)
  *   for each actor. A 0 ends the counters.
  */
-import { InconsistencyError } from "../file/store-error.ts";
+import { InconsistencyError } from "../../sqlite/store-error.ts";
 import { assert } from "../../../core/base/assert.ts";
 import { emptyList } from "../../../core/base/arrays.ts";
 import { type Counter, counterValue } from "../../../core/crdt/policies.ts";

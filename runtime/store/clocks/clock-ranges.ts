@@ -4,10 +4,10 @@
  * −1 if those deleted them. A table's spans do not overlap. A clock in the clock table overrides the span for its row,
  * so changing one row splits no span.
  */
-import { InconsistencyError } from "../file/store-error.ts";
+import { InconsistencyError } from "../../sqlite/store-error.ts";
 import type { Affinity } from "../../../core/crdt/schema.ts";
 import type { ClockCell } from "./clock-cell.ts";
-import type { StatementCache } from "../file/db.ts";
+import type { StatementCache } from "../../sqlite/db.ts";
 import type { Value } from "../../../core/crdt/value.ts";
 import { mark } from "../../process/marks.ts";
 

@@ -4,7 +4,7 @@
  */
 import { createHash } from "node:crypto";
 import { closeSync, openSync, readSync, writeSync } from "node:fs";
-import type { Db } from "../file/db.ts";
+import type { Db } from "../../sqlite/db.ts";
 
 const table = "patina_backup_checksum";
 /** The checksum field holds SQLite's file change counter, then the digest, both in hex. */

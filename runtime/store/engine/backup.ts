@@ -15,7 +15,7 @@ import {
 } from "node:fs";
 import { dirname } from "node:path";
 import Database from "better-sqlite3";
-import type { Db } from "../file/db.ts";
+import type { Db } from "../../sqlite/db.ts";
 import { quickCheck } from "../file/quick-check.ts";
 import {
   busyTimeoutMs,
@@ -34,7 +34,7 @@ import {
 } from "./backup-origin.ts";
 import { copyMode } from "./backup-access.ts";
 import { dropChecksum, verifyChecksum, writeChecksum } from "./backup-checksum.ts";
-import { afterDamage } from "../file/store-error.ts";
+import { afterDamage } from "../../sqlite/store-error.ts";
 
 export interface Copied {
   readonly bytes: number;

@@ -2,7 +2,7 @@
  * `patina_began`: when the database was last empty (CT14). It is stored in the file, so that snapshots and backups have
  * the age of their data.
  */
-import type { Db } from "../file/db.ts";
+import type { Db } from "../../sqlite/db.ts";
 
 /** 0 if an earlier release filled the database. */
 export function readBeganMs(db: Db): number {

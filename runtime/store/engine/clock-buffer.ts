@@ -4,7 +4,7 @@
  * span. A transaction that changes many clocks, or those of neighbouring existing rows, writes them to the tables
  * directly.
  */
-import { placeholders } from "../file/db.ts";
+import { placeholders } from "../../sqlite/db.ts";
 import { type ClockEntry, type RowKey } from "../clocks/clock-index.ts";
 import { causalLengthOf, type ClockCell } from "../clocks/clock-cell.ts";
 import {
@@ -18,7 +18,7 @@ import { ClockWriter } from "./clock-table.ts";
 import { encodeKeyText } from "../../../core/crdt/key.ts";
 import type { Value } from "../../../core/crdt/value.ts";
 import type { BufferedClock } from "../clocks/clock-index.ts";
-import type { StatementCache } from "../file/db.ts";
+import type { StatementCache } from "../../sqlite/db.ts";
 import type { TablePlan } from "../tables/table-plan.ts";
 import { mark } from "../../process/marks.ts";
 

@@ -1,7 +1,7 @@
 /** Reads and writes the clocks of one table in batches: most of a statement's cost is the call itself. */
 import { type RowKey } from "../clocks/clock-index.ts";
 import { assert } from "../../../core/base/assert.ts";
-import { type SqlValue, toSql } from "../file/sql-value.ts";
+import { type SqlValue, toSql } from "../../sqlite/sql-value.ts";
 import type { ClockCell } from "../clocks/clock-cell.ts";
 import {
   allOfThem,
@@ -14,7 +14,7 @@ import {
   writeRange,
   type ClockTable,
 } from "../clocks/clock-ranges.ts";
-import { allWith, runWith, type StatementCache, placeholders } from "../file/db.ts";
+import { allWith, runWith, type StatementCache, placeholders } from "../../sqlite/db.ts";
 import { rowidName, rowidOf } from "../tables/rowid-clocks.ts";
 import type { TablePlan } from "../tables/table-plan.ts";
 import type { Value } from "../../../core/crdt/value.ts";

@@ -7,7 +7,7 @@ import { IntervalSet } from "../../../core/base/interval-set.ts";
 import type { Origin } from "../../../core/crdt/origin.ts";
 import type { TableSchema } from "../../../core/crdt/schema.ts";
 import { allStable, type Collection, nothingCollected } from "../../../core/node/collection.ts";
-import type { Db, StatementCache } from "../file/db.ts";
+import type { Db, StatementCache } from "../../sqlite/db.ts";
 import { collectedLayout } from "./layout.ts";
 
 export class Collected {

@@ -15,7 +15,7 @@ import type { Chunk, StoreSummary } from "../../../core/node/store.ts";
 import { type ActorLog, ActorTable, loadActors, saveActor } from "../log/actor-table.ts";
 import type { Capture } from "../capture/capture.ts";
 import type { ClockCell } from "../clocks/clock-cell.ts";
-import { type Db, StatementCache } from "../file/db.ts";
+import { type Db, StatementCache } from "../../sqlite/db.ts";
 import { decodeRedoRecord, encodeRedoRecord, type RedoRecord } from "./redo-record.ts";
 import { IndexKeeping } from "../tables/index-keeping.ts";
 import { ChangeFeed } from "../tables/change-feed.ts";

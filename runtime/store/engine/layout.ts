@@ -36,9 +36,9 @@
  * - `patina_span`: clocks of many consecutive rows as one row (`clock-ranges.ts`). `n`: their table.
  */
 
-import { quoteName } from "../sql/quoting.ts";
+import { quoteName } from "../../sqlite/text/quoting.ts";
 import { guardsOf } from "../capture/capture-triggers.ts";
-import { type Db, StatementCache } from "../file/db.ts";
+import { type Db, StatementCache } from "../../sqlite/db.ts";
 import { arrivalLogTable } from "../log/arrival-log.ts";
 import { insertLogTable } from "../log/insert-log.ts";
 import { RefCounts } from "../log/ref-counts.ts";

@@ -1,8 +1,8 @@
 /** `patina_left_out`: the writes that this node could not bring into the cluster when it was rebuilt. */
 import type { Value } from "../../../core/crdt/value.ts";
 import type { LeftOut, NamedValues } from "../../../core/node/left-out.ts";
-import type { Db, StatementCache } from "../file/db.ts";
-import { leftOutColumns, leftOutTable } from "../sql/left-out-columns.ts";
+import type { Db, StatementCache } from "../../sqlite/db.ts";
+import { leftOutColumns, leftOutTable } from "../../sqlite/text/left-out-columns.ts";
 
 export const leftOutTableSql = `CREATE TABLE IF NOT EXISTS ${leftOutTable} (id INTEGER PRIMARY KEY, ${leftOutColumns});`;
 

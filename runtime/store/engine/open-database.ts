@@ -1,10 +1,10 @@
 /** Opens the file: checks that it is Patina's, sets its pragmas, and locks out other writers. */
 import { existsSync, statSync } from "node:fs";
 import Database from "better-sqlite3";
-import { addPgFunctions } from "../../pg-values/functions.ts";
+import { addPgFunctions } from "../../sqlite/pg-values/functions.ts";
 import type { ActorId, NodeId } from "../../../core/base/ids.ts";
-import type { Db } from "../file/db.ts";
-import { storeError } from "../file/store-error.ts";
+import type { Db } from "../../sqlite/db.ts";
+import { storeError } from "../../sqlite/store-error.ts";
 import { syncFile } from "../file/sync.ts";
 import { insertLogTable } from "../log/insert-log.ts";
 import {

@@ -10,7 +10,7 @@
 import { closeSync, fstatSync, openSync, readSync } from "node:fs";
 import { endianness } from "node:os";
 import Database from "better-sqlite3";
-import type { Db } from "../file/db.ts";
+import type { Db } from "../../sqlite/db.ts";
 import { busyTimeoutMs, checkLayout, toOpenError, checkDatabaseFile } from "./open-database.ts";
 import { thresholds } from "../../process/thresholds.ts";
 

@@ -2,7 +2,7 @@
  * Marks a restored database that has not accepted its schema files yet. The flag of a backup is cleared at the first
  * start, but the node may be restarted before the cluster's schema has reached it.
  */
-import type { Db } from "../file/db.ts";
+import type { Db } from "../../sqlite/db.ts";
 
 export function hasRestoredMark(db: Db): boolean {
   const there = db.prepare("SELECT 1 FROM sqlite_schema WHERE name = 'patina_restored'");

@@ -4,8 +4,8 @@
  * entries per index are read, which takes milliseconds at any size. The store's own tables get no statistics: its
  * statements use keys, and their plans must not change.
  */
-import { quoteName, quoteText } from "../sql/quoting.ts";
-import type { Db } from "../file/db.ts";
+import { quoteName, quoteText } from "../../sqlite/text/quoting.ts";
+import type { Db } from "../../sqlite/db.ts";
 import type { Engine } from "./engine.ts";
 import { rowidName } from "../tables/rowid-clocks.ts";
 

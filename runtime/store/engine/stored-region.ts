@@ -4,7 +4,7 @@
  */
 import type { ActorId } from "../../../core/base/ids.ts";
 import { isOfRegion, markOf, type RegionMark, regionalAuthor } from "../../../core/node/region.ts";
-import type { Db, StatementCache } from "../file/db.ts";
+import type { Db, StatementCache } from "../../sqlite/db.ts";
 import { collectedLayout } from "./layout.ts";
 
 export class StoredRegion {

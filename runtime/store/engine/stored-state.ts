@@ -1,7 +1,7 @@
 /** Reads and writes the rows of `patina_state` and related tables. */
 import type { ActorId, NodeId } from "../../../core/base/ids.ts";
 import type { ClockState } from "../../../core/clock/hybrid-clock.ts";
-import type { StatementCache } from "../file/db.ts";
+import type { StatementCache } from "../../sqlite/db.ts";
 
 export interface StoredState {
   readonly actor: ActorId;

@@ -1,6 +1,6 @@
 /** Backs up a file from an older release before upgrading it, so that a downgrade stays possible. */
 import { rmSync, statSync } from "node:fs";
-import type { Db } from "../file/db.ts";
+import type { Db } from "../../sqlite/db.ts";
 import { requireFreeSpace } from "../file/disk-space.ts";
 import { backupFrom } from "./backup.ts";
 

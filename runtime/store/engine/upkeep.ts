@@ -3,7 +3,7 @@
  * between two transactions.
  */
 import { statSync } from "node:fs";
-import type { Db } from "../file/db.ts";
+import type { Db } from "../../sqlite/db.ts";
 import { busyTimeoutMs } from "./open-database.ts";
 import { mark } from "../../process/marks.ts";
 

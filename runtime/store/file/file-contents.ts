@@ -1,8 +1,8 @@
 /** Reads a node's file as any SQLite tool would, so that simulated or real nodes can be compared with each other. */
-import { quoteName, quoteText } from "../sql/quoting.ts";
+import { quoteName, quoteText } from "../../sqlite/text/quoting.ts";
 import Database from "better-sqlite3";
-import type { Db } from "./db.ts";
-import { classOfCode } from "./error-class.ts";
+import type { Db } from "../../sqlite/db.ts";
+import { classOfCode } from "../../sqlite/error-class.ts";
 
 export interface FileLook {
   /** By replicated table: its rows, each with the storage class and the exact value of every column. */

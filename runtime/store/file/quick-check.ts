@@ -1,5 +1,5 @@
 /** Runs SQLite's `quick_check` on the pages of a file. */
-import type { Db } from "./db.ts";
+import type { Db } from "../../sqlite/db.ts";
 
 /**
  * Returns at most `most` problems, or none if the file is intact. Ignores CHECK violations: after a merge they are

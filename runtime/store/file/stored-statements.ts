@@ -1,7 +1,7 @@
 /** A database's schema, as the statements that recreate it. */
 import { takeApart } from "../../../core/crdt/schema-text.ts";
-import type { Statement } from "./db.ts";
-import { type SchemaObject, splitSchema } from "../sql/schema-source.ts";
+import type { Statement } from "../../sqlite/db.ts";
+import { type SchemaObject, splitSchema } from "../../sqlite/text/schema-source.ts";
 
 const order = ["table", "index", "virtual", "view", "trigger"];
 

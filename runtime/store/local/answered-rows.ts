@@ -1,8 +1,8 @@
 /** Collects the result rows of a transaction's statements, from RETURNING or SELECT. */
 import { OpError } from "../../../core/crdt/op-values.ts";
 import type { Value } from "../../../core/crdt/value.ts";
-import type { Statement } from "../file/db.ts";
-import { fromSqlExact } from "../file/sql-value.ts";
+import type { Statement } from "../../sqlite/db.ts";
+import { fromSqlExact } from "../../sqlite/sql-value.ts";
 
 export interface AnsweredRows {
   readonly columns: readonly string[];

@@ -2,7 +2,7 @@
 import { encodeKeyText } from "../../../core/crdt/key.ts";
 import type { Capture } from "../capture/capture.ts";
 import { readKey } from "../capture/row-changes.ts";
-import type { SqlValue } from "../file/sql-value.ts";
+import type { SqlValue } from "../../sqlite/sql-value.ts";
 import type { TablePlan } from "../tables/table-plan.ts";
 
 type Raw = readonly SqlValue[];

@@ -1,5 +1,5 @@
 /** Rewrites an UPDATE, DELETE or upsert of a table to run on that table's aside rows. */
-import { isPunctuation, isWord, quoteName } from "../sql/quoting.ts";
+import { isPunctuation, isWord, quoteName } from "../../sqlite/text/quoting.ts";
 import { foldCase } from "../../../core/crdt/parse-schema.ts";
 import type { Token } from "../../../core/crdt/sql-tokens.ts";
 import { mainVerb } from "../tables/keyless-insert.ts";
@@ -8,8 +8,8 @@ import {
   type InsertConflict,
   insertConflict,
   type OnConflict,
-} from "../sql/insert-conflict.ts";
-import { type Edit, edited } from "../sql/sql-edits.ts";
+} from "../../sqlite/text/insert-conflict.ts";
+import { type Edit, edited } from "../../sqlite/text/sql-edits.ts";
 import { asideNameOf, type TablePlan } from "../tables/table-plan.ts";
 
 export interface AsideStatement {

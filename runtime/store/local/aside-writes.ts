@@ -6,13 +6,13 @@
  * An aside row that a statement changes must meet all constraints, except the UNIQUE constraint that it has already
  * lost and anything that it violated before.
  */
-import { quoteName } from "../sql/quoting.ts";
+import { quoteName } from "../../sqlite/text/quoting.ts";
 import { foldCase } from "../../../core/crdt/parse-schema.ts";
 import { encodeKeyText } from "../../../core/crdt/key.ts";
 import { OpError } from "../../../core/crdt/op-values.ts";
 import type { AsideStatement } from "./aside-statement.ts";
 import type { Capture } from "../capture/capture.ts";
-import type { Statement } from "../file/db.ts";
+import type { Statement } from "../../sqlite/db.ts";
 import type { Engine } from "../engine/engine.ts";
 import { takenAside } from "../capture/keys-aside.ts";
 import { readKey } from "../capture/row-changes.ts";
@@ -22,8 +22,8 @@ import type { Value } from "../../../core/crdt/value.ts";
 import { asideRowsHint, referenceHint, restrictHint } from "./reference-hint.ts";
 import { IgnoredRows } from "./ignored-rows.ts";
 import { type Reference, References } from "./references.ts";
-import type { SqlValue } from "../file/sql-value.ts";
-import { isAboutRow } from "../file/store-error.ts";
+import type { SqlValue } from "../../sqlite/sql-value.ts";
+import { isAboutRow } from "../../sqlite/store-error.ts";
 import { asideNameOf, type TablePlan } from "../tables/table-plan.ts";
 
 type Raw = readonly SqlValue[];

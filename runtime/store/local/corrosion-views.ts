@@ -4,7 +4,7 @@
  * places, since unfolded ones are only in the log (`engine/layout.ts`).
  */
 import { IntervalSet } from "../../../core/base/interval-set.ts";
-import type { Db } from "../file/db.ts";
+import type { Db } from "../../sqlite/db.ts";
 import { decodeRanges } from "../log/actor-table.ts";
 
 const columnsOf = {

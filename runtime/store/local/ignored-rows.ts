@@ -3,9 +3,9 @@
  * that a change to it is invalid. When this is found out afterwards, the statement is rolled back and run again with
  * triggers that skip such rows.
  */
-import type { Db } from "../file/db.ts";
-import type { SqlValue } from "../file/sql-value.ts";
-import { quoteName } from "../sql/quoting.ts";
+import type { Db } from "../../sqlite/db.ts";
+import type { SqlValue } from "../../sqlite/sql-value.ts";
+import { quoteName } from "../../sqlite/text/quoting.ts";
 import { asideNameOf, type TablePlan } from "../tables/table-plan.ts";
 import { textOf } from "./aside-moves.ts";
 

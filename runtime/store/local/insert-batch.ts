@@ -8,9 +8,15 @@ import { assert } from "../../../core/base/assert.ts";
 import { foldCase } from "../../../core/crdt/parse-schema.ts";
 import type { Value } from "../../../core/crdt/value.ts";
 import type { Capture } from "../capture/capture.ts";
-import { type Db, runWith, type Statement, type StatementCache, placeholders } from "../file/db.ts";
+import {
+  type Db,
+  runWith,
+  type Statement,
+  type StatementCache,
+  placeholders,
+} from "../../sqlite/db.ts";
 import type { PlainInsert } from "./plain-insert.ts";
-import type { SqlValue } from "../file/sql-value.ts";
+import type { SqlValue } from "../../sqlite/sql-value.ts";
 import type { TablePlan } from "../tables/table-plan.ts";
 import { usualThresholds } from "../../process/thresholds.ts";
 import { mark } from "../../process/marks.ts";

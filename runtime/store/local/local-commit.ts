@@ -46,7 +46,7 @@ import {
 import { overwrittenBy, rowBefore } from "./row-before.ts";
 import { placeRows } from "./pending-places.ts";
 import type { RowStore } from "../tables/row-store.ts";
-import { fromSql } from "../file/sql-value.ts";
+import { fromSql } from "../../sqlite/sql-value.ts";
 import type { Affinity } from "../../../core/crdt/schema.ts";
 import type { TablePlan } from "../tables/table-plan.ts";
 

@@ -6,13 +6,13 @@
 import { OpError } from "../../../core/crdt/op-values.ts";
 import type { CommitOutcome } from "../../../core/node/store.ts";
 import type { Capture } from "../capture/capture.ts";
-import type { Db } from "../file/db.ts";
+import type { Db } from "../../sqlite/db.ts";
 import { quickCheck } from "../file/quick-check.ts";
 import type { Engine } from "../engine/engine.ts";
 import { commitChanges } from "./local-commit.ts";
 import { placeFreed } from "../merge/row-places.ts";
-import { classOfCode } from "../file/error-class.ts";
-import { isAboutRow, storeError } from "../file/store-error.ts";
+import { classOfCode } from "../../sqlite/error-class.ts";
+import { isAboutRow, storeError } from "../../sqlite/store-error.ts";
 
 /** The outcome of one member of a group. `threw`: its body threw a non-SQL error, and it was rolled back. */
 export type MemberOutcome = CommitOutcome | { readonly type: "threw"; readonly error: unknown };

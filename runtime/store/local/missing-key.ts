@@ -2,7 +2,7 @@
  * Inserts whose parameters give the whole row except its key: `INSERT INTO t (a) VALUES (?)`, or with NULL as the key.
  * Once a key is supplied, they are plain inserts (`plain-insert.ts`).
  */
-import { quoteName } from "../sql/quoting.ts";
+import { quoteName } from "../../sqlite/text/quoting.ts";
 import { foldCase } from "../../../core/crdt/parse-schema.ts";
 import type { Value } from "../../../core/crdt/value.ts";
 import type { KeyedTable } from "../tables/keyless-insert.ts";

@@ -16,7 +16,7 @@ import { type ClockCell, unpackCell } from "../clocks/clock-cell.ts";
 import type { Engine } from "../engine/engine.ts";
 import type { RowChange } from "../capture/row-changes.ts";
 import type { RowTable } from "../tables/row-table.ts";
-import { notUtf8 } from "../file/sql-value.ts";
+import { notUtf8 } from "../../sqlite/sql-value.ts";
 import type { TablePlan } from "../tables/table-plan.ts";
 
 /** @param cell the row's clock before the transaction. @throws OpError */

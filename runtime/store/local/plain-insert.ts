@@ -3,13 +3,13 @@
  * SQLite need not pass such a row back to the store, which is most of the cost of capturing it; it only confirms the
  * insert.
  */
-import { isPunctuation, isWord } from "../sql/quoting.ts";
+import { isPunctuation, isWord } from "../../sqlite/text/quoting.ts";
 import { foldCase } from "../../../core/crdt/parse-schema.ts";
 import type { Affinity } from "../../../core/crdt/schema.ts";
 import type { Token } from "../../../core/crdt/sql-tokens.ts";
 import type { Value } from "../../../core/crdt/value.ts";
-import type { Statement } from "../file/db.ts";
-import type { SqlValue } from "../file/sql-value.ts";
+import type { Statement } from "../../sqlite/db.ts";
+import type { SqlValue } from "../../sqlite/sql-value.ts";
 import type { TablePlan } from "../tables/table-plan.ts";
 
 /** The parsed form of such a statement. */

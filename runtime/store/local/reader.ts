@@ -3,8 +3,8 @@
  * for writers nor block them.
  */
 import Database from "better-sqlite3";
-import { addPgFunctions } from "../../pg-values/functions.ts";
-import type { Db } from "../file/db.ts";
+import { addPgFunctions } from "../../sqlite/pg-values/functions.ts";
+import type { Db } from "../../sqlite/db.ts";
 import { addCorrosionViews } from "./corrosion-views.ts";
 import { checkRead } from "./local-statement.ts";
 import {

@@ -2,10 +2,10 @@
 import { foldCase } from "../../../core/crdt/parse-schema.ts";
 import type { Capture } from "../capture/capture.ts";
 import type { Engine } from "../engine/engine.ts";
-import { quoteName } from "../sql/quoting.ts";
+import { quoteName } from "../../sqlite/text/quoting.ts";
 import { asideNameOf, type TablePlan } from "../tables/table-plan.ts";
 import type { Reference, References } from "./references.ts";
-import type { SqlValue } from "../file/sql-value.ts";
+import type { SqlValue } from "../../sqlite/sql-value.ts";
 
 type Raw = readonly SqlValue[];
 

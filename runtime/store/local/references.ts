@@ -1,7 +1,7 @@
 /** Foreign keys, by the table that they refer to. */
-import { quoteName } from "../sql/quoting.ts";
+import { quoteName } from "../../sqlite/text/quoting.ts";
 import { foldCase } from "../../../core/crdt/parse-schema.ts";
-import type { Db } from "../file/db.ts";
+import type { Db } from "../../sqlite/db.ts";
 import type { Engine } from "../engine/engine.ts";
 import { asideNameOf, type TablePlan } from "../tables/table-plan.ts";
 

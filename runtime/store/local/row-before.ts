@@ -1,5 +1,5 @@
 /** Reconstructs a row that a local transaction touched as it was before, with its merge metadata. */
-import { InconsistencyError } from "../file/store-error.ts";
+import { InconsistencyError } from "../../sqlite/store-error.ts";
 import type { Hlc } from "../../../core/clock/hlc.ts";
 import { netChange } from "../../../core/crdt/net-change.ts";
 import { Row } from "../../../core/crdt/row.ts";

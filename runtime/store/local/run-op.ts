@@ -1,5 +1,5 @@
 /** Carries out the operations of the Store port as SQL statements, which the capture then sees like any other. */
-import { quoteName } from "../sql/quoting.ts";
+import { quoteName } from "../../sqlite/text/quoting.ts";
 import {
   checkNames,
   dataValue,
@@ -12,7 +12,7 @@ import type { TableRules } from "../../../core/crdt/table-rules.ts";
 import type { Value } from "../../../core/crdt/value.ts";
 import type { Op } from "../../../core/node/store.ts";
 import type { Engine } from "../engine/engine.ts";
-import { type SqlValue, toSql } from "../file/sql-value.ts";
+import { type SqlValue, toSql } from "../../sqlite/sql-value.ts";
 import type { TablePlan } from "../tables/table-plan.ts";
 
 type Columns = Readonly<Record<string, Value>>;

@@ -1,8 +1,8 @@
 /** Reads a table's live rows: all columns, in primary-key order, with exact values. */
-import { quoteName } from "../sql/quoting.ts";
+import { quoteName } from "../../sqlite/text/quoting.ts";
 import type { Value } from "../../../core/crdt/value.ts";
 import type { Engine } from "../engine/engine.ts";
-import { fromSqlExact } from "../file/sql-value.ts";
+import { fromSqlExact } from "../../sqlite/sql-value.ts";
 import type { TablePlan } from "../tables/table-plan.ts";
 
 /** The live rows that a merge has moved aside. */

@@ -3,7 +3,7 @@ import { OpError } from "../../../core/crdt/op-values.ts";
 import { foldCase } from "../../../core/crdt/parse-schema.ts";
 import type { Token } from "../../../core/crdt/sql-tokens.ts";
 import { type AsideStatement, asideStatement } from "./aside-statement.ts";
-import type { Db, Statement } from "../file/db.ts";
+import type { Db, Statement } from "../../sqlite/db.ts";
 import type { Engine } from "../engine/engine.ts";
 import { askForKey, type FindTable, keyedTables, mainVerb } from "../tables/keyless-insert.ts";
 import { nextKeySql } from "../tables/key-runs.ts";
@@ -17,7 +17,7 @@ import { MissingKey } from "./missing-key.ts";
 import { PlainInsert } from "./plain-insert.ts";
 import { columnsInOrder } from "../tables/table-columns.ts";
 import type { TablePlan } from "../tables/table-plan.ts";
-import { changedBy, writtenBy } from "../sql/trigger-text.ts";
+import { changedBy, writtenBy } from "../../sqlite/text/trigger-text.ts";
 import { mayBatch } from "./insert-batch.ts";
 
 export interface Prepared {

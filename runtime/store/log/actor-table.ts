@@ -3,9 +3,9 @@
  * There are few authors and few ranges, so this stays small for any database size. The database refers to authors by
  * small numbers; the first is this node itself.
  */
-import { CorruptionError } from "../file/store-error.ts";
+import { CorruptionError } from "../../sqlite/store-error.ts";
 import { type ActorId, isHexId } from "../../../core/base/ids.ts";
-import type { StatementCache } from "../file/db.ts";
+import type { StatementCache } from "../../sqlite/db.ts";
 import { sumOfHeld } from "./payload.ts";
 import { assert } from "../../../core/base/assert.ts";
 import { IntervalSet } from "../../../core/base/interval-set.ts";

@@ -5,7 +5,7 @@
  */
 import { Reader } from "../../../core/wire/reader.ts";
 import { Writer } from "../../../core/wire/writer.ts";
-import type { StatementCache } from "../file/db.ts";
+import type { StatementCache } from "../../sqlite/db.ts";
 import { readFingerprints, writeFingerprints } from "./insert-log.ts";
 
 /** `at`: the bytes written to the log up to and including this row. */

@@ -8,7 +8,7 @@
  */
 import { Reader } from "../../../core/wire/reader.ts";
 import { Writer } from "../../../core/wire/writer.ts";
-import type { StatementCache } from "../file/db.ts";
+import type { StatementCache } from "../../sqlite/db.ts";
 
 /** A row holds the versions `first` to `last`. In the row with `last` 0, `first` is the first recorded version. */
 export const insertLogTable = `CREATE TABLE IF NOT EXISTS patina_inserted (

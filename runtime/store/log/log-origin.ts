@@ -9,7 +9,7 @@ import type { ActorId } from "../../../core/base/ids.ts";
 import type { Hlc } from "../../../core/clock/hlc.ts";
 import { Origin } from "../../../core/crdt/origin.ts";
 import type { ActorTable } from "./actor-table.ts";
-import type { Db, Statement } from "../file/db.ts";
+import type { Db, Statement } from "../../sqlite/db.ts";
 import { VersionCache } from "./version-cache.ts";
 import type { PackedLog } from "./packed-log.ts";
 import type { Thresholds } from "../../process/thresholds.ts";

@@ -2,7 +2,7 @@
  * Caches pack heads in their encoded form: a few bytes per version, of which a lookup decodes a few dozen. As objects,
  * the same versions would take ten times the memory.
  */
-import { CorruptionError } from "../file/store-error.ts";
+import { CorruptionError } from "../../sqlite/store-error.ts";
 import { assert } from "../../../core/base/assert.ts";
 import { HeadReader, markSize, type PackedVersion } from "./version-pack.ts";
 import { mark } from "../../process/marks.ts";

@@ -2,11 +2,11 @@
  * Stores small versions many to a row in `patina_pack`. A version is first committed as a row of `patina_log`. It moves
  * into a pack with its neighbours once there are enough of them and its effects are folded.
  */
-import { InconsistencyError } from "../file/store-error.ts";
+import { InconsistencyError } from "../../sqlite/store-error.ts";
 import { assert } from "../../../core/base/assert.ts";
 import type { Hlc } from "../../../core/clock/hlc.ts";
 import { Writer } from "../../../core/wire/writer.ts";
-import type { StatementCache } from "../file/db.ts";
+import type { StatementCache } from "../../sqlite/db.ts";
 import { PackEntry, PackIndex } from "./pack-index.ts";
 import { isWholePlain, loadPayload, storePayload } from "./payload.ts";
 import { PackBuffer } from "./pack-buffer.ts";

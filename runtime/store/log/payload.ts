@@ -2,7 +2,7 @@
  * The stored form of chunks. Large payloads are compressed, and each chunk has a checksum over its payload and its
  * metadata columns. Damage on disk is detected on reading, so it is never passed on.
  */
-import { CorruptionError } from "../file/store-error.ts";
+import { CorruptionError } from "../../sqlite/store-error.ts";
 import { constants, crc32, inflateRawSync, zstdCompressSync, zstdDecompressSync } from "node:zlib";
 import { inHeapBytes } from "../../../core/base/slab.ts";
 

@@ -3,9 +3,9 @@
  * transaction overwrites pieces of many versions that are far apart in the log, so the counts are stored densely, in
  * blocks of `patina_live`, and few pages change.
  */
-import { CorruptionError } from "../file/store-error.ts";
+import { CorruptionError } from "../../sqlite/store-error.ts";
 import { assert } from "../../../core/base/assert.ts";
-import type { StatementCache } from "../file/db.ts";
+import type { StatementCache } from "../../sqlite/db.ts";
 
 /** The number of reference counts in one block. Log row `id` is in block `floor(id / 256)`. */
 const idsPerBlock = 256;

@@ -1,10 +1,10 @@
 /** The versions that this store holds with their content: `patina_log`, `patina_pack`, `patina_chunk` and `patina_run`. */
-import { InconsistencyError } from "../file/store-error.ts";
+import { InconsistencyError } from "../../sqlite/store-error.ts";
 import { assert } from "../../../core/base/assert.ts";
 import type { Hlc } from "../../../core/clock/hlc.ts";
 import type { Chunk } from "../../../core/node/store.ts";
 import type { ActorLog } from "./actor-table.ts";
-import type { Statement, StatementCache } from "../file/db.ts";
+import type { Statement, StatementCache } from "../../sqlite/db.ts";
 import type { RefCounts } from "./ref-counts.ts";
 import type { LogOrigin } from "./log-origin.ts";
 import { type PackedLog } from "./packed-log.ts";

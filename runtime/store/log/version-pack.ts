@@ -2,7 +2,7 @@
  * The format of a pack, which stores many small versions in one row: a head that lists them, and their contents
  * concatenated and compressed together. A row of its own would cost a small version several times its size.
  */
-import { CorruptionError } from "../file/store-error.ts";
+import { CorruptionError } from "../../sqlite/store-error.ts";
 import { crc32 } from "node:zlib";
 import { assert } from "../../../core/base/assert.ts";
 import { Reader } from "../../../core/wire/reader.ts";

@@ -15,8 +15,8 @@ import {
   readRanges,
   removeRange,
 } from "../clocks/clock-ranges.ts";
-import { placeholders } from "../file/db.ts";
-import type { SqlValue } from "../file/sql-value.ts";
+import { placeholders } from "../../sqlite/db.ts";
+import type { SqlValue } from "../../sqlite/sql-value.ts";
 import type { TablePlan } from "../tables/table-plan.ts";
 import { mark } from "../../process/marks.ts";
 import { dropEmptySpans } from "../tables/rowid-clocks.ts";

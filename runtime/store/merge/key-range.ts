@@ -1,5 +1,5 @@
 /** Rows of a table by ranges of canonical key bytes: digests of ranges, and rows for repair. */
-import { InconsistencyError } from "../file/store-error.ts";
+import { InconsistencyError } from "../../sqlite/store-error.ts";
 import { decodeKey, encodeKeyText, keyBytes, keyText } from "../../../core/crdt/key.ts";
 import { addRow, Row } from "../../../core/crdt/row.ts";
 import { exportRow } from "../../../core/crdt/row-exchange.ts";
@@ -9,7 +9,13 @@ import type { RangeDigest, RowState } from "../../../core/node/store.ts";
 import { type ClockCell, takeValues, unpackCell } from "../clocks/clock-cell.ts";
 import { type ClockOfKey, maxRangeKey, withRanges } from "../clocks/clock-ranges.ts";
 import type { Engine } from "../engine/engine.ts";
-import { fromSql, fromSqlExact, isAmbiguous, type SqlValue, toSql } from "../file/sql-value.ts";
+import {
+  fromSql,
+  fromSqlExact,
+  isAmbiguous,
+  type SqlValue,
+  toSql,
+} from "../../sqlite/sql-value.ts";
 import type { StoredRow } from "../tables/row-store.ts";
 import { hasNoKeyedClockSql, rowidClockSql } from "../tables/rowid-clocks.ts";
 import { describeKey } from "../tables/row-table.ts";

@@ -12,7 +12,7 @@ import type { Engine } from "../engine/engine.ts";
 import { KeyRange } from "./key-range.ts";
 import type { LogOrigin } from "../log/log-origin.ts";
 import { RowBatch } from "./row-batch.ts";
-import { fromSqlExact } from "../file/sql-value.ts";
+import { fromSqlExact } from "../../sqlite/sql-value.ts";
 import type { TablePlan } from "../tables/table-plan.ts";
 
 const everything = new Uint8Array(0);

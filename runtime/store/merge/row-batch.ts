@@ -28,7 +28,7 @@ import type { LogOrigin } from "../log/log-origin.ts";
 import { MissingAsideTableError, type RowStore } from "../tables/row-store.ts";
 import type { NewRow } from "../tables/row-table.ts";
 import { RowPlaces } from "./row-places.ts";
-import { isAboutRow } from "../file/store-error.ts";
+import { isAboutRow } from "../../sqlite/store-error.ts";
 import type { TablePlan } from "../tables/table-plan.ts";
 import { mark } from "../../process/marks.ts";
 

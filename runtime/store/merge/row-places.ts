@@ -21,8 +21,8 @@ import { equalRows } from "../tables/equal-rows.ts";
 import { inheritRivals, waitingFor } from "../tables/rivals.ts";
 import { MissingAsideTableError, type RowStore } from "../tables/row-store.ts";
 import type { RowTable } from "../tables/row-table.ts";
-import { fromSqlExact, type SqlValue, toSql } from "../file/sql-value.ts";
-import { isAboutRow } from "../file/store-error.ts";
+import { fromSqlExact, type SqlValue, toSql } from "../../sqlite/sql-value.ts";
+import { isAboutRow } from "../../sqlite/store-error.ts";
 import type { TablePlan } from "../tables/table-plan.ts";
 import type { UniqueIndex } from "../tables/unique-index.ts";
 

@@ -17,7 +17,7 @@ import { TableRules } from "../../../core/crdt/table-rules.ts";
 import type { Op, RowState } from "../../../core/node/store.ts";
 import { decodeRowCells } from "../../../core/wire/row-state.ts";
 import type { Engine } from "../engine/engine.ts";
-import type { Db } from "../file/db.ts";
+import type { Db } from "../../sqlite/db.ts";
 import { isTable } from "../tables/rowid-clocks.ts";
 import type { TablePlan } from "../tables/table-plan.ts";
 import { renamed, valuesOf } from "./copy-writer.ts";

@@ -7,7 +7,7 @@ import { type Declared, localKey } from "../../../core/crdt/schema-rows.ts";
 import { takeApart } from "../../../core/crdt/schema-text.ts";
 import { affinityOf, zeroOf } from "../../../core/crdt/affinity.ts";
 import { oneLine } from "../../../core/crdt/sql-tokens.ts";
-import type { Db } from "../file/db.ts";
+import type { Db } from "../../sqlite/db.ts";
 import { storedSchema } from "../file/stored-statements.ts";
 import type { Value } from "../../../core/crdt/value.ts";
 import { literal } from "../schema/aside-schema.ts";
@@ -15,8 +15,12 @@ import { constantOf, defaultClause } from "../schema/expression-defaults.ts";
 import type { LocalUndo, SavedLocal } from "../schema/apply-schema.ts";
 import { dropReaders } from "../schema/rename-stored.ts";
 import { attempt } from "../schema/schema-refusal.ts";
-import { quoteName, quoteText } from "../sql/quoting.ts";
-import { type SchemaObject, type SchemaSource, splitSchema } from "../sql/schema-source.ts";
+import { quoteName, quoteText } from "../../sqlite/text/quoting.ts";
+import {
+  type SchemaObject,
+  type SchemaSource,
+  splitSchema,
+} from "../../sqlite/text/schema-source.ts";
 import { isTable, rowidNames } from "../tables/rowid-clocks.ts";
 
 /** Rows that have no saved value for a restored column, which has no constant default either. */

@@ -12,7 +12,7 @@ import { putTogether, takeApart } from "../../../core/crdt/schema-text.ts";
 import type { TableRules } from "../../../core/crdt/table-rules.ts";
 import { valuesEqual } from "../../../core/crdt/value.ts";
 import type { Engine } from "../engine/engine.ts";
-import type { Db } from "../file/db.ts";
+import type { Db } from "../../sqlite/db.ts";
 import { storedSchema } from "../file/stored-statements.ts";
 import { mergeFromLog } from "../merge/from-log.ts";
 import { KeyRange } from "../merge/key-range.ts";
@@ -25,8 +25,12 @@ import { haveSameKey } from "../schema/rebuilt.ts";
 import { dropReaders, renameTable } from "../schema/rename-stored.ts";
 import { tableDiff } from "../schema/schema-diff.ts";
 import { formatBirths, parseBirths } from "../schema/stored-objects.ts";
-import { quoteName } from "../sql/quoting.ts";
-import { type SchemaObject, type SchemaSource, splitSchema } from "../sql/schema-source.ts";
+import { quoteName } from "../../sqlite/text/quoting.ts";
+import {
+  type SchemaObject,
+  type SchemaSource,
+  splitSchema,
+} from "../../sqlite/text/schema-source.ts";
 import { rowidClockNameOf } from "../tables/rowid-clocks.ts";
 import { asideNameOf, birthsAfter, clockNameOf, type TablePlan } from "../tables/table-plan.ts";
 

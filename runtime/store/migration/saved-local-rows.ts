@@ -5,9 +5,9 @@
 import type { SchemaStep } from "../../../core/crdt/schema-history.ts";
 import type { Declared } from "../../../core/crdt/schema-rows.ts";
 import { restoredBy } from "../../../core/crdt/schema-undo.ts";
-import type { Db } from "../file/db.ts";
+import type { Db } from "../../sqlite/db.ts";
 import { storedSchema } from "../file/stored-statements.ts";
-import { quoteName } from "../sql/quoting.ts";
+import { quoteName } from "../../sqlite/text/quoting.ts";
 import { isTable } from "../tables/rowid-clocks.ts";
 import {
   columnsOf,

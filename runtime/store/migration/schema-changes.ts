@@ -29,7 +29,7 @@ import type {
 import type { Capture } from "../capture/capture.ts";
 import type { Engine } from "../engine/engine.ts";
 import { storedSchema } from "../file/stored-statements.ts";
-import { StoreError } from "../file/store-error.ts";
+import { StoreError } from "../../sqlite/store-error.ts";
 import { holdsAllBefore } from "../merge/merge-versions.ts";
 import {
   type HeldVersion,
@@ -65,7 +65,7 @@ import {
   type SchemaSource,
   splitSchema,
   type SplitSchema,
-} from "../sql/schema-source.ts";
+} from "../../sqlite/text/schema-source.ts";
 import type { TableChanges } from "./table-changes.ts";
 
 /** What `SchemaChanges` needs from the store. */

@@ -13,7 +13,7 @@ import { changeLocalTables } from "./local-tables.ts";
 import { RemadeTables } from "./remade-tables.ts";
 import { renameStored } from "../schema/rename-stored.ts";
 import { renewTriggers } from "../schema/renew-triggers.ts";
-import type { SchemaSource } from "../sql/schema-source.ts";
+import type { SchemaSource } from "../../sqlite/text/schema-source.ts";
 import type { TablePlan } from "../tables/table-plan.ts";
 
 export interface ChangedStore {

@@ -10,7 +10,7 @@ import {
 import { restoredBy } from "../../../core/crdt/schema-undo.ts";
 import type { Engine } from "../engine/engine.ts";
 import { storedSchema } from "../file/stored-statements.ts";
-import type { SchemaSource } from "../sql/schema-source.ts";
+import type { SchemaSource } from "../../sqlite/text/schema-source.ts";
 import {
   droppedIn,
   type Lost,

@@ -4,9 +4,9 @@
  */
 import type { Value } from "../../../core/crdt/value.ts";
 import type { Engine } from "../engine/engine.ts";
-import type { Db } from "../file/db.ts";
-import { fromSqlExact } from "../file/sql-value.ts";
-import { quoteName } from "../sql/quoting.ts";
+import type { Db } from "../../sqlite/db.ts";
+import { fromSqlExact } from "../../sqlite/sql-value.ts";
+import { quoteName } from "../../sqlite/text/quoting.ts";
 import { isTable } from "../tables/rowid-clocks.ts";
 import { asideNameOf, type TablePlan } from "../tables/table-plan.ts";
 import { readRows } from "./copy-writer.ts";

@@ -5,15 +5,15 @@ import { idOf, type TableSchema } from "../../../core/crdt/schema.ts";
 import type { Value } from "../../../core/crdt/value.ts";
 import type { RowChange } from "../../../core/wire/changes.ts";
 import type { Engine } from "../engine/engine.ts";
-import type { Db } from "../file/db.ts";
-import { isAboutRow } from "../file/store-error.ts";
+import type { Db } from "../../sqlite/db.ts";
+import { isAboutRow } from "../../sqlite/store-error.ts";
 import { storedSchema } from "../file/stored-statements.ts";
 import type { LocalUndo } from "../schema/apply-schema.ts";
 import { renameStored } from "../schema/rename-stored.ts";
 import { SchemaRefusedError } from "../schema/schema-refusal.ts";
-import { checkExpressions } from "../sql/check-expressions.ts";
-import { quoteName } from "../sql/quoting.ts";
-import type { SchemaObject, SchemaSource } from "../sql/schema-source.ts";
+import { checkExpressions } from "../../sqlite/text/check-expressions.ts";
+import { quoteName } from "../../sqlite/text/quoting.ts";
+import type { SchemaObject, SchemaSource } from "../../sqlite/text/schema-source.ts";
 import { droppedColumns, localTablesIn, type MadeUp, recreate } from "./local-tables.ts";
 
 export interface UndoTrial {

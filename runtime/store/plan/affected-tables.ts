@@ -8,8 +8,8 @@ import { idOf, type TableSchema } from "../../../core/crdt/schema.ts";
 import { oneLine } from "../../../core/crdt/sql-tokens.ts";
 import { valuesEqual } from "../../../core/crdt/value.ts";
 import type { Engine } from "../engine/engine.ts";
-import type { Db } from "../file/db.ts";
-import { isAboutRow } from "../file/store-error.ts";
+import type { Db } from "../../sqlite/db.ts";
+import { isAboutRow } from "../../sqlite/store-error.ts";
 import { storedSchema } from "../file/stored-statements.ts";
 import type { UndoCopies } from "../migration/undo-trial.ts";
 import { addColumns, workOutColumns } from "../schema/add-columns.ts";
@@ -17,9 +17,13 @@ import { withConstants } from "../schema/expression-defaults.ts";
 import { haveSameKey, replicatedIn } from "../schema/rebuilt.ts";
 import { renameStored } from "../schema/rename-stored.ts";
 import { tableDiff } from "../schema/schema-diff.ts";
-import { checkExpressions } from "../sql/check-expressions.ts";
-import { isPunctuation, isWord, quoteName } from "../sql/quoting.ts";
-import { type SchemaObject, type SchemaSource, splitSchema } from "../sql/schema-source.ts";
+import { checkExpressions } from "../../sqlite/text/check-expressions.ts";
+import { isPunctuation, isWord, quoteName } from "../../sqlite/text/quoting.ts";
+import {
+  type SchemaObject,
+  type SchemaSource,
+  splitSchema,
+} from "../../sqlite/text/schema-source.ts";
 import type { TablePlan } from "../tables/table-plan.ts";
 
 /** A replicated table that has rows, with its definition after a change. */

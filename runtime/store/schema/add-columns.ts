@@ -1,9 +1,9 @@
 /** Adds columns to an existing table. */
-import { quoteName } from "../sql/quoting.ts";
+import { quoteName } from "../../sqlite/text/quoting.ts";
 import { foldCase } from "../../../core/crdt/parse-schema.ts";
 import { tokenize } from "../../../core/crdt/sql-tokens.ts";
 import { literal } from "./aside-schema.ts";
-import type { Db } from "../file/db.ts";
+import type { Db } from "../../sqlite/db.ts";
 import { constantOf, defaultClause } from "./expression-defaults.ts";
 import { type Checks, definitionsOf } from "./schema-diff.ts";
 

@@ -2,7 +2,7 @@
  * Makes the database match the schema files, in one transaction. Creates new tables, columns, indexes, views and
  * triggers, and recreates changed views and triggers. Never drops anything that holds data.
  */
-import { quoteName } from "../sql/quoting.ts";
+import { quoteName } from "../../sqlite/text/quoting.ts";
 import { foldCase, parseSchema } from "../../../core/crdt/parse-schema.ts";
 import { type TableSchema } from "../../../core/crdt/schema.ts";
 import { tokenize } from "../../../core/crdt/sql-tokens.ts";
@@ -14,7 +14,7 @@ import { TableAlterer } from "./alter-table.ts";
 import { attempt, refuseObject, SchemaRefusedError, withObjectName } from "./schema-refusal.ts";
 import type { Capture } from "../capture/capture.ts";
 import { guardsOf } from "../capture/capture-triggers.ts";
-import type { Db } from "../file/db.ts";
+import type { Db } from "../../sqlite/db.ts";
 import type { Engine } from "../engine/engine.ts";
 import { asksForTime, withHint } from "./index-hints.ts";
 import {
@@ -35,7 +35,7 @@ import {
   type SchemaObject,
   type SchemaSource,
   splitSchema,
-} from "../sql/schema-source.ts";
+} from "../../sqlite/text/schema-source.ts";
 import {
   hasAside,
   leaveReentrantRowids,
@@ -44,14 +44,14 @@ import {
   MovingRows,
 } from "./aside-tables.ts";
 import { whyNoExpression, withConstants } from "./expression-defaults.ts";
-import { isAboutRow } from "../file/store-error.ts";
+import { isAboutRow } from "../../sqlite/store-error.ts";
 import { birthsAfter, clockTableSql, type TablePlan } from "../tables/table-plan.ts";
 import { mayHaveRowids, rowidClockTableSql } from "../tables/rowid-clocks.ts";
 import { SearchTables } from "../tables/search-tables.ts";
 import { uniqueIndexesOf } from "../tables/unique-index.ts";
 import { storedSchema, storedStatements } from "../file/stored-statements.ts";
-import { halfOf, VirtualTriggers } from "../sql/virtual-triggers.ts";
-import { readVirtual } from "../sql/virtual-table.ts";
+import { halfOf, VirtualTriggers } from "../../sqlite/text/virtual-triggers.ts";
+import { readVirtual } from "../../sqlite/text/virtual-table.ts";
 
 /** Tables to recreate empty. */
 export interface Emptied {

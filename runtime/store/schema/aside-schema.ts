@@ -3,15 +3,15 @@
  * rows just like those in the main table, so they use the same collations, are indexed by the same columns, and follow
  * the same foreign-key actions.
  */
-import { isPunctuation, isWord, quoteName } from "../sql/quoting.ts";
+import { isPunctuation, isWord, quoteName } from "../../sqlite/text/quoting.ts";
 import { foldCase } from "../../../core/crdt/parse-schema.ts";
 import { type ColumnSyntax, TableParser } from "../../../core/crdt/parse-table.ts";
 import type { ColumnSchema, TableSchema } from "../../../core/crdt/schema.ts";
 import { tokenize } from "../../../core/crdt/sql-tokens.ts";
 import type { Value } from "../../../core/crdt/value.ts";
-import { mayFail } from "../sql/check-expressions.ts";
-import type { Db } from "../file/db.ts";
-import { toSqlExact, typeOfAffinity } from "../file/sql-value.ts";
+import { mayFail } from "../../sqlite/text/check-expressions.ts";
+import type { Db } from "../../sqlite/db.ts";
+import { toSqlExact, typeOfAffinity } from "../../sqlite/sql-value.ts";
 import { asideNameOf } from "../tables/table-plan.ts";
 import type { UniqueIndex } from "../tables/unique-index.ts";
 

@@ -2,21 +2,21 @@
  * Manages the aside tables, for rows that cannot be in their own table (`row-places.ts`), and the view that lists them.
  * They are created when first needed.
  */
-import { quoteName } from "../sql/quoting.ts";
+import { quoteName } from "../../sqlite/text/quoting.ts";
 import { assert } from "../../../core/base/assert.ts";
 import { foldCase } from "../../../core/crdt/parse-schema.ts";
 import type { TableSchema } from "../../../core/crdt/schema.ts";
 import { tableStatements, isOldAside, keepAside, literal } from "./aside-schema.ts";
 import { brokenQueries, conflictsView, localForeignKeys } from "./constraints.ts";
-import { conflictColumns } from "../sql/conflict-columns.ts";
-import type { Db } from "../file/db.ts";
+import { conflictColumns } from "../../sqlite/text/conflict-columns.ts";
+import type { Db } from "../../sqlite/db.ts";
 import type { Engine } from "../engine/engine.ts";
 import { reentrantTables } from "../tables/reentrant-tables.ts";
 import { reasonTableSql } from "../tables/reasons.ts";
 import { rivalTableSql } from "../tables/rivals.ts";
 import { hasRowids, isTable, leaveRowidsSql, rowidClockNameOf } from "../tables/rowid-clocks.ts";
 import { keyTableSql } from "../tables/key-runs.ts";
-import { isAboutRow } from "../file/store-error.ts";
+import { isAboutRow } from "../../sqlite/store-error.ts";
 import { asideNameOf } from "../tables/table-plan.ts";
 import { uniqueIndexesOf } from "../tables/unique-index.ts";
 

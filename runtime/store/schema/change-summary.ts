@@ -3,7 +3,7 @@ import { isDeepStrictEqual } from "node:util";
 import { foldCase } from "../../../core/crdt/parse-schema.ts";
 import { putTogether, takeApart } from "../../../core/crdt/schema-text.ts";
 import { oneLine, tokenize } from "../../../core/crdt/sql-tokens.ts";
-import type { ObjectKind, SchemaObject } from "../sql/schema-source.ts";
+import type { ObjectKind, SchemaObject } from "../../sqlite/text/schema-source.ts";
 
 /** The singular and plural of each kind of object, for messages. */
 const words: Readonly<Record<ObjectKind | "column" | "row", readonly [string, string]>> = {

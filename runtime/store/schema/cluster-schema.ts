@@ -9,7 +9,11 @@ import { withIdentities } from "../../../core/crdt/schema-names.ts";
 import type { Op, ReceiveOutcome } from "../../../core/node/store.ts";
 import type { Engine } from "../engine/engine.ts";
 import { storedSchema, storedStatements } from "../file/stored-statements.ts";
-import { type SchemaObject, type SchemaSource, splitSchema } from "../sql/schema-source.ts";
+import {
+  type SchemaObject,
+  type SchemaSource,
+  splitSchema,
+} from "../../sqlite/text/schema-source.ts";
 import { type ApplyOptions } from "./apply-schema.ts";
 import { SchemaRefusedError } from "./schema-refusal.ts";
 import {

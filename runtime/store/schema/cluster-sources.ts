@@ -23,9 +23,9 @@ import {
   withOneKey,
 } from "../../../core/crdt/schema-text.ts";
 import { oneLine } from "../../../core/crdt/sql-tokens.ts";
-import type { Db } from "../file/db.ts";
+import type { Db } from "../../sqlite/db.ts";
 import { hasSchemaTable } from "./stored-objects.ts";
-import type { SchemaObject, SchemaSource } from "../sql/schema-source.ts";
+import type { SchemaObject, SchemaSource } from "../../sqlite/text/schema-source.ts";
 
 /** The schema rows whose statement has arrived. An update may arrive before its insert. */
 export function readSchemaRows(db: Db): SchemaRow[] {

@@ -3,18 +3,18 @@
  * searched for on demand, so they cost nothing otherwise and the list is always current. The view `patina_conflicts`
  * lists them for any SQLite tool, along with the rows that stand aside.
  */
-import { quoteName, quoteText } from "../sql/quoting.ts";
+import { quoteName, quoteText } from "../../sqlite/text/quoting.ts";
 import { foldCase } from "../../../core/crdt/parse-schema.ts";
 import type { TableSchema } from "../../../core/crdt/schema.ts";
 import type { Value } from "../../../core/crdt/value.ts";
-import { checkExpressions } from "../sql/check-expressions.ts";
-import { conflictColumns } from "../sql/conflict-columns.ts";
-import type { Db } from "../file/db.ts";
+import { checkExpressions } from "../../sqlite/text/check-expressions.ts";
+import { conflictColumns } from "../../sqlite/text/conflict-columns.ts";
+import type { Db } from "../../sqlite/db.ts";
 import type { Engine } from "../engine/engine.ts";
 import { rowNameSql } from "../tables/reasons.ts";
 import { rowidName, rowidNames } from "../tables/rowid-clocks.ts";
-import { fromSqlExact } from "../file/sql-value.ts";
-import { isAboutRow } from "../file/store-error.ts";
+import { fromSqlExact } from "../../sqlite/sql-value.ts";
+import { isAboutRow } from "../../sqlite/store-error.ts";
 import { asideNameOf, type TablePlan } from "../tables/table-plan.ts";
 import type { UniqueIndex } from "../tables/unique-index.ts";
 

@@ -5,7 +5,7 @@
  */
 import { foldCase } from "../../../core/crdt/parse-schema.ts";
 import { type TableDiff, tableDiff } from "./schema-diff.ts";
-import type { SchemaObject } from "../sql/schema-source.ts";
+import type { SchemaObject } from "../../sqlite/text/schema-source.ts";
 
 export interface KeptTables {
   /** The objects in the files, with the tables as the database has them. */

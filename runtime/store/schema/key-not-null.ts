@@ -5,9 +5,9 @@
 import { foldCase } from "../../../core/crdt/parse-schema.ts";
 import type { TableSchema } from "../../../core/crdt/schema.ts";
 import { tokenize } from "../../../core/crdt/sql-tokens.ts";
-import { edited } from "../sql/sql-edits.ts";
-import { isPunctuation, isWord } from "../sql/quoting.ts";
-import type { SchemaObject } from "../sql/schema-source.ts";
+import { edited } from "../../sqlite/text/sql-edits.ts";
+import { isPunctuation, isWord } from "../../sqlite/text/quoting.ts";
+import type { SchemaObject } from "../../sqlite/text/schema-source.ts";
 import { definitionsOf } from "./schema-diff.ts";
 
 /** The table's statement, with NOT NULL added to its key columns. */

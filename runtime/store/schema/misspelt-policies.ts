@@ -1,6 +1,6 @@
 /** Finds misspelt merge policies in a user's schema files. Those already in the database remain allowed. */
 import { misspeltPolicies } from "../../../core/crdt/misspelt-policy.ts";
-import type { SchemaObject, SchemaRefusal } from "../sql/schema-source.ts";
+import type { SchemaObject, SchemaRefusal } from "../../sqlite/text/schema-source.ts";
 import { SchemaRefusedError } from "./schema-refusal.ts";
 
 export class MisspeltPolicyError extends SchemaRefusedError {}

@@ -15,9 +15,9 @@ import {
 } from "../../../core/crdt/schema.ts";
 import { nameInSql } from "../../../core/crdt/schema-text.ts";
 import type { Engine } from "../engine/engine.ts";
-import { isAboutRow } from "../file/store-error.ts";
-import { quoteName } from "../sql/quoting.ts";
-import type { SchemaObject } from "../sql/schema-source.ts";
+import { isAboutRow } from "../../sqlite/store-error.ts";
+import { quoteName } from "../../sqlite/text/quoting.ts";
+import type { SchemaObject } from "../../sqlite/text/schema-source.ts";
 import { isTable } from "../tables/rowid-clocks.ts";
 import { asideNameOf } from "../tables/table-plan.ts";
 import { SchemaRefusedError } from "./schema-refusal.ts";

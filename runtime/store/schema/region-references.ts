@@ -4,7 +4,7 @@
  */
 import { foldCase } from "../../../core/crdt/parse-schema.ts";
 import type { TableSchema } from "../../../core/crdt/schema.ts";
-import type { Db } from "../file/db.ts";
+import type { Db } from "../../sqlite/db.ts";
 
 interface Reference {
   readonly table: string;

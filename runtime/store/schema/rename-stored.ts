@@ -13,11 +13,15 @@ import {
 import { tokenize } from "../../../core/crdt/sql-tokens.ts";
 import { guardsOf } from "../capture/capture-triggers.ts";
 import type { Engine } from "../engine/engine.ts";
-import type { Db } from "../file/db.ts";
+import type { Db } from "../../sqlite/db.ts";
 import { storedSchema } from "../file/stored-statements.ts";
-import { quoteName } from "../sql/quoting.ts";
-import { type SchemaObject, type SchemaSource, splitSchema } from "../sql/schema-source.ts";
-import { halfOf } from "../sql/virtual-triggers.ts";
+import { quoteName } from "../../sqlite/text/quoting.ts";
+import {
+  type SchemaObject,
+  type SchemaSource,
+  splitSchema,
+} from "../../sqlite/text/schema-source.ts";
+import { halfOf } from "../../sqlite/text/virtual-triggers.ts";
 import { isTable, rowidClockNameOf } from "../tables/rowid-clocks.ts";
 import { SearchTables } from "../tables/search-tables.ts";
 import { asideNameOf, clockNameOf } from "../tables/table-plan.ts";

@@ -2,16 +2,16 @@
  * Recreates triggers whose generated SQL is out of date: because an earlier release generated it differently, or
  * because another trigger or table has changed.
  */
-import { isWord, quoteName } from "../sql/quoting.ts";
+import { isWord, quoteName } from "../../sqlite/text/quoting.ts";
 import { foldCase, parseSchema } from "../../../core/crdt/parse-schema.ts";
 import { type Token, tokenize } from "../../../core/crdt/sql-tokens.ts";
-import type { Db } from "../file/db.ts";
+import type { Db } from "../../sqlite/db.ts";
 import { tablesFiringTriggers } from "../tables/reentrant-tables.ts";
 import { askInTrigger, keyedTables } from "../tables/keyless-insert.ts";
-import { type SchemaObject } from "../sql/schema-source.ts";
+import { type SchemaObject } from "../../sqlite/text/schema-source.ts";
 import { storedSchema } from "../file/stored-statements.ts";
-import { guardedTrigger } from "../sql/user-trigger.ts";
-import { VirtualTriggers } from "../sql/virtual-triggers.ts";
+import { guardedTrigger } from "../../sqlite/text/user-trigger.ts";
+import { VirtualTriggers } from "../../sqlite/text/virtual-triggers.ts";
 
 interface FoundTrigger {
   readonly name: string;

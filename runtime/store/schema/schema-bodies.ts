@@ -2,9 +2,9 @@
  * Checks that views and triggers work with the existing tables. SQLite accepts them as written, and reports errors only
  * when the view is read or the trigger fires.
  */
-import { isPunctuation, isWord, quoteName } from "../sql/quoting.ts";
-import type { Db } from "../file/db.ts";
-import { type SchemaObject } from "../sql/schema-source.ts";
+import { isPunctuation, isWord, quoteName } from "../../sqlite/text/quoting.ts";
+import type { Db } from "../../sqlite/db.ts";
+import { type SchemaObject } from "../../sqlite/text/schema-source.ts";
 import { columnsInOrder } from "../tables/table-columns.ts";
 
 export interface BrokenBody {

@@ -1,5 +1,9 @@
 /** Refusals of a schema, with the file and line of the object at fault. */
-import { formatRefusal, type SchemaObject, type SchemaRefusal } from "../sql/schema-source.ts";
+import {
+  formatRefusal,
+  type SchemaObject,
+  type SchemaRefusal,
+} from "../../sqlite/text/schema-source.ts";
 import { withHint } from "./index-hints.ts";
 
 /** The schema files cannot be applied; nothing changed. */

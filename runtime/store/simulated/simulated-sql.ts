@@ -2,8 +2,8 @@
 import { OpError } from "../../../core/crdt/op-values.ts";
 import type { Value } from "../../../core/crdt/value.ts";
 import type { CommitOutcome } from "../../../core/node/store.ts";
-import type { Db, Statement } from "../file/db.ts";
-import { fromSqlExact, toSqlExact } from "../file/sql-value.ts";
+import type { Db, Statement } from "../../sqlite/db.ts";
+import { fromSqlExact, toSqlExact } from "../../sqlite/sql-value.ts";
 import type { AnsweredRows } from "../local/answered-rows.ts";
 import { checkRead } from "../local/local-statement.ts";
 import { parseStatement, type SqlStatement } from "../local/statement-form.ts";

@@ -1,8 +1,8 @@
 /** Rows that have the same values as another one in a plain UNIQUE index. */
 import type { Value } from "../../../core/crdt/value.ts";
-import type { StatementCache } from "../file/db.ts";
-import { fromSqlExact, type SqlValue, toSql } from "../file/sql-value.ts";
-import { quoteName } from "../sql/quoting.ts";
+import type { StatementCache } from "../../sqlite/db.ts";
+import { fromSqlExact, type SqlValue, toSql } from "../../sqlite/sql-value.ts";
+import { quoteName } from "../../sqlite/text/quoting.ts";
 import type { TablePlan } from "./table-plan.ts";
 import type { UniqueIndex } from "./unique-index.ts";
 

@@ -5,9 +5,9 @@
 import Database from "better-sqlite3";
 import { encodeKeyText } from "../../../core/crdt/key.ts";
 import type { Value } from "../../../core/crdt/value.ts";
-import type { Db, Statement } from "../file/db.ts";
-import { fromSqlExact, type SqlValue, toSqlExact } from "../file/sql-value.ts";
-import { quoteName, quoteText } from "../sql/quoting.ts";
+import type { Db, Statement } from "../../sqlite/db.ts";
+import { fromSqlExact, type SqlValue, toSqlExact } from "../../sqlite/sql-value.ts";
+import { quoteName, quoteText } from "../../sqlite/text/quoting.ts";
 
 export type RowFate = "insert" | "update" | "delete";
 

@@ -4,15 +4,15 @@
  * feed virtual tables, they are dropped. Before the transaction ends they are restored, and their virtual tables are
  * rebuilt from the current rows.
  */
-import { quoteName } from "../sql/quoting.ts";
+import { quoteName } from "../../sqlite/text/quoting.ts";
 import { foldCase } from "../../../core/crdt/parse-schema.ts";
-import type { Db } from "../file/db.ts";
+import type { Db } from "../../sqlite/db.ts";
 import { type NewRow, RowTable } from "./row-table.ts";
 import type { Value } from "../../../core/crdt/value.ts";
 import { SearchTables } from "./search-tables.ts";
-import { isAboutRow } from "../file/store-error.ts";
+import { isAboutRow } from "../../sqlite/store-error.ts";
 import { storedSchema } from "../file/stored-statements.ts";
-import { type IndexTrigger, VirtualTriggers } from "../sql/virtual-triggers.ts";
+import { type IndexTrigger, VirtualTriggers } from "../../sqlite/text/virtual-triggers.ts";
 
 export class IndexKeeping {
   readonly #db: Db;

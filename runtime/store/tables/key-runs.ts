@@ -7,12 +7,12 @@
  *
  * A copy of the file would continue at the same key, so each open skips ahead by a random distance.
  */
-import { quoteText } from "../sql/quoting.ts";
+import { quoteText } from "../../sqlite/text/quoting.ts";
 import { createHash } from "node:crypto";
 import { assert } from "../../../core/base/assert.ts";
 import { foldCase } from "../../../core/crdt/parse-schema.ts";
 import { maxRangeKey } from "../clocks/clock-ranges.ts";
-import type { Db, StatementCache } from "../file/db.ts";
+import type { Db, StatementCache } from "../../sqlite/db.ts";
 import type { TablePlan } from "./table-plan.ts";
 
 /** Generated keys are above those that users choose by hand, and small enough for JavaScript numbers and our clocks. */

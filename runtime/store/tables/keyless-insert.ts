@@ -3,14 +3,14 @@
  * `key-runs.ts`. The key may be missing from the column list, be a NULL literal, or be NULL from a parameter or a
  * SELECT. Everything else is left as written.
  */
-import { isPunctuation, isWord, quoteName } from "../sql/quoting.ts";
+import { isPunctuation, isWord, quoteName } from "../../sqlite/text/quoting.ts";
 import { foldCase } from "../../../core/crdt/parse-schema.ts";
 import type { ColumnSchema, TableSchema } from "../../../core/crdt/schema.ts";
 import { type Token, tokenize } from "../../../core/crdt/sql-tokens.ts";
-import type { Db } from "../file/db.ts";
+import type { Db } from "../../sqlite/db.ts";
 import { nextKeySql } from "./key-runs.ts";
 import { rowidNames } from "./rowid-clocks.ts";
-import { type Edit, edited } from "../sql/sql-edits.ts";
+import { type Edit, edited } from "../../sqlite/text/sql-edits.ts";
 import { columnsInOrder } from "./table-columns.ts";
 
 /** A table whose keys are generated. */

@@ -2,9 +2,9 @@
  * `patina_reason` records why SQLite rejected a row that stands aside. A row that stands aside without an entry there
  * lost a UNIQUE conflict.
  */
-import { quoteText } from "../sql/quoting.ts";
-import type { SqlValue } from "../file/sql-value.ts";
-import type { StatementCache } from "../file/db.ts";
+import { quoteText } from "../../sqlite/text/quoting.ts";
+import type { SqlValue } from "../../sqlite/sql-value.ts";
+import type { StatementCache } from "../../sqlite/db.ts";
 import type { TablePlan } from "./table-plan.ts";
 
 export const reasonTableSql =

@@ -4,7 +4,7 @@
  */
 import { decodeKey, encodeKey } from "../../../core/crdt/key.ts";
 import type { Value } from "../../../core/crdt/value.ts";
-import type { StatementCache } from "../file/db.ts";
+import type { StatementCache } from "../../sqlite/db.ts";
 import type { TablePlan } from "./table-plan.ts";
 
 /** `n`: the table's number in `patina_object`; both keys as their canonical bytes. */

@@ -1,9 +1,9 @@
 /** The live rows of one replicated table, stored either in the table itself or aside (`row-places.ts`). */
-import { InconsistencyError } from "../file/store-error.ts";
-import { quoteName } from "../sql/quoting.ts";
+import { InconsistencyError } from "../../sqlite/store-error.ts";
+import { quoteName } from "../../sqlite/text/quoting.ts";
 import { assert } from "../../../core/base/assert.ts";
 import type { Value } from "../../../core/crdt/value.ts";
-import type { StatementCache } from "../file/db.ts";
+import type { StatementCache } from "../../sqlite/db.ts";
 import type { ChangeFeed } from "./change-feed.ts";
 import { type IndexKeeping, KeptTable } from "./index-keeping.ts";
 import { dropReason, keepReason } from "./reasons.ts";

@@ -5,8 +5,20 @@
 import { assert } from "../../../core/base/assert.ts";
 import { encodeKeyText } from "../../../core/crdt/key.ts";
 import type { Value } from "../../../core/crdt/value.ts";
-import { allWith, runWith, type Statement, type StatementCache, placeholders } from "../file/db.ts";
-import { fromSql, fromSqlExact, isAmbiguous, type SqlValue, toSql } from "../file/sql-value.ts";
+import {
+  allWith,
+  runWith,
+  type Statement,
+  type StatementCache,
+  placeholders,
+} from "../../sqlite/db.ts";
+import {
+  fromSql,
+  fromSqlExact,
+  isAmbiguous,
+  type SqlValue,
+  toSql,
+} from "../../sqlite/sql-value.ts";
 import { rowidName, rowidOf } from "./rowid-clocks.ts";
 import type { TablePlan } from "./table-plan.ts";
 import { mark } from "../../process/marks.ts";

@@ -9,11 +9,11 @@
  * though its documentation promises less: it copies indexes unchanged, and they point to rowids. A table whose key is
  * not the rowid always has an index.
  */
-import { quoteName } from "../sql/quoting.ts";
+import { quoteName } from "../../sqlite/text/quoting.ts";
 import { foldCase } from "../../../core/crdt/parse-schema.ts";
 import type { Affinity, TableSchema } from "../../../core/crdt/schema.ts";
 import { rangeClockSql, type ClockTable } from "../clocks/clock-ranges.ts";
-import type { Db } from "../file/db.ts";
+import type { Db } from "../../sqlite/db.ts";
 import type { TablePlan } from "./table-plan.ts";
 import { mark } from "../../process/marks.ts";
 

@@ -2,14 +2,14 @@
  * Keeps virtual tables (`virtual-table.ts`) in sync with their source rows. Triggers see only changes. So a virtual
  * table that is new, or has a new trigger, is filled by replaying every existing row through its triggers as an insert.
  */
-import { quoteName, quoteText } from "../sql/quoting.ts";
+import { quoteName, quoteText } from "../../sqlite/text/quoting.ts";
 import { foldCase } from "../../../core/crdt/parse-schema.ts";
-import type { Db } from "../file/db.ts";
+import type { Db } from "../../sqlite/db.ts";
 import { rowidNames } from "./rowid-clocks.ts";
-import { type SchemaObject } from "../sql/schema-source.ts";
-import type { TriggerText } from "../sql/trigger-text.ts";
-import { readVirtual } from "../sql/virtual-table.ts";
-import { keeperPrefix, VirtualTriggers } from "../sql/virtual-triggers.ts";
+import { type SchemaObject } from "../../sqlite/text/schema-source.ts";
+import type { TriggerText } from "../../sqlite/text/trigger-text.ts";
+import { readVirtual } from "../../sqlite/text/virtual-table.ts";
+import { keeperPrefix, VirtualTriggers } from "../../sqlite/text/virtual-triggers.ts";
 
 export class SearchTables {
   readonly #db: Db;

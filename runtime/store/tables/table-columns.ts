@@ -1,4 +1,4 @@
-import type { Db } from "../file/db.ts";
+import type { Db } from "../../sqlite/db.ts";
 
 /**
  * The columns that an INSERT without a column list fills, in order. This is the order in the file: columns added later

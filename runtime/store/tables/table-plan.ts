@@ -1,7 +1,7 @@
 /** What the store needs to know about one replicated table, computed once from its schema. */
 import { hashText } from "../../../core/base/hash.ts";
 import { type ClockTable } from "../clocks/clock-ranges.ts";
-import { quoteName } from "../sql/quoting.ts";
+import { quoteName } from "../../sqlite/text/quoting.ts";
 import { assert } from "../../../core/base/assert.ts";
 import {
   type Affinity,
@@ -15,9 +15,9 @@ import type { Value } from "../../../core/crdt/value.ts";
 import type { ClockShape } from "../clocks/clock-cell.ts";
 import { ClockIndex, type RowKey } from "../clocks/clock-index.ts";
 import { RowidPlace } from "./rowid-clocks.ts";
-import { affinitiesOf, type SqlValue, toSql, typeOfAffinity } from "../file/sql-value.ts";
+import { affinitiesOf, type SqlValue, toSql, typeOfAffinity } from "../../sqlite/sql-value.ts";
 import type { UniqueIndex } from "./unique-index.ts";
-import type { IndexTrigger } from "../sql/virtual-triggers.ts";
+import type { IndexTrigger } from "../../sqlite/text/virtual-triggers.ts";
 import type { Thresholds } from "../../process/thresholds.ts";
 
 /**

@@ -1,5 +1,5 @@
 /** Finds the tables whose rows a schema change may alter without writing them one by one. */
-import type { Db } from "../file/db.ts";
+import type { Db } from "../../sqlite/db.ts";
 
 /** By table name, one text per column. A recreated table gets a new number, and therefore different texts. */
 export type TableShapes = ReadonlyMap<string, ReadonlySet<string>>;

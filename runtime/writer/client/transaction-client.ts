@@ -14,7 +14,7 @@ import { recover, type Refusal, refusals } from "../recovery.ts";
 import type { TransactRequest, TransactResult } from "../../service/node-service.ts";
 import { sizeOfStatements } from "../../service/query-rules.ts";
 import { failedResult, type PlainResult, resultOf } from "../../service/result.ts";
-import { classOfCode } from "../../store/file/error-class.ts";
+import { classOfCode } from "../../sqlite/error-class.ts";
 import type { StoreEnd } from "./store-client.ts";
 import { earliestOf, type Group, TransactionQueue, type Waiting } from "./transaction-queue.ts";
 

@@ -4,7 +4,7 @@
  * once all its rows have expired.
  */
 import { createHash } from "node:crypto";
-import type { Db, Statement } from "../../store/file/db.ts";
+import type { Db, Statement } from "../../sqlite/db.ts";
 import { thresholds } from "../../process/thresholds.ts";
 
 /** Above this many answers the oldest are deleted, even if they have not expired. */

@@ -1,6 +1,6 @@
 /** Answers that the first release stored under idempotency keys. They stay readable until they expire after a day. */
 import { bytesEqual } from "../../../core/crdt/value.ts";
-import type { Db, Statement } from "../../store/file/db.ts";
+import type { Db, Statement } from "../../sqlite/db.ts";
 import { firstAnswerKey } from "../../service/answer-key.ts";
 import type { Keyed } from "./kept-answers.ts";
 import { unpackResult } from "./packed-result.ts";

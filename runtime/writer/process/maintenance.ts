@@ -3,7 +3,7 @@ import { machineMs } from "../../process/clock.ts";
 import { Scrub } from "../../store/check/scrub.ts";
 import { Statistics } from "../../store/engine/statistics.ts";
 import { freePagesOf } from "../../store/engine/upkeep.ts";
-import { storeError } from "../../store/file/store-error.ts";
+import { storeError } from "../../sqlite/store-error.ts";
 import type { SqliteStore } from "../../store/sqlite-store.ts";
 import type { OutcomeTable } from "./outcome-table.ts";
 import { WalUpkeep } from "./wal-upkeep.ts";

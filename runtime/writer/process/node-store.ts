@@ -7,7 +7,7 @@ import { SchemaRefusedError } from "../../store/schema/schema-refusal.ts";
 import { deadReferences } from "../../store/schema/dead-references.ts";
 import { describeAsideChange, describeSchemaChange } from "../../store/schema/change-summary.ts";
 import type { CommitOutcome } from "../../../core/node/store.ts";
-import type { SchemaObject, SchemaSource } from "../../store/sql/schema-source.ts";
+import type { SchemaObject, SchemaSource } from "../../sqlite/text/schema-source.ts";
 import {
   type HeldVersion,
   missingInSchema,

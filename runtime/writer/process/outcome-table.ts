@@ -6,7 +6,7 @@
  * A transaction cannot know whether it will get a version, since that is decided after its last statement. So it
  * records its author's head from before it ran, and a later reader compares heads.
  */
-import type { Db, Statement } from "../../store/file/db.ts";
+import type { Db, Statement } from "../../sqlite/db.ts";
 import { LegacyAnswers } from "./legacy-answers.ts";
 import { KeptAnswers, type Keyed } from "./kept-answers.ts";
 import type { CommittedGroup } from "../messages.ts";

@@ -7,7 +7,7 @@ import { idOf } from "../../../core/crdt/schema.ts";
 import { foldCase, parseSchema } from "../../../core/crdt/parse-schema.ts";
 import type { SchemaPlan } from "../../service/node-service.ts";
 import { storedSchema, storedStatements } from "../../store/file/stored-statements.ts";
-import { isWord } from "../../store/sql/quoting.ts";
+import { isWord } from "../../sqlite/text/quoting.ts";
 import { refuseMisspelt } from "../../store/schema/misspelt-policies.ts";
 import { SchemaRefusedError } from "../../store/schema/schema-refusal.ts";
 import { deadReferences } from "../../store/schema/dead-references.ts";
@@ -17,7 +17,7 @@ import {
   type SchemaObject,
   type SchemaSource,
   splitSchema,
-} from "../../store/sql/schema-source.ts";
+} from "../../sqlite/text/schema-source.ts";
 import { SqliteStore } from "../../store/sqlite-store.ts";
 import { filledColumns } from "../../store/migration/copy-rows.ts";
 import { withConstants } from "../../store/schema/expression-defaults.ts";

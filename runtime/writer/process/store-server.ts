@@ -13,7 +13,7 @@ import { SchemaRefusedError } from "../../store/schema/schema-refusal.ts";
 import { deadReferences } from "../../store/schema/dead-references.ts";
 import { restrictFilesOf } from "../../store/engine/backup-access.ts";
 import { StoreOpenError } from "../../store/engine/open-database.ts";
-import { isAboutRow, StoreError, storeError } from "../../store/file/store-error.ts";
+import { isAboutRow, StoreError, storeError } from "../../sqlite/store-error.ts";
 import { type ListenOrder, listenTo, type ReportChanges } from "../change-listeners.ts";
 import { type Binding, bindActor, rekey, takeFreshActor } from "./author-key.ts";
 import { checkSigningKey, FreshActor, type SigningKey } from "../signing-key.ts";
@@ -35,7 +35,7 @@ import type { SqliteStore } from "../../store/sqlite-store.ts";
 import type { SqliteStoreOptions } from "../../store/store-options.ts";
 import { ProgressWriter } from "../progress.ts";
 import { thresholds } from "../../process/thresholds.ts";
-import { classOfCode } from "../../store/file/error-class.ts";
+import { classOfCode } from "../../sqlite/error-class.ts";
 import { addedLabel } from "../../store/schema/change-summary.ts";
 
 /** The result of a group: the answer for the clients, and the versions for the node. */

@@ -1,7 +1,7 @@
 /**
  * Copies what a rebuilt node keeps from its former file besides versions: its local tables and authors' credentials.
  */
-import type { Db } from "../../store/file/db.ts";
+import type { Db } from "../../sqlite/db.ts";
 import { storedSchema } from "../../store/file/stored-statements.ts";
 import {
   counterOf,
@@ -10,7 +10,7 @@ import {
   saveCounter,
 } from "../../store/migration/local-tables.ts";
 import { savedLocalTables } from "../../store/migration/schema-undo.ts";
-import { quoteName } from "../../store/sql/quoting.ts";
+import { quoteName } from "../../sqlite/text/quoting.ts";
 import { SearchTables } from "../../store/tables/search-tables.ts";
 
 /** @param db the snapshot, which is about to be closed. Its local tables hold another node's rows. */

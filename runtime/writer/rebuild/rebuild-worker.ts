@@ -1,9 +1,9 @@
 /** Runs one step of a rebuild on its own thread, because the time it takes grows with the size of the databases. */
 import { parentPort, workerData } from "node:worker_threads";
 import { StoreOpenError } from "../../store/engine/open-database.ts";
-import { InconsistencyError, storeError } from "../../store/file/store-error.ts";
+import { InconsistencyError, storeError } from "../../sqlite/store-error.ts";
 import { digestOf } from "../../store/file/digest.ts";
-import type { SchemaSource } from "../../store/sql/schema-source.ts";
+import type { SchemaSource } from "../../sqlite/text/schema-source.ts";
 import type { SigningKey } from "../signing-key.ts";
 import { installSnapshot, fitSnapshot, schemaForSnapshot } from "./install-snapshot.ts";
 import { type Proof, verifySnapshot, type Trust } from "./verify-snapshot.ts";

@@ -15,7 +15,7 @@ import { reseedIdOf, writeReseedId } from "../../store/engine/reseed-id.ts";
 import { syncFile } from "../../store/file/sync.ts";
 import { missingInSchema, quarantinedVersions } from "../../store/merge/quarantine.ts";
 import { Roots } from "../../store/engine/roots.ts";
-import type { SchemaSource } from "../../store/sql/schema-source.ts";
+import type { SchemaSource } from "../../sqlite/text/schema-source.ts";
 import { openStoreFile } from "../../store/open-file.ts";
 import type { SqliteStore } from "../../store/sqlite-store.ts";
 import type { SigningKey } from "../signing-key.ts";

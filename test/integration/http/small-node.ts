@@ -26,11 +26,11 @@ import { ChangeListeners, listenTo } from "../../../runtime/writer/change-listen
 import { inThread } from "../../support/live-in-thread.ts";
 import { LiveProcess } from "../../../runtime/live/host/live-process.ts";
 import { LiveTrace } from "../../../runtime/observe/live-trace.ts";
-import { fromSqlExact, toSqlExact } from "../../../runtime/store/file/sql-value.ts";
+import { fromSqlExact, toSqlExact } from "../../../runtime/sqlite/sql-value.ts";
 import { withoutPrefixes } from "../../../runtime/service/result.ts";
 import { storedStatements } from "../../../runtime/store/file/stored-statements.ts";
 import type { SchemaPlan } from "../../../runtime/service/node-service.ts";
-import type { SchemaSource } from "../../../runtime/store/sql/schema-source.ts";
+import type { SchemaSource } from "../../../runtime/sqlite/text/schema-source.ts";
 import { planSchema } from "../../../runtime/writer/process/schema-plan.ts";
 import { SqliteStore } from "../../../runtime/store/sqlite-store.ts";
 import type { OperatorCommand } from "../../../runtime/service/operator-command.ts";

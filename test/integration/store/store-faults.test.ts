@@ -16,7 +16,7 @@ import Database from "better-sqlite3";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import type { Chunk } from "../../../core/node/store.ts";
 import { SqliteStore } from "../../../runtime/store/sqlite-store.ts";
-import { StoreError } from "../../../runtime/store/file/store-error.ts";
+import { StoreError } from "../../../runtime/sqlite/store-error.ts";
 import { MemoryStore } from "../../../sim/store/memory-store.ts";
 import { deep } from "../../depth.ts";
 import { chunkBytes, here, History, schema, stepsOf } from "./store-history.ts";

@@ -1,5 +1,5 @@
 /** SQL: an editor above the results of its last run. */
-import { quoteName } from "../../../runtime/store/sql/quoting.ts";
+import { quoteName } from "../../../runtime/sqlite/text/quoting.ts";
 import { h, replace } from "../../ui/dom.ts";
 import { exportButtons, type RowSource } from "../export.ts";
 import { count, duration } from "../format.ts";

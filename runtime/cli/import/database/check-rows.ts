@@ -1,10 +1,10 @@
 /** Finds the rows of a source that the cluster would refuse, before anything is written. */
 import { isUtf8 } from "node:buffer";
 import Database from "better-sqlite3";
-import type { Db } from "../../../store/file/db.ts";
-import { fromSqlExact } from "../../../store/file/sql-value.ts";
-import { checkExpressions } from "../../../store/sql/check-expressions.ts";
-import { quoteName } from "../../../store/sql/quoting.ts";
+import type { Db } from "../../../sqlite/db.ts";
+import { fromSqlExact } from "../../../sqlite/sql-value.ts";
+import { checkExpressions } from "../../../sqlite/text/check-expressions.ts";
+import { quoteName } from "../../../sqlite/text/quoting.ts";
 import { plural } from "../../format.ts";
 import { tableCell } from "../../node/row-format.ts";
 import { keyOf } from "../../node/schema-model.ts";

@@ -4,12 +4,12 @@
  */
 import Database from "better-sqlite3";
 import { foldCase } from "../../../../core/crdt/parse-schema.ts";
-import type { Db } from "../../../store/file/db.ts";
-import { quoteName, quoteText } from "../../../store/sql/quoting.ts";
-import { conflictClause, splitSchema } from "../../../store/sql/schema-source.ts";
-import { readTrigger } from "../../../store/sql/trigger-text.ts";
-import { readVirtual } from "../../../store/sql/virtual-table.ts";
-import { VirtualTriggers } from "../../../store/sql/virtual-triggers.ts";
+import type { Db } from "../../../sqlite/db.ts";
+import { quoteName, quoteText } from "../../../sqlite/text/quoting.ts";
+import { conflictClause, splitSchema } from "../../../sqlite/text/schema-source.ts";
+import { readTrigger } from "../../../sqlite/text/trigger-text.ts";
+import { readVirtual } from "../../../sqlite/text/virtual-table.ts";
+import { VirtualTriggers } from "../../../sqlite/text/virtual-triggers.ts";
 import { CliError, exitCodes } from "../../exit-codes.ts";
 import {
   allColumnsOf,

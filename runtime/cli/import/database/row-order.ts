@@ -4,10 +4,10 @@
  */
 import { tokenize } from "../../../../core/crdt/sql-tokens.ts";
 import type { Value } from "../../../../core/crdt/value.ts";
-import type { Db } from "../../../store/file/db.ts";
-import { fromSqlExact } from "../../../store/file/sql-value.ts";
+import type { Db } from "../../../sqlite/db.ts";
+import { fromSqlExact } from "../../../sqlite/sql-value.ts";
 import { definitionsOf } from "../../../store/schema/schema-diff.ts";
-import { quoteName } from "../../../store/sql/quoting.ts";
+import { quoteName } from "../../../sqlite/text/quoting.ts";
 import { columnsOf, type ForeignKey, sameName } from "../../node/schema-model.ts";
 import type { Group, Row } from "../source.ts";
 import { type Components, componentsOf } from "./components.ts";

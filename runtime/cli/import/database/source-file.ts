@@ -3,8 +3,8 @@ import { copyFileSync, existsSync, realpathSync } from "node:fs";
 import { join } from "node:path";
 import Database from "better-sqlite3";
 import { foldCase } from "../../../../core/crdt/parse-schema.ts";
-import type { Db } from "../../../store/file/db.ts";
-import { type ObjectKind, ownPrefix } from "../../../store/sql/schema-source.ts";
+import type { Db } from "../../../sqlite/db.ts";
+import { type ObjectKind, ownPrefix } from "../../../sqlite/text/schema-source.ts";
 import { withoutCatalog } from "../../node/schema-model.ts";
 import type { Input } from "../input.ts";
 

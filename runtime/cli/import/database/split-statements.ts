@@ -1,7 +1,7 @@
 /** Splits SQL text into statements as it arrives. Only the statement that is being read is held in memory. */
 import { tokenize } from "../../../../core/crdt/sql-tokens.ts";
-import { isPunctuation, isWord } from "../../../store/sql/quoting.ts";
-import { firstWord } from "../../../store/sql/sql-text.ts";
+import { isPunctuation, isWord } from "../../../sqlite/text/quoting.ts";
+import { firstWord } from "../../../sqlite/text/sql-text.ts";
 import { lineBreaks } from "../decoder.ts";
 
 export interface SqlStatement {

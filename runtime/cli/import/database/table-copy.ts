@@ -1,6 +1,6 @@
 /** How the rows of a table in the source become rows of a table in the cluster. Columns are matched by name. */
-import type { Db } from "../../../store/file/db.ts";
-import { quoteName } from "../../../store/sql/quoting.ts";
+import type { Db } from "../../../sqlite/db.ts";
+import { quoteName } from "../../../sqlite/text/quoting.ts";
 import { usageError } from "../../exit-codes.ts";
 import {
   allColumnsOf,

@@ -13,9 +13,9 @@ import { foldCase } from "../../../../core/crdt/parse-schema.ts";
 import { SchemaError, type Token, tokenize, upperCase } from "../../../../core/crdt/sql-tokens.ts";
 import type { Value } from "../../../../core/crdt/value.ts";
 import type { Parameters, Statement } from "../../../service/node-service.ts";
-import { isPunctuation, isWord, quoteName } from "../../../store/sql/quoting.ts";
+import { isPunctuation, isWord, quoteName } from "../../../sqlite/text/quoting.ts";
 import type { LiveSchema, LiveTable } from "./live-schema.ts";
-import { callsFunctions, hasAggregates, type Program } from "../../../analysis/bytecode.ts";
+import { callsFunctions, hasAggregates, type Program } from "../../../sqlite/analysis/bytecode.ts";
 
 /** The SQL function that is called for each table row visited. It throws after too many. */
 export const visitFunction = "patina_visit";

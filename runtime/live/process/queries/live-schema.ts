@@ -2,11 +2,11 @@
 import { foldCase } from "../../../../core/crdt/parse-schema.ts";
 import { SqlInspector } from "../../../rights/sql-inspector.ts";
 import { schemaDigest } from "../../../service/schema-digest.ts";
-import type { Statement } from "../../../store/file/db.ts";
+import type { Statement } from "../../../sqlite/db.ts";
 import { storedStatements } from "../../../store/file/stored-statements.ts";
-import { type SchemaObject, splitSchema } from "../../../store/sql/schema-source.ts";
-import { readTrigger } from "../../../store/sql/trigger-text.ts";
-import { readVirtual } from "../../../store/sql/virtual-table.ts";
+import { type SchemaObject, splitSchema } from "../../../sqlite/text/schema-source.ts";
+import { readTrigger } from "../../../sqlite/text/trigger-text.ts";
+import { readVirtual } from "../../../sqlite/text/virtual-table.ts";
 
 export interface LiveTable {
   readonly name: string;

@@ -6,8 +6,8 @@ import { foldCase } from "../../../../core/crdt/parse-schema.ts";
 import { encodeKeyText } from "../../../../core/crdt/key.ts";
 import type { Value } from "../../../../core/crdt/value.ts";
 import type { TableChange } from "../../../service/node-service.ts";
-import { fromSqlExact } from "../../../store/file/sql-value.ts";
-import { quoteName } from "../../../store/sql/quoting.ts";
+import { fromSqlExact } from "../../../sqlite/sql-value.ts";
+import { quoteName } from "../../../sqlite/text/quoting.ts";
 import type { KeyedQuery } from "./keyed-query.ts";
 import { keyValues, type QueryRunner, type PreparedQuery } from "../scheduling/query-runner.ts";
 

@@ -9,13 +9,18 @@ import { bound, refuseWrites, textSizeOf } from "../../../service/query-rules.ts
 import { sqlFailure } from "../../../service/sql-failure.ts";
 import { errorOf } from "../../../service/result.ts";
 import { rowText } from "../../../service/value-text.ts";
-import type { Statement as Prepared } from "../../../store/file/db.ts";
-import { fromSqlExact, type SqlValue, toSqlExact } from "../../../store/file/sql-value.ts";
+import type { Statement as Prepared } from "../../../sqlite/db.ts";
+import { fromSqlExact, type SqlValue, toSqlExact } from "../../../sqlite/sql-value.ts";
 import type { Value } from "../../../../core/crdt/value.ts";
 import { visitFunction, widthFunction } from "../queries/keyed-query.ts";
 import { LiveReaders } from "./live-readers.ts";
 import { LiveSchema } from "../queries/live-schema.ts";
-import { explain, explainSql, instructionOf, type Program } from "../../../analysis/bytecode.ts";
+import {
+  explain,
+  explainSql,
+  instructionOf,
+  type Program,
+} from "../../../sqlite/analysis/bytecode.ts";
 import { type RunLimits, defaultLimits } from "../limits.ts";
 import { RunMemory } from "../results/run-memory.ts";
 

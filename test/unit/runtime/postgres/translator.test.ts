@@ -1,9 +1,9 @@
 import Database from "better-sqlite3";
 import { describe, expect, test } from "vitest";
 import type { Value } from "../../../../core/crdt/value.ts";
-import { lengthOf } from "../../../../runtime/analysis/bounded-query.ts";
-import type { Program } from "../../../../runtime/analysis/bytecode.ts";
-import { addPgFunctions } from "../../../../runtime/pg-values/functions.ts";
+import { lengthOf } from "../../../../runtime/sqlite/analysis/bounded-query.ts";
+import type { Program } from "../../../../runtime/sqlite/analysis/bytecode.ts";
+import { addPgFunctions } from "../../../../runtime/sqlite/pg-values/functions.ts";
 import type { PgError } from "../../../../runtime/postgres/errors.ts";
 import type {
   CopyIn,

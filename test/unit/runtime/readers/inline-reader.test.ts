@@ -11,8 +11,8 @@ import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import type { ActorId } from "../../../../core/base/ids.ts";
 import { InlineReader } from "../../../../runtime/readers/inline-reader.ts";
 import { bound } from "../../../../runtime/service/query-rules.ts";
-import type { Instruction } from "../../../../runtime/analysis/bytecode.ts";
-import { lengthOf } from "../../../../runtime/analysis/bounded-query.ts";
+import type { Instruction } from "../../../../runtime/sqlite/analysis/bytecode.ts";
+import { lengthOf } from "../../../../runtime/sqlite/analysis/bounded-query.ts";
 import { SqliteStore } from "../../../../runtime/store/sqlite-store.ts";
 import { deep } from "../../../depth.ts";
 

@@ -1,7 +1,7 @@
 /** Turns files of today into what older versions of the program wrote. */
 import { crc32 } from "node:zlib";
 import type Database from "better-sqlite3";
-import { StatementCache } from "../../../../runtime/store/file/db.ts";
+import { StatementCache } from "../../../../runtime/sqlite/db.ts";
 import { RefCounts } from "../../../../runtime/store/log/ref-counts.ts";
 
 /** Before clocks under rowids: all stand under keys. The file is closed. */

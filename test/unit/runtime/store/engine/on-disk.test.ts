@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { actorId, type NodeId } from "../../../../../core/base/ids.ts";
-import type { Db } from "../../../../../runtime/store/file/db.ts";
+import type { Db } from "../../../../../runtime/sqlite/db.ts";
 import { openDatabase } from "../../../../../runtime/store/engine/open-database.ts";
 import { openReader } from "../../../../../runtime/store/local/reader.ts";
 import { syncFile } from "../../../../../runtime/store/file/sync.ts";

@@ -1,5 +1,5 @@
 /** Versions are found in what is kept of their packs, in whatever order they are asked for. */
-import { CorruptionError } from "../../../../../runtime/store/file/store-error.ts";
+import { CorruptionError } from "../../../../../runtime/sqlite/store-error.ts";
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { PackEntry, PackIndex } from "../../../../../runtime/store/log/pack-index.ts";

@@ -2,8 +2,8 @@
 import Database from "better-sqlite3";
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import type { Instruction } from "../../../../runtime/analysis/bytecode.ts";
-import { lengthOf } from "../../../../runtime/analysis/bounded-query.ts";
+import type { Instruction } from "../../../../../runtime/sqlite/analysis/bytecode.ts";
+import { lengthOf } from "../../../../../runtime/sqlite/analysis/bounded-query.ts";
 
 const schema = `
 CREATE TABLE bench (id INTEGER PRIMARY KEY NOT NULL, v TEXT NOT NULL DEFAULT '');

@@ -1,5 +1,5 @@
 /** PostgreSQL's numbers as text. */
-import { isInt64 } from "../../core/crdt/value.ts";
+import { isInt64 } from "../../../core/crdt/value.ts";
 import { invalidInput, notSupported, PgError, quoted, trimmed } from "./pg-error.ts";
 
 /** Each type's values are at least the first and less than the second. */

@@ -1,5 +1,5 @@
 /** Arithmetic that fails where PostgreSQL's does. SQLite gives NULL for a division by zero and a REAL for an overflow. */
-import { isInt64 } from "../../core/crdt/value.ts";
+import { isInt64 } from "../../../core/crdt/value.ts";
 import { integerNameOf, numericResult } from "./casts.ts";
 import {
   checkedInteger,

@@ -3,9 +3,9 @@
  * INTEGERs as numbers too, so a number's storage class is inferred from the column's affinity
  * (sqlite.org/datatype3.html, section 3). If that is ambiguous, the value is read again with INTEGERs as bigints.
  */
-import { OpError } from "../../../core/crdt/op-values.ts";
-import type { Affinity, ColumnSchema } from "../../../core/crdt/schema.ts";
-import { integerValue, realValue, type Value } from "../../../core/crdt/value.ts";
+import { OpError } from "../../core/crdt/op-values.ts";
+import type { Affinity, ColumnSchema } from "../../core/crdt/schema.ts";
+import { integerValue, realValue, type Value } from "../../core/crdt/value.ts";
 
 /** The values that better-sqlite3 accepts and returns. */
 export type SqlValue = null | number | bigint | string | Uint8Array;

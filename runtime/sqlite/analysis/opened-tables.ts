@@ -4,9 +4,9 @@
  * mentioned otherwise. The bytecode is reliable, because it opens what it reads (sqlite.org/opcode.html).
  */
 import type { DatabaseSync } from "node:sqlite";
-import { foldCase } from "../../core/crdt/parse-schema.ts";
-import { quoteName } from "../store/sql/quoting.ts";
-import { eachPart } from "../store/sql/sql-text.ts";
+import { foldCase } from "../../../core/crdt/parse-schema.ts";
+import { quoteName } from "../text/quoting.ts";
+import { eachPart } from "../text/sql-text.ts";
 import { explain, type Program } from "./bytecode.ts";
 
 /** A view or a trigger. */

@@ -1,6 +1,6 @@
 /** Which variables of a statement meet TEXT, as SQLite itself would treat them. */
 import { expect, test } from "vitest";
-import { SqlInspector } from "../../../../runtime/rights/sql-inspector.ts";
+import { SqlInspector } from "../../../../../runtime/rights/sql-inspector.ts";
 
 const inspector = new SqlInspector(() => [
   "CREATE TABLE t (k INTEGER PRIMARY KEY, v TEXT, n INTEGER, x)",

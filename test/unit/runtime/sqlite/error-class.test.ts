@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { classOfCode, isFileTrouble } from "../../../../../runtime/store/file/error-class.ts";
+import { classOfCode, isFileTrouble } from "../../../../runtime/sqlite/error-class.ts";
 
 /** All error codes of sqlite.org/rescode.html, and some of the longer ones. */
 const codes: Readonly<Record<string, string>> = {

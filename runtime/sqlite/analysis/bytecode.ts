@@ -2,7 +2,7 @@
  * SQLite's bytecode for a statement (sqlite.org/opcode.html). It is not a stable interface, so only this folder reads
  * it: check these files when SQLite is upgraded.
  */
-import type { Value } from "../../core/crdt/value.ts";
+import type { Value } from "../../../core/crdt/value.ts";
 
 /** A line of `EXPLAIN`. */
 export interface Instruction {

@@ -2,10 +2,10 @@
  * Detects queries whose result changes without any write, because they use the time or randomness. Nothing would
  * trigger their re-run. The check reads SQLite's bytecode, so it sees through views and subqueries.
  */
-import type { Value } from "../../core/crdt/value.ts";
+import type { Value } from "../../../core/crdt/value.ts";
 import { type Bindings, functionOf, type Program } from "./bytecode.ts";
 import { computedConstants } from "./computed-constants.ts";
-import { timeFunctions } from "../store/time-functions.ts";
+import { timeFunctions } from "../time-functions.ts";
 
 const always = new Set([
   "random",

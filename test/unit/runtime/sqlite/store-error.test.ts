@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
-import { isAboutRow, storeError } from "../../../../../runtime/store/file/store-error.ts";
-import { rows, sql, storeMaker, t0, trySql } from "../stores.ts";
+import { isAboutRow, storeError } from "../../../../runtime/sqlite/store-error.ts";
+import { rows, sql, storeMaker, t0, trySql } from "../store/stores.ts";
 
 const error = (code: string) => Object.assign(new Error("why"), { code });
 

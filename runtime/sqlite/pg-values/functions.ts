@@ -3,7 +3,7 @@
  * random bytes are passed in), so a transaction that is run again gets the same results. A NULL argument gives NULL.
  */
 import { hash } from "node:crypto";
-import { OpError } from "../../core/crdt/op-values.ts";
+import { OpError } from "../../../core/crdt/op-values.ts";
 import { arithmetic, math } from "./arithmetic.ts";
 import { storedArray } from "./arrays.ts";
 import { cast, toJson } from "./casts.ts";

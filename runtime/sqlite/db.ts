@@ -2,7 +2,7 @@
 import { InconsistencyError } from "./store-error.ts";
 import type Database from "better-sqlite3";
 import type { SqlValue } from "./sql-value.ts";
-import { type Thresholds, thresholds as ofProcess } from "../../process/thresholds.ts";
+import { type Thresholds, thresholds as ofProcess } from "../process/thresholds.ts";
 
 export type Db = Database.Database;
 export type Statement = Database.Statement;

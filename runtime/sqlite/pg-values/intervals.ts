@@ -2,7 +2,7 @@
 import { roundEven } from "./numbers.ts";
 import { PgError, quoted, trimmed } from "./pg-error.ts";
 import { clockText, day, hour, minute, second } from "./times.ts";
-import { isInt64 } from "../../core/crdt/value.ts";
+import { isInt64 } from "../../../core/crdt/value.ts";
 
 export interface Interval {
   readonly months: number;

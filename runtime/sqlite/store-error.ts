@@ -1,6 +1,6 @@
 /** Errors about the file itself, each as one line that says what to do. */
-import { InvariantError } from "../../../core/base/assert.ts";
-import { OpError } from "../../../core/crdt/op-values.ts";
+import { InvariantError } from "../../core/base/assert.ts";
+import { OpError } from "../../core/crdt/op-values.ts";
 import { classOfCode, type ErrorClass } from "./error-class.ts";
 
 /** A store operation failed and had no effect. */
