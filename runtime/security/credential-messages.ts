@@ -13,20 +13,20 @@ const channelVersion = 1;
 export const credentialKinds = { wanted: 3, credentials: 4 } as const;
 
 /** The limit on keys in one message. */
-const maxKeysAsked = 64;
+export const maxKeysAsked = 64;
 
 export type CredentialMessage =
   /** Ids of keys, 16 hex digits each. */
   | { readonly type: "wanted"; readonly keyIds: readonly string[] }
   | { readonly type: "credentials"; readonly credentials: readonly Uint8Array[] };
 
+/** @param keyIds at most `maxKeysAsked` */
 export function encodeWanted(keyIds: readonly string[]): Uint8Array {
   const w = new Writer(16 + 8 * keyIds.length);
   w.u8(channelVersion);
   w.u8(credentialKinds.wanted);
-  const asked = keyIds.slice(0, maxKeysAsked);
-  w.varint(asked.length);
-  for (const keyId of asked) w.raw(Buffer.from(keyId, "hex"));
+  w.varint(keyIds.length);
+  for (const keyId of keyIds) w.raw(Buffer.from(keyId, "hex"));
   return w.finish();
 }
 

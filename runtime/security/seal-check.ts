@@ -39,6 +39,9 @@ interface Entry extends Omit<Signed, "bytes"> {
 export const unconfirmed =
   "it is signed under a former authority, and neither its author nor a second member has offered it";
 
+/** The verdict on a chunk that cannot be checked until its author's credential arrives. */
+export const unknownKey = "it is signed with an unknown key";
+
 /** Looks up keys, and remembers what was proven lately. */
 export interface SealCheckOptions {
   readonly clusterId: number;
@@ -122,7 +125,7 @@ export class SealCheck {
     const seal = parseSeal(chunk.seal);
     if (seal === null) return "its signature has an unknown format";
     const owner = this.#options.find(seal.keyId);
-    if (owner === undefined) return "it is signed with an unknown key";
+    if (owner === undefined) return unknownKey;
     const isRegional = this.#options.regionalOf?.(owner.actor) === chunk.actor;
     const author = isRegional ? { ...owner, actor: chunk.actor } : owner;
     if (author.actor !== chunk.actor)

@@ -29,6 +29,11 @@ export function makeSigning(
         count,
       });
     },
+    unproven: ({ address, name }) => {
+      const message =
+        "a peer has not sent an author's credential; its versions will be fetched again";
+      parts.reports.rareLog("warn", message, { from: address, name });
+    },
     others: (ofRegion = false) => {
       if (ofRegion) return parts.host?.replica.regional?.peers ?? 0;
       const swim = parts.host?.replica.membership.stats();

@@ -17,7 +17,8 @@ import type { Peer } from "../../../transport/transport.ts";
 import type { Author } from "../../../security/authors.ts";
 import { MarkerWitnesses } from "../../../security/marker-witness.ts";
 import { chunkCost, type VerifyBudget } from "../../../security/verify-budget.ts";
-import { type SealCheck, unconfirmed } from "../../../security/seal-check.ts";
+import { type SealCheck, unconfirmed, unknownKey } from "../../../security/seal-check.ts";
+import type { CredentialWaits } from "./credential-waits.ts";
 import { assert } from "../../../../core/base/assert.ts";
 
 /** The channels that carry versions. */
@@ -31,8 +32,9 @@ export interface GateOptions {
   readonly nowMs: () => number;
   /** Passes a message to the replica. */
   readonly deliver: (from: Peer, channel: GatedChannel, bytes: Uint8Array) => void;
-  /** Asks a peer for the credentials of these keys. Call `learnt` when they arrive. */
-  readonly ask: (peer: Address, keyIds: readonly string[]) => void;
+  readonly credentials: CredentialWaits;
+  /** For the log: a message was dropped because a credential that it needs has not arrived. */
+  readonly unproven: (from: Peer) => void;
   /** Whether a version signed under a former authority may be accepted from this peer. */
   readonly mayTake: (from: Peer, author: Author, version: number) => boolean;
   /** For logs, metrics and alarms: `count` chunks or messages from this peer were rejected. */
@@ -44,7 +46,7 @@ export interface GateOptions {
 export interface GateStats {
   /** Rejected chunks, plus rejected messages that had no chunks. */
   readonly rejected: number;
-  /** Messages dropped because too many waited. */
+  /** Messages dropped because too many waited, or because a credential did not arrive. */
   readonly overflowed: number;
   readonly waiting: number;
 }
@@ -84,10 +86,6 @@ const maxLaneBytes = 16 * 1024 * 1024;
 /** A peer that sent a version with an invalid signature is ignored for this long, doubled each time. */
 const firstPenaltyMs = 1000;
 const maxPenaltyMs = 60_000;
-/** How long to wait for a key's credential. If none comes, that peer is not asked for it again for as long. */
-export const proofWaitMs = 2000;
-/** The limit on remembered keys that peers did not prove. On overflow all are forgotten, and are requested again. */
-const maxUnprovenKeys = 4096;
 const maxPeers = 4096;
 
 export class SignatureGate {
@@ -95,10 +93,6 @@ export class SignatureGate {
   readonly #lanes = new Map<string, Lane>();
   readonly #conduct = new Map<Address, Conduct>();
   readonly #witnesses = new MarkerWitnesses();
-  /** Until when a peer is not asked again for a key that it did not prove. */
-  readonly #unproven = new Map<string, number>();
-  /** Callbacks that wait for new keys. */
-  #wakeUps: (() => void)[] = [];
   #rejected = 0;
   #overflowed = 0;
   #waiting = 0;
@@ -137,14 +131,6 @@ export class SignatureGate {
     lane.bytes += bytes.length;
     this.#waiting++;
     if (!lane.busy) void this.#run(name, lane);
-  }
-
-  /** Call when new keys are known: resumes the checks that wait for them. */
-  learnt(): void {
-    this.#unproven.clear();
-    const wakeUps = this.#wakeUps;
-    this.#wakeUps = [];
-    for (const wakeUp of wakeUps) wakeUp();
   }
 
   async #run(name: string, lane: Lane): Promise<void> {
@@ -199,45 +185,24 @@ export class SignatureGate {
   }
 
   async #check(from: Peer, chunks: readonly Chunk[]): Promise<readonly (string | null)[]> {
-    const { check, nowMs, ask, mayTake } = this.#options;
-    const wanted = [...check.unknownKeys(chunks)].filter((keyId) => {
-      return (this.#unproven.get(`${from.address} ${keyId}`) ?? 0) <= nowMs();
-    });
-    if (wanted.length > 0) {
-      ask(from.address, wanted);
-      await this.#waitForKeys(chunks);
-      if (this.#unproven.size > maxUnprovenKeys) this.#unproven.clear();
-      for (const keyId of check.unknownKeys(chunks)) {
-        this.#unproven.set(`${from.address} ${keyId}`, nowMs() + proofWaitMs);
-      }
-    }
+    const { check, credentials, mayTake } = this.#options;
+    const unknown = check.unknownKeys(chunks);
+    if (unknown.size > 0) await credentials.fetch(from.address, unknown);
     return check.check(chunks, (author, version) => mayTake(from, author, version));
-  }
-
-  /** Resolves when all keys of the chunks are known, or after `proofWaitMs`. */
-  #waitForKeys(chunks: readonly Chunk[]): Promise<void> {
-    const { check } = this.#options;
-    return new Promise((resolve) => {
-      const timer = setTimeout(resolve, proofWaitMs);
-      const checkKeys = (): void => {
-        if (check.unknownKeys(chunks).size > 0) {
-          this.#wakeUps.push(checkKeys);
-          return;
-        }
-        clearTimeout(timer);
-        resolve();
-      };
-      this.#wakeUps.push(checkKeys);
-    });
   }
 
   /** The message in the form that the replica may see; null if it is rejected. */
   #filterMessage(item: Item, verdicts: readonly (string | null)[]): Item | null {
     const { from } = item;
-    const bad = verdicts.filter((why) => why !== null);
+    const bad = verdicts.filter((why) => why !== null && why !== unknownKey);
     if (bad.length > 0) {
       if (bad.some((why) => why !== unconfirmed)) this.#penalize(from);
       this.#reject(from, bad[0] as string, bad.length);
+      return null;
+    }
+    if (verdicts.includes(unknownKey)) {
+      this.#overflowed++;
+      this.#options.unproven(from);
       return null;
     }
     const kind = kindOf(item.bytes);

@@ -9,6 +9,7 @@ import {
   decodeCredentialMessage,
   encodeCredentials,
   encodeWanted,
+  maxKeysAsked,
 } from "../../../security/credential-messages.ts";
 import type { Credential } from "../../../security/credentials.ts";
 import {
@@ -18,13 +19,14 @@ import {
   SignatureGate,
 } from "./signature-gate.ts";
 import { VerifyBudget } from "../../../security/verify-budget.ts";
+import { CredentialWaits } from "./credential-waits.ts";
 import { Pasts, type PastsOptions } from "./former-authority.ts";
 import { SealCheck, type SealCheckOptions, type SealCounts } from "../../../security/seal-check.ts";
 
 export interface SigningOptions
   extends AuthorsOptions,
     PastsOptions,
-    Pick<GateOptions, "deliver" | "rejected">,
+    Pick<GateOptions, "deliver" | "rejected" | "unproven">,
     Pick<SealCheckOptions, "regionalOf"> {
   /** The credentials stored in the database, including this node's own. */
   readonly credentials: readonly Uint8Array[];
@@ -47,6 +49,7 @@ export class Signing {
   readonly #options: SigningOptions;
   readonly #authors: Authors;
   readonly #check: SealCheck;
+  readonly #waits: CredentialWaits;
   readonly #gate: SignatureGate;
   /** Which peer was asked for which key, after it sent versions signed with that key. */
   readonly #asked = new Set<string>();
@@ -65,6 +68,16 @@ export class Signing {
       find: (keyId) => this.#authors.find(keyId),
       giveWay: () => pace.rest(),
     });
+    this.#waits = new CredentialWaits({
+      nowMs,
+      isKnown: (keyId) => this.#authors.find(keyId) !== undefined,
+      ask: (peer, keyIds) => {
+        if (this.#asked.size >= maxAsked) this.#asked.clear();
+        for (const keyId of keyIds) this.#asked.add(`${peer} ${keyId}`);
+        for (let i = 0; i < keyIds.length; i += maxKeysAsked)
+          send(peer, encodeWanted(keyIds.slice(i, i + maxKeysAsked)));
+      },
+    });
     this.#gate = new SignatureGate({
       check: this.#check,
       pace,
@@ -73,11 +86,8 @@ export class Signing {
       rejected,
       others,
       mayTake: (from, author, version) => pasts.mayTake(from, author, version),
-      ask: (peer, keyIds) => {
-        if (this.#asked.size >= maxAsked) this.#asked.clear();
-        for (const keyId of keyIds) this.#asked.add(`${peer} ${keyId}`);
-        send(peer, encodeWanted(keyIds));
-      },
+      credentials: this.#waits,
+      unproven: options.unproven,
     });
   }
 
@@ -105,7 +115,7 @@ export class Signing {
     }
     const before = this.#authors.size;
     for (const credential of message.credentials) this.#learn(from, credential);
-    if (this.#authors.size > before) this.#gate.learnt();
+    if (this.#authors.size > before) this.#waits.learnt();
     return true;
   }
 
@@ -121,7 +131,7 @@ export class Signing {
   adopt(ca: string, credential: Uint8Array): void {
     this.#authors.trust(ca);
     this.#authors.load([credential]);
-    this.#gate.learnt();
+    this.#waits.learnt();
   }
 
   #sendCredentials(from: Peer, keyIds: readonly string[]): void {

@@ -38,6 +38,7 @@ export function hostOf(fleet: Fleet, options: HostOptions = {}) {
       delivered.push(bytes);
     },
     rejected: (from, why, count) => rejected.push(`${from.name}: ${why} (${count})`),
+    unproven: () => {},
     others: () => others,
     isEmpty: heads.size === 0,
     head: (actor) => heads.get(actor) ?? 0,

@@ -1,5 +1,4 @@
-import { setTimeout as sleep } from "node:timers/promises";
-import { beforeAll, describe, expect, test } from "vitest";
+import { beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
 import type { Chunk } from "../../../../../../core/node/store.ts";
 import { decodeMessage } from "../../../../../../core/wire/envelope.ts";
 import { encodePrune, encodePush } from "../../../../../../core/wire/gossip-messages.ts";
@@ -10,8 +9,11 @@ import {
   maxSyncBytes,
   syncDecoders,
 } from "../../../../../../core/wire/sync-messages.ts";
-import { encodeCredentials } from "../../../../../../runtime/security/credential-messages.ts";
-import { proofWaitMs } from "../../../../../../runtime/replication/thread/signatures/signature-gate.ts";
+import {
+  encodeCredentials,
+  maxKeysAsked,
+} from "../../../../../../runtime/security/credential-messages.ts";
+import { proofWaitMs } from "../../../../../../runtime/replication/thread/signatures/credential-waits.ts";
 import { chunkCost, turnCost } from "../../../../../../runtime/security/verify-budget.ts";
 import { sliceBytes } from "../../../../../../runtime/security/signing.ts";
 import { type Fleet, makeFleet, type SigningNode } from "../../../security/fleet.ts";
@@ -205,6 +207,11 @@ describe("the gate", () => {
   });
 });
 
+function fakeTimeouts(): void {
+  vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
+  onTestFinished(() => void vi.useRealTimers());
+}
+
 describe("keys", () => {
   test("a key that is not known is asked for, and what came meanwhile waits in order", async () => {
     const here = host([]);
@@ -224,24 +231,54 @@ describe("keys", () => {
     expect(here.rejected).toEqual([]);
   });
 
-  test("a key that a peer does not prove is awaited once, and its versions are rejected", async () => {
-    const { sealing, sent, delivered, rejected, clock, settled } = host([]);
+  test("a late credential is asked for again, and its versions are delivered", async () => {
+    fakeTimeouts();
+    const { sealing, sent, delivered, rejected, settled } = host([]);
     sealing.message(peer, "gossip", push(alice.write(1)[0] as Chunk));
-    await sleep(proofWaitMs / 2);
-    expect(delivered).toEqual([]);
+    await vi.advanceTimersByTimeAsync(proofWaitMs - 1000);
+    expect(sent).toHaveLength(4);
+    sealing.hostMessage(peer, encodeCredentials([alice.credential.bytes]));
     await settled();
-    expect(rejected).toEqual(["carol: it is signed with an unknown key (1)"]);
-    clock.ms += 1001;
+    expect([delivered.length, rejected]).toEqual([1, []]);
+  });
+
+  test("versions whose credential never comes are dropped, and their peer is not penalized", async () => {
+    fakeTimeouts();
+    const { sealing, sent, delivered, rejected, settled } = host([bob]);
     sealing.message(peer, "gossip", push(alice.write(1)[0] as Chunk));
+    await vi.advanceTimersByTimeAsync(proofWaitMs);
+    sent.length = 0;
+    const known = push(bob.write(1)[0] as Chunk);
+    sealing.message(peer, "gossip", push(alice.write(1)[0] as Chunk));
+    sealing.message(peer, "gossip", known);
     await settled();
-    expect(sent).toHaveLength(1);
-    expect(rejected).toHaveLength(2);
+    expect([sent, delivered, rejected]).toEqual([[], [known], []]);
+    expect(sealing.stats()).toMatchObject({ overflowed: 2, rejected: 0 });
     // Another may know it.
     sealing.message(other, "gossip", push(alice.write(1)[0] as Chunk));
-    await expect.poll(() => sent, { interval: 20 }).toHaveLength(2);
+    await expect.poll(() => sent, { interval: 20 }).toHaveLength(1);
     sealing.hostMessage(other, encodeCredentials([alice.credential.bytes]));
     await settled();
-    expect(delivered).toHaveLength(1);
+    expect(delivered).toHaveLength(2);
+  });
+
+  test("more unknown keys than one question holds are all asked for at once", async () => {
+    const names = Array.from({ length: maxKeysAsked + 1 }, (_, i) => `n${i}`);
+    const authors = await Promise.all(names.map((name) => fleet.node(name)));
+    const [here, there] = [host([]), host(authors)];
+    here.sealing.message(
+      peer,
+      "sync",
+      encodeChunks(
+        1,
+        authors.flatMap((node) => node.write(1)),
+      ),
+    );
+    await expect.poll(() => here.sent.length, { interval: 20 }).toBeGreaterThan(0);
+    for (const { bytes } of here.sent) there.sealing.hostMessage(other, bytes);
+    for (const { bytes } of there.sent) here.sealing.hostMessage(peer, bytes);
+    await here.settled();
+    expect(here.delivered).toHaveLength(1);
   });
 
   test("a credential of an unknown authority is reported and not stored", async () => {
