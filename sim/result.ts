@@ -1,4 +1,5 @@
 /** The result of a run: the object that `patina sim --json` prints. */
+import type { DropReason } from "../core/trace/trace-event.ts";
 import type { FaultKind, Scenario } from "./scenario/scenario.ts";
 import { buildScenario, findBuiltIn } from "./scenarios/built-in.ts";
 import type { CheckName } from "./check/check.ts";
@@ -35,6 +36,8 @@ export interface RunResult {
   };
   readonly violations: readonly ViolationReport[];
   readonly planes: Readonly<Record<"swim" | "gossip" | "sync", PlaneTraffic>>;
+  /** How many messages were dropped, by cause. */
+  readonly dropped?: Readonly<Record<DropReason, number>>;
   /** How many faults of each kind began. */
   readonly faults: Readonly<Partial<Record<FaultKind, number>>>;
   /** The partitions of the run, and how far the sides were apart when each was lifted. */

@@ -560,6 +560,7 @@ export class Run {
       },
       violations: this.#violations(),
       planes: traffic.planes,
+      dropped: { ...traffic.dropped },
       faults: { ...this.faults.begun },
       partitions: this.#partitions.reports,
       ...(sides > 1 && { sides }),

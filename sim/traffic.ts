@@ -1,7 +1,20 @@
+import type { DropReason } from "../core/trace/trace-event.ts";
+
+export const noDrops: Readonly<Record<DropReason, number>> = {
+  loss: 0,
+  partition: 0,
+  cut: 0,
+  dead: 0,
+  corrupt: 0,
+  overflow: 0,
+  filter: 0,
+};
+
 /** What went over the simulated network, by plane (`network/packet.ts`). */
 export class Traffic {
   readonly messages = [0, 0, 0];
   readonly bytes = [0, 0, 0];
+  readonly dropped = { ...noDrops };
   /** Messages that carry versions or rows, as opposed to control messages. */
   dataMessages = 0;
   /** How often a node's data state changed. */

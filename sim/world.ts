@@ -194,6 +194,8 @@ export class SimWorld implements World, NetworkPort, CheckContext {
     const drift = (2 * clockRng.unit() - 1) * driftPpmMax;
     const disk = original === null ? this.#stores.disk(n) : this.#imageOf(original, n);
     this.busyUntilUs.push(0);
+    const bytesPerSec = spec.bandwidthBytesPerSec ?? this.scenario.network.nodeBandwidthBytesPerSec;
+    if (typeof bytesPerSec === "number") this.network.bandwidth.limitNode(n, bytesPerSec);
     const at = twin === null ? address(`n${n}`) : this.addressOf(twin);
     const node = this.makeNode(
       this,
@@ -298,6 +300,11 @@ export class SimWorld implements World, NetworkPort, CheckContext {
     return this.#boots[n] as number;
   }
 
+  isStalled(n: number): boolean {
+    const { life, blocked } = this.nodes[n] as SimNode;
+    return life === "paused" || blocked;
+  }
+
   sent(packet: Packet): void {
     this.traffic.count(packet.plane, packet.kind, packet.bytes.length);
     this.meter?.sent(packet);
@@ -309,6 +316,7 @@ export class SimWorld implements World, NetworkPort, CheckContext {
   }
 
   dropped(packet: Packet, why: DropReason): void {
+    this.traffic.dropped[why]++;
     this.trace.drop(this.kernel.nowUs, packet, why);
   }
 

@@ -16,7 +16,7 @@ interface Partition {
 export interface LinkFault {
   readonly loss: number;
   readonly cut: boolean;
-  /** Replaces the network's delay; null keeps it. */
+  /** The link's delay, unless the network's own or that of another fault is longer. */
   readonly delayUs: ((rng: Rng) => number) | null;
   /** The median of `delayUs`, on which the sender bases its round-trip estimate. */
   readonly typicalUs?: number | undefined;
@@ -103,20 +103,15 @@ export class Cuts {
     return 1 - passes;
   }
 
-  /** The median of the delay that the latest link fault imposes, or −1. */
+  /** The longest median of the delays that link faults impose; 0 if there are none. */
   typicalUs(from: number, to: number): number {
     const faults = this.#links.get(pairOf(from, to));
-    return faults?.findLast(({ fault }) => fault.delayUs !== null)?.fault.typicalUs ?? -1;
+    return faults?.reduce((us, { fault }) => Math.max(us, fault.typicalUs ?? 0), 0) ?? 0;
   }
 
-  /** The delay that the latest link fault imposes, or −1. */
+  /** The longest of the delays that link faults impose on one message; 0 if there are none. */
   delayUs(from: number, to: number, rng: Rng): number {
     const faults = this.#links.get(pairOf(from, to));
-    if (faults === undefined) return -1;
-    for (let i = faults.length - 1; i >= 0; i--) {
-      const delay = faults[i]?.fault.delayUs;
-      if (delay) return delay(rng);
-    }
-    return -1;
+    return faults?.reduce((us, { fault }) => Math.max(us, fault.delayUs?.(rng) ?? 0), 0) ?? 0;
   }
 }

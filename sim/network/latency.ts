@@ -59,63 +59,47 @@ function uniform(minMs: number, maxMs: number): LatencyModel {
   };
 }
 
-/**
- * Quantiles of the standard normal distribution above the median, at (256 + i + ½)/512, in units
- * of 1/1024 of the 99th percentile. A constant table, since logarithms differ between engines.
- */
-const upperQuantiles: readonly number[] = [
-  1, 3, 5, 8, 10, 12, 14, 16, 18, 20, 23, 25, 27, 29, 31, 33, 36, 38, 40, 42, 44, 46, 49, 51, 53,
-  55, 57, 59, 62, 64, 66, 68, 70, 73, 75, 77, 79, 81, 83, 86, 88, 90, 92, 94, 97, 99, 101, 103, 106,
-  108, 110, 112, 114, 117, 119, 121, 123, 126, 128, 130, 132, 135, 137, 139, 141, 144, 146, 148,
-  150, 153, 155, 157, 160, 162, 164, 167, 169, 171, 174, 176, 178, 181, 183, 185, 188, 190, 192,
-  195, 197, 199, 202, 204, 207, 209, 212, 214, 216, 219, 221, 224, 226, 229, 231, 234, 236, 239,
-  241, 244, 246, 249, 251, 254, 256, 259, 261, 264, 266, 269, 272, 274, 277, 280, 282, 285, 287,
-  290, 293, 296, 298, 301, 304, 306, 309, 312, 315, 318, 320, 323, 326, 329, 332, 335, 337, 340,
-  343, 346, 349, 352, 355, 358, 361, 364, 367, 370, 373, 376, 379, 383, 386, 389, 392, 395, 399,
-  402, 405, 408, 412, 415, 418, 422, 425, 429, 432, 436, 439, 443, 446, 450, 454, 457, 461, 465,
-  469, 472, 476, 480, 484, 488, 492, 496, 500, 504, 508, 513, 517, 521, 526, 530, 535, 539, 544,
-  548, 553, 558, 563, 568, 573, 578, 583, 588, 593, 599, 604, 610, 615, 621, 627, 633, 639, 645,
-  652, 658, 665, 672, 679, 686, 693, 701, 709, 717, 725, 733, 742, 751, 761, 770, 781, 791, 802,
-  814, 826, 839, 853, 867, 883, 899, 918, 937, 959, 984, 1012, 1045, 1085, 1137, 1213, 1363,
-];
+/** The 99th percentile of the standard normal distribution. */
+const normalP99 = 2.326347874;
+/** Longer than any run, and still a time that the kernel can schedule. */
+const longestUs = 1e15;
 
 function longTailed(medianMs: number, p99Ms: number): LatencyModel {
   assert(medianMs > 0 && p99Ms >= medianMs, "latency median is at most p99");
   const medianUs = medianMs * 1000;
-  const factors = powersOf(p99Ms / medianMs);
-  const buckets = upperQuantiles.length;
-  const table = new Float64Array(2 * buckets + 1);
-  for (let i = 0; i < buckets; i++) {
-    const factor = factors(upperQuantiles[i] as number);
-    table[buckets + i] = Math.round(medianUs * factor);
-    table[buckets - 1 - i] = Math.round(medianUs / factor);
-  }
-  table[2 * buckets] = table[2 * buckets - 1] as number;
+  const sigma = ln(p99Ms / medianMs) / normalP99;
   return {
-    sampleUs: (_from, _to, rng) => {
-      const at = rng.unit() * 2 * buckets;
-      const bucket = Math.floor(at);
-      const low = table[bucket] as number;
-      return Math.round(low + ((table[bucket + 1] as number) - low) * (at - bucket));
-    },
+    sampleUs: (_from, _to, rng) =>
+      Math.min(longestUs, Math.round(medianUs * exp(sigma * standardNormal(rng)))),
     typicalUs: () => Math.round(medianUs),
   };
 }
 
-/** Returns the function x → ratio^(x/1024), by repeated square roots, which are exact everywhere. */
-function powersOf(ratio: number): (x: number) => number {
-  const roots: number[] = [];
-  let root = ratio;
-  for (let bit = 0; bit < 10; bit++) {
-    root = Math.sqrt(root);
-    roots.push(root);
+/** Marsaglia's polar method. */
+function standardNormal(rng: Rng): number {
+  for (;;) {
+    const x = 2 * rng.unit() - 1;
+    const y = 2 * rng.unit() - 1;
+    const s = x * x + y * y;
+    if (s > 0 && s < 1) return x * Math.sqrt((-2 * ln(s)) / s);
   }
-  return (x) => {
-    let power = 1;
-    for (let whole = Math.floor(x / 1024); whole > 0; whole--) power *= ratio;
-    for (let bit = 0; bit < 10; bit++) if ((x & (512 >> bit)) !== 0) power *= roots[bit] as number;
-    return power;
-  };
+}
+
+// The built-in logarithm and exponential differ between engines; arithmetic and square roots do not. Both functions
+// work on the 1024th root, which is so close to 1 that a short series is enough.
+
+function ln(x: number): number {
+  let root = x;
+  for (let i = 0; i < 10; i++) root = Math.sqrt(root);
+  const y = (root - 1) / (root + 1);
+  return 2048 * (y + (y * y * y) / 3);
+}
+
+function exp(x: number): number {
+  const y = x / 1024;
+  let power = 1 + y + (y * y) / 2 + (y * y * y) / 6;
+  for (let i = 0; i < 10; i++) power *= power;
+  return power;
 }
 
 const geoBaseUs = 4000;

@@ -1,5 +1,5 @@
 /**
- * Directed links between nodes, created on first use. Each has one connection per plane, a send queue, and the time of
+ * Directed links between nodes, created on first use. Each has one connection per plane, and the time of
  * its next round-trip report. A link is an index and its state a 64-byte record in one array, because every message
  * reads it twice and a large cluster has a million links.
  */
@@ -11,8 +11,7 @@ const recordNumbers = 8;
 const lastArrival = 0;
 /** The connection's generation times two, plus one while the timeout of a broken connection is pending. */
 const connection = 3;
-const freeAt = 6;
-const nextRtt = 7;
+const nextRtt = 6;
 const firstLinks = 64;
 
 export class Links {
@@ -75,15 +74,6 @@ export class Links {
     if (last >= atUs) return last;
     this.#records[at] = atUs;
     return atUs;
-  }
-
-  /** When the link has sent all that was queued. */
-  freeAtUs(link: number): number {
-    return this.#records[link * recordNumbers + freeAt] as number;
-  }
-
-  setFreeAtUs(link: number, us: number): void {
-    this.#records[link * recordNumbers + freeAt] = us;
   }
 
   nextRttUs(link: number): number {

@@ -10,11 +10,12 @@ import { assert } from "../../core/base/assert.ts";
 import type { Rng } from "../../core/base/rng.ts";
 import { evArrive, evRtt, evUnreachable } from "../event-kinds.ts";
 import type { Kernel } from "../kernel.ts";
+import { Bandwidth } from "./bandwidth.ts";
 import { type CutReason, Cuts } from "./cuts.ts";
 import type { LatencyModel } from "./latency.ts";
 import { Links } from "./links.ts";
-import { Packet } from "./packet.ts";
-import { QuicConnections } from "./quic-connections.ts";
+import { Packet, packetBytes } from "./packet.ts";
+import { QuicConnections, quicLimits } from "./quic-connections.ts";
 
 export interface NetworkConfig {
   readonly loss: number;
@@ -30,6 +31,8 @@ export interface NetworkConfig {
 export interface NetworkPort {
   /** The node's current boot number, or −1 while it is down. */
   bootOf(node: number): number;
+  /** Whether the node is paused or blocked, so that its queued messages wait. Default: never. */
+  isStalled?(node: number): boolean;
   sent(packet: Packet): void;
   arrived(packet: Packet): void;
   dropped(packet: Packet, why: DropReason): void;
@@ -44,17 +47,12 @@ const ackDelayUs = 25_000;
 const maxRetransmissionWaitUs = 2_000_000;
 /** A connection on which nothing gets through for this long is closed. */
 const idleTimeoutUs = 10_000_000;
-/** A stream's bytes travel in packets of this size, each of which may be lost. */
-const packetBytes = 1200;
-/** The size of a link's queue, like a router's buffer; further datagrams are dropped. */
-const maxQueuedDatagramBytes = 256 * 1024;
-/** The most bytes that may be queued on a stream before its connection counts as stuck. */
-const maxQueuedStreamBytes = 64 * 1024 * 1024;
 /** How often a connection reports its round-trip time. */
 const rttEveryUs = 5_000_000;
 
 export class Network {
   readonly cuts = new Cuts();
+  readonly bandwidth: Bandwidth;
   messages = 0;
   readonly #kernel: Kernel;
   readonly #config: NetworkConfig;
@@ -81,6 +79,11 @@ export class Network {
     this.#rng = rng;
     this.#port = port;
     this.#quic = config.quic === true ? this.#quicConnections() : null;
+    this.bandwidth = new Bandwidth(kernel, config.bytesPerSec, {
+      discards: (packet, stalledUs) => this.#discards(packet, stalledUs),
+      stalls: (packet) => port.isStalled?.(packet.from) === true || this.cutFor(packet) !== null,
+      left: (packet) => this.#travel(packet, kernel.nowUs),
+    });
   }
 
   #quicConnections(): QuicConnections {
@@ -90,8 +93,7 @@ export class Network {
       release: (packet, departUs) => {
         packet.retransmitted = true;
         if (this.#port.bootOf(packet.from) !== packet.fromBoot) this.#port.dropped(packet, "dead");
-        else if (packet.reliable) this.#sendReliable(packet, departUs);
-        else this.#sendDatagram(packet, departUs);
+        else this.#transmit(packet, departUs);
       },
       fail: (packet, why) => {
         const { from, to, plane, fromBoot } = packet;
@@ -130,9 +132,7 @@ export class Network {
     );
     this.#port.sent(packet);
     if (this.#quic?.takes(packet) === true) return;
-    const depart = departUs > now ? departUs : now;
-    if (reliable) this.#sendReliable(packet, depart);
-    else this.#sendDatagram(packet, depart);
+    this.#transmit(packet, departUs > now ? departUs : now);
   }
 
   /** Delivers or drops a packet that is due. */
@@ -164,7 +164,7 @@ export class Network {
     return this.cuts.between(from, to) ?? (packet.reliable ? this.cuts.between(to, from) : null);
   }
 
-  /** Drops a packet on arrival, and breaks its connection if it has one. */
+  /** Drops a packet, and breaks its connection if it has one. */
   lose(packet: Packet, why: DropReason): void {
     this.#port.dropped(packet, why);
     const { link, plane } = packet;
@@ -194,7 +194,7 @@ export class Network {
         now + backUs,
         evRtt,
         packet.from,
-        now - packet.sentUs + backUs,
+        now - packet.sentUs - packet.queuedUs + backUs,
         packet.fromBoot,
         packet.to,
       );
@@ -202,31 +202,49 @@ export class Network {
     return true;
   }
 
-  #sendDatagram(packet: Packet, departUs: number): void {
+  #transmit(packet: Packet, departUs: number): void {
+    if (packet.reliable) {
+      packet.link = this.#links.find(packet.from, packet.to);
+      packet.generation = this.#links.generation(packet.link, packet.plane);
+    }
+    const why = this.cutFor(packet);
+    if (why !== null) this.lose(packet, why);
+    else if (!this.bandwidth.limits(packet)) this.#travel(packet, departUs);
+    else if (!this.bandwidth.add(packet, departUs)) this.lose(packet, "overflow");
+  }
+
+  /** Drops a message that waits for bandwidth, if its sender or its connection is gone. */
+  #discards(packet: Packet, stalledUs: number): boolean {
+    if (this.#port.bootOf(packet.from) !== packet.fromBoot) {
+      // Not `lose`: what has left the sender still arrives.
+      this.#port.dropped(packet, "dead");
+      return true;
+    }
+    let why: DropReason | null = this.cutFor(packet);
+    if (packet.reliable) {
+      if (this.#quic !== null && stalledUs < quicLimits.silenceMs * 1000) why = null;
+      if (packet.toBoot < 0 || this.#port.bootOf(packet.to) !== packet.toBoot) why = "dead";
+      if (this.#links.generation(packet.link, packet.plane) !== packet.generation) why ??= "cut";
+    }
+    if (why !== null) this.lose(packet, why);
+    return why !== null;
+  }
+
+  /** Carries a message whose last byte leaves the sender at `leaves`. */
+  #travel(packet: Packet, leaves: number): void {
+    const worse = this.cuts.active ? this.cuts.loss(packet.from, packet.to) : 0;
+    const loss = worse > 0 ? 1 - (1 - this.#config.loss) * (1 - worse) : this.#config.loss;
+    if (packet.reliable) this.#carryReliable(packet, leaves, loss);
+    else this.#carryDatagram(packet, leaves, loss);
+  }
+
+  #carryDatagram(packet: Packet, leaves: number, loss: number): void {
     const { from, to } = packet;
     const config = this.#config;
     const rng = this.#rngOf(from);
-    let loss = config.loss;
-    if (this.cuts.active) {
-      const why = this.cutFor(packet);
-      if (why !== null) {
-        this.#port.dropped(packet, why);
-        return;
-      }
-      const worse = this.cuts.loss(from, to);
-      if (worse > 0) loss = 1 - (1 - loss) * (1 - worse);
-    }
     if (loss > 0 && rng.unit() < loss) {
       this.#port.dropped(packet, "loss");
       return;
-    }
-    let leaves = departUs;
-    if (config.bytesPerSec > 0) {
-      leaves = this.#transmit(packet, departUs, maxQueuedDatagramBytes);
-      if (leaves < 0) {
-        this.#port.dropped(packet, "overflow");
-        return;
-      }
     }
     if (config.corrupt > 0 && rng.unit() < config.corrupt) packet.corrupt = true;
     this.#kernel.schedule(leaves + this.#delayUs(from, to, rng), evArrive, to, 0, 0, packet);
@@ -235,30 +253,9 @@ export class Network {
     }
   }
 
-  #sendReliable(packet: Packet, departUs: number): void {
-    const { from, to, plane } = packet;
-    const link = this.#links.find(from, to);
-    packet.link = link;
-    packet.generation = this.#links.generation(link, plane);
-    let loss = this.#config.loss;
-    if (this.cuts.active) {
-      const why = this.cutFor(packet);
-      if (why !== null) {
-        this.lose(packet, why);
-        return;
-      }
-      const worse = this.cuts.loss(from, to);
-      if (worse > 0) loss = 1 - (1 - loss) * (1 - worse);
-    }
+  #carryReliable(packet: Packet, leaves: number, loss: number): void {
+    const { from, to, link, plane } = packet;
     const rng = this.#rngOf(from);
-    let leaves = departUs;
-    if (this.#config.bytesPerSec > 0) {
-      leaves = this.#transmit(packet, departUs, maxQueuedStreamBytes);
-      if (leaves < 0) {
-        this.lose(packet, "overflow");
-        return;
-      }
-    }
     const retransmissionUs = loss > 0 ? this.#retransmissionUs(packet, loss, rng) : 0;
     if (retransmissionUs < 0) {
       this.lose(packet, "loss");
@@ -296,28 +293,14 @@ export class Network {
     return 1 - passes;
   }
 
-  /** When the packet has been sent on a link of limited bandwidth, or −1 if the queue ahead of it is too long. */
-  #transmit(packet: Packet, departUs: number, maxQueued: number): number {
-    const bytesPerSec = this.#config.bytesPerSec;
-    const link = this.#links.find(packet.from, packet.to);
-    const start = Math.max(departUs, this.#links.freeAtUs(link));
-    if ((start - departUs) * bytesPerSec > maxQueued * 1e6) return -1;
-    const freeAtUs = start + (packet.bytes.length * 1e6) / bytesPerSec;
-    this.#links.setFreeAtUs(link, freeAtUs);
-    return freeAtUs;
-  }
-
   #delayUs(from: number, to: number, rng: Rng): number {
-    if (this.cuts.active) {
-      const imposed = this.cuts.delayUs(from, to, rng);
-      if (imposed >= 0) return imposed;
-    }
-    return this.#latency.sampleUs(from, to, rng);
+    const us = this.#latency.sampleUs(from, to, rng);
+    return this.cuts.active ? Math.max(us, this.cuts.delayUs(from, to, rng)) : us;
   }
 
   #typicalUs(from: number, to: number): number {
-    const imposed = this.cuts.active ? this.cuts.typicalUs(from, to) : -1;
-    return imposed >= 0 ? imposed : this.#latency.typicalUs(from, to);
+    const us = this.#latency.typicalUs(from, to);
+    return this.cuts.active ? Math.max(us, this.cuts.typicalUs(from, to)) : us;
   }
 
   /** Breaks a connection: messages in flight are lost, and the sender is notified after a timeout. */

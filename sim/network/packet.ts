@@ -4,6 +4,9 @@ import type { Plane } from "../../core/node/event.ts";
 export const planes: readonly Plane[] = ["swim", "gossip", "sync"];
 export const planeIndex: Readonly<Record<Plane, number>> = { swim: 0, gossip: 1, sync: 2 };
 
+/** A stream's bytes travel in packets of this size, each of which may be lost. */
+export const packetBytes = 1200;
+
 /** One message on its way. A duplicate is the same packet arriving twice. */
 export class Packet {
   /** The message id, unique in the run. */
@@ -25,6 +28,8 @@ export class Packet {
    */
   link = -1;
   generation = 0;
+  /** How long it waited for bandwidth, which is no part of a connection's round-trip time. */
+  queuedUs = 0;
   /** Whether the sender had to retransmit it. */
   retransmitted = false;
   /** Whether bits were flipped in transit. */

@@ -31,9 +31,9 @@ export function readNetwork(json: unknown): NetworkSpec {
     "duplicate",
     "corrupt",
     "bandwidthBytesPerSec",
+    "nodeBandwidthBytesPerSec",
     "connections",
   ]);
-  const bandwidth = o["bandwidthBytesPerSec"] ?? null;
   const matrix = o["latencyMatrix"] ?? null;
   const usual = matrix === null ? { min: 1, max: 5 } : { min: 0, max: 0 };
   const latencyMs = readLatency(o["latencyMs"] ?? usual, at(path, "latencyMs"));
@@ -46,10 +46,9 @@ export function readNetwork(json: unknown): NetworkSpec {
     loss: readProbability(o["loss"], at(path, "loss")),
     duplicate: readProbability(o["duplicate"], at(path, "duplicate")),
     corrupt: readProbability(o["corrupt"], at(path, "corrupt")),
-    bandwidthBytesPerSec:
-      bandwidth === null
-        ? null
-        : readNumber(bandwidth, at(path, "bandwidthBytesPerSec"), 1000, 1e12),
+    bandwidthBytesPerSec: null,
+    ...readBandwidth(o, path, "bandwidthBytesPerSec"),
+    ...readBandwidth(o, path, "nodeBandwidthBytesPerSec"),
     ...(o["connections"] === undefined
       ? {}
       : {
@@ -59,6 +58,11 @@ export function readNetwork(json: unknown): NetworkSpec {
           ] as const),
         }),
   };
+}
+
+/** The key with its value, or nothing if the bandwidth is unlimited. */
+function readBandwidth(o: JsonObject, path: string, key: string): Record<string, number> {
+  return (o[key] ?? null) === null ? {} : { [key]: readNumber(o[key], at(path, key), 1000, 1e12) };
 }
 
 export function readProbability(json: unknown, path: string): number {
@@ -145,10 +149,11 @@ export function readNodes(json: unknown, network: NetworkSpec): NodeSpec[] {
 }
 
 function readNode(json: unknown, path: string, n: number, network: NetworkSpec): NodeSpec {
-  const o = readObject(json, path, ["name", "region"]);
+  const o = readObject(json, path, ["name", "region", "bandwidthBytesPerSec"]);
   return {
     name: readName(o["name"], at(path, "name"), n),
     region: readRegion(o["region"], at(path, "region"), n, network),
+    ...readBandwidth(o, path, "bandwidthBytesPerSec"),
   };
 }
 

@@ -35,7 +35,7 @@ export function resized(file: JsonObject, nodes: number): JsonObject {
         ? nodes
         : Array.from(
             { length: nodes },
-            (_, n) => listed[n] ?? { region: listed[n % before]?.["region"] },
+            (_, n) => listed[n] ?? { ...listed[n % before], name: undefined },
           ),
     faults: entries(file["faults"]).map(adapt),
     workload: entries(file["workload"]).map(adapt),

@@ -110,6 +110,8 @@ export interface LatencyMatrix {
 export interface NodeSpec {
   readonly name: string;
   readonly region: string;
+  /** Replaces the network's `nodeBandwidthBytesPerSec` for this node. */
+  readonly bandwidthBytesPerSec?: number | null;
 }
 
 export interface CollectSpec {
@@ -136,6 +138,8 @@ export interface NetworkSpec {
   readonly corrupt: number;
   /** The bandwidth of each directed link; null is unlimited. */
   readonly bandwidthBytesPerSec: number | null;
+  /** The bandwidth of each node in each direction, shared by its links; null or absent is unlimited. */
+  readonly nodeBandwidthBytesPerSec?: number | null;
   /**
    * What a cut does to connections. `simple`, if absent: they break at once and are back at once. `quic`: they
    * retransmit, time out and connect again as those of real nodes do.

@@ -254,8 +254,8 @@ class Search {
     for (const trouble of ["loss", "duplicate", "corrupt"] as const) {
       if (this.best.network[trouble] > 0) this.#takeNetwork({ [trouble]: 0 });
     }
-    if (this.best.network.bandwidthBytesPerSec !== null) {
-      this.#takeNetwork({ bandwidthBytesPerSec: null });
+    for (const limit of ["bandwidthBytesPerSec", "nodeBandwidthBytesPerSec"] as const) {
+      if (typeof this.best.network[limit] === "number") this.#takeNetwork({ [limit]: null });
     }
     const { clocks } = this.best;
     if (clocks.skewMsMax > 0 || clocks.driftPpmMax > 0) {

@@ -142,6 +142,11 @@ const ops = either(
 const transaction = (key: string, items: Schema) =>
   object({ ...timed, [key]: about("one transaction", list(items)) }, "atMs", "node", key);
 
+const nodeBandwidth = about(
+  "of a node in each direction, shared by its links",
+  orNull(number(1000, 1e12)),
+);
+
 const network = object({
   latencyMs: about(
     "one-way delay",
@@ -159,6 +164,7 @@ const network = object({
   duplicate: about("probability that a datagram arrives twice", probability, 0),
   corrupt: about("probability that a datagram is damaged", probability, 0),
   bandwidthBytesPerSec: about("of each directed link", orNull(number(1000, 1e12))),
+  nodeBandwidthBytesPerSec: nodeBandwidth,
   connections: about("quic: they retransmit and time out", choice("simple", "quic"), "simple"),
 });
 
@@ -175,7 +181,10 @@ const fields: Fields = {
   summary: about("a description for readers", text),
   nodes: about(
     "how many nodes, or a list of them",
-    either(integer(1, maxNodes), list(object({ name, region }), 1)),
+    either(
+      integer(1, maxNodes),
+      list(object({ name, region, bandwidthBytesPerSec: nodeBandwidth }), 1),
+    ),
   ),
   durationMs: about("how long workload and faults run", number(1, maxDurationMs)),
   schema: statements,

@@ -29,6 +29,7 @@ export function runText(result: TaskResult, files: readonly string[], paint: Pai
         ],
         ...runFacts(result, paint),
         ["messages", trafficText(result)],
+        ...droppedFacts(result),
         ...windowFacts(result),
         ["faults", faultsText(result.faults)],
         ["state hash", hashText(result)],
@@ -45,6 +46,13 @@ export function runText(result: TaskResult, files: readonly string[], paint: Pai
 function ackedText({ acked, unchanged = 0 }: RunResult["writes"]): string {
   const more = unchanged === 0 ? "" : `, ${formatCount(unchanged)} changed nothing`;
   return `${formatCount(acked)} acknowledged${more}`;
+}
+
+function droppedFacts({ dropped }: RunResult): (readonly [string, string])[] {
+  const causes = Object.entries<number>(dropped ?? {}).flatMap(([why, count]) =>
+    count === 0 ? [] : [`${why} ${formatCount(count)}`],
+  );
+  return causes.length === 0 ? [] : [["dropped", causes.join(", ")]];
 }
 
 function windowFacts({ window }: RunResult): (readonly [string, string])[] {

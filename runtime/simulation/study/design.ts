@@ -1,4 +1,5 @@
 /** What a study runs and measures. All of it is checked before the first run. */
+import { noDrops } from "../../../sim/traffic.ts";
 import type { SimModule } from "../../../sim/module/api.ts";
 import type { RunResult } from "../../../sim/result.ts";
 import { readArray, readOneOf, ScenarioError, show } from "../../../sim/scenario/json-reader.ts";
@@ -109,6 +110,7 @@ function columnsOf(module: SimModule | undefined): string[] {
     ..."messages bytes".split(" "),
     ...ofPatina(planes),
     ..."virtualMs events".split(" "),
+    ...under("dropped", noDrops),
   ];
 }
 

@@ -26,6 +26,24 @@ test("SI04: long-tailed delays have the median and the 99th percentile asked for
   expect(at(0.01) / 100).toBeLessThan(1.2);
 });
 
+test("SI04: the long tail is log-normal beyond its 99.9th percentile", () => {
+  const sorted = samples(
+    createLatencyModel({ median: 20, p99: 200 }, () => 0),
+    400_000,
+  );
+  // Shares of the standard normal distribution above z.
+  for (const [z, share] of [
+    [1, 0.158655],
+    [2.3263, 0.01],
+    [3.0902, 0.001],
+    [3.719, 0.0001],
+  ] as const) {
+    const expected = share * sorted.length;
+    const above = sorted.filter((us) => us > 20_000 * 10 ** (z / 2.3263)).length;
+    expect(Math.abs(above - expected)).toBeLessThan(3 * Math.sqrt(expected));
+  }
+});
+
 test("SI04: a long tail whose ends are equal is a constant", () => {
   const sorted = samples(
     createLatencyModel({ median: 3, p99: 3 }, () => 0),

@@ -27,6 +27,7 @@ class Lab {
   readonly network: Network;
   readonly boots = [1, 1, 1, 1];
   readonly log: string[] = [];
+  stalled = -1;
   sent = 0;
 
   constructor(setup: Setup = {}) {
@@ -41,6 +42,7 @@ class Lab {
     };
     this.network = new Network(this.kernel, config, latency, createRng("net"), {
       bootOf: (n) => this.boots[n] as number,
+      isStalled: (n) => n === this.stalled,
       sent: () => this.sent++,
       arrived: (packet) => this.log.push(`${this.ms} recv ${packet.m}`),
       dropped: (packet, why) => this.log.push(`${this.ms} drop ${packet.m} ${why}`),
@@ -75,6 +77,10 @@ class Lab {
     }
     this.kernel.advance(ms * 1000);
     return this;
+  }
+
+  get arrivalsMs(): number[] {
+    return this.log.filter((line) => line.includes("recv")).map((line) => Number.parseInt(line));
   }
 
   count(word: string): number {
@@ -255,7 +261,7 @@ test("SI07: several cuts add up, and each ends by itself", () => {
   expect(cuts.active).toBe(false);
 });
 
-test("SI07: link faults add loss and replace delays, one way", () => {
+test("SI07: link faults add loss and lengthen delays, one way", () => {
   const lab = new Lab();
   lab.network.cuts.link(1, 0, 1, { loss: 0.5, cut: false, delayUs: () => 77_000 });
   for (let i = 0; i < 200; i++) {
@@ -289,6 +295,92 @@ test("SI08: datagrams that do not fit into the queue are dropped", () => {
   lab.until(60_000);
   expect(lab.count("overflow")).toBeGreaterThan(30);
   expect(lab.count("recv")).toBe(300 - lab.count("overflow"));
+});
+
+/** Node 0 sends ten messages to node 1, each of which takes a second. The third is half sent. */
+function transfer(quic = false): Lab {
+  const lab = new Lab({ bytesPerSec: 1_200_000, quic });
+  for (let i = 0; i < 10; i++) lab.send(0, 1, true, 1_200_000);
+  return lab.until(2500);
+}
+
+test.each([false, true])(
+  "SI08: a small message overtakes a transfer (reliable: %s)",
+  (reliable) => {
+    const lab = transfer();
+    lab.send(0, 1, reliable, 1200, swim);
+    expect(lab.until(3500).arrivalsMs).toEqual([1010, 2010, reliable ? 2512 : 2511, 3011]);
+    expect(lab.log).toContain("1020 rtt 20");
+  },
+);
+
+test("SI08: a stream of small messages gets half of a link beside a transfer", () => {
+  const lab = transfer();
+  for (let i = 0; i < 1200; i++) lab.send(0, 1, true, 100, swim);
+  expect(lab.until(3000).arrivalsMs.at(-1)).toBe(2710);
+});
+
+test.each<[string, (lab: Lab) => unknown]>([
+  ["a cut", (lab) => lab.network.cuts.partition(1, [[0], [1]], false)],
+  ["the sender's restart", (lab) => (lab.boots[0] = 2)],
+  ["the receiver's restart", (lab) => (lab.boots[1] = 2)],
+  ["an overflow", (lab) => [64e6, 1].map((bytes) => lab.send(0, 1, true, bytes))],
+])("SI08: %s discards the queue and frees the link", (_, fault) => {
+  const lab = transfer();
+  fault(lab);
+  lab.until(2600).network.cuts.lift(1);
+  lab.send(0, 1, true, 1200);
+  expect(lab.until(100_000).arrivalsMs).toEqual([1010, 2010, 2611]);
+  expect(lab.count("drop")).toBe(lab.sent - 3);
+});
+
+test("SI08: the queue of a paused or blocked sender waits", () => {
+  const lab = transfer();
+  lab.stalled = 0;
+  lab.until(7500).stalled = -1;
+  expect(lab.until(9500).arrivalsMs).toEqual([1010, 2010, 8010, 9010]);
+});
+
+test.each([
+  [1000, 10],
+  [7000, 2],
+])("SI08: with QUIC and a cut of %i ms, %i queued messages arrive", (ms, arrivals) => {
+  const lab = transfer(true);
+  lab.network.cuts.partition(1, [[0], [1]], false);
+  lab.until(2500 + ms).network.cuts.lift(1);
+  expect(lab.until(100_000).count("recv")).toBe(arrivals);
+});
+
+test("SI08: a node's links share its bandwidth, in each direction by itself", () => {
+  const lab = new Lab();
+  lab.network.bandwidth.limitNode(0, 1_200_000);
+  for (const peer of [1, 2, 3]) {
+    lab.send(0, peer, true, 1_200_000);
+    lab.send(peer, 0, true, 1_200_000);
+  }
+  lab.send(1, 2, true, 1_200_000);
+  expect(lab.until(9000).arrivalsMs).toEqual([10, 3008, 3008, 3009, 3009, 3010, 3010]);
+});
+
+test("SI08: what a slow peer cannot take is left to the other links", () => {
+  const lab = new Lab();
+  lab.network.bandwidth.limitNode(0, 1_200_000);
+  lab.network.bandwidth.limitNode(1, 120_000);
+  lab.send(0, 1, true, 1_200_000);
+  lab.send(0, 2, true, 1_080_000);
+  expect(lab.until(20_000).arrivalsMs).toEqual([1010, 10_010]);
+});
+
+test.each([
+  [[3], 10],
+  [[800, 30], 800],
+])("SI07: link faults of %j ms make no link faster", (delaysMs, arrivalMs) => {
+  const lab = new Lab();
+  for (const ms of delaysMs) {
+    lab.network.cuts.link(ms, 0, 1, { loss: 0, cut: false, delayUs: () => ms * 1000 });
+  }
+  lab.send(0, 1, false);
+  expect(lab.until(1000).arrivalsMs).toEqual([arrivalMs]);
 });
 
 test("SI06: retransmissions and round-trip reports go by the delays of link faults, both ways", () => {
