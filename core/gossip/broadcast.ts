@@ -208,6 +208,10 @@ export class Broadcast {
     this.#overlay.rtt(peer, rttMs);
   }
 
+  nearestFirst(peers: readonly Address[]): Address[] {
+    return this.#overlay.nearestFirst(peers);
+  }
+
   stats(): BroadcastStats {
     return {
       recent: this.#recent.size,

@@ -167,6 +167,21 @@ export class Overlay {
     return this.#peers.regionOf(address) === this.#peers.regionOf(this.#self);
   }
 
+  /**
+   * Sorts peers by how soon they can confirm a version of this node: those of its region first, then those that it
+   * pushes to, then its other neighbours, to which connections are open. Round trips decide the rest.
+   */
+  nearestFirst(peers: readonly Address[]): Address[] {
+    const ranked = peers.map((peer) => {
+      const neighbour = this.find(peer);
+      const link = neighbour === undefined ? 2 : neighbour.eager ? 0 : 1;
+      const place = this.#suspended.has(peer) ? 2 : this.isNear(peer) ? 0 : 1;
+      return { peer, place, link, ms: this.#rtts.get(peer) ?? Number.MAX_VALUE };
+    });
+    ranked.sort((a, b) => a.place - b.place || a.link - b.link || a.ms - b.ms);
+    return ranked.map(({ peer }) => peer);
+  }
+
   /** Whether the nearest measured member of some other region is at least `rttMs` away. */
   reachesFar(rttMs: number): boolean {
     if (rttMs === 0) return true;

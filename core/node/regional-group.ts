@@ -159,6 +159,10 @@ export class RegionalGroup {
     this.#tellOutside(before, out);
   }
 
+  nearestFirst(peers: readonly Address[]): Address[] {
+    return this.#group.broadcast.nearestFirst(peers);
+  }
+
   hurry(now: Now, out: Effect[]): void {
     const before = out.length;
     this.#group.hurry(now, out);

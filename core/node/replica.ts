@@ -161,6 +161,13 @@ export class Replica {
     return this.ledger.get(actor) ?? this.#region?.ledger.get(actor);
   }
 
+  /** Sorts peers by how soon they can confirm a version that this node wrote as `actor`. */
+  nearestFirst(actor: ActorId, peers: readonly Address[]): Address[] {
+    const group =
+      this.#region?.ledger.get(actor) === undefined ? this.#all.broadcast : this.#region;
+    return group.nearestFirst(peers);
+  }
+
   /** Whether the others have forgotten tombstones without this node. If so, it takes no part until it is rebuilt. */
   get outdated(): boolean {
     return this.#collector.outdated;

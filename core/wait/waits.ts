@@ -58,6 +58,8 @@ interface Wait extends WaitRequest {
   asked: Set<Address> | null;
   readonly applied: Set<Address>;
   againMs: number;
+  /** How many members may have been asked by now. */
+  breadth: number;
 }
 
 /** A wait that concerns a peer: for the version it asked about, or for its own writes that its answer named. */
@@ -72,6 +74,10 @@ interface OfPeer extends Awaited {
 /** A question can be lost with its connection or with the peer's process, so it is repeated with backoff. */
 const firstAgainMs = 1000;
 const lastAgainMs = 30_000;
+/** `wait=N` first asks this many peers more than N, so that a slow or dead one costs no time. */
+const sparePeers = 2;
+/** Each repetition asks this many times as many peers. */
+const widening = 4;
 /** How long a wait on behalf of a peer is kept, and how often expired ones are dropped. */
 const ofPeerMs = 120_000;
 const sweepMs = 1000;
@@ -128,6 +134,7 @@ export class Waits {
       asked: null,
       applied: new Set(),
       againMs: firstAgainMs,
+      breadth: typeof request.peers === "number" ? request.peers + sparePeers : Infinity,
     };
     this.#waits.set(wait.id, wait);
     const state = this.#versions.add(wait);
@@ -193,13 +200,16 @@ export class Waits {
       return;
     }
     for (const peer of wait.asked ?? []) if (!wait.applied.has(peer)) this.#ask(peer, wait, out);
+    wait.breadth = nowMs < halfTimeMs(wait) ? wait.breadth * widening : Infinity;
+    if (typeof wait.peers === "number" && wait.asked !== null) this.#widen(wait, out);
     wait.againMs = Math.min(2 * wait.againMs, lastAgainMs);
     this.#arm(nowMs, wait, out);
   }
 
-  #arm(nowMs: number, { id, untilMs, againMs }: Wait, out: WaitEffect[]): void {
-    if (!this.#waits.has(id)) return;
-    out.push({ type: "timer", token: id, delayMs: Math.min(againMs, untilMs - nowMs) });
+  #arm(nowMs: number, wait: Wait, out: WaitEffect[]): void {
+    if (!this.#waits.has(wait.id)) return;
+    const dueMs = wait.breadth < Infinity ? halfTimeMs(wait) : wait.untilMs;
+    out.push({ type: "timer", token: wait.id, delayMs: Math.min(wait.againMs, dueMs - nowMs) });
   }
 
   #sweepLater(out: WaitEffect[]): void {
@@ -215,15 +225,17 @@ export class Waits {
     if (!wait.canBeMet || wait.applied.size >= this.#wanted(wait)) this.#end(wait, out);
   }
 
-  /** Asks the members that were not asked yet. @returns the members that the wait concerns now */
+  /** Asks further members, up to the wait's breadth. @returns the members that the wait concerns now */
   #widen(wait: Wait, out: WaitEffect[]): readonly Address[] {
     const { address: self } = this.#replica.membership.identity;
     const audience = audienceOf(this.#replica, wait.actor, wait.peers ?? 0);
     if (wait.asked === null) out.push({ type: "hurry" });
-    wait.asked ??= new Set();
-    for (const peer of audience) {
-      if (peer === self || wait.asked.has(peer)) continue;
-      wait.asked.add(peer);
+    const asked = (wait.asked ??= new Set());
+    let peers = audience.filter((peer) => peer !== self && !asked.has(peer));
+    const room = wait.breadth - asked.size;
+    if (peers.length > room) peers = this.#replica.nearestFirst(wait.actor, peers).slice(0, room);
+    for (const peer of peers) {
+      asked.add(peer);
       this.#ask(peer, wait, out);
     }
     return audience;
@@ -273,4 +285,9 @@ export class Waits {
     const result = { wanted: this.#wanted(wait), applied: wait.applied.size };
     out.push({ type: "done", id: wait.id, result });
   }
+}
+
+/** From then on all members are asked: only a few may be reachable, or have the schema that the version needs. */
+function halfTimeMs({ untilMs, timeoutMs }: Wait): number {
+  return untilMs - timeoutMs / 2;
 }

@@ -188,6 +188,39 @@ describe("a wait for peers", () => {
     expect([delays, a.results]).toEqual([[1, 2, 4, 8, 16, 30, 30, 9], [{ wanted: 2, applied: 1 }]]);
   });
 
+  test("WT10: wait=1 asks three peers of its region, first one that gets the version directly", () => {
+    const cluster = new Cluster({ nodes: 24, regionOf: (n) => `r${n % 2}` });
+    for (let n = 0; n < 24; n++) {
+      cluster.run(200);
+      const since = cluster.sent.length;
+      cluster.put(n, "k", `of ${n}`);
+      const author = new Process(cluster, n);
+      author.begin(1);
+      const { membership } = cluster.node(n).replica;
+      const regions = author.asked.map((peer) => membership.regionOf(peer));
+      expect(regions).toEqual(Array(3).fill(`r${n % 2}`));
+      expect(cluster.sentOf("push", since).map(({ to }) => at(to))).toContain(author.asked[0]);
+    }
+  });
+
+  test.each([
+    [5000, { 0: 3, 1000: 12, 2500: 19 }],
+    [400, { 0: 3, 200: 19 }],
+  ])("WT10: an unanswered wait of %i ms widens, and the last peer counts", (timeoutMs, counts) => {
+    const cluster = new Cluster({ nodes: 20 });
+    cluster.put(0, "k");
+    const a = new Process(cluster, 0);
+    const id = a.begin(1, 1, actorOf(0), timeoutMs);
+    const seen: Record<number, number> = { 0: a.asked.length };
+    for (let ms = 0; ms < timeoutMs / 2; seen[ms] = a.asked.length) {
+      ms += a.out.splice(0).find((effect) => effect.type === "timer")?.delayMs ?? Infinity;
+      a.waits.timer(cluster.nowMs + ms, id, a.out);
+    }
+    expect(seen).toEqual(counts);
+    a.waits.message(cluster.nowMs, a.asked.at(-1) as Address, { kind: "applied", id }, a.out);
+    expect(a.results).toEqual([{ wanted: 1, applied: 1 }]);
+  });
+
   test("WT04: the late answer to a question from before a restart confirms no later write", () => {
     const { cluster, a, b } = written();
     a.begin(1);
