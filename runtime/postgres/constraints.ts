@@ -5,7 +5,7 @@
 import { foldCase } from "../../core/crdt/parse-schema.ts";
 import type { Token } from "../../core/crdt/sql-tokens.ts";
 import { isPunctuation, isWord } from "../sqlite/text/quoting.ts";
-import { type SchemaObject, splitSchema } from "../sqlite/text/schema-source.ts";
+import { type SchemaObject, storedObjects } from "../sqlite/text/schema-source.ts";
 
 export type Constraint = {
   readonly table: string;
@@ -63,10 +63,7 @@ function textOf({ sql, tokens }: SchemaObject, items: readonly Item[] = []): str
 
 export function objectsOf(statements: readonly string[]): readonly SchemaObject[] {
   // One at a time, since the statements of Patina's own tables are refused.
-  return statements.flatMap((text) => {
-    const split = splitSchema([{ name: "schema", text }]);
-    return split.ok ? split.objects : [];
-  });
+  return statements.flatMap((text) => storedObjects([text]));
 }
 
 export function constraintsOf(objects: readonly SchemaObject[]): Constraint[] {

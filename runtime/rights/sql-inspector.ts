@@ -12,11 +12,12 @@ import BetterSqlite from "better-sqlite3";
 import { assert } from "../../core/base/assert.ts";
 import { explain } from "../sqlite/analysis/bytecode.ts";
 import { type Definition, OpenedTables, withoutExplain } from "../sqlite/analysis/opened-tables.ts";
-import { addAsides, addConflicts, addCorrosionViews, namesAside, namesOwn } from "./own-tables.ts";
-import { addPgFunctions } from "../sqlite/pg-values/functions.ts";
+import { addStandIns, createSchema, isOwn, namesAside } from "../sqlite/schema-copy.ts";
+import { allColumnsOf, virtualColumn } from "../sqlite/table-info.ts";
+import { addCorrosionViews, namesOwn } from "./own-tables.ts";
 import { quoteName } from "../sqlite/text/quoting.ts";
 import { leftOutTable, removesLeftOut } from "../sqlite/text/left-out-columns.ts";
-import { ownPrefix, splitSchema } from "../sqlite/text/schema-source.ts";
+import { ownPrefix, storedObjects } from "../sqlite/text/schema-source.ts";
 import { eachPart, firstWord } from "../sqlite/text/sql-text.ts";
 import { pragmaTells, pragmaTellsOfRows } from "../sqlite/text/read-only-pragmas.ts";
 import { refusalOf, schemaHint, type StatementRefusal } from "../sqlite/text/refused-statements.ts";
@@ -318,7 +319,7 @@ export class SqlInspector {
     const copy = (this.#copy ??= this.#open(false));
     if (this.#hasAsides || !namesAside(sql)) return copy;
     copy.setAuthorizer(null);
-    addAsides(copy);
+    addStandIns(copy, true);
     this.#hasAsides = true;
     this.#opened = new OpenedTables(copy, this.#definitions);
     this.#installAuthorizer(copy);
@@ -327,22 +328,18 @@ export class SqlInspector {
 
   #open(foreignKeys: boolean): DatabaseSync {
     const copy = new DatabaseSync(":memory:", { enableForeignKeyConstraints: foreignKeys });
-    const split = splitSchema(this.#statements().map((text) => ({ name: "schema", text })));
-    const objects = split.ok ? split.objects : [];
+    const objects = storedObjects(this.#statements());
     this.#triggers = new VirtualTriggers(objects);
     this.#replacesJsonb = needsJsonbReplaced(copy, objects);
     addMissingFunctions(copy);
-    addPgFunctions(copy);
-    for (const statement of this.#statements()) {
-      if (!tryExec(copy, this.#spelled(statement))) this.#incomplete = true;
-    }
+    const spelled = this.#statements().map((statement) => this.#spelled(statement));
+    if (!createSchema(copy, spelled)) this.#incomplete = true;
     // Disables the transfer optimization for INSERT … SELECT, which bypasses the authorizer.
     copy.exec("PRAGMA count_changes = ON");
     addCorrosionViews(copy);
     if (!foreignKeys) {
-      addConflicts(copy);
       this.#hasAsides = this.#statements().some(namesAside);
-      if (this.#hasAsides) addAsides(copy);
+      addStandIns(copy, this.#hasAsides);
     }
     this.#views = namesOf(copy, "view");
     const relations = objects.filter(({ kind }) => kind !== "index" && kind !== "trigger");
@@ -394,8 +391,7 @@ export class SqlInspector {
 
   #openOtherBuild(): BetterSqlite.Database {
     const twin = new BetterSqlite(":memory:");
-    addPgFunctions(twin);
-    for (const statement of this.#statements()) tryExec(twin, statement);
+    createSchema(twin, this.#schema());
     return twin;
   }
 
@@ -406,9 +402,8 @@ export class SqlInspector {
 
 /** The types of the columns that a table stores. */
 function storedTypes(copy: DatabaseSync, table: string): readonly string[] {
-  const virtual = 2;
-  const columns = copy.prepare("SELECT type FROM pragma_table_xinfo(?) WHERE hidden <> ?");
-  return columns.all(table, virtual).map(({ type }) => upperCase(String(type)));
+  const stored = allColumnsOf(copy, table).filter(({ hidden }) => hidden !== virtualColumn);
+  return stored.map(({ type }) => upperCase(type));
 }
 
 function namesOf(copy: DatabaseSync, type: "table" | "view"): ReadonlySet<string> {
@@ -428,22 +423,6 @@ function pragmaRefusal(table: string): StatementRefusal | null {
   const name = /^pragma_(.+)/.exec(table)?.[1];
   if (name === undefined || pragmaTells(name, false) || pragmaTells(name, true)) return null;
   return { why: `${table} is not allowed`, hint: pragmaHint };
-}
-
-/** @returns false if this build cannot run the statement, which then creates nothing. */
-function tryExec(database: { exec(sql: string): unknown }, statement: string): boolean {
-  try {
-    database.exec(statement);
-    return true;
-  } catch {
-    return false;
-  }
-}
-
-function isOwn(statement: string): boolean {
-  return /^\s*CREATE\s+(?:UNIQUE\s+|VIRTUAL\s+|TEMP\s+|TEMPORARY\s+)*(?:TABLE|INDEX|VIEW|TRIGGER)\s+(?:IF\s+NOT\s+EXISTS\s+)?["'`[]?patina_/i.test(
-    statement,
-  );
 }
 
 function ownTables(sql: string, why: string): Inspection {

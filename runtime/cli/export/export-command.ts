@@ -131,7 +131,7 @@ async function planOf(
     if (!isDenied || name === undefined || holdsMany) throw error;
     return await planOfQuery(client, `SELECT * FROM ${quoteName(name)}`, name);
   }
-  const plan = planOfSchema(statements, names);
+  const plan = await planOfSchema(client, statements, names);
   if (holdsMany || plan.tables.length === 1) return plan;
   const list = plan.tables.map((table) => table.name).join(", ") || "the node has none";
   throw usageError(`a ${format} file holds one table; give --query, or --table (${list})`);

@@ -2,13 +2,15 @@
 import { foldCase } from "../../../core/crdt/parse-schema.ts";
 import { SchemaError, tokenize } from "../../../core/crdt/sql-tokens.ts";
 import type { PatinaClient } from "../../client/client.ts";
+import { schemaCopy } from "../../sqlite/schema-copy.ts";
+import { columnNames } from "../../sqlite/table-info.ts";
 import { isPunctuation, quoteName } from "../../sqlite/text/quoting.ts";
 import type { SchemaObject } from "../../sqlite/text/schema-source.ts";
 import { readTrigger } from "../../sqlite/text/trigger-text.ts";
 import { readVirtual } from "../../sqlite/text/virtual-table.ts";
 import { VirtualTriggers } from "../../sqlite/text/virtual-triggers.ts";
 import { CliError, exitCodes, usageError } from "../exit-codes.ts";
-import { columnsOf, modelOf, objectsOf, sameName, withoutCatalog } from "../node/schema-model.ts";
+import { objectsOf, sameName, withoutCatalog } from "../node/schema-model.ts";
 
 export interface ExportedTable {
   readonly name: string;
@@ -30,10 +32,14 @@ export async function planOfQuery(
   name: string,
 ): Promise<ExportPlan> {
   const from = `(${withoutSemicolon(sql)}\n)`;
+  const table = { name, columns: await resultColumns(client, from), from };
+  return { before: [untypedTable(table)], tables: [table], after: [] };
+}
+
+async function resultColumns(client: PatinaClient, from: string): Promise<string[]> {
   const answer = await client.query(`SELECT * FROM ${from} LIMIT 0`);
   await answer.all();
-  const table = { name, columns: answer.columns, from };
-  return { before: [untypedTable(table)], tables: [table], after: [] };
+  return [...answer.columns];
 }
 
 function withoutSemicolon(sql: string): string {
@@ -50,9 +56,13 @@ function untypedTable({ name, columns }: ExportedTable): string {
 }
 
 /** @param names the tables and views to export; none for the whole schema. @throws CliError */
-export function planOfSchema(statements: readonly string[], names: readonly string[]): ExportPlan {
+export async function planOfSchema(
+  client: PatinaClient,
+  statements: readonly string[],
+  names: readonly string[],
+): Promise<ExportPlan> {
   const all = objectsOf(statements);
-  const model = modelOf(all);
+  const model = schemaCopy(statements);
   try {
     const isWhole = names.length === 0;
     const objects = isWhole ? withoutCatalog(all) : pick(all, names);
@@ -63,7 +73,10 @@ export function planOfSchema(statements: readonly string[], names: readonly stri
       const isResult = !isWhole && (kind === "view" || kind === "virtual");
       const hasRows = kind === "table" || (kind === "virtual" && local && storesRows(object));
       if (isResult || hasRows) {
-        const columns = columnsOf(model, name).map((column) => column.name);
+        // A view may read tables that only the node has.
+        const columns = isResult
+          ? await resultColumns(client, quoteName(name))
+          : columnNames(model, name);
         if (!isResult && kind === "virtual" && readVirtual(object).module.startsWith("fts")) {
           columns.unshift("rowid");
         }

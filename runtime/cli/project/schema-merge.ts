@@ -21,8 +21,8 @@ import {
   targetOf,
 } from "../../sqlite/text/schema-source.ts";
 import { CliError, exitCodes } from "../exit-codes.ts";
+import { objectsOf } from "../node/schema-model.ts";
 import { errorAt } from "../shell/error-place.ts";
-import { objectsOf } from "../shell/schema-draft.ts";
 
 /** An object of the schema, or a column or constraint of a table. */
 interface Item<T> {
@@ -55,7 +55,7 @@ export function mergeSchema(
   file: SchemaFile,
   cluster: readonly string[],
 ): MergedSchema {
-  const versions = [objectsOf(base), checked(file), objectsOf(cluster.join("\n;\n"))];
+  const versions = [objectsOf([base]), checked(file), objectsOf(cluster)];
   const kept: string[] = [];
   const dropped: string[] = [];
   const objects = matches(versions.map((all) => all.map(objectItem))).flatMap(

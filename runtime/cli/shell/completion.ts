@@ -4,7 +4,7 @@ import { foldCase } from "../../../core/crdt/parse-schema.ts";
 import { keywords, nameInSql } from "../../../core/crdt/schema-text.ts";
 import { modes } from "../commands/sql.ts";
 import { dotCommands } from "./dot-commands.ts";
-import type { SchemaDraft } from "./schema-draft.ts";
+import type { SchemaDraft } from "../../sqlite/schema-draft.ts";
 
 type Names = Pick<SchemaDraft, "tables" | "columnsOf">;
 /** The candidates, and the text that they replace. */

@@ -14,10 +14,10 @@ import { CliError, exitCodes, usageError } from "../exit-codes.ts";
 import { formatTable } from "../format.ts";
 import type { ImportFlags } from "../import/source.ts";
 import { objectText } from "../node/row-format.ts";
+import { objectsOf } from "../node/schema-model.ts";
 import { followQuery } from "../node/subscribe-command.ts";
 import { processTerminal } from "../terminal.ts";
 import { linesOf } from "./input-lines.ts";
-import { objectsOf } from "./schema-draft.ts";
 import type { Session } from "./session.ts";
 import { type Statement, StatementReader } from "./statements.ts";
 
@@ -196,9 +196,9 @@ async function listed(
   if (extra !== undefined || pattern.startsWith("--")) throw usageError("the only option is --all");
   const hidesCatalog = words.length === 0 && Boolean((await client.status()).catalog);
   const builtIn = new Set(
-    hidesCatalog ? objectsOf(catalogSchema.text).map(({ name }) => name) : [],
+    hidesCatalog ? objectsOf([catalogSchema.text]).map(({ name }) => name) : [],
   );
-  const all: Listed[] = objectsOf((await client.schema()).join("\n;\n"))
+  const all: Listed[] = objectsOf(await client.schema())
     .filter(({ name }) => !builtIn.has(name))
     .map((object) => ({ ...object, table: targetOf(object) }));
   if (words.includes("--all") || foldCase(pattern).startsWith(ownPrefix)) {

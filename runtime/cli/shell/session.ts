@@ -2,6 +2,7 @@
  * Runs the shell's statements on a node. The API has no open transactions, so the statements from BEGIN on are
  * collected here and sent together at COMMIT.
  */
+import { OpError } from "../../../core/crdt/op-values.ts";
 import { SchemaError } from "../../../core/crdt/sql-tokens.ts";
 import { type PatinaClient, PatinaError, type Value } from "../../client/client.ts";
 import { isWriteVerb } from "../../sqlite/text/refused-statements.ts";
@@ -13,7 +14,7 @@ import type { Terminal } from "../terminal.ts";
 import { errorAt, PlacedError } from "./error-place.ts";
 import { type Mode, modeWriter } from "./modes.ts";
 import { changeSchema, type Consent } from "./schema-change.ts";
-import { SchemaDraft } from "./schema-draft.ts";
+import { SchemaDraft } from "../../sqlite/schema-draft.ts";
 import { maxRequestChars, type Statement } from "./statements.ts";
 
 export interface SessionOptions {
@@ -89,6 +90,7 @@ export class Session {
         );
       if (error instanceof SchemaError)
         throw errorAt(statement, exitCodes.schemaRefused, error.message);
+      if (error instanceof OpError) throw errorAt(statement, exitCodes.failure, error.message);
       if (!(error instanceof PatinaError)) throw error;
       throw errorAt(statement, exitCodeOf(error), messageOf(error));
     }

@@ -7,7 +7,7 @@ import { foldCase } from "../../../core/crdt/parse-schema.ts";
 import type { LiveSubscription, RowUpdate, UpdateSink } from "../../service/live.ts";
 import { type NodeService, ServiceError, type TableChange } from "../../service/node-service.ts";
 import { rowText } from "../../service/value-text.ts";
-import { splitSchema } from "../../sqlite/text/schema-source.ts";
+import { storedObjects } from "../../sqlite/text/schema-source.ts";
 import { hints } from "../../service/hints.ts";
 
 /** The updates kept per table: at least this many, at most twice as many. */
@@ -116,12 +116,8 @@ export class TableUpdates {
 
   /** Whether it is an ordinary table. No rows are reported for virtual and internal ones. */
   #exists(name: string): boolean {
-    const split = splitSchema(
-      this.#node.schema().statements.map((text) => ({ name: "schema", text })),
-    );
-    return (
-      split.ok && split.objects.some((one) => one.kind === "table" && foldCase(one.name) === name)
-    );
+    const objects = storedObjects(this.#node.schema().statements);
+    return objects.some((one) => one.kind === "table" && foldCase(one.name) === name);
   }
 
   #changed(table: Table, { keys, fates }: TableChange): void {

@@ -1,6 +1,6 @@
-/** A node's schema as PostgreSQL's DDL, so that an empty PostgreSQL database describes it. */
-import Database from "better-sqlite3";
 import { foldCase } from "../../../core/crdt/parse-schema.ts";
+import type { Db } from "../../sqlite/db.ts";
+import { knownColumns, schemaCopy } from "../../sqlite/schema-copy.ts";
 import { constantOf } from "../../store/schema/expression-defaults.ts";
 import { isWord, quoteName, quoteText } from "../../sqlite/text/quoting.ts";
 import type { SchemaObject } from "../../sqlite/text/schema-source.ts";
@@ -38,10 +38,7 @@ export function mirrorOf(statements: readonly string[]): Step[] {
   const relations = new Map<string, Relation>();
   const steps: Step[] = [];
   const views: Step[] = [];
-  const model = new Database(":memory:");
-  for (const kind of ["table", "virtual", "view"]) {
-    for (const object of objects) if (object.kind === kind) model.exec(object.sql);
-  }
+  const model = schemaCopy(statements);
   for (const object of objects) {
     const { kind, name } = object;
     if (kind === "index" || kind === "trigger") continue;
@@ -59,21 +56,14 @@ export function mirrorOf(statements: readonly string[]): Step[] {
   return [...steps, ...views];
 }
 
-function columnsOf(model: Database.Database, relation: string): Column[] {
-  const select = `SELECT name, type, "notnull", dflt_value, pk FROM pragma_table_xinfo(?) WHERE hidden <> 1`;
-  let rows: [string, string, number, string | null, number][];
-  try {
-    rows = model.prepare(select).raw().all(relation) as typeof rows;
-  } catch {
-    // A view may read Patina's own tables, which the model lacks.
-    rows = [];
-  }
-  const keyLength = rows.filter(([, , , , pk]) => pk > 0).length;
-  return rows.map(([name, declared, notNull, defaultSql, pk]) => ({
+function columnsOf(model: Db, relation: string): Column[] {
+  const rows = knownColumns(model, relation);
+  const keyLength = rows.filter(({ pk }) => pk > 0).length;
+  return rows.map(({ name, type: declared, notnull, dflt_value: defaultSql, pk }) => ({
     name,
     type: typeOfDeclared(declared),
     typeSql: typeSqlOf(declared),
-    notNull: notNull === 1,
+    notNull: notnull === 1,
     defaultSql,
     isIdentity: pk === 1 && keyLength === 1 && foldCase(declared) === "integer",
   }));

@@ -1,10 +1,11 @@
-/** The tables and views of the node's schema, read on demand from an empty copy of it. */
-import Database from "better-sqlite3";
 import { foldCase } from "../../../core/crdt/parse-schema.ts";
+import type { Db } from "../../sqlite/db.ts";
 import type { Modifier } from "../../sqlite/pg-values/modifiers.ts";
 import type { Principal } from "../../rights/authenticator.ts";
 import { whyDenied } from "../../rights/rights.ts";
 import { SqlInspector } from "../../rights/sql-inspector.ts";
+import { knownColumns, schemaCopy } from "../../sqlite/schema-copy.ts";
+import type { Column } from "../../sqlite/table-info.ts";
 import { quoteName } from "../../sqlite/text/quoting.ts";
 import { ownPrefix } from "../../sqlite/text/schema-source.ts";
 import { PgError } from "../errors.ts";
@@ -39,18 +40,8 @@ interface Definition {
   readonly sql: string;
 }
 
-interface ColumnInfo {
-  readonly name: string;
-  readonly type: string;
-  readonly notnull: number;
-  readonly dflt_value: string | null;
-  readonly pk: number;
-  /** 1: a hidden column of a virtual table. 2 and 3: generated. */
-  readonly hidden: number;
-}
-
 export class Relations {
-  readonly #copy = new Database(":memory:");
+  readonly #copy: Db;
   readonly #inspector: SqlInspector;
   readonly #definitions: ReadonlyMap<string, Definition>;
   readonly #known = new Map<string, Relation>();
@@ -60,7 +51,7 @@ export class Relations {
   constructor(statements: readonly string[], typesOfView: (sql: string) => readonly Type[]) {
     this.#typesOfView = typesOfView;
     this.#inspector = new SqlInspector(() => statements);
-    for (const statement of statements) this.#copy.exec(statement);
+    this.#copy = schemaCopy(statements);
     const rows = this.#copy.prepare<[], Definition>(
       "SELECT name, type, sql FROM sqlite_schema WHERE type IN ('table', 'view')",
     );
@@ -94,6 +85,8 @@ export class Relations {
       });
     }
     if (relation === undefined) throw new PgError("42P01", `relation "${name}" does not exist`);
+    if (relation.columns.length === 0)
+      throw new PgError("0A000", `view "${name}" reads an internal table; query it over HTTP`);
     return relation;
   }
 
@@ -106,12 +99,9 @@ export class Relations {
   }
 
   #describe({ name, type, sql }: Definition): Relation {
-    const query = this.#copy.prepare<[string], ColumnInfo>(
-      "SELECT * FROM pragma_table_xinfo(?) WHERE hidden <> 1",
-    );
-    const infos = query.all(name);
+    const infos = knownColumns(this.#copy, name);
     const isView = type === "view";
-    const isComputed = (info: ColumnInfo): boolean => isView && /^(|NUM|BLOB)$/.test(info.type);
+    const isComputed = (info: Column): boolean => isView && /^(|NUM|BLOB)$/.test(info.type);
     // With USING, * lists the columns in another order in PostgreSQL.
     const isReordered = /\b(using|natural)\b/i.test(sql) && /(select|,)\s*\*/i.test(sql);
     const inferred = infos.some(isComputed) && !isReordered ? this.#typesOfView(sql) : [];

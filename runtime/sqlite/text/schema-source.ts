@@ -90,6 +90,12 @@ export function splitSchema(sources: readonly SchemaSource[]): SplitSchema {
   return { ok: true, objects: withoutShadows(objects) };
 }
 
+/** The objects of a schema that a node has accepted. */
+export function storedObjects(statements: readonly string[]): readonly SchemaObject[] {
+  const split = splitSchema(statements.map((text, i) => ({ name: `stored ${i}`, text })));
+  return split.ok ? split.objects : [];
+}
+
 /** The table or view that an index or trigger is on. For other objects, their own name. */
 export function targetOf({ kind, table, tokens }: SchemaObject): string {
   const on = tokens[tokens.findIndex((token) => isWord(token, "ON")) + 1];

@@ -6,6 +6,7 @@
 import { foldCase, parseSchema } from "../../../core/crdt/parse-schema.ts";
 import { tokenize } from "../../../core/crdt/sql-tokens.ts";
 import type { Db } from "../../sqlite/db.ts";
+import { columnNames } from "../../sqlite/table-info.ts";
 import { storedSchema } from "../file/stored-statements.ts";
 import { isPunctuation, isWord, quoteName } from "../../sqlite/text/quoting.ts";
 import type { SchemaObject } from "../../sqlite/text/schema-source.ts";
@@ -104,8 +105,8 @@ class Making {
 
   /** Whether the trigger compiles. It does not if it uses a column that the aside table lacks. */
   #compiles({ table, onInsert, onDelete }: TriggerText): boolean {
-    const names = this.#db.prepare("SELECT name FROM pragma_table_info(?)").pluck().all(table);
-    const set = (names as string[]).map((name) => `${quoteName(name)} = ${quoteName(name)}`);
+    const names = columnNames(this.#db, table);
+    const set = names.map((name) => `${quoteName(name)} = ${quoteName(name)}`);
     const target = `main.${quoteName(table)}`;
     try {
       if (onInsert) this.#db.prepare(`INSERT INTO ${target} DEFAULT VALUES`);

@@ -2,10 +2,11 @@
  * Builds the SQL of the triggers that report changed rows to `capture.ts`, and of those that refuse writes from other
  * connections.
  */
+import { rowidNames } from "../../sqlite/table-info.ts";
 import { quoteName, quoteText } from "../../sqlite/text/quoting.ts";
 import type { Affinity } from "../../../core/crdt/schema.ts";
 import type { CapturedKind } from "./capture.ts";
-import { rowidName, rowidNames } from "../tables/rowid-clocks.ts";
+import { rowidName } from "../tables/rowid-clocks.ts";
 import { rowNameSql } from "../tables/reasons.ts";
 import { asideNameOf, type TablePlan } from "../tables/table-plan.ts";
 

@@ -2,6 +2,7 @@
  * Checks that a store is consistent, and reports where it is not. The full check serves `patina doctor`; the short one
  * runs whenever a store is opened after an unclean shutdown. Changes nothing.
  */
+import { allColumnNames } from "../../sqlite/table-info.ts";
 import { chunkStride } from "../log/payload.ts";
 import { IntervalSet } from "../../../core/base/interval-set.ts";
 import { addRow, type Row } from "../../../core/crdt/row.ts";
@@ -102,7 +103,7 @@ export function checkStore(engine: Engine): Problem[] {
 /** Checks that the table has the schema's columns and its guard triggers. */
 function checkDefinition({ db }: Engine, plan: TablePlan, problems: Problem[]): void {
   const where = plan.schema.name;
-  const columns = db.prepare("SELECT name FROM pragma_table_xinfo(?)").pluck().all(where);
+  const columns = allColumnNames(db, where);
   for (const { name } of plan.schema.columns) {
     if (!columns.includes(name)) problems.push({ where, what: `column ${name} is missing` });
   }

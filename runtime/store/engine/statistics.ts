@@ -4,7 +4,8 @@
  * entries per index are read, which takes milliseconds at any size. The store's own tables get no statistics: its
  * statements use keys, and their plans must not change.
  */
-import { quoteName, quoteText } from "../../sqlite/text/quoting.ts";
+import { hasRowid } from "../../sqlite/table-info.ts";
+import { quoteName } from "../../sqlite/text/quoting.ts";
 import type { Db } from "../../sqlite/db.ts";
 import type { Engine } from "./engine.ts";
 import { rowidName } from "../tables/rowid-clocks.ts";
@@ -90,8 +91,7 @@ export class Statistics {
 }
 
 function lastRowid(db: Db, table: string): number {
-  const hasRowid = `SELECT wr = 0 FROM pragma_table_list(${quoteText(table)}) WHERE schema = 'main'`;
-  if (db.prepare(hasRowid).pluck().get() !== 1) return 0;
+  if (!hasRowid(db, table)) return 0;
   const last = db
     .prepare(`SELECT max(${rowidName}) FROM ${quoteName(table)}`)
     .pluck()

@@ -1,4 +1,5 @@
 /** Reads a node's file as any SQLite tool would, so that simulated or real nodes can be compared with each other. */
+import { allColumnNames } from "../../sqlite/table-info.ts";
 import { quoteName, quoteText } from "../../sqlite/text/quoting.ts";
 import Database from "better-sqlite3";
 import type { Db } from "../../sqlite/db.ts";
@@ -67,10 +68,7 @@ function damageOf(db: Db): string[] {
 
 /** Sorts columns by name, since a column added later comes last in one file and at its declared position in another. */
 function rowsOf(db: Db, table: string): string[] {
-  const columns = db
-    .prepare("SELECT name FROM pragma_table_xinfo(?) ORDER BY name")
-    .pluck()
-    .all(table) as string[];
+  const columns = allColumnNames(db, table).sort();
   const values = columns.map((column) => {
     const name = quoteName(column);
     // `quote()` cuts text off at its first NUL.

@@ -1,7 +1,7 @@
 /** A database's schema, as the statements that recreate it. */
 import { takeApart } from "../../../core/crdt/schema-text.ts";
 import type { Statement } from "../../sqlite/db.ts";
-import { type SchemaObject, splitSchema } from "../../sqlite/text/schema-source.ts";
+import { type SchemaObject, storedObjects } from "../../sqlite/text/schema-source.ts";
 
 const order = ["table", "index", "virtual", "view", "trigger"];
 
@@ -24,9 +24,6 @@ let last: { readonly key: string; readonly objects: readonly SchemaObject[] } | 
 export function storedSchema(db: { prepare(sql: string): unknown }): readonly SchemaObject[] {
   const statements = storedStatements(db);
   const key = JSON.stringify(statements);
-  if (last?.key !== key) {
-    const split = splitSchema(statements.map((text, i) => ({ name: `stored ${i}`, text })));
-    last = { key, objects: split.ok ? split.objects : [] };
-  }
+  if (last?.key !== key) last = { key, objects: storedObjects(statements) };
   return last.objects;
 }

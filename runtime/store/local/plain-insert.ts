@@ -83,7 +83,7 @@ export class PlainInsert {
   }
 
   /**
-   * @param inOrder the table's columns, from `columnsInOrder`.
+   * @param inOrder the table's columns, from `columnNames`.
    * @returns null unless the statement gives every column of this table once.
    */
   static of(

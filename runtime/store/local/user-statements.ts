@@ -2,6 +2,7 @@
 import { OpError } from "../../../core/crdt/op-values.ts";
 import { foldCase } from "../../../core/crdt/parse-schema.ts";
 import type { Token } from "../../../core/crdt/sql-tokens.ts";
+import { columnNames } from "../../sqlite/table-info.ts";
 import { type AsideStatement, asideStatement } from "./aside-statement.ts";
 import type { Db, Statement } from "../../sqlite/db.ts";
 import type { Engine } from "../engine/engine.ts";
@@ -15,7 +16,6 @@ import {
 } from "./local-statement.ts";
 import { MissingKey } from "./missing-key.ts";
 import { PlainInsert } from "./plain-insert.ts";
-import { columnsInOrder } from "../tables/table-columns.ts";
 import type { TablePlan } from "../tables/table-plan.ts";
 import { changedBy, writtenBy } from "../../sqlite/text/trigger-text.ts";
 import { mayBatch } from "./insert-batch.ts";
@@ -121,7 +121,7 @@ export class UserStatements {
         : PlainInsert.of(
             plan,
             form,
-            columnsInOrder(this.#db, plan.schema.name),
+            columnNames(this.#db, plan.schema.name),
             mayBatch(this.#db, plan),
           );
     const changes = changedBy(firstWords(tokens));

@@ -6,6 +6,7 @@ import { isGenerated, takeApart } from "../../../core/crdt/schema-text.ts";
 import { type ColumnSchema, idOf, type TableSchema } from "../../../core/crdt/schema.ts";
 import { type Value, valuesEqual } from "../../../core/crdt/value.ts";
 import type { RowChange } from "../../../core/wire/changes.ts";
+import { allColumnNames } from "../../sqlite/table-info.ts";
 import type { Engine } from "../engine/engine.ts";
 import { KeyRange } from "../merge/key-range.ts";
 import { withConstants } from "../schema/expression-defaults.ts";
@@ -88,9 +89,10 @@ export function filledColumns(engine: Engine, plan: TablePlan, table: TableSchem
   return fresh.flatMap((column): Filled[] => {
     const was = generated.get(idOf(column));
     if (was !== undefined) {
-      const has = db.prepare("SELECT 1 FROM pragma_table_xinfo(?) WHERE name = ?");
       const [shown, aside] = [name, asideNameOf(name)].map((from) =>
-        has.get(from, was) === undefined ? null : rowReader(engine, plan, from, [quoteName(was)]),
+        allColumnNames(db, from).includes(was)
+          ? rowReader(engine, plan, from, [quoteName(was)])
+          : null,
       );
       return [
         { column, wasGenerated: true, valueOf: (row) => (shown?.(row) ?? aside?.(row))?.[0] },

@@ -8,6 +8,7 @@ import { takeApart } from "../../../core/crdt/schema-text.ts";
 import { affinityOf, zeroOf } from "../../../core/crdt/affinity.ts";
 import { oneLine } from "../../../core/crdt/sql-tokens.ts";
 import type { Db } from "../../sqlite/db.ts";
+import { columnsOf, rowidOf } from "../../sqlite/table-info.ts";
 import { storedSchema } from "../file/stored-statements.ts";
 import type { Value } from "../../../core/crdt/value.ts";
 import { literal } from "../schema/aside-schema.ts";
@@ -21,7 +22,7 @@ import {
   type SchemaSource,
   splitSchema,
 } from "../../sqlite/text/schema-source.ts";
-import { isTable, rowidNames } from "../tables/rowid-clocks.ts";
+import { isTable } from "../tables/rowid-clocks.ts";
 
 /** Rows that have no saved value for a restored column, which has no constant default either. */
 export interface MadeUp {
@@ -46,8 +47,8 @@ export function shrunkLocalTables<T extends Declared>(
 
 /** The ids of the columns that only `from` has. */
 export function droppedColumns(from: Declared, to: Declared): string[] {
-  const kept = columnsOf(to);
-  return [...columnsOf(from).keys()].filter((id) => !kept.has(id));
+  const kept = declaredColumns(to);
+  return [...declaredColumns(from).keys()].filter((id) => !kept.has(id));
 }
 
 /** The local tables, by `localKey`. */
@@ -64,7 +65,10 @@ export function idOfTable({ name, sql }: Declared): string {
 }
 
 /** The table's columns, by id. */
-export function columnsOf({ kind, sql }: Declared): Map<string, { name: string; sql: string }> {
+export function declaredColumns({
+  kind,
+  sql,
+}: Declared): Map<string, { name: string; sql: string }> {
   const parts = kind === "table" ? takeApart(sql).parts : [];
   return new Map(
     parts.flatMap(({ column, was, sql: definition }) =>
@@ -75,7 +79,7 @@ export function columnsOf({ kind, sql }: Declared): Map<string, { name: string; 
 
 /** Copies a table's rows with their rowids. The columns have no types, so that no value is converted. */
 export function copyLocalTable(db: Db, table: string, into: string): void {
-  const columns = storedColumns(db, table).map(({ name }) => quoteName(name));
+  const columns = columnsOf(db, table).map(({ name }) => quoteName(name));
   const rowid = rowidOf(db, table) ?? "NULL";
   db.exec(`CREATE TABLE ${into} (patina_rowid, ${columns.join()})`);
   db.exec(`INSERT INTO ${into} SELECT ${rowid}, ${columns.join()} FROM ${quoteName(table)}`);
@@ -121,8 +125,8 @@ export function changeLocalTables(
 }
 
 function keepsDefinitions(from: Declared, to: Declared): boolean {
-  const next = columnsOf(to);
-  return [...columnsOf(from)].every(([id, { sql }]) => (next.get(id)?.sql ?? sql) === sql);
+  const next = declaredColumns(to);
+  return [...declaredColumns(from)].every(([id, { sql }]) => (next.get(id)?.sql ?? sql) === sql);
 }
 
 /**
@@ -150,7 +154,7 @@ export function recreate(
   let madeUp: MadeUp[] = [];
   if (old !== undefined) {
     copyLocalTable(db, old.name, "patina_moving");
-    const columns = new Map([...columnsOf(old)].map(([id, column]) => [id, column.name]));
+    const columns = new Map([...declaredColumns(old)].map(([id, column]) => [id, column.name]));
     sources.unshift({ copy: "patina_moving", columns });
     drop(db, old);
   }
@@ -171,12 +175,14 @@ export function recreate(
 
 /** @param sources the first has the rows; the others have more columns for them, found by primary key or else by rowid */
 function fill(db: Db, object: SchemaObject, sources: readonly SavedLocal[]): MadeUp[] {
-  const declared = new Map([...columnsOf(object)].map(([id, one]) => [one.name, { id, ...one }]));
-  const columns = storedColumns(db, object.name);
+  const declared = new Map(
+    [...declaredColumns(object)].map(([id, one]) => [one.name, { id, ...one }]),
+  );
+  const columns = columnsOf(db, object.name);
   const valueIn = (at: number, column: string): string | null => {
     const { copy, columns: names } = sources[at] as SavedLocal;
     const name = names.get(declared.get(column)?.id ?? column) ?? "";
-    return storedColumns(db, copy).some((one) => one.name === name)
+    return columnsOf(db, copy).some((one) => one.name === name)
       ? `s${at}.${quoteName(name)}`
       : null;
   };
@@ -247,23 +253,4 @@ export function restoreCounter(db: Db, table: string, copy: string): void {
      INSERT INTO sqlite_sequence SELECT ${name}, seq FROM ${counterOf(copy)}
      WHERE NOT EXISTS (SELECT 1 FROM sqlite_sequence WHERE name = ${name})`,
   );
-}
-
-interface ColumnInfo {
-  readonly name: string;
-  readonly type: string;
-  readonly notnull: number;
-  readonly pk: number;
-}
-
-/** The table's columns, without generated ones. */
-export function storedColumns(db: Db, table: string): ColumnInfo[] {
-  return db.prepare("SELECT * FROM pragma_table_info(?)").all(table) as ColumnInfo[];
-}
-
-/** A name for the rowid that no column hides; null if the table has none. */
-export function rowidOf(db: Db, table: string): string | null {
-  const lacks = db.prepare("SELECT wr FROM pragma_table_list(?)").pluck().get(table) === 1;
-  const names = new Set(storedColumns(db, table).map(({ name }) => foldCase(name)));
-  return lacks ? null : (rowidNames.find((name) => !names.has(name)) ?? null);
 }

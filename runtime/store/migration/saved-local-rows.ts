@@ -6,18 +6,11 @@ import type { SchemaStep } from "../../../core/crdt/schema-history.ts";
 import type { Declared } from "../../../core/crdt/schema-rows.ts";
 import { restoredBy } from "../../../core/crdt/schema-undo.ts";
 import type { Db } from "../../sqlite/db.ts";
+import { columnsOf, rowidOf } from "../../sqlite/table-info.ts";
 import { storedSchema } from "../file/stored-statements.ts";
 import { quoteName } from "../../sqlite/text/quoting.ts";
 import { isTable } from "../tables/rowid-clocks.ts";
-import {
-  columnsOf,
-  counterOf,
-  idOfTable,
-  type Pair,
-  rowidOf,
-  sameRow,
-  storedColumns,
-} from "./local-tables.ts";
+import { counterOf, declaredColumns, idOfTable, type Pair, sameRow } from "./local-tables.ts";
 
 /** Call when the store opens, and after each schema change. @param was the table when it was copied */
 export function followLocalRows(
@@ -34,16 +27,16 @@ export function followLocalRows(
     (one) => one.kind === "table" && one.local && idOfTable(one) === id,
   );
   if (now === undefined) return;
-  const [table, present] = [quoteName(now.name), columnsOf(now)];
+  const [table, present] = [quoteName(now.name), declaredColumns(now)];
   const savedNames = new Map(
-    [...columnsOf(was)].map(([column, { name }]) => {
+    [...declaredColumns(was)].map(([column, { name }]) => {
       const restored = restoredBy(steps, { table: idOfTable(was), columns: [column] });
       return [present.get(restored?.columnOf(column) ?? column)?.name, name];
     }),
   );
-  const columns = storedColumns(db, now.name);
+  const columns = columnsOf(db, now.name);
   const key = columns.filter(({ pk }) => pk > 0).map(({ name }) => name);
-  const saved = new Set(storedColumns(db, copy).map(({ name }) => name));
+  const saved = new Set(columnsOf(db, copy).map(({ name }) => name));
   const keys = key.every((name) => saved.has(savedNames.get(name) ?? ""))
     ? key.map((name): Pair => [quoteName(savedNames.get(name) as string), quoteName(name)])
     : [];

@@ -11,7 +11,7 @@ import { type SchemaSource, splitSchema } from "../../sqlite/text/schema-source.
 import { keepConverted, restoreConverted } from "./converted-values.ts";
 import { keepLateRows } from "./late-undone.ts";
 import {
-  columnsOf,
+  declaredColumns,
   copyLocalTable,
   idOfTable,
   type MadeUp,
@@ -222,7 +222,7 @@ export class UndoRecords {
               to === idOfTable(object) && columns.some(([, id]) => id === column),
           ),
       savedFor: (object, stored) => {
-        const [wanted, there] = [columnsOf(object), stored && columnsOf(stored)];
+        const [wanted, there] = [declaredColumns(object), stored && declaredColumns(stored)];
         const found = newest.flatMap(({ record, was, copy }) => {
           if (was.kind !== object.kind || !isTable(this.#db, copy)) return [];
           const isUndone = steps.some(({ undoes }) => undoes === record.id);
@@ -231,7 +231,7 @@ export class UndoRecords {
           const table = idOfTable(was);
           const columns = new Map<string, string>();
           let isNews = false;
-          for (const [id, { name }] of columnsOf(was)) {
+          for (const [id, { name }] of declaredColumns(was)) {
             const back = restoredBy(steps, { table, columns: [id] });
             const now = back?.columnOf(id) ?? id;
             columns.set(now, name);

@@ -2,10 +2,11 @@
 import { takeApart } from "../../../core/crdt/schema-text.ts";
 import { idOf } from "../../../core/crdt/schema.ts";
 import type { Value } from "../../../core/crdt/value.ts";
+import { allColumnNames } from "../../sqlite/table-info.ts";
 import type { Engine } from "../engine/engine.ts";
 import type { Db } from "../../sqlite/db.ts";
 import { generatedColumns } from "../migration/copy-rows.ts";
-import { columnsOf, idOfTable, type MadeUp } from "../migration/local-tables.ts";
+import { declaredColumns, idOfTable, type MadeUp } from "../migration/local-tables.ts";
 import { literal } from "../schema/aside-schema.ts";
 import { statementOf } from "../schema/constraints.ts";
 import { quoteName } from "../../sqlite/text/quoting.ts";
@@ -43,7 +44,7 @@ export function droppedData(
   const holdsRows = ({ kind, local }: SchemaObject): boolean => kind === "table" || local;
   const keyOf = (one: SchemaObject): string =>
     `${one.kind} ${one.local} ${one.kind === "table" ? idOfTable(one) : one.name.toLowerCase()}`;
-  const left = new Map(after.filter(holdsRows).map((one) => [keyOf(one), columnsOf(one)]));
+  const left = new Map(after.filter(holdsRows).map((one) => [keyOf(one), declaredColumns(one)]));
   return before.filter(holdsRows).flatMap((object) => {
     const { name: table, local, sql } = object;
     const others = local ? "nodes" : takeApart(sql).regional ? "regions" : null;
@@ -58,15 +59,16 @@ export function droppedData(
     };
     const kept = left.get(keyOf(object));
     if (kept === undefined) return [effect(null)];
-    return [...columnsOf(object)].flatMap(([id, { name }]) => (kept.has(id) ? [] : effect(name)));
+    return [...declaredColumns(object)].flatMap(([id, { name }]) =>
+      kept.has(id) ? [] : effect(name),
+    );
   });
 }
 
 function countIn(db: Db, table: string, column: string | null): number {
   let found = 0;
   for (const from of [table, asideNameOf(table)]) {
-    const has = "SELECT 1 FROM pragma_table_xinfo(?) WHERE name = coalesce(?, name)";
-    if (db.prepare(has).get(from, column) === undefined) continue;
+    if (!allColumnNames(db, from).some((name) => name === (column ?? name))) continue;
     const what = column === null ? "*" : quoteName(column);
     found += db
       .prepare(`SELECT count(${what}) FROM ${quoteName(from)}`)

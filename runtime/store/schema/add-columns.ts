@@ -1,4 +1,5 @@
 /** Adds columns to an existing table. */
+import { allColumnsOf, virtualColumn } from "../../sqlite/table-info.ts";
 import { quoteName } from "../../sqlite/text/quoting.ts";
 import { foldCase } from "../../../core/crdt/parse-schema.ts";
 import { tokenize } from "../../../core/crdt/sql-tokens.ts";
@@ -129,11 +130,8 @@ function nameIn(definition: string): string {
  * @throws SQLite's error for the first existing row that fails.
  */
 export function workOutColumns(db: Db, table: string): void {
-  const names = db
-    .prepare("SELECT name FROM pragma_table_xinfo(?) WHERE hidden = 2")
-    .pluck()
-    .all(table) as string[];
-  if (names.length === 0) return;
-  const values = names.map((name) => `count(${quoteName(name)})`).join(", ");
+  const columns = allColumnsOf(db, table).filter(({ hidden }) => hidden === virtualColumn);
+  if (columns.length === 0) return;
+  const values = columns.map(({ name }) => `count(${quoteName(name)})`).join(", ");
   db.prepare(`SELECT ${values} FROM ${quoteName(table)}`).get();
 }

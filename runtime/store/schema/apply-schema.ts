@@ -2,6 +2,7 @@
  * Makes the database match the schema files, in one transaction. Creates new tables, columns, indexes, views and
  * triggers, and recreates changed views and triggers. Never drops anything that holds data.
  */
+import { allColumnNames } from "../../sqlite/table-info.ts";
 import { quoteName } from "../../sqlite/text/quoting.ts";
 import { foldCase, parseSchema } from "../../../core/crdt/parse-schema.ts";
 import { type TableSchema } from "../../../core/crdt/schema.ts";
@@ -14,7 +15,6 @@ import { TableAlterer } from "./alter-table.ts";
 import { attempt, refuseObject, SchemaRefusedError, withObjectName } from "./schema-refusal.ts";
 import type { Capture } from "../capture/capture.ts";
 import { guardsOf } from "../capture/capture-triggers.ts";
-import type { Db } from "../../sqlite/db.ts";
 import type { Engine } from "../engine/engine.ts";
 import { asksForTime, withHint } from "./index-hints.ts";
 import {
@@ -416,7 +416,7 @@ class Applying {
     }
     this.#run(clockTableSql(schema));
     const isPlain = uniqueIndexesOf(this.#engine.db, schema).length === 0;
-    const keyed = !(isPlain && mayHaveRowids(schema, allColumns(this.#engine.db, schema.name)));
+    const keyed = !(isPlain && mayHaveRowids(schema, allColumnNames(this.#engine.db, schema.name)));
     if (!keyed) this.#run(rowidClockTableSql(schema.name));
     for (const sql of guardsOf(schema.name)) this.#run(sql);
     this.#remember(object, formatBirths(birthsAfter(new Map(), schema, 0)), keyed);
@@ -462,11 +462,6 @@ class Applying {
       );
     this.#changed = true;
   }
-}
-
-/** All column names, including generated columns. */
-function allColumns(db: Db, table: string): string[] {
-  return db.prepare("SELECT name FROM pragma_table_xinfo(?)").pluck().all(table) as string[];
 }
 
 /**

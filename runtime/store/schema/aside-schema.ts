@@ -3,6 +3,7 @@
  * rows just like those in the main table, so they use the same collations, are indexed by the same columns, and follow
  * the same foreign-key actions.
  */
+import { allColumnNames } from "../../sqlite/table-info.ts";
 import { isPunctuation, isWord, quoteName } from "../../sqlite/text/quoting.ts";
 import { foldCase } from "../../../core/crdt/parse-schema.ts";
 import { type ColumnSyntax, TableParser } from "../../../core/crdt/parse-table.ts";
@@ -59,7 +60,7 @@ export function keepAside(
 
 function remake(db: Db, schema: TableSchema, wanted: string): void {
   const aside = quoteName(asideNameOf(schema.name));
-  const had = new Set(namesIn(db, asideNameOf(schema.name)));
+  const had = new Set(allColumnNames(db, asideNameOf(schema.name)));
   const columns = schema.columns.map(({ name }) => quoteName(name));
   const values = schema.columns.map(({ name, defaultValue }) => {
     return had.has(name) ? quoteName(name) : literal(db, defaultValue);
@@ -89,7 +90,7 @@ function asideTableSql(db: Db, schema: TableSchema, { written, referring }: Aske
   const { name, rowidKey, keyColumns } = schema;
   const stored = new Map(schema.columns.map((column) => [column.name, column]));
   const syntaxes = syntaxOf(written);
-  const columns = namesIn(db, name).flatMap((column) => {
+  const columns = allColumnNames(db, name).flatMap((column) => {
     const syntax = syntaxes.get(foldCase(column));
     const known = stored.get(column);
     if (known !== undefined) return [storedColumn(db, known, syntax)];
@@ -127,11 +128,6 @@ function generatedAs({ generated }: ColumnSyntax): string | null {
 function syntaxOf(written: string): ReadonlyMap<string, ColumnSyntax> {
   const { columns } = new TableParser(written, tokenize(written)).table();
   return new Map(columns.map((column) => [foldCase(column.name), column]));
-}
-
-/** All columns, generated ones too. */
-function namesIn(db: Db, table: string): string[] {
-  return db.prepare("SELECT name FROM pragma_table_xinfo(?)").pluck().all(table) as string[];
 }
 
 interface ReferenceRow {

@@ -3,6 +3,7 @@
  * searched for on demand, so they cost nothing otherwise and the list is always current. The view `patina_conflicts`
  * lists them for any SQLite tool, along with the rows that stand aside.
  */
+import { allColumnNames, foreignKeysOf, keyOf, rowidOf } from "../../sqlite/table-info.ts";
 import { quoteName, quoteText } from "../../sqlite/text/quoting.ts";
 import { foldCase } from "../../../core/crdt/parse-schema.ts";
 import type { TableSchema } from "../../../core/crdt/schema.ts";
@@ -12,7 +13,7 @@ import { conflictColumns } from "../../sqlite/text/conflict-columns.ts";
 import type { Db } from "../../sqlite/db.ts";
 import type { Engine } from "../engine/engine.ts";
 import { rowNameSql } from "../tables/reasons.ts";
-import { rowidName, rowidNames } from "../tables/rowid-clocks.ts";
+import { rowidName } from "../tables/rowid-clocks.ts";
 import { fromSqlExact } from "../../sqlite/sql-value.ts";
 import { isAboutRow } from "../../sqlite/store-error.ts";
 import { asideNameOf, type TablePlan } from "../tables/table-plan.ts";
@@ -147,15 +148,10 @@ export function localForeignKeys(db: Db): BrokenQuery[] {
     .raw()
     .all() as [name: string, withoutRowid: number][];
   return tables.flatMap(([name, withoutRowid]) => {
-    const names = withoutRowid === 1 ? keyColumnsOf(db, name) : [rowidOf(db, name)];
+    const names = withoutRowid === 1 ? keyOf(db, name) : [rowidOf(db, name) ?? rowidName];
     const keys = names.map((key) => `t.${quoteName(key)}`);
     return foreignKeys(db, name, keys);
   });
-}
-
-/** A name for the rowid that no column hides. */
-function rowidOf(db: Db, table: string): string {
-  return rowidNames.find((name) => !hasColumns(db, table, [name])) ?? rowidName;
 }
 
 /** The table's statement as written in the schema files. */
@@ -164,28 +160,14 @@ export function statementOf(db: Db, table: string): string {
   return sql as string;
 }
 
-interface ForeignKeyRow {
-  readonly id: number;
-  readonly table: string;
-  readonly from: string;
-  readonly to: string | null;
-}
-
 /** @param keys SQL of the table's key columns, with the alias `t`. */
 function foreignKeys(db: Db, table: string, keys: readonly string[]): BrokenQuery[] {
-  const rows = db
-    .prepare('SELECT id, "table", "from", "to" FROM pragma_foreign_key_list(?) ORDER BY id, seq')
-    .all(table) as ForeignKeyRow[];
-  const byId = new Map<number, ForeignKeyRow[]>();
-  for (const row of rows) byId.set(row.id, [...(byId.get(row.id) ?? []), row]);
-  return [...byId.values()].map((columns) => {
-    const parent = (columns[0] as ForeignKeyRow).table;
-    const parentKeys = keyColumnsOf(db, parent);
-    const referred = columns.map(({ from, to }, i) => to ?? parentKeys[i] ?? from);
-    const told = columns.map(({ from }) => `t.${quoteName(from)} IS NOT NULL`);
+  return foreignKeysOf(db, table).map(({ parent, from: columns, to }) => {
+    const referred = columns.map((from, i) => to[i] ?? from);
+    const told = columns.map((from) => `t.${quoteName(from)} IS NOT NULL`);
     // SQLite accepts a reference to a table or column that does not exist.
     if (hasColumns(db, parent, referred)) {
-      const matches = columns.map(({ from }, i) => {
+      const matches = columns.map((from, i) => {
         return `p.${quoteName(referred[i] as string)} = t.${quoteName(from)}`;
       });
       told.push(
@@ -195,7 +177,7 @@ function foreignKeys(db: Db, table: string, keys: readonly string[]): BrokenQuer
     return {
       kind: "foreign key",
       table,
-      constraint: `(${columns.map(({ from }) => from).join(", ")}) REFERENCES ${parent}`,
+      constraint: `(${columns.join(", ")}) REFERENCES ${parent}`,
       keys,
       from: `FROM ${quoteName(table)} AS t WHERE ${told.join(" AND ")}`,
     };
@@ -203,16 +185,8 @@ function foreignKeys(db: Db, table: string, keys: readonly string[]): BrokenQuer
 }
 
 function hasColumns(db: Db, table: string, columns: readonly string[]): boolean {
-  const names = db.prepare("SELECT name FROM pragma_table_xinfo(?)").pluck().all(table) as string[];
-  const there = new Set(names.map(foldCase));
+  const there = new Set(allColumnNames(db, table).map(foldCase));
   return columns.every((name) => there.has(foldCase(name)));
-}
-
-function keyColumnsOf(db: Db, table: string): string[] {
-  return db
-    .prepare("SELECT name FROM pragma_table_info(?) WHERE pk > 0 ORDER BY pk")
-    .pluck()
-    .all(table) as string[];
 }
 
 /** A table that has an aside table. */

@@ -5,12 +5,7 @@
 import { foldCase } from "../../../core/crdt/parse-schema.ts";
 import type { TableSchema } from "../../../core/crdt/schema.ts";
 import type { Db } from "../../sqlite/db.ts";
-
-interface Reference {
-  readonly table: string;
-  readonly on_update: string;
-  readonly on_delete: string;
-}
+import { foreignKeysOf } from "../../sqlite/table-info.ts";
 
 /** @returns a table whose foreign key is not allowed, and why; null if there is none. */
 export function brokenByRegions(
@@ -19,17 +14,14 @@ export function brokenByRegions(
 ): { readonly table: string; readonly why: string } | null {
   const regional = new Map(schemas.map((schema) => [foldCase(schema.name), schema.regional]));
   if (![...regional.values()].includes(true)) return null;
-  const references = db.prepare("SELECT * FROM pragma_foreign_key_list(?)");
   for (const { name: table, regional: isRegional } of schemas) {
-    for (const { table: to, on_update, on_delete } of references.all(table) as Reference[]) {
+    for (const { parent: to, onUpdate, onDelete } of foreignKeysOf(db, table)) {
       if (!regional.has(foldCase(to)) || regional.get(foldCase(to)) === isRegional) continue;
       if (isRegional !== true) {
         const why = `the table is on all nodes, but ${to} is regional; remove the foreign key, or make ${table} regional too`;
         return { table, why };
       }
-      const acts = [on_update, on_delete].find(
-        (what) => what !== "NO ACTION" && what !== "RESTRICT",
-      );
+      const acts = [onUpdate, onDelete].find((what) => what !== "NO ACTION" && what !== "RESTRICT");
       if (acts === undefined) continue;
       const why = `${acts} would affect only one region's rows when ${to} changes; remove it, and delete the rows in each region`;
       return { table, why };

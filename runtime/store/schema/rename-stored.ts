@@ -11,6 +11,7 @@ import {
   takeApart,
 } from "../../../core/crdt/schema-text.ts";
 import { tokenize } from "../../../core/crdt/sql-tokens.ts";
+import { allColumnNames } from "../../sqlite/table-info.ts";
 import { guardsOf } from "../capture/capture-triggers.ts";
 import type { Engine } from "../engine/engine.ts";
 import type { Db } from "../../sqlite/db.ts";
@@ -184,10 +185,9 @@ export function renameTable(db: Db, from: string, to: string): void {
 }
 
 function renameColumns(db: Db, { from, to }: Renaming): void {
-  const columnsOf = db.prepare("SELECT name FROM pragma_table_xinfo(?)").pluck();
   for (const table of [to.name, asideNameOf(to.name)]) {
     // An aside table may lack the generated columns, or not exist at all.
-    const has = new Set((columnsOf.all(table) as string[]).map(foldCase));
+    const has = new Set(allColumnNames(db, table).map(foldCase));
     const columns = columnsToRename(from, to).filter(([name]) => has.has(foldCase(name)));
     alterColumns(db, table, columns);
   }

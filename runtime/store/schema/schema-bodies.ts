@@ -2,10 +2,10 @@
  * Checks that views and triggers work with the existing tables. SQLite accepts them as written, and reports errors only
  * when the view is read or the trigger fires.
  */
+import { columnNames } from "../../sqlite/table-info.ts";
 import { isPunctuation, isWord, quoteName } from "../../sqlite/text/quoting.ts";
 import type { Db } from "../../sqlite/db.ts";
 import { type SchemaObject } from "../../sqlite/text/schema-source.ts";
-import { columnsInOrder } from "../tables/table-columns.ts";
 
 export interface BrokenBody {
   readonly object: SchemaObject;
@@ -50,7 +50,7 @@ function whyNotFired(db: Db, { tokens }: SchemaObject): string | null {
   const table = quoteName(name.name);
   if (isWord(tokens[at], "INSERT")) return whyNot(db, `INSERT INTO ${table} DEFAULT VALUES`);
   if (isWord(tokens[at], "DELETE")) return whyNot(db, `DELETE FROM ${table}`);
-  const sets = columnsInOrder(db, name.name).map(
+  const sets = columnNames(db, name.name).map(
     (column) => `${quoteName(column)} = ${quoteName(column)}`,
   );
   return whyNot(db, `UPDATE ${table} SET ${sets.join(", ")}`);

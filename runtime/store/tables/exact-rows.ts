@@ -7,6 +7,7 @@ import { encodeKeyText } from "../../../core/crdt/key.ts";
 import type { Value } from "../../../core/crdt/value.ts";
 import type { Db, Statement } from "../../sqlite/db.ts";
 import { fromSqlExact, type SqlValue, toSqlExact } from "../../sqlite/sql-value.ts";
+import { keyOf } from "../../sqlite/table-info.ts";
 import { quoteName, quoteText } from "../../sqlite/text/quoting.ts";
 
 export type RowFate = "insert" | "update" | "delete";
@@ -140,8 +141,7 @@ export class ExactRows {
   #keysOf(table: string): readonly string[] {
     let keys = this.#keys.get(table);
     if (keys === undefined) {
-      const sql = "SELECT name FROM pragma_table_info(?) WHERE pk > 0 ORDER BY pk";
-      const names = this.#db.prepare(sql).pluck().all(table) as string[];
+      const names = keyOf(this.#db, table);
       this.#keys.set(table, (keys = names.length === 0 ? ["rowid"] : names.map(quoteName)));
     }
     return keys;

@@ -3,22 +3,21 @@
  * `key-runs.ts`. The key may be missing from the column list, be a NULL literal, or be NULL from a parameter or a
  * SELECT. Everything else is left as written.
  */
+import { columnNames, rowidNames } from "../../sqlite/table-info.ts";
 import { isPunctuation, isWord, quoteName } from "../../sqlite/text/quoting.ts";
 import { foldCase } from "../../../core/crdt/parse-schema.ts";
 import type { ColumnSchema, TableSchema } from "../../../core/crdt/schema.ts";
 import { type Token, tokenize } from "../../../core/crdt/sql-tokens.ts";
 import type { Db } from "../../sqlite/db.ts";
 import { nextKeySql } from "./key-runs.ts";
-import { rowidNames } from "./rowid-clocks.ts";
 import { type Edit, edited } from "../../sqlite/text/sql-edits.ts";
-import { columnsInOrder } from "./table-columns.ts";
 
 /** A table whose keys are generated. */
 export interface KeyedTable {
   readonly name: string;
   /** The name of the table's INTEGER PRIMARY KEY column. */
   readonly key: string;
-  /** The table's columns, as returned by `columnsInOrder`. */
+  /** The table's columns, as returned by `columnNames`. */
   readonly columns: readonly string[];
 }
 
@@ -31,7 +30,7 @@ export function keyedTables(db: Db, schemas: Iterable<TableSchema>): FindTable {
   for (const { name, columns, keyColumns, rowidKey } of schemas) {
     if (!rowidKey) continue;
     const key = (columns[keyColumns[0] as number] as ColumnSchema).name;
-    tables.set(foldCase(name), { name, key, columns: columnsInOrder(db, name) });
+    tables.set(foldCase(name), { name, key, columns: columnNames(db, name) });
   }
   return (name) => tables.get(foldCase(name)) ?? null;
 }

@@ -9,6 +9,7 @@
  * though its documentation promises less: it copies indexes unchanged, and they point to rowids. A table whose key is
  * not the rowid always has an index.
  */
+import { rowidNames } from "../../sqlite/table-info.ts";
 import { quoteName } from "../../sqlite/text/quoting.ts";
 import { foldCase } from "../../../core/crdt/parse-schema.ts";
 import type { Affinity, TableSchema } from "../../../core/crdt/schema.ts";
@@ -17,8 +18,6 @@ import type { Db } from "../../sqlite/db.ts";
 import type { TablePlan } from "./table-plan.ts";
 import { mark } from "../../process/marks.ts";
 
-/** The aliases of the rowid. A column with such a name would hide it, so none can be added. */
-export const rowidNames = ["rowid", "_rowid_", "oid"];
 export const rowidName = "_rowid_";
 
 /** Larger rowids are not safe as JavaScript numbers; the clocks of such rows are stored by key. */

@@ -2,10 +2,10 @@
  * Keeps virtual tables (`virtual-table.ts`) in sync with their source rows. Triggers see only changes. So a virtual
  * table that is new, or has a new trigger, is filled by replaying every existing row through its triggers as an insert.
  */
-import { quoteName, quoteText } from "../../sqlite/text/quoting.ts";
+import { allColumnNames, columnNames, hasRowid, rowidNames } from "../../sqlite/table-info.ts";
+import { quoteName } from "../../sqlite/text/quoting.ts";
 import { foldCase } from "../../../core/crdt/parse-schema.ts";
 import type { Db } from "../../sqlite/db.ts";
-import { rowidNames } from "./rowid-clocks.ts";
 import { type SchemaObject } from "../../sqlite/text/schema-source.ts";
 import type { TriggerText } from "../../sqlite/text/trigger-text.ts";
 import { readVirtual } from "../../sqlite/text/virtual-table.ts";
@@ -122,12 +122,7 @@ export class SearchTables {
     const { content, contentRowid } = readVirtual(object);
     const table = quoteName(this.#table(content ?? "")?.name ?? "");
     const search = quoteName(object.name);
-    const columns = (
-      this.#db
-        .prepare("SELECT name FROM pragma_table_xinfo(?) WHERE hidden = 0")
-        .pluck()
-        .all(object.name) as string[]
-    ).map(quoteName);
+    const columns = columnNames(this.#db, object.name).map(quoteName);
     const row = (side: string): string =>
       [quoteName(contentRowid), ...columns].map((name) => `${side}.${name}`).join(", ");
     const list = ["rowid", ...columns].join(", ");
@@ -193,12 +188,9 @@ export class SearchTables {
     db.exec(
       `CREATE TEMP TRIGGER patina_replays BEFORE INSERT ON patina_replay BEGIN ${body.join(" ")} SELECT RAISE(IGNORE); END`,
     );
-    const names = db
-      .prepare("SELECT name FROM pragma_table_xinfo('patina_replay')")
-      .pluck()
-      .all() as string[];
+    const names = allColumnNames(db, "patina_replay");
     const isPlain = (name: string): boolean => !names.some((column) => foldCase(column) === name);
-    const rowid = this.#hasRowid(trigger.table) ? rowidNames.find(isPlain) : undefined;
+    const rowid = hasRowid(db, trigger.table) ? rowidNames.find(isPlain) : undefined;
     const columns = [...(rowid === undefined ? [] : [rowid]), ...names.map(quoteName)];
     const where = trigger.when === null ? "" : ` WHERE (${trigger.when}\n)`;
     const rows = columns.map((name) => `new.${name}`).join(", ");
@@ -206,10 +198,5 @@ export class SearchTables {
       `INSERT OR IGNORE INTO patina_replay (${columns.join(", ")}) SELECT ${rows} FROM main.${table} AS new${where}`,
     );
     db.exec("DROP TABLE temp.patina_replay");
-  }
-
-  #hasRowid(table: string): boolean {
-    const sql = `SELECT wr FROM pragma_table_list(${quoteText(table)}) WHERE schema = 'main'`;
-    return this.#db.prepare(sql).pluck().get() === 0;
   }
 }

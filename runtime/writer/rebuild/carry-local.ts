@@ -2,13 +2,9 @@
  * Copies what a rebuilt node keeps from its former file besides versions: its local tables and authors' credentials.
  */
 import type { Db } from "../../sqlite/db.ts";
+import { rowidOf } from "../../sqlite/table-info.ts";
 import { storedSchema } from "../../store/file/stored-statements.ts";
-import {
-  counterOf,
-  restoreCounter,
-  rowidOf,
-  saveCounter,
-} from "../../store/migration/local-tables.ts";
+import { counterOf, restoreCounter, saveCounter } from "../../store/migration/local-tables.ts";
 import { savedLocalTables } from "../../store/migration/schema-undo.ts";
 import { quoteName } from "../../sqlite/text/quoting.ts";
 import { SearchTables } from "../../store/tables/search-tables.ts";

@@ -156,6 +156,16 @@ test("a failure leaves no file, and keeps an existing one", async () => {
   expect(readdirSync(dirname(path)).filter((name) => name.startsWith(".patina-"))).toEqual([]);
 });
 
+test("a view of Patina's own tables is exported by its name", async () => {
+  const client = node.client();
+  const files = (await client.schema()).map((text) => ({ name: "schema", text }));
+  const text = 'CREATE VIEW trouble AS SELECT kind, "table" FROM patina_conflicts';
+  await client.applySchema([...files, { name: "view", text }]);
+  const path = await node.export(node.newPath("csv"), { table: ["trouble"] });
+  await client.applySchema(files);
+  expect(readFileSync(path, "utf8")).toBe("kind,table\n");
+});
+
 test("wrong arguments say what to do", async () => {
   await expect(node.export(node.newPath("csv"))).rejects.toThrow(/--table \(.*docs/);
   await expect(node.export(node.newPath("xls"))).rejects.toThrow("give --format");

@@ -3,11 +3,11 @@ import { isUtf8 } from "node:buffer";
 import Database from "better-sqlite3";
 import type { Db } from "../../../sqlite/db.ts";
 import { fromSqlExact } from "../../../sqlite/sql-value.ts";
+import { keyOf } from "../../../sqlite/table-info.ts";
 import { checkExpressions } from "../../../sqlite/text/check-expressions.ts";
 import { quoteName } from "../../../sqlite/text/quoting.ts";
 import { plural } from "../../format.ts";
 import { tableCell } from "../../node/row-format.ts";
-import { keyOf } from "../../node/schema-model.ts";
 import { parentOf, refersTo, type TableCopy } from "./table-copy.ts";
 
 const shownRows = 3;

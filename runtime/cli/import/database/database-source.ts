@@ -5,11 +5,12 @@ import Database from "better-sqlite3";
 import { foldCase } from "../../../../core/crdt/parse-schema.ts";
 import { type PatinaClient, PatinaError } from "../../../client/client.ts";
 import type { Db } from "../../../sqlite/db.ts";
+import { schemaCopy } from "../../../sqlite/schema-copy.ts";
 import { quoteName } from "../../../sqlite/text/quoting.ts";
 import type { SchemaObject } from "../../../sqlite/text/schema-source.ts";
 import { readTrigger } from "../../../sqlite/text/trigger-text.ts";
 import { CliError, exitCodes, usageError } from "../../exit-codes.ts";
-import { modelOf, objectsOf, sameName } from "../../node/schema-model.ts";
+import { objectsOf, sameName } from "../../node/schema-model.ts";
 import type { Group, Opening, Source } from "../source.ts";
 import { bytesOf, tableOf } from "../statements.ts";
 import { checkRows } from "./check-rows.ts";
@@ -27,7 +28,7 @@ const triggersOff = "PRAGMA fire_triggers = OFF";
 export async function openDatabase(format: "sqlite" | "sql", opening: Opening): Promise<Source> {
   const { input, client } = opening;
   const cluster = objectsOf((await client?.schema()) ?? []);
-  const model = modelOf(cluster);
+  const model = schemaCopy(cluster.map(({ sql }) => sql));
   let db: Db | undefined;
   const close = (): void => {
     db?.close();

@@ -5,20 +5,20 @@
 import Database from "better-sqlite3";
 import { foldCase } from "../../../../core/crdt/parse-schema.ts";
 import type { Db } from "../../../sqlite/db.ts";
-import { quoteName, quoteText } from "../../../sqlite/text/quoting.ts";
-import { conflictClause, splitSchema } from "../../../sqlite/text/schema-source.ts";
-import { readTrigger } from "../../../sqlite/text/trigger-text.ts";
-import { readVirtual } from "../../../sqlite/text/virtual-table.ts";
-import { VirtualTriggers } from "../../../sqlite/text/virtual-triggers.ts";
-import { CliError, exitCodes } from "../../exit-codes.ts";
 import {
   allColumnsOf,
   columnsOf,
   type ForeignKey,
   foreignKeysOf,
   keyOf,
-  sameName,
-} from "../../node/schema-model.ts";
+} from "../../../sqlite/table-info.ts";
+import { quoteName, quoteText } from "../../../sqlite/text/quoting.ts";
+import { conflictClause, splitSchema } from "../../../sqlite/text/schema-source.ts";
+import { readTrigger } from "../../../sqlite/text/trigger-text.ts";
+import { readVirtual } from "../../../sqlite/text/virtual-table.ts";
+import { VirtualTriggers } from "../../../sqlite/text/virtual-triggers.ts";
+import { CliError, exitCodes } from "../../exit-codes.ts";
+import { sameName } from "../../node/schema-model.ts";
 import type { SchemaObject } from "../source.ts";
 import { addedKeyOf, nameParentColumns, removeForeignKey, rewriteTable } from "./rewrite-table.ts";
 import type { FoundObject } from "./source-file.ts";

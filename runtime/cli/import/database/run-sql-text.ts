@@ -5,9 +5,9 @@
 import { constants, DatabaseSync } from "node:sqlite";
 import { foldCase } from "../../../../core/crdt/parse-schema.ts";
 import type { Db } from "../../../sqlite/db.ts";
+import { columnsOf } from "../../../sqlite/table-info.ts";
 import { quoteName } from "../../../sqlite/text/quoting.ts";
 import { firstWord } from "../../../sqlite/text/sql-text.ts";
-import { columnsOf } from "../../node/schema-model.ts";
 import { type Input, wrongAt } from "../input.ts";
 import { type SqlStatement, StatementSplitter } from "./split-statements.ts";
 

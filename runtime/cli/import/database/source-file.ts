@@ -71,14 +71,6 @@ export function userObjectsOf(db: Db): { readonly program: string; objects: Foun
   return { program: objects.length < all.length ? "Corrosion" : "SQLite", objects };
 }
 
-/** The names by which SQL can reach the rowid, unless a column has taken them. */
-export function rowidOf(db: Db, table: string): string | null {
-  const sql = `SELECT value FROM json_each('["rowid", "_rowid_", "oid"]')
-    WHERE value NOT IN (SELECT lower(name) FROM pragma_table_xinfo(@table, 'main'))
-      AND NOT (SELECT wr FROM pragma_table_list(@table) WHERE schema = 'main')`;
-  return (db.prepare(sql).pluck().get({ table }) as string | undefined) ?? null;
-}
-
 export function hasRow(db: Db, from: string): boolean {
   return db.prepare(`SELECT 1 FROM ${from} LIMIT 1`).get() !== undefined;
 }

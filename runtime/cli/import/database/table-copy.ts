@@ -1,19 +1,20 @@
 /** How the rows of a table in the source become rows of a table in the cluster. Columns are matched by name. */
 import type { Db } from "../../../sqlite/db.ts";
-import { quoteName } from "../../../sqlite/text/quoting.ts";
-import { usageError } from "../../exit-codes.ts";
 import {
   allColumnsOf,
   columnsOf,
   type ForeignKey,
   foreignKeysOf,
   keyOf,
-  sameName,
-} from "../../node/schema-model.ts";
+  rowidOf,
+} from "../../../sqlite/table-info.ts";
+import { quoteName } from "../../../sqlite/text/quoting.ts";
+import { usageError } from "../../exit-codes.ts";
+import { sameName } from "../../node/schema-model.ts";
 import type { Target } from "../source.ts";
 import type { Copy } from "./rewrite-schema.ts";
 import { addedKeyOf } from "./rewrite-table.ts";
-import { hasRow, rowidOf } from "./source-file.ts";
+import { hasRow } from "./source-file.ts";
 
 export interface TableCopy {
   /** The table in the source, and its name in SQL. */
@@ -97,12 +98,12 @@ export function numberOf(db: Db, table: string, identity: readonly string[], row
 }
 
 export function numbersOf(table: string): string {
-  return `temp.${quoteName(`numbers of ${table}`)}`;
+  return `temp.${quoteName(`patina_numbers_${table}`)}`;
 }
 
 function columnsOfTemp(db: Db, table: string): number {
   const sql = "SELECT count(*) FROM pragma_table_info(?, 'temp')";
-  return db.prepare(sql).pluck().get(`numbers of ${table}`) as number;
+  return db.prepare(sql).pluck().get(`patina_numbers_${table}`) as number;
 }
 
 /** The condition that row `c` refers to row `p`. As in a foreign key, the parent's affinity and collation decide. */

@@ -3,8 +3,9 @@ import { foldCase } from "../../../../core/crdt/parse-schema.ts";
 import { SqlInspector } from "../../../rights/sql-inspector.ts";
 import { schemaDigest } from "../../../service/schema-digest.ts";
 import type { Statement } from "../../../sqlite/db.ts";
+import { allColumnsOf, hasRowid, keyOf, virtualColumn } from "../../../sqlite/table-info.ts";
 import { storedStatements } from "../../../store/file/stored-statements.ts";
-import { type SchemaObject, splitSchema } from "../../../sqlite/text/schema-source.ts";
+import { type SchemaObject, storedObjects } from "../../../sqlite/text/schema-source.ts";
 import { readTrigger } from "../../../sqlite/text/trigger-text.ts";
 import { readVirtual } from "../../../sqlite/text/virtual-table.ts";
 
@@ -25,9 +26,6 @@ export interface LiveTable {
   }[];
 }
 
-/** `hidden` of a generated column that is not stored, in `pragma_table_xinfo`. */
-const virtualColumn = 2;
-
 /** @param table the name by which SQLite reports a table that a query reads. */
 export function describesSchema(table: string): boolean {
   return table === "sqlite_schema" || table.startsWith("pragma_");
@@ -47,8 +45,7 @@ export class LiveSchema {
     this.#db = db;
     this.#statements = storedStatements(db);
     this.text = this.#statements.join(";\n");
-    const split = splitSchema(this.#statements.map((text, i) => ({ name: `stored ${i}`, text })));
-    const objects = split.ok ? split.objects : [];
+    const objects = storedObjects(this.#statements);
     this.#objects = new Map(objects.map((object) => [foldCase(object.name), object]));
   }
 
@@ -72,23 +69,13 @@ export class LiveSchema {
   #readTable(name: string): LiveTable | null {
     const object = this.#objects.get(name);
     if (object?.kind !== "table") return null;
-    const found = this.#db
-      .prepare("SELECT name, type, pk, hidden FROM pragma_table_xinfo(?) ORDER BY cid")
-      .all(object.name) as {
-      readonly name: string;
-      readonly type: string;
-      readonly pk: number;
-      readonly hidden: number;
-    }[];
-    const listed = this.#db.prepare("SELECT wr FROM pragma_table_list(?)").get(object.name);
-    const keys = found.filter(({ pk }) => pk > 0).toSorted((a, b) => a.pk - b.pk);
     return {
       name: object.name,
       local: object.local,
-      hasRowid: (listed as { readonly wr: number } | undefined)?.wr === 0,
+      hasRowid: hasRowid(this.#db, object.name),
       hasCollations: /\bcollate\b/i.test(object.sql),
-      keyColumns: keys.map((column) => column.name),
-      columns: found.map(({ name: column, type, hidden }) => ({
+      keyColumns: keyOf(this.#db, object.name),
+      columns: allColumnsOf(this.#db, object.name).map(({ name: column, type, hidden }) => ({
         name: column,
         type,
         isStored: hidden !== virtualColumn,

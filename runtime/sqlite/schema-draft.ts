@@ -3,15 +3,14 @@
  * copy in memory, so SQLite itself checks them, and carries a new name into indexes, views, triggers and foreign keys.
  */
 import { DatabaseSync } from "node:sqlite";
-import { foldCase } from "../../../core/crdt/parse-schema.ts";
-import { withIds } from "../../../core/crdt/schema-text.ts";
-import { tokenize } from "../../../core/crdt/sql-tokens.ts";
-import type { SchemaFile } from "../../client/client.ts";
-import { addAsides, addConflicts, addCorrosionViews } from "../../rights/own-tables.ts";
-import { isPunctuation, isWord } from "../../sqlite/text/quoting.ts";
-import { type SchemaObject, splitSchema } from "../../sqlite/text/schema-source.ts";
-import { firstWord } from "../../sqlite/text/sql-text.ts";
-import { CliError, exitCodes } from "../exit-codes.ts";
+import { OpError } from "../../core/crdt/op-values.ts";
+import { foldCase } from "../../core/crdt/parse-schema.ts";
+import { withIds } from "../../core/crdt/schema-text.ts";
+import { SchemaError, tokenize } from "../../core/crdt/sql-tokens.ts";
+import { addStandIns, createSchema, knownColumns } from "./schema-copy.ts";
+import { isPunctuation, isWord } from "./text/quoting.ts";
+import { type SchemaObject, type SchemaSource, splitSchema } from "./text/schema-source.ts";
+import { firstWord } from "./text/sql-text.ts";
 
 interface Drafted extends Pick<SchemaObject, "kind" | "name" | "local" | "sql"> {
   /** The names in the cluster of the table (key null) and its columns, by their names in the draft. */
@@ -22,22 +21,21 @@ export class SchemaDraft {
   /** The statements that the draft started from. */
   readonly base: readonly string[];
   readonly #db = new DatabaseSync(":memory:");
+  readonly #isComplete: boolean;
   #objects: Drafted[] = [];
   /** Names given up by a drop or rename. The cluster matches by name, so reusing one would keep the old rows. */
   readonly #freed = new Set<string>();
 
   constructor(base: readonly string[]) {
     this.base = base;
+    this.#isComplete = createSchema(this.#db, base);
     for (const { kind, name, local, sql } of objectsOf(base.join("\n;\n"))) {
-      this.#db.exec(sql);
       const columns = kind === "table" ? this.columnsOf(name) : [];
       const formerNames = new Map([[null, name], ...columns.map((one) => [one, one] as const)]);
       this.#objects.push({ kind, name, local, sql, formerNames });
     }
     // Views may read Patina's own tables, and SQLite checks every view when it renames.
-    addAsides(this.#db);
-    addConflicts(this.#db);
-    addCorrosionViews(this.#db);
+    addStandIns(this.#db, true);
   }
 
   /** The names of tables and views. */
@@ -46,34 +44,34 @@ export class SchemaDraft {
   }
 
   columnsOf(table: string): string[] {
-    try {
-      const select = this.#db.prepare("SELECT name FROM pragma_table_xinfo(?) WHERE hidden <> 1");
-      return select.all(table).map(({ name }) => String(name));
-    } catch {
-      // A view of something that this copy lacks.
-      return [];
-    }
+    return knownColumns(this.#db, table).map(({ name }) => name);
   }
 
-  /** Runs one statement. If it fails, the draft is unchanged. @throws CliError */
+  /** Runs one statement. If it fails, the draft is unchanged. @throws OpError from SQLite, else SchemaError */
   run(sql: string): void {
+    // An object that the copy lacks would count as dropped.
+    if (!this.#isComplete)
+      throw refused(
+        "the schema needs a newer SQLite than that of Node.js; use patina schema apply",
+      );
     this.#db.exec("SAVEPOINT one");
     try {
       const verb = firstWord(sql);
       if (verb === "CREATE") this.#create(sql);
       else if (verb === "ALTER") this.#alter(sql);
-      else this.#drop(sql);
+      else if (verb === "DROP") this.#drop(sql);
+      else throw refused("a schema change can contain only CREATE, ALTER and DROP");
     } catch (error) {
       this.#db.exec("ROLLBACK TO one");
       if ((error as NodeJS.ErrnoException).code !== "ERR_SQLITE_ERROR") throw error;
-      throw new CliError(exitCodes.failure, (error as Error).message);
+      throw new OpError("SQLITE_ERROR", (error as Error).message);
     } finally {
       this.#db.exec("RELEASE one");
     }
   }
 
   /** One file for each object. */
-  files(): SchemaFile[] {
+  files(): SchemaSource[] {
     return this.#objects.map(({ kind, name, local, sql, formerNames }) => {
       // This also removes older `was` comments, which could be taken for a rename of another table.
       const text = kind === "table" ? withIds(sql, formerNames) : sql;
@@ -173,13 +171,12 @@ function keyOf(table: string, column?: string): string {
   return foldCase(JSON.stringify([table, column]));
 }
 
-/** @throws CliError */
-export function objectsOf(text: string): readonly SchemaObject[] {
+function objectsOf(text: string): readonly SchemaObject[] {
   const split = splitSchema([{ name: "", text }]);
   if (!split.ok) throw refused(split.refusal.why);
   return split.objects;
 }
 
-function refused(why: string): CliError {
-  return new CliError(exitCodes.schemaRefused, why);
+function refused(why: string): SchemaError {
+  return new SchemaError(why, 0);
 }
