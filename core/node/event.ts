@@ -76,6 +76,16 @@ export type Event =
    * are in regional tables, so the member tells the leader.
    */
   | { readonly type: "collect"; readonly regional?: boolean }
+  /**
+   * Reliable messages from a peer have been arriving without a pause, so more are queued behind a full link. Repeated
+   * while bytes arrive, also within one long message. `ended`: the last of them is complete.
+   */
+  | {
+      readonly type: "backlog";
+      readonly from: Address;
+      readonly plane: "gossip" | "sync";
+      readonly ended: boolean;
+    }
   /** Somebody waits for a version, or the host is about to stop: versions that wait for their batch leave now. */
   | { readonly type: "hurry" }
   /** The operator asks for a graceful leave; `{notice: left}` follows once it has been announced. */
@@ -242,3 +252,5 @@ export type Notice =
   | { readonly type: "collected"; readonly members: number; readonly why: string | null }
   | { readonly type: "synced"; readonly peer: Address; readonly versions: number }
   | { readonly type: "left" };
+
+export type Backlog = Extract<Event, { type: "backlog" }>;

@@ -21,7 +21,7 @@ import type { HoldingsEntry } from "../wire/sync-messages.ts";
 import type { AuthorWatch } from "./author-watch.ts";
 import { ReplicationGroup } from "./replication-group.ts";
 import type { ReplicaConfig } from "./config.ts";
-import type { Effect, MemberState, Now, Plane, StoreResponse } from "./event.ts";
+import type { Backlog, Effect, MemberState, Now, Plane, StoreResponse } from "./event.ts";
 import { Handover } from "./handover.ts";
 import { IdSource, machineOf, machines } from "./ids.ts";
 import type { QueueSize } from "./queue-sizes.ts";
@@ -232,6 +232,10 @@ export class RegionalGroup {
     const before = out.length;
     this.#group.unreachable(now, to, plane, out);
     this.#tellOutside(before, out);
+  }
+
+  backlog(now: Now, event: Backlog): void {
+    this.#group.sync.backlog(now, event);
   }
 
   rtt(peer: Address, rttMs: number): void {

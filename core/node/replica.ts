@@ -246,6 +246,10 @@ export class Replica {
         this.#all.broadcast.rtt(event.peer, event.rttMs);
         this.#region?.rtt(event.peer, event.rttMs);
         break;
+      case "backlog":
+        this.#all.sync.backlog(now, event);
+        this.#region?.backlog(now, event);
+        break;
       case "author":
         this.#actor = event.actor;
         this.#region?.renew(event.actor);

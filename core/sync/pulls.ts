@@ -7,7 +7,7 @@
 import type { ActorId, Address } from "../base/ids.ts";
 import type { Rng } from "../base/rng.ts";
 import type { BatchDelay } from "../gossip/batching.ts";
-import type { Effect, Now } from "../node/event.ts";
+import type { Backlog, Effect, Now } from "../node/event.ts";
 import { notify } from "../node/notify.ts";
 import type { VersionRange, Want } from "../node/store.ts";
 import { encodeAsk, encodeRequest, type SyncMessage } from "../wire/sync-messages.ts";
@@ -45,6 +45,8 @@ export class Pulls {
   /** The running pulls. The array is replaced, never mutated, so that it can be iterated during changes. */
   #pulls: readonly Pull[] = [];
   readonly #ended: PullEnd[] = [];
+  /** Until when pushes are taken to be queued at each peer. Old entries are dropped with each new one. */
+  readonly #pushing = new Map<Address, number>();
   readonly #firstNumber: number;
   #nextToken: number;
   #nextRequest: number;
@@ -194,13 +196,29 @@ export class Pulls {
     return null;
   }
 
+  /** A peer whose bytes keep arriving is not silent, and what it still pushes need not be requested (SY26, SY27). */
+  backlog({ monoMs }: Now, { from, plane, ended }: Backlog): void {
+    const pull = this.#find(from);
+    if (pull !== undefined && plane === "sync") pull.touchedMs = monoMs;
+    if (plane !== "gossip") return;
+    for (const [peer, untilMs] of this.#pushing) if (untilMs <= monoMs) this.#pushing.delete(peer);
+    // A message may end with a packet by chance, while others are still queued. And lost packets can
+    // stall a full link for seconds.
+    this.#pushing.set(
+      from,
+      monoMs + (ended ? this.#config.graceMs : 2 * this.#config.answerTimeoutMs),
+    );
+  }
+
   /** Sends more requests where the limits allow, and ends finished pulls. */
   pump(now: Now, out: Effect[]): void {
     if (this.#blocked) return;
     for (const pull of this.#pulls) {
       if (pull.stage !== "fetching" || now.monoMs < pull.askFromMs) continue;
+      // Such a pull ends, to leave its place to a peer with a free link. A later digest starts it again.
+      const isPushing = now.monoMs < (this.#pushing.get(pull.peer) ?? -Infinity);
       while (pull.requests.length < this.#config.requestsPerPeer) {
-        if (!this.#request(now, pull, out)) break;
+        if (isPushing || !this.#request(now, pull, out)) break;
       }
       if (pull.requests.length > 0) continue;
       const waiting = this.#markers.hasOpen(pull.peer) || this.#hasMore(pull);

@@ -8,7 +8,7 @@ import { unreachable } from "../base/assert.ts";
 import type { Address } from "../base/ids.ts";
 import type { Rng } from "../base/rng.ts";
 import type { BatchDelay } from "../gossip/batching.ts";
-import type { Effect, MemberState, Now, StoreResponse } from "../node/event.ts";
+import type { Backlog, Effect, MemberState, Now, StoreResponse } from "../node/event.ts";
 import { notify } from "../node/notify.ts";
 import { IdSource, machines } from "../node/ids.ts";
 import { TimerSlot } from "../node/timer-slot.ts";
@@ -164,6 +164,10 @@ export class Sync {
   missed(now: Now, peer: Address, out: Effect[]): void {
     this.#contacts.missed(now, peer);
     this.#armWork(now, out);
+  }
+
+  backlog(now: Now, event: Backlog): void {
+    this.#pulls.backlog(now, event);
   }
 
   /** The broadcast connection to `peer` broke, so it may lack versions without knowing. */

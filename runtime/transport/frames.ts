@@ -27,6 +27,10 @@ export class FrameReader {
     this.#maxBytes = maxBytes;
   }
 
+  get isWithinFrame(): boolean {
+    return this.#body !== null || this.#headerBytes > 0;
+  }
+
   /**
    * Calls `frame` with each frame that `bytes` complete. The callee owns the frame.
    * @returns false if a frame is too long; the lane is then unusable.

@@ -30,6 +30,7 @@ import { TransportCounters, transportStats } from "./counters.ts";
 import type {
   Cause,
   Channel,
+  Peer,
   Transport,
   TransportEvents,
   TransportStats,
@@ -322,6 +323,10 @@ export class NodeTransport implements Transport, CarrierOwner, DialOwner, Arbitr
   message(session: Session, channel: Channel, bytes: Uint8Array): void {
     assert(session.peer !== null, "a message comes from an identified peer");
     this.#events.message(session.peer, channel, bytes);
+  }
+
+  backlog(from: Peer, channel: Channel, ended: boolean): void {
+    this.#events.backlog?.(from, channel, ended);
   }
 
   violation(session: Session, why: string): void {

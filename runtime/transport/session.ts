@@ -23,6 +23,7 @@ import type { SendQueue } from "./send-queue.ts";
 import { channels, closeCodes, controlLane, laneCount } from "./pipe.ts";
 import type { CloseCode, Pipe, PipeEvents } from "./pipe.ts";
 import { Keepalive } from "./keepalive.ts";
+import { LaneBacklog } from "./lane-backlog.ts";
 import type { Cause, Channel, Peer } from "./transport.ts";
 
 /**
@@ -43,6 +44,8 @@ export interface SessionOwner {
   /** Everything in the outbox has been written to the pipe. */
   drained(session: Session): void;
   message(session: Session, channel: Channel, bytes: Uint8Array): void;
+  /** See `TransportEvents.backlog`. */
+  backlog?(from: Peer, channel: Channel, ended: boolean): void;
   /** The last event. `clean`: everything that either side sent has arrived. */
   closed(session: Session, clean: boolean, why: string, cause?: Cause): void;
   /** The peer violated the protocol, and the connection is closed for it. */
@@ -70,6 +73,9 @@ export class Session implements PipeEvents {
   #outbox: SendQueue | null = null;
   readonly #control = new FrameQueue();
   readonly #readers: readonly FrameReader[];
+  readonly #backlogs = channels.map(() => new LaneBacklog());
+  /** The order in which the channels may write: membership, then the one that has waited longest. */
+  #turns = channels;
   /** Frames that arrived before the welcome, which can happen because lanes overtake each other. */
   #early: (readonly [Channel, Uint8Array])[] | null = [];
   #earlyBytes = 0;
@@ -236,6 +242,13 @@ export class Session implements PipeEvents {
       else this.#onMessageFrame(channels[lane - 1] as Channel, frame);
     });
     if (!fits) this.#abortForViolation("a frame is longer than allowed");
+    this.#noteBacklog(lane, reader.isWithinFrame);
+  }
+
+  #noteBacklog(lane: number, isWithinFrame: boolean): void {
+    const backlog = this.#backlogs[lane - 1]?.read(this.#lastProgressMs, isWithinFrame) ?? null;
+    if (backlog !== null && this.peer !== null)
+      this.#owner.backlog?.(this.peer, channels[lane - 1] as Channel, backlog === "ended");
   }
 
   datagramReceived(bytes: Uint8Array): void {
@@ -351,12 +364,15 @@ export class Session implements PipeEvents {
       let wrote = true;
       while (wrote && this.state === "ready") {
         wrote = false;
-        for (const channel of channels) {
+        for (const channel of this.#turns) {
           const queue = outbox.queue(channel);
           if (queue.empty) continue;
           if (this.#write(channels.indexOf(channel) + 1, queue)) {
             wrote = true;
             this.used.add(channel);
+            // The lanes share one congestion window, and a long queue would take all of it.
+            if (!queue.empty && channel !== "swim" && channel !== this.#turns.at(-1))
+              this.#turns = [...this.#turns.filter((other) => other !== channel), channel];
           }
         }
       }
@@ -433,6 +449,7 @@ export class Session implements PipeEvents {
   #finish(clean: boolean, why: string, cause?: Cause): void {
     this.state = "closed";
     this.#early = null;
+    for (let lane = 1; lane < laneCount; lane++) this.#noteBacklog(lane, false);
     this.#owner.closed(this, clean, why, cause);
   }
 }

@@ -35,6 +35,8 @@ export interface TransportEvents {
    * channel.
    */
   unreachable(to: Address, channel: Channel, why: string, cause: Cause): void;
+  /** Reliable messages keep arriving without a pause, because the link is full. Repeated until `ended`. */
+  backlog?(from: Peer, channel: Channel, ended: boolean): void;
   rtt(peer: Address, rttMs: number): void;
   /** Reports the largest datagram size known to reach every connected peer. */
   datagramBytes(bytes: number): void;

@@ -310,6 +310,10 @@ export class NetNode {
           parts.host?.message(from.address, channel, bytes);
         }
       },
+      backlog: ({ address: from }, plane, ended) => {
+        if (plane === "gossip" || plane === "sync")
+          parts.host?.handle({ type: "backlog", from, plane, ended });
+      },
       unreachable: (to, channel, why, cause) => {
         const alone = (parts.host?.replica.membership.size ?? 1) === 1;
         this.#unreached.note(performance.now(), to, why, cause, alone);

@@ -75,11 +75,11 @@ test("garbage brings no node down, and nothing in another's name is taken or pas
   const { publicKey } = certificate;
   const signer = new Signer(clusterId, { privateKey, publicKey });
   const own = makeCredential(clusterId, certificate, randomBytes(16));
-  send("host", encodeCredentials([own.bytes]));
   const unsigned = write(a.actorId, 2, "unsigned");
   const forged = write(b.actorId, 1, "forged");
   // Amid the garbage they may be dropped unread.
   const logAfterForgeries = (): string => {
+    send("host", encodeCredentials([own.bytes]));
     send("gossip", encodePush(unsigned, 1));
     send("gossip", encodePush({ ...forged, seal: signer.seal(forged) }, 1));
     return cluster.log(0);

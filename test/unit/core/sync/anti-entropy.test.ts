@@ -314,6 +314,43 @@ describe("fetching", () => {
     expect(messages(cluster, "request", told)).toHaveLength(1);
   });
 
+  test.each([
+    ["ends", true, 2000],
+    ["falls silent", false, 13_000],
+  ])("SY26: nothing is requested until the backlog of pushes %s", (_, ended, withinMs) => {
+    const cluster = silent({ nodes: 2 });
+    cluster.run(3000);
+    cluster.put(0, "a");
+    const backlog = { type: "backlog", from: identityOf(0).address, plane: "gossip" } as const;
+    for (let i = 0; i < 20; i++) {
+      cluster.handle(1, { ...backlog, ended: false });
+      cluster.run(1000);
+    }
+    expect(messages(cluster, "request")).toEqual([]);
+    cluster.handle(1, { ...backlog, ended });
+    cluster.run(withinMs);
+    expect(new Set(cluster.states()).size).toBe(1);
+  });
+
+  test("SY27: a request is not repeated while bytes of its answer arrive", () => {
+    const cluster = new Cluster({ nodes: 2 });
+    cluster.run(3000);
+    cluster.loses = ({ effect }) => ["push", "syncChunks", "syncDone"].includes(effect.kind);
+    cluster.put(0, "a");
+    for (let i = 0; i < 20; i++) {
+      cluster.handle(1, {
+        type: "backlog",
+        from: identityOf(0).address,
+        plane: "sync",
+        ended: false,
+      });
+      cluster.run(1000);
+    }
+    expect(messages(cluster, "request")).toHaveLength(1);
+    cluster.run(8000);
+    expect(messages(cluster, "request")).toHaveLength(2);
+  });
+
   test("SY11: news that a pull brought spreads at once", () => {
     const cluster = silent({ nodes: 8 });
     cluster.run(60_000);

@@ -19,6 +19,7 @@ interface End {
   readonly session: Session;
   readonly outbox: SendQueue;
   readonly heard: { readonly channel: Channel; readonly text: string }[];
+  readonly backlogs: string[];
   readonly violations: string[];
   closed: { readonly clean: boolean; readonly why: string } | null;
 }
@@ -46,6 +47,8 @@ function end(name: string, pipe: MemoryPipe): End {
     message: (_session, channel, bytes) => {
       made.heard.push({ channel, text: Buffer.from(bytes).toString() });
     },
+    backlog: (_from, channel, ended) =>
+      made.backlogs.push(`${channel} ${ended ? "ended" : "lasts"}`),
     violation: (_session, why) => made.violations.push(why),
     closed: (_session, clean, why) => {
       made.closed = { clean, why };
@@ -53,7 +56,15 @@ function end(name: string, pipe: MemoryPipe): End {
   };
   const outbox = new SendQueue();
   const session = new Session(owner, pipe.dialled ? address("other") : null);
-  const made: End = { pipe, session, outbox, heard: [], violations: [], closed: null };
+  const made: End = {
+    pipe,
+    session,
+    outbox,
+    heard: [],
+    backlogs: [],
+    violations: [],
+    closed: null,
+  };
   session.attach(pipe);
   pipe.events = session;
   return made;
@@ -84,6 +95,21 @@ const step = fc.oneof(
 );
 
 describe("two sessions", () => {
+  test("on a full link a short message overtakes a long one, whose progress is reported", () => {
+    const [a, b] = connected();
+    settle([a.pipe, b.pipe]);
+    let nowMs = performance.now();
+    const clock = vi.spyOn(performance, "now").mockImplementation(() => nowMs);
+    a.pipe.capacity = () => 50 - a.pipe.lanes.flat().length;
+    a.outbox.push("gossip", Buffer.alloc(500));
+    a.outbox.push("host", Buffer.from("credential"));
+    for (let i = 0; i < 20; i++, nowMs += 60)
+      for (let lane = 0; lane < laneCount; lane++) a.pipe.carry(lane, 50);
+    clock.mockRestore();
+    expect(b.heard.map(({ channel }) => channel)).toEqual(["host", "gossip"]);
+    expect(b.backlogs.join()).toMatch(/^(gossip lasts,){3,}gossip ended$/);
+  });
+
   test.each([
     ["as QUIC closes", false],
     ["as TCP closes", true],
