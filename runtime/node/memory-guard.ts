@@ -5,7 +5,7 @@
  * Clients that were waiting for that process get an error with the reason.
  */
 import type { Shortage } from "../config/memory.ts";
-import type { NodeMemory, PartMemory } from "../process/memory-use.ts";
+import { growthWatchers, type NodeMemory, type PartMemory } from "../process/memory-use.ts";
 
 /** An action starts when the headroom falls below `bytes` or below the fraction `part` of the limit. */
 interface Margin {
@@ -99,17 +99,19 @@ export class MemoryGuard {
   }
 
   start(): void {
+    growthWatchers.add(this.stir);
     const nextMs = this.poll(performance.now());
     if (nextMs !== null) this.#schedulePoll(nextMs);
   }
 
   /** Call on each client request: switches from the slow idle poll to frequent polling. */
-  stir(): void {
+  readonly stir = (): void => {
     this.#hadRequest = true;
     if (this.#isIdle) this.#schedulePoll(this.#pollDelayMs());
-  }
+  };
 
   stop(): void {
+    growthWatchers.delete(this.stir);
     if (this.#timer !== null) clearTimeout(this.#timer);
     this.#isIdle = false;
   }

@@ -20,6 +20,14 @@ interface Pages {
   readonly shared: number;
 }
 
+/** Called by `expectGrowth`. */
+export const growthWatchers = new Set<() => void>();
+
+/** Call when a client may make the node grow: an idle node measures its memory only rarely. */
+export function expectGrowth(): void {
+  for (const watcher of growthWatchers) watcher();
+}
+
 const partOf = new Map<number, string>();
 let pageBytes = 0;
 

@@ -141,7 +141,10 @@ export class Permissions {
 /**
  * Like `then`, but synchronous for a plain value. Small requests take a fifth longer if every step awaits a promise.
  */
-export function afterwards<T, U>(value: T | Promise<T>, then: (value: T) => U): U | Promise<U> {
+export function afterwards<T, U>(
+  value: T | Promise<T>,
+  then: (value: T) => U | Promise<U>,
+): U | Promise<U> {
   return value instanceof Promise ? value.then(then) : then(value);
 }
 

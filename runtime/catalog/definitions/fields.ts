@@ -160,7 +160,7 @@ export class Fields {
       if (known.has(name) || this.#object[key] === null) continue;
       const near = nearest(key, [...this.#asked]);
       this.fail(
-        `unknown field ${JSON.stringify(key)}${near === null ? "" : `; did you mean ${near}?`}`,
+        `unknown field ${JSON.stringify(key.slice(0, 100))}${near === null ? "" : `; did you mean ${near}?`}`,
         key,
       );
     }

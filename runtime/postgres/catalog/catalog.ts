@@ -4,9 +4,10 @@
  */
 import { existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { callChild, type CalledChild } from "../../process/child.ts";
+import type { Calls } from "../../process/rpc.ts";
 import type { SchemaInfo } from "../../service/node-service.ts";
 import { PgError } from "../errors.ts";
+import { JobProcess } from "../job-process.ts";
 import type {
   CatalogAnswer,
   CatalogCalls,
@@ -33,139 +34,79 @@ export interface CatalogOptions {
   readonly idleMs?: number;
 }
 
-const maxWaiting = 256;
 const startMs = 120_000;
 
 export class PgCatalog {
   readonly #options: CatalogOptions;
-  #process: CalledChild<CatalogCalls> | null = null;
+  readonly #process: JobProcess<CatalogCalls>;
   /** The version of the schema that the process has. */
   #version: number | null = null;
-  #queue: Promise<unknown> = Promise.resolve();
-  #waiting = 0;
-  #timer: NodeJS.Timeout | undefined;
-  #isClosed = false;
 
   constructor(options: CatalogOptions) {
     this.#options = options;
+    this.#process = new JobProcess({
+      script: new URL("../catalog-main.ts", import.meta.url),
+      name: "the catalog's process",
+      jobs: "catalog queries",
+      idleMs: options.idleMs ?? 60_000,
+    });
   }
 
   /** Null while no process runs. */
   get pid(): number | null {
-    return this.#process?.child.pid ?? null;
+    return this.#process.pid;
   }
 
   describe(sql: string, parameterOids: readonly number[], who: Who): Promise<CatalogAnswer> {
-    return this.#enqueue({ sql, parameterOids }, who);
+    return this.#process.enqueue(() => this.#ask({ sql, parameterOids }, who));
   }
 
   execute(request: CatalogRequest, who: Who, signal?: AbortSignal): Promise<CatalogAnswer> {
-    return this.#enqueue(request, who, signal);
+    return this.#process.enqueue(() => this.#ask(request, who, signal), signal);
   }
 
-  async close(): Promise<void> {
-    this.#isClosed = true;
-    this.#stop(shuttingDown());
-    await this.#queue;
+  close(): Promise<void> {
+    return this.#process.close();
   }
 
-  #enqueue(question: CatalogQuestion, who: Who, signal?: AbortSignal): Promise<CatalogAnswer> {
-    if (this.#waiting >= maxWaiting) {
-      const hint = "try again in a moment";
-      return Promise.reject(new PgError("53000", "too many catalog queries are waiting", { hint }));
-    }
-    this.#waiting++;
-    const answer = this.#queue.then(() => this.#ask(question, who, signal));
-    this.#queue = answer
-      .catch(() => {})
-      .then(() => {
-        this.#waiting--;
-        this.#stopAfter(this.#options.idleMs ?? 60_000, "the catalog is idle");
-      });
-    // A client that cancels does not wait for the queries before its own.
-    return new Promise((resolve, reject) => {
-      const abort = (): void => reject(cancelled(signal));
-      signal?.addEventListener("abort", abort);
-      void answer.then(resolve, reject).then(() => signal?.removeEventListener("abort", abort));
-    });
+  async #ask(
+    question: CatalogQuestion,
+    { user, database }: Who,
+    signal?: AbortSignal,
+  ): Promise<CatalogAnswer> {
+    await this.#open();
+    const answer = await this.#process.call(
+      "a catalog query",
+      this.#options.queryMs ?? 10_000,
+      (calls) => calls.call("ask", question, { user, database }),
+      signal,
+    );
+    if (!("code" in answer)) return answer;
+    // After these, its memory may be exhausted or damaged.
+    if (/^(?:53|54|XX)/.test(answer.code)) this.#process.stop();
+    throw new PgError(answer.code, answer.message, answer.fields);
   }
 
-  async #ask(question: CatalogQuestion, who: Who, signal?: AbortSignal): Promise<CatalogAnswer> {
-    const check = (): void => {
-      if (this.#isClosed) throw shuttingDown();
-      if (signal?.aborted === true) throw cancelled(signal);
-    };
-    check();
-    const { calls } = await this.#open();
-    check();
-    // PGlite cannot be interrupted, so its process is ended.
-    const abort = (): void => this.#stop(cancelled(signal));
-    signal?.addEventListener("abort", abort);
-    const { queryMs = 10_000 } = this.#options;
-    this.#stopAfter(queryMs, `canceling a catalog query that took more than ${queryMs} ms`);
-    try {
-      const answer = await calls.call("ask", question, { user: who.user, database: who.database });
-      if (!("code" in answer)) return answer;
-      const error = new PgError(answer.code, answer.message, answer.fields);
-      // After these, its memory may be exhausted or damaged.
-      if (/^(?:53|54|XX)/.test(error.code)) this.#stop(error);
-      throw error;
-    } finally {
-      signal?.removeEventListener("abort", abort);
-    }
-  }
-
-  /** A process with the current schema. */
-  async #open(): Promise<CalledChild<CatalogCalls>> {
+  /** Makes sure that a process with the current schema runs. */
+  async #open(): Promise<void> {
     const { statements, version } = this.#options.schema();
-    if (this.#process !== null && this.#version === version) return this.#process;
+    if (this.pid !== null && this.#version === version) return;
     const own = join(this.#options.folder, imageName);
     const image = existsSync(packagedImage) ? packagedImage : own;
+    const start = (step: (calls: Calls<CatalogCalls>) => Promise<string | null>) => {
+      this.#process.stop();
+      return this.#process.call("a start of the catalog", startMs, step);
+    };
     // Creating the database takes three times the memory, which only the end of the process gives back.
-    let why = existsSync(image) ? null : await this.#start().calls.call("create", image);
+    let why = existsSync(image) ? null : await start((calls) => calls.call("create", image));
     if (why === null) {
-      const started = this.#start();
-      why = await started.calls.call("open", image, statements);
+      why = await start((calls) => calls.call("open", image, statements));
       this.#version = version;
-      if (why === null) return started;
+      if (why === null) return;
       rmSync(own, { force: true });
     }
+    this.#process.stop();
     const hint = `try again; the node must be able to write to ${this.#options.folder}`;
-    const error = new PgError("58030", `could not start the catalog: ${why}`, { hint });
-    this.#stop(error);
-    throw error;
+    throw new PgError("58030", `could not start the catalog: ${why}`, { hint });
   }
-
-  #start(): CalledChild<CatalogCalls> {
-    this.#stop(shuttingDown());
-    if (this.#isClosed) throw shuttingDown();
-    const started = callChild<CatalogCalls>(new URL("../catalog-main.ts", import.meta.url), () => {
-      if (this.#process !== started) return;
-      const hint = "it may have run out of memory: try again, or raise limits.memory";
-      this.#stop(new PgError("53200", "the catalog's process ended", { hint }));
-    });
-    this.#process = started;
-    this.#stopAfter(startMs, "the catalog took too long to start");
-    return started;
-  }
-
-  #stopAfter(ms: number, why: string): void {
-    clearTimeout(this.#timer);
-    this.#timer = setTimeout(() => this.#stop(new PgError("57014", why)), ms).unref();
-  }
-
-  #stop(why: Error): void {
-    clearTimeout(this.#timer);
-    this.#process?.child.kill();
-    this.#process?.calls.failAll(why);
-    this.#process = null;
-  }
-}
-
-const shuttingDown = (): PgError => new PgError("57P01", "the node is shutting down");
-
-function cancelled(signal: AbortSignal | undefined): Error {
-  const reason: unknown = signal?.reason;
-  const isOurs = reason instanceof Error && !(reason instanceof DOMException);
-  return isOurs ? reason : new PgError("57014", "canceling statement due to user request");
 }

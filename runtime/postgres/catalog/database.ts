@@ -14,6 +14,12 @@ const options = {
   startParams: [...PGlite.defaultStartParams, ...settings.flatMap((setting) => ["-c", setting])],
 };
 const maxAnswerBytes = 32 * 2 ** 20;
+/** When V8's stack overflows before PostgreSQL's own, PGlite reports nothing. The error ends the process. */
+const overflow: CatalogFailure = {
+  code: "54001",
+  message: "stack depth limit exceeded",
+  fields: {},
+};
 
 /** Whoever owns the schema `public` is the client's role, whatever its name is at the moment. */
 const clientRole = "(SELECT nspowner FROM pg_namespace WHERE nspname = 'public')";
@@ -82,8 +88,11 @@ export class CatalogDatabase {
         if ((bytes += data.length) <= maxAnswerBytes) chunks.push(Buffer.from(data));
       },
     });
-    await this.#db.exec("ROLLBACK");
-    if (bytes <= maxAnswerBytes) return answerOf(Buffer.concat(chunks));
+    if (bytes <= maxAnswerBytes) {
+      const answer = answerOf(Buffer.concat(chunks), "values" in question);
+      if (answer !== overflow) await this.#db.exec("ROLLBACK");
+      return answer;
+    }
     const message = `the result of a catalog query is larger than ${maxAnswerBytes} bytes`;
     return { code: "54000", message, fields: { hint: "select fewer rows" } };
   }
@@ -130,7 +139,8 @@ function messagesOf(question: CatalogQuestion): Buffer {
   return Buffer.concat([...all, message("S")]);
 }
 
-function answerOf(bytes: Buffer): CatalogAnswer | CatalogFailure {
+function answerOf(bytes: Buffer, isExecuted: boolean): CatalogAnswer | CatalogFailure {
+  let isComplete = false;
   const answer: CatalogAnswer = { parameters: [], fields: [], rows: [], tag: "" };
   let at = 0;
   const int = (length: number): number => bytes.readIntBE((at += length) - length, length);
@@ -141,6 +151,7 @@ function answerOf(bytes: Buffer): CatalogAnswer | CatalogFailure {
   while (at < bytes.length) {
     const type = String.fromCharCode(int(1));
     const end = at + int(4);
+    isComplete ||= (isExecuted ? "C" : "Tn").includes(type);
     if (type === "t") answer.parameters = list(() => int(4));
     else if (type === "D") answer.rows.push(list(() => value()));
     else if (type === "C") answer.tag = text();
@@ -162,5 +173,5 @@ function answerOf(bytes: Buffer): CatalogAnswer | CatalogFailure {
     }
     at = end;
   }
-  return answer;
+  return isComplete ? answer : overflow;
 }

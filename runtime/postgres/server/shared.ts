@@ -4,6 +4,7 @@ import type { FrontContext } from "../../front/front-end.ts";
 import type { ClientService } from "../../service/client-service.ts";
 import { PgCatalog } from "../catalog/catalog.ts";
 import { type PgError, toPgError } from "../errors.ts";
+import { Offload } from "../offload/offload.ts";
 import { Channels } from "../session/channels.ts";
 import { Translator } from "../sql/translator.ts";
 import { InputBudget } from "../wire/connection.ts";
@@ -20,6 +21,9 @@ export class Shared {
   readonly budget: InputBudget;
   /** The limit on a message, a pipeline and the data of a COPY. */
   readonly maxBytes: number;
+  /** The limit on what they become: translated, converted, and with a copy of a parameter for each use. */
+  readonly maxExpandedBytes: number;
+  readonly offload: Offload;
   readonly logins = new LoginLimit();
   readonly channels = new Channels();
   /** By process ID. */
@@ -34,6 +38,8 @@ export class Shared {
     this.catalog = new PgCatalog({ schema: () => service.node.schema(), folder });
     this.budget = new InputBudget(config.api.heldBytes);
     this.maxBytes = config.api.bodyLimitBytes;
+    this.maxExpandedBytes = Math.max(config.api.heldBytes, 2 * this.maxBytes);
+    this.offload = new Offload(this.maxExpandedBytes);
     this.#log = log;
   }
 
@@ -52,6 +58,7 @@ export class Shared {
     if (--this.#listeners > 0) return;
     ofNode.delete(this.service);
     void this.catalog.close();
+    void this.offload.process.close();
   }
 
   newProcessId(): number {

@@ -1,5 +1,6 @@
 /** How a listener reads a client's text: as PostgreSQL's SQL, which is translated, or as SQLite's, which is not. */
 import type { PgConfig } from "../../config/node-config.ts";
+import { TimeSlice } from "../../process/time-slice.ts";
 import { ServiceError } from "../../service/node-service.ts";
 import { eachPart, firstWord } from "../../sqlite/text/sql-text.ts";
 import { PgError } from "../errors.ts";
@@ -7,17 +8,10 @@ import type { Query, Translated } from "../sql/statement.ts";
 import { type PgType, typeOfDeclared, typeOfOid, types } from "../types/types.ts";
 import type { Source } from "./portal.ts";
 import type { SessionState } from "./state.ts";
+import { sourcesOf as postgres } from "./translation.ts";
 
 /** Splits a text into its statements. @throws PgError */
-export type Dialect = (session: SessionState, text: string) => readonly Source[];
-
-const postgres: Dialect = ({ shared: { translator, service }, caller }, text) =>
-  translator
-    .parse(text)
-    .map(
-      (parsed) => (oids) =>
-        translator.translate(parsed, oids, service.permissions.principalOf(caller)),
-    );
+export type Dialect = (session: SessionState, text: string) => Source[] | Promise<Source[]>;
 
 /** The first words of the statements that go to SQLite. The others, such as BEGIN and SET, are the session's. */
 const passed = /^(SELECT|INSERT|REPLACE|UPDATE|DELETE|WITH|VALUES|PRAGMA|EXPLAIN)$/;
@@ -27,11 +21,19 @@ const ofPostgres =
 const maxStatements = 100_000;
 const token = /'[^']*'|"[^"]*"|`[^`]*`|\[[^\]]*\]|--[^\n]*|\/\*[^]*?(?:\*\/|$)|['"`[][^]*|;/g;
 
-const sqlite: Dialect = (session, text) =>
-  statementsOf(text).flatMap((sql) => {
-    if (passed.test(firstWord(sql))) return [passThrough(session, sql)];
-    return postgres(session, sql.replace(/^\s*begin\s+(deferred|immediate|exclusive)\b/i, "BEGIN"));
-  });
+const sqlite: Dialect = async (session, text) => {
+  const sources: Source[] = [];
+  const slice = new TimeSlice();
+  for (const sql of statementsOf(text)) {
+    if (passed.test(firstWord(sql))) sources.push(passThrough(session, sql));
+    else {
+      const command = sql.replace(/^\s*begin\s+(deferred|immediate|exclusive)\b/i, "BEGIN");
+      for (const source of await postgres(session, command)) sources.push(source);
+    }
+    if (slice.isOver) await slice.next();
+  }
+  return sources;
+};
 
 export const dialects: Readonly<Record<PgConfig["dialect"], Dialect>> = { postgres, sqlite };
 
@@ -62,7 +64,8 @@ async function planOf(
   text: string,
   oids: readonly number[],
 ): Promise<Translated> {
-  const translate = async (): Promise<Translated | undefined> => postgres(session, text)[0]?.(oids);
+  const translate = async (): Promise<Translated | undefined> =>
+    (await postgres(session, text))[0]?.(oids);
   const { sql, count, verb } = scan(text);
   let described;
   try {

@@ -17,7 +17,7 @@ export async function execute(
   const { connection, pipeline, transaction } = session;
   const { plan, isStarted } = portal;
   if (plan === null) return pipeline.reply(() => connection.out.plain(plain.emptyQuery));
-  const send = (): Promise<void> => portal.send(connection, maxRows);
+  const send = (): Promise<void> => portal.send(session, maxRows);
   portal.isStarted = true;
   if (plan.kind === "query" && !isStarted)
     return await runQuery(session, portal, checked(session, plan), send);

@@ -15,6 +15,11 @@ export class Interrupt {
     return controller.signal;
   }
 
+  /** The signal of the running statement, which is armed now if there is none. */
+  signal(timeoutMs: number | null): AbortSignal {
+    return this.#controller?.signal ?? this.arm(timeoutMs);
+  }
+
   raise(cause: string): void {
     this.#controller?.abort(new PgError("57014", `canceling statement due to ${cause}`));
   }

@@ -4,13 +4,15 @@
  */
 import { usualMs } from "../../service/client-service.ts";
 import type { Statement, StatementResult } from "../../service/node-service.ts";
+import { sizeOfStatements } from "../../service/query-rules.ts";
 import { TimeSlice } from "../../process/time-slice.ts";
 import { PgError, toPgError } from "../errors.ts";
+import { checkSize } from "../offload/jobs.ts";
 import type { SessionState } from "./state.ts";
 
 export interface Step {
   /** What the step runs, if anything. @throws PgError */
-  readonly statements?: () => readonly Statement[];
+  readonly statements?: () => readonly Statement[] | Promise<readonly Statement[]>;
   /** The tables of FOR UPDATE. */
   readonly locks?: readonly string[];
   /** Gets a result for each of the statements. */
@@ -83,7 +85,10 @@ export class Pipeline {
     const { transaction, interrupt, connection } = this.#session;
     if (this.isEmpty && !(commits && transaction.hasStatements)) return;
     const steps = this.#take();
-    const { statements, ends, failure } = await gather(steps);
+    const { statements, ends, failure } = await gather(
+      steps,
+      this.#session.shared.maxExpandedBytes,
+    );
     const timeoutMs = Math.min(this.#session.timeoutMs ?? Infinity, usualMs.transaction);
     const locks = [...new Set(steps.flatMap((step) => step.locks ?? []))];
     const isLast = commits && failure === null;
@@ -102,10 +107,13 @@ export class Pipeline {
       const isCommitFailure =
         error !== null && results.length >= statements.length && !transaction.isBlock;
       const shown = isCommitFailure ? statements.length - 1 : results.length;
+      const slice = new TimeSlice();
       for (const [i, end] of ends.entries()) {
         if (end > shown) break;
         await steps[i]?.reply(results.slice(ends[i - 1] ?? 0, end));
         answered++;
+        if (connection.isFull) await connection.drain();
+        if (slice.isOver) await slice.next();
       }
       if (cause !== null) throw cause;
     } catch (error) {
@@ -122,13 +130,18 @@ export class Pipeline {
 /** The statements of the steps up to one that fails. `ends` has the number of statements up to each step. */
 async function gather(
   steps: readonly Step[],
+  maxBytes: number,
 ): Promise<{ statements: Statement[]; ends: number[]; failure: PgError | null }> {
   const statements: Statement[] = [];
   const ends: number[] = [];
   const slice = new TimeSlice();
+  let bytes = 0;
   for (const step of steps) {
     try {
-      for (const statement of step.statements?.() ?? []) statements.push(statement);
+      const given = step.statements?.() ?? [];
+      const more = given instanceof Promise ? await given : given;
+      checkSize((bytes += sizeOfStatements(more)), maxBytes);
+      for (const statement of more) statements.push(statement);
     } catch (error) {
       return { statements, ends, failure: toPgError(error) };
     }

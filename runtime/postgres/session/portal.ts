@@ -1,12 +1,15 @@
 /** Prepared statements and portals, the named objects of the extended protocol, and how a portal's rows are sent. */
 import type { Value } from "../../../core/crdt/value.ts";
+import { withinAllowance } from "../../front/allowance.ts";
 import { TimeSlice } from "../../process/time-slice.ts";
 import { type OpenAnswer, usualMs } from "../../service/client-service.ts";
 import { PgError } from "../errors.ts";
-import type { Column, Translated } from "../sql/statement.ts";
-import { encodeValue } from "../types/types.ts";
+import type { Translated } from "../sql/statement.ts";
+import { encodeRow } from "../types/rows.ts";
+import { type Column, plainColumn } from "../types/types.ts";
 import type { Connection } from "../wire/connection.ts";
-import { type Cell, type Field, isBinary, plain } from "../wire/outbox.ts";
+import { type Cell, type Field, plain } from "../wire/outbox.ts";
+import type { SessionState } from "./state.ts";
 
 /** One statement of a client's text. It is translated anew when the schema has changed. @throws PgError */
 export type Source = (parameterOids: readonly number[]) => Translated | Promise<Translated>;
@@ -84,16 +87,22 @@ export class Portal {
   }
 
   /** Sends the next rows, and then the command tag or PortalSuspended. @param maxRows 0 for all @throws PgError */
-  async send(connection: Connection, maxRows: number): Promise<void> {
+  async send(session: SessionState, maxRows: number): Promise<void> {
+    const { connection } = session;
     const { out } = connection;
     const result = this.#result;
     if (result === null) throw new PgError("55000", "portal cannot be run again");
     const { resultFormats } = this.binding;
     const sent = await this.each(connection, maxRows, (row) => {
-      const cells = result.columns?.map(({ name, type }, i) =>
-        encodeValue(type, row[i] ?? null, isBinary(resultFormats, i), name),
+      const { columns } = result;
+      if (columns === null) return out.dataRow(row as readonly Cell[]);
+      return withinAllowance(
+        (allowance) => out.dataRow(encodeRow(columns, row, resultFormats, allowance)),
+        async () =>
+          out.dataRow(
+            await session.offload("encode", columns.map(plainColumn), row, resultFormats),
+          ),
       );
-      out.dataRow(cells ?? (row as readonly Cell[]));
     });
     if (maxRows <= 0 || sent < maxRows) return out.commandComplete(result.tag(sent));
     // Reading ahead frees the reader at once if this was the last row, as it is for clients that fetch one row.
@@ -111,7 +120,7 @@ export class Portal {
   async each(
     connection: Connection,
     maxRows: number,
-    write: (row: readonly Value[]) => void,
+    write: (row: readonly Value[]) => void | Promise<void>,
   ): Promise<number> {
     clearTimeout(this.#expiry);
     this.#controller?.signal.throwIfAborted();
@@ -125,7 +134,8 @@ export class Portal {
         await this.#fetch();
         continue;
       }
-      write(row);
+      const writing = write(row);
+      if (writing !== undefined) await writing;
       this.#next++;
       sent++;
       if (!connection.isFull) continue;

@@ -1,8 +1,12 @@
 /** Runs a portal's query: a plain read goes to a reader at once, and anything else to the writer, by the pipeline. */
+import { afterwards } from "../../service/permissions.ts";
+import { sizeOfStatements } from "../../service/query-rules.ts";
 import { PgError } from "../errors.ts";
+import { checkSize } from "../offload/jobs.ts";
 import type { Query } from "../sql/statement.ts";
 import type { Portal } from "./portal.ts";
 import type { SessionState } from "./state.ts";
+import { bindQuery } from "./translation.ts";
 
 /** Each holds a reader's snapshot and counts as a running request. */
 const maxReading = 16;
@@ -21,7 +25,7 @@ export async function runQuery(
   if (verb !== "SELECT" || locks.length > 0 || !pipeline.isEmpty || transaction.isLogging) {
     return pipeline.add({
       locks,
-      statements: () => [query.bind(portal.values, session)],
+      statements: () => afterwards(bindQuery(session, query, portal.values), (one) => [one]),
       reply: ([result]) => {
         const tag = `${verb === "INSERT" ? "INSERT 0" : verb} ${result?.rowsAffected}`;
         const rows = columns === null ? [] : (result?.answer?.rows ?? []);
@@ -33,7 +37,9 @@ export async function runQuery(
   for (const other of reading) if (!other.isReading) reading.delete(other);
   if (reading.size >= maxReading)
     throw new PgError("54000", `too many open portals: the limit is ${maxReading}`);
-  const statement = query.bind(portal.values, session);
+  const bound = bindQuery(session, query, portal.values);
+  const statement = bound instanceof Promise ? await bound : bound;
+  checkSize(sizeOfStatements([statement]), session.shared.maxExpandedBytes);
   transaction.hasQueried = true;
   const answer = await session.shared.service.query(session.caller, {
     statement,

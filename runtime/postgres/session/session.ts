@@ -1,15 +1,18 @@
 /** An authenticated client's messages: simple queries, and the extended protocol. */
 import { randomInt } from "node:crypto";
 import type { PgConfig } from "../../config/node-config.ts";
+import { withinAllowance } from "../../front/allowance.ts";
 import { TimeSlice } from "../../process/time-slice.ts";
 import { afterwards, type Caller } from "../../service/permissions.ts";
 import { notSupported, PgError } from "../errors.ts";
+import { bytesIn } from "../offload/jobs.ts";
 import type { Shared } from "../server/shared.ts";
 import type { Translated } from "../sql/statement.ts";
-import { decodeValue, types } from "../types/types.ts";
+import { decodeRow } from "../types/rows.ts";
+import { plainType, types } from "../types/types.ts";
 import type { Connection } from "../wire/connection.ts";
 import { frontendTypes, type Message, violation } from "../wire/inbox.ts";
-import { type Field, isBinary, plain } from "../wire/outbox.ts";
+import { type Field, plain } from "../wire/outbox.ts";
 import { type Dialect, dialects } from "./dialects.ts";
 import { execute } from "./execute.ts";
 import { type Binding, Portal, type Prepared, type Source, unbound } from "./portal.ts";
@@ -203,7 +206,7 @@ export class Session {
     const text = message.string();
     message.end();
     state.statements.set("", null);
-    const sources = this.#dialect(state, text);
+    const sources = await this.#dialect(state, text);
     for (const source of sources.length === 0 ? [null] : sources) {
       const plan = await this.#plan(source, []);
       const prepared = await this.#prepare(source, [], plan);
@@ -257,7 +260,7 @@ export class Session {
       throw new PgError("42P05", `prepared statement "${name}" already exists`);
     // A client that goes on after a failed Parse must not run the statement before it.
     const restore = statements.set(name, null);
-    const [source = null, second] = this.#dialect(this.#state, text);
+    const [source = null, second] = await this.#dialect(this.#state, text);
     if (second !== undefined)
       throw new PgError("42601", "cannot insert multiple commands into a prepared statement");
     const prepared = await this.#prepare(source, oids, await this.#plan(source, oids));
@@ -276,14 +279,26 @@ export class Session {
     return afterwards(this.#plan(prepared.source, prepared.declaredOids), (plan) => {
       checkBinding(binding, prepared, statement);
       if (plan?.kind === "query") checkUnchanged(prepared, plan);
-      const values = (plan?.kind === "query" ? plan.parameters : []).map((type, i) =>
-        decodeValue(type, binding.values[i] ?? null, isBinary(binding.valueFormats, i)),
+      const parameters = plan?.kind === "query" ? plan.parameters : [];
+      const { values: sent, valueFormats } = binding;
+      const decoded = withinAllowance(
+        (allowance) => decodeRow(parameters, sent, valueFormats, allowance),
+        () => this.#state.offload("decode", parameters.map(plainType), sent, valueFormats),
       );
-      const undo = portals.set(name, new Portal(prepared, plan, binding, values), message.length);
-      pipeline.reply(() => {
-        replaced?.close();
-        connection.out.plain(plain.bindComplete);
-      }, undo);
+      return afterwards(decoded, (values) => {
+        // Only jsonb's numbers grow by more than this.
+        const growth = Math.max(0, bytesIn(values) - 4 * message.length);
+        pipeline.count(growth);
+        const undo = portals.set(
+          name,
+          new Portal(prepared, plan, binding, values),
+          message.length + growth,
+        );
+        pipeline.reply(() => {
+          replaced?.close();
+          connection.out.plain(plain.bindComplete);
+        }, undo);
+      });
     });
   }
 

@@ -141,13 +141,13 @@ const none: ReadonlyMap<string, string> = new Map();
 export class Settings {
   changes: Changes = { session: none, local: none };
   /** The values to which RESET returns. */
-  readonly #atStart: Map<string, string>;
+  readonly atStart: Map<string, string>;
   readonly #told = new Map<string, string>();
   #toldOf: Changes | null = null;
 
   constructor(user: string, readonly: boolean) {
-    this.#atStart = new Map([["session_authorization", user]]);
-    if (readonly) this.#atStart.set("default_transaction_read_only", "on");
+    this.atStart = new Map([["session_authorization", user]]);
+    if (readonly) this.atStart.set("default_transaction_read_only", "on");
   }
 
   /** Applies a startup packet's parameters. @returns warnings @throws PgError */
@@ -160,7 +160,7 @@ export class Settings {
       // JDBC always sends its machine's time zone, and must still be able to connect.
       if (key === "timezone" && !utc.test(value))
         warnings.push(new PgError("01000", `time zone "${value}" is ignored: sessions use UTC`));
-      else this.#atStart.set(key, parsed(key, value));
+      else this.atStart.set(key, parsed(key, value));
     }
     return warnings;
   }
@@ -168,7 +168,7 @@ export class Settings {
   /** @param key in lower case. @returns null if there is no such parameter. */
   get(key: string): string | null {
     const { local, session } = this.changes;
-    const value = local.get(key) ?? session.get(key) ?? this.#atStart.get(key);
+    const value = local.get(key) ?? session.get(key) ?? this.atStart.get(key);
     if (value !== undefined) return value;
     if (key.startsWith("transaction_")) return this.get(`default_${key}`);
     return definitions.get(key)?.initial ?? null;
@@ -182,7 +182,7 @@ export class Settings {
 
   /** @param value null for the default. @returns the new value @throws PgError */
   set(key: string, value: string | null, isLocal: boolean): string {
-    const fallback = this.#atStart.get(key) ?? definitionOf(key).initial;
+    const fallback = this.atStart.get(key) ?? definitionOf(key).initial;
     const next = parsed(key, value ?? (fallback || (this.get(`default_${key}`) ?? "")));
     const [session, local] = [new Map(this.changes.session), new Map(this.changes.local)];
     local.delete(key);

@@ -3,6 +3,7 @@ import { foldCase } from "../../../core/crdt/parse-schema.ts";
 import { holds } from "../../rights/authenticator.ts";
 import type { Caller } from "../../service/permissions.ts";
 import { PgError } from "../errors.ts";
+import type { Jobs } from "../offload/jobs.ts";
 import type { Shared } from "../server/shared.ts";
 import type { SessionFacts } from "../sql/statement.ts";
 import type { Connection } from "../wire/connection.ts";
@@ -84,6 +85,16 @@ export class SessionState implements SessionFacts {
       throw new PgError("42501", `permission denied for table ${channel}`, { table: channel });
     const send = (): void => channels.notify(this.processId, { channel, payload });
     this.transaction.atCommit(send, `${channel}\0${payload}`);
+  }
+
+  /** Runs work of the current statement in the offload process. @throws PgError */
+  offload<Name extends keyof Jobs>(
+    name: Name,
+    ...args: Parameters<Jobs[Name]>
+  ): Promise<ReturnType<Jobs[Name]>> {
+    const signal = this.interrupt.signal(this.timeoutMs);
+    if (this.connection.isClosed) this.interrupt.raise("a lost connection");
+    return this.shared.offload.run(name, args, signal);
   }
 
   /** @throws PgError */

@@ -2,7 +2,7 @@
 import type { TypeName } from "libpg-query";
 import type { PgFunctionName } from "../../sqlite/pg-values/functions.ts";
 import { PgError } from "../errors.ts";
-import { typeNamed as knownType } from "../types/types.ts";
+import { metered, typeNamed as knownType } from "../types/types.ts";
 import type { Context } from "./context.ts";
 import type { RelationColumn } from "./relations.ts";
 import { builtInName, constantText, only, unsupported } from "./tree.ts";
@@ -64,7 +64,9 @@ export function convert(context: Context, value: Expr, type: Type): Expr {
     return { ...value, type };
   }
   if (literal !== undefined && (value.type === "unknown" || type.startsWith("float"))) {
-    return context.constant(type, literal === null ? null : pgType(type).fromText(literal));
+    if (literal === null) return context.constant(type, null);
+    const read = () => pgType(type).fromText(literal);
+    return context.constant(type, metered(context.allowance, type, literal, read));
   }
   const scale = scaleOf(value);
   if (scale && texts.includes(type)) return context.call("pg_numeric_text", type, value, scale);

@@ -1,12 +1,14 @@
 /** The state of one statement's translation: its parameters, the values to bind, and the rights that it needs. */
 import type { Node, SelectStmt } from "libpg-query";
 import { isReal, type Value } from "../../../core/crdt/value.ts";
+import type { Allowance } from "../../front/allowance.ts";
 import { type PgFunctionName, pgFunctions } from "../../sqlite/pg-values/functions.ts";
 import type { Statement } from "../../service/node-service.ts";
 import { fromSqlExact, toSqlExact } from "../../sqlite/sql-value.ts";
 import { quoteText } from "../../sqlite/text/quoting.ts";
 import { maxVariables } from "../../sqlite/text/sql-text.ts";
 import { PgError } from "../errors.ts";
+import { metered } from "../types/types.ts";
 import type { Relation, Right } from "./relations.ts";
 import type { Rows, Scope } from "./scope.ts";
 import { type Execution, type Expr, type Getter, list, type Type } from "./typed.ts";
@@ -21,10 +23,14 @@ export interface Rules {
 
 /** Some operands are printed twice, so nested ones could double the text at each level. */
 const maxPrinted = 32 * 1024 * 1024;
+/** Printing this many characters costs about as much time and memory as parsing one. */
+const printedPerByte = 32;
 
 export class Context {
   readonly rules: Rules;
   readonly parameters: Type[];
+  /** That of the translation. Each execution has its own. */
+  readonly allowance: Allowance;
   readonly locks = new Set<string>();
   skipsLocked = false;
   /** Where in the text, in bytes, the innermost expression that failed is. */
@@ -41,7 +47,8 @@ export class Context {
   #aliases = 0;
   #printed = 0;
 
-  constructor(rules: Rules, declared: readonly Type[]) {
+  constructor(rules: Rules, declared: readonly Type[], allowance: Allowance) {
+    this.allowance = allowance;
     this.rules = rules;
     this.parameters = [...declared];
   }
@@ -92,13 +99,16 @@ export class Context {
       return { sql: `${name}(${list(args)})`, type };
     }
     return this.bound(type, (execution) => {
-      const values = getters.map((getter) => toSqlExact(getter(execution)));
-      return fromSqlExact(pgFunctions[name](...values));
+      const values = getters.map((getter) => getter(execution));
+      return metered(execution.allowance, type, values, () =>
+        fromSqlExact(pgFunctions[name](...values.map(toSqlExact))),
+      );
     });
   }
 
   /** Counts work, in characters printed. */
   count(characters: number): void {
+    this.allowance.spend(characters / printedPerByte);
     this.#printed += characters;
     if (this.#printed <= maxPrinted) return;
     throw new PgError("54001", "the statement is too complex", { hint: "Split the statement." });

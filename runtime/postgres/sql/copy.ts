@@ -62,8 +62,6 @@ export function copyIn(context: Context, statement: CopyStmt): CopyIn {
     ? distinctColumns(relation, strings(statement.attlist))
     : relation.columns.filter(({ generated }) => !generated);
   columns.forEach(refuseGenerated);
-  const head = `INSERT INTO ${quoteName(relation.name)} (${columns.map(({ name }) => quoteName(name)).join(", ")})`;
-  const row = `(${columns.map(() => "?").join(", ")})`;
   return {
     kind: "copyIn",
     table: relation.name,
@@ -72,8 +70,14 @@ export function copyIn(context: Context, statement: CopyStmt): CopyIn {
       type: modifier === null ? pgType(type) : fitting(pgType(type), modifier),
     })),
     options,
-    insert: (rows) => `${head} VALUES ${row}${`, ${row}`.repeat(rows - 1)}`,
   };
+}
+
+/** SQLite's INSERT of this many rows, with a `?` for each value, row by row. */
+export function insertOf({ table, columns }: CopyIn, rows: number): string {
+  const names = columns.map(({ name }) => quoteName(name)).join(", ");
+  const row = `(${columns.map(() => "?").join(", ")})`;
+  return `INSERT INTO ${quoteName(table)} (${names}) VALUES ${row}${`, ${row}`.repeat(rows - 1)}`;
 }
 
 /** The query whose rows COPY TO sends. */

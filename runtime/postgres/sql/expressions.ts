@@ -239,7 +239,11 @@ function constant(context: Context, { ival, fval, boolval, sval }: A_Const): Exp
   }
   // More digits than numeric can hold are an error only if the literal does not become a float.
   if (literal.length > 15 || /e/i.test(literal)) {
-    return { ...context.bound("numeric", () => types.numeric.fromText(literal)), literal };
+    const value = context.bound("numeric", ({ allowance }) => {
+      allowance.spend(literal.length);
+      return types.numeric.fromText(literal);
+    });
+    return { ...value, literal };
   }
   return { ...context.constant("numeric", types.numeric.fromText(literal)), literal };
 }

@@ -2,6 +2,7 @@
 import type { FuncCall, SQLValueFunction } from "libpg-query";
 import type { Value } from "../../../core/crdt/value.ts";
 import { PgError } from "../errors.ts";
+import { metered } from "../types/types.ts";
 import { types } from "../types/types.ts";
 import { applyBest, convert, type Overload, overload } from "./casts.ts";
 import type { Context } from "./context.ts";
@@ -74,9 +75,10 @@ function ofSession(
     if (!getters.every((getter) => getter !== undefined)) {
       throw unsupported("a column or subquery as an argument of this function");
     }
-    return context.bound(type, (execution) =>
-      get(execution.session, ...getters.map((getter) => getter(execution))),
-    );
+    return context.bound(type, (execution) => {
+      const values = getters.map((getter) => getter(execution));
+      return metered(execution.allowance, type, values, () => get(execution.session, ...values));
+    });
   };
   return { args: args.split(" ").filter(Boolean), make };
 }

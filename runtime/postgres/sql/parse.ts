@@ -4,29 +4,38 @@ import { PgError } from "../errors.ts";
 import type { Parsed } from "./statement.ts";
 import { tooDeep, walk } from "./tree.ts";
 
-/** Parsing blocks the thread for about 0.2 ms for each kB. */
+/** A tree takes 50 to 500 times the memory of its text. */
 const maxBytes = 1024 * 1024;
+
+/** @throws PgError */
+export function checkLength(text: string): void {
+  if (Buffer.byteLength(text) <= maxBytes) return;
+  throw new PgError("54000", "the query text is longer than 1 MB", {
+    hint: "Send large values as parameters, and many rows with COPY or in several statements.",
+  });
+}
 
 /** The parser must have been loaded. @throws PgError */
 export function parse(text: string): Parsed[] {
-  if (Buffer.byteLength(text) > maxBytes) {
-    throw new PgError("54000", "the query text is longer than 1 MB", {
-      hint: "Send large values as parameters, and many rows with COPY or in several statements.",
-    });
-  }
+  checkLength(text);
   if (/^[ \t\r\n;]*$/.test(text)) return [];
   const bytes = Buffer.from(text);
   return (treesOf(text).stmts ?? []).flatMap(({ stmt, stmt_location: at = 0, stmt_len: size }) => {
     if (stmt === undefined) return [];
     walk(stmt, () => {});
     return [
-      { text: bytes.toString("utf8", at, size ? at + size : undefined), whole: text, tree: stmt },
+      {
+        text: bytes.toString("utf8", at, size ? at + size : undefined),
+        whole: text,
+        start: at,
+        tree: stmt,
+      },
     ];
   });
 }
 
 /** @param location in bytes from 0 @returns the position in characters from 1 */
-export function positionOf({ whole }: Parsed, location: number): number {
+export function positionOf(whole: string, location: number): number {
   return (
     Buffer.from(whole)
       .subarray(0, location)

@@ -1,8 +1,9 @@
 /** What a statement is once it has been parsed (`parse.ts`) and translated (`translator.ts`). */
 import type { Node } from "libpg-query";
 import type { Value } from "../../../core/crdt/value.ts";
-import type { Statement } from "../../service/node-service.ts";
-import type { PgType } from "../types/types.ts";
+import type { Allowance } from "../../front/allowance.ts";
+import type { SchemaInfo, Statement } from "../../service/node-service.ts";
+import type { Column, PgType } from "../types/types.ts";
 
 export type Isolation = "read committed" | "repeatable read" | "serializable";
 
@@ -44,12 +45,17 @@ export interface Parsed {
   readonly text: string;
   /** The text of all the statements, which the tree's locations refer to. */
   readonly whole: string;
+  /** Where the statement starts in it, in bytes. */
+  readonly start: number;
   readonly tree: Node;
 }
 
-export interface Column {
-  readonly name: string;
-  readonly type: PgType;
+/** All that another process needs to repeat a translation. */
+export interface Origin {
+  readonly text: string;
+  /** The oids of the parameters' types; 0 leaves one open. */
+  readonly declared: readonly number[];
+  readonly schema: Pick<SchemaInfo, "statements" | "version">;
 }
 
 /** What functions such as now() and current_setting() need. Their results are bound as parameters. */
@@ -81,11 +87,13 @@ export interface Query {
   readonly locks: readonly string[];
   /** SKIP LOCKED, which must be refused inside a transaction block. */
   readonly skipsLocked: boolean;
+  /** Absent if `bind` spends no allowance. */
+  readonly origin?: Origin;
   /**
    * SQLite's statement. Call it once for each execution, and not before: it carries out set_config() and pg_notify().
-   * @param values the parameters, decoded by their types @throws PgError
+   * @param values the parameters, decoded by their types @throws PgError, OverAllowance
    */
-  bind(values: readonly Value[], session: SessionFacts): Statement;
+  bind(values: readonly Value[], session: SessionFacts, allowance?: Allowance): Statement;
 }
 
 export interface CopyOptions {
@@ -102,8 +110,6 @@ export interface CopyIn {
   readonly table: string;
   readonly columns: readonly Column[];
   readonly options: CopyOptions;
-  /** SQLite's INSERT of this many rows, with a `?` for each value, row by row. */
-  insert(rows: number): string;
 }
 
 export interface CopyOut {

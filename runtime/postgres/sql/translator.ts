@@ -3,8 +3,8 @@
  * a statement means what it means in PostgreSQL, or it is refused.
  */
 import { loadModule, type Node } from "libpg-query";
+import { type Allowance, unlimited } from "../../front/allowance.ts";
 import { operator, type Principal } from "../../rights/authenticator.ts";
-import type { SchemaInfo } from "../../service/node-service.ts";
 import { PgError } from "../errors.ts";
 import { typeOfOid } from "../types/types.ts";
 import { settled } from "./casts.ts";
@@ -17,12 +17,12 @@ import { parse, positionOf } from "./parse.ts";
 import { Relations, type Right } from "./relations.ts";
 import { Scope } from "./scope.ts";
 import { select } from "./select.ts";
-import type { Parsed, Query, Translated } from "./statement.ts";
+import type { Origin, Parsed, Query, Translated } from "./statement.ts";
 import { as, kindOf, unsupported } from "./tree.ts";
 import { type Named, pgType, resultType, type Type } from "./typed.ts";
 import { insert, remove, update } from "./writes.ts";
 
-type Schema = Pick<SchemaInfo, "statements" | "version">;
+type Schema = Origin["schema"];
 
 interface Cached {
   readonly translated: Translated;
@@ -59,32 +59,37 @@ export class Translator {
     if (known !== undefined) return known;
     const statements = parse(text);
     if (text.length > maxCachedLength) return statements;
-    this.#characters += text.length;
-    if (this.#characters > maxCachedCharacters) {
-      this.#parsed.clear();
-      this.#characters = text.length;
-    }
+    this.#count(text.length);
     this.#parsed.set(text, statements);
     return statements;
   }
 
-  /** @param declared the oids of the parameters' types; 0 leaves one open @throws PgError */
-  translate(parsed: Parsed, declared: readonly number[], principal: Principal): Translated {
+  /** @param declared the oids of the parameters' types; 0 leaves one open @throws PgError, OverAllowance */
+  translate(
+    parsed: Parsed,
+    declared: readonly number[],
+    principal: Principal,
+    allowance = unlimited,
+  ): Translated {
     const relations = this.#relations();
     const variants = this.#translated.get(parsed) ?? new Map<string, Cached>();
     const key = declared.join();
     let cached = variants.get(key);
     if (cached === undefined) {
       const needs: [string, Right][] = [];
-      const context = contextFor(declared.map(declaredType), (table, right) => {
+      const { statements, version } = this.#schema();
+      const origin = { text: parsed.text, declared, schema: { statements, version } };
+      const spentBefore = allowance.spent;
+      const context = contextFor(declared.map(declaredType), allowance, (table, right) => {
         needs.push([table, right]);
         return relations.permitted(table, right, principal);
       });
       cached = {
-        translated: withPosition(parsed, context, relations),
+        translated: withOrigin(withPosition(parsed, context, relations), origin),
         needs,
         permitted: new WeakSet(),
       };
+      this.#count(allowance.spent - spentBefore + declared.length);
       if (variants.size >= maxVariants) variants.clear();
       this.#translated.set(parsed, variants.set(key, cached));
     }
@@ -93,6 +98,13 @@ export class Translator {
       cached.permitted.add(principal);
     }
     return cached.translated;
+  }
+
+  /** Empties the cache if an entry of this size does not fit. */
+  #count(characters: number): void {
+    if ((this.#characters += characters) <= maxCachedCharacters) return;
+    this.#parsed.clear();
+    this.#characters = characters;
   }
 
   #relations(): Relations {
@@ -106,8 +118,17 @@ export class Translator {
   }
 }
 
-function contextFor(declared: readonly Type[], relation: Context["rules"]["relation"]): Context {
-  return new Context({ expression, select, relation }, declared);
+function contextFor(
+  declared: readonly Type[],
+  allowance: Allowance,
+  relation: Context["rules"]["relation"],
+): Context {
+  return new Context({ expression, select, relation }, declared, allowance);
+}
+
+function withOrigin(plan: Translated, origin: Origin): Translated {
+  if (plan.kind === "copyOut") return { ...plan, query: { ...plan.query, origin } };
+  return plan.kind === "query" ? { ...plan, origin } : plan;
 }
 
 function declaredType(oid: number): Type {
@@ -123,7 +144,9 @@ function declaredType(oid: number): Type {
 function typesOfView(sql: string, relations: Relations): readonly Type[] {
   try {
     const query = as(as(parse(sql)[0]?.tree, "ViewStmt")?.query, "SelectStmt") ?? {};
-    const context = contextFor([], (table) => relations.permitted(table, "read", operator));
+    const context = contextFor([], unlimited, (table) =>
+      relations.permitted(table, "read", operator),
+    );
     const widened: Readonly<Record<Type, Type>> = { int2: "int8", int4: "int8", float4: "float8" };
     return select(query, new Scope(context, null)).columns.map(({ value }) => {
       const { type } = settled(context, value);
@@ -143,7 +166,7 @@ function withPosition(parsed: Parsed, context: Context, relations: Relations): T
     if (!(error instanceof PgError) || failedAt < 0) throw error;
     throw new PgError(error.code, error.message, {
       ...error.fields,
-      position: positionOf(parsed, failedAt),
+      position: positionOf(parsed.whole, failedAt),
     });
   }
 }
@@ -180,7 +203,7 @@ function queryOf(tree: Node, context: Context): Query {
     table,
     locks: [...context.locks],
     skipsLocked: context.skipsLocked,
-    bind: (values, session) => bind({ values, session }),
+    bind: (values, session, allowance = unlimited) => bind({ values, session, allowance }),
   };
 }
 

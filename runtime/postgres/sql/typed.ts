@@ -1,5 +1,6 @@
 /** Translated expressions, and what is known about their types. */
 import type { Value } from "../../../core/crdt/value.ts";
+import type { Allowance } from "../../front/allowance.ts";
 import { decimalOf } from "../../sqlite/pg-values/numbers.ts";
 import { numericWithScale, type PgType, typeNamed } from "../types/types.ts";
 import type { SessionFacts } from "./statement.ts";
@@ -10,6 +11,7 @@ export type Type = string;
 export interface Execution {
   readonly values: readonly Value[];
   readonly session: SessionFacts;
+  readonly allowance: Allowance;
 }
 
 export type Getter = (execution: Execution) => Value;

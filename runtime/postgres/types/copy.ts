@@ -1,9 +1,10 @@
 /** The three formats of COPY. Input may be cut anywhere, and each byte of it is scanned a fixed number of times. */
 import type { Value } from "../../../core/crdt/value.ts";
+import { type Allowance, allowedBytes, unlimited, withinAllowance } from "../../front/allowance.ts";
 import { decodeUtf8 } from "../../sqlite/pg-values/text-forms.ts";
 import { notSupported, PgError } from "../errors.ts";
 import { withLengths } from "./binary-forms.ts";
-import { decodeValue, encodeValue, type PgType } from "./types.ts";
+import { type Column, metered, decodeValue, encodeValue } from "./types.ts";
 
 export interface CopyOptions {
   readonly format: "text" | "csv" | "binary";
@@ -14,10 +15,13 @@ export interface CopyOptions {
   readonly escape?: string | undefined;
 }
 
-export interface CopyColumn {
-  readonly name: string;
-  readonly type: PgType;
+/** A row that is not decoded yet: a line, or the fields of the binary format. */
+export interface RawRow {
+  readonly line: number;
+  readonly data: Buffer | readonly (Buffer | null)[];
 }
+
+type Rows = (Value[] | RawRow)[];
 
 type Syntax = { readonly [Key in keyof CopyOptions]-?: NonNullable<CopyOptions[Key]> };
 
@@ -57,7 +61,7 @@ const anyOf = (signs: string): string =>
 
 export class CopyReader {
   readonly #syntax: Syntax;
-  readonly #columns: readonly CopyColumn[];
+  readonly #columns: readonly Column[];
   readonly #maxRowBytes: number;
   /** The input that is not yet part of a whole row or, in the binary format, of a whole field. */
   #pending: Buffer[] = [];
@@ -69,18 +73,18 @@ export class CopyReader {
   #followsReturn = false;
   readonly #binary = this.#readBinary();
   #wanted = 0;
-  #rows: Value[][] = [];
+  #rows: Rows = [];
   #isBetweenRows = false;
 
-  constructor(options: CopyOptions, columns: readonly CopyColumn[], maxRowBytes = 64 * 2 ** 20) {
+  constructor(options: CopyOptions, columns: readonly Column[], maxRowBytes = 64 * 2 ** 20) {
     this.#syntax = syntaxOf(options);
     this.#columns = columns;
     this.#maxRowBytes = maxRowBytes;
     this.#wanted = this.#binary.next().value as number;
   }
 
-  /** @returns the rows that `chunk` completes */
-  push(chunk: Buffer): Value[][] {
+  /** @returns the rows that `chunk` completes. Those that exceed the allowance are left to `decode`. */
+  push(chunk: Buffer): Rows {
     return this.#collect(() => {
       if (this.#syntax.format === "binary") this.#pushBinary(chunk);
       else this.#pushText(chunk);
@@ -89,7 +93,7 @@ export class CopyReader {
   }
 
   /** @returns the last row, if no newline followed it */
-  end(): Value[][] {
+  end(): Rows {
     return this.#collect(() => {
       if (this.#isOver) return;
       if (this.#isQuoted) throw badData("unterminated CSV quoted field");
@@ -101,16 +105,17 @@ export class CopyReader {
     });
   }
 
-  #collect(read: () => void): Value[][] {
+  /** @throws PgError, OverAllowance */
+  decode({ line, data }: RawRow, allowance: Allowance = unlimited): Value[] {
+    return inLine(
+      () => line,
+      () => this.#values(Buffer.isBuffer(data) ? this.#fields(data) : data, allowance),
+    );
+  }
+
+  #collect(read: () => void): Rows {
     this.#rows = [];
-    try {
-      read();
-    } catch (error) {
-      if (!(error instanceof PgError)) throw error;
-      const { column } = error.fields;
-      const where = `COPY, line ${this.#line}${column === undefined ? "" : `, column ${column}`}`;
-      throw new PgError(error.code, error.message, { ...error.fields, where });
-    }
+    inLine(() => this.#line, read);
     return this.#rows;
   }
 
@@ -130,21 +135,35 @@ export class CopyReader {
     return bytes;
   }
 
-  #addRow<Field>(fields: (Field | null)[], decode: (type: PgType, field: Field) => Value): void {
+  #addRow(data: RawRow["data"]): void {
+    const raw = { line: this.#line, data };
+    const isLong = Buffer.isBuffer(data) && data.length > allowedBytes;
+    this.#rows.push(
+      isLong
+        ? raw
+        : withinAllowance(
+            (allowance) => this.decode(raw, allowance),
+            () => raw,
+          ),
+    );
+  }
+
+  #values(fields: readonly (string | Buffer | null)[], allowance: Allowance): Value[] {
     const missing = this.#columns[fields.length];
     if (missing !== undefined) throw badData(`missing data for column "${missing.name}"`);
     if (fields.length > this.#columns.length)
       throw badData("extra data after last expected column");
-    const row = this.#columns.map(({ name, type }, i) => {
+    return this.#columns.map(({ name, type }, i) => {
       const field = fields[i] ?? null;
       try {
-        return field === null ? null : decode(type, field);
+        return metered(allowance, type.name, field, () =>
+          typeof field === "string" ? type.fromText(field) : decodeValue(type, field, true),
+        );
       } catch (error) {
         if (!(error instanceof PgError)) throw error;
         throw new PgError(error.code, error.message, { ...error.fields, column: name });
       }
     });
-    this.#rows.push(row);
   }
 
   #pushText(chunk: Buffer): void {
@@ -173,13 +192,14 @@ export class CopyReader {
 
   #readLine(bytes: Buffer): void {
     this.#checkSize(bytes.length);
-    const line = decodeUtf8(bytes);
-    if (line === endMarker) this.#isOver = true;
-    else if (this.#line > 1 || !this.#syntax.header) {
-      const fields = this.#syntax.format === "csv" ? this.#csvFields(line) : this.#textFields(line);
-      this.#addRow(fields, (type, text) => type.fromText(text));
-    }
+    if (bytes.length === endMarker.length && bytes.toString() === endMarker) this.#isOver = true;
+    else if (this.#line > 1 || !this.#syntax.header) this.#addRow(bytes);
     this.#line++;
+  }
+
+  #fields(bytes: Buffer): (string | null)[] {
+    const line = decodeUtf8(bytes);
+    return this.#syntax.format === "csv" ? this.#csvFields(line) : this.#textFields(line);
   }
 
   #textFields(line: string): (string | null)[] {
@@ -251,9 +271,21 @@ export class CopyReader {
         this.#checkSize((bytes += length));
         fields.push(length === -1 ? null : yield length);
       }
-      this.#addRow(fields, (type, bytes) => decodeValue(type, bytes, true));
+      this.#addRow(fields);
     }
     this.#isOver = true;
+  }
+}
+
+/** Adds the line's number to an error. */
+function inLine<T>(line: () => number, read: () => T): T {
+  try {
+    return read();
+  } catch (error) {
+    if (!(error instanceof PgError)) throw error;
+    const { column } = error.fields;
+    const where = `COPY, line ${line()}${column === undefined ? "" : `, column ${column}`}`;
+    throw new PgError(error.code, error.message, { ...error.fields, where });
   }
 }
 
@@ -275,12 +307,12 @@ function unescapeText(field: string): string {
 /** Each result is the content of one CopyData message. */
 export class CopyWriter {
   readonly #syntax: Syntax;
-  readonly #columns: readonly CopyColumn[];
+  readonly #columns: readonly Column[];
   /** What makes a field need quotes in CSV. */
   readonly #special: RegExp;
   readonly #escaped: RegExp;
 
-  constructor(options: CopyOptions, columns: readonly CopyColumn[]) {
+  constructor(options: CopyOptions, columns: readonly Column[]) {
     const { format, delimiter, quote, escape } = (this.#syntax = syntaxOf(options));
     this.#columns = columns;
     this.#special = new RegExp(anyOf(`${delimiter}${quote}\r\n`));
@@ -293,10 +325,13 @@ export class CopyWriter {
     return this.#syntax.header ? this.#line(this.#columns.map(({ name }) => name)) : null;
   }
 
-  row(values: readonly Value[]): Buffer {
+  /** @throws PgError, OverAllowance */
+  row(values: readonly Value[], allowance: Allowance = unlimited): Buffer {
     const isBinary = this.#syntax.format === "binary";
     const fields = this.#columns.map(({ name, type }, i) =>
-      encodeValue(type, values[i] ?? null, isBinary, name),
+      metered(allowance, type.name, values[i] ?? this.#syntax.null, () =>
+        encodeValue(type, values[i] ?? null, isBinary, name),
+      ),
     );
     if (!isBinary) return this.#line(fields as (string | null)[]);
     const count = Buffer.of(fields.length >> 8, fields.length & 0xff);

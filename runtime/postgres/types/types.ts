@@ -1,5 +1,6 @@
 /** The PostgreSQL types that a node knows, each with its conversions between the wire and stored values. */
 import type { Value } from "../../../core/crdt/value.ts";
+import type { Allowance } from "../../front/allowance.ts";
 import { arrayForm } from "../../sqlite/pg-values/arrays.ts";
 import { fit, type Modifier, modifierOf, withZeros } from "../../sqlite/pg-values/modifiers.ts";
 import {
@@ -16,8 +17,24 @@ import { binaryArray, type BinaryForm, binaryForms } from "./binary-forms.ts";
 export type { ScalarName };
 export type TypeName = ScalarName | `${ScalarName}[]`;
 
-export interface PgType {
+/** A type as it is sent to another process. */
+export interface PlainType {
   readonly name: TypeName;
+  /** See `fitting` and `numericWithScale`. */
+  readonly modifier?: Modifier | undefined;
+  readonly scale?: number | undefined;
+}
+
+export interface PlainColumn {
+  readonly name: string;
+  readonly type: PlainType;
+}
+
+export interface Column extends PlainColumn {
+  readonly type: PgType;
+}
+
+export interface PgType extends PlainType {
   /** The name in messages, such as `bigint`. */
   readonly sqlName: string;
   readonly oid: number;
@@ -125,6 +142,7 @@ export function fitting(type: PgType, modifier: Modifier): PgType {
   const fitted = (value: Value): Value => fromSqlExact(fit(toSqlExact(value) as Stored, modifier));
   return {
     ...type,
+    modifier,
     fromText: (text) => fitted(type.fromText(text)),
     fromBinary: (bytes) => fitted(type.fromBinary(bytes)),
   };
@@ -135,6 +153,7 @@ export function numericWithScale(scale: number): PgType {
   const { numeric } = types;
   return {
     ...numeric,
+    scale,
     toText: (value) => withZeros(numeric.toText(value), scale),
     toBinary(value) {
       const bytes = numeric.toBinary(value);
@@ -142,6 +161,43 @@ export function numericWithScale(scale: number): PgType {
       return bytes;
     },
   };
+}
+
+export const plainType = ({ name, modifier, scale }: PgType): PlainType => ({
+  name,
+  modifier,
+  scale,
+});
+
+export function typeFrom({ name, modifier, scale }: PlainType): PgType {
+  if (scale !== undefined) return numericWithScale(scale);
+  return modifier === undefined ? types[name] : fitting(types[name], modifier);
+}
+
+export const plainColumn = ({ name, type }: Column): PlainColumn => ({
+  name,
+  type: plainType(type),
+});
+export const columnFrom = ({ name, type }: PlainColumn): Column => ({ name, type: typeFrom(type) });
+
+function lengthOf(value: Value | readonly Value[]): number {
+  if (typeof value === "string" || value instanceof Uint8Array) return value.length;
+  return Array.isArray(value) ? value.reduce<number>((sum, one) => sum + lengthOf(one), 1) : 1;
+}
+
+/** Converts `input` to or from the type, and spends the length of the input or of the result, whichever is greater. */
+export function metered<T extends Value>(
+  allowance: Allowance,
+  type: string,
+  input: Value | readonly Value[],
+  convert: () => T,
+): T {
+  // In jsonb, 1e16000 has all its digits. That growth is limited for each document, but an array has many.
+  const cost = lengthOf(input) * (type === "jsonb[]" ? 16 : 1);
+  allowance.spend(cost);
+  const result = convert();
+  allowance.spend(Math.max(0, lengthOf(result) - cost));
+  return result;
 }
 
 /** Reads a parameter or a field of COPY. @throws PgError */

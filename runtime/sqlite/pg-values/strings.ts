@@ -59,6 +59,8 @@ export function pad(text: string, length: number, fill: string, side: "left" | "
 /** The GLOB pattern for a LIKE pattern. GLOB respects case, as PostgreSQL's LIKE does. */
 export function globOf(pattern: string, escape: string): string {
   if (lengthOf(escape) > 1) throw new PgError("22025", "invalid escape string");
+  // SQLite takes 50,000 bytes, and at most every second character is an escape.
+  if (pattern.length > 100_000) throw new PgError("54000", "LIKE pattern is too long");
   let [glob, isEscaped] = ["", false];
   for (const sign of pattern) {
     const isEscape: boolean = !isEscaped && sign === escape;

@@ -1,6 +1,7 @@
 /** The rules of PostgreSQL's protocol, message by message, on a real node. */
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import pg from "pg";
 import { describe, expect, test } from "vitest";
 import {
   bind,
@@ -246,6 +247,70 @@ describe("LISTEN", () => {
     await listener.ask("LISTEN accounts");
     await cluster.node(0).transact(["INSERT INTO accounts (id) VALUES (7)"]);
     expect(await listener.next()).toBe('notified accounts {"type":"insert","key":[7]}');
+  });
+});
+
+describe("beyond the allowance of a message", () => {
+  const padding = `/*${" ".repeat(70_000)}*/`;
+  const long = "x".repeat(70_000);
+
+  test("a statement has the same rows, types, effects and errors", async () => {
+    const client = await open();
+    for (const sql of [
+      "SELECT 1.50, '{1,2}'::int[], current_user, set_config('a.b', 'c', true), current_setting('a.b'); SHOW a.b",
+      "LISTEN long; SELECT pg_notify('long', 'sent')",
+      "COPY (SELECT 1, 'a,b') TO STDOUT (FORMAT csv)",
+      `BEGIN; ${put("long")} RETURNING k; ROLLBACK`,
+      "SELECT 1; SELECT 1 / 0",
+      "SELECT 1; SELECT FROM FROM",
+    ]) {
+      const padded = sql.replace(/(SELECT|INSERT|SHOW) /g, `$1 ${padding} `);
+      expect(await client.ask(padded)).toBe(await client.ask(sql));
+    }
+  });
+
+  test("an error's position counts from the start of the text", async () => {
+    const client = new pg.Client({ host: "127.0.0.1", port: ports.plain, user: "test" });
+    await client.connect();
+    for (const text of [
+      `SELECT ${padding} 'é'; SELECT nope`,
+      `SELECT 'é'; SELECT ${padding} nope`,
+    ]) {
+      const position = String(text.indexOf("nope") + 1);
+      await expect(client.query(text)).rejects.toMatchObject({ code: "42703", position });
+    }
+    await client.end();
+  });
+
+  test("parameters, calls, results and rows of COPY are converted", async () => {
+    const client = await open();
+    const [sent, normal] = [`{"bb":1e2,"a":"${long}"}`, `{"a": "${long}", "bb": 100}`];
+    expect(await client.send(run("SELECT $1::jsonb, upper($2)", sent, long), sync)).toContain(
+      `row ${normal},${long.toUpperCase()}`,
+    );
+    expect(await client.send(run("SELECT $1::jsonb", long), sync)).toContain("ERROR 22P02");
+    const copy = query(`COPY samples ${padding} (id, doc) FROM STDIN`);
+    const data = message("d", Buffer.from(`901\t${sent}\n902\t[]\n`));
+    expect(await client.send(copy, data, message("c"))).toContain("COPY 2");
+    expect(await client.ask("COPY (SELECT doc FROM samples WHERE id > 900) TO STDOUT")).toContain(
+      `data ${normal}\n; data []\n`,
+    );
+  });
+
+  test.each(["'a' LIKE $1", "$1"])(
+    "a megabyte used a thousand times is refused: %s",
+    async (use) => {
+      const client = await open();
+      const sql = `SELECT ${Array(1000).fill(use).join()}`;
+      expect(await client.send(run(sql, "a".repeat(1e6)), sync)).toContain("ERROR 54000");
+    },
+  );
+
+  test("statement_timeout ends a conversion, and the next one works", async () => {
+    const client = await open(ports.plain, "statement_timeout", "1ms");
+    const slow = run("SELECT $1::jsonb", `[${"{},".repeat(1e6)}0]`);
+    expect(await client.send(slow, sync)).toEqual(["1", "ERROR 57014", "ready I"]);
+    expect(await (await open()).ask(`SELECT ${padding} 1`)).toBe("row 1; SELECT 1; ready I");
   });
 });
 

@@ -114,11 +114,11 @@ describe("COPY", () => {
     { name: "n", type: types.int8 },
     { name: "s", type: types.text },
   ];
-  function read(options: CopyOptions, data: string | Buffer, step = 1): Value[][] {
+  function read(options: CopyOptions, data: string | Buffer, step = 1): unknown[] {
     const [reader, bytes, rows] = [
       new CopyReader(options, columns, 100),
       Buffer.from(data),
-      [] as Value[][],
+      [] as unknown[],
     ];
     for (let at = 0; at < bytes.length; at += step)
       rows.push(...reader.push(bytes.subarray(at, at + step)));
