@@ -26,12 +26,16 @@ export interface RowOutcome {
   readonly born: boolean;
   /** The row's values, by data column. Unused if the row is deleted. */
   readonly values: readonly Value[];
+  /** The values that an inserted row began with. What a counter has gained since is an increment (CR28). */
+  readonly initial?: readonly Value[] | null;
+  /** Whether an update also writes the columns that it left unchanged (CR29). */
+  readonly whole?: boolean;
 }
 
 export interface NetChange {
   readonly change: PreparedChange;
-  /** The same change in its wire form. */
-  readonly sent: RowChange;
+  /** The same change in its wire form: two parts if it both sets a counter and adds to it, else one. */
+  readonly sent: readonly RowChange[];
   /** The latest stamp that the change overwrites; the transaction's stamp must be later. */
   readonly overwrites: Hlc | null;
 }
@@ -48,7 +52,8 @@ export function netChange(
   if (!after.alive) return wasAlive ? change(rules, before, after, held + 1, noCells) : null;
   if (!wasAlive || after.born) {
     const causalLength = wasAlive ? held + 2 : held + 1;
-    return change(rules, before, after, causalLength, allCells(rules, after));
+    const cells = rules.hasCounters ? countedCells(rules, after) : allCells(rules, after);
+    return change(rules, before, after, causalLength, cells);
   }
   const cells = changedCells(rules, before, after, actor);
   return cells.columns.length === 0 ? null : change(rules, before, after, held, cells);
@@ -59,6 +64,8 @@ interface Cells {
   readonly values: readonly Value[];
   readonly totals: readonly boolean[] | null;
   readonly sent: readonly CellWrite[];
+  /** Increments of counters that `sent` sets. On the wire, a row change names a column only once. */
+  readonly sentApart?: readonly CellWrite[];
 }
 
 const noCells: Cells = { columns: [], values: [], totals: null, sent: [] };
@@ -68,16 +75,17 @@ function change(
   before: Row | undefined,
   after: RowOutcome,
   causalLength: number,
-  { columns, values, totals, sent }: Cells,
+  { columns, values, totals, sent, sentApart }: Cells,
 ): NetChange {
   const { keyText, key } = after;
   if (causalLength > maxCausalLength) {
     throw new OpError("SQLITE_RANGE", `a row of ${rules.name} has been deleted too many times`);
   }
   const sameLife = before !== undefined && before.causalLength === causalLength;
+  const row = { table: rules.id, key, causalLength, cells: sent };
   return {
     change: { rules, keyText, key, causalLength, columns, values, totals },
-    sent: { table: rules.id, key, causalLength, cells: sent },
+    sent: sentApart === undefined ? [row] : [{ ...row, cells: sentApart }, row],
     overwrites: before === undefined ? null : latestStamp(before, sameLife ? columns : null),
   };
 }
@@ -88,6 +96,28 @@ function allCells(rules: TableRules, after: RowOutcome): Cells {
   const sent = values.map((value, i): CellWrite => ({ column: nameOf(rules, i), value }));
   assert(sent.length === rules.dataColumns.length, "an inserted row has all of its columns");
   return { columns: rules.allColumns, values, totals: null, sent };
+}
+
+/** Like `allCells`, with each counter split into its initial value and an increment. */
+function countedCells(rules: TableRules, { values, initial }: RowOutcome): Cells {
+  const cells = new FoundCells();
+  const sentApart: CellWrite[] = [];
+  values.forEach((value, i) => {
+    const column = nameOf(rules, i);
+    const base = rules.policies[i] === "counter" ? (initial?.[i] ?? null) : null;
+    const increment = isCount(base) && isCount(value) ? BigInt(value) - BigInt(base) : 0n;
+    if (increment === 0n || !isInt64(increment)) {
+      cells.add(i, value, false, { column, value });
+      return;
+    }
+    const total = integerValue(increment);
+    cells.add(i, total, true, { column, add: total, total });
+    // Left unwritten, the default loses to the value of a concurrent plain insert.
+    if (valuesEqual(base, rules.defaults[i] as Value)) return;
+    sentApart.push(cells.sent.pop() as CellWrite);
+    cells.add(i, base, false, { column, value: base });
+  });
+  return sentApart.length === 0 ? cells : Object.assign(cells, { sentApart });
 }
 
 /**
@@ -116,13 +146,13 @@ class FoundCells implements Cells {
 }
 
 function changedCells(rules: TableRules, before: Row, after: RowOutcome, actor: ActorId): Cells {
-  if (after.values === before.values) return noCells;
+  if (after.values === before.values && after.whole !== true) return noCells;
   const cells = new FoundCells();
   for (let i = 0; i < rules.dataColumns.length; i++) {
     const value = after.values[i] as Value;
     const held = before.values[i] as Value;
-    if (valuesEqual(value, held)) continue;
     const policy = rules.policies[i];
+    if (valuesEqual(value, held) && !(after.whole === true && policy === "lww")) continue;
     if (policy === "counter") {
       addIncrement(rules, before, i, value, actor, cells);
       continue;

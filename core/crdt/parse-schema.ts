@@ -76,19 +76,12 @@ function toTable(syntax: TableSyntax): TableSchema {
   const stored = syntax.columns.filter((column) => column.generated === null);
   const key = keyOf(syntax, stored);
   const rowidKey = isRowid(syntax, stored, key);
-  const impliedNotNull = strict || withoutRowid || rowidKey;
-  if (!impliedNotNull)
-    checkFilled(
-      name,
-      key.map((i) => stored[i] as ColumnSyntax),
-    );
-  const columns = stored.map((column, i) =>
-    toColumn(syntax, column, key.includes(i), impliedNotNull),
-  );
+  const columns = stored.map((column, i) => toColumn(syntax, column, key.includes(i)));
   const table: TableSchema = {
     name,
     ...formerly(syntax),
     ...(syntax.regional ? { regional: true as const } : {}),
+    ...(syntax.wholeRows ? { wholeRows: true as const } : {}),
     columns,
     keyColumns: key,
     dataColumns: columns.map((_, i) => i).filter((i) => !key.includes(i)),
@@ -108,17 +101,16 @@ function formerly({ name, was }: Pick<ColumnSyntax, "name" | "was">): { readonly
   return was === null || was === name ? {} : { id: was };
 }
 
-/** Reports several nullable key columns in one error. `checkKeyColumn` reports a single one. */
-function checkFilled(table: string, key: readonly ColumnSyntax[]): void {
-  const open = key.filter(({ notNull, defaultValue, defaultExpression }) => {
-    return !notNull && (defaultValue ?? defaultExpression ?? null) === null;
+/**
+ * The key columns that would take NULL in SQLite and have no default. Release 0.3.0 refuses these.
+ * @throws SchemaError
+ */
+export function nullableKeys(syntax: TableSyntax): ColumnSyntax[] {
+  const key = keyOf(syntax, syntax.columns);
+  if (syntax.strict || syntax.withoutRowid || isRowid(syntax, syntax.columns, key)) return [];
+  return syntax.columns.filter(({ notNull, defaultValue, defaultExpression }, i) => {
+    return key.includes(i) && !notNull && (defaultValue ?? defaultExpression ?? null) === null;
   });
-  if (open.length < 2) return;
-  const names = open.map(({ name }) => name).join(", ");
-  throw new SchemaError(
-    `columns ${names} of ${table}: SQLite would allow NULL in this primary key; add NOT NULL to each`,
-    (open[0] as ColumnSyntax).at,
-  );
 }
 
 function checkName(what: string, name: string, at: number): void {
@@ -205,25 +197,19 @@ function isRowid(
   return /^integer$/i.test(column.type.trim()) && column.primaryKey !== "descending";
 }
 
-function toColumn(
-  table: TableSyntax,
-  column: ColumnSyntax,
-  isKey: boolean,
-  impliedNotNull: boolean,
-): ColumnSchema {
+function toColumn(table: TableSyntax, column: ColumnSyntax, isKey: boolean): ColumnSchema {
   const where = `column ${column.name} of ${table.name}`;
   const fail = (why: string) => new SchemaError(`${where}: ${why}`, column.at);
   const type = column.type.replace(/\s+/g, " ");
   const affinity = columnAffinity(table, column, fail);
-  const hasDefault = (column.defaultValue ?? column.defaultExpression ?? null) !== null;
-  const notNull = column.notNull || (isKey && (impliedNotNull || hasDefault));
+  const notNull = column.notNull || isKey;
   const policy = policyOf(column, fail);
   if (column.autoincrement) {
     throw fail(
       "AUTOINCREMENT is not supported in a replicated table; remove it, and a key omitted from an INSERT is generated so that it is unique across nodes",
     );
   }
-  if (isKey) checkKeyColumn(type, notNull, policy, fail);
+  if (isKey) checkKeyColumn(type, policy, fail);
   if (policy === "counter" && (affinity !== "integer" || !notNull)) {
     throw fail("a counter must be a NOT NULL integer; write INTEGER COUNTER NOT NULL DEFAULT 0");
   }
@@ -252,7 +238,6 @@ export function withDefault(column: ColumnSchema, declared: Value): ColumnSchema
 
 function checkKeyColumn(
   type: string,
-  notNull: boolean,
   policy: MergePolicy,
   fail: (why: string) => SchemaError,
 ): void {
@@ -260,9 +245,6 @@ function checkKeyColumn(
     throw fail(
       "a primary key needs a type, or 1 and '1' would be two rows; write TEXT, INTEGER or BLOB",
     );
-  }
-  if (!notNull) {
-    throw fail("SQLite would allow NULL in this primary key; add NOT NULL");
   }
   if (policy !== "lww")
     throw fail(`a primary key cannot have a merge policy; remove ${policy.toUpperCase()}`);

@@ -11,6 +11,8 @@ export interface ColumnSyntax {
   /** The original name, from a `patina: was` comment after the current name; null if there is none. */
   readonly was: string | null;
   readonly at: number;
+  /** The offset after the definition, without a comment at its end. */
+  end: number;
   type: string;
   /** The text of a `patina:` comment. */
   directive: string | null;
@@ -42,6 +44,8 @@ export interface TableSyntax {
   was: string | null;
   /** Whether a `patina: regional` comment follows the name. */
   regional: boolean;
+  /** Likewise for `patina: whole rows`. */
+  wholeRows: boolean;
   readonly at: number;
   readonly columns: ColumnSyntax[];
   /** The columns of a PRIMARY KEY (…) table constraint; null if there is none. */
@@ -53,6 +57,8 @@ export interface TableSyntax {
 
 /** The word in a `patina:` comment that marks a regional table. */
 export const regionalWord = "regional";
+/** The words that mark a table, or a statement, whose updates write all columns. */
+export const wholeRowsWords = "whole rows";
 
 /** Words that end a column's type. */
 const afterType = new Set(
@@ -104,6 +110,7 @@ export class TableParser {
       name,
       was: null,
       regional: false,
+      wholeRows: false,
       at,
       columns: [],
       key: null,
@@ -129,6 +136,7 @@ export class TableParser {
       const was = formerName(token.text);
       if (was !== null) table.was = was;
       else if (token.text === regionalWord) table.regional = true;
+      else if (token.text === wholeRowsWords) table.wholeRows = true;
       else return;
       this.#next++;
     }
@@ -163,6 +171,7 @@ export class TableParser {
       name: this.#name("a column name"),
       was: this.#was(),
       at,
+      end: at,
       type: "",
       directive: null,
       primaryKey: null,
@@ -176,7 +185,8 @@ export class TableParser {
     };
     this.#type(column);
     for (;;) {
-      const token = this.#peek();
+      const [last, token] = [this.#tokens[this.#next - 1] as Token, this.#peek()];
+      if (last.kind !== "directive") column.end = last.end;
       if (token?.kind === "directive") {
         column.directive = token.text;
         this.#next++;

@@ -62,6 +62,7 @@ function tableDifferences(one: TableSchema, two: TableSchema): SchemaDifference[
   };
   compare(null, "primary key", keyOf(one), keyOf(two));
   compare(null, "regional", yes(one.regional === true), yes(two.regional === true));
+  compare(null, "whole rows", yes(one.wholeRows === true), yes(two.wholeRows === true), false);
   for (const column of one.columns) {
     const other = two.columns.find(({ name }) => name === column.name);
     if (other === undefined) {

@@ -7,7 +7,14 @@
  * canary tables (`canary.ts`).
  */
 import { foldCase, parseSchema } from "./parse-schema.ts";
-import { putTogether, regionalMark, renameInIndex, tableNames, withOneKey } from "./schema-text.ts";
+import {
+  putTogether,
+  regionalMark,
+  renameInIndex,
+  tableNames,
+  wholeRowsMark,
+  withOneKey,
+} from "./schema-text.ts";
 
 /** No schema file may use this name. */
 export const schemaTable = "patina_schema";
@@ -33,7 +40,7 @@ export interface SchemaRow {
   /** The object's name in SQL. */
   readonly name: string;
   /**
-   * For a table, the options after its columns, preceded by `regionalMark` if it is regional. For a column, what
+   * For a table, the options after its columns, preceded by `regionalMark` and `wholeRowsMark`. For a column, what
    * follows its name. For all else, the whole statement or constraint.
    */
   readonly sql: string;
@@ -193,11 +200,12 @@ function tableSql(table: SchemaRow, owned: readonly SchemaRow[], left: string[])
     was: table.id,
     local: table.kind === "local",
     regional: table.sql.startsWith(regionalMark),
+    wholeRows: table.sql.includes(wholeRowsMark),
     parts: withOneKey([
       ...columns.map(({ id, name, sql }) => ({ column: name, was: id, sql })),
       ...constraints.map(({ sql }) => ({ column: null, was: null, sql })),
     ]),
-    options: table.sql.replace(regionalMark, "").trimStart(),
+    options: table.sql.replace(regionalMark, "").replace(wholeRowsMark, "").trimStart(),
   });
 }
 

@@ -1,6 +1,6 @@
 /** Splits a CREATE TABLE statement into the parts that can change independently, and joins them again. */
 import { foldCase } from "./parse-schema.ts";
-import { formerName, regionalWord } from "./parse-table.ts";
+import { formerName, regionalWord, wholeRowsWords } from "./parse-table.ts";
 import type { Declared } from "./schema-rows.ts";
 import { SchemaError, type Token, tokenize, upperCase } from "./sql-tokens.ts";
 
@@ -20,6 +20,7 @@ export interface TableText {
   readonly local: boolean;
   /** Whether the table is regional, so that its rows replicate only within a region. */
   readonly regional: boolean;
+  readonly wholeRows: boolean;
   /** Columns and constraints as they are declared. */
   readonly parts: readonly TablePart[];
   /** The text after the columns: STRICT, WITHOUT ROWID. */
@@ -28,6 +29,8 @@ export interface TableText {
 
 /** The comment that follows the name of a regional table. */
 export const regionalMark = `/* patina: ${regionalWord} */`;
+/** Stands for `patina: whole rows` in the cluster's schema. It is an ordinary comment, which release 0.3.0 skips. */
+export const wholeRowsMark = `/* ${wholeRowsWords} */`;
 
 const constraintWords = /^(CONSTRAINT|PRIMARY|UNIQUE|CHECK|FOREIGN)$/i;
 
@@ -41,12 +44,14 @@ export function takeApart(sql: string): TableText {
     was: formerIn(head),
     local: says(head, "local"),
     regional: says(head, regionalWord),
+    wholeRows: says(head, wholeRowsWords),
     parts: parts.map((part) => partOf(sql, part)),
     options: between(sql, rest),
   };
 }
 
-function says(head: readonly Token[], word: string): boolean {
+/** Whether one of the tokens is the comment `patina: WORD`. */
+export function says(head: readonly Token[], word: string): boolean {
   return head.some((token) => token.kind === "directive" && token.text === word);
 }
 
@@ -272,8 +277,9 @@ export function putTogether(table: TableText): string {
     return /--[^\n]*$/.test(line) ? `  ${line}\n` : `  ${line}`;
   });
   const rows = local ? " /* patina: local */" : regional ? ` ${regionalMark}` : "";
+  const policy = table.wholeRows ? ` /* patina: ${wholeRowsWords} */` : "";
   const columns = lines.length === 0 ? "" : ` (\n${lines.join(",\n")}\n)`;
-  return `CREATE TABLE ${nameInSql(name)}${mark(name, was)}${rows}${columns} ${options}`.trimEnd();
+  return `CREATE TABLE ${nameInSql(name)}${mark(name, was)}${rows}${policy}${columns} ${options}`.trimEnd();
 }
 
 function mark(name: string, was: string | null): string {

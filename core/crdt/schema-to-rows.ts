@@ -18,6 +18,7 @@ import {
   tableNames,
   takeApart,
   type TableText,
+  wholeRowsMark,
 } from "./schema-text.ts";
 import { oneLine } from "./sql-tokens.ts";
 import { realValue, type Value } from "./value.ts";
@@ -134,8 +135,8 @@ function idOf({ name, was }: TableText): string {
   return was ?? name;
 }
 
-function optionsOf({ regional, options }: TableText): string {
-  return regional ? `${regionalMark} ${options}`.trimEnd() : options;
+function optionsOf({ regional, wholeRows, options }: TableText): string {
+  return [regional && regionalMark, wholeRows && wholeRowsMark, options].filter(Boolean).join(" ");
 }
 
 function isSame(a: SchemaRow, b: SchemaRow): boolean {

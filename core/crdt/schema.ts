@@ -42,6 +42,8 @@ export interface TableSchema {
   readonly id?: string;
   /** Each region has its own rows in this table, which other regions do not hold. */
   readonly regional?: true;
+  /** An update writes all columns, so that one of several concurrent updates wins whole. */
+  readonly wholeRows?: true;
   /** All stored columns, in declared order; generated ones are left out. */
   readonly columns: readonly ColumnSchema[];
   /** Indexes into `columns`, in the order of the PRIMARY KEY clause. */

@@ -1,4 +1,4 @@
-/** The statements that write the catalogue's replicated tables. Writing a row unchanged makes no version. */
+/** The statements that write the catalogue's replicated tables. Writing a row unchanged makes no version, unless it is `whole`. */
 import type { Value } from "../../core/crdt/value.ts";
 import type { Statement } from "../service/node-service.ts";
 import type { CheckRecord, InstanceRecord, KeyRecord, NodeRecord } from "./records.ts";
@@ -20,6 +20,11 @@ export function upsert(
      ON CONFLICT (${key}) DO UPDATE SET ${set.join(", ")}`,
     ...Object.values(row),
   );
+}
+
+/** A client's put replaces the whole entry, also the columns that another node has changed meanwhile. */
+export function whole(put: Statement): Statement {
+  return { ...put, sql: `${put.sql} /* patina: whole rows */` };
 }
 
 export function putNode(node: NodeRecord): Statement {
@@ -68,7 +73,7 @@ export function putKey({ key, value, flags }: KeyRecord): Statement {
   const text = value.toString();
   const isText = !text.includes("\0") && Buffer.from(text).equals(value);
   const row = { key, value: isText ? text : value, flags: BigInt.asIntN(64, flags) };
-  return upsert("catalog_keys", "key", row);
+  return whole(upsert("catalog_keys", "key", row));
 }
 
 /** Takes the prefix twice. No byte of UTF-8 is as high as 0xff. */

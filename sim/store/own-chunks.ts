@@ -17,7 +17,7 @@ export function chunksOf(
   chunkBytes: number,
 ): Chunk[] {
   const payloads = encodeChunks(
-    changes.map((change) => change.sent),
+    changes.flatMap((change) => change.sent),
     chunkBytes,
   );
   const count = payloads.length;

@@ -39,6 +39,8 @@ interface PendingRow {
   born: boolean;
   /** Data columns; shared with the row until something is written. */
   values: Value[];
+  initial: readonly Value[] | null;
+  whole: boolean;
 }
 
 const noValues: Value[] = [];
@@ -100,6 +102,7 @@ export class Transaction {
     const row = this.#find(table, keyInRow(table.rules, columns));
     if (row.alive) throw keyTaken(table);
     row.values = insertedValues(table.rules, columns);
+    row.initial = row.values;
     row.alive = true;
     row.born = true;
     this.#check(row);
@@ -122,6 +125,7 @@ export class Transaction {
     if (target === row) return;
     if (target.alive) throw keyTaken(table);
     target.values = row.values.slice();
+    target.initial = target.values;
     target.alive = true;
     target.born = true;
     this.#delete(row);
@@ -133,7 +137,9 @@ export class Transaction {
     for (let i = 0; i < values.length; i++) {
       const column = rules.dataColumns[i] as (typeof rules.dataColumns)[number];
       const given = columns[column.name];
-      if (given !== undefined) values[i] = dataValue(rules, i, given);
+      if (given === undefined) continue;
+      values[i] = dataValue(rules, i, given);
+      row.whole = rules.schema.wholeRows === true;
     }
     row.values = values;
     this.#check(row);
@@ -163,6 +169,8 @@ export class Transaction {
       alive,
       born: false,
       values: alive ? before.values : noValues,
+      initial: null,
+      whole: false,
     };
     // Usually there is only one, and an array literal takes a third of the memory that `push` would.
     if (this.#rows.length === 0) this.#rows = [row];

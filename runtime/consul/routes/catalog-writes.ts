@@ -111,11 +111,12 @@ async function register(call: Call): Promise<Reply> {
     requireWrite(principal, "catalog_nodes");
   if (instances.length > 0) requireWrite(principal, "catalog_instances");
   if (checks.length > 0) requireWrite(principal, "catalog_checks");
-  await catalog.write([
+  const puts = [
     ...(record === null ? [] : [statements.putNode(record)]),
     ...instances.map(statements.putInstance),
     ...checks.map(statements.putCheck),
-  ]);
+  ];
+  await catalog.write(puts.map(statements.whole));
   return succeeded;
 }
 

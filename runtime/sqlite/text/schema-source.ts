@@ -8,10 +8,11 @@
  */
 import { ownValue } from "../../../core/base/own-value.ts";
 import { isWord, isPunctuation } from "./quoting.ts";
+import { edited } from "./sql-edits.ts";
 import { moduleOf, withoutShadows } from "./shadow-tables.ts";
 import { oddSignIn } from "../../../core/base/confusables.ts";
-import { foldCase } from "../../../core/crdt/parse-schema.ts";
-import { regionalWord } from "../../../core/crdt/parse-table.ts";
+import { foldCase, nullableKeys } from "../../../core/crdt/parse-schema.ts";
+import { regionalWord, TableParser, wholeRowsWords } from "../../../core/crdt/parse-table.ts";
 import { SchemaError, type Token, tokenize, upperCase } from "../../../core/crdt/sql-tokens.ts";
 
 export interface SchemaSource {
@@ -176,7 +177,7 @@ function objectsOf(source: SchemaSource): SchemaObject[] {
     if (first !== undefined) {
       line += lineAt(source.text.slice(counted), first.at - counted) - 1;
       counted = first.at;
-      objects.push(readObject(source, statement, line));
+      objects.push(withNotNullSaid(readObject(source, statement, line), source, statement));
     }
     from = to + 1;
   }
@@ -286,7 +287,8 @@ function readObject(source: SchemaSource, statement: readonly Token[], line: num
       first.at,
     );
   }
-  refuseRegional(statement, words[at] as Token, kind, name);
+  for (const word of [regionalWord, wholeRowsWords])
+    refuseMisplaced(word, statement, words[at] as Token, kind, name);
   refuseMissingSemicolon(words, `${kind} ${name}`);
   if (isVirtual) refuseModule(words, name);
   refuseRollback(words, `${kind} ${name}`);
@@ -306,8 +308,38 @@ function readObject(source: SchemaSource, statement: readonly Token[], line: num
   };
 }
 
-/** Refuses `patina: regional` where it would seem to apply but has no effect. @throws SchemaError */
-function refuseRegional(
+/**
+ * Adds NOT NULL to the key of a replicated table, as in `id TEXT PRIMARY KEY`. Nodes of release 0.3.0 need that, and
+ * get this text with the cluster's schema and in snapshots.
+ */
+function withNotNullSaid(
+  object: SchemaObject,
+  { text }: SchemaSource,
+  statement: readonly Token[],
+): SchemaObject {
+  if (object.kind !== "table" || object.local) return object;
+  const first = object.tokens[0] as Token;
+  try {
+    const keys = nullableKeys(
+      new TableParser(text, statement.slice(statement.indexOf(first))).table(),
+    );
+    if (keys.length === 0) return object;
+    const ends = keys.map(({ end }) => end - first.at);
+    const sql = edited(
+      object.sql,
+      ends.map((end) => ({ at: end, end, text: " NOT NULL" })),
+    );
+    return { ...object, sql, tokens: tokenize(sql).filter(({ kind }) => kind !== "directive") };
+  } catch (error) {
+    // It is reported when the table is applied.
+    if (error instanceof SchemaError) return object;
+    throw error;
+  }
+}
+
+/** Refuses a table's comment `patina: WORD` where it would seem to apply but has no effect. @throws SchemaError */
+function refuseMisplaced(
+  word: string,
   statement: readonly Token[],
   named: Token,
   kind: ObjectKind,
@@ -315,15 +347,16 @@ function refuseRegional(
 ): void {
   const open = statement.findIndex((token) => isPunctuation(token, "("));
   const head = open < 0 ? statement : statement.slice(0, open);
-  const said = head.find((token) => token.kind === "directive" && token.text === regionalWord);
+  const said = head.find((token) => token.kind === "directive" && token.text === word);
   if (said === undefined) return;
+  const trait = word === regionalWord ? word : `merged by ${word}`;
   const why =
     kind !== "table"
-      ? "only a table can be regional; remove the comment"
+      ? `only a table can be ${trait}; remove the comment`
       : saysLocal(head)
-        ? "a table cannot be both local and regional"
+        ? `a table cannot be both local and ${trait}`
         : said.at < named.at
-          ? `write CREATE TABLE ${name} /* patina: ${regionalWord} */ (…)`
+          ? `write CREATE TABLE ${name} /* patina: ${word} */ (…)`
           : null;
   if (why !== null) throw new SchemaError(`${kind} ${name}: ${why}`, said.at);
 }

@@ -8,6 +8,7 @@ import { SchemaError, type Token, tokenize } from "../../../core/crdt/sql-tokens
 import { type SchemaObject } from "./schema-source.ts";
 import { type Edit, edited } from "./sql-edits.ts";
 import { changedBy, readTrigger } from "./trigger-text.ts";
+import { triggerValues, upsertAssignments } from "./upsert-text.ts";
 
 /** The statement with `WHEN patina_is_local() AND (…)`. INSTEAD OF triggers of views never see merges. */
 export function localTrigger(object: SchemaObject): string {
@@ -21,7 +22,9 @@ export function localTrigger(object: SchemaObject): string {
 export function guardedTrigger(object: SchemaObject, stirring: ReadonlySet<string>): string {
   const text = readTrigger(object);
   if (text === null) return localTrigger(object);
-  const isMarked = text.statements.some(({ writes }) => writes !== null && stirring.has(writes));
+  const isMarked =
+    text.statements.some(({ writes }) => writes !== null && stirring.has(writes)) ||
+    upsertAssignments(object.tokens).length > 0;
   if (!isMarked && !text.onDelete) return localTrigger(object);
   const name = quoteText(foldCase(object.name));
   const deletes = text.onDelete ? `, ${quoteText(text.table)}` : "";
@@ -65,9 +68,9 @@ function withProgressCalls(sql: string, name: string): string {
     if (at === last) {
       edits.push({ at: token.at, end: token.at, text: `SELECT patina_end(${name}); ` });
     } else if (isFirst) {
-      const changed = changedBy(tokens.slice(at, at + 8));
-      const into = changed === null ? "" : `, ${quoteText(changed)}`;
-      edits.push({ at: token.at, end: token.at, text: `SELECT patina_step(${name}${into}); ` });
+      const end = tokens.findIndex((one, i) => i > at && isPunctuation(one, ";"));
+      const args = [name, ...stepArguments(sql, tokens.slice(at, end))].join(", ");
+      edits.push({ at: token.at, end: token.at, text: `SELECT patina_step(${args}); ` });
     }
     if (isWord(token, "RAISE") && isWord(tokens[at + 2], "IGNORE")) {
       const { end } = tokens[at + 3] as Token;
@@ -76,4 +79,17 @@ function withProgressCalls(sql: string, name: string): string {
     }
   }
   return edited(sql, edits);
+}
+
+/** The table that a statement changes; for an upsert also its text, and the values that it takes from NEW and OLD. */
+function stepArguments(sql: string, statement: readonly Token[]): string[] {
+  const changed = changedBy(statement);
+  if (changed === null) return [];
+  const assignments = upsertAssignments(statement);
+  if (assignments.length === 0) return [quoteText(changed)];
+  const text = sql.slice(statement[0]?.at, statement.at(-1)?.end);
+  const values = triggerValues(assignments).map((token) =>
+    sql.slice(token.at, statement[statement.indexOf(token) + 2]?.end),
+  );
+  return [quoteText(changed), quoteText(text), ...values];
 }

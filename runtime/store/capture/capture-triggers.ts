@@ -22,7 +22,7 @@ export function bringsTextKey({ schema }: TablePlan, kind: CapturedKind): boolea
 export function triggerNames(plan: TablePlan): string[] {
   const updates = plan.dataNames.map((_, i) => `patina_capture_${plan.n}_update_${i}`);
   const asides = ["aside_update", "aside_delete", "aside_moved"];
-  return ["insert", "delete", "rekey", "rowid", "was_update", "was_delete", ...asides]
+  return ["insert", "delete", "rekey", "rowid", "whole", "was_update", "was_delete", ...asides]
     .map((kind) => `patina_capture_${plan.n}_${kind}`)
     .concat(updates);
 }
@@ -58,16 +58,14 @@ export function triggersOf(plan: TablePlan): string[] {
   const rowid = (side: string) => rowidArg(plan, side);
   // An INTEGER PRIMARY KEY has aliases, such as rowid, which UPDATE OF does not match.
   const rekey = plan.schema.rowidKey ? "UPDATE" : `UPDATE OF ${keyNames.join(", ")}`;
-  const keyChanged = keyNames
-    .map((name, i) => differs(name, plan.keyAffinities[i] as Affinity))
-    .join(" OR ");
   const both = [...row("OLD"), ...row("NEW"), ...rowid("OLD")];
   const sqls = [
     trigger(plan, "insert", "insert", "INSERT", null, [...row("NEW"), ...rowid("NEW")]),
     trigger(plan, "delete", "delete", "DELETE", null, [...row("OLD"), ...rowid("OLD")]),
-    trigger(plan, "rekey", "rekey", rekey, keyChanged, both),
+    trigger(plan, "rekey", "rekey", rekey, keyChanged(plan), both),
   ];
   if (plan.rowids !== null) sqls.push(rowidTrigger(plan));
+  if (plan.schema.wholeRows === true) sqls.push(wholeRowTrigger(plan));
   if (plan.reentrant) {
     for (const event of ["UPDATE", "DELETE"]) {
       const was = trigger(plan, `was_${event.toLowerCase()}`, "was", event, null, row("OLD"));
@@ -86,15 +84,25 @@ export function triggersOf(plan: TablePlan): string[] {
   return sqls;
 }
 
+/** Reports each updated row, even if no value changes. */
+export function wholeRowTrigger(plan: TablePlan): string {
+  return plan.sql("whole row trigger", () => {
+    const args = [...rowArgs(plan, "OLD"), ...rowidArg(plan, "OLD")];
+    const sql = trigger(plan, "whole", "whole", "UPDATE", `NOT (${keyChanged(plan)})`, args);
+    return sql.replace("TRIGGER", "TRIGGER IF NOT EXISTS");
+  });
+}
+
+function keyChanged({ keyNames, keyAffinities }: TablePlan): string {
+  return keyNames.map((name, i) => differs(name, keyAffinities[i] as Affinity)).join(" OR ");
+}
+
 /** Triggers that report aside rows as they were before a change. Their new state is read at commit. */
 export function asideTriggersOf(plan: TablePlan): string[] {
   const { schema, keyNames } = plan;
   const table = quoteName(asideNameOf(schema.name));
   const keyOf = (side: string) => keyNames.map((name) => `${side}.${name}`);
   const row = rowArgs(plan, "OLD").map(({ sql }) => sql);
-  const moved = keyNames
-    .map((name, i) => differs(name, plan.keyAffinities[i] as Affinity))
-    .join(" OR ");
   const make = (suffix: string, event: string, when: string, what: string) =>
     `CREATE TEMP TRIGGER IF NOT EXISTS patina_capture_${plan.n}_aside_${suffix} ${event} ON main.${table} ` +
     `WHEN patina_captures()${when} BEGIN ${what}; END`;
@@ -105,7 +113,12 @@ export function asideTriggersOf(plan: TablePlan): string[] {
   return [
     make("update", "BEFORE UPDATE", "", was),
     make("delete", "BEFORE DELETE", "", `${was}; ${forget}`),
-    make("moved", "AFTER UPDATE", ` AND (${moved})`, `SELECT ${keySql(plan, move)}; ${forget}`),
+    make(
+      "moved",
+      "AFTER UPDATE",
+      ` AND (${keyChanged(plan)})`,
+      `SELECT ${keySql(plan, move)}; ${forget}`,
+    ),
   ];
 }
 

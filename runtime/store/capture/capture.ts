@@ -18,7 +18,9 @@ import {
   functionName,
   triggerNames,
   triggersOf,
+  wholeRowTrigger,
 } from "./capture-triggers.ts";
+import type { BoundUpsert } from "./counting-upsert.ts";
 import type { Db } from "../../sqlite/db.ts";
 import { KeysAside } from "./keys-aside.ts";
 import { isAmbiguous, notUtf8 } from "../../sqlite/sql-value.ts";
@@ -30,7 +32,15 @@ import { TriggerFrames } from "./trigger-frames.ts";
  */
 const maxChanges = 4_000_000;
 
-export type CapturedKind = "insert" | "delete" | "update" | "rekey" | "was" | "aside" | "moved";
+export type CapturedKind =
+  | "insert"
+  | "delete"
+  | "update"
+  | "rekey"
+  | "was"
+  | "whole"
+  | "aside"
+  | "moved";
 
 /** Changes of one kind to one table. */
 export interface CapturedStream {
@@ -40,6 +50,8 @@ export interface CapturedStream {
   readonly exact: boolean;
   /** Whether the rows come from their statements' parameters, with valid UTF-8 text and no −0. */
   readonly told: boolean;
+  /** For an insert into a table with counters: the upsert that made it. */
+  readonly by?: BoundUpsert;
 }
 
 /**
@@ -48,6 +60,7 @@ export interface CapturedStream {
  * - update: the data column's position, the key, the old value and the new value;
  * - rekey: the whole old row, then the whole new row;
  * - `was`: a whole row that is about to change, in reentrant tables;
+ * - `whole`: the old row of an update that writes all columns;
  * - `aside`: an aside row that is about to be updated or deleted;
  * - `moved`: an aside row's new key, then its old key.
  *
@@ -66,6 +79,8 @@ export class Capture {
   on = false;
   /** Whether the user's triggers fire in the current local transaction. */
   firesTriggers = true;
+  /** The table in which the current statement writes whole rows, whatever the table's policy. */
+  #wholeIn: TablePlan | null = null;
   #streams: CapturedStream[] = none;
   #args: unknown[][] = none;
   /** Whether there were more than `maxChanges` changes. */
@@ -114,6 +129,13 @@ export class Capture {
     this.#expectedRows = rows;
   }
 
+  /** Call before each statement. @param plan its table, if it asks to write whole rows */
+  expectWholeRows(plan: TablePlan | null): void {
+    this.#wholeIn = plan;
+    // Created on demand, so that other tables do not pay for it. A rollback may have dropped it again.
+    if (plan !== null) this.#db.exec(wholeRowTrigger(plan));
+  }
+
   /** The recorded change at index `at`. */
   at(at: number): { readonly stream: CapturedStream; readonly args: readonly unknown[] } {
     return { stream: this.#streams[at] as CapturedStream, args: this.#args[at] as unknown[] };
@@ -144,6 +166,7 @@ export class Capture {
     this.#streams = none;
     this.#args = none;
     this.#overflowed = false;
+    this.#wholeIn = null;
     this.#expectedPlan = null;
   }
 
@@ -215,7 +238,7 @@ export class Capture {
   }
 
   #install(plan: TablePlan): void {
-    const kinds: CapturedKind[] = ["insert", "delete", "update", "rekey"];
+    const kinds: CapturedKind[] = ["insert", "delete", "update", "rekey", "whole"];
     if (plan.reentrant) kinds.push("was");
     const varargs = { varargs: true, deterministic: false };
     for (const kind of kinds) {
@@ -294,7 +317,12 @@ export class Capture {
     for (const name of triggerNames(plan)) this.#db.exec(`DROP TRIGGER IF EXISTS temp.${name}`);
   }
 
-  #push(stream: CapturedStream, args: unknown[]): void {
+  #push(from: CapturedStream, args: unknown[]): void {
+    const { kind, plan } = from;
+    if (kind === "whole" && plan.schema.wholeRows !== true && plan !== this.#wholeIn) return;
+    const mayCount = kind === "insert" && !from.told && plan.rules.hasCounters;
+    const by = mayCount ? this.frames.upsertInto(plan) : null;
+    const stream = by === null ? from : { ...from, by };
     if (this.#args.length >= maxChanges) {
       this.#overflowed = true;
       return;

@@ -7,7 +7,7 @@ import { assert } from "../../../core/base/assert.ts";
 import { encodeKeyText, normaliseKey } from "../../../core/crdt/key.ts";
 import type { Affinity } from "../../../core/crdt/schema.ts";
 import type { Value } from "../../../core/crdt/value.ts";
-import type { CapturedChanges, CapturedStream } from "./capture.ts";
+import type { CapturedChanges, CapturedKind, CapturedStream } from "./capture.ts";
 import { fromSql, fromSqlExact, type SqlValue } from "../../sqlite/sql-value.ts";
 import { rowidOf } from "../tables/rowid-clocks.ts";
 import type { TablePlan } from "../tables/table-plan.ts";
@@ -30,6 +30,10 @@ export class RowChange {
   born = false;
   /** Data columns after the transaction; complete when `born`. */
   values: Value[] = noValues;
+  /** The data columns that an inserted row began with, if its table has counters. */
+  initial: readonly Value[] | null = null;
+  /** Whether an update writes all columns. `before` and `values` are complete then. */
+  whole = false;
   /** The rowid under which the row's clock was stored before the transaction, as far as known; 0 if stored by key. */
   rowidBefore = 0;
   /** The row's rowid after the transaction; 0 if it has none that a clock can be stored under. */
@@ -129,7 +133,8 @@ export function reportedRows({ streams, args }: CapturedChanges): readonly Repor
  * affects two rows.
  */
 export function onlyRow({ streams, args: all }: CapturedChanges): RowChange | null {
-  const { plan, kind, exact } = streams[0] as CapturedStream;
+  const stream = streams[0] as CapturedStream;
+  const { plan, kind, exact } = stream;
   if (kind === "rekey" || kind === "aside" || kind === "moved" || plan.reentrant) return null;
   const args = all[0] as readonly unknown[];
   const from = keyFrom(plan, kind);
@@ -137,7 +142,7 @@ export function onlyRow({ streams, args: all }: CapturedChanges): RowChange | nu
   const key = isRowid ? [integerKeyOf(args[from])] : readKey(plan, args, from, exact);
   const keyText = isRowid ? "" : encodeKeyText(key);
   const row = new RowChange(key, keyText, plan.rowKey(key, keyText), kind !== "insert");
-  applyChange(plan, row, kind, args, exact);
+  applyChange(stream, row, kind, args);
   return row;
 }
 
@@ -255,11 +260,11 @@ export class RowChanges {
     const at = this.#at[n] as number;
     const kind = this.#kinds[n] as TouchKind;
     const args = this.#changes.args[at] as readonly unknown[];
-    applyChange(this.plan, row, kind, args, this.#isExact(at));
+    applyChange(this.#changes.streams[at] as CapturedStream, row, kind, args);
   }
 }
 
-type TouchKind = "insert" | "delete" | "update" | "leave" | "arrive" | "was" | "aside" | "moved";
+type TouchKind = Exclude<CapturedKind, "rekey"> | "leave" | "arrive";
 
 /** Change kinds that, as a row's first change, mean that the table did not have the row before. */
 const comes: readonly TouchKind[] = ["insert", "arrive", "aside", "moved"];
@@ -276,11 +281,10 @@ function integerKeyOf(raw: unknown): number | bigint {
 
 /** Applies one captured change to `row`. */
 function applyChange(
-  plan: TablePlan,
+  { plan, exact, by }: CapturedStream,
   row: RowChange,
   kind: TouchKind,
   args: readonly unknown[],
-  exact: boolean,
 ): void {
   row.touches++;
   if (plan.rowids !== null) {
@@ -304,6 +308,11 @@ function applyChange(
   const values = readData(plan, args, keyFrom(plan, kind) + row.key.length, exact);
   if (kind === "aside") {
     if (!row.movedHere) row.asideWas ??= values;
+    row.whole ||= plan.schema.wholeRows === true;
+    return;
+  }
+  if (kind === "whole") {
+    updateWhole(row, values);
     return;
   }
   if (kind === "was") {
@@ -314,9 +323,22 @@ function applyChange(
     row.alive = true;
     row.born = true;
     row.values = values;
+    if (plan.rules.hasCounters)
+      row.initial =
+        by?.upsert.initialValues(plan, row.key, values, by.parameters) ?? values.slice();
   } else {
     remove(row, values);
   }
+}
+
+/** Adds the columns that no update has reported, before or after this change. @param old the row before the update */
+function updateWhole(row: RowChange, old: readonly Value[]): void {
+  row.whole = true;
+  if (!row.alive || row.born) return;
+  const completed = (known: readonly Value[]) =>
+    old.map((value, i) => (known[i] === undefined ? value : known[i]));
+  row.before = completed(row.before);
+  row.values = completed(row.values);
 }
 
 function remove(row: RowChange, values: Value[]): void {

@@ -275,7 +275,7 @@ class LocalCommit {
       this.#noteAsideChange(plan, pending);
     }
     if (pending.alive) normaliseRow(this.#engine, plan, pending, cell);
-    if (pending.touches === 1 && !plan.hasPolicies) {
+    if (pending.touches === 1 && !plan.hasPolicies && !pending.whole) {
       if (cell === null) {
         if (this.#insertNew(plan, pending)) return;
       } else if (typeof cell === "number" && cell > 0 && coversAll(plan, cell)) {
@@ -421,7 +421,7 @@ class LocalCommit {
     if (causalLength % 2 === 1 && causalLength > row.causalLength) {
       this.#noteInsert(plan, pending, causalLength);
     }
-    this.#encoder.add(net.sent);
+    for (const sent of net.sent) this.#encoder.add(sent);
     const won = mergeChange(row, net.change, origin, plan.sum);
     assert(won > 0, "a local write wins the merge");
     plan.dead += Number(!row.alive) - Number(wasDead);

@@ -144,7 +144,9 @@ export class OpenTransaction implements LocalTransaction {
 
   #run(prepared: Prepared, parameters: Parameters, take?: TakeRows): number {
     if (this.#deferInsert(prepared, parameters)) return 1;
-    const { changes, answer } = this.#execute(prepared, () => this.#runOnce(prepared, parameters));
+    const { changes, answer } = this.#execute(prepared, parameters, () =>
+      this.#runOnce(prepared, parameters),
+    );
     if (answer !== null) take?.(answer);
     return changes;
   }
@@ -174,7 +176,7 @@ export class OpenTransaction implements LocalTransaction {
   all(sql: string, parameters: Parameters = []): readonly (readonly Value[])[] {
     const prepared = this.#session.prepare(sql);
     this.#last = prepared;
-    const rows = this.#execute(prepared, () => {
+    const rows = this.#execute(prepared, parameters, () => {
       const found: unknown[][] = [];
       this.#prepareKeys(prepared);
       const all = (statement: Statement) => {
@@ -190,15 +192,15 @@ export class OpenTransaction implements LocalTransaction {
   }
 
   /** @param work runs the statement. It is called again if OR IGNORE finds rows to skip only afterwards. */
-  #execute<T>(prepared: Prepared, work: () => T): T {
-    const mark = this.#begin(prepared);
+  #execute<T>(prepared: Prepared, parameters: Parameters, work: () => T): T {
+    const mark = this.#begin(prepared, parameters);
     const { room } = this.#answering;
     try {
       let done = work();
       while (!this.#end(prepared, mark)) {
         this.#db.exec("ROLLBACK TO patina_statement");
         this.#capture.cut(mark);
-        this.#announce(prepared);
+        this.#announce(prepared, parameters);
         this.#session.asides.left.begin();
         this.#answering.room = room;
         done = work();
@@ -246,18 +248,19 @@ export class OpenTransaction implements LocalTransaction {
     return kind.type === "statement" && (kind.mayFail || this.#session.triggersFail);
   }
 
-  #begin(prepared: Prepared): number {
+  #begin(prepared: Prepared, parameters: Parameters): number {
     // After a rollback the statement would still run, outside the transaction, and no version would record it.
     if (this.#doomedBy !== null) throw ended();
     this.#flushBatch();
-    this.#announce(prepared);
+    this.#announce(prepared, parameters);
     this.#wrapped = this.#needsSavepoint(prepared) || this.#reachesAside(prepared);
     if (this.#wrapped) this.#db.exec("SAVEPOINT patina_statement");
     return this.#capture.length;
   }
 
-  #announce({ changes, aside }: Prepared): void {
-    this.#capture.frames.begin(changes);
+  #announce({ changes, aside, upsert, wholeIn }: Prepared, parameters: Parameters): void {
+    this.#capture.frames.begin(changes, upsert === null ? null : { upsert, parameters });
+    this.#capture.expectWholeRows(wholeIn);
     this.#capture.keysAside.begin(changes, aside?.insert ?? undefined);
   }
 

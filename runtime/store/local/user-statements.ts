@@ -1,8 +1,12 @@
 /** Prepares and caches user statements, each with what the store must know before running it. */
 import { OpError } from "../../../core/crdt/op-values.ts";
 import { foldCase } from "../../../core/crdt/parse-schema.ts";
-import type { Token } from "../../../core/crdt/sql-tokens.ts";
 import { columnNames } from "../../sqlite/table-info.ts";
+import { wholeRowsWords } from "../../../core/crdt/parse-table.ts";
+import { says } from "../../../core/crdt/schema-text.ts";
+import { type Token, tokenize } from "../../../core/crdt/sql-tokens.ts";
+import { CountingUpsert } from "../capture/counting-upsert.ts";
+import { upsertAssignments } from "../../sqlite/text/upsert-text.ts";
 import { type AsideStatement, asideStatement } from "./aside-statement.ts";
 import type { Db, Statement } from "../../sqlite/db.ts";
 import type { Engine } from "../engine/engine.ts";
@@ -37,6 +41,10 @@ export interface Prepared {
   readonly asks: readonly TablePlan[];
   /** The same statement for aside rows; null if it cannot affect any. */
   readonly aside: AsideStatement | null;
+  /** Set for an upsert into a table with counters. */
+  readonly upsert: CountingUpsert | null;
+  /** The statement's table, if it has the comment `patina: whole rows`. */
+  readonly wholeIn: TablePlan | null;
 }
 
 /** The statement's first tokens: enough to identify the table that it writes. */
@@ -128,13 +136,18 @@ export class UserStatements {
     const writes = writtenBy(firstWords(tokens));
     const mayAsk = kind.type === "statement" && kind.inserts;
     const find = (table: string) => this.#tables.get(table);
+    const target = find(changes ?? "") ?? null;
+    const assigned = target?.rules.hasCounters === true ? upsertAssignments(tokens) : [];
+    const upsert = assigned.length > 0 ? new CountingUpsert(this.#db, sql, tokens, assigned) : null;
+    const isWhole = sql.includes(wholeRowsWords) && says(tokenize(sql), wholeRowsWords);
+    const common = { kind, changes, writes, insert, upsert, wholeIn: isWhole ? target : null };
     const asking = mayAsk ? askForKey(sql, tokens, this.#find) : null;
     if (asking === null) {
       const statement = prepare(sql);
       const asks = this.#asked;
       const aside = asideStatement(sql, tokens, find);
       const plain = statement;
-      return { kind, statement, changes, writes, insert, plain, missing: null, asks, aside };
+      return { ...common, statement, plain, missing: null, asks, aside };
     }
     const statement = this.#prepareAsking(asking.sql, sql);
     const plain = insert === null ? statement : prepare(sql);
@@ -142,7 +155,7 @@ export class UserStatements {
     const missing = form === null ? null : MissingKey.of(own, asking.table, form, sql);
     const asks = [own, ...this.#asked.filter((other) => other !== own)];
     const aside = asideStatement(asking.sql, tokensOf(asking.sql), find);
-    return { kind, statement, changes, writes, insert, plain, missing, asks, aside };
+    return { ...common, statement, plain, missing, asks, aside };
   }
 
   #prepareAsking(asking: string, written: string): Statement {

@@ -64,7 +64,8 @@ export class SentValues {
     const { id, keyAffinities } = this.#rules;
     const rows = new Map<string, RowChange>();
     for (const change of changes) {
-      if (change.table !== id) continue;
+      // An insert may send its increments as a second change of the row.
+      if (change.table !== id || change.cells.every((cell) => "add" in cell)) continue;
       const key = change.key.map((value, i) => {
         return normaliseKey(value, keyAffinities[i] as TableRules["keyAffinities"][number]);
       });

@@ -37,7 +37,9 @@ export class TableAlterer {
 
   /** @param schema null for a local table. @throws SchemaRefusedError */
   alter(object: SchemaObject, stored: StoredObject, schema: TableSchema | null): void {
-    const now = splitSchema([{ name: "stored", text: stored.sql }]);
+    // The comment may have come before the statement, and so be missing from its stored text.
+    const text = stored.local === 1 ? `/* patina: local */ ${stored.sql}` : stored.sql;
+    const now = splitSchema([{ name: "stored", text }]);
     const before = now.ok ? now.objects[0] : undefined;
     if (before === undefined)
       throw new Error(`could not parse the stored definition of table ${stored.name}`);
@@ -92,7 +94,7 @@ export class TableAlterer {
 
   /**
    * Checks that a column's definition can change in place, and returns it. Rows that were inserted without the column
-   * must keep the same value. Key columns and columns of local tables must keep their type and NOT NULL.
+   * must keep the same value. Key columns must keep their type, and columns of local tables also their NOT NULL.
    */
   #definitionInPlace(
     object: SchemaObject,
@@ -105,7 +107,7 @@ export class TableAlterer {
     const before = plan?.schema.columns.findIndex(({ name }) => name === column) ?? -1;
     const isKey = plan?.schema.keyColumns.includes(before) ?? true;
     const isFixed = schema === null || isKey;
-    const keeps = { type: isFixed || schema.strict, notNull: isFixed };
+    const keeps = { type: isFixed || schema.strict, notNull: schema === null };
     if (essenceOf(was, keeps) !== essenceOf(sql, keeps))
       refuseObject(object, whyIn(object, obstacle));
     const sameDefault = defaultIn(was) === defaultIn(sql) || (givesNull(was) && givesNull(sql));

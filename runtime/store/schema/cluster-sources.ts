@@ -196,7 +196,6 @@ function differences(
 }
 
 function tableDifferences(table: string, cluster: string, file: string): SchemaDifference[] {
-  const [isRegional, inFiles] = [cluster, file].map((sql) => takeApart(sql).regional);
   const [theirs, ours] = [cluster, file].map((sql) => {
     return new Map(
       takeApart(sql).parts.map((part) => {
@@ -209,9 +208,12 @@ function tableDifferences(table: string, cluster: string, file: string): SchemaD
     return column === null ? `«${sql}» of ${table}` : `column ${column} of ${table}`;
   };
   const found: SchemaDifference[] = [];
-  if (isRegional !== inFiles) {
-    const where = isRegional === true ? "the cluster" : "the files";
-    found.push({ what: `table ${table} is regional only in ${where}`, asks: true });
+  const [inCluster, inFiles] = [takeApart(cluster), takeApart(file)];
+  for (const trait of ["regional", "wholeRows"] as const) {
+    if (inCluster[trait] === inFiles[trait]) continue;
+    const is = trait === "regional" ? "is regional" : "merges whole rows";
+    const where = inCluster[trait] ? "the cluster" : "the files";
+    found.push({ what: `table ${table} ${is} only in ${where}`, asks: true });
   }
   const renamed = new Map<string, string>(
     [...theirs.values()].flatMap(({ column, was }) => {

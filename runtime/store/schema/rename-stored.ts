@@ -250,7 +250,14 @@ function asDeclared(before: TableText, now: TableText, goal: string): string {
     return { ...part, sql: words.get(wordsOf(whole(part)))?.sql ?? part.sql, was };
   });
   const { local, regional, was, name } = before;
-  return putTogether({ ...now, local, regional, was: was ?? name, parts });
+  return putTogether({
+    ...now,
+    local,
+    regional,
+    wholeRows: before.wholeRows,
+    was: was ?? name,
+    parts,
+  });
 }
 
 function whole({ column, sql }: TablePart): string {

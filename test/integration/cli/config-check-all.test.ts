@@ -55,7 +55,7 @@ level = "loud"
 CREATE INDEX a_x ON a (x);
 CREATE TABLE b (k TEXT NOT NULL PRIMARY KEY);
 INSERT INTO b VALUES (1);
-CREATE TABLE c (k TEXT PRIMARY KEY);
+CREATE TABLE c (k PRIMARY KEY);
 `;
   const { status, stderr } = await run("config check", toml, schema);
   expect(status).toBe(3);

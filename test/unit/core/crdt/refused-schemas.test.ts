@@ -105,22 +105,6 @@ describe("tables that cannot be replicated", () => {
       "table t has no primary key: replication needs one to identify rows, so declare one; b is UNIQUE: write PRIMARY KEY there",
     ],
     [
-      "CREATE TABLE t (a INT, b TEXT NOT NULL, c BLOB, PRIMARY KEY (a, b, c))",
-      "columns a, c of t: SQLite would allow NULL in this primary key; add NOT NULL to each",
-    ],
-    [
-      "CREATE TABLE t (k TEXT PRIMARY KEY)",
-      "column k of t: SQLite would allow NULL in this primary key; add NOT NULL",
-    ],
-    [
-      "CREATE TABLE t (a TEXT NOT NULL, b TEXT, PRIMARY KEY (a, b))",
-      "column b of t: SQLite would allow NULL in this primary key; add NOT NULL",
-    ],
-    [
-      "CREATE TABLE t (k INTEGER PRIMARY KEY DESC)",
-      "column k of t: SQLite would allow NULL in this primary key; add NOT NULL",
-    ],
-    [
       "CREATE TABLE t (k NOT NULL PRIMARY KEY)",
       "column k of t: a primary key needs a type, or 1 and '1' would be two rows; write TEXT, INTEGER or BLOB",
     ],

@@ -76,7 +76,7 @@ describe("what a schema file cannot say", () => {
       "-- first\nCREATE TABLE t (\n  a TEXT,\n  b TEXT\n)",
       /^1.sql:2: table t has no primary key: .*declare one$/,
     ],
-    ["CREATE TABLE t (\n  k TEXT PRIMARY KEY\n)", /^1.sql:2: column k of t: .*NOT NULL/],
+    ["CREATE TABLE t (\n  k PRIMARY KEY\n)", /^1.sql:2: column k of t: .*needs a type/],
     ["CREATE TABLE t (\n\n  k NOT NULL PRIMARY KEY)", /^1.sql:3: column k of t: .*type/],
     [
       "CREATE TABLE t (k TEXT NOT NULL COLLATE NOCASE PRIMARY KEY)",

@@ -1,0 +1,55 @@
+/** A store of the last release beside today's: they must merge each other's versions to the same state. */
+import { rmSync } from "node:fs";
+import { createRequire } from "node:module";
+import { afterAll, expect, onTestFinished, test } from "vitest";
+import { actorId } from "../../core/base/ids.ts";
+import type { SqliteStore } from "../../runtime/store/sqlite-store.ts";
+import { fullState, rows, sql, storeMaker, sync, t0 } from "../unit/runtime/store/stores.ts";
+import { type Release, releases, unpackRelease } from "./sources.ts";
+
+const dir = unpackRelease(releases.at(-1) as Release);
+afterAll(() => {
+  if (dir !== null) rmSync(dir, { recursive: true });
+});
+const open = storeMaker();
+
+function openReleased(): SqliteStore {
+  const released = createRequire(import.meta.url)(`${dir}/runtime/store/sqlite-store.ts`) as {
+    SqliteStore: typeof SqliteStore;
+  };
+  const store = new released.SqliteStore({
+    path: ":memory:",
+    actor: actorId("c".repeat(32)),
+    schema: [],
+  });
+  onTestFinished(() => store.close());
+  return store;
+}
+
+function syncAll(...stores: SqliteStore[]): void {
+  for (const from of stores) for (const to of stores) if (from !== to) sync(from, to);
+}
+
+test.skipIf(dir === null)(
+  "CR28: a released node merges counting upserts and whole rows alike",
+  () => {
+    const [a, b, old] = [open("a", []), open("b", []), openReleased()];
+    const text = `CREATE TABLE t /* patina: whole rows */ (
+    k TEXT, j INT, n INTEGER COUNTER NOT NULL DEFAULT 0, x, y, PRIMARY KEY (k, j))`;
+    a.changeSchema(t0, [{ name: "s.sql", text }]);
+    syncAll(a, b, old);
+    const count =
+      "INSERT INTO t (k, j, n) VALUES ('k', 1, 1), ('k', 2, 11) ON CONFLICT DO UPDATE SET n = n + 1";
+    for (const store of [a, b]) sql(store, count);
+    syncAll(a, b, old);
+    sql(old, "UPDATE t SET x = 'earlier', n = n + 1");
+    sql(a, "UPDATE t SET y = 'later'");
+    syncAll(a, b, old);
+    expect(rows(old, "t")).toEqual([
+      ["k", 1, 3, null, "later"],
+      ["k", 2, 13, null, "later"],
+    ]);
+    expect(fullState(old)).toEqual(fullState(a));
+    expect(old.check()).toEqual([]);
+  },
+);
