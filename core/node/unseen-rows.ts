@@ -141,6 +141,10 @@ export class UnseenRows {
 
 /** Whether all of the row was written after this stamp. */
 function isAllLater({ sentinel, cells }: StoredRow, hlc: Hlc): boolean {
-  const stamps = [sentinel, ...cells.map(({ base }) => base?.stamp ?? null)];
+  // A counter that an upsert inserted may have only increments.
+  const writes = cells.flatMap(({ base, totals }) =>
+    (base === null ? totals : [base]).map(({ stamp }) => stamp),
+  );
+  const stamps = [sentinel, ...writes];
   return stamps.every((stamp) => stamp === null || compareHlc(stamp.hlc, hlc) > 0);
 }

@@ -214,6 +214,8 @@ export class History {
         const cell = JSON.stringify([table, values, causalLength, column]);
         const writers = this.#writers.get(cell) ?? [];
         for (const writer of writers) {
+          // An insert may both set a counter and add to it.
+          if (writer.hlc === hlc) continue;
           const seen = held(writer.actor, writer.version);
           if (seen && compareHlc(hlc, writer.hlc) <= 0)
             throw new Error("a later write has an earlier stamp");
