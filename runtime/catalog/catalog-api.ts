@@ -2,7 +2,7 @@
 import { ConfigError } from "../config/config-error.ts";
 import type { Principal } from "../rights/authenticator.ts";
 import type { CatalogCommand, CatalogStatus, StateCounts } from "../service/catalog-service.ts";
-import { ServiceError } from "../service/node-service.ts";
+import { ServiceError, type Statement } from "../service/node-service.ts";
 import type { Catalog } from "./catalog.ts";
 import { Fields } from "./definitions/fields.ts";
 import { parseFiles } from "./definitions/files.ts";
@@ -35,13 +35,15 @@ export class CatalogApi {
   /** Resolves when the change is committed. @returns one line per change made @throws ServiceError */
   async change(principal: Principal, { action, body }: CatalogCommand): Promise<string[]> {
     const fields = new Fields(JSON.parse(body), action);
-    const changes = await {
+    const removals: Statement[] = [];
+    const change = {
       register: () => this.#register(principal, fields),
-      deregister: () => this.#deregister(principal, fields),
+      deregister: () => this.#deregister(principal, fields, removals),
       maintenance: () => this.#maintenance(principal, fields),
       heartbeat: () => this.#heartbeat(principal, fields),
-    }[action]();
-    await this.#catalog.settled();
+    }[action];
+    const changes = await this.#catalog.change(change);
+    await this.#catalog.write(removals);
     return changes;
   }
 
@@ -56,7 +58,8 @@ export class CatalogApi {
     ];
   }
 
-  async #deregister(principal: Principal, fields: Fields): Promise<string[]> {
+  /** @param removals takes the statement for an instance that is not registered here */
+  #deregister(principal: Principal, fields: Fields, removals: Statement[]): string[] {
     const { registry, state } = this.#catalog;
     const [id, node] = [idOf(fields), fields.text("node") || registry.self.name];
     const kind = fields.flag("check") ? "check" : "instance";
@@ -73,7 +76,7 @@ export class CatalogApi {
     if (kind === "check") throw new ServiceError("not_found", `no such check on ${node}: ${id}`);
     if (state.nodes.get(node)?.instances.has(id) !== true) throw noInstance(node, id);
     requireWrite(principal, "catalog_checks", "catalog_removals");
-    await this.#catalog.write([removeInstance(node, id)]);
+    removals.push(removeInstance(node, id));
     return [`removed ${id} from ${node}`];
   }
 

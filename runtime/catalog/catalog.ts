@@ -1,4 +1,5 @@
 /** A node's service catalogue: the tables in memory, its own registrations, and the members that it sees. */
+import { rmSync } from "node:fs";
 import { ConfigError } from "../config/config-error.ts";
 import { hostOf } from "../config/listen-guard.ts";
 import type { CatalogConfig } from "../config/node-config.ts";
@@ -12,18 +13,26 @@ import {
 import { CheckRunner } from "./checks/check-runner.ts";
 import { ProbeThread } from "./checks/probe-thread.ts";
 import { readDefinitions } from "./definitions/files.ts";
+import { carriedFileOf, readCarried } from "./own/carried.ts";
+import type { Definitions } from "./own/definitions.ts";
 import { KeeperHost } from "./own/keeper-host.ts";
-import { Registry, type StoredRegistration } from "./own/registry.ts";
+import { loadLastRun } from "./own/last-run.ts";
+import { Registry } from "./own/registry.ts";
+import type { StoredRow } from "./own/stored.ts";
 import type { NodeRecord } from "./records.ts";
 import { CatalogState } from "./state/catalog-state.ts";
 import { Distances } from "./state/distances.ts";
+import { MembersTable } from "./state/members-table.ts";
 import { TableFollower } from "./state/table-follower.ts";
 import { TableReader } from "./state/table-reader.ts";
-import { commit, WriteBehind } from "./write-behind.ts";
+import { commit } from "./write-behind.ts";
 
 export interface CatalogOptions {
   readonly config: CatalogConfig;
-  readonly node: Pick<NodeService, "transact" | "onChange" | "members" | "onMember" | "unready">;
+  readonly node: Pick<
+    NodeService,
+    "transact" | "onChange" | "members" | "onMember" | "unready" | "hasCaughtUp"
+  >;
   /** The database. */
   readonly path: string;
   /** This node: its id in hex, and the address that peers dial. */
@@ -31,28 +40,29 @@ export interface CatalogOptions {
   readonly log: Logger;
 }
 
-/** In place of an address: the table still has the members of the last run. */
-const allMembers = "*";
+/** A restarted node continues above its last run. Indexes stay below 10^14, since Lua writes numbers with 14 digits. */
+const indexesPerMs = 20;
 const readyPollMs = 100;
 
 export class Catalog {
   readonly config: CatalogConfig;
   readonly node: CatalogOptions["node"];
-  // A thousand indexes for each ms of the clock: a restarted node continues above its last run.
-  readonly state = new CatalogState(Date.now() * 1000);
+  readonly state = new CatalogState(Date.now() * indexesPerMs);
   readonly registry: Registry;
   readonly checks: CheckRunner;
   readonly #probes = new ProbeThread();
   readonly distances: Distances;
   readonly reader: TableReader;
   readonly #follower: TableFollower;
-  /** Copies the members into the local table `catalog_members`, for the view `catalog_health`. */
-  readonly #members: WriteBehind<string>;
+  readonly #members: MembersTable;
   readonly #unsubscribe: () => void;
   readonly #log: Logger;
   /** Null until the node is ready. */
   #keeper: KeeperHost | null = null;
   #hasReread = false;
+  #isComplete = false;
+  /** The file that a reseed has left, until its registrations are in the database. */
+  #carriedFile: string | null = null;
   /** Null while the keeper is not waited for. */
   #readyPoll: NodeJS.Timeout | null = null;
 
@@ -60,17 +70,12 @@ export class Catalog {
     this.config = config;
     this.node = node;
     this.#log = log;
-    this.reader = new TableReader(path);
+    this.reader = new TableReader(path, log);
     this.registry = new Registry({ self: recordOf(self, config), node, state: this.state, log });
     this.checks = new CheckRunner(this.registry, this.#probes.probe, log);
     this.distances = new Distances(node, self);
     this.#follower = new TableFollower(node, this.reader, this.state, log);
-    this.#members = new WriteBehind(
-      node,
-      (addrs) => memberStatements(addrs, this.state.members),
-      log,
-    );
-    this.#members.mark(allMembers);
+    this.#members = new MembersTable(node, this.reader, this.state.members, log);
     const seen = (member: MemberInfo): void => {
       this.state.setMember(member);
       this.state.publish();
@@ -86,7 +91,7 @@ export class Catalog {
   static async open(options: CatalogOptions): Promise<Catalog> {
     const catalog = new Catalog(options);
     try {
-      await catalog.#start();
+      await catalog.#start(carriedFileOf(options.path));
       return catalog;
     } catch (error) {
       catalog.close();
@@ -94,7 +99,7 @@ export class Catalog {
     }
   }
 
-  async #start(): Promise<void> {
+  async #start(carriedFile: string): Promise<void> {
     const { reader, registry } = this;
     await this.#follower.settled();
     const { failure } = this.#follower;
@@ -103,21 +108,37 @@ export class Catalog {
         `could not read the catalogue's tables: ${failure}; names that begin with catalog_ are the catalogue's, and if its tables were dropped, patina schema apply on a node with [catalog] creates them again`,
       );
     }
-    registry.load(
-      reader.snapshot(() => reader.all<StoredRegistration>("SELECT * FROM catalog_registrations")),
+    const files = readDefinitions(this.config);
+    const stored = reader.snapshot(() =>
+      reader.all<StoredRow>("SELECT * FROM catalog_registrations"),
     );
-    this.loadFiles(this.config);
-    this.checks.start();
-    this.#readyPoll = setInterval(() => void this.#startKeeper(), readyPollMs).unref();
-    await this.#startKeeper();
+    const carried = readCarried(carriedFile);
+    const shown = this.state.nodes.get(registry.self.name)?.checks;
+    loadLastRun(registry, { rows: carried ?? stored, files, shown }, this.#log);
+    if (carried !== null) {
+      this.#carriedFile = carriedFile;
+      for (const { kind, id } of [...stored, ...carried])
+        if (kind === "instance" || kind === "check") registry.rows.mark(kind, id);
+    }
+    this.#registerFiles(files);
+    await this.checks.start();
+    this.#readyPoll = setInterval(
+      () => this.node.unready === null && void this.#catchUp(),
+      readyPollMs,
+    ).unref();
+    await this.#catchUp();
   }
 
   /** Registers what the definition files say now. @returns whether that changed anything @throws ConfigError */
   loadFiles(config: CatalogConfig): boolean {
+    return this.#registerFiles(readDefinitions(config));
+  }
+
+  #registerFiles(files: Definitions): boolean {
     let isChanged = false;
     const unsubscribe = this.registry.onChange(() => (isChanged = true));
     try {
-      this.registry.registerFiles(readDefinitions(config));
+      this.registry.registerFiles(files);
       return isChanged;
     } catch (error) {
       if (!(error instanceof ServiceError)) throw error;
@@ -129,20 +150,45 @@ export class Catalog {
 
   /** Why the catalogue cannot be read or written; null if it can. */
   get failure(): string | null {
-    return this.#follower.failure ?? this.registry.conflict ?? this.registry.failure;
+    return this.#follower.failure ?? this.registry.conflict ?? this.registry.rows.failure;
+  }
+
+  /** Why the node may lack much of the catalogue; null if it does not. One whose disk fails serves what it has. */
+  get unready(): string | null {
+    return this.node.hasCaughtUp === true ? null : this.node.unready;
+  }
+
+  /** Just after the node has become ready: resolves when `state` has what it has received. Null from then on. */
+  completing(): Promise<void> | null {
+    return this.#isComplete ? null : this.#catchUp();
+  }
+
+  /** Commits a client's change of the registry, whole or not at all, and resolves when it shows in `state`. @throws ServiceError */
+  async change<T>(change: () => T): Promise<T> {
+    if (this.#keeper === null) await this.#startKeeper();
+    const result = await this.registry.attempt(change);
+    if (this.#carriedFile !== null) rmSync(this.#carriedFile, { force: true });
+    this.#carriedFile = null;
+    await this.#follower.settled();
+    return result;
   }
 
   /** Resolves when all registrations so far are committed and show in `state`. @throws ServiceError */
-  async settled(): Promise<void> {
-    if (this.#keeper === null) await this.#startKeeper();
-    await this.registry.written();
-    await this.#follower.settled();
+  settled(): Promise<void> {
+    return this.change(() => {});
   }
 
   /** Commits statements of `statements.ts`, and resolves when they show in `state`. Checks no rights. @throws ServiceError */
   async write(statements: readonly Statement[]): Promise<void> {
     await commit(this.node, statements);
     await this.#follower.settled();
+  }
+
+  async #catchUp(): Promise<void> {
+    const isReady = this.unready === null;
+    // A write that fails is logged and retried.
+    await this.settled().catch(() => {});
+    this.#isComplete ||= isReady;
   }
 
   /** Only a node that has caught up knows whether its name is free. */
@@ -162,7 +208,7 @@ export class Catalog {
       reader,
       reapAfterMs: this.config.reapAfterMinutes * 60_000,
       write: async (statements) => {
-        await registry.written();
+        await registry.rows.written();
         await this.write(statements);
       },
       log: this.#log,
@@ -181,7 +227,7 @@ export class Catalog {
     this.#members.close();
     this.checks.close();
     this.#probes.close();
-    this.registry.close();
+    this.registry.rows.close();
     this.#follower.close();
     this.reader.close();
   }
@@ -196,19 +242,4 @@ function recordOf(
   const id = nodeId.padEnd(32, "0").replace(/^(.{8})(.{4})(.{4})(.{4})/, "$1-$2-$3-$4-");
   const taggedAddresses = { lan: address, wan: address };
   return { name, id, address, region, meta: config.nodeMeta, taggedAddresses, member: addr };
-}
-
-function memberStatements(
-  addrs: ReadonlySet<string>,
-  members: ReadonlyMap<string, MemberInfo>,
-): Statement[] {
-  const isAll = addrs.has(allMembers);
-  const changed = isAll
-    ? [...members.values()]
-    : [...addrs].flatMap((addr) => members.get(addr) ?? []);
-  const sql = "REPLACE INTO catalog_members (addr, name, state) VALUES (?, ?, ?)";
-  return [
-    ...(isAll ? [{ sql: "DELETE FROM catalog_members", parameters: [] }] : []),
-    ...changed.map(({ addr, name, state }) => ({ sql, parameters: [addr, name, state] })),
-  ];
 }

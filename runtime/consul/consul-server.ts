@@ -69,6 +69,7 @@ export async function startConsulApi(
 
   const handle: RequestListener = (request, response) => {
     const exchange = new Exchange(context, request, response);
+    const fail = (error: unknown): void => exchange.fail(error);
     try {
       refuseWebPages(request, context);
       if (isStopping) throw stopping;
@@ -77,10 +78,19 @@ export async function startConsulApi(
       exchange.endpoint = `consul ${route.method} ${route.path}`;
       if ("query" in route || route.isOpen !== true) exchange.principal();
       checkParameters(route, asked.parameters, catalog.config.datacenter);
-      if ("query" in route) queries.answer({ exchange, route, asked });
-      else call(exchange, route, asked, request).catch((error: unknown) => exchange.fail(error));
+      const answer = (): void => {
+        const meant = { ...asked, name: route.resolve?.(asked) ?? name };
+        if ("query" in route) queries.answer({ exchange, route, asked: meant });
+        else call(exchange, route, meant, request).catch(fail);
+      };
+      if (route.path.startsWith("agent/")) return answer();
+      // Clients would take an empty list for the truth. An agent of Consul without servers answers 500 too.
+      if (catalog.unready !== null) throw new Refusal(500, `not ready: ${catalog.unready}`);
+      const completing = catalog.completing();
+      if (completing === null) answer();
+      else completing.then(answer).catch(fail);
     } catch (error) {
-      exchange.fail(error);
+      fail(error);
     }
   };
 

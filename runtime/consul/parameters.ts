@@ -6,7 +6,9 @@ import type { Route } from "./route.ts";
 
 /** Clients send these with any request. */
 const common = new Set(
-  "dc token pretty index wait stale consistent cached max_stale near".split(" "),
+  "dc token pretty index wait stale consistent cached max_stale near merge-central-config _".split(
+    " ",
+  ),
 );
 const ofConsensus = new Set(["cas", "acquire", "release"]);
 const ofEnterprise = new Set(["ns", "partition", "peer", "sameness-group"]);
@@ -14,14 +16,15 @@ const ofEnterprise = new Set(["ns", "partition", "peer", "sameness-group"]);
 const usualWaitMs = 5 * 60_000;
 const maxWaitMs = 10 * 60_000;
 
-/** @throws Refusal */
+/** Deletes those that the route ignores. @throws Refusal */
 export function checkParameters(route: Route, given: URLSearchParams, datacenter: string): void {
+  for (const name of route.ignores ?? []) given.delete(name);
   for (const [name, value] of given) {
     if (name === "dc") checkDatacenter(value, datacenter);
     if (common.has(name) || route.parameters?.includes(name) === true) continue;
     if (ofConsensus.has(name)) throw needsConsensus(`?${name}`);
     if (ofEnterprise.has(name)) {
-      if (value === "") continue;
+      if (value === "" || (value === "default" && ["ns", "partition"].includes(name))) continue;
       throw new Refusal(400, `?${name}: Patina has no peerings, partitions or namespaces`);
     }
     const own = route.parameters?.join(", ") ?? "none of its own";

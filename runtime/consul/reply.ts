@@ -63,6 +63,7 @@ export function indented(plain: Reply): Reply {
 const statuses: Partial<Record<ServiceErrorCode, number>> = {
   bad_parameter: 400,
   refused: 400,
+  sql: 400,
   unauthorized: 403,
   forbidden: 403,
   not_found: 404,

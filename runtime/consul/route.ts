@@ -27,6 +27,10 @@ interface Path {
   readonly needs?: string;
   /** Those that it takes besides the common ones. */
   readonly parameters?: readonly string[];
+  /** Parameters of similar routes, which clients send here too and Consul ignores. */
+  readonly ignores?: readonly string[];
+  /** The name that is meant, if it may differ from the one in the path. @throws Refusal */
+  readonly resolve?: (asked: Asked) => string;
 }
 
 /** A read that can block. */

@@ -38,7 +38,9 @@ const prefix = "/v1/";
 
 /** @returns the route, and the decoded rest of the path. @throws Refusal */
 export function findRoute(method: string, fullPath: string): { route: Route; name: string } {
-  const path = fullPath.startsWith(prefix) ? fullPath.slice(prefix.length) : "";
+  const clean = fullPath.replaceAll(/\/+/g, "/");
+  const rest = clean.startsWith(prefix) ? clean.slice(prefix.length) : "";
+  const path = rest === "kv" && method === "GET" ? "kv/" : rest;
   const fits = (route: Route): boolean =>
     route.path.endsWith("/") ? path.startsWith(route.path) : path === route.path;
   const known = routes.find(fits)?.path;
@@ -54,7 +56,10 @@ export function findRoute(method: string, fullPath: string): { route: Route; nam
     const allowed = routes.filter((one) => one.path === known).map((one) => one.method);
     throw new Refusal(405, `method ${method} not allowed; use ${allowed.join(" or ")}`);
   }
-  const name = decoded(path.slice(known.length));
+  // The name keeps its slashes: an id may be a URL.
+  const head =
+    clean === fullPath ? prefix + known : new RegExp((prefix + known).replaceAll(/\/(?!$)/g, "/+"));
+  const name = path === rest ? decoded(fullPath.replace(head, "")) : "";
   if (name === "" && route.needs !== undefined) throw new Refusal(400, `missing ${route.needs}`);
   return { route, name };
 }

@@ -8,6 +8,15 @@ type Node = Indexed<NodeRecord>;
 const strings = { "*": "string" } as const;
 const addresses = { "*": { Address: "string", Port: "number" } } as const;
 const weights = { Passing: "number", Warning: "number" } as const;
+// No instance has these, but clients filter by them to leave out a service mesh.
+const connect = { Native: "boolean" } as const;
+const proxy = {
+  DestinationServiceName: "string",
+  DestinationServiceID: "string",
+  LocalServiceAddress: "string",
+  LocalServicePort: "number",
+  Mode: "string",
+} as const;
 const machine = {
   ID: "string",
   Node: "string",
@@ -42,6 +51,8 @@ export const serviceFields: Fields = {
   Port: "number",
   Weights: weights,
   EnableTagOverride: "boolean",
+  Connect: connect,
+  Proxy: proxy,
 };
 
 export function agentServiceJson(instance: InstanceDefinition) {
@@ -151,6 +162,8 @@ export const flatFields: Fields = {
   ServiceMeta: strings,
   ServicePort: "number",
   ServiceEnableTagOverride: "boolean",
+  ServiceConnect: connect,
+  ServiceProxy: proxy,
 };
 
 export function flatJson({ node, instance }: Listed, datacenter: string) {

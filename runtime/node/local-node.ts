@@ -186,6 +186,10 @@ export class LocalNode implements NodeService, ReleasedService {
     return this.#started?.actorId ?? "";
   }
 
+  get hasCaughtUp(): boolean {
+    return this.#unready.joining === null && this.#unready.behind === null;
+  }
+
   get unready(): string | null {
     return this.#stopping ? transientStates.stopping : this.#unready.why;
   }

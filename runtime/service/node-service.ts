@@ -385,6 +385,8 @@ export interface NodeService {
    * to join once, while it cannot store what peers send (its rows fall behind), and while it stops.
    */
   readonly unready: string | null;
+  /** Whether it has joined and needs no rebuild. It may still be unready, because its disk fails or it stops. */
+  readonly hasCaughtUp?: boolean;
   /** How far this machine's clock is ahead of most peers' clocks (negative: behind); null if it is close. */
   readonly clockOffSeconds: number | null;
   /** Running peers whose tables or UNIQUE indexes differ from this node's. */

@@ -18,7 +18,7 @@ export const smallSelf = {
 };
 
 /** @param set as for `--set` */
-export async function smallCatalog(set: readonly string[] = []) {
+export async function smallCatalog(set: readonly string[] = [], schema = "") {
   const sources = {
     file: null,
     set: ["catalog.enabled=true", ...set],
@@ -27,7 +27,7 @@ export async function smallCatalog(set: readonly string[] = []) {
     usualFiles: [],
   };
   const { config } = loadConfig(sources);
-  const node = new SmallNode([catalogSchema.text]);
+  const node = new SmallNode([catalogSchema.text + schema]);
   const log = pino({ level: "silent" });
   const opened: Catalog[] = [];
   const open = async (self = smallSelf) => {

@@ -60,8 +60,8 @@ export function token(name: string, read: string[], write: string[] = []): Token
   return { name, hash: hashToken(name), read, write, admin: false };
 }
 
-export async function smallConsul(set: readonly string[] = []) {
-  const small = await smallCatalog(["catalog.http_addr=127.0.0.1:0", ...set]);
+export async function smallConsul(set: readonly string[] = [], schema = "") {
+  const small = await smallCatalog(["catalog.http_addr=127.0.0.1:0", ...set], schema);
   const { config, node, catalog, log } = small;
   const metrics = new NodeMetrics();
   const service = new ClientService({ node, config: config.api, mayBeOpen: true, denied() {} });

@@ -1,7 +1,8 @@
 /** Runs the health checks that are registered at this node, and turns their results into changes of status. */
+import { isDeepStrictEqual } from "node:util";
 import type { Logger } from "../../observe/logger.ts";
 import { ServiceError } from "../../service/node-service.ts";
-import type { CheckDefinition } from "../own/definitions.ts";
+import { type CheckDefinition, ttlExpired } from "../own/definitions.ts";
 import type { Registry } from "../own/registry.ts";
 import { type Status, worse } from "../records.ts";
 import type { ProbeResult, RepeatedProbe } from "./probes.ts";
@@ -10,6 +11,8 @@ const maxOutputLength = 4096;
 /** A check that flaps may recover this often at once, and then once per interval. A failure is never delayed. */
 const recoveryBurst = 10;
 const recoveryIntervalMs = 5000;
+/** How long the status of the last run stands without a new result. */
+const confirmWithinMs = 1000;
 
 export type RunProbe = (probe: RepeatedProbe) => Promise<ProbeResult>;
 
@@ -20,8 +23,10 @@ interface Running {
   failures: number;
   /** When the check will have its whole burst of recoveries again. */
   calmAtMs: number;
+  /** Set until the first result after a start, which counts without thresholds. */
+  confirmed?: (() => void) | undefined;
   /** `next` is the next probe, or the end of the TTL. */
-  readonly timers: Map<"next" | "recovery" | "removal", NodeJS.Timeout>;
+  readonly timers: Map<"next" | "recovery" | "removal" | "unconfirmed", NodeJS.Timeout>;
 }
 
 export class CheckRunner {
@@ -40,9 +45,27 @@ export class CheckRunner {
     this.#unsubscribe = registry.onChange((kind, id) => kind === "check" && this.#restart(id));
   }
 
-  /** Starts the checks that the registry has loaded. */
-  start(): void {
-    for (const id of this.#registry.checks.keys()) this.#restart(id);
+  /**
+   * Starts the checks that the registry has loaded. Their services may have ended while the node was down.
+   * Resolves when each status is confirmed or critical.
+   */
+  async start(): Promise<void> {
+    const waits: Promise<void>[] = [];
+    for (const [id, { status, definition }] of this.#registry.checks) {
+      this.#restart(id);
+      const check = this.#running.get(id) as Running;
+      if (status === "critical" || !("intervalMs" in definition.probe)) continue;
+      // A millisecond apart, so that thousands of them do not open their sockets together.
+      this.#probeAfter(check, definition.probe, waits.length);
+      waits.push(new Promise((resolve) => (check.confirmed = resolve)));
+      setTimer(check, "unconfirmed", confirmWithinMs, () => {
+        this.#report(check, "critical", "no result since the node started");
+        const own = this.#registry.checks.get(id);
+        if (own !== undefined) own.hasResult = false;
+        check.confirmed?.();
+      });
+    }
+    await Promise.all(waits);
   }
 
   /** Reports the status of a TTL check. @throws ServiceError */
@@ -56,6 +79,7 @@ export class CheckRunner {
         "bad_parameter",
         `check "${id}" is of type ${probe.type}; only ttl checks take heartbeats`,
       );
+    this.#registry.renew(id);
     this.#expireAfter(check, probe.ttlMs);
     this.#report(check, status, output);
   }
@@ -69,12 +93,17 @@ export class CheckRunner {
 
   #restart(id: string): void {
     const before = this.#running.get(id);
-    for (const timer of before?.timers.values() ?? []) clearTimeout(timer);
-    this.#running.delete(id);
     const own = this.#registry.checks.get(id);
+    // Probes go on, or a program that registers again and again would never have a result.
+    const kept = isDeepStrictEqual(before?.definition, own?.definition) ? before : undefined;
+    if (kept === undefined) {
+      for (const timer of before?.timers.values() ?? []) clearTimeout(timer);
+      before?.confirmed?.();
+      this.#running.delete(id);
+    }
     if (own === undefined) return;
     const { definition } = own;
-    const check: Running = {
+    const check: Running = kept ?? {
       definition,
       successes: 0,
       failures: 0,
@@ -84,14 +113,14 @@ export class CheckRunner {
     this.#running.set(id, check);
     this.#watchCritical(check, own.status);
     const { probe } = definition;
-    if (probe.type === "ttl") this.#expireAfter(check, probe.ttlMs);
+    if (probe.type === "ttl") this.#expireAfter(check, own.renewedAtMs + probe.ttlMs - Date.now());
     // At random within one interval, so that checks that start together do not stay together.
-    else if (probe.type !== "maintenance")
+    else if (probe.type !== "maintenance" && kept === undefined)
       this.#probeAfter(check, probe, Math.random() * probe.intervalMs);
   }
 
-  #expireAfter(check: Running, ttlMs: number): void {
-    setTimer(check, "next", ttlMs, () => this.#report(check, "critical", "TTL expired"));
+  #expireAfter(check: Running, leftMs: number): void {
+    setTimer(check, "next", Math.max(0, leftMs), () => this.#report(check, "critical", ttlExpired));
   }
 
   #probeAfter(check: Running, probe: RepeatedProbe, delayMs: number): void {
@@ -105,8 +134,14 @@ export class CheckRunner {
         return null;
       });
       if (this.#running.get(check.definition.id) !== check) return;
-      if (result !== null) this.#count(check, result);
-      this.#probeAfter(check, probe, probe.intervalMs);
+      const { confirmed } = check;
+      this.#probeAfter(check, probe, (confirmed ? Math.random() : 1) * probe.intervalMs);
+      if (result === null) return;
+      if (confirmed === undefined) return this.#count(check, result);
+      clearTimer(check, "unconfirmed");
+      check.confirmed = undefined;
+      this.#report(check, result.status, result.output);
+      confirmed();
     };
     setTimer(check, "next", delayMs, () => void run());
   }

@@ -15,9 +15,9 @@ const maxNameBytes = 512;
 const maxMetaPairs = 64;
 const maxChecks = 256;
 /** Every node stores an instance, and sends it in every answer about its service. */
-const maxInstanceBytes = 128 * 1024;
+export const maxInstanceBytes = 128 * 1024;
 export const maxNotesLength = 4096;
-const minIntervalMs = 1000;
+export const minIntervalMs = 1000;
 const minRemoveAfterMs = 60_000;
 
 /** The body of `agent/service/register`. @throws DefinitionError */

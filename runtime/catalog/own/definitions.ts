@@ -52,6 +52,40 @@ export interface Definitions {
   readonly checks: readonly CheckDefinition[];
 }
 
+export type Kind = "instance" | "check";
+
+/** `removed`: defined in a file, but removed for good. It stays out until its definition changes. */
+export type Source = "api" | "file" | "removed";
+
+export interface Registered<Definition> {
+  readonly definition: Definition;
+  /** Random, and new with each request or change of a file, so that a removal applies only to what its author saw. */
+  readonly registration: string;
+  readonly source: Source;
+}
+
+export type OwnInstance = Registered<InstanceDefinition>;
+
+export interface OwnCheck extends Registered<CheckDefinition> {
+  status: Status;
+  /** The latest output. The catalogue has that of the first result or of the last change of status. */
+  output: string;
+  /** False until the check's first result. */
+  hasResult: boolean;
+  /** The wall clock at its registration or last heartbeat. A TTL runs from then, also across a restart. */
+  renewedAtMs: number;
+}
+
+export const ttlExpired = "TTL expired";
+
+export type Own = OwnInstance | OwnCheck;
+
+/** @param key "KIND:ID" */
+export function splitKey(key: string): [Kind, string] {
+  const at = key.indexOf(":");
+  return [key.slice(0, at) as Kind, key.slice(at + 1)];
+}
+
 /** Consul's clients recognise maintenance by these ids. @param instance "" for the node */
 export function maintenanceId(instance: string): string {
   return instance === "" ? "_node_maintenance" : `_service_maintenance:${instance}`;

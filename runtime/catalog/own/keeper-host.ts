@@ -11,7 +11,8 @@ import type { CatalogChange, CatalogState } from "../state/catalog-state.ts";
 import { Departures } from "../state/departures.ts";
 import type { TableReader } from "../state/table-reader.ts";
 import { dropAbsence, dropRemovals, putAbsence, reapNode } from "../statements.ts";
-import type { Kind, Registry } from "./registry.ts";
+import { type Kind, splitKey } from "./definitions.ts";
+import type { Registry } from "./registry.ts";
 
 export interface KeeperHostOptions {
   readonly node: Pick<NodeService, "onChange" | "onMember">;
@@ -77,8 +78,8 @@ export class KeeperHost {
       hasRows: (node) => (state.nodes.get(node)?.registered ?? 0) > 0,
       hasRemovals: (node) => this.#departures.removals.has(node),
       awayMs: (node) => this.#departures.awayMs.get(node),
-      isNodeCurrent: () => registry.isNodeCurrent(),
-      entry: (key) => registry.compare(...split(key)),
+      isNodeCurrent: () => registry.rows.isNodeCurrent(),
+      entry: (key) => registry.rows.compare(key),
       isRegistered: (registration) => this.#keys.has(registration),
       isRemoved: (registration) => this.#isRemoved(registration),
     };
@@ -136,7 +137,7 @@ export class KeeperHost {
     if (!this.#isRunning) return;
     const out: KeeperEffect[] = [];
     this.#keeper.handle(event, out);
-    this.#registry.hold(!this.#keeper.hasName);
+    this.#registry.rows.hold(!this.#keeper.hasName);
     for (const effect of out) {
       if (effect.type === "timer") this.#arm(effect.token, effect.delayMs);
       else if (effect.type === "write") void this.#write(effect.id, effect.steps);
@@ -177,19 +178,19 @@ export class KeeperHost {
   }
 
   #isDone(step: Step): boolean {
-    if (step.type === "claim") return this.#registry.isNodeCurrent();
-    return !("key" in step) || this.#registry.compare(...split(step.key)).isCurrent;
+    if (step.type === "claim") return this.#registry.rows.isNodeCurrent();
+    return !("key" in step) || this.#registry.rows.compare(step.key).isCurrent;
   }
 
   /** @returns the statements of a step that the registry does not write itself */
   #carryOut(step: Step): Statement[] {
     switch (step.type) {
       case "claim":
-        this.#registry.rewriteNode();
+        this.#registry.rows.repair();
         return [dropAbsence(this.#name)];
       case "publish":
       case "retract":
-        this.#registry.rewrite(...split(step.key));
+        this.#registry.rows.repair(step.key);
         return [];
       case "forget":
         this.#forget(step.registration);
@@ -212,16 +213,11 @@ export class KeeperHost {
   #forget(registration: string): void {
     const key = this.#keys.get(registration);
     if (key === undefined) return;
-    const [kind, id] = split(key);
+    const [kind, id] = splitKey(key);
     const instance = kind === "check" ? this.#registry.checks.get(id)?.definition.instance : "";
     const ofInstance = this.#registrations.get(`instance:${instance}`) ?? "";
     // A check that was removed with its instance must return with it, when a file defines the instance anew.
     if (ofInstance !== "" && this.#isRemoved(ofInstance)) this.#forget(ofInstance);
     else this.#registry.deregister(kind, id, true);
   }
-}
-
-function split(key: string): [Kind, string] {
-  const at = key.indexOf(":");
-  return [key.slice(0, at) as Kind, key.slice(at + 1)];
 }

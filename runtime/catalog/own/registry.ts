@@ -1,92 +1,59 @@
 /**
  * The instances and checks that are registered at this node. They are the truth about this node's rows in the
- * catalogue, which others may reap and a rebuild may lose. A change takes effect here at once, and is written to the
- * local table `catalog_registrations` and to the replicated tables in one transaction.
+ * catalogue, which others may reap and a rebuild may lose. A change takes effect here at once, and `own-rows.ts` writes it.
  */
 import { randomBytes } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
-import type { Entry } from "../../../core/catalog/view.ts";
 import type { Logger } from "../../observe/logger.ts";
-import { type NodeService, ServiceError, type Statement } from "../../service/node-service.ts";
+import { ServiceError } from "../../service/node-service.ts";
 import { whyNotInDns } from "../dns-names.ts";
-import type {
-  CheckRecord,
-  InstanceDefinition,
-  InstanceRecord,
-  NodeRecord,
-  Status,
-} from "../records.ts";
-import type { CatalogState } from "../state/catalog-state.ts";
-import { dropCheck, dropInstance, putCheck, putInstance, putNode } from "../statements.ts";
-import { WriteBehind } from "../write-behind.ts";
-import type { CheckDefinition, Definitions } from "./definitions.ts";
+import type { NodeRecord, Status } from "../records.ts";
+import {
+  type Definitions,
+  type Kind,
+  type Own,
+  type OwnCheck,
+  type OwnInstance,
+  type Registered,
+  type Source,
+  splitKey,
+} from "./definitions.ts";
+import { type OwnOptions, OwnRows } from "./own-rows.ts";
 
-export type Kind = "instance" | "check";
+/** Bounds the writes for one check's heartbeats. Across a restart its TTL may end this much too early. */
+const renewEveryMs = 1000;
 
-/** `removed`: defined in a file, but removed for good. It stays out until its definition changes. */
-export type Source = "api" | "file" | "removed";
-
-interface Registered<Definition> {
-  readonly definition: Definition;
-  /** Random, and new whenever the definition changes, so that a removal applies only to what its author saw. */
-  readonly registration: string;
-  readonly source: Source;
+/** A client's change that is not committed yet. */
+interface Attempt {
+  readonly steps: { key: string; before: Own | undefined; after: Own | undefined }[];
+  refusal: Error | null;
 }
-
-export type OwnInstance = Registered<InstanceDefinition>;
-
-export interface OwnCheck extends Registered<CheckDefinition> {
-  status: Status;
-  /** The latest output. The catalogue has that of the first result or of the last change of status. */
-  output: string;
-  /** False until the check's first result. */
-  hasResult: boolean;
-}
-
-/** A row of `catalog_registrations`. */
-export interface StoredRegistration {
-  readonly kind: Kind;
-  readonly id: string;
-  readonly node: string;
-  readonly registration: string;
-  readonly source: Source;
-  readonly definition: string;
-}
-
-export interface RegistryOptions {
-  readonly self: NodeRecord;
-  readonly node: Pick<NodeService, "transact">;
-  readonly state: CatalogState;
-  readonly log: Logger;
-}
-
-type Key = `${Kind}:${string}` | "node";
 
 export class Registry {
   readonly self: NodeRecord;
-  readonly #state: CatalogState;
+  readonly rows: OwnRows;
   readonly #log: Logger;
-  readonly #writes: WriteBehind<Key>;
   readonly #instances = new Map<string, OwnInstance>();
   readonly #checks = new Map<string, OwnCheck>();
   /** The ids of each instance's checks. */
   readonly #checksOf = new Map<string, Set<string>>();
-  readonly #removed = new Map<Key, Registered<unknown>>();
+  readonly #removed = new Map<string, Own>();
   readonly #listeners = new Set<(kind: Kind, id: string) => void>();
-  /** While this node may not write under its name: the rows to write when it may. */
-  #held: Set<Key> | null = new Set(["node"]);
+  /** Oldest first. */
+  readonly #attempts = new Set<Attempt>();
+  #recording: Attempt | null = null;
   /** Why registrations are refused; null if they are not. */
   conflict: string | null = null;
 
-  constructor({ self, node, state, log }: RegistryOptions) {
-    this.self = self;
-    this.#state = state;
-    this.#log = log;
-    this.#writes = new WriteBehind(
-      node,
-      (keys) => [...keys].flatMap((key) => this.#statements(key)),
-      log,
-    );
+  constructor(options: OwnOptions) {
+    this.self = options.self;
+    this.#log = options.log;
+    this.rows = new OwnRows(options, {
+      checks: this.#checks,
+      find: (kind, id) => this.#find(kind, id),
+      awaited: () => Array.from(this.#attempts, ({ steps }) => steps.map(({ key }) => key)),
+      undo: (keys, why) => this.#undo(new Set(keys), why),
+    });
   }
 
   get instances(): ReadonlyMap<string, OwnInstance> {
@@ -97,36 +64,38 @@ export class Registry {
     return this.#checks;
   }
 
-  get failure(): string | null {
-    return this.#writes.failure;
-  }
-
   /** Listens for registrations that are added, replaced or removed. Returns a function that unsubscribes. */
   onChange(listener: (kind: Kind, id: string) => void): () => void {
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);
   }
 
-  /** Takes over the registrations of the last run. Checks keep the status that the catalogue has. */
-  load(rows: readonly StoredRegistration[]): void {
-    const shown = this.#state.nodes.get(this.self.name)?.checks;
-    for (const { kind, id, node, registration, source, definition: text } of rows) {
-      // The database may be a backup of another node.
-      if (node !== this.self.name) continue;
-      const entry = { definition: JSON.parse(text), registration, source };
-      // SQL can write this table, and must not make the node run a program.
-      if (source !== "removed" && entry.definition.probe?.type === "script") continue;
-      if (source === "removed") this.#removed.set(`${kind}:${id}`, entry);
-      else if (kind === "instance") this.#instances.set(id, entry);
-      else {
-        const { status, output = "" } = shown?.get(id) ?? entry.definition;
-        this.#putCheck({ ...entry, status, output, hasResult: output !== "" });
-      }
-    }
+  /** Takes over a registration of the last run. */
+  load(kind: Kind, own: Own): void {
+    this.#put(kind, own.definition.id, own);
   }
 
   /**
-   * Adds or replaces instances and checks. A check that is registered again keeps its status.
+   * Runs a client's calls of `register` and `deregister`, and resolves when they are committed.
+   * @throws ServiceError; if the schema has refused a row, nothing has changed
+   */
+  async attempt<T>(change: () => T): Promise<T> {
+    const attempt: Attempt = { steps: [], refusal: null };
+    let result: T;
+    try {
+      this.#recording = attempt;
+      result = change();
+    } finally {
+      this.#recording = null;
+    }
+    this.#attempts.add(attempt);
+    await this.rows.written().finally(() => this.#attempts.delete(attempt));
+    if (attempt.refusal !== null) throw attempt.refusal;
+    return result;
+  }
+
+  /**
+   * Adds or replaces instances and checks. A check that is registered again keeps its status, and its TTL starts anew.
    * @param replacesChecks also removes the other checks of these instances, except maintenance
    * @throws ServiceError, and then nothing has changed
    */
@@ -147,11 +116,14 @@ export class Registry {
     }
     const named = new Set(checks.map(({ id }) => id));
     for (const definition of instances) {
-      const entry = this.#entry("instance", definition, this.#instances.get(definition.id), source);
+      const entry = this.#entry("instance", definition, source);
       if (entry !== null) {
-        this.#instances.set(definition.id, entry);
-        this.#changed("instance", definition.id);
-        const why = whyNotInDns(definition);
+        const isNew = !isDeepStrictEqual(
+          this.#instances.get(definition.id)?.definition,
+          definition,
+        );
+        this.#change("instance", definition.id, entry);
+        const why = isNew ? whyNotInDns(definition) : null;
         if (why !== null)
           this.#log.warn({ instance: definition.id, why }, "DNS cannot answer with an instance");
       }
@@ -163,7 +135,7 @@ export class Registry {
     for (const definition of checks) {
       if (definition.instance !== "" && !this.#instances.has(definition.instance)) continue;
       const before = this.#checks.get(definition.id);
-      const entry = this.#entry("check", definition, before, source);
+      const entry = this.#entry("check", definition, source);
       if (entry === null) continue;
       if (before !== undefined && before.definition.instance !== definition.instance) {
         this.#log.warn(
@@ -171,13 +143,13 @@ export class Registry {
           "a check has replaced another instance's check of the same id; give each its own id",
         );
       }
-      this.#putCheck({
+      this.#change("check", definition.id, {
         ...entry,
         status: before?.status ?? definition.status,
         output: before?.output ?? "",
-        hasResult: false,
+        hasResult: before?.hasResult === true && isDeepStrictEqual(before.definition, definition),
+        renewedAtMs: Date.now(),
       });
-      this.#changed("check", definition.id);
     }
   }
 
@@ -194,7 +166,7 @@ export class Registry {
       }
     }
     for (const key of this.#removed.keys()) {
-      if (!named.has(key) && this.#removed.delete(key)) this.#writes.mark(key);
+      if (!named.has(key)) this.#change(...splitKey(key), undefined);
     }
   }
 
@@ -205,15 +177,11 @@ export class Registry {
   deregister(kind: Kind, id: string, forGood = false): boolean {
     const entry = this.#entries(kind).get(id);
     if (entry === undefined) return false;
-    if (kind === "instance") {
-      for (const check of this.#checksOf.get(id) ?? []) this.deregister("check", check);
-      this.#instances.delete(id);
-    } else this.#deleteCheck(id);
-    if (forGood && entry.source === "file") {
-      this.#removed.set(`${kind}:${id}`, { ...entry, source: "removed" });
-      this.#warnRemoved(kind, id);
-    }
-    this.#changed(kind, id);
+    for (const check of kind === "instance" ? this.checksOf(id) : [])
+      this.deregister("check", check);
+    const staysOut = forGood && entry.source === "file";
+    if (staysOut) this.#warnRemoved(kind, id);
+    this.#change(kind, id, staysOut ? { ...entry, source: "removed" } : undefined);
     return true;
   }
 
@@ -222,24 +190,18 @@ export class Registry {
     const check = this.#checks.get(id);
     if (check === undefined) return;
     const explains = !check.hasResult && status !== "passing" && output !== check.output;
-    if (check.status !== status || explains) this.#writes.mark(`check:${id}`);
+    if (check.status !== status || explains) this.rows.mark("check", id);
     check.hasResult = true;
     check.status = status;
     check.output = output;
   }
 
-  /** Writes a row again as it is registered, or deletes it if it is not. */
-  rewrite(kind: Kind, id: string): void {
-    this.#writes.mark(`${kind}:${id}`);
-  }
-
-  /** While it holds, changes go to the local table only. It holds at first. */
-  hold(holds: boolean): void {
-    if (holds) this.#held ??= new Set();
-    else {
-      for (const key of this.#held ?? []) this.#writes.mark(key);
-      this.#held = null;
-    }
+  /** Records that a check's TTL starts anew. */
+  renew(id: string): void {
+    const check = this.#checks.get(id);
+    if (check === undefined || Math.abs(Date.now() - check.renewedAtMs) < renewEveryMs) return;
+    check.renewedAtMs = Date.now();
+    this.rows.markHeartbeat(id);
   }
 
   /** The ids of an instance's checks; with "", of the node's. */
@@ -247,54 +209,26 @@ export class Registry {
     return this.#checksOf.get(instance) ?? [];
   }
 
-  /** Compares a registration with its row in the catalogue. */
-  compare(kind: Kind, id: string): Entry {
-    const shown = this.#state.nodes.get(this.self.name);
-    const row = (kind === "instance" ? shown?.instances : shown?.checks)?.get(id);
-    const own = kind === "instance" ? this.#instanceRecord(id) : this.#checkRecord(id);
-    return {
-      own: own?.registration ?? null,
-      row: row?.registration ?? null,
-      isCurrent: own === undefined ? row === undefined : agrees(row, own),
-    };
+  #find(kind: Kind, id: string): Own | undefined {
+    return this.#entries(kind).get(id) ?? this.#removed.get(`${kind}:${id}`);
   }
 
-  isNodeCurrent(): boolean {
-    return agrees(this.#state.nodes.get(this.self.name)?.record, this.self);
-  }
-
-  rewriteNode(): void {
-    this.#writes.mark("node");
-  }
-
-  /** Resolves when all changes so far are committed. @throws ServiceError; the write is then retried */
-  written(): Promise<void> {
-    return this.#writes.written();
-  }
-
-  close(): void {
-    this.#writes.close();
-  }
-
-  #entries(kind: Kind): ReadonlyMap<string, Registered<unknown>> {
+  #entries(kind: Kind): ReadonlyMap<string, Own> {
     return kind === "instance" ? this.#instances : this.#checks;
   }
 
-  /** Null if the definition changes nothing. */
+  /** Null if a file repeats its definition. */
   #entry<Definition extends { readonly id: string }>(
     kind: Kind,
     definition: Definition,
-    before: Registered<unknown> | undefined,
     source: Source,
   ): Registered<Definition> | null {
-    const text = JSON.stringify(definition);
-    const key: Key = `${kind}:${definition.id}`;
-    if (source === "file" && JSON.stringify(this.#removed.get(key)?.definition) === text) {
-      this.#warnRemoved(kind, definition.id);
+    const before = this.#find(kind, definition.id);
+    const isRepeated = source === "file" && before?.source !== "api";
+    if (isRepeated && isDeepStrictEqual(before?.definition, definition)) {
+      if (before?.source === "removed") this.#warnRemoved(kind, definition.id);
       return null;
     }
-    if (before?.source === source && JSON.stringify(before.definition) === text) return null;
-    this.#removed.delete(key);
     return { definition, registration: randomBytes(8).toString("hex"), source };
   }
 
@@ -305,11 +239,17 @@ export class Registry {
     );
   }
 
-  #putCheck(check: OwnCheck): void {
-    const { id, instance } = check.definition;
-    this.#deleteCheck(id);
-    this.#checks.set(id, check);
-    this.#checksOf.set(instance, (this.#checksOf.get(instance) ?? new Set<string>()).add(id));
+  #put(kind: Kind, id: string, own: Own | undefined): void {
+    this.#removed.delete(`${kind}:${id}`);
+    if (kind === "check") this.#deleteCheck(id);
+    else this.#instances.delete(id);
+    if (own === undefined) return;
+    if (own.source === "removed") this.#removed.set(`${kind}:${id}`, own);
+    else if ("status" in own) {
+      const { instance } = own.definition;
+      this.#checks.set(id, own);
+      this.#checksOf.set(instance, (this.#checksOf.get(instance) ?? new Set<string>()).add(id));
+    } else this.#instances.set(id, own);
   }
 
   #deleteCheck(id: string): void {
@@ -319,72 +259,34 @@ export class Registry {
     if (this.#checksOf.get(instance)?.size === 0) this.#checksOf.delete(instance);
   }
 
-  #changed(kind: Kind, id: string): void {
-    this.#writes.mark(`${kind}:${id}`);
+  #change(kind: Kind, id: string, after: Own | undefined): void {
+    this.#recording?.steps.push({ key: `${kind}:${id}`, before: this.#find(kind, id), after });
+    this.#put(kind, id, after);
+    this.rows.mark(kind, id);
     for (const listener of this.#listeners) listener(kind, id);
   }
 
-  #statements(key: Key): Statement[] {
-    this.#held?.add(key);
-    if (key === "node") return this.#held === null ? [putNode(this.self)] : [];
-    const kind = key.startsWith("check:") ? "check" : "instance";
-    const id = key.slice(kind.length + 1);
-    const entry = this.#entries(kind).get(id) ?? this.#removed.get(key);
-    const local: Statement =
-      entry === undefined
-        ? {
-            sql: "DELETE FROM catalog_registrations WHERE kind = ? AND id = ?",
-            parameters: [kind, id],
-          }
-        : {
-            sql: "REPLACE INTO catalog_registrations (kind, id, node, registration, source, definition) VALUES (?, ?, ?, ?, ?, ?)",
-            parameters: [
-              kind,
-              id,
-              this.self.name,
-              entry.registration,
-              entry.source,
-              JSON.stringify(entry.definition),
-            ],
-          };
-    if (this.#held !== null) return [local];
-    const { name } = this.self;
-    if (kind === "check") {
-      const check = this.#checkRecord(id);
-      return [local, ...(check === undefined ? dropCheck(name, id) : [putCheck(check)])];
+  #undo(keys: ReadonlySet<string>, why: Error): boolean {
+    const refused = [...this.#attempts].filter(({ steps }) =>
+      steps.some(({ key }) => keys.has(key)),
+    );
+    for (const attempt of refused) {
+      attempt.refusal = why;
+      this.#attempts.delete(attempt);
     }
-    const instance = this.#instanceRecord(id);
-    return [local, ...(instance === undefined ? dropInstance(name, id) : [putInstance(instance)])];
+    for (const { key, before, after } of refused.flatMap(({ steps }) => steps).reverse()) {
+      const [kind, id] = splitKey(key);
+      // What a reload, a removal or a check's result has changed meanwhile stays.
+      if (this.#find(kind, id) !== after) continue;
+      if (before !== undefined && "status" in before) {
+        const { instance } = before.definition;
+        if (instance !== "" && !this.#instances.has(instance)) continue;
+        const { status, output } = this.#checks.get(id) ?? before;
+        Object.assign(before, { status, output });
+      }
+      if (before === undefined) this.deregister(kind, id);
+      else this.#change(kind, id, before);
+    }
+    return refused.length > 0;
   }
-
-  #instanceRecord(id: string): InstanceRecord | undefined {
-    const node = this.self.name;
-    const own = this.#instances.get(id);
-    if (own === undefined) return undefined;
-    const { definition, registration } = own;
-    const shown = definition.tagOverride
-      ? this.#state.nodes.get(node)?.instances.get(id)
-      : undefined;
-    return { ...definition, tags: shown?.tags ?? definition.tags, node, registration };
-  }
-
-  #checkRecord(id: string): CheckRecord | undefined {
-    const own = this.#checks.get(id);
-    if (own === undefined) return undefined;
-    const { definition, registration, status, output } = own;
-    const { instance, name, notes, probe } = definition;
-    const node = this.self.name;
-    return { node, id, instance, name, type: probe.type, status, output, notes, registration };
-  }
-}
-
-/** Whether the row has the record's values. A check's output is written only with its status, so it may be older. */
-function agrees(row: object | null | undefined, record: object): boolean {
-  if (row === null || row === undefined) return false;
-  // Through JSON, as the row went: that drops prototypes and undefined values.
-  const values: object = JSON.parse(JSON.stringify(record));
-  return Object.entries(values).every(
-    ([column, value]) =>
-      column === "output" || !(column in row) || isDeepStrictEqual(Reflect.get(row, column), value),
-  );
 }

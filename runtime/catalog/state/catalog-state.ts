@@ -4,6 +4,7 @@
  */
 import { isDeepStrictEqual } from "node:util";
 import { presenceOf } from "../../../core/catalog/view.ts";
+import { compareText } from "../../../core/crdt/value-order.ts";
 import type { MemberInfo } from "../../service/node-service.ts";
 import {
   type CheckRecord,
@@ -124,7 +125,7 @@ export class CatalogState {
     const service = this.#services.get(name.toLowerCase());
     if (service === undefined) return [];
     return (service.listed ??= [...service.instances]
-      .sort((a, b) => compare(a.node, b.node) || compare(a.id, b.id))
+      .sort((a, b) => compareText(a.node, b.node) || compareText(a.id, b.id))
       .flatMap((instance) => this.listing(instance) ?? []));
   }
 
@@ -260,7 +261,13 @@ export class CatalogState {
     const modifyIndex = this.#index + 1;
     if (before === undefined) return { ...row, createIndex: modifyIndex, modifyIndex };
     const after = { ...row, createIndex: before.createIndex, modifyIndex: before.modifyIndex };
-    return isDeepStrictEqual(after, before) ? before : { ...after, modifyIndex };
+    if (isDeepStrictEqual(after, before)) return before;
+    // No answer shows the registration, so registering the same again wakes no client.
+    const looksSame = isDeepStrictEqual(
+      { ...after, registration: "" },
+      { ...before, registration: "" },
+    );
+    return looksSame ? after : { ...after, modifyIndex };
   }
 
   #entry(name: string): MutableEntry {
@@ -287,8 +294,4 @@ export class CatalogState {
 
 function registeredIn(rows: readonly { readonly registration: string }[]): number {
   return rows.filter(({ registration }) => registration !== "").length;
-}
-
-function compare(a: string, b: string): number {
-  return a < b ? -1 : Number(a > b);
 }

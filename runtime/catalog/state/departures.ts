@@ -73,7 +73,7 @@ export class Departures {
 
   #refresh([node, registration]: Key): void {
     if (registration === undefined) {
-      const sql = "SELECT max(away_ms, 0) AS ms FROM catalog_absences WHERE node = ?";
+      const sql = "SELECT min(max(away_ms, 0), 1 << 50) AS ms FROM catalog_absences WHERE node = ?";
       const [row] = this.#reader.all<{ ms: number }>(sql, node);
       if (row === undefined) this.awayMs.delete(node);
       else this.awayMs.set(node, row.ms);

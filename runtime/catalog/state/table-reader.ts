@@ -1,15 +1,36 @@
-/** Reads rows of the catalogue's tables by key. SQL and merges can put any JSON into them, so it drops what does not fit. */
+/** Reads rows of the catalogue's tables by key. SQL and peers can write them, so what does not fit is left out and logged. */
+import type { Logger } from "../../observe/logger.ts";
 import { ReadConnection } from "../../readers/read-connection.ts";
-import type { CheckRecord, InstanceRecord, KeyRecord, Meta, NodeRecord } from "../records.ts";
+import type { CheckRecord, InstanceRecord, KeyRecord, NodeRecord } from "../records.ts";
 
 const cacheKiB = 2048;
+/** More than any request can register. */
+const maxJsonBytes = 2 ** 20;
+/** One statement can spoil every row. */
+const warningsPerMinute = 20;
+
+/** The column as standard JSON, since the tables' constraints also admit JSON5; NULL if it is too large. */
+const json = (column: string): string =>
+  `iif(octet_length(${column}) <= ${maxJsonBytes} AND json_valid(${column}, 2), json(${column}), NULL) AS ${column}`;
+const nodeSql = `SELECT id, address, region, ${json("meta")}, ${json("tagged_addresses")}, member
+  FROM catalog_nodes WHERE name = ?`;
+const instanceSql = `SELECT service, ${json("tags")}, address, port, ${json("meta")}, ${json("tagged_addresses")},
+    weight_passing AS passing, weight_warning AS warning, tag_override AS override, registration
+  FROM catalog_instances WHERE node = ? AND id = ?`;
+
+const isText = (value: unknown): value is string => typeof value === "string";
+const isUint16 = (value: unknown): boolean =>
+  typeof value === "number" && value === (value & 0xffff);
 
 type Row<Columns extends string> = Readonly<Record<Columns, string>>;
 
 export class TableReader {
   readonly #connection: ReadConnection;
+  readonly #log: Logger;
+  #warnings = { minute: 0, count: 0 };
 
-  constructor(path: string) {
+  constructor(path: string, log: Logger) {
+    this.#log = log;
     this.#connection = new ReadConnection(path, cacheKiB);
   }
 
@@ -29,47 +50,44 @@ export class TableReader {
   }
 
   node(name: string): NodeRecord | null {
-    const [row] = this.all<Row<"id" | "address" | "region" | "meta" | "tagged" | "member">>(
-      "SELECT id, address, region, meta, tagged_addresses AS tagged, member FROM catalog_nodes WHERE name = ?",
-      name,
-    );
+    const [row] = this.all<
+      Row<"id" | "address" | "region" | "meta" | "tagged_addresses" | "member">
+    >(nodeSql, name);
     if (row === undefined) return null;
     const { id, address, region, member } = row;
+    const place = { table: "catalog_nodes", node: name };
     return {
       name,
       id,
       address,
       region,
       member,
-      meta: metaOf(row.meta),
-      taggedAddresses: metaOf(row.tagged),
+      meta: this.#items(place, row, "meta", isText),
+      taggedAddresses: this.#items(place, row, "tagged_addresses", isText),
     };
   }
 
   instance(node: string, id: string): InstanceRecord | null {
     const [row] = this.all<
-      Row<"service" | "tags" | "address" | "meta" | "tagged" | "registration"> &
+      Row<"service" | "tags" | "address" | "meta" | "tagged_addresses" | "registration"> &
         Record<"port" | "passing" | "warning" | "override", number>
-    >(
-      `SELECT service, tags, address, port, meta, tagged_addresses AS tagged, weight_passing AS passing,
-         weight_warning AS warning, tag_override AS override, registration
-       FROM catalog_instances WHERE node = ? AND id = ?`,
-      node,
-      id,
-    );
+    >(instanceSql, node, id);
     // An update that arrives before its insert shows a row without a service.
     if (row === undefined || row.service === "") return null;
-    const tags = parsed(row.tags);
-    const tagged = Object.entries(objectOf(row.tagged)).filter(([, one]) => isAddress(one));
+    const place = { table: "catalog_instances", node, id };
+    if (![row.port, row.passing, row.warning].every(isUint16)) {
+      this.#warn(place, "skipped an instance whose port or weight is not from 0 to 65535");
+      return null;
+    }
     return {
       node,
       id,
       service: row.service,
-      tags: Array.isArray(tags) ? tags.filter((tag) => typeof tag === "string") : [],
+      tags: Object.values(this.#items(place, row, "tags", isText)),
       address: row.address,
       port: row.port,
-      meta: metaOf(row.meta),
-      taggedAddresses: Object.fromEntries(tagged) as InstanceRecord["taggedAddresses"],
+      meta: this.#items(place, row, "meta", isText),
+      taggedAddresses: this.#items(place, row, "tagged_addresses", isAddress),
       weights: { passing: row.passing, warning: row.warning },
       tagOverride: row.override !== 0,
       registration: row.registration,
@@ -103,28 +121,39 @@ export class TableReader {
   close(): void {
     this.#connection.close();
   }
+
+  /** The valid items of a column's JSON object or array. */
+  #items<Column extends string, T>(
+    place: object,
+    row: Readonly<Record<NoInfer<Column>, string | null>>,
+    column: Column,
+    isValid: (item: unknown) => item is T,
+  ): Record<string, T> {
+    const value = parsed(row[column] ?? "");
+    const all = Object.entries(value ?? {});
+    const valid = all.filter((entry): entry is [string, T] => isValid(entry[1]));
+    if (value === null) this.#warn(place, `skipped ${column}: not JSON, or larger than 1 MiB`);
+    else if (valid.length < all.length) this.#warn(place, `skipped invalid items of ${column}`);
+    return Object.fromEntries(valid);
+  }
+
+  #warn(place: object, message: string): void {
+    const minute = Math.floor(performance.now() / 60_000);
+    if (minute !== this.#warnings.minute) this.#warnings = { minute, count: 0 };
+    if (++this.#warnings.count <= warningsPerMinute) this.#log.warn(place, message);
+  }
 }
 
-function parsed(text: string): unknown {
+function parsed(text: string): object | null {
   try {
-    return JSON.parse(text);
+    const value: unknown = JSON.parse(text);
+    return typeof value === "object" ? value : null;
   } catch {
     return null;
   }
 }
 
-function objectOf(text: string): object {
-  const value = parsed(text);
-  return typeof value === "object" && value !== null && !Array.isArray(value) ? value : {};
-}
-
-function metaOf(text: string): Meta {
-  return Object.fromEntries(
-    Object.entries(objectOf(text)).filter(([, one]) => typeof one === "string"),
-  );
-}
-
-function isAddress(value: unknown): boolean {
+function isAddress(value: unknown): value is { Address: string; Port: number } {
   const { Address, Port } = (value ?? {}) as { Address?: unknown; Port?: unknown };
-  return typeof Address === "string" && typeof Port === "number";
+  return isText(Address) && isUint16(Port);
 }

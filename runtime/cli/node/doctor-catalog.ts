@@ -71,7 +71,7 @@ function warningsOf(db: Database.Database, node: string, files: Definitions | nu
     node,
   );
   const loaded = all(
-    "SELECT definition FROM catalog_registrations WHERE node = ? AND source <> 'api'",
+    "SELECT json_remove(definition, '$.last') FROM catalog_registrations WHERE node = ? AND source <> 'api'",
     node,
   );
   const removed = all(

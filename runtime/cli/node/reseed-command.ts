@@ -6,6 +6,7 @@ import { randomInt } from "node:crypto";
 import { existsSync, mkdirSync, readdirSync, renameSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import Database from "better-sqlite3";
+import { carriedFileOf, carryRegistrations } from "../../catalog/own/carried.ts";
 import type { LoadedConfig } from "../../config/load-config.ts";
 import { makeEmpty } from "../../node/reseeded.ts";
 import { restrictTo } from "../../store/engine/backup-access.ts";
@@ -72,6 +73,13 @@ export async function reseedCommand(
   terminal.print(
     flags.json === true ? JSON.stringify({ path: reseed.path, ...json }) : lines.join("\n"),
   );
+  if (loaded.config.catalog && json["former"] !== null) {
+    terminal.talk(
+      existsSync(carriedFileOf(reseed.path))
+        ? "the services that are registered at this node stay registered"
+        : "could not read the former database's services; have this host's programs register again",
+    );
+  }
   return exitCodes.ok;
 }
 
@@ -214,6 +222,7 @@ function formerText(former: string | null): string {
 /** Moves all of the database's files to a folder next to it. @returns the folder, or null if there were no files. */
 function moveAside(path: string): string | null {
   const [folder, name] = [dirname(path), basename(path)];
+  carryRegistrations(path);
   checkpointWal(path);
   // The lock file stays, because it marks this path as a node's database location.
   const parts = ["", "-wal", "-shm", "-journal", "-progress", "-peers", "-live", "-region"];

@@ -38,6 +38,11 @@ export async function restoreCommand(
   else terminal.print(`${path}: ${formatBytes(bytes)}; a node that opens it gets new ids`);
   for (const text of remarks) terminal.talk(text);
   warnOfRegion(contents, loaded, terminal);
+  if (config.catalog) {
+    terminal.talk(
+      "this node will have only the services that the backup registers under its name; have this host's programs register again, and deregister those that are gone",
+    );
+  }
   const remark = formerSignatures(path, config);
   if (remark !== null) terminal.talk(remark);
   return exitCodes.ok;

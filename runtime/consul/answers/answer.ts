@@ -1,7 +1,8 @@
 /**
  * The answer to one query, kept current piece by piece. A change marks the rows that it touched; only those are rendered
- * again, and the index rises only if the result differs.
+ * again, and the index rises only if the result differs, or a row that it sums up.
  */
+import { compareText } from "../../../core/crdt/value-order.ts";
 import { TimeSlice } from "../../process/time-slice.ts";
 import { type Reply, withHeaders } from "../reply.ts";
 
@@ -32,6 +33,11 @@ export interface Query {
   rows(): Iterable<Row>;
   /** None if the row is gone or does not match. */
   items(row: Row): readonly Item[];
+  /**
+   * For an answer that shows only a part of its rows: when the row last changed. That raises the index too, because
+   * clients watch such an answer to learn when to read the rest.
+   */
+  changedAt?(row: Row): number | undefined;
   /** @param items sorted */
   reply(items: readonly Item[]): Reply;
   /** The answer's index, where a row has one that clients may block on. */
@@ -63,7 +69,7 @@ const keyOf = ([name, id]: Row): string => `${name.length}:${name}${id}`;
 
 export class Answer {
   readonly query: Query;
-  readonly #byRow = new Map<string, readonly Counted[]>();
+  readonly #byRow = new Map<string, { given: readonly Counted[]; changedAt: number | undefined }>();
   readonly #byOrder = new Map<string, Counted>();
   /** In order but for the newest, and may still have items that are gone. */
   #listed: Counted[] = [];
@@ -131,7 +137,7 @@ export class Answer {
     this.#sortedBy = sortedBy;
     this.#listed = this.#listed
       .filter(({ rows }) => rows > 0)
-      .sort((a, b) => (a.item.order < b.item.order ? -1 : 1));
+      .sort((a, b) => compareText(a.item.order, b.item.order));
     return (this.#reply = withHeaders(
       this.query.reply(this.#listed.map(({ item }) => item)),
       "X-Consul-Index",
@@ -145,10 +151,13 @@ export class Answer {
 
   #render(row: Row, round: Round): void {
     const key = keyOf(row);
-    for (const counted of this.#byRow.get(key) ?? []) round.released.push(counted);
+    const before = this.#byRow.get(key);
+    for (const counted of before?.given ?? []) round.released.push(counted);
     const given = this.query.items(row).map((item) => this.#count(item, round));
+    const changedAt = given.length === 0 ? undefined : this.query.changedAt?.(row);
+    if (changedAt !== before?.changedAt) round.hasChanged = true;
     if (given.length === 0) this.#byRow.delete(key);
-    else this.#byRow.set(key, given);
+    else this.#byRow.set(key, { given, changedAt });
   }
 
   #count(item: Item, round: Round): Counted {

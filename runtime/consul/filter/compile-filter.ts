@@ -36,6 +36,8 @@ function compile(expression: Expression, fields: Fields, patterns: Patterns): Te
     : (item) => tests.some((test) => test(item));
 }
 
+const zeroValues = { string: "", number: 0, boolean: false };
+
 const isList = (shape: Shape): shape is readonly [Shape] => Array.isArray(shape);
 
 /** The test of a value that the first `depth` names of the selector lead to. */
@@ -61,7 +63,7 @@ function select(match: Match, depth: number, shape: Shape, patterns: Patterns): 
   const ifMissing =
     "*" in fields
       ? (match.operator === "is empty") !== match.isNegated
-      : test(inner === "string" ? "" : []);
+      : test(typeof inner === "string" ? zeroValues[inner] : []);
   return (value) => {
     const object = value as Record<string, unknown>;
     return Object.hasOwn(object, name) ? test(object[name]) : ifMissing;

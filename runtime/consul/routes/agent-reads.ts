@@ -1,7 +1,8 @@
 /** The routes that describe this node: `agent/` and `status/`. They cannot block. */
+import { hash } from "node:crypto";
 import type { Catalog } from "../../catalog/catalog.ts";
-import type { OwnCheck, OwnInstance } from "../../catalog/own/registry.ts";
-import { type InstanceDefinition, type Status, worse } from "../../catalog/records.ts";
+import type { OwnCheck, OwnInstance } from "../../catalog/own/definitions.ts";
+import { type Status, worse } from "../../catalog/records.ts";
 import { may, requireRead } from "../../catalog/rights.ts";
 import { hostOf } from "../../config/listen-guard.ts";
 import { portOf } from "../../front/listener.ts";
@@ -18,6 +19,14 @@ const memberStatus = { alive: 1, suspect: 1, left: 3, down: 4 } as const;
 const probeStatus = { passing: 200, warning: 429, critical: 503 } as const;
 
 const json = (value: unknown, status = 200): Reply => jsonReply(JSON.stringify(value), status);
+
+const memberFields: Fields = {
+  Name: "string",
+  Addr: "string",
+  Port: "number",
+  Tags: { "*": "string" },
+  Status: "number",
+};
 
 function memberJson({ config, state }: Catalog, { name, addr, region, state: seen }: MemberInfo) {
   const id = state.nodes.get(name)?.record?.id ?? "";
@@ -37,10 +46,14 @@ function memberJson({ config, state }: Catalog, { name, addr, region, state: see
   };
 }
 
-function self({ catalog }: Call): Reply {
+/** Clients ask this for the datacenter and their node's name and address, whatever their rights. */
+function self({ catalog, principal }: Call): Reply {
   const { config, registry, state } = catalog;
   const { name, id, member, meta } = registry.self;
+  const seesNode = may(principal, "read", "catalog_nodes");
   const own = state.members.get(member ?? "");
+  const checks = may(principal, "read", "catalog_checks") ? registry.checks.size : 0;
+  const services = may(principal, "read", "catalog_instances") ? registry.instances.size : 0;
   const { datacenter } = config;
   return json({
     Config: {
@@ -56,25 +69,19 @@ function self({ catalog }: Call): Reply {
     Coord: {},
     Member: own === undefined ? {} : memberJson(catalog, own),
     Stats: {
-      agent: { checks: String(registry.checks.size), services: String(registry.instances.size) },
+      agent: { checks: String(checks), services: String(services) },
       build: { revision: "patina", version },
     },
-    Meta: meta,
+    Meta: seesNode ? meta : {},
   });
 }
 
-/** With the tags that others have written, where the instance allows that. */
-function current({ state, registry }: Catalog, { definition }: OwnInstance): InstanceDefinition {
-  const shown = state.nodes.get(registry.self.name)?.instances.get(definition.id);
-  return definition.tagOverride && shown ? { ...definition, tags: shown.tags } : definition;
-}
+const ownServiceJson = ({ registry }: Catalog, own: OwnInstance) =>
+  agentServiceJson(registry.rows.instanceRecord(own));
 
-function ownCheckJson({ registry }: Catalog, { definition, status, output }: OwnCheck) {
-  const { id, instance, name, notes, probe } = definition;
-  const node = registry.self.name;
-  const check = { node, id, instance, name, notes, status, output, type: probe.type };
-  const owner = registry.instances.get(instance)?.definition;
-  return checkJson({ ...check, createIndex: 0, modifyIndex: 0 }, owner);
+function ownCheckJson({ registry }: Catalog, own: OwnCheck) {
+  const owner = registry.instances.get(own.definition.instance)?.definition;
+  return checkJson({ ...registry.rows.checkRecord(own), createIndex: 0, modifyIndex: 0 }, owner);
 }
 
 async function byId<Own>(
@@ -111,7 +118,7 @@ function probe(call: Call, instances: readonly OwnInstance[], form: "one" | "lis
     const checks = [...(checksOf.get("") ?? []), ...(checksOf.get(own.definition.id) ?? [])];
     return {
       AggregatedStatus: worst(checks.map(({ status }) => status)),
-      Service: agentServiceJson(current(catalog, own)),
+      Service: ownServiceJson(catalog, own),
       Checks: checks.map((check) => ownCheckJson(catalog, check)),
     };
   });
@@ -128,11 +135,12 @@ const routes: readonly Omit<CallRoute, "method">[] = [
   {
     path: "agent/members",
     // All nodes are in one pool.
-    parameters: ["segment", "wan"],
+    parameters: ["segment", "wan", "filter"],
     call: ({ catalog, principal, parameters }) => {
       const isOurs = ["", "_all"].includes(parameters.get("segment") ?? "");
       const all = isOurs && may(principal, "read", "catalog_nodes") ? catalog.state.members : [];
-      return json([...all.values()].map((member) => memberJson(catalog, member)));
+      const matches = compileFilter(parameters.get("filter") ?? "", memberFields);
+      return json([...all.values()].map((member) => memberJson(catalog, member)).filter(matches));
     },
   },
   {
@@ -141,7 +149,7 @@ const routes: readonly Omit<CallRoute, "method">[] = [
     call: (call) => {
       const { catalog, principal } = call;
       const all = may(principal, "read", "catalog_instances") ? catalog.registry.instances : [];
-      return byId(call, all, serviceFields, (own) => agentServiceJson(current(catalog, own)));
+      return byId(call, all, serviceFields, (own) => ownServiceJson(catalog, own));
     },
   },
   {
@@ -161,8 +169,8 @@ const routes: readonly Omit<CallRoute, "method">[] = [
     call: (call) => {
       requireRead(call.principal, "catalog_instances");
       const own = ownInstance(call);
-      const shown = agentServiceJson(current(call.catalog, own));
-      return json({ ...shown, ContentHash: own.registration });
+      const shown = ownServiceJson(call.catalog, own);
+      return json({ ...shown, ContentHash: hash("sha256", JSON.stringify(shown)).slice(0, 16) });
     },
   },
   {

@@ -101,8 +101,7 @@ export const agentWrites = changes.map(
     ...route,
     method: "PUT",
     call: async (call) => {
-      change(call);
-      await call.catalog.settled();
+      await call.catalog.change(() => change(call));
       return done;
     },
   }),

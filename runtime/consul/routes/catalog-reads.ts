@@ -87,6 +87,14 @@ function ofAll({ catalog: { state } }: Asked): Scope {
   return { topics: ["nodes", "instances"], rows: () => rowsOf(state, [...state.nodes.keys()]) };
 }
 
+/** An instance without an address has its node's, so the node's changes count too. */
+function changedAt({ catalog: { state } }: Asked): (row: Row) => number {
+  return ([node, id]) => {
+    const entry = state.nodes.get(node);
+    return Math.max(entry?.record?.modifyIndex ?? 0, entry?.instances.get(id)?.modifyIndex ?? 0);
+  };
+}
+
 function instances(
   asked: Asked,
   fields: Fields,
@@ -114,6 +122,7 @@ function checks(asked: Asked, scope: Scope, isWanted: (check: CheckJson) => bool
   const [hasMeta, matches] = [nodeTest(asked), filterOf(asked, shapes.checkFields)];
   return {
     ...scope,
+    changedAt: changedAt(asked),
     ...asList(asked),
     items: ([node, id]) => {
       const entry = asked.catalog.state.nodes.get(node);
@@ -128,13 +137,14 @@ function checks(asked: Asked, scope: Scope, isWanted: (check: CheckJson) => bool
   };
 }
 
-/** An item for each name and for each of its tags, so that another instance with the same tags changes nothing. */
+/** An item for each name and for each of its tags. */
 function services(asked: Asked): Query {
   const [find, matches] = [listingOf(asked), filterOf(asked, shapes.flatFields)];
   const hasFilter = asked.parameters.has("filter");
   const { datacenter } = asked.catalog.config;
   return {
     ...ofAll(asked),
+    changedAt: changedAt(asked),
     items: (row) => {
       const listed = find(row);
       if (listed === null || (hasFilter && !matches(shapes.flatJson(listed, datacenter))))
@@ -231,12 +241,19 @@ export const catalogReads: readonly QueryRoute[] = [
     query: (asked) =>
       checks(asked, ofAll(asked), ({ Status }) => asked.name === "any" || Status === asked.name),
   },
-  { ...catalog, path: "catalog/services", parameters: ["filter", "node-meta"], query: services },
+  {
+    ...catalog,
+    path: "catalog/services",
+    parameters: ["filter", "node-meta"],
+    ignores: ["tag", "passing"],
+    query: services,
+  },
   {
     ...catalog,
     path: "catalog/service/",
     needs: "service name",
     parameters: [...ofList, "tag"],
+    ignores: ["passing"],
     query: (asked) => instances(asked, shapes.flatFields, shapes.flatJson),
   },
   { ...catalog, path: "catalog/nodes", reads: ["catalog_nodes"], parameters: ofList, query: nodes },

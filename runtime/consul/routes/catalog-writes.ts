@@ -36,7 +36,11 @@ function stringsOf(fields: Fields, name: string): Meta {
 }
 
 /** Null if the node's row stays as it is. A Patina node writes its own. */
-function nodeRecord({ state }: Catalog, name: string, fields: Fields): NodeRecord | null {
+function nodeRecord(
+  { catalog: { state }, principal }: Call,
+  name: string,
+  fields: Fields,
+): NodeRecord | null {
   const before = state.nodes.get(name)?.record;
   const node = {
     name,
@@ -49,6 +53,7 @@ function nodeRecord({ state }: Catalog, name: string, fields: Fields): NodeRecor
   };
   const skips = fields.flag("skip_node_update");
   if (before && (skips || before.member !== null)) return null;
+  requireWrite(principal, "catalog_nodes");
   const folded = name.toLowerCase();
   for (const { record } of before ? [] : state.nodes.values()) {
     if (record?.name.length === name.length && record.name.toLowerCase() === folded)
@@ -101,16 +106,16 @@ function checkRecord(
 async function register(call: Call): Promise<Reply> {
   const { catalog, principal } = call;
   const { fields, node } = requestOf(call);
-  const record = nodeRecord(catalog, node, fields);
-  const instances = fields.objects("service").map((one) => instanceRecord(catalog, node, one));
-  const checks = [...fields.objects("check"), ...fields.objects("checks", "check")].map((one) =>
-    checkRecord(catalog, node, one, instances),
-  );
+  const givenInstances = fields.objects("service");
+  const givenChecks = [...fields.objects("check"), ...fields.objects("checks", "check")];
+  // Rights come first, since the other errors tell what the catalogue holds.
+  if (givenInstances.length > 0) requireWrite(principal, "catalog_instances");
+  if (givenChecks.length > 0) requireWrite(principal, "catalog_checks");
+  if (givenInstances.length + givenChecks.length === 0) requireWrite(principal, "catalog_nodes");
+  const record = nodeRecord(call, node, fields);
+  const instances = givenInstances.map((one) => instanceRecord(catalog, node, one));
+  const checks = givenChecks.map((one) => checkRecord(catalog, node, one, instances));
   finish(fields, "write_request", "locality");
-  if (record !== null || instances.length + checks.length === 0)
-    requireWrite(principal, "catalog_nodes");
-  if (instances.length > 0) requireWrite(principal, "catalog_instances");
-  if (checks.length > 0) requireWrite(principal, "catalog_checks");
   const puts = [
     ...(record === null ? [] : [statements.putNode(record)]),
     ...instances.map(statements.putInstance),
@@ -121,6 +126,12 @@ async function register(call: Call): Promise<Reply> {
 }
 
 async function deregister(call: Call): Promise<Reply> {
+  await call.catalog.write(await call.catalog.change(() => remove(call)));
+  return succeeded;
+}
+
+/** Deregisters what is this node's own. @returns the statements that remove the rest */
+function remove(call: Call): Statement[] {
   const { catalog, principal } = call;
   const { fields, node } = requestOf(call);
   const [instance, check] = [fields.text("service_id"), fields.text("check_id")];
@@ -145,9 +156,7 @@ async function deregister(call: Call): Promise<Reply> {
     removal = statements.removeNode(node);
     if (isOwn) removal.push(statements.putNode(registry.self));
   }
-  await catalog.settled();
-  await catalog.write(removal);
-  return succeeded;
+  return removal;
 }
 
 /** Leaves no removals: a node that was only cut off enters its instances again, as in Consul. */

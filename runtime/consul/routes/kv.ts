@@ -27,6 +27,21 @@ function requireKey(name: string): void {
   if (name === "") throw new Refusal(400, "missing key name");
 }
 
+/**
+ * Scripts that join a prefix and a key get a slash too many. Consul redirects them, which loses a PUT in many clients;
+ * here the clean key is used at once. Keys that are stored with such slashes stay within reach.
+ */
+function cleanKey(asked: Asked): string {
+  const { name, catalog } = asked;
+  const { state, reader } = catalog;
+  const clean = name.replaceAll(/(?<=^|\/)\/+/g, "");
+  if (clean === name) return name;
+  const isStored = isOneKey(asked)
+    ? state.keys.has(name)
+    : reader.snapshot(() => reader.all(`${keysWithPrefix} LIMIT 1`, name, name)).length > 0;
+  return isStored ? name : clean;
+}
+
 function oneKey({ catalog: { state }, name, parameters }: Asked): Query {
   requireKey(name);
   return {
@@ -54,6 +69,7 @@ function underPrefix({ catalog: { state, reader }, name: prefix, parameters }: A
       reader
         .snapshot(() => reader.all<{ key: string }>(keysWithPrefix, prefix, prefix))
         .map(({ key }) => [key, ""]),
+    changedAt: ([key]) => state.keys.get(key)?.modifyIndex,
     items: ([key]) => {
       const record = state.keys.get(key);
       if (record === undefined) return [];
@@ -79,15 +95,17 @@ export const kvRoutes: readonly Route[] = [
     parameters: ["recurse", "keys", "separator", "raw"],
     reads: ["catalog_keys"],
     isRefused: isOneKey,
+    resolve: cleanKey,
     query: (asked) => (isOneKey(asked) ? oneKey(asked) : underPrefix(asked)),
   },
   {
     method: "PUT",
     path: "kv/",
-    needs: "key name",
+    resolve: cleanKey,
     parameters: ["flags"],
     call: async ({ catalog, principal, name: key, parameters, body: value }) => {
       requireWrite(principal, "catalog_keys");
+      requireKey(key);
       if (Buffer.byteLength(key) > maxKeyBytes)
         throw new Refusal(400, `the key is longer than ${maxKeyBytes} bytes`);
       await catalog.write([putKey({ key, value, flags: flagsOf(parameters.get("flags") ?? "0") })]);
@@ -98,9 +116,14 @@ export const kvRoutes: readonly Route[] = [
     method: "DELETE",
     path: "kv/",
     parameters: ["recurse"],
-    call: async ({ catalog, principal, name, parameters }) => {
+    call: async (call) => {
+      const { catalog, principal, parameters } = call;
       requireWrite(principal, "catalog_keys");
+      const name = cleanKey(call);
       if (!parameters.has("recurse")) requireKey(name);
+      // An empty variable in a script must not widen what is deleted.
+      else if (name !== call.name)
+        throw new Refusal(400, "the prefix has a slash too many; nothing was deleted");
       await catalog.write([parameters.has("recurse") ? removeKeys(name) : removeKey(name)]);
       return succeeded;
     },

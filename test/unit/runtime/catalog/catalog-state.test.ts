@@ -1,5 +1,5 @@
 import fc from "fast-check";
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { deep } from "../../../depth.ts";
 import { member, smallCatalog } from "../../../support/small-catalog.ts";
 
@@ -89,4 +89,29 @@ test("JSON that is not a list of tags or a table of strings is left out of the a
   await expect(sql("UPDATE catalog_instances SET tags = '{}'")).rejects.toThrow(
     "CHECK constraint failed",
   );
+});
+
+test("JSON5 is read, and an instance with an impossible port is skipped and named", async () => {
+  const { catalog, sql, log } = await smallCatalog();
+  const warn = vi.spyOn(log, "warn");
+  await sql(
+    "INSERT INTO catalog_instances (node, id, service, tags, port) VALUES ('n0', 'a', 'web', ?, 80), ('n0', 'b', 'web', '[]', 65616)",
+    "['v1',]",
+  );
+  expect(catalog.state.listed("web")).toMatchObject([{ instance: { id: "a", tags: ["v1"] } }]);
+  expect(warn).toHaveBeenCalledWith(
+    expect.objectContaining({ id: "b" }),
+    expect.stringContaining("port"),
+  );
+});
+
+test("a node undoes what SQL writes to catalog_members", async () => {
+  const { sql, rows } = await smallCatalog();
+  for (const change of [
+    "DELETE FROM catalog_members",
+    "UPDATE catalog_members SET addr = 'x', name = 'x'",
+  ]) {
+    await sql(change);
+    await expect.poll(() => rows("SELECT name FROM catalog_members")).toEqual([{ name: "n0" }]);
+  }
 });

@@ -8,9 +8,9 @@ import { CatalogState } from "../../../../runtime/catalog/state/catalog-state.ts
 
 /** One instance with this check, on a fake clock. Probes return `target.status`. */
 function running(check: object) {
-  vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout", "performance"] });
+  vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout", "performance", "Date"] });
   const log = pino({ level: "silent" });
-  const target = { status: "passing" as Status, writes: 0 };
+  const target = { status: "passing" as Status, writes: 0, delayMs: 0 };
   const transact = async () =>
     ({ type: "committed", version: ++target.writes, results: [], seconds: 0 }) as const;
   const self = {
@@ -25,19 +25,24 @@ function running(check: object) {
   const registry = new Registry({ self, node: { transact }, state: new CatalogState(1), log });
   const runner = new CheckRunner(
     registry,
-    async () => ({ status: target.status, output: String(performance.now()) }),
+    async () => {
+      if (target.delayMs > 0) await new Promise((resolve) => setTimeout(resolve, target.delayMs));
+      return { status: target.status, output: String(performance.now()) };
+    },
     log,
   );
   onTestFinished(() => {
     runner.close();
     vi.useRealTimers();
   });
-  registry.register(parseService({ name: "web", check: { id: "c", ...check } }), "api");
+  const register = () =>
+    registry.register(parseService({ name: "web", check: { id: "c", ...check } }), "api");
+  register();
   const after = async (ms: number) => {
     await vi.advanceTimersByTimeAsync(ms);
     return registry.checks.get("c")?.status;
   };
-  return { runner, registry, target, after };
+  return { runner, registry, register, target, after };
 }
 
 test("thresholds count results in a row, and output alone is not written", async () => {
@@ -85,7 +90,7 @@ test("a check that flaps is written a bounded number of times, and its last resu
     runner.heartbeat("c", "passing", "");
     await after(5);
   }
-  expect(target.writes).toBeLessThan(30);
+  expect(target.writes).toBeLessThan(40);
   expect(await after(5000)).toBe("passing");
 });
 
@@ -95,3 +100,51 @@ test("a check that fails from the start is written once more, with the reason", 
   await after(60_000);
   expect(target.writes).toBe(2);
 });
+
+test("registering the same again starts the TTL and the time until removal anew", async () => {
+  const { register, after } = running({
+    ttl: "10s",
+    status: "passing",
+    deregister_critical_service_after: "1m",
+  });
+  await after(9000);
+  register();
+  expect([await after(9999), await after(1)]).toEqual(["passing", "critical"]);
+  await after(50_000);
+  register();
+  expect([await after(59_999), await after(1)]).toEqual(["critical", undefined]);
+});
+
+test("registering the same again and again does not keep a check from failing", async () => {
+  const { register, target, after } = running({
+    tcp: "h:1",
+    interval: "10s",
+    status: "passing",
+    failures_before_critical: 3,
+  });
+  target.status = "critical";
+  for (let i = 0; i < 30; i++) await after(1000).then(register);
+  expect(await after(0)).toBe("critical");
+});
+
+test.for([
+  ["passing", 0, "passing"],
+  ["critical", 0, "critical"],
+  ["passing", 5000, "critical"],
+] as const)(
+  "after a start, a probe that says %s in %i ms leaves the check %s",
+  async ([status, delayMs, atStart]) => {
+    const thresholds = { success_before_passing: 3, failures_before_critical: 3 };
+    const { runner, target, after } = running({
+      tcp: "h:1",
+      interval: "1h",
+      status: "passing",
+      ...thresholds,
+    });
+    Object.assign(target, { status, delayMs });
+    const started = runner.start();
+    expect(await after(1000)).toBe(atStart);
+    await started;
+    expect(await after(5000)).toBe(status);
+  },
+);

@@ -1,7 +1,7 @@
 import { writeFileSync } from "node:fs";
 import { afterEach, expect, onTestFinished, test, vi } from "vitest";
 import { Catalog } from "../../../../runtime/catalog/catalog.ts";
-import { dropNode, reapNode } from "../../../../runtime/catalog/statements.ts";
+import { dropInstance, dropNode, reapNode } from "../../../../runtime/catalog/statements.ts";
 import { temporaryFolder } from "../../../support/patina-process.ts";
 import {
   instance,
@@ -159,4 +159,14 @@ test("a joining node does not take a name whose row is merged but not reported y
   await catalog.settled();
   catalog.close();
   expect(catalog.failure).toContain("in use by the member at twin:8787");
+});
+
+test("CA03: a removal does not take an instance that registered again before it arrived", async () => {
+  const { catalog, rows } = await withWeb();
+  const seen = rows("SELECT registration FROM catalog_registrations");
+  await catalog.change(() => catalog.registry.register(web, "api"));
+  const sql = "INSERT INTO catalog_removals VALUES ('n0', ?)";
+  const removals = seen.map(({ registration }) => ({ sql, parameters: [registration as string] }));
+  await catalog.write([...dropInstance("n0", "web1"), ...removals]);
+  await expect.poll(() => listed(catalog)).toEqual(["n0/web1:80 alive"]);
 });

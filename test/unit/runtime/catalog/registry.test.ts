@@ -4,13 +4,13 @@ import { instance, smallCatalog, smallSelf, ttlCheck } from "../../../support/sm
 
 const web = { instances: [instance("web-1")], checks: [ttlCheck("beat", "web-1")] };
 
-test("registering the same again, or a result with the same status, writes nothing", async () => {
+test("reloading the same file, or a result with the same status, writes nothing", async () => {
   const { catalog, node } = await smallCatalog();
-  catalog.registry.register(web, "api");
+  catalog.registry.registerFiles(web);
   catalog.registry.setStatus("beat", "passing", "first");
   await catalog.settled();
   const before = node.transactions;
-  catalog.registry.register(web, "api");
+  catalog.registry.registerFiles(web);
   catalog.registry.setStatus("beat", "passing", "second");
   await catalog.settled();
   expect(node.transactions).toBe(before);

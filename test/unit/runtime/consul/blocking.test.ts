@@ -54,7 +54,7 @@ test("names and keys can be watched before they exist", async () => {
   expect(index).toBe(json[0].ModifyIndex);
 });
 
-test("after any changes, a kept answer equals a new one, and its index rose only if it changed", async () => {
+test("after any changes, a kept answer equals a new one, and its index rose if it changed", async () => {
   const { get, put, send, sql } = await smallConsul();
   const paths = [
     "health/service/a?passing&tag=x",
@@ -83,7 +83,10 @@ test("after any changes, a kept answer equals a new one, and its index rose only
     else await send(kind === 7 ? "DELETE" : "PUT", `kv/${Node}/${ID}`, kind === 7 ? undefined : c);
     for (const [k, path] of paths.entries()) {
       const [before, now] = [last[k]!, await get(path)];
-      expect(Math.sign(now.index - before.index), path).toBe(Number(now.text !== before.text));
+      const rise = Math.sign(now.index - before.index);
+      const sumsUp = /checks|state|health\/node|services|keys/.test(path);
+      if (now.text !== before.text) expect(rise, path).toBe(1);
+      else expect(rise, path).toBeOneOf(sumsUp ? [0, 1] : [0]);
       last[k] = now;
       if (i % 10 !== 0) continue;
       // A parameter that changes nothing but makes it another query.
@@ -174,3 +177,26 @@ test("answers are forgotten past the limit, except those that a request waits fo
     for (let i = 0; i < 1000; i++) answers.wait(answers.find(String(i), query), waiter());
   }).toThrow("too much memory");
 });
+
+test.for(["catalog/services", "health/state/any"])(
+  "the index of %s has at most 14 digits, and rises when an instance comes, moves or goes",
+  async (path) => {
+    const { get, put } = await smallConsul();
+    const register = (ID: string, Port: number) => () =>
+      put("agent/service/register", { Name: "web", ID, Port, Check: { TTL: "1h" } });
+    const rises = [];
+    for (const change of [
+      register("a", 1),
+      register("b", 1),
+      register("b", 1),
+      register("b", 2),
+      () => put("agent/service/deregister/a"),
+    ]) {
+      const { index } = await get(path);
+      expect(index).toBeLessThan(1e14);
+      await change();
+      rises.push((await get(path)).index > index);
+    }
+    expect(rises).toEqual([true, true, false, true, true]);
+  },
+);

@@ -222,3 +222,78 @@ test("catalog/register takes a service with the empty structs that Go's client a
   expect((await put("catalog/register", body)).text).toMatch(/^true/);
   expect(idsOf(await get("health/service/web"))).toEqual(["1", "2"]);
 });
+
+test("with EnableTagOverride, others' tags stay until the owner registers again", async () => {
+  const { get, put, sql } = await smallConsul();
+  const register = (tag: string) =>
+    put("agent/service/register", { Name: "pg", Tags: [tag], EnableTagOverride: true });
+  const tags = async () =>
+    [(await get("catalog/services")).json.pg, (await get("agent/service/pg")).json.Tags].flat();
+  await register("primary");
+  await sql(`UPDATE catalog_instances SET tags = '["theirs"]', port = 1`);
+  await expect.poll(async () => (await get("catalog/service/pg")).json[0].ServicePort).toBe(0);
+  expect(await tags()).toEqual(["theirs", "theirs"]);
+  await register("replica");
+  expect(await tags()).toEqual(["replica", "replica"]);
+});
+
+test("a node that has not caught up answers only for its own agent", async () => {
+  const { get, put, send, node } = await smallConsul();
+  node.unready = "joining";
+  for (const line of [
+    "GET health/service/web?stale",
+    "GET kv/k",
+    "DELETE kv/k",
+    "GET status/leader",
+  ])
+    expect(await send(...(line.split(" ") as [string, string]))).toMatchObject({
+      status: 500,
+      text: "not ready: joining",
+    });
+  expect((await put("agent/service/register", { Name: "web" })).status).toBe(200);
+  Object.assign(node, { unready: "the disk is full", hasCaughtUp: true });
+  expect(idsOf(await get("health/service/web"))).toEqual(["web"]);
+});
+
+test("a slash too many names the same key, unless a key is stored with it", async () => {
+  const { get, put, send, sql } = await smallConsul();
+  await put("kv//app//url", "v");
+  await sql("INSERT INTO catalog_keys (key, value) VALUES ('old//k', 'v')");
+  for (const path of ["kv/app/url", "kv/app///url", "/kv/%2Fapp/url", "kv/old//k"])
+    expect((await get(`${path}?raw`)).text, path).toBe("v");
+  expect((await get("kv//app/?keys")).json).toEqual(["app/url"]);
+  for (const path of ["kv//", "kv/app//", "kv"])
+    expect((await send("DELETE", `${path}?recurse`)).status, path).toBeGreaterThanOrEqual(400);
+  expect((await put("kv//", "v")).status).toBe(400);
+  expect((await get("kv?keys")).json).toEqual(["app/url", "old//k"]);
+  await send("DELETE", "kv/old//?recurse");
+  await send("DELETE", "kv/app//url");
+  expect((await get("kv?keys")).json).toEqual([]);
+});
+
+test("parameters and selectors that change nothing here are accepted", async () => {
+  const { get, enter } = await smallConsul();
+  await enter("a", "1", {}, "critical");
+  for (const path of [
+    "catalog/service/web?passing&_=1&ns=default&partition=default&merge-central-config",
+    "health/service/web?filter=Service.Connect.Native==false",
+    "agent/members?filter=Name==n0",
+  ])
+    expect((await get(path)).json, path).toHaveLength(1);
+  expect((await get("catalog/services?tag=none")).json).toEqual({ web: [] });
+});
+
+test("a token without rights learns nothing from agent/self or from the errors of catalog/register", async () => {
+  const { get, put, catalog, setTokens } = await smallConsul();
+  Object.assign(catalog.registry.self, { meta: { rack: "r1" } });
+  setTokens(token("none", []), token("reader", ["*"]));
+  expect((await get("agent/self?token=reader")).json.Meta).toEqual({ rack: "r1" });
+  expect((await get("agent/self?token=none")).text).not.toContain("rack");
+  for (const more of [{}, { Check: { Name: "c", ServiceID: "x" } }]) {
+    const ask = async (Node: string) =>
+      (await put("catalog/register?token=none", { Node, ...more })).text;
+    expect([...new Set(await Promise.all(["n0", "N0", "other"].map(ask)))]).toEqual([
+      expect.stringContaining("Permission denied"),
+    ]);
+  }
+});

@@ -1,0 +1,75 @@
+/** Keeps the local table `catalog_members` equal to the members in memory, for the view `catalog_health`. */
+import type { Logger } from "../../observe/logger.ts";
+import type { MemberInfo, NodeService, Statement } from "../../service/node-service.ts";
+import { WriteBehind } from "../write-behind.ts";
+import type { TableReader } from "./table-reader.ts";
+
+const tables = new Set(["catalog_members"]);
+/** In place of an address: the table may have members of the last run, or what SQL wrote. */
+const anyRow = "*";
+/** The node's own writes are reported too, so comparing at once would read the table for each of them. */
+const compareAfterMs = 1000;
+
+export class MembersTable {
+  readonly #members: ReadonlyMap<string, MemberInfo>;
+  readonly #reader: TableReader;
+  readonly #writes: WriteBehind;
+  readonly #unsubscribe: () => void;
+  #timer: NodeJS.Timeout | undefined;
+
+  constructor(
+    node: Pick<NodeService, "transact" | "onChange">,
+    reader: TableReader,
+    members: ReadonlyMap<string, MemberInfo>,
+    log: Logger,
+  ) {
+    this.#members = members;
+    this.#reader = reader;
+    this.#writes = new WriteBehind(node, log, {
+      statements: (addrs) =>
+        (addrs.includes(anyRow) ? this.#differing() : addrs).map((addr) => this.#statement(addr)),
+    });
+    const compare = (): void => {
+      this.#timer = undefined;
+      this.mark(anyRow);
+    };
+    compare();
+    this.#unsubscribe = node.onChange(
+      (changes) => {
+        if (changes?.some(({ table }) => tables.has(table)) !== false)
+          this.#timer ??= setTimeout(compare, compareAfterMs);
+      },
+      { tables },
+    );
+  }
+
+  mark(addr: string): void {
+    this.#writes.mark(addr);
+  }
+
+  close(): void {
+    this.#unsubscribe();
+    clearTimeout(this.#timer);
+    this.#writes.close();
+  }
+
+  #differing(): string[] {
+    const sql = "SELECT addr, name, state FROM catalog_members";
+    const rows = this.#reader.snapshot(() => this.#reader.all<MemberInfo>(sql));
+    const addrs = new Set(this.#members.keys());
+    for (const { addr, name, state } of rows) {
+      const member = this.#members.get(addr);
+      if (member?.name === name && member.state === state) addrs.delete(addr);
+      else addrs.add(addr);
+    }
+    return [...addrs];
+  }
+
+  #statement(addr: string): Statement {
+    const member = this.#members.get(addr);
+    if (member === undefined)
+      return { sql: "DELETE FROM catalog_members WHERE addr = ?", parameters: [addr] };
+    const sql = "REPLACE INTO catalog_members (addr, name, state) VALUES (?, ?, ?)";
+    return { sql, parameters: [addr, member.name, member.state] };
+  }
+}
