@@ -1,9 +1,13 @@
 /**
  * Batches versions under load. Waking a node for a packet, a signature and a transaction costs many times what one more
- * version in them does, and every node pays it. Each node sees all versions, so it knows the cluster's rate. When that
- * is high, it forwards and stores new versions at most once in `batchMs`. Every node does so, not only authors: in a
- * large fleet the rate is high although each author seldom writes. A version that follows a pause never waits.
+ * version in them does, and every node pays it. So a node has a budget: about one batch in `batchMs`. A version that
+ * follows a pause never waits.
+ *
+ * If every node kept its own time, a version would wait at every hop. Instead versions climb quickly to the root of the
+ * tree (`trunk.ts`), and only the root waits a whole interval. Every other node forwards and stores what it holds when
+ * its parent's batch arrives. Its own timer is the fallback, so a wrong or dead parent only causes delay.
  */
+import type { Address } from "../base/ids.ts";
 import type { Effect, Now } from "../node/event.ts";
 import type { IdSource } from "../node/ids.ts";
 import { TimerSlot } from "../node/timer-slot.ts";
@@ -12,15 +16,16 @@ import type { Recent } from "./recent.ts";
 
 /** The rate is averaged over about this long. */
 const rateWindowMs = 500;
-/**
- * Batching begins when all members together apply this many versions a second, which takes most of a core. So a small
- * cluster keeps its short delay up to a higher rate than a fleet.
- */
-const busyAppliesPerSec = 750;
-/** On a machine without a spare core, as when a whole cluster shares one, own commits wait this many intervals. */
+/** On a machine without a spare core, as when a whole cluster shares one, the interval is this many times as long. */
 const busyIntervals = 3;
+/** Only commits report how busy the machine is, so the last report counts for this long. */
+const busyForMs = 5000;
 /** A batch of this size leaves at once: it gains nothing by growing. */
 export const maxBatchBytes = 64 * 1024;
+/** Batches go to the parent at this part of the interval. More often would wake the root for nearly every version. */
+const upPart = 1 / 2;
+/** A node waits for its parent's next batch until this many intervals after the last. */
+const patienceIntervals = 2;
 /** A peer's batch may be early by this part of the interval. Otherwise jitter would make it wait again at every hop. */
 const earlyPart = 1 / 4;
 /** The rest of a peer's batch, or of a group commit, arrives within this time of its first version. */
@@ -30,28 +35,83 @@ const hurryMs = 10;
 
 export type BatchDelay = Pick<Batching, "delayMs" | "delayedVersions">;
 
+/** The pushes that wait to go in one direction of the tree. */
+class Batch {
+  readonly timer: TimerSlot;
+  pushes: Effect[] = [];
+  bytes = 0;
+  releasedMs = -Infinity;
+  /** The sender whose message last released the batch (null: this node), and when. */
+  #releasedBy: { readonly from: Address | null; readonly atMs: number } | null = null;
+
+  constructor(ids: IdSource) {
+    this.timer = new TimerSlot(ids);
+  }
+
+  /** Whether the message belongs with the one that released the batch. */
+  isRest({ parent: from, atMs }: Recent): boolean {
+    return this.#releasedBy?.from === from && atMs < this.#releasedBy.atMs + restMs;
+  }
+
+  /** When the budget allows the message to leave. */
+  dueMs({ parent: from, atMs }: Recent, intervalMs: number): number {
+    const dueMs = this.releasedMs + intervalMs;
+    return from !== null && dueMs - atMs <= intervalMs * earlyPart ? atMs : dueMs;
+  }
+
+  /** Call after adding the pushes of `message`. They leave by `dueMs`. */
+  leaveBy(dueMs: number, message: Recent, out: Effect[]): void {
+    const { parent: from, atMs } = message;
+    this.bytes += message.bytes.length;
+    if (this.isRest(message)) this.release(this.releasedMs, out);
+    else if (dueMs <= atMs || this.bytes >= maxBatchBytes) {
+      this.release(atMs, out);
+      this.#releasedBy = { from, atMs };
+    } else if (!this.timer.armed) this.timer.arm(atMs, dueMs - atMs, out);
+  }
+
+  release(monoMs: number, out: Effect[]): void {
+    this.releasedMs = monoMs;
+    this.bytes = 0;
+    this.timer.disarm();
+    if (this.pushes.length === 0) return;
+    for (const push of this.pushes) out.push(push);
+    this.pushes = [];
+  }
+}
+
 export class Batching {
-  /** How busy this node's machine is, from 0 to 1. */
-  busy = 0;
   readonly #batchMs: number;
   readonly #peers: Peers;
-  readonly #timer: TimerSlot;
+  /** Pushes to the parent, and copies that go ahead of the tree. */
+  readonly #up: Batch;
+  /** All other pushes. Received versions are stored when these leave. */
+  readonly #down: Batch;
   #perSec = 0;
   #countedMs = 0;
-  #releasedMs = -Infinity;
-  #passUntilMs = -Infinity;
-  #pushes: Effect[] = [];
-  #bytes = 0;
+  #busy = 0;
+  #busyUntilMs = 0;
+  #hurryUntilMs = -Infinity;
+  /** When a batch of the parent last passed, and from when the next may. */
+  #followedMs = -Infinity;
+  #followFromMs = -Infinity;
 
   constructor(batchMs: number, peers: Peers, ids: IdSource) {
     this.#batchMs = batchMs;
     this.#peers = peers;
-    this.#timer = new TimerSlot(ids);
+    this.#up = new Batch(ids);
+    this.#down = new Batch(ids);
   }
 
-  /** Whether any chunks wait for their batch to leave. */
+  /** Whether received chunks wait to be stored. */
   get isHolding(): boolean {
-    return this.#timer.armed;
+    return this.#down.timer.armed;
+  }
+
+  /** @param busy how busy this node's machine is, from 0 to 1 */
+  setBusy({ monoMs }: Now, busy: number): void {
+    this.#busy = busy;
+    this.#busyUntilMs = monoMs + busyForMs;
   }
 
   /**
@@ -59,9 +119,10 @@ export class Batching {
    * late version for a lost one must allow for that.
    */
   delayMs({ monoMs }: Now): number {
-    const load = this.#load(monoMs);
-    // A hop takes half an interval on average, and the longest paths have about 3 log2 n hops.
-    return load === 0 ? 0 : 1.5 * load * this.#batchMs * (32 - Math.clz32(this.#members));
+    const intervalMs = this.#intervalMs(monoMs);
+    if (intervalMs === 0) return 0;
+    // While parents are unknown a hop takes half an interval on average, and the longest paths have 3 log2 n hops.
+    return 1.5 * intervalMs * (32 - Math.clz32(this.#peers.aliveAddresses().length + 1));
   }
 
   /** About how many versions are on their way in that time. */
@@ -70,53 +131,68 @@ export class Batching {
   }
 
   /**
-   * Call for each new chunk, before it is spread. If it may leave, the waiting ones go first.
-   * @returns whether it must wait, in which case its pushes go to `hold`
+   * Call for each new chunk, after it was spread. Holds back those of its pushes that must wait.
+   * @param parent this node's parent in the tree; null if it has none
+   * @param first the index in `out` of the chunk's first effect
    */
-  waits({ monoMs }: Now, message: Recent, out: Effect[]): boolean {
-    const isOwn = message.parent === null;
-    if (message.index === 0) this.#count(monoMs);
-    if (monoMs < this.#passUntilMs) return false;
-    const intervalMs =
-      this.#batchMs * Math.max(this.#load(monoMs), isOwn ? this.busy * busyIntervals : 0);
-    const leftMs = this.#releasedMs + intervalMs - monoMs;
-    this.#bytes += message.bytes.length;
-    // A message that shapes the tree must not be delayed on its way.
-    const isEarly = isOwn ? leftMs > 0 : message.untimed && leftMs > intervalMs * earlyPart;
-    if (isEarly && this.#bytes < maxBatchBytes) {
-      if (!this.#timer.armed) this.#timer.arm(monoMs, leftMs, out);
-      return true;
+  add(message: Recent, parent: Address | null, first: number, out: Effect[]): void {
+    const { parent: from, atMs } = message;
+    const up = this.#up;
+    const down = this.#down;
+    if (message.index === 0) this.#count(atMs);
+    const intervalMs = this.#intervalFor(message);
+    if (intervalMs > 0 || up.timer.armed || down.timer.armed) this.#hold(parent, first, out);
+    if (intervalMs === 0) {
+      this.#releaseAll(atMs, out);
+      return;
     }
-    this.#release(monoMs, out);
-    this.#passUntilMs = monoMs + restMs;
-    return false;
+    const isOfParent = from !== null && from === parent;
+    if (up.pushes.length > 0 && !isOfParent) {
+      up.leaveBy(up.dueMs(message, intervalMs * upPart), message, out);
+    }
+    const fallbackMs = Math.max(
+      down.dueMs(message, intervalMs),
+      this.#followedMs + intervalMs * patienceIntervals,
+    );
+    const follows = isOfParent && !down.isRest(message) && this.#follows(atMs, intervalMs);
+    down.leaveBy(follows ? atMs : fallbackMs, message, out);
   }
 
-  /** Moves the pushes in `out`, from index `from` on, into the batch. */
-  hold(from: number, out: Effect[]): void {
-    let kept = from;
-    for (let i = from; i < out.length; i++) {
+  /** Releases the batches now, and lets the next versions pass: somebody waits for one that may be on its way. */
+  hurry({ monoMs }: Now, out: Effect[]): void {
+    this.#releaseAll(-Infinity, out);
+    this.#hurryUntilMs = monoMs + hurryMs;
+  }
+
+  timer({ monoMs }: Now, token: number, out: Effect[]): boolean {
+    if (this.#up.timer.take(token)) this.#up.release(monoMs, out);
+    else if (this.#down.timer.take(token)) this.#down.release(monoMs, out);
+    else return false;
+    return true;
+  }
+
+  /** A token bucket for the parent's batches, of two in an interval: the parent may not batch at all. */
+  #follows(monoMs: number, intervalMs: number): boolean {
+    if (monoMs < this.#followFromMs) return false;
+    this.#followFromMs = Math.max(this.#followFromMs + intervalMs / 2, monoMs);
+    this.#followedMs = monoMs;
+    return true;
+  }
+
+  /** Moves the pushes in `out`, from index `first` on, into their batches. */
+  #hold(parent: Address | null, first: number, out: Effect[]): void {
+    let kept = first;
+    for (let i = first; i < out.length; i++) {
       const effect = out[i] as Effect;
-      if (effect.type === "send" && effect.kind === "push") this.#pushes.push(effect);
-      else out[kept++] = effect;
+      if (effect.type !== "send" || effect.kind !== "push") out[kept++] = effect;
+      else (effect.to === parent || !effect.reliable ? this.#up : this.#down).pushes.push(effect);
     }
     out.length = kept;
   }
 
-  /** Releases the batch now, and lets the next versions pass: somebody waits for one that may be on its way. */
-  hurry({ monoMs }: Now, out: Effect[]): void {
-    this.#release(-Infinity, out);
-    this.#passUntilMs = monoMs + hurryMs;
-  }
-
-  timer({ monoMs }: Now, token: number, out: Effect[]): boolean {
-    if (!this.#timer.take(token)) return false;
-    this.#release(monoMs, out);
-    return true;
-  }
-
-  get #members(): number {
-    return this.#peers.aliveAddresses().length + 1;
+  #releaseAll(monoMs: number, out: Effect[]): void {
+    this.#up.release(monoMs, out);
+    this.#down.release(monoMs, out);
   }
 
   #count(monoMs: number): void {
@@ -124,27 +200,26 @@ export class Batching {
     this.#countedMs = monoMs;
   }
 
-  /** The cluster's versions a second. */
+  /** The cluster's versions a second, which each node knows because it sees them all. */
   #rate(monoMs: number): number {
     return this.#perSec * Math.max(0, 1 - (monoMs - this.#countedMs) / rateWindowMs);
   }
 
-  /** 0 up to the rate at which batching begins, rising to 1 at twice that rate. */
-  #load(monoMs: number): number {
-    const perSec = this.#rate(monoMs);
-    // Below one version an interval no batch would form, however many members there are.
-    const lonePerSec = 1000 / this.#batchMs;
-    if (perSec <= lonePerSec) return 0;
-    const fromPerSec = Math.max(lonePerSec, busyAppliesPerSec / this.#members);
-    return Math.min(1, Math.max(0, perSec / fromPerSec - 1));
+  #busyIntervalMs(monoMs: number): number {
+    return monoMs < this.#busyUntilMs ? this.#batchMs * this.#busy * busyIntervals : 0;
   }
 
-  #release(monoMs: number, out: Effect[]): void {
-    this.#releasedMs = monoMs;
-    this.#bytes = 0;
-    this.#timer.disarm();
-    if (this.#pushes.length === 0) return;
-    for (const push of this.#pushes) out.push(push);
-    this.#pushes = [];
+  /** 0 while single versions take less than half of the budget, rising to the whole interval when they take all. */
+  #intervalMs(monoMs: number): number {
+    const wholeMs = Math.max(this.#batchMs, this.#busyIntervalMs(monoMs));
+    const used = (this.#rate(monoMs) * wholeMs) / 1000;
+    return wholeMs * Math.min(1, Math.max(0, 2 * used - 1));
+  }
+
+  #intervalFor({ parent: from, atMs, untimed }: Recent): number {
+    if (atMs < this.#hurryUntilMs) return 0;
+    if (from === null) return Math.max(this.#intervalMs(atMs), this.#busyIntervalMs(atMs));
+    // A message that shapes the tree must not be delayed on its way.
+    return untimed ? this.#intervalMs(atMs) : 0;
   }
 }

@@ -262,12 +262,10 @@ export class Broadcast {
     };
     this.#recent.add(message);
     this.#overlay.expire(now.monoMs);
-    const waits = this.#batching.waits(now, message, out);
     const before = out.length;
     this.#spreading.spread(now, message, out);
-    if (!waits) return;
-    this.#batched++;
-    this.#batching.hold(before, out);
+    this.#batching.add(message, this.#spreading.parent ?? null, before, out);
+    if (this.#batching.isHolding) this.#batched++;
   }
 
   #reject(from: Address, why: string, out: Effect[]): void {

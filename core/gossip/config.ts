@@ -47,7 +47,7 @@ export interface GossipConfig {
 export const lanGossip: GossipConfig = {
   mode: "tree",
   bytesPerSec: 64 * 1024 * 1024,
-  batchMs: 40,
+  batchMs: 15,
   repeatDelayMs: 100,
   repeatFanout: 2,
   rings: 3,

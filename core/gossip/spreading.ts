@@ -32,6 +32,8 @@ export interface Spreading {
   gone(now: Now, peer: Address, out: Effect[]): void;
   /** Called when a message to `peer` was lost in transit. */
   unreachable(now: Now, peer: Address, out: Effect[]): void;
+  /** The neighbour towards the root of the tree, if there is one. */
+  readonly parent?: Address | null;
   /** The number of announced messages still awaited. */
   readonly missing: number;
 }

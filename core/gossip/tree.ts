@@ -63,6 +63,10 @@ export class Tree implements Spreading {
     return this.#missing.size;
   }
 
+  get parent(): Address | null {
+    return this.#trunk.parent;
+  }
+
   spread(now: Now, message: Recent, out: Effect[]): void {
     const { overlay, outbox, config } = this.#parts;
     this.#learn(now, message);

@@ -21,6 +21,11 @@ export class Trunk {
   #parent: Address | null = null;
   #misses = 0;
 
+  /** Null at the reference source, and until one of its messages has shown the way. */
+  get parent(): Address | null {
+    return this.#parent;
+  }
+
   /** Records the first arrival of a message of `source`, from `from` (null: this node's own). */
   fresh(monoMs: number, source: ActorId, from: Address | null): void {
     if (source !== this.#source && !this.#adopt(monoMs, source)) return;

@@ -111,7 +111,7 @@ export class ReplicationGroup {
   committed(now: Now, chunks: readonly Chunk[], busy: number, out: Effect[]): void {
     const { actor, version } = chunks[0] as Chunk;
     this.ledger.hold(actor, version, version);
-    this.#batching.busy = busy;
+    this.#batching.setBusy(now, busy);
     this.broadcast.committed(now, chunks, out);
     this.sync.committed(now, out);
     this.flush(out);

@@ -250,7 +250,7 @@ export const settings: Readonly<Record<string, Setting>> = {
     form: "number",
     schema: whole(0, 100),
     about:
-      "under load, versions are forwarded and stored together at this interval; 0: never; default: 40",
+      "under load, versions are forwarded and stored together at this interval; 0: never; default: 15",
   },
   "gossip.transport": {
     form: "text",

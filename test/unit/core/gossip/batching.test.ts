@@ -11,11 +11,14 @@ const batchMs = 20;
 const delayMs = 1;
 
 /** Records when each node stores each version. Sync never helps. */
-function watched(nodes: number, gossip = {}) {
+function watched(nodes: number, gossip = {}, ofFirst = {}) {
   const cluster = new Cluster({
     nodes,
     delayMs,
-    config: (config) => ({ ...config, gossip: { ...config.gossip, batchMs, ...gossip } }),
+    config: (config, n) => ({
+      ...config,
+      gossip: { ...config.gossip, batchMs, ...gossip, ...(n === 0 && ofFirst) },
+    }),
   });
   cluster.run(1000);
   cluster.loses = ({ effect }) => effect.plane === "sync";
@@ -46,8 +49,8 @@ function watched(nodes: number, gossip = {}) {
 
 describe("a quiet cluster", () => {
   test.each([
-    [3, 200],
-    [12, 50],
+    [3, 20],
+    [12, 20],
   ])("GO23: %i nodes at %i versions a second hold nothing back", (nodes, perSec) => {
     const { cluster, load, seen } = watched(nodes);
     const { cluster: never, load: same, seen: expected } = watched(nodes, { batchMs: 0 });
@@ -97,6 +100,45 @@ describe("under load", () => {
     expect(batched).toBeLessThan(single / 3);
   });
 
+  test.each([50, 100, 200, 400])(
+    "GO24: three nodes keep the budget at %i versions a second",
+    (perSec) => {
+      const { cluster, load } = watched(3);
+      load(perSec, 2000);
+      const since = cluster.sent.length;
+      load(perSec, 1000);
+      const batches = new Set(cluster.sentOf("push", since).map(({ atMs }) => atMs)).size;
+      expect(Math.abs(batches - 1000 / batchMs)).toBeLessThanOrEqual(1);
+    },
+  );
+
+  test("GO28: a version waits about one interval on its whole path through a deep tree", () => {
+    const { cluster, load, seen, reset } = watched(16, { rings: 1 });
+    load(125, 3000, 16);
+    reset();
+    load(125, 1000, 16);
+    cluster.run(1000);
+    // A ring has paths of up to 15 hops, and of about 6 on average.
+    const meanMs = seen.delays.reduce((sum, ms) => sum + ms) / seen.delays.length;
+    expect(meanMs).toBeLessThan(batchMs + 6 * delayMs);
+  });
+
+  test("GO28: a node keeps its budget below a parent that batches far less", () => {
+    const { load, seen, reset } = watched(2, {}, { batchMs: 4 });
+    load(250, 2000);
+    reset();
+    load(250, 1000);
+    expect(seen.transactions).toBeLessThanOrEqual(2.1 * (1000 / batchMs));
+  });
+
+  test("GO26: versions that wait in batches of the longest interval are not grafted", () => {
+    const { cluster, load } = watched(16, { batchMs: 100, ihaveDelayMs: 10 });
+    load(4, 8000, 16);
+    const since = cluster.sent.length;
+    load(100, 2000, 16);
+    expect(cluster.sentOf("graft", since).length).toBe(0);
+  });
+
   test("GO24: a saturated machine batches its own commits at any rate", () => {
     const { cluster } = watched(2);
     const { store } = cluster.node(0);
@@ -140,8 +182,15 @@ describe("under load", () => {
     }
   });
 
+  test("GO27: an unflagged push waits at no other node, however high the rate", () => {
+    const { cluster, load, seen } = watched(2, {}, { batchMs: 0 });
+    load(250, 1000);
+    cluster.run(100);
+    expect(new Set(seen.delays)).toEqual(new Set([delayMs]));
+  });
+
   test("GO26: sync does not fetch versions that wait in batches", () => {
-    const { cluster, load } = watched(8);
+    const { cluster, load } = watched(8, { batchMs: 100 });
     cluster.heal();
     load(2000, 2500, 8);
     expect(cluster.sentOf("syncSummary").length).toBeGreaterThan(0);
@@ -157,7 +206,7 @@ describe("under load", () => {
     expect(cluster.sentOf("push")).toHaveLength(1001);
   });
 
-  test("GO24: whatever the bursts, each version reaches every store once, and waits at most one interval a node", () => {
+  test("GO24: whatever the bursts, each version reaches every store once, and waits at most two intervals a node", () => {
     const plan = fc.record({
       nodes: fc.integer({ min: 2, max: 7 }),
       seed: fc.nat(),
@@ -175,9 +224,9 @@ describe("under load", () => {
           cluster.run(rng.below(100) === 0 ? rng.below(60) : 2 * meanGapMs * rng.unit());
           if (rng.below(100) === 0) cluster.handle(rng.below(nodes), { type: "hurry" });
         }
-        cluster.run(nodes * (batchMs + delayMs));
+        cluster.run(nodes * (2 * batchMs + delayMs));
         expect(seen.delays).toHaveLength(400 * (nodes - 1));
-        expect(Math.max(...seen.delays)).toBeLessThanOrEqual(nodes * (batchMs + delayMs));
+        expect(Math.max(...seen.delays)).toBeLessThanOrEqual(nodes * (2 * batchMs + delayMs));
       }),
       { numRuns: 10 },
     );

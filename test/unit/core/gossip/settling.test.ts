@@ -34,7 +34,7 @@ test("GO26: versions that wait in batches are not grafted, so the tree stays a t
     everyMs: 10,
     valueBytes: 10,
   });
-  expect(lastMs.p50).toBeGreaterThan(40);
+  expect(lastMs.p50).toBeGreaterThan(10);
   expect(copiesSettled).toBeLessThan(1.06);
   expect(byBroadcast).toBe(1);
 });
