@@ -1,4 +1,5 @@
 /** The tokens of SQL (sqlite.org/lang_expr.html, tokenize.c) as far as CREATE TABLE needs them. */
+import { closing, endOfQuoted } from "./sql-text.ts";
 
 export type Token =
   /** `name`: the unquoted text; `quote`: the quote character, "" for none. */
@@ -47,8 +48,6 @@ const number =
   /0[xX][0-9a-fA-F]+(?:_[0-9a-fA-F]+)*|(?:\d+(?:_\d+)*(?:\.(?:\d+(?:_\d+)*)?)?|\.\d+(?:_\d+)*)(?:[eE][+-]?\d+(?:_\d+)*)?/y;
 const blob = /[xX]'([0-9a-fA-F]*)'/y;
 const directive = "patina:";
-
-const closing = { '"': '"', "`": "`", "[": "]", "'": "'" } as const;
 
 /** @throws SchemaError */
 export function tokenize(sql: string): Token[] {
@@ -116,23 +115,13 @@ function match(pattern: RegExp, sql: string, at: number): RegExpExecArray | null
 }
 
 function quoted(sql: string, at: number, open: '"' | "`" | "[" | "'"): Token {
-  const close = closing[open];
-  let name = "";
-  let from = at + 1;
-  for (;;) {
-    const to = sql.indexOf(close, from);
-    if (to < 0) throw new SchemaError(`${open} is opened but never closed`, at);
-    name += sql.slice(from, to);
-    // A doubled quote stands for itself, but brackets have no escape.
-    if (open === "[" || sql.charAt(to + 1) !== close) {
-      const end = to + 1;
-      return open === "'"
-        ? { kind: "string", name, at, end }
-        : { kind: "name", name, quote: open, at, end };
-    }
-    name += close;
-    from = to + 2;
-  }
+  const close = closing.get(open) as string;
+  const end = endOfQuoted(sql, at, close) + 1;
+  if (end === 0) throw new SchemaError(`${open} is opened but never closed`, at);
+  const name = sql.slice(at + 1, end - 1).replaceAll(close + close, close);
+  return open === "'"
+    ? { kind: "string", name, at, end }
+    : { kind: "name", name, quote: open, at, end };
 }
 
 function blobToken(hex: string, at: number, end: number): Token {

@@ -1,4 +1,5 @@
 /** What the adapters for query builders share. A builder hands over SQL text, and does not say whether it writes. */
+import { firstWord } from "../../core/crdt/sql-text.ts";
 import type { Parameter, PatinaClient, QueryOptions, Value } from "./client.ts";
 import { PatinaError } from "./patina-error.ts";
 
@@ -17,7 +18,7 @@ export function statementOf(sql: string, parameters: readonly unknown[]): Statem
 }
 
 /** A node accepts SAVEPOINT, but it ends with its request, so the statements after it would each commit. */
-const beginsTransaction = /^(\s|--.*\n|\/\*([^*]|\*(?!\/))*\*\/)*(begin|savepoint)\b/i;
+const beginsTransaction = /^(BEGIN|SAVEPOINT)$/;
 
 /** Runs a read as a query, so that it does not wait for writers, and a write as a transaction. */
 export async function runStatement(
@@ -26,7 +27,7 @@ export async function runStatement(
   options: QueryOptions = {},
   isWrite = /^\s*(insert|update|delete|replace)\b/i.test(statement[0]),
 ): Promise<Answer> {
-  if (beginsTransaction.test(statement[0])) return await refuseTransaction();
+  if (beginsTransaction.test(firstWord(statement[0]))) return await refuseTransaction();
   if (!isWrite) {
     try {
       const asked = client.query(statement, options);

@@ -7,7 +7,7 @@
 import { upperCase } from "../../core/crdt/sql-tokens.ts";
 import { foldCase } from "../../core/crdt/parse-schema.ts";
 import type { Definition } from "../sqlite/analysis/opened-tables.ts";
-import { eachPart } from "../sqlite/text/sql-text.ts";
+import { eachPart } from "../../core/crdt/sql-text.ts";
 
 /** Names, terms and values are not counted; only the length limits them. */
 const maxLength = 4096;

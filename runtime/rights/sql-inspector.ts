@@ -18,7 +18,7 @@ import { addCorrosionViews, namesOwn } from "./own-tables.ts";
 import { quoteName } from "../sqlite/text/quoting.ts";
 import { leftOutTable, removesLeftOut } from "../sqlite/text/left-out-columns.ts";
 import { ownPrefix, storedObjects } from "../sqlite/text/schema-source.ts";
-import { eachPart, firstWord } from "../sqlite/text/sql-text.ts";
+import { eachPart, firstWord } from "../../core/crdt/sql-text.ts";
 import { pragmaTells, pragmaTellsOfRows } from "../sqlite/text/read-only-pragmas.ts";
 import { refusalOf, schemaHint, type StatementRefusal } from "../sqlite/text/refused-statements.ts";
 import { VirtualTriggers } from "../sqlite/text/virtual-triggers.ts";

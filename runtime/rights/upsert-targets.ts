@@ -3,7 +3,7 @@
  * existing row is revealed. So an upsert's real reads are found by inspecting it without its targets.
  */
 import { upperCase } from "../../core/crdt/sql-tokens.ts";
-import { eachPart } from "../sqlite/text/sql-text.ts";
+import { eachPart } from "../../core/crdt/sql-text.ts";
 
 interface Clause {
   /** The offsets of `ON CONFLICT` and of its `DO`. */

@@ -5,7 +5,7 @@
  * variable by name.
  */
 import type { Value } from "../../core/crdt/value.ts";
-import { eachPart, maxVariables } from "../sqlite/text/sql-text.ts";
+import { eachPart, maxVariables } from "../../core/crdt/sql-text.ts";
 import { ServiceError, type Statement } from "./node-service.ts";
 
 /** Finds any variable but a plain question mark. A false match inside a literal only costs time. */

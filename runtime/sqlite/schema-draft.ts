@@ -10,7 +10,7 @@ import { SchemaError, tokenize } from "../../core/crdt/sql-tokens.ts";
 import { addStandIns, createSchema, knownColumns } from "./schema-copy.ts";
 import { isPunctuation, isWord } from "./text/quoting.ts";
 import { type SchemaObject, type SchemaSource, splitSchema } from "./text/schema-source.ts";
-import { firstWord } from "./text/sql-text.ts";
+import { firstWord } from "../../core/crdt/sql-text.ts";
 
 interface Drafted extends Pick<SchemaObject, "kind" | "name" | "local" | "sql"> {
   /** The names in the cluster of the table (key null) and its columns, by their names in the draft. */

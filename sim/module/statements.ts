@@ -1,5 +1,6 @@
 /** Converts SQL statements and rows between a module's forms and those of stores and traces. */
 import { nearest } from "../../core/base/nearest.ts";
+import { eachPart } from "../../core/crdt/sql-text.ts";
 import { isReal, type Value } from "../../core/crdt/value.ts";
 import { tagValue, type TaggedValue } from "../../core/trace/tagged-value.ts";
 import { readArray, ScenarioError, show } from "../scenario/json-reader.ts";
@@ -42,9 +43,6 @@ export function readStatement(sql: unknown, params: unknown, path: string): Chec
   return { sql, params: mapParams(params as SqlParams, checked) };
 }
 
-/** Texts, quoted names and comments are matched so that they are skipped. The group is a parameter. */
-const parameterPattern =
-  /'[^']*'|"[^"]*"|`[^`]*`|\[[^\]]*\]|--.*|\/\*[^]*?\*\/|([:@$?][\w$\u0080-\uffff]+)/g;
 const optionPattern = /^(mustChange|wait|waitTimeoutMs|timeoutMs|minVersion|tag)$/;
 
 /**
@@ -53,7 +51,8 @@ const optionPattern = /^(mustChange|wait|waitTimeoutMs|timeoutMs|minVersion|tag)
  */
 function checkNames(sql: string, given: readonly string[], path: string): void {
   const bare = (name: string): string => name.replace(/^[:@$?]/, "");
-  const known = Array.from(sql.matchAll(parameterPattern)).flatMap(([, name]) => name ?? []);
+  const known: string[] = [];
+  eachPart(sql, (part) => /^[:@$?]./.test(part) && known.push(part));
   const extra = given.find((name) => !known.some((one) => bare(one) === bare(name)));
   if (extra === undefined) return;
   const near = nearest(extra, known);

@@ -2,6 +2,7 @@
 import { readdirSync } from "node:fs";
 import { foldCase } from "../../../core/crdt/parse-schema.ts";
 import { keywords, nameInSql } from "../../../core/crdt/schema-text.ts";
+import { lexemes } from "../../../core/crdt/sql-text.ts";
 import { modes } from "../commands/sql.ts";
 import { dotCommands } from "./dot-commands.ts";
 import type { SchemaDraft } from "../../sqlite/schema-draft.ts";
@@ -24,9 +25,9 @@ export function complete(before: string, after: string, schema: Names): Completi
     if (command === ".timer" || command === ".headers") return matching(["on", "off"], argument);
     if (command === ".read" || command === ".import") return [filesBeginning(argument), argument];
   }
-  // Skips closed quotes and comments, so that what remains at the end is open.
-  const last = [...before.matchAll(/'[^']*'?|"[^"]*"?|--.*|[\p{L}\p{N}_$]+/gu)].at(-1);
-  const typed = last !== undefined && last.index + last[0].length === before.length ? last[0] : "";
+  const last = [...lexemes(before, true)].at(-1);
+  const typed =
+    last?.to === before.length && /^(['"\p{L}\p{N}_$]|--)/u.test(last.text) ? last.text : "";
   if (/^('|--)/.test(typed)) return [[], typed];
   const head = before.slice(0, before.length - typed.length);
   const { tables } = schema;

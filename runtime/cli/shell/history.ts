@@ -2,6 +2,7 @@
 import { appendFileSync, chmodSync, statSync, readFileSync, writeFileSync } from "node:fs";
 import { homedir } from "node:os";
 import { join } from "node:path";
+import { lexemes } from "../../../core/crdt/sql-text.ts";
 import { systemReason } from "../exit-codes.ts";
 import type { Terminal } from "../terminal.ts";
 
@@ -30,15 +31,18 @@ export class History {
     });
   }
 
-  /** A statement of several lines becomes one entry, unless a line break is inside a quote. */
+  /** A statement of several lines becomes one entry. */
   add(text: string): void {
-    const joined = text.replace(
-      /'[^']*'|"[^"]*"|`[^`]*`|\[[^\]]*\]|\/\*.*?\*\/|--[^\n]*(?=\n)|\n\s*/gs,
-      (part) => {
-        if (part.startsWith("--")) return `/*${part.slice(2).replaceAll("*/", "* /")} */`;
-        return /^(\n|\/\*)/.test(part) ? part.replace(/\n\s*/g, " ") : part;
-      },
-    );
+    let [joined, at] = ["", 0];
+    for (const { text: part, from, to } of lexemes(text, true)) {
+      joined += text.slice(at, from).replace(/\n\s*/, " ");
+      if (part.startsWith("--") && to < text.length)
+        joined += `/*${part.slice(2).replaceAll("*/", "* /")} */`;
+      else if (part.startsWith("'") && part.includes("\n"))
+        joined += `(${part.replaceAll("\n", "' || char(10) || '")})`;
+      else joined += part.startsWith("/*") ? part.replace(/\n\s*/g, " ") : part;
+      at = to;
+    }
     if (joined.trim() === "" || joined === this.entries[0]) return;
     this.entries.unshift(...joined.split("\n").reverse());
     // Appending keeps the entries of other shells that run at the same time.

@@ -6,7 +6,7 @@ import { OpError } from "../../../core/crdt/op-values.ts";
 import { SchemaError } from "../../../core/crdt/sql-tokens.ts";
 import { type PatinaClient, PatinaError, type Value } from "../../client/client.ts";
 import { isWriteVerb } from "../../sqlite/text/refused-statements.ts";
-import { eachPart, firstWord } from "../../sqlite/text/sql-text.ts";
+import { eachPart, firstWord } from "../../../core/crdt/sql-text.ts";
 import { CliError, exitCodes } from "../exit-codes.ts";
 import { formatDuration, plural } from "../format.ts";
 import { exitCodeOf, hintOf } from "../node/find-node.ts";

@@ -1,4 +1,5 @@
-/** Splits lines of input into SQL statements and dot commands, in one pass. A statement ends as in `sqlite3_complete`. */
+/** Splits lines of input into SQL statements and dot commands. */
+import { StatementSplitter } from "../../../core/crdt/sql-splitter.ts";
 import { CliError, exitCodes } from "../exit-codes.ts";
 
 export interface Statement {
@@ -15,93 +16,42 @@ export interface Statement {
 /** A node refuses larger requests by default. */
 export const maxRequestChars = 64 * 1024 * 1024;
 
-const token = /--|\/\*|[\w$\u0080-\uffff]+|\S/g;
-const closing: Readonly<Record<string, string>> = { "'": "'", '"': '"', "`": "`", "[": "]" };
-const triggerStart = /^(EXPLAIN (QUERY PLAN )?)?CREATE (TEMP |TEMPORARY )?TRIGGER\b/i;
-
 export class StatementReader {
   readonly #source: string | null;
+  readonly #splitter = new StatementSplitter();
   #line = 0;
-  #text = "";
-  #firstLine = 0;
-  #at = 0;
-  /** The first six tokens of the statement, and the last two. */
-  #first: string[] = [];
-  #last = ["", ""];
-  /** What ends the open quote or comment. */
-  #closer: string | null = null;
 
   constructor(source: string | null) {
     this.#source = source;
   }
 
-  /** Whether a statement or a comment is unfinished. */
   get isOpen(): boolean {
-    return this.#first.length > 0 || this.#closer !== null;
+    return this.#splitter.isOpen;
   }
 
   /** Takes a line without its line feed. @returns the statements that it completes @throws CliError */
   take(line: string): Statement[] {
     this.#line++;
-    if (!this.isOpen && /^\s*\.[a-z]/i.test(line))
-      return [{ text: line.trim(), source: this.#source, line: this.#line, at: 0 }];
-    if (this.#text === "") this.#firstLine = this.#line;
-    const found: Statement[] = [];
-    let from = 0;
-    for (let at = 0; ; ) {
-      if (this.#closer !== null) {
-        const end = line.indexOf(this.#closer, at);
-        if (end < 0) break;
-        at = end + this.#closer.length;
-        this.#closer = null;
-      }
-      token.lastIndex = at;
-      const text = token.exec(line)?.[0];
-      if (text === undefined || text === "--") break;
-      at = token.lastIndex;
-      if (text === "/*") this.#closer = "*/";
-      else if (text === ";" && !this.#isInTrigger()) {
-        this.#text += line.slice(from, at - 1);
-        found.push(...this.end());
-        from = at;
-      } else this.#note(text, this.#text.length + at - text.length - from);
-    }
-    this.#text += `${line.slice(from)}\n`;
-    // Of the comments before a statement, only those like `patina: local` have a meaning.
-    if (!this.isOpen && !this.#text.includes("patina:")) this.#text = "";
-    if (this.#text.length > maxRequestChars) {
-      const place = `${this.#source ?? "input"}:${this.#firstLine}`;
-      this.end();
-      const why = "the statement is longer than 64 MiB; is a quote or a semicolon missing?";
-      throw new CliError(exitCodes.failure, `${place}: ${why}`);
-    }
-    return found;
+    const isCommand = !this.isOpen && /^\s*\.[a-z]/i.test(line);
+    const found = this.#split(isCommand ? "\n" : `${line}\n`);
+    if (isCommand) return [{ text: line.trim(), source: this.#source, line: this.#line, at: 0 }];
+    if (this.#splitter.heldLength <= maxRequestChars) return found;
+    const place = `${this.#source ?? "input"}:${this.end()[0]?.line ?? this.#line}`;
+    const why = "the statement is longer than 64 MiB; is a quote or a semicolon missing?";
+    throw new CliError(exitCodes.failure, `${place}: ${why}`);
   }
 
   /** Ends the current statement. @returns it, unless it is empty */
   end(): Statement[] {
-    const statement = {
-      text: this.#text,
+    return this.#split(null);
+  }
+
+  #split(piece: string | null): Statement[] {
+    return Array.from(this.#splitter.split(piece), ({ lead, sql, line }) => ({
+      text: lead + sql,
       source: this.#source,
-      line: this.#firstLine,
-      at: this.#at,
-    };
-    const isEmpty = this.#first.length === 0;
-    this.#text = "";
-    this.#firstLine = this.#line;
-    this.#first = [];
-    this.#closer = null;
-    return isEmpty ? [] : [statement];
-  }
-
-  #note(text: string, at: number): void {
-    if (this.#first.length === 0) this.#at = at;
-    if (this.#first.length < 6) this.#first.push(text);
-    this.#last = [this.#last[1] ?? "", text];
-    if (text.length === 1) this.#closer = closing[text] ?? null;
-  }
-
-  #isInTrigger(): boolean {
-    return triggerStart.test(this.#first.join(" ")) && !/^; END$/i.test(this.#last.join(" "));
+      line: line + 1 - lead.split("\n").length,
+      at: lead.length,
+    }));
   }
 }

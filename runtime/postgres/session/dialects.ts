@@ -2,7 +2,7 @@
 import type { PgConfig } from "../../config/node-config.ts";
 import { TimeSlice } from "../../process/time-slice.ts";
 import { ServiceError } from "../../service/node-service.ts";
-import { eachPart, firstWord } from "../../sqlite/text/sql-text.ts";
+import { eachPart, firstWord } from "../../../core/crdt/sql-text.ts";
 import { PgError } from "../errors.ts";
 import type { Query, Translated } from "../sql/statement.ts";
 import { type PgType, typeOfDeclared, typeOfOid, types } from "../types/types.ts";

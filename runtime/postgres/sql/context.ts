@@ -6,7 +6,7 @@ import { type PgFunctionName, pgFunctions } from "../../sqlite/pg-values/functio
 import type { Statement } from "../../service/node-service.ts";
 import { fromSqlExact, toSqlExact } from "../../sqlite/sql-value.ts";
 import { quoteText } from "../../sqlite/text/quoting.ts";
-import { maxVariables } from "../../sqlite/text/sql-text.ts";
+import { maxVariables } from "../../../core/crdt/sql-text.ts";
 import { PgError } from "../errors.ts";
 import { metered } from "../types/types.ts";
 import type { Relation, Right } from "./relations.ts";

@@ -6,7 +6,7 @@
 import type { DatabaseSync } from "node:sqlite";
 import { foldCase } from "../../../core/crdt/parse-schema.ts";
 import { quoteName } from "../text/quoting.ts";
-import { eachPart } from "../text/sql-text.ts";
+import { eachPart } from "../../../core/crdt/sql-text.ts";
 import { explain, type Program } from "./bytecode.ts";
 
 /** A view or a trigger. */

@@ -7,6 +7,7 @@
  * cache /* patina: local *\/ (…)`. The comment is kept in sqlite_schema, so it is visible there too.
  */
 import { ownValue } from "../../../core/base/own-value.ts";
+import { splitStatements } from "../../../core/crdt/sql-splitter.ts";
 import { isWord, isPunctuation } from "./quoting.ts";
 import { edited } from "./sql-edits.ts";
 import { moduleOf, withoutShadows } from "./shadow-tables.ts";
@@ -135,15 +136,12 @@ export function statementAt(
     tokens = tokenize(text.slice(0, error.at));
     broken = true;
   }
-  for (let from = 0; from < tokens.length; ) {
-    const to = endOfStatement(tokens, from);
-    const statement = tokens.slice(from, to);
-    from = to + 1;
+  for (const { statement } of statementsOf(text, tokens)) {
     const words = statement.filter((token) => token.kind !== "directive");
     const [first] = words;
     const last = statement[statement.length - 1];
     if (first === undefined || last === undefined) continue;
-    const unfinished = broken && from >= tokens.length;
+    const unfinished = broken && tokens.lastIndexOf(last) >= tokens.length - 2;
     if (!unfinished && lineAt(text, last.end - 1) < line) continue;
     return { from: first.at, to: unfinished ? text.length : last.end, name: nameMade(words) };
   }
@@ -163,25 +161,23 @@ function nameMade(words: readonly Token[]): string | null {
 function objectsOf(source: SchemaSource): SchemaObject[] {
   const tokens = tokenize(source.text);
   for (const token of tokens) refuseOddCharacters(token);
-  const objects: SchemaObject[] = [];
-  let from = 0;
-  let [line, counted] = [1, 0];
-  while (from < tokens.length) {
-    if (isPunctuation(tokens[from], ";")) {
-      from++;
-      continue;
-    }
-    const to = endOfStatement(tokens, from);
-    const statement = tokens.slice(from, to);
-    const first = statement.find((token) => token.kind !== "directive");
-    if (first !== undefined) {
-      line += lineAt(source.text.slice(counted), first.at - counted) - 1;
-      counted = first.at;
-      objects.push(withNotNullSaid(readObject(source, statement, line), source, statement));
-    }
-    from = to + 1;
-  }
-  return objects;
+  return statementsOf(source.text, tokens).map(({ statement, line }) =>
+    withNotNullSaid(readObject(source, statement, line), source, statement),
+  );
+}
+
+/** The tokens of each statement, with the `patina:` comments before it. */
+function statementsOf(
+  text: string,
+  tokens: readonly Token[],
+): { statement: Token[]; line: number }[] {
+  let i = 0;
+  return Array.from(splitStatements(text), ({ sql, from, line }) => {
+    let first = i;
+    for (; (tokens[i]?.at ?? Infinity) < from + sql.length; i++)
+      if (isPunctuation(tokens[i], ";") && (tokens[i] as Token).at < from) first = i + 1;
+    return { statement: tokens.slice(first, i), line };
+  });
 }
 
 /**
@@ -194,32 +190,6 @@ function refuseOddCharacters(token: Token): void {
   if (odd === null) return;
   const why = `${odd} is read as part of the name ${token.name}; retype it, or quote the name`;
   throw new SchemaError(why, token.at);
-}
-
-/** Index of the semicolon that ends the statement, or the number of tokens. */
-function endOfStatement(tokens: readonly Token[], from: number): number {
-  let at = from;
-  while (at < tokens.length && (tokens[at] as Token).kind === "directive") at++;
-  const isTrigger = isWord(tokens[at], "CREATE") && triggerWord(tokens, at + 1);
-  let inBody = false;
-  let cases = 0;
-  for (; at < tokens.length; at++) {
-    const token = tokens[at] as Token;
-    if (isPunctuation(token, ";") && !inBody) return at;
-    if (!isTrigger) continue;
-    if (isWord(token, "BEGIN")) inBody = true;
-    else if (isWord(token, "CASE")) cases++;
-    else if (isWord(token, "END")) {
-      if (cases > 0) cases--;
-      else if (inBody) inBody = false;
-    }
-  }
-  return at;
-}
-
-function triggerWord(tokens: readonly Token[], at: number): boolean {
-  const temporary = isWord(tokens[at], "TEMP") || isWord(tokens[at], "TEMPORARY");
-  return isWord(tokens[temporary ? at + 1 : at], "TRIGGER");
 }
 
 /** Advice for pragmas that are common in schema files, by folded name. */
@@ -369,7 +339,7 @@ function refuseMissingSemicolon(words: readonly Token[], what: string): void {
   if (isWord(words[1], "VIRTUAL")) return;
   const at = words.findIndex((token, i) => i > 0 && isWord(token, "CREATE"));
   if (at < 0) return;
-  const isTrigger = triggerWord(words, 1) && !isWord(words[at - 1], "END");
+  const isTrigger = isWord(words[1], "TRIGGER") && !isWord(words[at - 1], "END");
   const missing = isTrigger ? "END and a semicolon are" : "a semicolon is";
   const why = `${missing} missing before the next CREATE`;
   throw new SchemaError(`${what}: ${why}`, (words[0] as Token).at);

@@ -1,51 +1,28 @@
 /** Splits SQL text into statements, and finds the place that an error message names. It accepts any text. */
+import { splitStatements, type SqlStatement } from "../../../core/crdt/sql-splitter.ts";
+import { type Lexeme, lexemes, verbOf } from "../../../core/crdt/sql-text.ts";
 
 export interface Span {
   readonly from: number;
   readonly to: number;
 }
 
-interface Token extends Span {
-  readonly text: string;
-}
-
-export interface ScriptStatement extends Span {
-  readonly sql: string;
-  readonly tokens: readonly Token[];
-  /** In capitals. For a statement that begins with WITH, the verb after the common table expressions. */
+export interface ScriptStatement extends Span, Pick<SqlStatement, "sql" | "lead"> {
+  readonly tokens: readonly Lexeme[];
   readonly verb: string;
 }
 
-const tokenForm =
-  /--.*|\/\*[^]*?(?:\*\/|$)|x?(?:'[^']*(?:'|$))+|(?:"[^"]*(?:"|$))+|(?:`[^`]*(?:`|$))+|\[[^\]]*\]?|\d*\.\d\w*|[\w$\u00a1-\uffff]+|[<>!=]=|<>|\|\||->>?|\S/gi;
-
 /** @param offset added to all positions */
 export function splitScript(text: string, offset = 0): ScriptStatement[] {
-  const groups: Token[][] = [[]];
-  for (const { 0: found, index } of text.matchAll(tokenForm)) {
-    if (found === ";") groups.push([]);
-    else if (!/^(?:--|\/\*)/.test(found))
-      groups.at(-1)?.push({ text: found, from: offset + index, to: offset + index + found.length });
-  }
-  return groups.flatMap((tokens) => {
-    const [from, to] = [tokens[0]?.from, tokens.at(-1)?.to];
-    if (from === undefined || to === undefined) return [];
-    return [
-      { from, to, tokens, sql: text.slice(from - offset, to - offset), verb: verbOf(tokens) },
-    ];
+  return Array.from(splitStatements(text), ({ sql, lead, from: start }) => {
+    const from = offset + start;
+    const tokens = Array.from(lexemes(sql), (one) => ({
+      ...one,
+      from: from + one.from,
+      to: from + one.to,
+    }));
+    return { from, to: tokens.at(-1)?.to ?? from, tokens, sql, lead, verb: verbOf(sql) };
   });
-}
-
-function verbOf(tokens: readonly Token[]): string {
-  const first = tokens[0]?.text.toUpperCase() ?? "";
-  if (first !== "WITH") return first;
-  let depth = 0;
-  for (const { text } of tokens) {
-    depth += Number(text === "(") - Number(text === ")");
-    if (depth === 0 && /^(?:select|values|insert|replace|update|delete)$/i.test(text))
-      return text.toUpperCase();
-  }
-  return "SELECT";
 }
 
 const namesForm =
@@ -69,7 +46,7 @@ export async function placeOf(
   let [low, high] = [0, candidates.length - 1];
   while (low < high) {
     const middle = (low + high) >> 1;
-    if (await failsAlike(sql.slice(0, (candidates[middle] as Token).to - from))) high = middle;
+    if (await failsAlike(sql.slice(0, (candidates[middle] as Lexeme).to - from))) high = middle;
     else low = middle + 1;
   }
   const name = namesForm.exec(message)?.slice(1).find(Boolean);
@@ -77,7 +54,7 @@ export async function placeOf(
 }
 
 /** @param name such as `price` or `orders.price` */
-function findName(tokens: readonly Token[], name: string): Span | null {
+function findName(tokens: readonly Lexeme[], name: string): Span | null {
   const bare = tokens.map(({ text }) => text.replace(/^["`[]|["`\]]$/g, "").toLowerCase());
   for (const [i, { from }] of tokens.entries()) {
     for (const length of [1, 3]) {

@@ -7,9 +7,9 @@ import { foldCase } from "../../../../core/crdt/parse-schema.ts";
 import type { Db } from "../../../sqlite/db.ts";
 import { columnsOf } from "../../../sqlite/table-info.ts";
 import { quoteName } from "../../../sqlite/text/quoting.ts";
-import { firstWord } from "../../../sqlite/text/sql-text.ts";
+import { firstWord } from "../../../../core/crdt/sql-text.ts";
 import { type Input, wrongAt } from "../input.ts";
-import { type SqlStatement, StatementSplitter } from "./split-statements.ts";
+import { type SqlStatement, StatementSplitter } from "../../../../core/crdt/sql-splitter.ts";
 
 /** `.dump` creates virtual tables with `writable_schema`, and those read the last two. Other pragmas do nothing. */
 const allowedPragmas = new Set(

@@ -3,7 +3,7 @@ import { foldCase } from "../../../../core/crdt/parse-schema.ts";
 import { ServiceError } from "../../../service/node-service.ts";
 import { pragmaTells, pragmaTellsOfRows } from "../../../sqlite/text/read-only-pragmas.ts";
 import { ownPrefix } from "../../../sqlite/text/schema-source.ts";
-import { eachPart, firstWord } from "../../../sqlite/text/sql-text.ts";
+import { eachPart, firstWord } from "../../../../core/crdt/sql-text.ts";
 import type { LiveSchema } from "./live-schema.ts";
 import { hints } from "../../../service/hints.ts";
 

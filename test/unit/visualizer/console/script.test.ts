@@ -9,7 +9,7 @@ import {
 test("a script is split at semicolons outside quotes and comments", () => {
   const text = `select ';', "a;""b", [c;] -- ;\n; /* ; */ ;with x(a) as (select 1) delete from t; SELECT 'open;`;
   expect(splitScript(text).map(({ verb, sql }) => [verb, sql])).toEqual([
-    ["SELECT", `select ';', "a;""b", [c;]`],
+    ["SELECT", `select ';', "a;""b", [c;] -- ;\n`],
     ["DELETE", "with x(a) as (select 1) delete from t"],
     ["SELECT", "SELECT 'open;"],
   ]);

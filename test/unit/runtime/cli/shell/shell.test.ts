@@ -129,8 +129,10 @@ test("the history is private, and holds a statement of several lines as one entr
   });
   vi.stubEnv("PATINA_HISTORY", folder.path("history"));
   const terminal = processTerminal({ quiet: true });
-  new History(terminal).add("SELECT '--' -- why\n  FROM a;");
-  expect(new History(terminal).entries).toEqual(["SELECT '--' /* why */ FROM a;"]);
+  new History(terminal).add("SELECT '--', 'a\nb' -- why\n  FROM a;");
+  expect(new History(terminal).entries).toEqual([
+    "SELECT '--', ('a' || char(10) || 'b') /* why */ FROM a;",
+  ]);
   expect(readFileSync(folder.path("history"), "utf8")).toContain("FROM a;\n");
   expect(statSync(folder.path("history")).mode & 0o077).toBe(0);
 });

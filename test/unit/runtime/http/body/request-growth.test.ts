@@ -13,7 +13,7 @@ import { PrepareCost } from "../../../../../runtime/rights/prepare-cost.ts";
 import { withoutTargets } from "../../../../../runtime/rights/upsert-targets.ts";
 import { shownLine } from "../../../../../runtime/observe/terminal-escape.ts";
 import { classify } from "../../../../../runtime/store/local/local-statement.ts";
-import { eachPart, firstWord } from "../../../../../runtime/sqlite/text/sql-text.ts";
+import { eachPart, firstWord } from "../../../../../core/crdt/sql-text.ts";
 import { deep } from "../../../../depth.ts";
 
 const [short, long] = [12_000, 96_000];

@@ -31,7 +31,8 @@ function afterComment(sql: string, at: number): number {
   return end < 0 ? sql.length : end + 2;
 }
 
-const closing = new Map(Object.entries({ "'": "'", '"': '"', "`": "`", "[": "]" }));
+/** What ends a quoted part, by what begins it. */
+export const closing = new Map(Object.entries({ "'": "'", '"': '"', "`": "`", "[": "]" }));
 
 /**
  * Calls `take` for each part of a statement that is neither quoted nor in a comment. Numbers and operators are skipped.
@@ -59,8 +60,45 @@ export function eachPart(
   return true;
 }
 
-/** Finds the end of a quoted part. A doubled quote stands for itself, but brackets have no escape. */
-function endOfQuoted(sql: string, from: number, close: string): number {
+/** A token or a comment, as it is written. */
+export interface Lexeme {
+  readonly text: string;
+  readonly from: number;
+  readonly to: number;
+}
+
+const lexeme = /--[^\n]*|\/\*|[xX]'|\d*\.\d\w*|[<>!=]=|<>|\|\||->>?|(?=\S)[\w$\u0080-\uffff]+|\S/g;
+
+/** Accepts any text, as an editor must: a quote or comment that is never closed runs to the end. */
+export function* lexemes(sql: string, withComments = false): Generator<Lexeme, undefined> {
+  for (let to = 0; ; ) {
+    lexeme.lastIndex = to;
+    const match = lexeme.exec(sql);
+    if (match === null) return;
+    const { 0: start, index: from } = match;
+    const isComment = start === "/*" || start.startsWith("--");
+    const close = isComment ? undefined : closing.get(start.slice(-1));
+    to = start === "/*" ? afterComment(sql, from) : from + start.length;
+    if (close !== undefined) to = endOfQuoted(sql, to - 1, close) + 1 || sql.length;
+    if (withComments || !isComment) yield { text: sql.slice(from, to), from, to };
+  }
+}
+
+/** Like `firstWord`, but after WITH it is the verb that follows the common table expressions. */
+export function verbOf(sql: string): string {
+  const first = firstWord(sql);
+  if (first !== "WITH") return first;
+  let depth = 0;
+  for (const { text } of lexemes(sql)) {
+    depth += Number(text === "(") - Number(text === ")");
+    if (depth === 0 && /^(?:select|values|insert|replace|update|delete)$/i.test(text))
+      return text.toUpperCase();
+  }
+  return "SELECT";
+}
+
+/** Finds the closing quote; -1 if there is none. A doubled quote stands for itself, but brackets have no escape. */
+export function endOfQuoted(sql: string, from: number, close: string): number {
   let end = sql.indexOf(close, from + 1);
   if (close === "]") return end;
   while (end >= 0 && sql.charAt(end + 1) === close) {
