@@ -5,7 +5,8 @@
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
-import { formatBytes, formatCount, formatTable } from "../runtime/cli/format.ts";
+import { formatBytes, formatCount } from "../runtime/cli/format.ts";
+import { formatTable } from "../runtime/cli/table.ts";
 import {
   benchSchema,
   type Figure,

@@ -7,18 +7,13 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { gzipSync } from "node:zlib";
+import { formatTable } from "../runtime/cli/table.ts";
 import { createRun } from "../sim/run.ts";
 import { buildScenario, findBuiltIn } from "../sim/scenarios/built-in.ts";
 import { TraceBuilder } from "../visualizer/model/ingest.ts";
 import { type Trace, traceMemory } from "../visualizer/model/trace.ts";
 import { buildIndex } from "../visualizer/model/trace-index.ts";
-import {
-  formatBytes,
-  formatCount,
-  formatTable,
-  median,
-  percentile,
-} from "../runtime/cli/format.ts";
+import { formatBytes, formatCount, median, percentile } from "../runtime/cli/format.ts";
 import { ensureBundle, readAssets } from "../runtime/replay/bundle.ts";
 import { startReplayServer } from "../runtime/replay/server.ts";
 import { measurePage, type PageFigures } from "./ui-page.ts";

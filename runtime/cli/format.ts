@@ -1,6 +1,3 @@
-/** Formats numbers for people, the same way in every locale. */
-import { shownLine } from "../observe/terminal-escape.ts";
-
 /** 1234567 → "1,234,567". */
 export function formatCount(n: number): string {
   const [whole = "", fraction] = String(n).split(".");
@@ -38,27 +35,6 @@ export function plural(n: number, noun: string, many = `${noun}s`): string {
 
 function trimZeros(text: string): string {
   return text.includes(".") ? text.replace(/\.?0+$/, "") : text;
-}
-
-export type Align = "left" | "right";
-
-/** Pads cells into columns two spaces apart. Lines have no trailing spaces, and no cell spans two lines. */
-export function formatTable(
-  given: readonly (readonly string[])[],
-  aligns: readonly Align[],
-): string[] {
-  const rows = given.map((row) => row.map(shownLine));
-  const widths = aligns.map((_, c) =>
-    rows.reduce((max, row) => Math.max(max, (row[c] ?? "").length), 0),
-  );
-  return rows.map((row) =>
-    row
-      .map((cell, c) =>
-        aligns[c] === "right" ? cell.padStart(widths[c] ?? 0) : cell.padEnd(widths[c] ?? 0),
-      )
-      .join("  ")
-      .trimEnd(),
-  );
 }
 
 /** The middle value (of an even number: the mean of the two in the middle). @throws RangeError when empty. */

@@ -57,6 +57,8 @@ export interface ClientOptions extends ConnectionOptions {
 }
 
 export interface TransactOptions extends ValueOptions {
+  /** Reads an infinite REAL as `Infinity` instead of `null`. */
+  readonly infinity?: boolean;
   /** Timeout in seconds; 0 means no limit. */
   readonly timeout?: number;
   /**
@@ -98,6 +100,8 @@ export interface Transacted extends Written {
 export interface Executed extends StatementAnswer, Written {}
 
 export interface QueryOptions extends ValueOptions {
+  /** Reads an infinite REAL as `Infinity` instead of `null`. */
+  readonly infinity?: boolean;
   /** Timeout in seconds; 0 means no limit. */
   readonly timeout?: number;
   /** Waits until the node has applied this version of this actor. Pass a transaction's result to read its writes. */
@@ -150,6 +154,7 @@ export class PatinaClient {
       wait_timeout: options.waitTimeout,
       must_change: options.mustChange,
       cancel_on_close: options.cancelOnClose,
+      infinity: options.infinity,
     });
     const body = statementsText(statements);
     // A request that is never retried needs no key, but a browser retries by itself if a reused connection is reset.
@@ -193,11 +198,11 @@ export class PatinaClient {
     options: QueryOptions,
     use: (rows: QueryRows) => Promise<T>,
   ): Promise<T> {
-    const { minVersion, signal, timeout } = options;
+    const { minVersion, signal, timeout, infinity } = options;
     const { actor_id: author, version = null } = minVersion ?? {};
     const request: Request = {
       method: "POST",
-      path: withQuery("/v1/queries", { timeout }),
+      path: withQuery("/v1/queries", { timeout, infinity }),
       body: statementText(statement),
       limitMs:
         msOf(timeout ?? usualSeconds.query) +

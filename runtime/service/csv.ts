@@ -2,7 +2,11 @@
 
 /** Follows RFC 4180. An empty string is "", which distinguishes it from a missing value. */
 export function csvText(text: string): string {
-  return text === "" || /[",\r\n]/.test(text) ? `"${text.replaceAll('"', '""')}"` : text;
+  return text === "" || /[",\r\n]/.test(text) ? csvQuoted(text) : text;
+}
+
+export function csvQuoted(text: string): string {
+  return `"${text.replaceAll('"', '""')}"`;
 }
 
 /**
@@ -11,11 +15,7 @@ export function csvText(text: string): string {
  */
 const formula = /^[\s\ufeff]*[=+\-@\uff1d\uff0b\uff0d\uff20]|^[\t\r\n]/;
 
-export function sheetText(text: string): string {
-  return csvText(formula.test(text) ? `'${text}` : text);
-}
-
-/** Like `sheetText`, but unquoted and reversible: text that already looks escaped gets another apostrophe. */
+/** It is reversible: text that already looks escaped gets another apostrophe. */
 export function toSheetText(text: string): string {
   return formula.test(text.replace(/^'+/, "")) ? `'${text}` : text;
 }

@@ -1,5 +1,5 @@
 /** Values as JSON, exactly: an INTEGER is a bare number, a REAL has a fraction or an exponent, a BLOB is a list of bytes. */
-import type { Value } from "../../core/crdt/value.ts";
+import { isReal, type Value } from "../../core/crdt/value.ts";
 
 export function valueText(value: Value): string {
   switch (typeof value) {
@@ -14,6 +14,12 @@ export function valueText(value: Value): string {
       if (value === null) return "null";
       return value instanceof Uint8Array ? blobText(value) : realText(value.real);
   }
+}
+
+/** Also writes an infinity: a number too large for a double is read as one, in JSON and in SQL. */
+export function exactText(value: Value): string {
+  if (!isReal(value) || Number.isFinite(value.real)) return valueText(value);
+  return value.real > 0 ? "1e999" : "-1e999";
 }
 
 const [comma, zero] = [0x2c, 0x30];
@@ -42,8 +48,12 @@ export function realText(real: number): string {
 }
 
 /** One line of an answer; `id` counts from 1. */
-export function rowLine(id: number, row: readonly Value[]): string {
-  return `{"row":[${id},${rowText(row)}]}\n`;
+export function rowLine(id: number, row: readonly Value[], infinity = false): string {
+  return `{"row":[${id},${infinity ? exactRowText(row) : rowText(row)}]}\n`;
+}
+
+export function exactRowText(row: readonly Value[]): string {
+  return `[${row.map(exactText).join(",")}]`;
 }
 
 export function rowText(row: readonly Value[]): string {

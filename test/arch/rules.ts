@@ -30,7 +30,7 @@ const compositionRoots = ["runtime/cli/", "runtime/simulation/"];
 /** The console is a client of a node. It writes names and values as the node does. */
 const forConsole: ReadonlySet<string> = new Set([
   "runtime/client/client.ts",
-  "runtime/service/csv.ts",
+  "runtime/client/wire/row-writer.ts",
   "runtime/service/value-text.ts",
   "runtime/sqlite/text/quoting.ts",
 ]);

@@ -136,7 +136,7 @@ describe("tables", () => {
     await page.reload();
     await shows(page.locator(".grid td:nth-child(2)")).toBe("240|245");
     expect(await downloaded(page, "Export as CSV")).toBe(
-      "\ufeffid,name,price,hits\r\n240,item 240,,0\r\n245,item 245,,0\r\n",
+      `\ufeffid,name,price,hits\n240,"item 240",,0\n245,"item 245",,0\n`,
     );
   });
 
@@ -309,13 +309,13 @@ describe("SQL", () => {
     await shows(results).toMatch(/patina sql.*patina schema apply.*Nothing was run/);
     await run("BEGIN; UPDATE items SET hits = 1 WHERE id > 247 RETURNING id; COMMIT;");
     await shows(results).toMatch(/^Committed: 3 rows changed\.3 rows/);
-    await run("SELECT '=1+1' AS a, 9007199254740993 AS a, -1.0 AS r, x'ff' AS b, NULL AS n");
+    await run("SELECT '=1+1' AS a, 9007199254740993 AS a, -9e999 AS r, x'ff' AS b, NULL AS n");
     await shows(cell(page, 0, 1)).toBe("9007199254740993");
     expect(await downloaded(page, "Export as CSV")).toBe(
-      "\ufeffa,a,r,b,n\r\n'=1+1,9007199254740993,-1.0,ff,\r\n",
+      `\ufeffa,a:1,r,b,n\n"'=1+1",9007199254740993,-1e999,x'ff',\n`,
     );
     expect(await downloaded(page, "Export as JSON")).toBe(
-      '[\n{"a":"=1+1","a_2":9007199254740993,"r":-1.0,"b":[255],"n":null}\n]\n',
+      '[\n  {"a":"=1+1","a:1":9007199254740993,"r":-1e999,"b":[255],"n":null}\n]\n',
     );
     await run("SELECT a.id FROM items AS a, items AS b WHERE b.id <= 5");
     await shows(results.getByRole("status")).toMatch(/^The first 1,000 rows/);

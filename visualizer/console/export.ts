@@ -1,10 +1,8 @@
 /** Rows as a CSV or JSON file. */
 import type { Value } from "../../core/crdt/value.ts";
-import { sheetText } from "../../runtime/service/csv.ts";
-import { valueText } from "../../runtime/service/value-text.ts";
+import { textWriter } from "../../runtime/client/wire/row-writer.ts";
 import { h } from "../ui/dom.ts";
 import { bytes, count } from "./format.ts";
-import { textOf } from "./values.ts";
 import { button, download, messageOf, toast } from "./widgets.ts";
 
 export interface RowSource {
@@ -15,41 +13,15 @@ export interface RowSource {
 /** The file is put together in the tab's memory. */
 const maxLength = 200_000_000;
 
-interface Format {
-  readonly type: string;
-  readonly start: string;
-  readonly end: string;
-  line(row: readonly Value[], i: number): string;
-}
-
-/** Text that a spreadsheet would run as a formula gets an apostrophe. The byte-order mark tells Excel that it is UTF-8. */
-function csv(columns: readonly string[]): Format {
-  const field = (value: Value): string =>
-    typeof value === "string" ? sheetText(value) : textOf(value);
-  const line = (row: readonly Value[]): string => `${row.map(field).join(",")}\r\n`;
-  return { type: "text/csv", start: `\ufeff${line(columns)}`, end: "", line };
-}
-
-/** A list of objects, with values as in the HTTP API. A column name that is repeated gets a number. */
-function json(columns: readonly string[]): Format {
-  const names = new Set<string>();
-  for (const column of columns) {
-    let name = column;
-    for (let n = 2; names.has(name); n++) name = `${column}_${n}`;
-    names.add(name);
-  }
-  const keys = [...names].map((name) => JSON.stringify(name));
-  const line = (row: readonly Value[], i: number): string =>
-    `${i === 0 ? "" : ","}\n{${row.map((value, k) => `${keys[k]}:${valueText(value)}`).join(",")}}`;
-  return { type: "application/json", start: "[", end: "\n]\n", line };
-}
-
-async function save(name: string, source: RowSource, formatOf: typeof csv): Promise<void> {
-  const format = formatOf(source.columns);
+async function save(name: string, source: RowSource, isCsv: boolean): Promise<void> {
   const parts: BlobPart[] = [];
-  let [text, rows, length] = [format.start, 0, 0];
+  // The byte-order mark tells Excel that the file is UTF-8.
+  let [text, rows, length] = [isCsv ? "\ufeff" : "", 0, 0];
+  const print = (line: string): void => void (text += `${line}\n`);
+  const writer = textWriter(isCsv ? "spreadsheet" : "json", source.columns, print);
   for await (const row of source) {
-    text += format.line(row, rows++);
+    writer.row(row);
+    rows++;
     if (text.length < 2 ** 20) continue;
     parts.push(new Blob([text]));
     length += text.length;
@@ -57,17 +29,18 @@ async function save(name: string, source: RowSource, formatOf: typeof csv): Prom
     if (length > maxLength)
       throw new Error(`The file would be larger than ${bytes(maxLength)}. Use patina export.`);
   }
-  download(name, [...parts, text, format.end], format.type);
+  writer.end();
+  download(name, [...parts, text], isCsv ? "text/csv" : "application/json");
   toast(`Exported ${count(rows, "row")}.`);
 }
 
 export function exportButtons(name: string, open: () => Promise<RowSource>): HTMLElement {
-  const buttons = Object.entries({ csv, json }).map(([extension, format]) => {
+  const buttons = ["csv", "json"].map((extension) => {
     const run = async (): Promise<void> => {
       if (control.ariaBusy === "true") return;
       control.ariaBusy = "true";
       try {
-        await save(`${name}.${extension}`, await open(), format);
+        await save(`${name}.${extension}`, await open(), extension === "csv");
       } catch (error) {
         toast(messageOf(error), "bad");
       }

@@ -8,13 +8,13 @@ import {
   storageClassOf,
   type Value,
 } from "../../core/crdt/value.ts";
+import { hexText } from "../../runtime/client/wire/row-writer.ts";
 import { realText } from "../../runtime/service/value-text.ts";
 
 /** The complete value: a BLOB in hexadecimal, NULL as nothing. */
 export function textOf(value: Value): string {
   if (value === null) return "";
-  if (value instanceof Uint8Array)
-    return Array.from(value, (byte) => byte.toString(16).padStart(2, "0")).join("");
+  if (value instanceof Uint8Array) return hexText(value);
   if (!isReal(value)) return String(value);
   if (Number.isFinite(value.real)) return realText(value.real);
   return value.real > 0 ? "Inf" : "-Inf";

@@ -2,8 +2,9 @@
 import type { RunResult } from "../../../sim/result.ts";
 import type { Scenario } from "../../../sim/scenario/scenario.ts";
 import { disagreement } from "../../../sim/verdict.ts";
+import { formatTable } from "../table.ts";
 import type { DemoStory } from "./demo-command.ts";
-import { formatBytes, formatCount, formatDuration, formatTable, plural } from "../format.ts";
+import { formatBytes, formatCount, formatDuration, plural } from "../format.ts";
 import { shadeMissing, sparkline, timeScale } from "./picture.ts";
 import type { Paint } from "../terminal.ts";
 import { outcomeOf } from "../sim/sim-text.ts";

@@ -22,9 +22,10 @@ import {
 import { nearest } from "../../../core/base/nearest.ts";
 import { exitCodes, systemReason, usageError } from "../exit-codes.ts";
 import type { ExitCode } from "../exit-codes.ts";
+import { formatTable } from "../table.ts";
 import { mergeShards, readShard } from "./experiment-merge.ts";
 import { runCells } from "./experiment-run.ts";
-import { formatDuration, formatTable } from "../format.ts";
+import { formatDuration } from "../format.ts";
 import type { Terminal } from "../terminal.ts";
 
 export interface RunFlags {

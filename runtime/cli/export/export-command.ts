@@ -27,9 +27,9 @@ import { withScratchFolder } from "../scratch-folder.ts";
 import type { Terminal } from "../terminal.ts";
 import { type ExportPlan, planOfQuery, planOfSchema } from "./export-plan.ts";
 import { readTables, type TableRow, tablesByQuery } from "./read-tables.ts";
-import { type TextFormat, textFormats } from "./text-formats.ts";
+import { type ExportFormat, exportWriter } from "./text-formats.ts";
 
-type Format = "sqlite" | keyof typeof textFormats;
+type Format = "sqlite" | ExportFormat;
 
 export interface ExportFlags extends NodeFlags {
   readonly format?: Format;
@@ -92,9 +92,7 @@ export async function exportCommand(
       const write = (source: AsyncIterable<string | Buffer>): Promise<void> =>
         gzip ? pipeline(source, createGzip(), open()) : pipeline(source, open());
       if (format !== "sqlite") {
-        await write(
-          textOf(textFormats[format](plan), rows(), file === "-" && process.stdout.isTTY),
-        );
+        await write(textOf(format, plan, rows(), file === "-" && process.stdout.isTTY));
         return;
       }
       await writeDatabase(join(folder, "database"), plan, rows());
@@ -174,21 +172,22 @@ async function withOutput(
 }
 
 async function* textOf(
-  format: TextFormat,
+  format: ExportFormat,
+  plan: ExportPlan,
   rows: AsyncIterable<TableRow>,
   isTerminal: boolean,
 ): AsyncGenerator<string> {
   const shown = (text: string): string => (isTerminal ? escapeForTerminal(text) : text);
-  let text = format.head;
-  let isFirst = true;
+  let text = "";
+  const writer = exportWriter(format, plan, (line) => (text += `${line}\n`));
   for await (const row of rows) {
-    text += format.row(row, isFirst);
-    isFirst = false;
+    writer.row(row);
     if (text.length < 1 << 16) continue;
     yield shown(text);
     text = "";
   }
-  yield shown(text + format.tail);
+  writer.end();
+  yield shown(text);
 }
 
 async function writeDatabase(

@@ -3,7 +3,8 @@ import { clusterAndReseedText, type FoundBackup, listBackups } from "../../backu
 import { openTarget } from "../../backup/open-target.ts";
 import type { ConfigFlags } from "../commands/shared.ts";
 import { CliError, type ExitCode, exitCodes } from "../exit-codes.ts";
-import { type Align, formatBytes, formatTable } from "../format.ts";
+import { formatBytes } from "../format.ts";
+import { type Align, formatTable } from "../table.ts";
 import type { Terminal } from "../terminal.ts";
 import { withCliErrors } from "./backup-source.ts";
 import { runningConfigOf } from "./config-source.ts";

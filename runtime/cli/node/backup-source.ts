@@ -28,7 +28,8 @@ import {
 } from "../../store/engine/backup.ts";
 import { StoreOpenError } from "../../store/engine/open-database.ts";
 import { CliError, type ExitCode, exitCodes, usageError } from "../exit-codes.ts";
-import { formatBytes, formatCount, formatTable } from "../format.ts";
+import { formatBytes, formatCount } from "../format.ts";
+import { formatTable } from "../table.ts";
 import type { Terminal } from "../terminal.ts";
 import { checkRows } from "./backup-rows.ts";
 import { parseTime, timeText } from "./backup-time.ts";

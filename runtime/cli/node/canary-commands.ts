@@ -1,6 +1,7 @@
 /** `patina canary`: manages canary tables, whose writes a few nodes apply first. */
 import { CliError, type ExitCode, exitCodes } from "../exit-codes.ts";
-import { formatCount, formatDuration, formatTable } from "../format.ts";
+import { formatCount, formatDuration } from "../format.ts";
+import { formatTable } from "../table.ts";
 import type { Terminal } from "../terminal.ts";
 import { type NodeFlags, withNode } from "./find-node.ts";
 

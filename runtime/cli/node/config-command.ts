@@ -1,10 +1,10 @@
 /** `patina config check` and `patina config show`. */
 import type { LoadedConfig } from "../../config/load-config.ts";
 import type { ConfigFlags } from "../commands/shared.ts";
+import { formatTable } from "../table.ts";
 import { checkConfig } from "./config-refusals.ts";
 import { configOf } from "./config-source.ts";
 import { CliError, type ExitCode, exitCodes } from "../exit-codes.ts";
-import { formatTable } from "../format.ts";
 import type { Terminal } from "../terminal.ts";
 
 export interface ConfigCheckFlags extends ConfigFlags {

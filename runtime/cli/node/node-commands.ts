@@ -1,8 +1,9 @@
 /** `patina members`, `status` and `sync-state`: print a node's view of itself and the cluster. */
 import type { Member, Status } from "../../client/client.ts";
 import { type ExitCode, exitCodes } from "../exit-codes.ts";
+import { formatTable } from "../table.ts";
 import { type NodeFlags, withNode } from "./find-node.ts";
-import { formatBytes, formatCount, formatDuration, formatTable, plural } from "../format.ts";
+import { formatBytes, formatCount, formatDuration, plural } from "../format.ts";
 import { shownLine } from "../../observe/terminal-escape.ts";
 import type { Style, Terminal } from "../terminal.ts";
 

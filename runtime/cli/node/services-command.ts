@@ -2,7 +2,7 @@
 import type { Sql, Value } from "../../client/client.ts";
 import { catalogOff } from "../../service/catalog-service.ts";
 import { CliError, type ExitCode, exitCodes } from "../exit-codes.ts";
-import { formatTable } from "../format.ts";
+import { formatTable } from "../table.ts";
 import type { Terminal } from "../terminal.ts";
 import { type NodeFlags, withNode } from "./find-node.ts";
 import { followQuery } from "./subscribe-command.ts";
@@ -53,7 +53,8 @@ export async function servicesCommand(
     if (!catalog)
       throw new CliError(exitCodes.failure, `${catalogOff.message} (${catalogOff.hint})`);
     if (flags.follow === true) {
-      const rowText = (...row: Parameters<typeof objectOf>) => JSON.stringify(objectOf(...row));
+      const rowText = (names: readonly string[]) => (row: readonly Value[]) =>
+        JSON.stringify(objectOf(names, row));
       return await followQuery(client, statement, isJson ? rowText : null, terminal);
     }
     const answer = await client.query(statement);

@@ -1,5 +1,5 @@
 /** `patina query` and `patina exec`: SQL through a node's API. */
-import { rowText, valueText } from "../../service/value-text.ts";
+import { rowText } from "../../service/value-text.ts";
 import type { Transacted } from "../../client/client.ts";
 import { type ExitCode, exitCodes } from "../exit-codes.ts";
 import { type NodeFlags, withNode } from "./find-node.ts";
@@ -41,11 +41,12 @@ export async function queryCommand(
     const answer = await client.query(await typedStatement(client, sql, parameters, flags), {
       ...timeoutOption(timeout),
       exact: true,
+      infinity: true,
     });
     const { columns } = answer;
     if (json === true) {
       const rows: string[] = [];
-      for await (const row of answer) rows.push(`[${row.map(valueText).join(",")}]`);
+      for await (const row of answer) rows.push(rowText(row));
       terminal.print(
         `{"columns":${JSON.stringify(columns)},"rows":[${rows.join(",")}],"time":${answer.seconds}}`,
       );
@@ -73,6 +74,7 @@ export async function execCommand(
       ...(waitTimeout === undefined ? {} : { waitTimeout }),
       ...(mustChange === undefined ? {} : { mustChange }),
       exact: true,
+      infinity: true,
     });
     const { peers, results, version } = answer;
     if (json === true) terminal.print(answerText(answer));

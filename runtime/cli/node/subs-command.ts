@@ -1,7 +1,8 @@
 /** `patina subs`: the live queries of a node, the costliest first. */
 import type { Followed } from "../../client/node-status.ts";
 import { type ExitCode, exitCodes } from "../exit-codes.ts";
-import { formatCount, formatDuration, formatTable } from "../format.ts";
+import { formatCount, formatDuration } from "../format.ts";
+import { formatTable } from "../table.ts";
 import type { Terminal } from "../terminal.ts";
 import { type NodeFlags, withNode } from "./find-node.ts";
 

@@ -7,11 +7,13 @@ import type {
   Sql,
   Value,
 } from "../../client/client.ts";
+import { objectText } from "../../client/wire/row-writer.ts";
 import { type ExitCode, exitCodes } from "../exit-codes.ts";
-import { formatTable, plural } from "../format.ts";
+import { plural } from "../format.ts";
+import { formatTable } from "../table.ts";
 import type { Terminal } from "../terminal.ts";
 import { type NodeFlags, withNode } from "./find-node.ts";
-import { objectText, tableCell, uniqueNames } from "./row-format.ts";
+import { tableCell } from "./row-format.ts";
 import { typedStatement } from "./typed-statement.ts";
 
 export interface SubscribeFlags extends NodeFlags {
@@ -40,7 +42,7 @@ export async function subscribeCommand(
   });
 }
 
-type RowText = (columns: readonly string[], row: Row) => string;
+type RowText = (columns: readonly string[]) => (row: Row) => string;
 
 /** Follows a query until interrupted. @param rowText writes a row as JSON; null draws a table instead */
 export async function followQuery(
@@ -80,16 +82,16 @@ async function printChanges(
     exact: true,
     onConnection,
   })) {
-    const keys = uniqueNames(columns);
-    for (const change of changes) terminal.print(changeText(keys, change, rowText));
+    const textOf = rowText(columns);
+    for (const change of changes) terminal.print(changeText(change, textOf));
     if (!isReady) terminal.print('{"ready":true}');
     isReady = true;
   }
 }
 
-function changeText(columns: readonly string[], change: RowChange<Row>, rowText: RowText): string {
-  const old = change.type === "update" ? `,"old":${rowText(columns, change.old)}` : "";
-  return `{"type":"${change.type}","row":${rowText(columns, change.row)}${old}}`;
+function changeText(change: RowChange<Row>, rowText: (row: Row) => string): string {
+  const old = change.type === "update" ? `,"old":${rowText(change.old)}` : "";
+  return `{"type":"${change.type}","row":${rowText(change.row)}${old}}`;
 }
 
 async function showTable(client: PatinaClient, statement: Sql, terminal: Terminal): Promise<void> {

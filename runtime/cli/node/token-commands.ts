@@ -8,8 +8,8 @@ import type { TokenConfig } from "../../config/node-config.ts";
 import { syncFile, syncFolder } from "../../store/file/sync.ts";
 import { readText } from "../../config/read-text.ts";
 import { CliError, type ExitCode, exitCodes, systemReason, usageError } from "../exit-codes.ts";
-import { formatTable } from "../format.ts";
 import { keepOwner, linkTarget, ownerWarning } from "../replaced-file.ts";
+import { formatTable } from "../table.ts";
 import type { Terminal } from "../terminal.ts";
 import { withoutToken } from "./token-block.ts";
 

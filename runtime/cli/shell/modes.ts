@@ -1,8 +1,9 @@
 /** The shell's output modes: the formats of `patina query`, and two of the sqlite3 shell. */
 import stringWidth from "string-width";
+import { type RowWriter } from "../../client/wire/row-writer.ts";
 import { shownLine } from "../../observe/terminal-escape.ts";
 import type { modes } from "../commands/sql.ts";
-import { type RowWriter, rowWriter, tableCell, uniqueNames } from "../node/row-format.ts";
+import { rowWriter, tableCell } from "../node/row-format.ts";
 import type { Terminal } from "../terminal.ts";
 
 export type Mode = (typeof modes)[number];
@@ -13,13 +14,7 @@ export function modeWriter(
   header: boolean,
   terminal: Terminal,
 ): RowWriter {
-  if (mode !== "line" && mode !== "list")
-    return rowWriter(
-      mode,
-      mode.endsWith("json") ? uniqueNames(columns) : columns,
-      header,
-      terminal,
-    );
+  if (mode !== "line" && mode !== "list") return rowWriter(mode, columns, header, terminal);
   const names = columns.map(shownLine);
   if (mode === "list") {
     if (header) terminal.print(names.join("|"));

@@ -4,7 +4,12 @@
  */
 import { OpError } from "../../../core/crdt/op-values.ts";
 import { SchemaError } from "../../../core/crdt/sql-tokens.ts";
-import { type PatinaClient, PatinaError, type Value } from "../../client/client.ts";
+import {
+  type PatinaClient,
+  PatinaError,
+  type QueryOptions,
+  type Value,
+} from "../../client/client.ts";
 import { isWriteVerb } from "../../sqlite/text/refused-statements.ts";
 import { eachPart, firstWord } from "../../../core/crdt/sql-text.ts";
 import { CliError, exitCodes } from "../exit-codes.ts";
@@ -239,9 +244,9 @@ export class Session {
     return count;
   }
 
-  #requestOptions(): { readonly exact: true; readonly timeout?: number } {
+  #requestOptions(): Pick<QueryOptions, "exact" | "infinity" | "timeout"> {
     const { timeout } = this.#options;
-    return timeout === undefined ? { exact: true } : { exact: true, timeout };
+    return { exact: true, infinity: true, ...(timeout === undefined ? {} : { timeout }) };
   }
 
   /** Scripts print only their rows. */

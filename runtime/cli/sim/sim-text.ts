@@ -1,7 +1,8 @@
 /** What `patina sim` prints for people. */
 import type { RunResult, Times } from "../../../sim/result.ts";
 import { disagreement, type Outcome } from "../../../sim/verdict.ts";
-import { formatBytes, formatCount, formatDuration, formatTable, plural } from "../format.ts";
+import { formatBytes, formatCount, formatDuration, plural } from "../format.ts";
+import { formatTable } from "../table.ts";
 import { neverHappened } from "./module-tally.ts";
 import { ownFacts, ownVerdict, runFacts, sweepFacts } from "./module-text.ts";
 import type { TaskResult } from "./run-task.ts";

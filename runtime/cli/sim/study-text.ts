@@ -1,7 +1,8 @@
 /** What `patina sim --vary` prints for people. */
 import { cellText, valueText } from "../../simulation/study/design.ts";
 import { captionOf, shownMeasures, type StudyEstimate } from "../../simulation/study/summary.ts";
-import { formatCount, formatDuration, formatTable } from "../format.ts";
+import { formatCount, formatDuration } from "../format.ts";
+import { formatTable } from "../table.ts";
 import type { Paint } from "../terminal.ts";
 import { sweepFacts } from "./module-text.ts";
 import { failedLines, sweepVerdict } from "./sim-text.ts";

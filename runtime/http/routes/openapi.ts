@@ -190,6 +190,8 @@ const subscription = {
   },
 };
 
+const infinity = { type: "boolean", description: "Write an infinite REAL as 1e999, not as null" };
+
 const schemaFiles = {
   type: "object",
   required: ["files"],
@@ -228,6 +230,7 @@ export const schemas = {
       wait: { type: "string", description: "Peers to wait for: a number, all, or decided" },
       must_change: { type: "boolean", description: "Roll back if a statement changes no rows" },
       cancel_on_close: { type: "boolean", description: "Roll back if the client disconnects" },
+      infinity,
       wait_timeout: { ...seconds, default: 5 },
     }),
     headers: {
@@ -244,7 +247,10 @@ export const schemas = {
   }),
   queries: described({
     summary: "Runs one read-only statement and returns its rows as NDJSON",
-    ...querystring({ timeout: { ...seconds, default: 60, description: "Seconds; 0 is no limit" } }),
+    ...querystring({
+      timeout: { ...seconds, default: 60, description: "Seconds; 0 is no limit" },
+      infinity,
+    }),
     headers: {
       type: "object",
       properties: { "x-patina-min-version": text, "x-patina-errors": text },

@@ -9,7 +9,7 @@ import { type ApiRequest, callerOf, type Exchange } from "../exchange.ts";
 import { wantsFullErrors } from "../server/error-answer.ts";
 import { LineStream, ndjson } from "../streams/line-stream.ts";
 import { joinBatch } from "./query-batch.ts";
-import { minVersionOf, queryOf, timeoutMsOf } from "./request-options.ts";
+import { flagOf, minVersionOf, queryOf, timeoutMsOf } from "./request-options.ts";
 import { sizeOf } from "../../service/query-rules.ts";
 import { realText, rowLine } from "../../service/value-text.ts";
 
@@ -26,6 +26,7 @@ export async function queries(ctx: ApiContext, exchange: Exchange): Promise<void
   await joinBatch();
   const statement = await ctx.statements.one(exchange);
   const query = queryOf(exchange);
+  const infinity = flagOf(query, "infinity");
   const least = minVersionOf(exchange);
   const began = performance.now();
   let lines: LineStream | null = null;
@@ -42,11 +43,11 @@ export async function queries(ctx: ApiContext, exchange: Exchange): Promise<void
   };
   const answer = await ctx.service.query(callerOf(exchange), request);
   if (answer.type === "whole") {
-    sendWhole(ctx, answer, exchange, began);
+    sendWhole(ctx, answer, exchange, began, infinity);
     return;
   }
   try {
-    await send(ctx, answer, lines as unknown as LineStream, exchange, began);
+    await send(ctx, answer, lines as unknown as LineStream, exchange, began, infinity);
   } finally {
     answer.close();
   }
@@ -58,9 +59,10 @@ function sendWhole(
   { columns, rows }: WholeResult,
   exchange: Exchange,
   began: number,
+  infinity: boolean,
 ): void {
   let text = `{"columns":${JSON.stringify(columns)}}\n`;
-  for (let i = 0; i < rows.length; i++) text += lineOf(ctx, i + 1, rows[i] as Row);
+  for (let i = 0; i < rows.length; i++) text += lineOf(ctx, i + 1, rows[i] as Row, infinity);
   text += eoqLine(began);
   exchange.takeOver();
   ctx.bodies.holdAnswer(exchange.response, text.length);
@@ -73,10 +75,10 @@ function sendWhole(
 }
 
 /** @throws ServiceError if the row is too large for the node's memory. */
-function lineOf({ config }: ApiContext, number: number, row: Row): string {
+function lineOf({ config }: ApiContext, number: number, row: Row, infinity: boolean): string {
   let bytes = 0;
   for (let i = 0; i < row.length; i++) bytes += sizeOf(row[i] as Row[0]);
-  if (bytes <= longestRow(config)) return rowLine(number, row);
+  if (bytes <= longestRow(config)) return rowLine(number, row, infinity);
   const megabytes = Math.ceil(bytes / 1024 / 1024);
   const why = `row ${number} is too large for the node's memory limit (${megabytes} MiB)`;
   throw new ServiceError("refused", why, {
@@ -98,6 +100,7 @@ async function send(
   lines: LineStream,
   exchange: Exchange,
   began: number,
+  infinity: boolean,
 ): Promise<void> {
   const source = batches[Symbol.asyncIterator]();
   let rows = 0;
@@ -115,7 +118,7 @@ async function send(
     right.signal.addEventListener("abort", refuse);
     while (next.done !== true) {
       for (const row of next.value) {
-        text += lineOf(ctx, ++rows, row);
+        text += lineOf(ctx, ++rows, row, infinity);
         if (text.length < pieceLength) continue;
         const inStep = lines.write(text);
         text = "";

@@ -13,7 +13,7 @@ import {
   type QueryString,
   timeoutMsOf,
 } from "./request-options.ts";
-import { realText, rowText } from "../../service/value-text.ts";
+import { exactRowText, realText, rowText } from "../../service/value-text.ts";
 
 /** Errors that are attributed to the statement that was running. */
 const blamesStatement: ReadonlySet<ErrorCode> = new Set([
@@ -29,6 +29,7 @@ type Committed = Extract<WriteAnswer, { type: "committed" }>;
 export async function transactions(ctx: ApiContext, exchange: Exchange): Promise<void> {
   const statements = await ctx.statements.list(exchange);
   const query = queryOf(exchange);
+  const textOf = flagOf(query, "infinity") ? exactRowText : rowText;
   const request: WriteRequest = {
     statements,
     timeoutMs: timeoutMsOf(query, "timeout", usualMs.transaction),
@@ -51,7 +52,7 @@ export async function transactions(ctx: ApiContext, exchange: Exchange): Promise
     const { peers } = answer;
     const status = peers !== null && peers.applied < peers.wanted ? 202 : 200;
     exchange.takeOver();
-    const text = committedText(answer, ctx.service.node.actorId);
+    const text = committedText(answer, ctx.service.node.actorId, textOf);
     ctx.bodies.holdAnswer(exchange.response, text.length);
     answerJson(exchange.response, status, text);
   } catch (error) {
@@ -76,13 +77,14 @@ function waitOf(query: QueryString): WriteRequest["wait"] {
 function committedText(
   { results, seconds, version, peers, author }: Committed,
   actorId: string,
+  textOf: typeof rowText,
 ): string {
   let text = '{"results":[';
   for (let i = 0; i < results.length; i++) {
     const { rowsAffected, answer, seconds: taken } = results[i] as StatementResult;
     if (i > 0) text += ",";
     text += `{"rows_affected":${rowsAffected}`;
-    if (answer !== undefined) text += answerText(answer);
+    if (answer !== undefined) text += answerText(answer, textOf);
     text += `,"time":${realText(taken)}}`;
   }
   text += `],"time":${realText(seconds)},"version":${version},"actor_id":"${author ?? actorId}"`;
@@ -90,8 +92,8 @@ function committedText(
   return `${text}}`;
 }
 
-function answerText({ columns, rows }: WholeResult): string {
-  return `,"columns":${JSON.stringify(columns)},"rows":[${rows.map(rowText).join(",")}]`;
+function answerText({ columns, rows }: WholeResult, textOf: typeof rowText): string {
+  return `,"columns":${JSON.stringify(columns)},"rows":[${rows.map(textOf).join(",")}]`;
 }
 
 /**

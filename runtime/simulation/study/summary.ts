@@ -1,6 +1,6 @@
 /** The rows of a study, summed up by cell and written as CSV. */
 import { estimate, mean, shareInterval } from "../../../experiments/framework/statistics.ts";
-import { sheetText } from "../../service/csv.ts";
+import { csvText, toSheetText } from "../../service/csv.ts";
 import type { Changes } from "./change.ts";
 import { cellsOf, type StudyDesign, type StudyRow, valueText } from "./design.ts";
 
@@ -87,7 +87,11 @@ export function studyCsv({ rows }: StudyData): string {
     ...[...keys].filter(isCount).sort(),
   ];
   const field = (value: unknown = 0): string =>
-    value === null ? "" : typeof value === "number" ? String(value) : sheetText(valueText(value));
+    value === null
+      ? ""
+      : typeof value === "number"
+        ? String(value)
+        : csvText(toSheetText(valueText(value)));
   const lines = [columns, ...rows.map((row) => columns.map((key) => row[key]))];
   return lines.map((line) => `${line.map((value) => field(value)).join(",")}\n`).join("");
 }

@@ -1,9 +1,10 @@
-import { existsSync, readdirSync, readFileSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 import Database from "better-sqlite3";
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { integerValue, realValue, type Value } from "../../../core/crdt/value.ts";
+import { textWriter } from "../../../runtime/client/wire/row-writer.ts";
 import { deep } from "../../depth.ts";
 import { patina } from "../../support/patina-process.ts";
 import { sharedNode } from "./shared-node.ts";
@@ -66,7 +67,18 @@ const blob = fc.uint8Array({ maxLength: 4 });
 const any = fc.oneof(text, real, integer, blob);
 const row = fc.tuple(...[any, text, real, integer, any].map((one) => fc.option<Value>(one)));
 
-test.each(["db", "sql.gz", "csv", "tsv", "json", "ndjson"])(
+/** What the console saves. The shell prints the same without the byte-order mark. */
+async function savedByConsole(path: string): Promise<void> {
+  const answer = await node
+    .client()
+    .query("SELECT * FROM mixed", [], { exact: true, infinity: true });
+  let file = "\ufeff";
+  const writer = textWriter("spreadsheet", answer.columns, (line) => (file += `${line}\n`));
+  for await (const values of answer) writer.row(values);
+  writeFileSync(path, file);
+}
+
+test.each(["db", "sql.gz", "csv", "tsv", "json", "ndjson", "console.csv"])(
   "a round trip through a .%s file changes no value",
   async (extension) => {
     // The API writes an infinity as null.
@@ -80,7 +92,10 @@ test.each(["db", "sql.gz", "csv", "tsv", "json", "ndjson"])(
           ...rows.map((values, i) => [insert, [i, ...values]] as const),
         ]);
       const before = await node.rows(all);
-      const path = await node.export(node.newPath(extension), { table: ["mixed"] });
+      const path = node.newPath(extension);
+      await (extension === "console.csv"
+        ? savedByConsole(path)
+        : node.export(path, { table: ["mixed"] }));
       await node.client().execute("DELETE FROM mixed");
       await node.import(path, { table: "mixed" });
       expect(await node.rows(all)).toEqual(before);

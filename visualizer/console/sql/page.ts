@@ -171,7 +171,8 @@ export class SqlPage implements Page {
     );
     const all = async (): Promise<RowSource> => {
       // Only a read is ever cut, so this never repeats a write.
-      if (isCut) return await this.#session.client.query(statement.sql, [], { exact: true });
+      if (isCut)
+        return await this.#session.client.query(statement.sql, [], { exact: true, infinity: true });
       return {
         columns,
         async *[Symbol.asyncIterator]() {

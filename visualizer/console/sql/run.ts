@@ -76,7 +76,7 @@ async function transact(
 ): Promise<Result[]> {
   const { results } = await client.transaction(
     statements.map(({ sql }) => sql),
-    { exact: true },
+    { exact: true, infinity: true },
   );
   return results.map(({ columns = [], rows = [], rows_affected, time }, i) => {
     const statement = statements[i] as ScriptStatement;
@@ -91,7 +91,7 @@ async function read(
   signal: AbortSignal,
 ): Promise<Result> {
   const began = performance.now();
-  const answer = await client.query(statement.sql, [], { exact: true, signal });
+  const answer = await client.query(statement.sql, [], { exact: true, infinity: true, signal });
   const rows: (readonly Value[])[] = [];
   let length = 0;
   let isCut = false;

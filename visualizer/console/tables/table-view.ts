@@ -127,7 +127,10 @@ export class TableView {
         this.#select({ filters: [...this.#selection.filters, filter] }),
       );
     const all = () =>
-      this.#session.client.query(exportQuery(this.#table, this.#selection), { exact: true });
+      this.#session.client.query(exportQuery(this.#table, this.#selection), {
+        exact: true,
+        infinity: true,
+      });
     return [
       h(
         "header",

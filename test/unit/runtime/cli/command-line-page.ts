@@ -48,7 +48,8 @@ What \`patina exec\` and \`patina query\` do with parameters and with the rows t
 - A parameter that goes into a TEXT column, or is compared with one, stays as it is typed: \`1.10\`, \`007\`, \`"a"\`
   and \`null\` too (write NULL into the statement). With \`--text\` every parameter is text.
 - Elsewhere numbers, \`true\`, \`false\`, \`null\` and \`"…"\` are what they are in JSON, and \`x'00ff'\` is a BLOB.
-- \`--format csv\` is exact, for programs. In \`--format spreadsheet\` text that a spreadsheet would run as a formula (\`=\`,
+- \`--format csv\` is exact, for programs. \`--format spreadsheet\` is the CSV of \`patina export\`, which imports unchanged:
+  all text is quoted, and text that a spreadsheet would run as a formula (\`=\`,
   \`+\`, \`-\`, \`@\` at its beginning) has an apostrophe before it.
 - On a terminal, control characters and text direction marks in names and values are shown as \`\\u001b\`.
 

@@ -3,13 +3,13 @@ import {
   formatBytes,
   formatCount,
   formatDuration,
-  formatTable,
   median,
   percentile,
   plural,
 } from "../../../../runtime/cli/format.ts";
 import { shadeMissing, sparkline, timeScale } from "../../../../runtime/cli/demo/picture.ts";
-import { uniqueNames } from "../../../../runtime/cli/node/row-format.ts";
+import { formatTable } from "../../../../runtime/cli/table.ts";
+import { uniqueNames } from "../../../../runtime/client/wire/row-writer.ts";
 
 test("counts are grouped in threes, fractions left alone", () => {
   expect([0, 999, 1000, 1234567, 1234.5678].map(formatCount)).toEqual([

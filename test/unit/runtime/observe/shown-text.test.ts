@@ -2,8 +2,8 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import type { Value } from "../../../../core/crdt/value.ts";
-import { formatTable } from "../../../../runtime/cli/format.ts";
 import { type RowFormat, rowWriter } from "../../../../runtime/cli/node/row-format.ts";
+import { formatTable } from "../../../../runtime/cli/table.ts";
 import type { Terminal } from "../../../../runtime/cli/terminal.ts";
 import { startLog } from "../../../../runtime/observe/logger.ts";
 import { shownLine, escapeForTerminal } from "../../../../runtime/observe/terminal-escape.ts";
@@ -71,6 +71,24 @@ describe("text for a terminal", () => {
   });
 });
 
+test.each(["json", "ndjson"] as const)("%s keeps columns of the same name", (format) => {
+  expect([JSON.parse(written(format, ["id", "id"], [1, 70]))].flat()).toEqual([
+    { id: 1, "id:1": 70 },
+  ]);
+});
+
+test("a table allows for wide characters", () => {
+  expect(
+    formatTable(
+      [
+        ["日本", "x"],
+        ["a", "y"],
+      ],
+      [],
+    ),
+  ).toEqual(["日本  x", "a     y"]);
+});
+
 describe("CSV", () => {
   const texts = ["=1+1", "+1", "-1+cmd|' /C calc'!A0", "@SUM(A1)", "\t=1", " =1", "\r\n=1", "＝1"];
 
@@ -79,9 +97,9 @@ describe("CSV", () => {
     expect(cell.replace(/^"/, "")).toMatch(/^'/);
   });
 
-  test("for spreadsheets leaves numbers and other text as they are", () => {
+  test("for spreadsheets quotes all text, and nothing else", () => {
     const row: readonly Value[] = [-1, "a=b", "", null, { real: -2 }, "x, y"];
-    expect(written("spreadsheet", ["=a"], row)).toBe(`'=a\n-1,a=b,"",,-2.0,"x, y"`);
+    expect(written("spreadsheet", ["=a"], row)).toBe(`'=a\n-1,"a=b","",,-2.0,"x, y"`);
   });
 
   test("for programs is exact", () => {
