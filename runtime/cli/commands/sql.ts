@@ -5,7 +5,16 @@ import { nodeOptions } from "./node-options.ts";
 import { common, seconds, terminal, withExamples } from "./shared.ts";
 import type { AddCommand, CommonFlags } from "./shared.ts";
 
-export const modes = ["table", "line", "list", "csv", "spreadsheet", "json", "ndjson"] as const;
+export const modes = [
+  "table",
+  "line",
+  "list",
+  "markdown",
+  "csv",
+  "spreadsheet",
+  "json",
+  "ndjson",
+] as const;
 
 export const add: AddCommand = (program, done) => {
   const sql = program

@@ -75,7 +75,8 @@ export async function statusCommand(flags: StatusFlags, terminal: Terminal): Pro
 function statusLines(status: Status): string[] {
   const { counters, db, members, queues, schema } = status;
   const states = Object.entries(members).filter(([, count]) => count > 0);
-  const busy = queues.filter(({ size }) => size > 0);
+  // Some are never empty, such as the list of members.
+  const busy = queues.filter(({ size, max }) => size > max / 10);
   const ready = status.ready ? "ready" : `not ready: ${status.unready ?? "no reason given"}`;
   const { left_out: leftOut = 0 } = db;
   const fresh = status.fresh_author ?? null;
@@ -93,7 +94,7 @@ function statusLines(status: Status): string[] {
     ["gaps", String(status.gaps)],
     ["lag", `${formatDuration(status.p99_lag * 1000)} (99th percentile)`],
     ["queue", `${status.queue_size} changes to apply`],
-    ...busy.map(({ name, size, max }) => [`  ${name}`, `${size} of ${max}`]),
+    ...busy.map(({ name, size, max }) => [`  ${name}`, `${size} entries; the limit is ${max}`]),
     [
       "database",
       `${formatCount(db.rows)} rows, ${formatBytes(db.bytes)}, log ${formatBytes(db.wal_bytes)}`,

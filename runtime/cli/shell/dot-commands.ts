@@ -6,12 +6,16 @@ import { nearest } from "../../../core/base/nearest.ts";
 import { ownValue } from "../../../core/base/own-value.ts";
 import { foldCase } from "../../../core/crdt/parse-schema.ts";
 import { catalogSchema } from "../../catalog/schema.ts";
+import { type PatinaClient, PatinaError } from "../../client/client.ts";
 import { objectText } from "../../client/wire/row-writer.ts";
 import { shownLine } from "../../observe/terminal-escape.ts";
 import { ownPrefix, type SchemaObject, targetOf } from "../../sqlite/text/schema-source.ts";
 import { add as addImport } from "../commands/import.ts";
 import { modes } from "../commands/sql.ts";
 import { CliError, exitCodes, usageError } from "../exit-codes.ts";
+import { planOfSchema } from "../export/export-plan.ts";
+import { readTables } from "../export/read-tables.ts";
+import { exportWriter } from "../export/text-formats.ts";
 import type { ImportFlags } from "../import/source.ts";
 import { objectsOf } from "../node/schema-model.ts";
 import { followQuery } from "../node/subscribe-command.ts";
@@ -33,7 +37,7 @@ export const dotCommands: Readonly<Record<string, DotCommand>> = {
     usage: "[--all] [PATTERN]",
     about: "list tables and views; --all includes Patina's own",
     async run(session, words) {
-      const found = await listed(session, words, ({ name }) => [name]);
+      const found = await listed(session, words, ({ name }) => [name], readableTables);
       const names = found.filter(({ kind }) => !/index|trigger/.test(kind)).map(({ name }) => name);
       for (const name of names.sort()) session.terminal.print(shownLine(name));
     },
@@ -64,13 +68,35 @@ export const dotCommands: Readonly<Record<string, DotCommand>> = {
       if (word === undefined) session.terminal.print(session.mode);
       else if (mode === undefined)
         throw usageError(`no such mode: ${word}; use ${modes.join(", ")}`);
-      else session.mode = mode;
+      else [session.mode, session.mayTurn] = [mode, false];
     },
   },
   ".headers": {
     usage: "on|off",
     about: "show column names",
     run: (session, [word]) => void (session.headers = isOn(word)),
+  },
+  ".nullvalue": {
+    usage: "TEXT",
+    about: "show NULL as this text, except in CSV and JSON",
+    run: (session, [text = ""]) => void (session.nullValue = text),
+  },
+  ".output": {
+    usage: "[FILE]",
+    about: "write results to a file, or to the screen again",
+    run: (session, [path]) => session.redirect(path === "stdout" ? undefined : path),
+  },
+  ".dump": {
+    usage: "[TABLE...]",
+    about: "print tables and their rows as SQL, as patina export does",
+    async run(session, names) {
+      refuseInTransaction(session, ".dump");
+      const { client, terminal } = session;
+      const plan = await planOfSchema(client, await client.schema(), names);
+      const writer = exportWriter("sql", plan, (line) => terminal.printExact(line));
+      for await (const row of readTables(client, plan.tables)) writer.row(row);
+      writer.end();
+    },
   },
   ".timer": {
     usage: "on|off",
@@ -186,11 +212,29 @@ export async function runFile(session: Session, path: string): Promise<void> {
 
 type Listed = Pick<SchemaObject, "name" | "table" | "sql"> & { readonly kind: string };
 
+async function schemaObjects(client: PatinaClient): Promise<Listed[]> {
+  return objectsOf(await client.schema()).map((object) => ({ ...object, table: targetOf(object) }));
+}
+
+/** A token that may not read the schema can still list its own tables. */
+function readableTables(client: PatinaClient): Promise<Listed[]> {
+  return schemaObjects(client).catch(async (error: unknown) => {
+    if (!(error instanceof PatinaError) || error.code !== "forbidden") throw error;
+    return (await client.tables()).tables.map(({ name, kind }) => ({
+      name,
+      kind,
+      table: name,
+      sql: "",
+    }));
+  });
+}
+
 /** @param namesOf the names of an object that the pattern may match */
 async function listed(
   { client }: Session,
   words: readonly string[],
   namesOf: (object: Listed) => readonly string[],
+  read = schemaObjects,
 ): Promise<Listed[]> {
   const [pattern = "%", extra] = words.filter((word) => word !== "--all");
   if (extra !== undefined || pattern.startsWith("--")) throw usageError("the only option is --all");
@@ -198,9 +242,7 @@ async function listed(
   const builtIn = new Set(
     hidesCatalog ? objectsOf([catalogSchema.text]).map(({ name }) => name) : [],
   );
-  const all: Listed[] = objectsOf(await client.schema())
-    .filter(({ name }) => !builtIn.has(name))
-    .map((object) => ({ ...object, table: targetOf(object) }));
+  const all = (await read(client)).filter(({ name }) => !builtIn.has(name));
   if (words.includes("--all") || foldCase(pattern).startsWith(ownPrefix)) {
     const own = `SELECT type AS kind, name, tbl_name AS "table", sql FROM sqlite_schema
       WHERE name GLOB 'patina_*' AND type <> 'trigger' AND sql NOTNULL`;

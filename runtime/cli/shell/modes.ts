@@ -1,25 +1,50 @@
-/** The shell's output modes: the formats of `patina query`, and two of the sqlite3 shell. */
+/** The shell's output: the formats of `patina query`, and three of the sqlite3 shell. */
+import { writeFileSync } from "node:fs";
 import stringWidth from "string-width";
-import { type RowWriter } from "../../client/wire/row-writer.ts";
+import type { RowWriter } from "../../client/wire/row-writer.ts";
 import { shownLine } from "../../observe/terminal-escape.ts";
 import type { modes } from "../commands/sql.ts";
-import { rowWriter, tableCell } from "../node/row-format.ts";
+import { systemReason, usageError } from "../exit-codes.ts";
+import { dimNulls, rowWriter, tableCell, tableWriter } from "../node/row-format.ts";
 import type { Terminal } from "../terminal.ts";
+import type { Session } from "./session.ts";
 
 export type Mode = (typeof modes)[number];
+type Output = Pick<Session, "mode" | "headers" | "nullValue" | "mayTurn" | "terminal">;
 
 export function modeWriter(
-  mode: Mode,
+  { mode, headers, nullValue, mayTurn, terminal }: Output,
   columns: readonly string[],
-  header: boolean,
-  terminal: Terminal,
 ): RowWriter {
-  if (mode !== "line" && mode !== "list") return rowWriter(mode, columns, header, terminal);
   const names = columns.map(shownLine);
-  if (mode === "list") {
-    if (header) terminal.print(names.join("|"));
-    return { row: (row) => terminal.print(row.map(tableCell).join("|")), end() {} };
-  }
+  let writer: RowWriter;
+  if (mode === "table") {
+    const turns = mayTurn && terminal.rows() !== null && columns.length > 1;
+    writer = tableWriter(
+      columns,
+      headers,
+      terminal,
+      turns ? lineWriter(names, terminal) : undefined,
+    );
+  } else if (mode === "line") writer = lineWriter(names, terminal);
+  else if (mode === "list" || mode === "markdown") {
+    const print = (cells: readonly string[]): void =>
+      terminal.print(
+        mode === "list" ? cells.join("|") : `| ${cells.map(markdownText).join(" | ")} |`,
+      );
+    if (headers || mode === "markdown") print(names);
+    if (mode === "markdown") print(names.map(() => "---"));
+    writer = { row: (row) => print(row.map(tableCell)), end() {} };
+  } else return rowWriter(mode, columns, headers, terminal);
+  return { ...writer, row: (row) => writer.row(row.map((value) => value ?? nullValue)) };
+}
+
+/** An underscore within a word is no markup. */
+function markdownText(text: string): string {
+  return text.replace(/[\\|`*[<&~]|\b_|_\b/g, "\\$&");
+}
+
+function lineWriter(names: readonly string[], terminal: Terminal): RowWriter {
   const width = Math.max(...names.map((name) => stringWidth(name)));
   const labels = names.map(
     (name) => " ".repeat(width - stringWidth(name)) + terminal.paint("bold", name),
@@ -27,9 +52,24 @@ export function modeWriter(
   let gap = "";
   return {
     row(row) {
-      terminal.print(gap + row.map((value, i) => `${labels[i]} = ${tableCell(value)}`).join("\n"));
+      const cells = dimNulls(row.map(tableCell), row, terminal);
+      terminal.print(gap + cells.map((cell, i) => `${labels[i]} = ${cell}`).join("\n"));
       gap = "\n";
     },
     end() {},
   };
+}
+
+/** Empties the file, and prints data to it. Messages stay on the screen. @throws CliError */
+export function printingTo(path: string, terminal: Terminal): Terminal {
+  const write = (text: string, flag: "w" | "a"): void => {
+    try {
+      writeFileSync(path, text, { flag });
+    } catch (error) {
+      throw usageError(`cannot write ${path}: ${systemReason(error)}`);
+    }
+  };
+  write("", "w");
+  const print = (line: string): void => write(`${line}\n`, "a");
+  return { ...terminal, print, printExact: print, paint: (_, text) => text, rows: () => null };
 }

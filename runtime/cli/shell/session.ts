@@ -10,14 +10,15 @@ import {
   type QueryOptions,
   type Value,
 } from "../../client/client.ts";
+import { LastWrite, namesAsWritten } from "../../client/last-write.ts";
 import { isWriteVerb } from "../../sqlite/text/refused-statements.ts";
-import { eachPart, firstWord } from "../../../core/crdt/sql-text.ts";
+import { firstWord, lexemes } from "../../../core/crdt/sql-text.ts";
 import { CliError, exitCodes } from "../exit-codes.ts";
 import { formatDuration, plural } from "../format.ts";
 import { exitCodeOf, hintOf } from "../node/find-node.ts";
 import type { Terminal } from "../terminal.ts";
 import { errorAt, PlacedError } from "./error-place.ts";
-import { type Mode, modeWriter } from "./modes.ts";
+import { type Mode, modeWriter, printingTo } from "./modes.ts";
 import { changeSchema, type Consent } from "./schema-change.ts";
 import { SchemaDraft } from "../../sqlite/schema-draft.ts";
 import { maxRequestChars, type Statement } from "./statements.ts";
@@ -43,15 +44,21 @@ type Rows = Iterable<readonly Value[]> | AsyncIterable<readonly Value[]>;
 
 const control = /^(BEGIN( DEFERRED| IMMEDIATE| EXCLUSIVE)?|COMMIT|END|ROLLBACK)( TRANSACTION)?$/i;
 
+const foreignKeysOn = /^PRAGMA foreign_keys [=(] ['"]?(ON|1|TRUE|YES)['"]?( \))?$/i;
+
 export class Session {
   mode: Mode;
   headers = true;
+  nullValue: string | null = null;
+  /** Whether a table that is too wide for the screen is shown a column to a line. */
+  mayTurn = true;
   timer = false;
   /** Set by `.quit`. */
   isDone = false;
   client: PatinaClient;
-  readonly terminal: Terminal;
+  terminal: Terminal;
   readonly #options: SessionOptions;
+  readonly #lastWrite = new LastWrite();
   #interruption = new AbortController();
   #transaction: Transaction | null = null;
 
@@ -79,6 +86,12 @@ export class Session {
     this.client = this.#options.connect();
   }
 
+  /** Sends rows to this file from now on; without one, to standard output. @throws CliError */
+  redirect(path: string | undefined): void {
+    const { terminal } = this.#options;
+    this.terminal = path === undefined ? terminal : printingTo(path, terminal);
+  }
+
   /** Runs `work` for this statement. @throws PlacedError */
   async placing(statement: Statement, work: () => Promise<void>): Promise<void> {
     const { signal } = this;
@@ -104,6 +117,8 @@ export class Session {
   /** Runs one SQL statement. @throws CliError, PatinaError */
   async run(statement: Statement): Promise<void> {
     const verb = firstWord(statement.text);
+    // Many scripts begin by asking for what always holds here.
+    if (verb === "PRAGMA" && foreignKeysOn.test(wordsOf(statement.text))) return;
     const began = performance.now();
     if (/^(BEGIN|COMMIT|END|ROLLBACK)$/.test(verb) && !isRollbackTo(statement.text))
       await this.#control(verb, statement);
@@ -189,7 +204,11 @@ export class Session {
   /** @returns false if the statement writes, as one that begins with WITH may */
   async #query(statement: Statement): Promise<boolean> {
     try {
-      const answer = await this.client.query(statement.text, [], this.#requestOptions());
+      const answer = await this.client.query(
+        this.#lastWrite.carry(statement.text),
+        [],
+        this.#requestOptions(),
+      );
       this.#tell(statement, plural(await this.#print(answer.columns, answer), "row"));
       return true;
     } catch (error) {
@@ -201,8 +220,8 @@ export class Session {
   async #write(statements: readonly Statement[], isCommit: boolean): Promise<void> {
     const { signal } = this;
     const texts = statements.map(({ text }) => text);
-    const { results } = await this.client
-      .transaction(texts, { ...this.#requestOptions(), cancelOnClose: true })
+    const results = await this.#lastWrite
+      .transaction(this.client, texts, { ...this.#requestOptions(), cancelOnClose: true })
       .catch((error: unknown) => {
         if (signal.aborted)
           throw failure("interrupted; the write is rolled back unless it had already committed");
@@ -226,7 +245,7 @@ export class Session {
   /** @returns the number of rows */
   async #print(columns: readonly string[], rows: Rows): Promise<number> {
     const { signal } = this;
-    const writer = modeWriter(this.mode, columns, this.headers, this.terminal);
+    const writer = modeWriter(this, namesAsWritten(columns));
     let count = 0;
     try {
       for await (const row of rows) {
@@ -261,9 +280,7 @@ function messageOf(error: PatinaError): string {
 }
 
 function wordsOf(sql: string): string {
-  const words: string[] = [];
-  eachPart(sql, (word) => words.push(word));
-  return words.join(" ");
+  return Array.from(lexemes(sql), ({ text }) => text).join(" ");
 }
 
 function isRollbackTo(sql: string): boolean {

@@ -2,6 +2,7 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { globSync, readFileSync, statSync, writeFileSync } from "node:fs";
+import { DatabaseSync } from "node:sqlite";
 import { stripVTControlCharacters } from "node:util";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { freePorts } from "../../../runtime/cluster/free-ports.ts";
@@ -155,6 +156,10 @@ test("in a terminal it completes, asks, and ends a running write at Ctrl-C", {
     "INSERT INTO notes VALUES (9, char(27) || '[2J') RETURNING body;\r",
     /\\u001b\[2J[^]*patina> /,
   );
+  await type("SELECT 1 AS a, hex(zeroblob(50)) AS b;\r", /a = 1\r+\nb = 0{100}[^]*patina> /);
+  await type("INS", /INS/);
+  await type("\u001b[A", /INSERT INTO notes VALUES \(9/);
+  await type("\u0003", /patina> /);
   await type("DROP TABLE notes;\r", /Type "destroy"/);
   await type("y\r", /not confirmed[^]*patina> /);
   await type(".watch SELECT id FROM notes WHERE id > 8\r", /1 row/);
@@ -166,6 +171,47 @@ test("in a terminal it completes, asks, and ends a running write at Ctrl-C", {
   expect(readFileSync(folder.path("history"), "utf8")).toContain(
     "SELECT * FROM notes WHERE nope;\n",
   );
+});
+
+test("last_insert_rowid() and changes() give what they give on one connection to SQLite", async () => {
+  const create = "CREATE TABLE lines (id INTEGER PRIMARY KEY, a, b)";
+  const note = (id: number) => `INSERT INTO lines VALUES (${id}, last_insert_rowid(), Changes ( ))`;
+  const text = [
+    "PRAGMA foreign_keys=ON",
+    create,
+    note(-5),
+    `${note(7)}, (8, -last_insert_rowid(), 'changes()')`,
+    "UPDATE lines SET a = a",
+    "BEGIN",
+    note(9),
+    "WITH x AS (SELECT 1) DELETE FROM lines WHERE 0",
+    note(10),
+    "COMMIT",
+    "INSERT OR IGNORE INTO lines (id) VALUES (7)",
+    note(11),
+  ].join(";\n");
+  using db = new DatabaseSync(":memory:");
+  db.exec(text);
+  const read = "SELECT *, last_insert_rowid(), changes() + 1 FROM lines";
+  const { stdout } = await script(`${text};\n.mode json\n${read}`, "--yes");
+  expect(JSON.parse(stdout)).toEqual(db.prepare(read).all());
+  const generated =
+    "INSERT INTO lines (a) VALUES ('new'); SELECT a FROM lines WHERE id = last_insert_rowid()";
+  expect((await script(generated)).stdout).toBe("a\nnew\n");
+});
+
+test(".output takes a dump, and Markdown keeps a cell as text", async () => {
+  const { stdout } = await script(`INSERT INTO notes VALUES (20, 'a|<b>');
+.output dump.sql
+.dump notes
+.output
+.mode markdown
+.nullvalue -
+SELECT body, NULL AS n, -9e999 AS r FROM notes WHERE id = 20`);
+  expect(stdout).toBe("| body | n | r |\n| --- | --- | --- |\n| a\\|\\<b> | - | -1e999 |\n");
+  using db = new DatabaseSync(":memory:");
+  db.exec(readFileSync(folder.path("dump.sql"), "utf8"));
+  expect(db.prepare("SELECT body FROM notes WHERE id = 20").get()).toEqual({ body: "a|<b>" });
 });
 
 test(".indexes lists the indexes of all tables, or of one", async () => {
