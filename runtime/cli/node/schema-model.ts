@@ -1,12 +1,12 @@
 import { foldCase } from "../../../core/crdt/parse-schema.ts";
 import { catalogSchema } from "../../catalog/schema.ts";
-import { formatRefusal, type SchemaObject, splitSchema } from "../../sqlite/text/schema-source.ts";
+import { type SchemaObject, splitSchema } from "../../sqlite/text/schema-source.ts";
 import { CliError, exitCodes } from "../exit-codes.ts";
 
-/** @throws CliError */
+/** They come from no file, so their `source` is empty. @throws CliError */
 export function objectsOf(statements: readonly string[]): readonly SchemaObject[] {
-  const split = splitSchema(statements.map((text) => ({ name: "schema", text })));
-  if (!split.ok) throw new CliError(exitCodes.schemaRefused, formatRefusal(split.refusal));
+  const split = splitSchema(statements.map((text) => ({ name: "", text })));
+  if (!split.ok) throw new CliError(exitCodes.schemaRefused, split.refusal.why);
   return split.objects;
 }
 

@@ -180,7 +180,7 @@ test("last_insert_rowid() and changes() give what they give on one connection to
     "PRAGMA foreign_keys=ON",
     create,
     note(-5),
-    `${note(7)}, (8, -last_insert_rowid(), 'changes()')`,
+    `${note(7)}, (8, -changes(), 'changes()')`,
     "UPDATE lines SET a = a",
     "BEGIN",
     note(9),
