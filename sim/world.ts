@@ -30,7 +30,7 @@ import type { World } from "./host/world-port.ts";
 import type { Kernel } from "./kernel.ts";
 import { createLatencyModel, withMatrix } from "./network/latency.ts";
 import { Network, type NetworkPort } from "./network/network.ts";
-import { type Packet, planeIndex } from "./network/packet.ts";
+import { type Packet, planeIndex, planes } from "./network/packet.ts";
 import { regionIndex } from "./network/regions.ts";
 import type { DiskFate, NodeSpec, Scenario } from "./scenario/scenario.ts";
 import type { GivenDisk, GivenStoreFactory } from "./store-factory.ts";
@@ -313,6 +313,13 @@ export class SimWorld implements World, NetworkPort, CheckContext {
 
   arrived(packet: Packet): void {
     (this.nodes[packet.to] as SimNode).arrived(packet);
+  }
+
+  backlog(packet: Packet, ended: boolean): void {
+    const node = this.nodes[packet.to] as SimNode;
+    const plane = planes[packet.plane] as Plane;
+    if (plane === "swim" || node.replica === null || node.boot !== packet.toBoot) return;
+    node.signal({ type: "backlog", from: this.addressOf(packet.from), plane, ended });
   }
 
   dropped(packet: Packet, why: DropReason): void {

@@ -23,7 +23,7 @@ import type { SendQueue } from "./send-queue.ts";
 import { channels, closeCodes, controlLane, laneCount } from "./pipe.ts";
 import type { CloseCode, Pipe, PipeEvents } from "./pipe.ts";
 import { Keepalive } from "./keepalive.ts";
-import { LaneBacklog } from "./lane-backlog.ts";
+import { LaneBacklog } from "../../core/node/lane-backlog.ts";
 import type { Cause, Channel, Peer } from "./transport.ts";
 
 /**

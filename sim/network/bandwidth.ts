@@ -3,6 +3,7 @@
  * queue sends one slice at a time, which reserves time on the link and at both nodes. So busy queues share each of
  * these equally, and a message that is discarded takes no more time. Datagrams go ahead of streams, as in QUIC.
  */
+import { LaneBacklog } from "../../core/node/lane-backlog.ts";
 import { evCall } from "../event-kinds.ts";
 import type { Kernel } from "../kernel.ts";
 import { pairOf } from "./links.ts";
@@ -24,6 +25,8 @@ export interface BandwidthPort {
   stalls(packet: Packet): boolean;
   /** Called when the last byte of a message has been sent. */
   left(packet: Packet): void;
+  /** Called while the stream of this message keeps sending without a pause, and when that ends. */
+  backlog(packet: Packet, ended: boolean): void;
 }
 
 /** One direction of a link, or of a node's interface. */
@@ -58,6 +61,9 @@ class SendQueue {
   readonly #port: BandwidthPort;
   readonly #path: readonly Bottleneck[];
   readonly #sliceBytes: number;
+  readonly #backlog = new LaneBacklog();
+  /** The message with which the last slice of a stream began. */
+  #sliced: Packet | null = null;
   #first: Queued | null = null;
   #last: Queued | null = null;
   #bytes = 0;
@@ -104,11 +110,21 @@ class SendQueue {
     }
     this.#dueUs = null;
     this.#stalledUs = 0;
+    this.#reportBacklog(false);
   };
+
+  #reportBacklog(isSending: boolean): void {
+    if (this.#sliced === null) return;
+    const report = this.#backlog.read(this.#kernel.nowUs / 1000, isSending);
+    if (report !== null) this.#port.backlog(this.#sliced, report === "ended");
+    if (!isSending) this.#sliced = null;
+  }
 
   /** @returns when the slice has been sent */
   #sendSlice(first: Queued, nowUs: number): number {
     const { reliable } = first.packet;
+    if (reliable) this.#sliced = first.packet;
+    this.#reportBacklog(true);
     let bytes = Math.min(first.unsentBytes, this.#sliceBytes);
     first.unsentBytes -= bytes;
     // With a turn for each message, a stream of small ones would get less than its share.

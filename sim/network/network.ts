@@ -8,7 +8,7 @@
 import type { DropReason } from "../../core/trace/trace-event.ts";
 import { assert } from "../../core/base/assert.ts";
 import type { Rng } from "../../core/base/rng.ts";
-import { evArrive, evRtt, evUnreachable } from "../event-kinds.ts";
+import { evArrive, evCall, evRtt, evUnreachable } from "../event-kinds.ts";
 import type { Kernel } from "../kernel.ts";
 import { Bandwidth } from "./bandwidth.ts";
 import { type CutReason, Cuts } from "./cuts.ts";
@@ -35,6 +35,8 @@ export interface NetworkPort {
   isStalled?(node: number): boolean;
   sent(packet: Packet): void;
   arrived(packet: Packet): void;
+  /** The receiver notices that this message's stream fills the link, or has ceased to. */
+  backlog?(packet: Packet, ended: boolean): void;
   dropped(packet: Packet, why: DropReason): void;
   unreachable(from: number, to: number, plane: number): void;
 }
@@ -83,6 +85,10 @@ export class Network {
       discards: (packet, stalledUs) => this.#discards(packet, stalledUs),
       stalls: (packet) => port.isStalled?.(packet.from) === true || this.cutFor(packet) !== null,
       left: (packet) => this.#travel(packet, kernel.nowUs),
+      backlog: (packet, ended) => {
+        const atUs = kernel.nowUs + this.#typicalUs(packet.from, packet.to);
+        kernel.schedule(atUs, evCall, 0, 0, 0, () => port.backlog?.(packet, ended));
+      },
     });
   }
 

@@ -23,10 +23,11 @@ test.each<Partial<ScenarioFile>>([
   { network: { bandwidthBytesPerSec: 50_000 } },
   { network: { nodeBandwidthBytesPerSec: 50_000 } },
   { nodes: [{}, { bandwidthBytesPerSec: 50_000 }], network: { nodeBandwidthBytesPerSec: 1e9 } },
-])("SI08: a transfer takes its time, and no ping is dropped beside it: %j", (limit) => {
+])("SI08: a transfer crosses once, and no ping is dropped beside it: %j", (limit) => {
   const result = run(limit);
   expect(result).toMatchObject({ ok: true, dropped: noDrops });
   expect(result.convergedAfterMs).toBeGreaterThan(10_000);
+  expect(result.convergedAfterMs).toBeLessThan(11_000);
 });
 
 test("SI08: a write that has not left its node is lost with it, and the result counts the messages", () => {
