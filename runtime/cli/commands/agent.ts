@@ -13,6 +13,8 @@ export const add: AddCommand = (program, done) => {
         "stop when standard input is closed; for programs that start nodes",
       ),
   ).action(async (options: AgentFlags & CommonFlags) => {
+    // First, because it replaces the process: whatever was loaded before is loaded twice.
+    (await import("../../process/v8-options.ts")).limitMemory();
     const { agentCommand } = await import("../node/agent-command.ts");
     done(await agentCommand(options, await terminal(options)));
   });

@@ -13,7 +13,7 @@ import type { NetFailure } from "../../replication/net-messages.ts";
 import { Watchdog } from "../../node/watchdog.ts";
 import { ListenError } from "../../front/listener.ts";
 import type { LoadedConfig } from "../../config/load-config.ts";
-import { limitMemory, tuneOnceStarted } from "../../process/v8-options.ts";
+import { tuneOnceStarted } from "../../process/v8-options.ts";
 import { freeWhenIdle } from "../../process/idle-gc.ts";
 import { type NodeLog, startLog } from "../../observe/logger.ts";
 import type { ConfigFlags } from "../commands/shared.ts";
@@ -42,7 +42,6 @@ const failureCodes: Readonly<Record<NetFailure, ExitCode>> = {
 
 /** @throws CliError for an invalid configuration (exit 3), a refused schema (7) or a port in use (1). */
 export async function agentCommand(flags: AgentFlags, terminal: Terminal): Promise<ExitCode> {
-  limitMemory();
   const loaded = configOf(flags);
   const { name, log: logging } = loaded.config;
   const log = startLog({ ...logging, name });
