@@ -17,6 +17,8 @@ import type { Cause } from "./transport.ts";
 
 export interface DialOwner extends SessionOwner {
   readonly resolver: Resolver;
+  /** See `TransportEvents.pace`. */
+  readonly pace?: number;
   /** Why an address must not be dialled, or null. */
   forbidden(ip: string): string | null;
   began(session: Session, dial: Dial): void;
@@ -170,10 +172,13 @@ export class Dial {
     this.#owner.dialFailed(this, ...(this.#refusal ?? [why, this.#cause]));
   }
 
-  #after(delayMs: number, then: () => void): void {
+  /** The delay counts once for each step of the pace, which may change meanwhile. */
+  #after(delayMs: number, then: () => void, times = 1): void {
     const timer = setTimeout(() => {
       this.#timers.delete(timer);
-      if (!this.#over) then();
+      if (this.#over) return;
+      if (times < (this.#owner.pace ?? 1)) this.#after(delayMs, then, times + 1);
+      else then();
     }, delayMs);
     this.#timers.add(timer);
   }

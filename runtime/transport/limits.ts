@@ -60,6 +60,8 @@ export const tickMs = 1000;
 
 /** How often a connection in use reports its round-trip time. */
 export const rttEveryMs = 5000;
+/** The least time between two such measurements of a node. In a fleet they would outnumber all other packets. */
+export const rttGapMs = 2000;
 
 /** The first backoff after a failed dial. */
 export const minBackoffMs = 100;

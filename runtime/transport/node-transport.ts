@@ -12,7 +12,15 @@ import { type Control, type Intent, type Introduction, protocolVersion } from ".
 import type { Credentials } from "./credentials.ts";
 import { connectionLimitRefusal } from "./handshake-limits.ts";
 import { Dial, type DialOwner } from "./dial.ts";
-import { idleMs, maxConnections, rttEveryMs, tcpRememberedMs, tickMs } from "./limits.ts";
+import {
+  idleMs,
+  lateRttMs,
+  maxConnections,
+  rttEveryMs,
+  rttGapMs,
+  tcpRememberedMs,
+  tickMs,
+} from "./limits.ts";
 import { ConnectionArbitration, type ArbitrationOwner } from "./connection-arbitration.ts";
 import { ConnectionMigration } from "./connection-migration.ts";
 import { failed, Peers, type PeerState } from "./peers.ts";
@@ -74,6 +82,7 @@ export class NodeTransport implements Transport, CarrierOwner, DialOwner, Arbitr
   #credentials: Credentials | null;
   #timer: NodeJS.Timeout | null = null;
   #lastTickMs = performance.now();
+  #nextRttMs = 0;
   #datagramBytes = 0;
   #closing = false;
   #onQuiet: (() => void) | null = null;
@@ -256,6 +265,10 @@ export class NodeTransport implements Transport, CarrierOwner, DialOwner, Arbitr
     return this.#events.behind?.() ?? false;
   }
 
+  get pace(): number {
+    return this.#events.pace?.() ?? 1;
+  }
+
   // Events from dials and sessions
 
   forbidden(ip: string): string | null {
@@ -415,20 +428,35 @@ export class NodeTransport implements Transport, CarrierOwner, DialOwner, Arbitr
     for (const peer of this.peers.all()) {
       if (peer.overflowing.size > 0 && peer.outbox.bytes === 0) peer.overflowing.clear();
     }
-    if (!this.#closing) this.#migration.poll(this.peers.all(), now);
+    if (!this.#closing && this.pace === 1) {
+      this.#migration.poll(this.peers.all(), now);
+      this.#measureOldestRtt(now);
+    }
     this.peers.prune(now);
     this.#reportDatagramBytes();
     if (this.#closing) this.#endQuietSessions();
   }
 
   #checkSession(session: Session, now: number, slackMs: number): void {
-    session.poll(now, slackMs);
+    session.poll(now, slackMs, this.pace);
     if (!session.usable) return;
-    if (now - session.lastUsedMs > idleMs) session.end();
-    else if (now >= session.nextRttMs && session.lastUsedMs > session.nextRttMs - rttEveryMs) {
-      this.#measureRtt(session, now);
+    if (now - session.lastUsedMs > idleMs || Date.now() > session.validUntilMs) session.end();
+  }
+
+  /** Measures the connection in use that has waited longest for it, or one whose estimate looks wrong. */
+  #measureOldestRtt(now: number): void {
+    if (now < this.#nextRttMs) return;
+    let oldest: Session | null = null;
+    for (const session of this.#sessions) {
+      const { usable, nextRttMs, lastUsedMs } = session;
+      if (!usable || now < nextRttMs || lastUsedMs <= nextRttMs - rttEveryMs) continue;
+      const isDoubtful = now - lastUsedMs < rttGapMs && (session.pipe.rttMs ?? 0) > lateRttMs;
+      if (isDoubtful || nextRttMs < (oldest?.nextRttMs ?? Infinity)) oldest = session;
+      if (isDoubtful) break;
     }
-    if (Date.now() > session.validUntilMs) session.end();
+    if (oldest === null) return;
+    this.#nextRttMs = now + rttGapMs - tickMs / 2;
+    this.#measureRtt(oldest, now);
   }
 
   #measureRtt(session: Session, now: number): void {

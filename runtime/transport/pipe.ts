@@ -114,4 +114,6 @@ export interface CarrierOwner {
   handshakeRefused(from: string, why: string): void;
   /** Whether the owner is still processing earlier messages. If so, reading more messages can wait. */
   readonly behind: boolean;
+  /** See `TransportEvents.pace`. */
+  readonly pace?: number;
 }

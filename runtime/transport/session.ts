@@ -198,7 +198,7 @@ export class Session implements PipeEvents {
   }
 
   /** The periodic timeout check. @param slackMs how long this process itself was stalled. */
-  poll(nowMs: number, slackMs: number): void {
+  poll(nowMs: number, slackMs: number, pace = 1): void {
     if (this.state === "ending") {
       const sinceMs = this.#endingSinceMs;
       // A rejected peer has no messages to finish, so its traffic does not extend the timeout.
@@ -210,15 +210,15 @@ export class Session implements PipeEvents {
       }
     }
     const met = this.state === "ready" || this.state === "ending";
-    if (!met && !this.dialled && nowMs - this.startedMs > helloTimeoutMs + slackMs) {
+    if (!met && !this.dialled && nowMs - this.startedMs > helloTimeoutMs * pace + slackMs) {
       this.abort(closeCodes.refused, "the peer did not identify itself in time");
       return;
     }
     if (this.state === "opening") return;
     const silentMs = this.#keepalive.silentMs(nowMs, this.pipe.heardMs, slackMs);
-    if (silentMs > silenceMs) {
+    if (silentMs > silenceMs * pace) {
       this.abort(closeCodes.broken, "the peer stopped responding");
-    } else if (silentMs > pingAfterMs && this.pipe.kind !== "quic") {
+    } else if (silentMs > pingAfterMs * pace && this.pipe.kind !== "quic") {
       this.ping();
     }
   }

@@ -54,6 +54,11 @@ export interface TransportEvents {
    * false.
    */
   behind?(): boolean;
+  /**
+   * How many times slower than usual this node or its peers are. Connecting may take as much longer: a handshake that
+   * is given up is work done twice. Default: 1.
+   */
+  pace?(): number;
 }
 
 export interface TransportStats {

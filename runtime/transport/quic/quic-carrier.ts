@@ -134,7 +134,7 @@ export class QuicCarrier implements RotatingCarrier, QuicPipeOwner {
   poll(): void {
     const now = performance.now();
     for (const pipe of this.#handshakes) {
-      if (now - pipe.startedMs <= helloTimeoutMs) continue;
+      if (now - pipe.startedMs <= helloTimeoutMs * (this.#owner.pace ?? 1)) continue;
       this.#guard(pipe, () => pipe.drop("the handshake timed out"));
     }
     for (const pipe of this.#keys.keys()) this.#guard(pipe, () => pipe.checkPath());

@@ -2,8 +2,12 @@
 import { createServer as createPlainServer, connect as connectPlain } from "node:net";
 import type { AddressInfo, Server, Socket } from "node:net";
 import { performance } from "node:perf_hooks";
-import { connect as connectTls, createServer as createTlsServer } from "node:tls";
-import type { TLSSocket, TlsOptions } from "node:tls";
+import {
+  connect as connectTls,
+  createSecureContext,
+  createServer as createTlsServer,
+} from "node:tls";
+import type { SecureContext, TLSSocket, TlsOptions } from "node:tls";
 import type { Credentials } from "../credentials.ts";
 import { formatHostPort, unmapped } from "../address.ts";
 import { HandshakeLimits } from "../handshake-limits.ts";
@@ -32,6 +36,8 @@ export class TcpCarrier implements RotatingCarrier {
    */
   readonly #opening = new Map<string, Socket>();
   #credentials: Credentials | null;
+  /** Shared by all dials: making one costs more than the rest of a dial to a member that is down. */
+  #dialContext: SecureContext | null = null;
 
   private constructor(owner: CarrierOwner, credentials: Credentials | null) {
     this.#owner = owner;
@@ -86,6 +92,7 @@ export class TcpCarrier implements RotatingCarrier {
 
   rotate(credentials: Credentials): void {
     this.#credentials = credentials;
+    this.#dialContext = null;
     // Only a TLS server has credentials to replace.
     (this.#server as ReturnType<typeof createTlsServer>).setSecureContext(
       serverOptions(credentials),
@@ -100,10 +107,10 @@ export class TcpCarrier implements RotatingCarrier {
         : connectTls({
             host: ip,
             port,
-            ca: credentials.tls.ca,
-            cert: credentials.tls.cert,
-            key: credentials.tls.key,
-            minVersion: "TLSv1.3",
+            secureContext: (this.#dialContext ??= createSecureContext({
+              ...credentials.tls,
+              minVersion: "TLSv1.3",
+            })),
             ALPNProtocols: [protocolName],
             // The session checks the certificate against the peer's advertised address, not the dialled one.
             checkServerIdentity: () => undefined,
@@ -113,7 +120,10 @@ export class TcpCarrier implements RotatingCarrier {
       if (causeOf(error) === "refusedHere")
         this.#owner.handshakeRefused(pipe.remote, reasonOf(error));
     });
-    const late = setTimeout(() => pipe.finish("no answer"), dialTimeoutMs);
+    const late = setTimeout(
+      () => pipe.finish("no answer"),
+      dialTimeoutMs * (this.#owner.pace ?? 1),
+    );
     socket.once("close", () => clearTimeout(late));
     socket.once(credentials === null ? "connect" : "secureConnect", () => {
       clearTimeout(late);
