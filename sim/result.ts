@@ -47,6 +47,8 @@ export interface RunResult {
    * Each side converges by itself.
    */
   readonly sides?: number;
+  /** The CPU time that all nodes used. Present if the scenario has `cpu`. */
+  readonly cpuMs?: number;
   /** Present if the scenario has a `window`. */
   readonly window?: WindowReport;
   /** Why transactions and queries failed; absent if none did. */

@@ -564,6 +564,7 @@ export class Run {
       faults: { ...this.faults.begun },
       partitions: this.#partitions.reports,
       ...(sides > 1 && { sides }),
+      ...(scenario.cpu && { cpuMs: Math.round(world.cpuUs / 1000) }),
       ...(window && { window }),
       ...(errors.length === 0 ? {} : { errors }),
       ...ofModule,

@@ -21,8 +21,10 @@ import { Agreement } from "./agreement.ts";
 import { evCall, evSnapshot, evState } from "./event-kinds.ts";
 import { missing } from "./host/complete-store.ts";
 import { type NodeParts, SimNode } from "./host/node.ts";
+import { Processor } from "./host/processor.ts";
 import { alteredOps } from "./schema-edits.ts";
 import type { ReplicaProfile } from "./host/replica-config.ts";
+import type { SendEffect } from "./host/sender.ts";
 import { notRun, type Task } from "./host/task.ts";
 import { Transfers } from "./host/transfers.ts";
 import { WallClock } from "./host/wall-clock.ts";
@@ -106,6 +108,7 @@ export class SimWorld implements World, NetworkPort, CheckContext {
   // The checks that subscribe to each high-volume event.
   #storedChecks: readonly Check[] = [];
   #noticedChecks: readonly Check[] = [];
+  #sendingChecks: readonly Check[] = [];
   #receivedChecks: readonly Check[] = [];
   readonly #reported = new Set<string>();
   readonly #rng: Rng;
@@ -168,7 +171,13 @@ export class SimWorld implements World, NetworkPort, CheckContext {
     this.#checks = checks;
     this.#storedChecks = checks.filter((check) => check.stored !== undefined);
     this.#noticedChecks = checks.filter((check) => check.noticed !== undefined);
+    this.#sendingChecks = checks.filter((check) => check.sending !== undefined);
     this.#receivedChecks = checks.filter((check) => check.received !== undefined);
+  }
+
+  /** The CPU time that all nodes have used; 0 without finite processors. */
+  get cpuUs(): number {
+    return this.nodes.reduce((us, { processor }) => us + (processor?.usedUs ?? 0), 0);
   }
 
   /** Calls `work` in an event of its own. */
@@ -207,6 +216,11 @@ export class SimWorld implements World, NetworkPort, CheckContext {
       this.#schema,
       rng,
     );
+    const { cpu } = this.scenario;
+    if (cpu !== undefined) {
+      const neighbour = this.nodes[n - (n % cpu.nodesPerMachine)]?.processor ?? null;
+      node.processor = new Processor(this.kernel, cpu, this.scenario, neighbour);
+    }
     this.nodes.push(node);
     if (twin !== null) this.#share(node);
     this.#addresses.push(node.address);
@@ -364,6 +378,10 @@ export class SimWorld implements World, NetworkPort, CheckContext {
   #share(node: SimNode): void {
     const first = this.nodes[this.numberOf(node.address)] as SimNode;
     this.#sharers.set(node.address, [...(this.#sharers.get(node.address) ?? [first]), node]);
+  }
+
+  sending(node: SimNode, effect: SendEffect): void {
+    for (const check of this.#sendingChecks) check.sending?.(node, effect);
   }
 
   received(packet: Packet): void {

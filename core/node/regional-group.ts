@@ -339,6 +339,10 @@ class RegionMembers implements Members, Peers {
     return this.#here;
   }
 
+  get pace(): number {
+    return this.#all.pace ?? 1;
+  }
+
   get aliveCount(): number {
     return this.aliveAddresses().length;
   }

@@ -92,21 +92,39 @@ export class Claims {
     const words = this.#lastWords;
     if (!words.open && this.#context.suspicions.nextDeadline() <= now.monoMs + 0.001)
       words.begin(now, this.#onTrial(now));
+    if (words.open && words.isVoid) for (const slot of words.asked()) this.#adjourn(now, slot);
     if (words.open && words.isOver(now)) this.#passVerdict(now, out);
     if (words.open) words.questions(now, questions);
     this.#armSuspicion(now, words.open ? 0 : expireTogetherMs, out);
   }
 
-  /** The suspects whose time is up, plus all that have been suspect for a while. */
+  /** The suspects whose time is up, plus all that have been suspect for a while. A node that sheds work takes one. */
   #onTrial(now: Now): number[] {
-    const { suspicions, config } = this.#context;
+    const { suspicions, config, pace } = this.#context;
     const slots: number[] = [];
     const share = suspicions.size >= smallestSide ? 4 : 2;
     const ripeMs = config.lastWordMs === 0 ? -Infinity : now.monoMs - this.#minMs() / share;
-    for (let i = 0; i < suspicions.size; i++)
-      if (suspicions.deadlineAt(i) <= now.monoMs + 0.001 || suspicions.startedAt(i) <= ripeMs)
-        slots.push(suspicions.slotAt(i));
+    for (let i = 0; i < suspicions.size; i++) {
+      const slot = suspicions.slotAt(i);
+      const isDue = suspicions.deadlineAt(i) <= now.monoMs + 0.001;
+      const isWanted = pace.sheds
+        ? isDue && slots.length === 0
+        : isDue || suspicions.startedAt(i) <= ripeMs;
+      if (isWanted && !pace.isSlow(now, slot) && pace.allows("finalPing")) slots.push(slot);
+      else if (isDue) this.#adjourn(now, slot);
+    }
     return slots;
+  }
+
+  /** Leaves a suspect alone for at least a period. */
+  #adjourn(now: Now, slot: number): void {
+    const { roster, suspicions, config } = this.#context;
+    const index = roster.noteAt(slot);
+    suspicions.setDeadline(
+      index,
+      Math.max(suspicions.deadlineAt(index), now.monoMs + config.periodMs),
+    );
+    this.#lastWords.release(slot);
   }
 
   /** No pinged suspect answered: declares them all down at the same moment. */
@@ -131,12 +149,12 @@ export class Claims {
       if (other !== slot && suspicions.sparedAt(index) >= maxSpared) continue;
       suspicions.spare(index, now.monoMs + config.periodMs);
       this.#lastWords.release(other);
-      if (other !== slot) this.#context.questions.push(other);
+      if (other !== slot && !this.#context.pace.sheds) this.#context.questions.push(other);
     }
     this.#armSuspicion(now, 0, out);
   }
 
-  /** Extends all suspicions after this node was frozen, since it could not hear refutations in that time. */
+  /** Extends all suspicions by a time in which refutations could not arrive. */
   postpone(now: Now, byMs: number, out: Effect[]): void {
     this.#context.suspicions.postpone(byMs);
     this.#armSuspicion(now, 0, out);
@@ -204,6 +222,7 @@ export class Claims {
       } else if (state === "alive" && heldState === "down") this.#context.answer(slot);
       return;
     }
+    if (state === "alive") this.#context.pace.refuted(now, slot);
     this.#change(now, batch, index, entry, slot, exchanged, out);
   }
 
@@ -323,6 +342,7 @@ export class Claims {
   ): void {
     const { rumors, directory } = this.#context;
     rumors.remove(slot);
+    this.#context.pace.forget(slot);
     notify({ type: "forgotten", about: directory.addressOf(slot) }, out);
     const state = batch.stateAt(index);
     const incarnation = batch.incarnations[index] as number;

@@ -39,6 +39,8 @@ export interface SwimConfig {
   readonly weighDeaths: boolean;
   /** Whether a late timer means that this process was frozen. Off, as in SWIM, only to measure the benefit. */
   readonly noticeStalls: boolean;
+  /** How many times slower membership may run while timers or answers are late. 1, if absent, never slows it. */
+  readonly paceMax?: number;
   /** The largest datagram that is known to get through. */
   readonly datagramBytes: number;
   /** Minimum time between two exchanges of group digests started by one member. */
@@ -83,6 +85,7 @@ export const lanProfile: SwimConfig = {
   tellAccused: true,
   weighDeaths: true,
   noticeStalls: true,
+  paceMax: 8,
   datagramBytes: 1200,
   exchangeIntervalMs: 500,
   settleMs: 250,

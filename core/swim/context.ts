@@ -12,9 +12,10 @@ import { Writer } from "../wire/writer.ts";
 import type { SwimConfig } from "./config.ts";
 import type { Directory } from "./directory.ts";
 import type { Identity } from "./identity.ts";
+import { Pace } from "./pace.ts";
 import { Roster } from "./roster.ts";
 import { Rumors } from "./rumors.ts";
-import { retransmitLimit } from "./scale.ts";
+import { areFew, retransmitLimit } from "./scale.ts";
 import { Suspicions } from "./suspicions.ts";
 
 /** The timers of membership; a token is (generation · 8 + timer) · 4, as machine 0's tokens are multiples of 4. */
@@ -76,6 +77,7 @@ export class Context {
   readonly roster: Roster;
   readonly suspicions = new Suspicions();
   readonly rumors: Rumors;
+  readonly pace: Pace;
   readonly writer = writer;
   readonly probeRng: Rng;
   readonly gossipRng: Rng;
@@ -133,6 +135,7 @@ export class Context {
     this.directory = directory;
     this.#self = self;
     this.roster = new Roster(directory, directory.intern(self));
+    this.pace = new Pace(config);
     this.rumors = new Rumors(this.roster);
     for (let timer = 0; timer < timerCount; timer++) this.#timers.push(0);
     for (let timer = 0; timer < timerCount; timer++) this.#timers.push(Infinity);
@@ -176,6 +179,12 @@ export class Context {
       this.#heardSize = size;
       this.#heardMs = now.monoMs;
     }
+  }
+
+  /** Whether suspects and down members get as few messages as possible (SW35). */
+  get sparesSilent(): boolean {
+    const { suspects, downs, size } = this.roster;
+    return (this.config.paceMax ?? 1) > 1 && areFew(suspects + downs, size);
   }
 
   /** How many times this member sends one rumor. */

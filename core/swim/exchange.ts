@@ -49,9 +49,10 @@ export class Exchange {
     }
     const { exchangeIntervalMs, settleMs } = context.config;
     if (now.monoMs - this.#begunMs < exchangeIntervalMs) return;
+    if (context.pace.isSlow(now, context.directory.slotOf(peer))) return;
     const settled = now.monoMs - context.changedMs >= settleMs;
     const impatient = now.monoMs - context.agreedMs >= settleMs * impatientFactor;
-    if (settled || impatient) this.begin(now, peer, out);
+    if ((settled || impatient) && context.pace.allows("exchange")) this.begin(now, peer, out);
   }
 
   begin(now: Now, peer: Address, out: Effect[]): void {

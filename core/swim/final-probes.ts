@@ -24,6 +24,8 @@ export class FinalProbes {
   #gapMs = 0;
   #perRound = 0;
   #turn = 0;
+  #begunMs = 0;
+  #begunShedding = false;
 
   constructor(context: Context) {
     this.#context = context;
@@ -48,8 +50,12 @@ export class FinalProbes {
   }
 
   begin(now: Now, slots: readonly number[]): void {
-    const { lastWordMs } = this.#context.config;
-    const rounds = Math.floor(lastWordMs / shortestGapMs);
+    const { config, pace, sparesSilent } = this.#context;
+    // A node that sheds work pings once, and waits as long as for a probe.
+    const lastWordMs = pace.sheds ? config.periodMs * pace.factor : config.lastWordMs;
+    const rounds = pace.sheds || sparesSilent ? 1 : Math.floor(lastWordMs / shortestGapMs);
+    this.#begunMs = now.monoMs;
+    this.#begunShedding = pace.sheds;
     const questions = Math.max(fewestQuestions, slots.length * questionsEach);
     this.#slots.push(...slots);
     this.#verdictMs = now.monoMs + lastWordMs;
@@ -57,6 +63,12 @@ export class FinalProbes {
     this.#gapMs = lastWordMs / Math.min(questions, rounds);
     this.#perRound = Math.min(slots.length, Math.ceil(questions / rounds));
     this.#turn = 0;
+  }
+
+  /** Whether this node has become late since the pings began, so that silence proves nothing. */
+  get isVoid(): boolean {
+    const { pace } = this.#context;
+    return pace.lateMs >= this.#begunMs || (pace.sheds && !this.#begunShedding);
   }
 
   /** Whether the time is up. Suspects still on the list have not answered. */

@@ -21,7 +21,7 @@ export class Gossiper {
 
   /** Gossips news as soon as the allowance permits. `from`: the slot of its sender, which is skipped, or −1. */
   soon(now: Now, from: number, out: Effect[]): void {
-    if (this.#context.roster.peers === 0) return;
+    if (this.#context.roster.peers === 0 || this.#isShed) return;
     const { gossipIntervalMs, gossipFanout } = this.#context.config;
     this.#earn(now);
     if (this.#allowance >= gossipFanout) {
@@ -37,7 +37,7 @@ export class Gossiper {
   /** Schedules a round for rumors that are not urgent. */
   later(now: Now, out: Effect[]): void {
     const { rumors, roster, config } = this.#context;
-    if (rumors.size === 0 || roster.peers === 0) return;
+    if (rumors.size === 0 || roster.peers === 0 || this.#isShed) return;
     if (this.#context.dueMs(timerGossip) < Infinity) return;
     this.#context.arm(timerGossip, now, config.gossipIntervalMs, out);
   }
@@ -48,21 +48,35 @@ export class Gossiper {
     this.#spread(now, this.#context.config.gossipFanout, -1, out);
   }
 
+  /** Rumors then ride only on pings and acks. A node that leaves has no time for that. */
+  get #isShed(): boolean {
+    return this.#context.pace.sheds && !this.#context.leaving;
+  }
+
   #spread(now: Now, targets: number, except: number, out: Effect[]): void {
     const { rumors, config, writer, selfTag, directory } = this.#context;
-    if (rumors.size === 0) return;
+    if (rumors.size === 0 || this.#isShed) return;
     this.#pickTargets(targets, except);
-    const copies = this.#targets.length;
+    const punctual = this.#targets.filter((slot) => !this.#isSpared(now, slot));
+    const copies = punctual.length;
     if (copies === 0) return;
     beginNews(writer, "gossip", 0, selfTag);
     if (this.#context.writeUpdates(now, copies) > 0) {
       this.#allowance = Math.max(0, this.#allowance - copies);
       const bytes = writer.finish();
-      for (const slot of this.#targets) {
+      for (const slot of punctual) {
         this.#context.sendBytes(directory.addressOf(slot), "gossip", false, bytes, out);
       }
     }
     if (rumors.size > 0) this.#context.arm(timerGossip, now, config.gossipIntervalMs, out);
+  }
+
+  /** Whether the member may be overloaded. It then hears rumors, and its accusation, from pings and acks alone. */
+  #isSpared(now: Now, slot: number): boolean {
+    const { roster, pace, config, leaving } = this.#context;
+    if (leaving || !config.tellAccused) return false;
+    const isSuspect = roster.stateAt(slot) === "suspect";
+    return pace.isSlow(now, slot) || (isSuspect && this.#context.sparesSilent);
   }
 
   #earn(now: Now): void {
@@ -72,7 +86,7 @@ export class Gossiper {
     this.#countedMs = now.monoMs;
   }
 
-  /** Picks distinct peers. Suspects are included, because they must hear of the accusation. */
+  /** Picks distinct peers. */
   #pickTargets(count: number, except: number): void {
     const { roster, gossipRng } = this.#context;
     const targets = this.#targets;

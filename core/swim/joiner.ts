@@ -87,7 +87,7 @@ export class Joiner {
     this.#context.writeUpdates(now, 1);
     const bytes = writer.finish();
     for (const seed of chosen) this.#context.sendBytes(seed, "join", true, bytes, out);
-    const delay = this.#retryMs * (0.75 + timingRng.unit() / 2);
+    const delay = this.#retryMs * this.#context.pace.factor * (0.75 + timingRng.unit() / 2);
     this.#retryMs = Math.min(this.#retryMs * 2, config.joinRetryMaxMs);
     this.#context.arm(timerJoin, now, delay, out);
   }
@@ -141,19 +141,21 @@ export class Joiner {
     if (roster.downs === 0 && this.#seeds.length + this.#known.length === 0) return;
     if (this.#context.dueMs(timerReconnect) < Infinity || this.#context.leaving) return;
     if (roster.downs === 0 && (this.#joining || !this.#anyAway(now))) return;
-    const meanMs = (1000 * roster.size) / config.reconnectsPerSec;
+    const most = roster.downs > 0 && this.#context.sparesSilent ? roster.downs : Infinity;
+    const meanMs = (1000 * roster.size) / Math.min(most, config.reconnectsPerSec);
     this.#context.arm(timerReconnect, now, meanMs * (0.5 + timingRng.unit()), out);
   }
 
   /** Pings one down member or absent seed, picked at random. */
   reconnect(now: Now, out: Effect[]): void {
-    const { roster, timingRng } = this.#context;
+    const { roster, timingRng, pace } = this.#context;
     const seeds = this.#joining ? [] : this.#away(now);
     const candidates = roster.downs + seeds.length;
-    if (candidates === 0) return;
+    if (candidates === 0 || !pace.allows("reconnect")) return;
     const choice = timingRng.below(candidates);
-    if (choice < roster.downs) this.#prober.pingOnce(now, roster.downAt(choice), out);
-    else this.#pingSeed(now, seeds[choice - roster.downs] as Address, out);
+    if (choice >= roster.downs) this.#pingSeed(now, seeds[choice - roster.downs] as Address, out);
+    else if (!pace.isSlow(now, roster.downAt(choice)))
+      this.#prober.pingOnce(now, roster.downAt(choice), out);
   }
 
   #anyAway(now: Now): boolean {
@@ -185,7 +187,9 @@ export class Joiner {
   #pingSeed(now: Now, seed: Address, out: Effect[]): void {
     const { writer, roster, selfTag } = this.#context;
     assert(seed !== this.#context.self.address, "no node pings itself");
-    beginPing(writer, 0, this.#prober.nextSeq(), selfTag, 0, roster.root);
+    const seq = this.#prober.nextSeq();
+    this.#context.pace.pinged(now, seq);
+    beginPing(writer, 0, seq, selfTag, 0, roster.root);
     this.#context.force(roster.selfSlot, true);
     this.#context.writeUpdates(now, 1);
     this.#context.send(seed, "ping", false, out);

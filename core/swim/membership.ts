@@ -172,6 +172,7 @@ export class Membership {
     const timer = context.expire(token);
     if (timer < 0) return;
     const { periodMs, noticeStalls } = context.config;
+    if (noticeStalls) context.pace.timerFired(now, late);
     if (noticeStalls && late > periodMs * stallPeriods) this.#stalled(now, late, out);
     this.#due(now, timer, out);
     this.#settle(now, out);
@@ -231,6 +232,11 @@ export class Membership {
   /** Members alive or suspect, this node included. */
   get size(): number {
     return this.#context.roster.size;
+  }
+
+  /** How many times slower than configured this node runs, because timers or answers are late. Normally 1. */
+  get pace(): number {
+    return this.#context.pace.factor;
   }
 
   /** Whether the node is still waiting for a seed to answer. */
@@ -321,6 +327,7 @@ export class Membership {
     switch (timer) {
       case timerPeriod:
         this.#context.told.clear();
+        this.#setPace(now, out);
         this.#retention.sweep(now, out);
         this.#own.renewIfDue(now, out);
         this.#prober.tick(now, out);
@@ -371,6 +378,13 @@ export class Membership {
     for (const slot of questions)
       if (roster.entryAt(slot) >= 0 && roster.isPeer(slot)) this.#prober.pingOnce(now, slot, out);
     questions.length = 0;
+  }
+
+  #setPace(now: Now, out: Effect[]): void {
+    const { pace, config } = this.#context;
+    pace.tick(now);
+    // Refutations travel at the slower pace, so suspicions run at it too.
+    if (pace.sheds) this.#claims.postpone(now, config.periodMs * (1 - 1 / pace.factor), out);
   }
 
   #lateness(now: Now, token: number): number {

@@ -117,7 +117,9 @@ export class MessageHandler {
     this.#introduceSelf(now, from, (flags & flagIntroduce) !== 0, out);
     if (relayed) return;
     const slot = directory.slotOf(from);
-    if (this.#isKnown(slot, source) && roster.isPeer(slot)) exchange.compare(now, from, root, out);
+    if (!this.#isKnown(slot, source)) return;
+    this.#context.pace.acked(now, slot, seq);
+    if (roster.isPeer(slot)) exchange.compare(now, from, root, out);
   }
 
   #news(now: Now, from: Address, m: SwimMessage, out: Effect[]): void {

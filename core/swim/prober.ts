@@ -20,6 +20,7 @@ export class Prober {
   #slot = -1;
   #entry = -1;
   #probeSeq = 0;
+  #begunMs = 0;
   /** Helpers that were asked; those that sent a nack are removed. */
   readonly #helpers: Address[] = [];
   #asked = 0;
@@ -39,40 +40,51 @@ export class Prober {
 
   /**
    * The period timer fired. Poor health stretches a period to several times its length. A ping that accuses nobody is
-   * then sent in between, so that lists are still compared every period.
+   * then sent in between, so that lists are still compared every period, unless the node sheds work.
    */
   tick(now: Now, out: Effect[]): void {
-    const { roster, config, probeRng } = this.#context;
+    const { roster, config, probeRng, pace } = this.#context;
     if (this.#longer === 0) {
       this.#period(now, out);
       return;
     }
     this.#longer--;
     this.#context.arm(timerPeriod, now, config.periodMs, out);
-    if (roster.peers > 0) this.pingOnce(now, roster.peerAt(probeRng.below(roster.peers)), out);
+    if (roster.peers > 0 && !pace.sheds)
+      this.pingOnce(now, roster.peerAt(probeRng.below(roster.peers)), out);
+  }
+
+  /** How many periods a probe takes. */
+  #stretch(): number {
+    return Math.max(this.#context.health + 1, this.#context.pace.factor);
   }
 
   #period(now: Now, out: Effect[]): void {
     if (this.#slot >= 0) this.#fail(now, out);
     // Read after the verdict, so that a failure already stretches this period.
-    this.#longer = this.#context.health;
+    this.#longer = this.#stretch() - 1;
     this.#context.arm(timerPeriod, now, this.#context.config.periodMs, out);
     this.#begin(now, out);
   }
 
   /** Call when the direct ping was not answered in time. */
   timeout(now: Now, out: Effect[]): void {
-    const { roster, directory, config, probeRng, selfTag, writer, health } = this.#context;
+    const { roster, directory, config, probeRng, selfTag, writer, pace } = this.#context;
     if (this.#slot < 0) {
       // One suspect makes more failures likely. This probe is decided, so start the next period early.
-      if (roster.suspects > 0 && health === 0) this.#period(now, out);
+      if (roster.suspects > 0 && this.#stretch() === 1) this.#period(now, out);
       return;
     }
     if (roster.entryAt(this.#slot) !== this.#entry || !roster.isPeer(this.#slot)) {
       this.#slot = -1;
       return;
     }
-    this.#ping(now, this.#slot, this.#probeSeq, true, out);
+    if (pace.isSlow(now, this.#slot) || this.#isConfirmed(this.#slot)) {
+      this.#done();
+      return;
+    }
+    if (pace.allows("retry")) this.#ping(now, this.#slot, this.#probeSeq, true, out);
+    if (pace.sheds) return;
     const hi = directory.tagHi(this.#entry);
     const lo = directory.tagLo(this.#entry);
     // Helpers are neighbours in the probe order, which is shuffled continually. A few may be unusable.
@@ -82,12 +94,21 @@ export class Prober {
     for (let i = 0; i < tries && this.#helpers.length < config.indirectProbes; i++) {
       const slot = roster.peerAt((first + i) % peers);
       const helper = directory.addressOf(slot);
-      if (slot === this.#slot || roster.stateAt(slot) !== "alive") continue;
+      if (slot === this.#slot || roster.stateAt(slot) !== "alive" || pace.isSlow(now, slot))
+        continue;
       this.#helpers.push(helper);
       writePingReq(writer, this.#probeSeq, selfTag, hi, lo);
       this.#context.send(helper, "pingReq", false, out);
     }
     this.#asked = this.#helpers.length;
+  }
+
+  /** Whether the member is one of a few suspects, and a further accuser would change nothing. */
+  #isConfirmed(slot: number): boolean {
+    const { roster, suspicions, config } = this.#context;
+    if (roster.stateAt(slot) !== "suspect" || !this.#context.sparesSilent) return false;
+    const wanted = config.suspicionConfirmations;
+    return suspicions.confirmations(roster.noteAt(slot), wanted) >= wanted;
   }
 
   /** Handles an ack with this sequence number and identity tag. Returns whether the current probe awaited it. */
@@ -121,39 +142,44 @@ export class Prober {
   }
 
   #begin(now: Now, out: Effect[]): void {
-    const { roster, config, health, probeRng, urgent } = this.#context;
+    const { roster, config, probeRng, urgent, pace } = this.#context;
     assert(this.#slot < 0, "one probe at a time");
     let slot = -1;
     while (slot < 0 && urgent.length > 0) {
       const next = urgent.shift() as number;
-      if (roster.entryAt(next) >= 0 && roster.stateAt(next) === "suspect") slot = next;
+      const isSuspect = roster.entryAt(next) >= 0 && roster.stateAt(next) === "suspect";
+      if (isSuspect && !pace.isSlow(now, next) && !this.#isConfirmed(next)) slot = next;
     }
     if (slot < 0) slot = roster.nextProbe(probeRng);
     if (slot < 0) return;
     this.#slot = slot;
     this.#entry = roster.entryAt(slot);
     this.#probeSeq = this.nextSeq();
+    this.#begunMs = now.monoMs;
     this.#helpers.length = 0;
     this.#asked = 0;
     this.#ping(now, slot, this.#probeSeq, false, out);
-    this.#context.arm(timerProbe, now, config.probeTimeoutMs * (health + 1), out);
+    this.#context.arm(timerProbe, now, config.probeTimeoutMs * this.#stretch(), out);
   }
 
   #ping(now: Now, slot: number, seq: number, reliable: boolean, out: Effect[]): void {
     const { roster, directory, writer, selfTag } = this.#context;
     const target = directory.tagLo(roster.entryAt(slot));
     beginPing(writer, reliable ? flagReliable : 0, seq, selfTag, target, roster.root);
+    this.#context.pace.pinged(now, seq);
     this.#context.warn(slot);
     this.#context.writeUpdates(now, 1);
     this.#context.send(directory.addressOf(slot), "ping", reliable, out);
   }
 
   #fail(now: Now, out: Effect[]): void {
-    const { roster, counters } = this.#context;
+    const { roster, counters, pace } = this.#context;
     const slot = this.#slot;
     const silent = this.#helpers.length;
     const asked = this.#asked;
     this.#done();
+    // The ping may have left late, or its answer may be waiting to be read.
+    if (pace.lateMs >= this.#begunMs || pace.isSlow(now, slot)) return;
     counters.probeFailures++;
     // Helpers that did not even send a nack: the fault may be on this side.
     this.#worsen(asked > 0 ? silent : 1);

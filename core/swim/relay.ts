@@ -41,7 +41,9 @@ export class Relays {
     targetLo: number,
     out: Effect[],
   ): void {
-    const { directory, roster, config, writer, selfTag } = this.#context;
+    const { directory, roster, config, writer, selfTag, pace } = this.#context;
+    // Without even a nack, the requester doubts its own health and slows down too.
+    if (pace.sheds) return;
     const entry = directory.entryByTag(targetHi, targetLo);
     const slot = entry < 0 ? -1 : directory.slotOfEntry(entry);
     // The target is unknown, replaced, or an earlier identity of this node, so it cannot be pinged.
@@ -58,6 +60,7 @@ export class Relays {
     const nackAtMs = now.monoMs + config.nackTimeoutMs;
     this.#relays.push({ origin, originSeq, seq, tag: targetLo, nackAtMs, nacked: false });
     beginPing(writer, 0, seq, selfTag, targetLo, roster.root);
+    pace.pinged(now, seq);
     this.#context.warn(slot);
     this.#context.writeUpdates(now, 1);
     this.#context.send(directory.addressOf(slot), "ping", false, out);

@@ -45,6 +45,14 @@ export function retransmitLimit(factor: number, size: number): number {
   return factor * decimalDigits(size);
 }
 
+/**
+ * Whether so few of `size` members are silent that the others together could overwhelm them, if they are only slow. If
+ * they are cut off instead, their own messages end that as soon as the others' would.
+ */
+export function areFew(silent: number, size: number): boolean {
+  return silent * 16 <= size;
+}
+
 /** Lifeguard's lower bound of the suspicion timeout. */
 export function minSuspicionMs(factor: number, size: number, periodMs: number): number {
   return (factor * Math.max(1000, milliLog10(size)) * periodMs) / 1000;

@@ -12,6 +12,7 @@
 import type { Rng } from "../base/rng.ts";
 import type { Address } from "../base/ids.ts";
 import type { MemberState, Now } from "../node/event.ts";
+import { areFew } from "../swim/scale.ts";
 import type { ActorLedger } from "./actor-ledger.ts";
 import type { SyncConfig } from "./config.ts";
 
@@ -21,6 +22,8 @@ export interface Members {
   readonly aliveCount: number;
   /** The other alive member at `index`, in code unit order. */
   aliveAt(index: number): Address;
+  /** How many times slower than configured the node runs (SW31). Default: 1. */
+  readonly pace?: number;
 }
 
 /** The most members queued for immediate contact. Overflow policy: more are ignored; the periodic digest finds them. */
@@ -77,6 +80,15 @@ export class Contacts {
     this.#intervalMs = config.digestIntervalMs;
   }
 
+  get #pace(): number {
+    return this.#members.pace ?? 1;
+  }
+
+  /** The pause between unscheduled contacts. A node that sheds work makes them no more often than periodic ones. */
+  #pauseMs(usualMs: number): number {
+    return this.#pace === 1 ? usualMs : this.#config.digestIntervalMs * this.#pace;
+  }
+
   get urgentCount(): number {
     return this.#urgent.length;
   }
@@ -88,7 +100,7 @@ export class Contacts {
   /** The delay until the next periodic digest, in ms. Jittered by a quarter so that nodes do not synchronise. */
   nextDelayMs(): number {
     const spread = this.#intervalMs / 4;
-    return this.#intervalMs - spread / 2 + this.#rng.unit() * spread;
+    return (this.#intervalMs - spread / 2 + this.#rng.unit() * spread) * this.#pace;
   }
 
   /** Resets the digest interval, because versions came in or a peer's holdings differ. */
@@ -173,7 +185,7 @@ export class Contacts {
     for (const [peer, digests] of this.#broken) {
       if (now.monoMs < digests.dueMs) continue;
       chosen.push(peer);
-      digests.dueMs = now.monoMs + this.#config.digestIntervalMs;
+      digests.dueMs = now.monoMs + this.#config.digestIntervalMs * this.#pace;
       if (--digests.left === 0) this.#broken.delete(peer);
     }
     return chosen;
@@ -218,7 +230,7 @@ export class Contacts {
   takeHints(now: Now): Address[] {
     if (!this.#news || now.monoMs < this.#hintFromMs) return [];
     this.#news = false;
-    this.#hintFromMs = now.monoMs + this.#config.hintIntervalMs;
+    this.#hintFromMs = now.monoMs + this.#pauseMs(this.#config.hintIntervalMs);
     const chosen: Address[] = [];
     for (let i = 0; i < this.#config.hintFanout; i++) {
       const peer = this.randomAlive(null);
@@ -230,7 +242,7 @@ export class Contacts {
   /** Urgent members that may be contacted now. */
   takeUrgent(now: Now): Address[] {
     if (this.#urgent.length === 0 || now.monoMs < this.#urgentFromMs) return [];
-    this.#urgentFromMs = now.monoMs + urgentPauseMs;
+    this.#urgentFromMs = now.monoMs + this.#pauseMs(urgentPauseMs);
     const chosen: Address[] = [];
     while (chosen.length < urgentAtOnce && this.#urgent.length > 0) {
       const at = this.#rng.below(this.#urgent.length);
@@ -272,6 +284,7 @@ export class Contacts {
   #randomDown(): Address | null {
     if (this.#down.length === 0) return null;
     const alive = Math.max(1, this.#members.aliveCount);
+    if (areFew(this.#down.length, alive)) return null;
     const chance = (this.#config.downDigestsPerSec * this.#intervalMs) / 1000 / alive;
     if (this.#rng.unit() >= chance) return null;
     return this.#down[this.#rng.below(this.#down.length)] as Address;

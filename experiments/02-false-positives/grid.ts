@@ -22,6 +22,7 @@ const swim: SwimConfig = {
   tellAccused: false,
   weighDeaths: false,
   noticeStalls: false,
+  paceMax: 1,
   lastWordMs: 0,
 };
 

@@ -102,6 +102,7 @@ export class LocalNode implements NodeService, ReleasedService {
     this.#joined = resolve;
   });
   clockOffSeconds: number | null = null;
+  sheds = false;
   /** Called when a client asks for something that may take memory. */
   asked: () => void = () => {};
   readonly live: LiveProcess;
@@ -474,6 +475,9 @@ export class LocalNode implements NodeService, ReleasedService {
         break;
       case "storing":
         this.#unready.received(report.failing);
+        break;
+      case "shedding":
+        this.sheds = report.sheds;
         break;
       case "clock":
         this.clockOffSeconds = report.offSeconds;

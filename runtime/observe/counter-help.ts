@@ -53,6 +53,7 @@ export const counterHelp: Readonly<Record<string, string>> = {
   broadcast_batched_total: "Versions that waited on this node for a batch to leave.",
   broadcast_fresh_total: "New versions received by broadcast.",
   broadcast_duplicates_total: "Duplicate versions received by broadcast.",
+  swim_pace: "How many times slower than configured membership runs. Above 1 the node sheds work.",
   swim_health: "Lifeguard's local health score: 0 is healthy, more means that this node is slow.",
   swim_probe_failures_total: "Probes of members that were not answered.",
   swim_suspicions_raised_total: "Times that this node began to suspect a member.",

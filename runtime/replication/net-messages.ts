@@ -165,6 +165,7 @@ export type NetReport =
   | { readonly type: "storing"; readonly failing: string | null }
   /** How far this machine's clock is ahead of most peers' clocks (negative: behind); null if it is close. */
   | { readonly type: "clock"; readonly offSeconds: number | null }
+  | { readonly type: "shedding"; readonly sheds: boolean }
   /** The node cannot start or continue. */
   | { readonly type: "failed"; readonly why: string; readonly code: NetFailure }
   /** The hash of a peer's schema that differs from this node's; null once it matches again. */

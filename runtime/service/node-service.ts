@@ -389,6 +389,8 @@ export interface NodeService {
   readonly hasCaughtUp?: boolean;
   /** How far this machine's clock is ahead of most peers' clocks (negative: behind); null if it is close. */
   readonly clockOffSeconds: number | null;
+  /** Whether the node sheds work, because timers or answers are late. */
+  readonly sheds?: boolean;
   /** Running peers whose tables or UNIQUE indexes differ from this node's. */
   readonly schemaDifferingPeers?: number;
   /** Why the service catalogue cannot be read or written; null if it can, or is off. */

@@ -46,6 +46,7 @@ export interface NodeFacts {
   readonly actorId: string;
   readonly unready: string | null;
   readonly clockOffSeconds: number | null;
+  readonly sheds?: boolean;
   readonly schemaDifferingPeers: number;
   readonly catalogFailure: string | null;
   /** The cluster's members, sorted by address. */
@@ -57,6 +58,7 @@ export function factsOf(node: NodeService): NodeFacts {
     actorId,
     unready,
     clockOffSeconds,
+    sheds = false,
     schemaDifferingPeers = 0,
     catalogFailure = null,
   } = node;
@@ -64,6 +66,7 @@ export function factsOf(node: NodeService): NodeFacts {
     actorId,
     unready,
     clockOffSeconds,
+    sheds,
     schemaDifferingPeers,
     catalogFailure,
     members: node.members(),

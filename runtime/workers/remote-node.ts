@@ -46,6 +46,7 @@ export class RemoteNode implements NodeService {
   actorId = "";
   unready: string | null = null;
   clockOffSeconds: number | null = null;
+  sheds = false;
   schemaDifferingPeers = 0;
   catalogFailure: string | null = null;
 

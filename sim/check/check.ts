@@ -7,6 +7,7 @@ import type { Chunk, Store } from "../../core/node/store.ts";
 import type { CarriedOver } from "../../core/node/write-unseen.ts";
 import type { WaitRequest, WaitResult } from "../../core/wait/waits.ts";
 import type { SimNode } from "../host/node.ts";
+import type { SendEffect } from "../host/sender.ts";
 import type { Kernel } from "../kernel.ts";
 import type { Packet } from "../network/packet.ts";
 import type { DiskFate } from "../scenario/scenario.ts";
@@ -30,6 +31,7 @@ export const builtInChecks = [
   "waits",
   "snapshots",
   "catalog",
+  "pacing",
 ] as const;
 
 export type BuiltInCheck = (typeof builtInChecks)[number];
@@ -61,6 +63,7 @@ export interface Check {
   committed?(node: SimNode, chunks: readonly Chunk[], again?: boolean): void;
   stored?(node: SimNode, request: StoreRequest, response: StoreResponse): void;
   noticed?(node: SimNode, notice: Notice): void;
+  sending?(node: SimNode, effect: SendEffect): void;
   /** A message that a node is about to handle. */
   received?(packet: Packet): void;
   /**

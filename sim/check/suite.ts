@@ -9,6 +9,8 @@ import { FalseDeaths } from "./false-deaths.ts";
 import { MemberHistory } from "./member-history.ts";
 import { MembershipCheck } from "./membership.ts";
 import { NoLostWrite } from "./no-lost-write.ts";
+import { replicaConfig } from "../host/replica-config.ts";
+import { Pacing } from "./pacing.ts";
 import { Rebuilds } from "./rebuilds.ts";
 import type { Scenario } from "../scenario/scenario.ts";
 import { Snapshots } from "./snapshots.ts";
@@ -25,7 +27,7 @@ export interface Suite {
 /** `wanted` defaults to all checks. The run itself checks `no-crash` and `quiescence`. */
 export function createSuite(
   context: CheckContext,
-  scenario: Pick<Scenario, "expect" | "collect">,
+  scenario: Scenario,
   wanted?: readonly CheckName[],
 ): Suite {
   const { falseDeaths } = scenario.expect;
@@ -38,6 +40,7 @@ export function createSuite(
     ...(falseDeaths === undefined
       ? {}
       : { "false-deaths": () => new FalseDeaths(context, falseDeaths) }),
+    pacing: () => new Pacing(context, replicaConfig(scenario).swim.periodMs),
     bounds: () => new Bounds(context),
     bookkeeping: () => new Bookkeeping(context),
     "whole-versions": () => new WholeVersions(context),

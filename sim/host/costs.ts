@@ -1,6 +1,7 @@
 /**
  * How long each kind of work keeps a simulated node busy, in microseconds of virtual time, before a `slow` fault
- * multiplies it. Round figures for a current server: they only need to make work queue up, not to be exact.
+ * multiplies it. Round figures for a current server: they only need to make work queue up, not to be exact. With
+ * finite processors, the measured costs of `processor.ts` come on top.
  */
 import type { StoreRequest, StoreResponse } from "../../core/node/event.ts";
 import type { Chunk } from "../../core/node/store.ts";

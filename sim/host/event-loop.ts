@@ -6,6 +6,7 @@ import type { Event } from "../../core/node/event.ts";
 import { evFree } from "../event-kinds.ts";
 import type { Kernel } from "../kernel.ts";
 import type { Packet } from "../network/packet.ts";
+import type { Processor } from "./processor.ts";
 import type { Read, Task } from "./task.ts";
 import { type Item, Waiting } from "./waiting.ts";
 import type { HostWorld } from "./world-port.ts";
@@ -18,6 +19,7 @@ interface NodeState {
   readonly boot: number;
   readonly life: Life;
   readonly slowFactor: number;
+  readonly processor: Processor | null;
   /** Whether the node's input is blocked. */
   readonly blocked: boolean;
 }
@@ -79,9 +81,9 @@ export class EventLoop {
 
   /** Keeps the process busy for longer. */
   spend(us: number): void {
-    const { n, slowFactor } = this.#node;
+    const { n, slowFactor, processor } = this.#node;
     const from = Math.max(this.busyUntilUs, this.#kernel.nowUs);
-    this.#busyUntilUs[n] = from + us * slowFactor;
+    this.#busyUntilUs[n] = processor?.run(from, us * slowFactor) ?? from + us * slowFactor;
   }
 
   /** Returns false if the queue is full. */

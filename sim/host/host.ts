@@ -12,6 +12,7 @@ import { Packet, planes } from "../network/packet.ts";
 import * as cost from "./costs.ts";
 import { EventLoop, type Life } from "./event-loop.ts";
 import { answers, forgetEffects, message, now, out, timer } from "./handler.ts";
+import type { Processor } from "./processor.ts";
 import { Sender } from "./sender.ts";
 import type { Read, Task } from "./task.ts";
 import { type Item, Signal } from "./waiting.ts";
@@ -30,6 +31,8 @@ export abstract class Host {
   boot = 0;
   life: Life = "crashed";
   slowFactor = 1;
+  /** Null unless the scenario has finite processors. */
+  processor: Processor | null = null;
   protected readonly loop: EventLoop;
   readonly #world: HostWorld;
   readonly #kernel: Kernel;
@@ -125,18 +128,27 @@ export abstract class Host {
     return true;
   }
 
+  /** Pays for sending a message that is ready at `readyUs`. @returns when it leaves */
+  departure(to: number, readyUs: number): number {
+    if (this.processor === null) return readyUs;
+    this.loop.spend(this.processor.sendCost(to, this.#world.bootOf?.(to) ?? -1));
+    return this.loop.busyUntilUs;
+  }
+
   /** Starts a process. The caller has already incremented `boot`. */
   protected launch(program: Program): void {
     assert(!this.up, "only a node that is down can boot");
     this.#program = program;
     this.life = "running";
     this.loop.start();
+    this.processor?.start();
   }
 
   /** Ends the process. Its queued messages are lost, and `failed` gets its queued transactions. */
   protected halt(failed?: (task: Task) => void): void {
     this.#program = null;
     this.sender.clear();
+    this.processor?.stop();
     this.loop.stop((item) => {
       if (item instanceof Packet) this.#world.network.lose(item, "dead");
       else if (typeof item === "object" && !(item instanceof Signal) && item.type !== "read") {
@@ -202,11 +214,12 @@ export abstract class Host {
 
   #fire(token: number): void {
     timer.token = token;
-    this.handle(timer, cost.timerUs);
+    this.handle(timer, this.processor?.costs.timerUs ?? cost.timerUs);
   }
 
   #receive(packet: Packet): void {
     this.#world.received(packet);
+    if (this.processor !== null) this.loop.spend(this.processor.receiveCost(packet));
     if (this.takes(packet)) return;
     message.from = this.#world.addressOf(packet.from);
     message.plane = planes[packet.plane] as Plane;

@@ -298,7 +298,7 @@ export class SimNode extends Host {
     }
     const { chunks, summary } = outcome;
     this.#world.committed(this, task, chunks, summary);
-    const spent = cost.commitCost(chunks);
+    const spent = cost.commitCost(chunks) + (this.processor?.commitCost ?? 0);
     if (chunks.length === 0) this.loop.spend(spent);
     else this.handle({ type: "committed", chunks, summary }, spent);
     if (task.type === "sql") task.done?.(outcome);
@@ -436,7 +436,7 @@ export class SimNode extends Host {
     const response = runStore(store, now.wallMs, request);
     // Reports the schema change first, because the response already reflects the new schema.
     if (store.followed !== followed) tellSchema(this.#replicaRunning(), store);
-    this.loop.spend(cost.storeCost(request, response));
+    this.loop.spend(cost.storeCost(request, response) + (this.processor?.storeCost(request) ?? 0));
     this.#world.stored(this, request, response);
     answers.push({ type: "stored", id: effect.id, response });
   }

@@ -28,6 +28,7 @@ export class Sender {
 
   /** `departUs`: when the sending handler finishes. */
   send(effect: SendEffect, departUs: number): void {
+    this.#world.sending?.(this.#node, effect);
     if (this.recent !== null) this.#remember(effect, this.recent);
     if (this.blocked) this.#hold(effect);
     else this.#handOver(effect, departUs);
@@ -47,7 +48,7 @@ export class Sender {
     this.#held = [];
   }
 
-  #handOver(effect: SendEffect, departUs: number): void {
+  #handOver(effect: SendEffect, readyUs: number): void {
     const to = this.#world.receiverOf(effect.to, this.#node);
     if (to < 0) {
       // No node ever had this address: a hostile peer made it up.
@@ -56,6 +57,7 @@ export class Sender {
     }
     const plane = planeIndex[effect.plane];
     const { n } = this.#node;
+    const departUs = this.#node.departure(to, readyUs);
     this.#world.network.send(n, to, plane, effect.reliable, effect.kind, effect.bytes, departUs);
   }
 

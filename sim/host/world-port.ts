@@ -9,6 +9,7 @@ import type { Network } from "../network/network.ts";
 import type { Packet } from "../network/packet.ts";
 import type { Host } from "./host.ts";
 import type { SimNode } from "./node.ts";
+import type { SendEffect } from "./sender.ts";
 import type { Task, TaskFailure } from "./task.ts";
 import type { Transfers } from "./transfers.ts";
 
@@ -18,9 +19,13 @@ export interface HostWorld {
   readonly network: Network;
   /** By node: until when its process is busy. One flat array, because every message reads an entry. */
   readonly busyUntilUs: number[];
+  /** The boot number of a node, −1 while it is down. Needed only with finite processors. */
+  bootOf?(node: number): number;
   addressOf(node: number): Address;
   /** The node that receives a message to this address, chosen at random if several share it; −1 if there is none. */
   receiverOf(address: Address, from: Host): number;
+  /** Called when a node sends a message, even if its I/O is blocked. */
+  sending?(node: Host, effect: SendEffect): void;
   /** Called when a node starts handling a message. */
   received(packet: Packet): void;
   /** A reliable message was sent to an address that no node has. */

@@ -1,6 +1,7 @@
 /** Parses a scenario file. An error is one line with the file, the key and how to fix it. */
 import { oddSignIn } from "../../core/base/confusables.ts";
 import { catalogSchema } from "../catalog/tables.ts";
+import { measuredCosts } from "../host/processor.ts";
 import {
   at,
   type JsonObject,
@@ -49,6 +50,7 @@ const keys = [
   "collect",
   "catalog",
   "signed",
+  "cpu",
   "settings",
   "window",
   "params",
@@ -145,6 +147,7 @@ function readScenario(json: unknown, file: string): Scenario {
     ...(o["collect"] === undefined ? {} : { collect: readCollect(o["collect"]) }),
     ...(o["catalog"] === undefined ? {} : { catalog: readCatalog(o["catalog"], schema) }),
     ...(o["signed"] === undefined ? {} : { signed: readBoolean(o["signed"], "signed") }),
+    ...(o["cpu"] === undefined ? {} : { cpu: readCpu(o["cpu"]) }),
     ...(settings === undefined ? {} : { settings }),
     ...((o["window"] ?? null) === null ? {} : { window: readWindow(o["window"], durationMs) }),
     ...readForModule(o),
@@ -200,6 +203,17 @@ function readCollect(json: unknown): NonNullable<Scenario["collect"]> {
     ...(bytes === undefined
       ? {}
       : { snapshotBytes: readInteger(bytes, at("collect", "snapshotBytes"), 1, 1_000_000) }),
+  };
+}
+
+function readCpu(json: unknown): NonNullable<Scenario["cpu"]> {
+  const o = readObject(json, "cpu", ["cores", "nodesPerMachine", "costs"]);
+  const given = readObject(o["costs"] ?? {}, "cpu.costs", Object.keys(measuredCosts));
+  for (const [key, us] of Object.entries(given)) readNumber(us, at("cpu.costs", key), 0, 1e9);
+  return {
+    cores: readNumber(o["cores"] ?? 1, "cpu.cores", 0.001, 1024),
+    nodesPerMachine: readInteger(o["nodesPerMachine"] ?? 1, "cpu.nodesPerMachine", 1, 1000),
+    costs: { ...measuredCosts, ...given },
   };
 }
 

@@ -41,6 +41,8 @@ export interface Scenario {
   readonly catalog?: CatalogSpec;
   /** Whether members behave as with signed versions, where one of them may lie. False if absent. */
   readonly signed?: boolean;
+  /** Gives the nodes finite processors. If absent, work takes microseconds and nodes do not compete. */
+  readonly cpu?: CpuSpec;
   /** Protocol settings that override the profile's. */
   readonly settings?: Settings;
   /** A time span of the first phase that is measured separately. */
@@ -112,6 +114,31 @@ export interface NodeSpec {
   readonly region: string;
   /** Replaces the network's `nodeBandwidthBytesPerSec` for this node. */
   readonly bandwidthBytesPerSec?: number | null;
+}
+
+export interface CpuSpec {
+  /** The cores of each machine; may be a fraction. */
+  readonly cores: number;
+  /** This many nodes, in the order of their numbers, share a machine. */
+  readonly nodesPerMachine: number;
+  readonly costs: CpuCosts;
+}
+
+/** CPU time, in microseconds. */
+export interface CpuCosts {
+  readonly timerUs: number;
+  /** One packet, with its acknowledgement. */
+  readonly sendUs: number;
+  readonly receiveUs: number;
+  /** At each end of a new connection. */
+  readonly handshakeUs: number;
+  /** To make or check one, if the scenario is `signed`. */
+  readonly signatureUs: number;
+  /** A commit, or a request to the store. */
+  readonly transactionUs: number;
+  /** For each version merged, or each chunk of a large one. */
+  readonly mergeUs: number;
+  readonly startUs: number;
 }
 
 export interface CollectSpec {

@@ -2,7 +2,46 @@
 import type { BuiltIn } from "./built-in.ts";
 import { ordinaryNetwork, range, writes } from "./parts.ts";
 
+/** The last `count` nodes crash, miss some writes, and start again together. */
+function restartOf(nodes: number, count: number): Record<string, unknown> {
+  return {
+    durationMs: 30_000,
+    start: "warm",
+    seeds: [0, 1],
+    signed: true,
+    workload: [writes(22_000, 10, { fromMs: 20_000, nodes: [0] })],
+    faults: range(nodes - count, count).flatMap((node) => [
+      { kind: "crash", atMs: 5000, node, disk: "kept" },
+      { kind: "restart", atMs: 25_000, node },
+    ]),
+    expect: { convergeWithinMs: 90_000, falseDeaths: 5 },
+  };
+}
+
 export const fleetScenarios: readonly BuiltIn[] = [
+  {
+    name: "restart-storm",
+    summary: "A fifth of the nodes restart together, on a machine with one core for every 48.",
+    nodes: 48,
+    minNodes: 5,
+    build: (nodes) => ({
+      ...restartOf(nodes, Math.floor(nodes / 5)),
+      cpu: { cores: 1, nodesPerMachine: 48 },
+      network: { latencyMs: 0.2 },
+    }),
+  },
+  {
+    name: "region-restart",
+    summary: "One of twenty regions restarts; each node has a twentieth of a core.",
+    nodes: 100,
+    minNodes: 20,
+    build: (nodes) => ({
+      ...restartOf(nodes, Math.floor(nodes / 20)),
+      nodes: range(0, nodes).map((n) => ({ region: `r${Math.floor((n * 20) / nodes)}` })),
+      cpu: { cores: 0.05 },
+      network: { latencyMs: { min: 1, max: 20 } },
+    }),
+  },
   {
     name: "churn-100",
     summary: "A hundred nodes, of which one crashes and one returns every second.",

@@ -2,6 +2,7 @@
  * The JSON Schema of a scenario file. It has the keys, types and fixed ranges; only the parser in `sim/scenario` checks
  * values against each other, such as a time against `durationMs`.
  */
+import { measuredCosts } from "../../sim/host/processor.ts";
 import { maxDurationMs } from "../../sim/scenario/parse.ts";
 import { diskFates, faultKeys } from "../../sim/scenario/parse-faults.ts";
 import { maxLatencyMs, maxNameLength } from "../../sim/scenario/parse-network.ts";
@@ -239,6 +240,24 @@ const fields: Fields = {
     object({
       reapAfterMs: about("how long a dead node's instances stay", number(100, maxDurationMs), 2000),
       ratePerSec: about("registrations and removals a second", number(0.001, 10_000), 5),
+    }),
+  ),
+  cpu: about(
+    "finite processors",
+    object({
+      cores: about("cores of each machine; may be a fraction", number(0.001, 1024), 1),
+      nodesPerMachine: about("consecutive nodes that share a machine", integer(1, 1000), 1),
+      costs: about(
+        "CPU time of each kind of work",
+        object(
+          Object.fromEntries(
+            Object.entries(measuredCosts).map(([key, us]) => [
+              key,
+              about("microseconds", number(0, 1e9), us),
+            ]),
+          ),
+        ),
+      ),
     }),
   ),
   signed: about("members act as if versions were signed", flag, false),

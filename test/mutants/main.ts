@@ -63,6 +63,7 @@ const checkNames: Readonly<Record<BuiltInCheck, true>> = {
   waits: true,
   snapshots: true,
   catalog: true,
+  pacing: true,
 };
 
 function readArguments() {

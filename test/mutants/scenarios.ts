@@ -4,6 +4,7 @@
  */
 import { drawScenario, randomSchemas } from "../../sim/random-schema/scenario.ts";
 import { parseScenario } from "../../sim/scenario/parse.ts";
+import { fleetScenarios } from "../../sim/scenarios/fleets.ts";
 import { nemesisScenarios } from "../../sim/scenarios/nemesis.ts";
 import { regionScenarios } from "../../sim/scenarios/regions.ts";
 import type { Scenario } from "../../sim/scenario/scenario.ts";
@@ -246,7 +247,11 @@ const json: Readonly<Record<string, object>> = {
   },
 };
 
-const builtIns = [...regionScenarios, ...nemesisScenarios.filter(({ name }) => name === "catalog")];
+const builtIns = [
+  ...regionScenarios,
+  ...nemesisScenarios.filter(({ name }) => name === "catalog"),
+  ...fleetScenarios.filter(({ name }) => name === "restart-storm"),
+];
 
 export const scenarioNames: readonly string[] = [
   ...Object.keys(json),

@@ -15,7 +15,7 @@ import {
 } from "./doctor-checks.ts";
 import { checkBackups } from "./doctor-backup.ts";
 import { checkCatalog } from "./doctor-catalog.ts";
-import { checkClock, checkReady, checkSchemas } from "./doctor-node.ts";
+import { checkClock, checkLoad, checkReady, checkSchemas } from "./doctor-node.ts";
 import { checkPeers } from "./doctor-peers.ts";
 import { type ExitCode, exitCodes } from "../exit-codes.ts";
 import { shownLine } from "../../observe/terminal-escape.ts";
@@ -65,6 +65,7 @@ async function* findingsOf(loaded: LoadedConfig, deep: boolean): AsyncGenerator<
   yield* checkCertificates(config);
   yield* await checkBackups(config);
   yield* await checkClock(config);
+  yield* await checkLoad(config);
   yield* checkSchemaFiles(config);
   yield* await checkSchemas(config);
   yield* checkCatalog(config);

@@ -3,6 +3,7 @@ import { Connection, PatinaError } from "../../client/connection.ts";
 import type { NodeConfig } from "../../config/node-config.ts";
 import { runningPid } from "../../node/pid-file.ts";
 import { clockOff } from "../../replication/thread/monitoring/clock-reports.ts";
+import { sheddingMessage } from "../../replication/thread/monitoring/load-reports.ts";
 import { CliError } from "../exit-codes.ts";
 import { finding } from "./doctor-checks.ts";
 import type { Finding } from "./doctor-command.ts";
@@ -17,6 +18,7 @@ interface Health {
   readonly ready?: boolean;
   readonly why?: string;
   readonly clock_off_seconds?: number;
+  readonly shedding?: boolean;
   readonly schema_differing_peers?: number;
   readonly catalog_failure?: string;
   /** Why the request to a running node failed. */
@@ -56,6 +58,11 @@ export async function checkSchemas(config: NodeConfig): Promise<Finding[]> {
     `${who} different tables or UNIQUE indexes from this node: see patina status for the ` +
     "differences";
   return [finding("schema", "warning", what)];
+}
+
+export async function checkLoad(config: NodeConfig): Promise<Finding[]> {
+  const { shedding } = await askNode(config, "/livez");
+  return shedding === true ? [finding("load", "warning", sheddingMessage)] : [];
 }
 
 function notCompared(check: string, why: string): Finding {

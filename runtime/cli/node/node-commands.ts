@@ -1,5 +1,6 @@
 /** `patina members`, `status` and `sync-state`: print a node's view of itself and the cluster. */
 import type { Member, Status } from "../../client/client.ts";
+import { sheddingMessage } from "../../replication/thread/monitoring/load-reports.ts";
 import { type ExitCode, exitCodes } from "../exit-codes.ts";
 import { formatTable } from "../table.ts";
 import { type NodeFlags, withNode } from "./find-node.ts";
@@ -87,6 +88,7 @@ function statusLines(status: Status): string[] {
     ["cluster", String(status.cluster_id)],
     ["up", formatDuration(status.uptime_seconds * 1000)],
     ["members", states.map(([state, count]) => `${count} ${state}`).join(", ") || "none"],
+    ...((counters["swim_pace"] ?? 1) > 1 ? [["load", sheddingMessage]] : []),
     ["connections", connectionsOf(counters)],
     ["schema", `${schema.hash} (${schema.tables.join(", ")})`],
     ...(status.schema_differences ?? []).map((one) => ["  differs", one]),

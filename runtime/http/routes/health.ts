@@ -45,12 +45,14 @@ export async function health(
 export function livez(ctx: ApiContext, reply: FastifyReply): unknown {
   const {
     clockOffSeconds: off,
+    sheds,
     schemaDifferingPeers: differing = 0,
     catalogFailure,
   } = ctx.service.node;
   return reply.header("x-patina-actor", ctx.service.node.actorId).send({
     live: true,
     ...(off === null ? {} : { clock_off_seconds: off }),
+    ...(sheds === true ? { shedding: true } : {}),
     ...(differing === 0 ? {} : { schema_differing_peers: differing }),
     ...(catalogFailure ? { catalog_failure: catalogFailure } : {}),
   });

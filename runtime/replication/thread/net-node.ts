@@ -18,6 +18,7 @@ import type { StoreAnswer } from "../../writer/messages.ts";
 import { type Opened, StoreClient } from "../../writer/client/store-client.ts";
 import type { MemberInfo } from "../../service/node-service.ts";
 import { ClockReports } from "./monitoring/clock-reports.ts";
+import { LoadReports } from "./monitoring/load-reports.ts";
 import { SnapshotExchange } from "./snapshots/exchange.ts";
 import { Joining } from "./peers/joining.ts";
 import type { NetCommand, NetFailure, NetOptions, NetReport } from "../net-messages.ts";
@@ -106,6 +107,7 @@ export class NetNode {
   );
 
   readonly #clocks: ClockReports;
+  readonly #load = new LoadReports();
   /** Whether a request to change region is pending in the store. */
   #moving = false;
   #collectedMs = -Infinity;
@@ -331,6 +333,7 @@ export class NetNode {
         if (passes) this.#reports.rareLog("info", "UDP reaches a peer again", { to });
         else this.#reports.rareLog("warn", "UDP does not reach a peer; using TCP", { to });
       },
+      pace: () => parts.host?.replica.membership.pace ?? 1,
       behind: () => parts.sealing?.behind ?? false,
       rejected: (from, why) => {
         this.#requests.rejectedDoors++;
@@ -538,10 +541,11 @@ export class NetNode {
     this.#reports.send({ type: "members", list: [description] });
   }
 
-  /** Periodic work: checks clocks, drives snapshots and reports round-trip times. */
+  /** Periodic work: checks clocks and load, drives snapshots and reports round-trip times. */
   #tick(): void {
     const { host } = this.#parts;
     if (host !== null) this.#clocks.poll(performance.now(), host.clocks);
+    this.#load.poll(host?.replica.membership.pace ?? 1, this.#reports);
     this.#snapshots.tick();
     if (this.#freshRtts.size === 0) return;
     this.#reports.send({ type: "rtts", list: [...this.#freshRtts] });

@@ -146,8 +146,9 @@ describe("those out of sight", () => {
     return (knocks * size) / 600;
   };
 
-  test("SW21: the cluster pings down members 8 times a second, whatever its size", () => {
-    for (const size of [2, 5, 50]) {
+  test("SW21, SW35: a small cluster pings a down member 8 times a second, a large one once", () => {
+    expect(knocksPerSec(50)).toBeCloseTo(1, 0);
+    for (const size of [2, 5, 12]) {
       expect(knocksPerSec(size)).toBeGreaterThan(6);
       expect(knocksPerSec(size)).toBeLessThan(10);
     }

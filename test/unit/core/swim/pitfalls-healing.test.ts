@@ -110,8 +110,8 @@ describe("pitfall 3: two sides that hold each other down flood each other", () =
       if (packet.to === 0) toTheDead++;
     };
     lab.runUntil(120_000);
-    // The cluster knocks 8 times a second, and answers what the dead one sends.
-    expect(toTheDead / 60).toBeGreaterThan(4);
+    // The cluster knocks once a second, and answers what the dead one sends.
+    expect(toTheDead / 60).toBeGreaterThan(1);
     expect(toTheDead / 60).toBeLessThan(30);
     expectSafe(lab);
   });

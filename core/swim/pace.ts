@@ -1,0 +1,119 @@
+/**
+ * Tells lateness from silence (rules SW31 to SW35). SWIM answers a missing ack with more messages, which is right for a
+ * crash and fatal for a fleet that is short of CPU. A crashed member never answers and makes no timer late, so lateness
+ * is evidence of overload alone. It slows this node down by a factor, its pace.
+ */
+import type { Now } from "../node/event.ts";
+import type { SwimConfig } from "./config.ts";
+
+/** A timer counts as late after this part of a period. Garbage collection and an ordinary scheduler stay below it. */
+const latePeriods = 0.1;
+/** A period's lateness counts for less than twice the pace, so that a single stall changes nothing. */
+const maxStep = 1.9;
+/** The weights of a period in the smoothed lateness: it rises quickly, and halves in eleven calm periods. */
+const riseWeight = 1 / 2;
+const fallWeight = 1 / 16;
+/** How many of the latest pings are timed. */
+const timedPings = 64;
+
+/** How many periods a member counts as slow. */
+const slowPeriods = 10;
+/** A member counts as slow from this many refutations on, unless `forgetPeriods` lie between two. */
+const slowRefutations = 3;
+const forgetPeriods = 30;
+/** The most members whose lateness is remembered. Overflow policy: the others are treated as punctual. */
+const maxRemembered = 256;
+
+/** The allowance that a kind of message needs. Less urgent kinds leave some for the more urgent. */
+const needs = { finalPing: 1, retry: 2, exchange: 2, reconnect: 3 } as const;
+export const maxAllowance = needs.reconnect;
+
+export class Pace {
+  /** How many times slower than configured membership runs. Above 1 the node sheds work. */
+  factor = 1;
+  /** When a timer was last later than the pace allows for. */
+  lateMs = -Infinity;
+  readonly #config: SwimConfig;
+  readonly #max: number;
+  /** Lateness in multiples of what is tolerated: the worst of this period, and smoothed. */
+  #worst = 0;
+  #smoothed = 0;
+  #allowance: number = maxAllowance;
+  /** When pings were sent, by sequence number. An overwritten time makes an answer seem less late, never more. */
+  readonly #pingedMs = new Float64Array(timedPings).fill(Infinity);
+  #lastLateSlot = -1;
+  readonly #members = new Map<number, { refutations: number; atMs: number }>();
+
+  constructor(config: SwimConfig) {
+    this.#config = config;
+    this.#max = config.paceMax ?? 1;
+  }
+
+  get sheds(): boolean {
+    return this.factor > 1;
+  }
+
+  /** Call once a period. */
+  tick(now: Now): void {
+    this.#allowance = Math.min(maxAllowance, this.#allowance + 1 / this.factor);
+    const change = Math.min(this.#worst, maxStep * this.factor, this.#max) - this.#smoothed;
+    this.#smoothed += change * (change > 0 ? riseWeight : fallWeight);
+    this.#worst = 0;
+    this.factor = Math.min(this.#max, 1 + Math.floor(this.#smoothed));
+    if (this.#members.size === 0) return;
+    for (const [slot, { atMs }] of this.#members)
+      if (now.monoMs - atMs > forgetPeriods * this.#config.periodMs) this.#members.delete(slot);
+  }
+
+  /** Whether a message besides the probes may be sent now. If so, it is counted. */
+  allows(kind: keyof typeof needs): boolean {
+    if (!this.sheds) return true;
+    if (this.#allowance < needs[kind]) return false;
+    this.#allowance--;
+    return true;
+  }
+
+  timerFired(now: Now, lateMs: number): void {
+    const lateness = lateMs / (latePeriods * this.#config.periodMs);
+    if (lateness <= 1 || this.#max === 1) return;
+    this.#worst = Math.max(this.#worst, lateness);
+    if (lateness > this.factor) this.lateMs = now.monoMs;
+  }
+
+  /** A repeated ping is timed from the repetition, so that loss is not taken for lateness. */
+  pinged(now: Now, seq: number): void {
+    this.#pingedMs[seq % timedPings] = now.monoMs;
+  }
+
+  /** The member in `slot` has answered a ping itself. */
+  acked(now: Now, slot: number, seq: number): void {
+    const pingedMs = this.#pingedMs[seq % timedPings] as number;
+    const lateness = (now.monoMs - pingedMs) / this.#config.probeTimeoutMs;
+    if (lateness <= 1) {
+      this.forget(slot);
+      return;
+    }
+    this.refuted(now, slot, slowRefutations);
+    // One slow member must not delay the detection of other members' crashes.
+    if (slot !== this.#lastLateSlot) this.#worst = Math.max(this.#worst, lateness);
+    this.#lastLateSlot = slot;
+  }
+
+  /** The member has refuted an accusation. In a large cluster, that is all that most nodes see of its lateness. */
+  refuted(now: Now, slot: number, times = 1): void {
+    const known = this.#members.get(slot);
+    if (this.#max === 1 || (known === undefined && this.#members.size >= maxRemembered)) return;
+    this.#members.set(slot, { refutations: (known?.refutations ?? 0) + times, atMs: now.monoMs });
+  }
+
+  forget(slot: number): void {
+    if (this.#members.size > 0) this.#members.delete(slot);
+  }
+
+  /** Whether the member has recently shown that it is alive but late. */
+  isSlow(now: Now, slot: number): boolean {
+    const known = this.#members.size === 0 ? undefined : this.#members.get(slot);
+    if (known === undefined || known.refutations < slowRefutations) return false;
+    return now.monoMs - known.atMs < slowPeriods * this.#config.periodMs;
+  }
+}

@@ -1,0 +1,44 @@
+/** Checks SW32: a node that sheds work starts no more conversations of membership than an idle one, one per period. */
+import { maxAllowance } from "../../core/swim/pace.ts";
+import type { SimNode } from "../host/node.ts";
+import type { SendEffect } from "../host/sender.ts";
+import type { Packet } from "../network/packet.ts";
+import type { Check, CheckContext } from "./check.ts";
+
+const openingKinds = new Set(["ping", "pingReq", "gossip", "memberDigest"]);
+/** The saved allowance, what the next period adds to it, and a probe. */
+const burst = maxAllowance + 2;
+
+export class Pacing implements Check {
+  readonly #context: CheckContext;
+  readonly #periodUs: number;
+  /** By node: when its messages so far would have been sent, at one per period. */
+  readonly #paidUs = new Map<number, number>();
+  #received: Packet | null = null;
+
+  constructor(context: CheckContext, periodMs: number) {
+    this.#context = context;
+    this.#periodUs = periodMs * 1000;
+  }
+
+  received(packet: Packet): void {
+    this.#received = packet;
+  }
+
+  sending(node: SimNode, { kind, to }: SendEffect): void {
+    const { kernel, nodes, hostile } = this.#context;
+    if ((node.replica?.membership.pace ?? 1) === 1) return;
+    if (!openingKinds.has(kind) || node.leaving || hostile) return;
+    const isAnswer = this.#received?.to === node.n && nodes[this.#received.from]?.address === to;
+    if (kind === "gossip" && isAnswer) return;
+    const paidUs = Math.max(kernel.nowUs, this.#paidUs.get(node.n) ?? 0) + this.#periodUs;
+    this.#paidUs.set(node.n, paidUs);
+    if (paidUs <= kernel.nowUs + burst * this.#periodUs) return;
+    const detail = `sheds work, but sends more than one message per period; the last is a ${kind}`;
+    this.#context.report("pacing", node.n, detail);
+  }
+
+  dying(node: SimNode): void {
+    this.#paidUs.delete(node.n);
+  }
+}
