@@ -6,6 +6,7 @@ import { chmodSync, lstatSync, mkdirSync, rmSync } from "node:fs";
 import { connect, createServer, type Socket } from "node:net";
 import { dirname } from "node:path";
 import { ConfigError } from "../config/config-error.ts";
+import { turn } from "../process/time-slice.ts";
 import type { ClientService } from "../service/client-service.ts";
 import { ServiceError } from "../service/node-service.ts";
 import { answer, CommandError, type Reply } from "./commands.ts";
@@ -86,16 +87,14 @@ async function removeLeftover(path: string): Promise<void> {
 /** Answers commands one at a time, until the client stops sending. */
 async function serve(service: ClientService, socket: Socket): Promise<void> {
   const send = async (value: unknown): Promise<void> => {
-    if (socket.write(frameOf(value)) || socket.destroyed) return;
-    await new Promise<void>((resolve) => {
-      socket.once("drain", resolve);
-      socket.once("close", resolve);
-    });
+    await new Promise((sent) => socket.write(frameOf(value), sent));
   };
   try {
     // Keep the socket open after a bad frame, so that the error can still be sent.
     const pieces = socket.iterator({ destroyOnReturn: false });
     for await (const text of framesIn(pieces)) {
+      await turn();
+      if (socket.destroyed) return;
       try {
         for (const reply of await answer(service, text)) await send(shown(reply));
         await send("Success");

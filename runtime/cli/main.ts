@@ -12,5 +12,11 @@ for (const stream of [process.stdout, process.stderr]) {
   });
 }
 
+// Node.js 24 warns that `node:sqlite` is experimental, which a user can do nothing about.
+const printers = process.listeners("warning");
+process.removeAllListeners("warning").on("warning", (warning) => {
+  if (warning.name !== "ExperimentalWarning") for (const print of printers) print(warning);
+});
+
 const { runCommandLine } = await import("./program.ts");
 process.exitCode = await runCommandLine(process.argv.slice(2));

@@ -3,11 +3,13 @@ import type { IncomingMessage, RequestListener } from "node:http";
 import type { Catalog } from "../catalog/catalog.ts";
 import { isOwnName } from "../config/listen-guard.ts";
 import type { NodeConfig } from "../config/node-config.ts";
+import { Backlogs, InputBudget } from "../front/client-memory.ts";
 import { whyForeign } from "../front/cors.ts";
 import type { FrontEnd } from "../front/front-end.ts";
 import type { Listener } from "../front/listener.ts";
 import { servePlainHttp } from "../front/plain-http.ts";
 import { connectionLimit } from "../front/tcp-listener.ts";
+import { turn } from "../process/time-slice.ts";
 import type { Principal } from "../rights/authenticator.ts";
 import { ServiceError } from "../service/node-service.ts";
 import { Exchange, type Shared } from "./exchange.ts";
@@ -19,7 +21,7 @@ import { findRoute } from "./router.ts";
 
 /** Consul's limit for a value. */
 const maxBodyBytes = 512 * 1024;
-/** While memory is short: enough for registrations and heartbeats. */
+/** Accepted even while memory is short: enough for registrations and heartbeats. */
 const shortBodyBytes = 16 * 1024;
 /** Answers may take an eighth of `limits.memory`, and this much at most. */
 const maxAnswerBytes = 512 * 1024 * 1024;
@@ -42,12 +44,12 @@ export async function startConsulApi(
   const queries = new Queries(catalog.state, service, answerBytes);
   const stopping = new ServiceError("shutting_down", "the node is being stopped");
   let isStopping = false;
-  let isShort = false;
-
-  const readBody = (exchange: Exchange): Promise<Buffer> =>
-    isShort
-      ? exchange.body(shortBodyBytes, () => new Refusal(503, "the node is short of memory"))
-      : exchange.body(maxBodyBytes, () => new Refusal(413, "the body is larger than 512 KiB"));
+  const backlogs = new Backlogs(answerBytes);
+  const bodies = new InputBudget(
+    answerBytes / 2,
+    shortBodyBytes,
+    () => new Refusal(503, "the node is short of memory"),
+  );
 
   const call = async (
     exchange: Exchange,
@@ -55,20 +57,27 @@ export async function startConsulApi(
     asked: Asked,
     { headers }: IncomingMessage,
   ): Promise<void> => {
+    const hold = bodies.share();
+    const admit = (bytes: number): void => {
+      if (bytes > maxBodyBytes) throw new Refusal(413, "the body is larger than 512 KiB");
+      hold(bytes);
+    };
     service.running.enter();
     try {
-      const body = route.method === "PUT" ? await readBody(exchange) : noBody;
+      const body = route.method === "PUT" ? await exchange.body(admit) : noBody;
+      await turn();
       // The token may have been revoked while the body arrived.
       const principal = route.isOpen === true ? nobody : exchange.principal();
       const reply = await route.call({ ...asked, principal, headers, body });
       exchange.send(asked.parameters.has("pretty") ? indented(reply) : reply);
     } finally {
+      hold(0);
       service.running.leave();
     }
   };
 
   const handle: RequestListener = (request, response) => {
-    const exchange = new Exchange(context, request, response);
+    const exchange = new Exchange(context, backlogs, request, response);
     const fail = (error: unknown): void => exchange.fail(error);
     try {
       refuseWebPages(request, context);
@@ -103,7 +112,7 @@ export async function startConsulApi(
     ...server,
     reload: () => queries.review(),
     short: (shortage) => {
-      isShort = shortage === "requests";
+      bodies.isShort = shortage === "requests";
       if (shortage !== "none") queries.answers.trim(0);
     },
     close: (graceMs) => {

@@ -1,5 +1,6 @@
 /** One request and its response: the token, the body, and the metrics. */
 import type { IncomingMessage, ServerResponse } from "node:http";
+import type { Backlogs } from "../front/client-memory.ts";
 import type { FrontContext } from "../front/front-end.ts";
 import type { Principal } from "../rights/authenticator.ts";
 import { ServiceError } from "../service/node-service.ts";
@@ -15,6 +16,7 @@ const refusals = new Map([
 
 export class Exchange {
   readonly #shared: Shared;
+  readonly #backlogs: Backlogs;
   readonly #request: IncomingMessage;
   readonly #response: ServerResponse;
   readonly path: string;
@@ -23,8 +25,14 @@ export class Exchange {
   endpoint = "consul";
   #sinceMs = performance.now();
 
-  constructor(shared: Shared, request: IncomingMessage, response: ServerResponse) {
+  constructor(
+    shared: Shared,
+    backlogs: Backlogs,
+    request: IncomingMessage,
+    response: ServerResponse,
+  ) {
     this.#shared = shared;
+    this.#backlogs = backlogs;
     this.#request = request;
     this.#response = response;
     const { url = "" } = request;
@@ -51,28 +59,30 @@ export class Exchange {
     });
   }
 
-  /** @param tooLarge is thrown if it has more bytes. The rest is then read and dropped. */
-  body(maxBytes: number, tooLarge: () => Error): Promise<Buffer> {
+  /** @param admit throws if the body may not have this many bytes. The rest is then read and dropped. */
+  body(admit: (bytes: number) => void): Promise<Buffer> {
     return new Promise((resolve, reject) => {
       const chunks: Buffer[] = [];
       let bytes = 0;
       const take = (chunk: Buffer): void => {
-        bytes += chunk.length;
-        if (bytes <= maxBytes) return void chunks.push(chunk);
-        this.#request.off("data", take);
-        reject(tooLarge());
+        try {
+          admit((bytes += chunk.length));
+          chunks.push(chunk);
+        } catch (error) {
+          this.#request.off("data", take);
+          chunks.length = 0;
+          reject(error as Error);
+        }
       };
       this.#request
         .on("data", take)
-        .once("end", () => resolve(Buffer.concat(chunks)))
+        .once("end", () => resolve(Buffer.concat(chunks.splice(0))))
         .once("error", () => reject(new Refusal(400, "the body is incomplete")));
     });
   }
 
   /** Also called after the response was sent. */
   onAbandoned(listener: () => void): void {
-    // A pipelined request has no socket for its response yet, and so only the request is closed.
-    this.#request.once("close", listener);
     this.#response.once("close", listener);
   }
 
@@ -82,7 +92,7 @@ export class Exchange {
   }
 
   send({ status, headers, body }: Reply): void {
-    this.#response.writeHead(status, headers).end(body);
+    this.#backlogs.end(this.#response.writeHead(status, headers), body);
     const seconds = (performance.now() - this.#sinceMs) / 1000;
     this.#shared.metrics.answered(this.endpoint, status, seconds);
   }

@@ -2,9 +2,11 @@
 import type { RequestListener, Server, ServerOptions } from "node:http";
 import type { Socket } from "node:net";
 import { createServer } from "../process/node-http.ts";
+import { turn } from "../process/time-slice.ts";
 import { type ClientTimeouts, defaultTimeouts } from "./client-timeouts.ts";
 import type { FrontEnd } from "./front-end.ts";
 import type { Listener } from "./listener.ts";
+import { oneAtATime } from "./pipelined-requests.ts";
 import { readPem, ServerTls } from "./server-tls.ts";
 import { ignore, TcpListener } from "./tcp-listener.ts";
 
@@ -22,10 +24,11 @@ export function createHttp1(
     noDelay: true,
     ...more,
   };
+  const inTurn = oneAtATime(handler);
   const server = createServer(options, (request, response) => {
     // Without this listener, a held request or an idle stream would time out too.
     response.on("timeout", closeIfStalled);
-    handler(request, response);
+    inTurn(request, response);
   });
   server.timeout = timeouts.stalledMs;
   // The event starts the server's check for slow requests.
@@ -54,7 +57,7 @@ export async function servePlainHttp(
   const server = createHttp1(timeouts, (request, response) => {
     running++;
     response.once("close", () => running--);
-    handler(request, response);
+    void turn().then(() => request.socket.destroyed || handler(request, response));
   });
   const serve = (socket: Socket | null): void => {
     if (socket !== null) server.emit("connection", socket);

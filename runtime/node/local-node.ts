@@ -219,7 +219,9 @@ export class LocalNode implements NodeService, ReleasedService {
     this.asked();
     const { behind } = this.#unready;
     if (behind !== null) throw new ServiceError("shutting_down", behind);
-    const result = await this.#transactions.transact(request);
+    const result = await (request.replay?.onlyReads === true
+      ? this.#readers.rehearse(request, request.replay)
+      : this.#transactions.transact(request));
     if (result.type === "failed") this.#schema.learnFrom(result.error);
     this.#unready.transacted(result);
     return result;

@@ -118,6 +118,17 @@ export class TaskQueue {
 /** Long loops that have yielded. One resumes per turn, so many of them delay other clients no more than one does. */
 const yielded = new TaskQueue({ onePerTurn: true });
 
+const messages = new TaskQueue();
+
+/**
+ * Await before the work for a client's message. Hundreds of connections may each have a costly one ready in the same
+ * turn of the event loop, and those that miss its slice get a later turn.
+ */
+export async function turn(): Promise<void> {
+  // Node.js finishes what one immediate has resumed before it runs the next, so each sees the time that is left.
+  while (!messages.take()) await new Promise((resolve) => setImmediate(resolve));
+}
+
 /** For a long loop: `if (slice.isOver) await slice.next()` after each step. */
 export class TimeSlice {
   #sinceMs = performance.now();

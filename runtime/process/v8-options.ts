@@ -31,12 +31,16 @@ const pausesAlone: readonly string[] = [
   "--no-parallel-pointer-update",
 ];
 
+/** Node.js 24 warns of `node:sqlite`, in plain text among the lines of the log. */
+const quiet = "--disable-warning=ExperimentalWarning";
+
 /**
  * Options of the main process; `--max-semi-space-size` sets V8's young generation in MiB. Only options that leave
  * `v8.cachedDataVersionTag()` unchanged belong here. For others use `tuneOnceStarted`.
  */
 export const mainOptions: readonly string[] = [
   "--max-semi-space-size=2",
+  quiet,
   "--v8-pool-size=1",
   ...pausesAlone,
 ];
@@ -44,6 +48,7 @@ export const mainOptions: readonly string[] = [
 /** Options of the store and the readers, which handle larger batches. */
 export const childOptions: readonly string[] = [
   "--max-semi-space-size=4",
+  quiet,
   "--v8-pool-size=1",
   ...pausesAlone,
 ];

@@ -11,7 +11,7 @@ import { storedStatements } from "../store/file/stored-statements.ts";
 import { fromSqlExact } from "../sqlite/sql-value.ts";
 import { batchBytes, batchRows, type Row } from "./messages.ts";
 import { PlanRisks } from "../sqlite/analysis/plan-risks.ts";
-import { bound, refuseWrites, sizeOf } from "../service/query-rules.ts";
+import { bound, refuseWrites, sizeOf, sizeOfStatements } from "../service/query-rules.ts";
 import { ReadConnection } from "./read-connection.ts";
 import { explain, type Program } from "../sqlite/analysis/bytecode.ts";
 import { lengthOf, type ProgramLength } from "../sqlite/analysis/bounded-query.ts";
@@ -20,6 +20,8 @@ import { lengthOf, type ProgramLength } from "../sqlite/analysis/bounded-query.t
 const maxKnown = 256;
 /** Longer SQL takes SQLite too long to prepare. */
 const maxSqlLength = 4096;
+/** A row is copied whole before its size is known, so only this many of its columns may repeat a stored value. */
+const maxRepeats = 8;
 const cacheKiB = 2048;
 /** A statement that has returned too many rows this often is not tried inline again. */
 const maxOverflows = 3;
@@ -55,7 +57,7 @@ export class InlineReader {
   query(query: Query, schemaVersion?: number): WholeResult | null {
     const { sql, original } = query;
     if (this.#closed || sql.length > maxSqlLength || original !== undefined) return null;
-    if (this.#known.get(sql) === null) return null;
+    if (this.#known.get(sql) === null || sizeOfStatements([query]) > batchBytes) return null;
     try {
       this.#beginSnapshot();
       if (schemaVersion !== undefined && schemaVersion !== this.#connection.schemaVersion) {
@@ -135,12 +137,15 @@ export class InlineReader {
     refuseWrites(sql);
     const statement = this.#connection.prepare(sql);
     if (!statement.readonly || !statement.reader) return null;
+    const described = statement.columns();
+    const stored = new Set(described.map(({ table, column }) => `${table}.${column}`));
+    if (described.length - stored.size > maxRepeats) return null;
     const programFor = explain(this.#connection, sql);
     const length = lengthOf(programFor(bound(parameters)));
     this.#risks ??= new PlanRisks(this.#connection);
     const mayChange = this.#risks.mayChange(sql);
     if (length === "long" && !mayChange) return null;
-    const columns = statement.columns().map(({ name }) => name);
+    const columns = described.map(({ name }) => name);
     return {
       statement: statement.raw().safeIntegers(),
       columns,

@@ -1,8 +1,9 @@
 /** Messages between the main thread and a reader process. Every command but `cancel` gets one answer. */
 import type { Value } from "../../core/crdt/value.ts";
 import type { Parameters } from "../service/node-service.ts";
+import type { Rehearsal } from "./rehearsal.ts";
 import type { SentRows } from "./sent-rows.ts";
-import type { PlainError } from "../service/result.ts";
+import type { PlainError, PlainResult } from "../service/result.ts";
 import type { BackupOrigin } from "../store/engine/backup-origin.ts";
 
 export type Row = readonly Value[];
@@ -22,6 +23,8 @@ export type ReaderCommand =
       readonly schemaVersion?: number | undefined;
       /** See `QueryRequest`. */
       readonly maxRowBytes?: number | undefined;
+      /** If set, this runs instead of `sql`. */
+      readonly rehearsal?: Rehearsal | undefined;
     }
   /** Requests the next batch, once the previous rows have been consumed. */
   | { readonly type: "more"; readonly id: number }
@@ -46,6 +49,7 @@ export type ReaderAnswer =
       readonly sent: SentRows | null;
       /** The CPU time that this step took. */
       readonly workedMs?: number;
+      readonly rehearsed?: PlainResult;
     }
   /** The command was cancelled before it started. */
   | { readonly type: "skipped"; readonly id: number }

@@ -1,9 +1,13 @@
 /** A query in flight between its caller and a reader process. */
 import type { QueryRequest, QueryResult, ServiceError } from "../service/node-service.ts";
-import { errorOf } from "../service/result.ts";
+import { errorOf, type PlainResult } from "../service/result.ts";
 import type { ReaderAnswer, ReaderCommand, Row } from "./messages.ts";
 import type { PooledReader } from "./pooled-reader.ts";
+import type { Rehearsal } from "./rehearsal.ts";
 import type { SentRows } from "./sent-rows.ts";
+
+export type ReaderRequest = QueryRequest & { readonly rehearsal?: Rehearsal };
+export type ReaderResult = QueryResult & { readonly rehearsed?: PlainResult | undefined };
 
 export interface QueryOwner {
   /** Called when the caller wants the next batch. */
@@ -13,10 +17,10 @@ export interface QueryOwner {
 }
 
 export class PendingQuery {
-  readonly request: QueryRequest;
+  readonly request: ReaderRequest;
   /** The deadline on the `machineMs` clock; Infinity for none. */
   readonly deadlineMs: number;
-  readonly result: Promise<QueryResult>;
+  readonly result: Promise<ReaderResult>;
   /** The reader that runs it; null while it is queued. */
   reader: PooledReader | null = null;
   /** Whether the first batch has arrived. */
@@ -27,7 +31,7 @@ export class PendingQuery {
   crashes = 0;
   over = false;
   readonly #owner: QueryOwner;
-  #resolve: (result: QueryResult) => void = () => {};
+  #resolve: (result: ReaderResult) => void = () => {};
   #reject: (error: ServiceError) => void = () => {};
   /** The rows received so far, in case the query must resume in another reader. */
   #sent: SentRows | null = null;
@@ -36,7 +40,7 @@ export class PendingQuery {
   #wake: (() => void) | null = null;
   #workedMs = 0;
 
-  constructor(request: QueryRequest, deadlineMs: number, owner: QueryOwner) {
+  constructor(request: ReaderRequest, deadlineMs: number, owner: QueryOwner) {
     this.request = request;
     this.deadlineMs = deadlineMs;
     this.#owner = owner;
@@ -48,7 +52,7 @@ export class PendingQuery {
 
   /** @param id identifies this attempt at the query. */
   command(id: number): ReaderCommand {
-    const { sql, original, parameters, schemaVersion, maxRowBytes } = this.request;
+    const { sql, original, parameters, schemaVersion, maxRowBytes, rehearsal } = this.request;
     return {
       type: "query",
       id,
@@ -58,6 +62,7 @@ export class PendingQuery {
       after: this.#sent,
       schemaVersion,
       maxRowBytes,
+      rehearsal,
     };
   }
 
@@ -76,7 +81,12 @@ export class PendingQuery {
     else {
       this.begun = true;
       const workedMs = (): number => this.#workedMs;
-      this.#resolve({ columns: answer.columns ?? [], batches: this.#batches(), workedMs });
+      this.#resolve({
+        columns: answer.columns ?? [],
+        batches: this.#batches(),
+        workedMs,
+        rehearsed: answer.rehearsed,
+      });
     }
   }
 

@@ -5,10 +5,21 @@
  * elsewhere.
  */
 import { resolve } from "node:path";
-import { type QueryRequest, type QueryResult, ServiceError } from "../service/node-service.ts";
+import {
+  type Replay,
+  ServiceError,
+  type TransactRequest,
+  type TransactResult,
+} from "../service/node-service.ts";
+import { type PlainResult, resultOf } from "../service/result.ts";
 import type { BackupOrigin } from "../store/engine/backup-origin.ts";
 import { BackupRun } from "./backup-run.ts";
-import { PendingQuery, type QueryOwner } from "./pending-query.ts";
+import {
+  PendingQuery,
+  type QueryOwner,
+  type ReaderRequest,
+  type ReaderResult,
+} from "./pending-query.ts";
 import { PooledReader } from "./pooled-reader.ts";
 import { type ReaderHost, thisMachine } from "./reader-host.ts";
 
@@ -131,7 +142,27 @@ export class ReaderPool implements QueryOwner {
     this.#queue = this.#queue.filter((waiting) => waiting !== query);
   }
 
-  query(request: QueryRequest): Promise<QueryResult> {
+  /** Runs a rehearsal in which nothing writes. It is queued, timed and cancelled as a query is. */
+  async rehearse(request: TransactRequest, replay: Replay): Promise<TransactResult> {
+    const { statements, timeoutMs, schemaVersion, withdrawal } = request;
+    const withdrawn = new AbortController();
+    if (withdrawal !== undefined) withdrawal.withdrawn = () => withdrawn.abort();
+    try {
+      const { rehearsed } = await this.query({
+        sql: "",
+        parameters: [],
+        timeoutMs,
+        signal: withdrawn.signal,
+        rehearsal: { statements, replay },
+        ...(schemaVersion !== undefined && { schemaVersion }),
+      });
+      return resultOf(rehearsed as PlainResult);
+    } catch (error) {
+      return { type: "failed", statement: 0, error: error as ServiceError, seconds: 0 };
+    }
+  }
+
+  query(request: ReaderRequest): Promise<ReaderResult> {
     if (this.#closed) return Promise.reject(stopping());
     if (this.#queue.length >= maxQueued) {
       return Promise.reject(

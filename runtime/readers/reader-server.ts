@@ -28,6 +28,8 @@ import {
   textSizeOf,
 } from "../service/query-rules.ts";
 import { ReadConnection } from "./read-connection.ts";
+import { type Rehearsal, rehearse } from "./rehearsal.ts";
+import { openReader } from "../store/local/reader.ts";
 import { hints } from "../service/hints.ts";
 
 /** Connections kept for the next query; more are closed. */
@@ -122,7 +124,8 @@ export class ReaderServer {
           this.#answer({ type: "opened" });
           break;
         case "query":
-          this.#query(command);
+          if (command.rehearsal === undefined) this.#query(command);
+          else this.#rehearse(id, command.rehearsal, command.schemaVersion);
           break;
         case "more":
           this.#more(id, null);
@@ -176,6 +179,19 @@ export class ReaderServer {
     } catch (error) {
       if (!this.#open.has(id)) this.#release(connection);
       throw error;
+    }
+  }
+
+  /** A new connection has the writer's statistics, and so returns rows in the order in which the writer will. */
+  #rehearse(id: number, rehearsal: Rehearsal, schemaVersion: number | undefined): void {
+    const db = openReader(this.#path, { cacheKiB });
+    try {
+      const version = db.exec("BEGIN").pragma("schema_version", { simple: true });
+      if (schemaVersion !== undefined && schemaVersion !== version) throw otherSchema;
+      const rehearsed = rehearse(db, rehearsal);
+      this.#answer({ type: "rows", id, columns: [], rows: [], sent: null, rehearsed });
+    } finally {
+      db.close();
     }
   }
 

@@ -113,6 +113,8 @@ export interface ReadRequest {
     /** How long to wait for the version, in ms; null for no limit. */
     readonly waitMs: number | null;
   } | null;
+  /** See `QueryRequest`. */
+  readonly maxRowBytes?: number;
   /** Called only if the answer is not immediate. The signal aborts when the client stops waiting. */
   readonly abandoned: () => AbortSignal;
 }
@@ -309,7 +311,7 @@ export class ClientService {
 
   /** Runs one read-only statement. @throws ServiceError */
   async query(caller: Caller, request: ReadRequest): Promise<ReadAnswer> {
-    const { timeoutMs, version } = request;
+    const { timeoutMs, version, maxRowBytes = Infinity } = request;
     const statement = this.#binder.bind(request.statement);
     const check = (): Permitted | Promise<Permitted> => this.permissions.read(caller, statement);
     let held: HeldRight | null = null;
@@ -337,7 +339,13 @@ export class ClientService {
       return await withCurrentSchema(this.node, check, async (_, schemaVersion) => {
         const right = (held ??= this.#held.hold(check));
         signal ??= AbortSignal.any([right.signal, request.abandoned()]);
-        const asked = this.node.query({ ...statement, timeoutMs, signal, schemaVersion });
+        const asked = this.node.query({
+          ...statement,
+          timeoutMs,
+          signal,
+          schemaVersion,
+          maxRowBytes,
+        });
         const { columns, batches } = await whileHeld(right, asked);
         return { type: "open", columns, batches, right, close } as const;
       });

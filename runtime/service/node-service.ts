@@ -136,6 +136,8 @@ export interface Replay {
   readonly log: readonly LoggedStatement[];
   /** False for a rehearsal, which is rolled back. Its result is therefore `failed`, with a report. */
   readonly commits: boolean;
+  /** Set for a rehearsal in which nothing writes. A reader runs it. */
+  readonly onlyReads?: boolean;
   /** What SQL's time functions return, in ms since 1970. */
   readonly timeMs: number;
   /** Determines the random values of the request's statements. */

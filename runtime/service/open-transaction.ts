@@ -2,7 +2,7 @@
  * A transaction over several round trips. The writer is never held for it. The transaction keeps a log of its
  * statements, with a digest of each result. For every round trip the writer runs the log and the new statements, and
  * rolls back: a rehearsal. To commit, it runs the log once more. If any result differs from what the client was shown,
- * the transaction fails with a conflict. See `writer/DESIGN.md`.
+ * the transaction fails with a conflict. Until its first write or lock, a reader rehearses it. See `writer/DESIGN.md`.
  */
 import { randomUUID } from "node:crypto";
 import { assert } from "../../core/base/assert.ts";
@@ -222,14 +222,18 @@ export class OpenTransaction {
     const { withdrawal } = call;
     if (refusal !== null && permitted.length === 0) throw refusal;
     const statements = permitted.map(({ statement }) => statement);
+    const writes = permitted.some((one) => one.writes);
+    // A transaction that takes turns must not wait for a reader meanwhile.
+    const locks = this.#locked.size + (call.options.locks?.length ?? 0) > 0;
+    const onlyReads = !writes && !locks && !this.#log.entries.some((one) => one.writes);
     // The statements before a refused one are rehearsed for their results.
-    const commits = call.commits && refusal === null;
+    const commits = call.commits && refusal === null && !onlyReads;
     let { timeoutMs } = call.options;
     if (!call.commits) {
-      this.#log.admit(statements);
+      this.#log.admit(statements, onlyReads);
       const waitedMs = await this.#takeTurns(call);
       if (timeoutMs !== null) timeoutMs -= waitedMs;
-      if (!permitted.some(({ writes }) => writes)) {
+      if (!writes && !onlyReads) {
         timeoutMs = Math.min(timeoutMs ?? Infinity, this.#host.room.limits.readMs);
       }
     }
@@ -237,7 +241,7 @@ export class OpenTransaction {
     if (timeoutMs !== null) timeoutMs += this.#log.ms;
     if (withdrawal.why !== null) throw withdrawal.why;
     const log = this.#log.entries.map(({ logged }) => logged);
-    const replay = { log, commits, timeMs: this.#timeMs, seed: randomUUID() };
+    const replay = { log, commits, onlyReads, timeMs: this.#timeMs, seed: randomUUID() };
     const request = { statements, timeoutMs, idempotencyKey: null, withdrawal, schemaVersion };
     const result = await this.#host.node.transact({ ...request, replay });
     if (result.type === "committed") return { results: result.results, error: null };

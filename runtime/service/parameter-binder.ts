@@ -7,6 +7,7 @@
 import type { Value } from "../../core/crdt/value.ts";
 import { eachPart, maxVariables } from "../../core/crdt/sql-text.ts";
 import { ServiceError, type Statement } from "./node-service.ts";
+import { sizeOf } from "./query-rules.ts";
 
 /** Finds any variable but a plain question mark. A false match inside a literal only costs time. */
 const mayHaveNames = /\?\d|[:@$][A-Za-z0-9_\u0080-\uffff]/;
@@ -15,6 +16,11 @@ const mayHaveNames = /\?\d|[:@$][A-Za-z0-9_\u0080-\uffff]/;
  * occurrence becomes a plain question mark with its own value.
  */
 const manyNames = 1_000;
+/** What those copies may add to a statement. Beyond it, the variables keep their names. */
+const maxCopiedBytes = 1024 * 1024;
+/** Finding the variables of a longer statement would stall the thread, so it must already have one of the two forms. */
+const maxScannedLength = 2 * 1024 * 1024;
+const maxUses = 4 * maxVariables;
 const maxCached = 1_024;
 const maxCachedLength = 16_384;
 
@@ -46,6 +52,7 @@ export class ParameterBinder {
   /** @throws ServiceError when parameters and variables do not match. */
   bind(statement: Statement): Statement {
     const { sql, parameters } = statement;
+    if (sql.length > maxScannedLength) return statement;
     if (Array.isArray(parameters)) {
       return mayHaveNames.test(sql)
         ? this.#bindList(statement, parameters as readonly Value[])
@@ -100,7 +107,12 @@ function filled(
   if (order !== null) {
     const values = new Map<number, Value>();
     for (const [n, { name }] of slots) values.set(n, valueOf(n, name));
-    return { ...text, parameters: order.map((n) => values.get(n) as Value) };
+    const parameters = order.map((n) => values.get(n) as Value);
+    let copiedBytes = 0;
+    for (const value of parameters) copiedBytes += sizeOf(value);
+    for (const value of values.values()) copiedBytes -= sizeOf(value);
+    if (copiedBytes <= maxCopiedBytes) return { ...text, parameters };
+    return filled(findVariables(statement.sql, false), statement, valueOf);
   }
   const parameters: Record<string, Value> = {};
   for (const [n, { bind, name }] of slots) parameters[bind] = valueOf(n, name);
@@ -114,7 +126,7 @@ interface Place {
 }
 
 /** @throws ServiceError if, for example, a literal is never closed */
-function findVariables(sql: string): Variables {
+function findVariables(sql: string, mayCopy = true): Variables {
   const places: Place[] = [];
   /** Each number's spelling at its first occurrence, and each name's number. */
   const written = new Map<number, string>();
@@ -130,7 +142,7 @@ function findVariables(sql: string): Variables {
     highest = Math.max(highest, n);
     if (!written.has(n)) written.set(n, text);
     if (text !== "?") numbers.set(text, n);
-    places.push({ at, text, n });
+    if (places.push({ at, text, n }) > maxUses) throw rangeError(`a statement can use parameters at most ${maxUses} times`);
   });
   if (!whole) throw new ServiceError("sql", "unterminated quoted string or identifier");
   const common = { highest, named: namesOf(written), order: null };
@@ -138,7 +150,7 @@ function findVariables(sql: string): Variables {
     return { ...common, sql, slots: slotsOf(written, originalSlot), plain: true, renamed: false };
   }
   const slots = slotsOf(written, generatedSlot);
-  if (places.length > manyNames && places.length <= maxVariables) {
+  if (mayCopy && places.length > manyNames && places.length <= maxVariables) {
     const order = places.map(({ n }) => n);
     const text = rewritten(sql, places, () => "?");
     return { ...common, sql: text, slots, plain: false, renamed: true, order };

@@ -12,7 +12,7 @@ export const transactionLimits = {
   replayMs: 2_000,
   /** The same for all round trips together. It grows with the square of their number. */
   allReplaysMs: 60_000,
-  /** The timeout of a round trip that only reads: it occupies the writer. */
+  /** The timeout of a round trip that only reads, if it occupies the writer. */
   readMs: 10_000,
   /** How long a transaction keeps its turn at a table, and how long one waits for it. */
   turnMs: 1_000,
@@ -56,7 +56,7 @@ export class TransactionLog {
   }
 
   /** Call before each rehearsal. @throws TransactionError if it would exceed a limit */
-  admit(statements: readonly Statement[]): void {
+  admit(statements: readonly Statement[], isInReader: boolean): void {
     const { limits, bytes: allBytes } = this.#room;
     const more = bytesOf(statements);
     if (this.#bytes + more > limits.logBytes) {
@@ -66,7 +66,7 @@ export class TransactionLog {
       const limit = megabytes(limits.allLogsBytes);
       throw tooLarge(`the statements of all open transactions exceed ${limit}`);
     }
-    if (this.#ms > limits.replayMs) {
+    if (this.#ms > limits.replayMs && !isInReader) {
       const limit = limits.replayMs / 1000;
       throw tooLarge(
         `the earlier statements of the transaction took over ${limit} s, so no more can follow`,

@@ -45,6 +45,11 @@ export class RepeatableFunctions {
     this.#db = db;
   }
 
+  /** Call before the connection closes, if the process goes on. */
+  close(): void {
+    this.#originals.close();
+  }
+
   /** Whether a schema change now needs an original function that was replaced. Only a new connection has it. */
   get isOutdated(): boolean {
     if (!Object.keys(timeFunctions).some((name) => this.#replaced.has(name))) return false;

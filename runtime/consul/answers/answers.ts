@@ -7,7 +7,7 @@ import { Answer, type Query, type Row, type Topic } from "./answer.ts";
 
 /** Longer than clients pause between two blocking queries: an answer that was forgotten wakes its client once. */
 const keptMs = 15 * 60_000;
-/** What an answer takes without any item. A pattern also caches its states. */
+/** What an answer takes without any item. A pattern also has its program. */
 const baseBytes = 2048;
 const patternBytes = 256 * 1024;
 
@@ -190,7 +190,17 @@ export class Answers {
 
   #advance(kept: Kept): void {
     const { answer, waiters } = kept;
-    const isComplete = answer.advance(this.#state.index);
+    let isComplete: boolean;
+    try {
+      isComplete = answer.advance(this.#state.index);
+    } catch (error) {
+      // A filter refused a row. Without waiters, the caller is `find`.
+      const failed = [...waiters];
+      waiters.clear();
+      this.#forget(kept);
+      if (failed.length === 0) throw error;
+      return failed.forEach((waiter) => waiter.fail(error));
+    }
     this.#weigh(kept);
     for (const waiter of isComplete ? waiters : []) {
       const isFresh = answer.isCurrent || answer.completeTo >= waiter.arrivedAt;

@@ -15,13 +15,24 @@ const maxInstructions = 2500;
 /** Compiling expands repetitions, so patterns that are far too large are refused before that. */
 const maxEstimate = 20_000;
 
+/** Of all patterns on one item together, which no other client can interrupt. */
+const maxSteps = 4_000_000;
+
 interface Patterns {
+  /** Taken for the current item. */
+  steps: number;
   instructions: number;
 }
 
 /** @param text "" lets everything pass. @throws Refusal */
 export function compileFilter(text: string, fields: Fields): Test {
-  return text === "" ? () => true : compile(parseFilter(text), fields, { instructions: 0 });
+  if (text === "") return () => true;
+  const patterns = { instructions: 0, steps: 0 };
+  const test = compile(parseFilter(text), fields, patterns);
+  return (item) => {
+    patterns.steps = 0;
+    return test(item);
+  };
 }
 
 function compile(expression: Expression, fields: Fields, patterns: Patterns): Test {
@@ -76,7 +87,14 @@ function compare({ selector, operator, value }: Match, shape: Shape, patterns: P
     if (operator === "contains") return (text) => (text as string).includes(value);
     if (operator !== "matches") return (text) => text === value;
     const pattern = compilePattern(value, patterns);
-    return (text) => pattern.test(text as string);
+    return (text) => {
+      if ((patterns.steps += (text as string).length * pattern.programSize()) > maxSteps)
+        throw badFilter(
+          `the patterns are too large for the length of ${name}; use fewer repetitions`,
+        );
+      // `test` would keep up to 8 MB of states for each pattern.
+      return pattern.matcher(text as string).find();
+    };
   }
   if (typeof shape === "string") {
     if (operator !== "==") throw badFilter(`${name} is a ${shape}; compare it with == or !=`);

@@ -35,6 +35,8 @@ export async function queries(ctx: ApiContext, exchange: Exchange): Promise<void
     timeoutMs: timeoutMsOf(query, "timeout", usualMs.query),
     version:
       least === null ? null : { ...least, waitMs: timeoutMsOf(query, "timeout", usualMs.wait) },
+    // `lineOf` has the exact limit. This one keeps a row that is far longer out of this process.
+    maxRowBytes: 4 * longestRow(ctx.config),
     abandoned: () => {
       const gone = new AbortController();
       lines = new LineStream(exchange.response, undefined, () => gone.abort());

@@ -47,7 +47,8 @@ export async function addRoutes(app: FastifyInstance, ctx: ApiContext): Promise<
   app.addHook("onRoute", (route) => {
     if (route.method !== "HEAD") all.push(route);
   });
-  get(app, "/v1/openapi.json", schemas.openapi, async () => await describeApi(all));
+  let described: Promise<object> | undefined;
+  get(app, "/v1/openapi.json", schemas.openapi, () => (described ??= describeApi(all)));
   addCorrosionRoutes(app, ctx);
   addNodeRoutes(app, ctx);
   addAdminRoutes(app, ctx);

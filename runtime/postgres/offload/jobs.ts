@@ -1,14 +1,16 @@
 /** The work that exceeds a message's allowance, as the offload process does it. Arguments and results are plain data. */
 import { unlimited } from "../../front/allowance.ts";
 import { type ErrorFields, PgError } from "../../sqlite/pg-values/pg-error.ts";
-import { CopyReader, CopyWriter } from "../types/copy.ts";
+import { scan, statementsOf } from "../sql/sqlite-text.ts";
+import { type CopyOptions, CopyReader, CopyWriter, type RawRow } from "../types/copy.ts";
 import { decodeRow, encodeRow } from "../types/rows.ts";
 import { columnFrom, type PlainColumn, type PlainType, typeFrom } from "../types/types.ts";
 import type { Value } from "../../../core/crdt/value.ts";
-import type { CopyOptions, RawRow } from "../types/copy.ts";
 import type * as statementJobs from "./statement-jobs.ts";
 
-const valueJobs = {
+const lightJobs = {
+  statementsOf,
+  scan,
   decode: (
     types: readonly PlainType[],
     values: readonly (Buffer | null)[],
@@ -22,7 +24,7 @@ const valueJobs = {
     new CopyWriter(options, columns.map(columnFrom)).row(row),
 };
 
-export type Jobs = typeof valueJobs & typeof statementJobs;
+export type Jobs = typeof lightJobs & typeof statementJobs;
 
 type Outcome =
   | { readonly result: unknown }
@@ -33,7 +35,7 @@ export const offloadCalls = {
   async run(name: keyof Jobs, args: readonly unknown[], maxBytes: number): Promise<Outcome> {
     try {
       // The parser would double the memory of a process that only converts values.
-      const jobs = (name in valueJobs ? valueJobs : await import("./statement-jobs.ts")) as Jobs;
+      const jobs = (name in lightJobs ? lightJobs : await import("./statement-jobs.ts")) as Jobs;
       const result: unknown = Reflect.apply(jobs[name], null, args);
       checkSize(bytesIn(result), maxBytes);
       return { result };

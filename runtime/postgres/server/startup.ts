@@ -22,24 +22,31 @@ export class Startup {
   readonly #tls: ServerTls | null;
   readonly #shared: Shared;
   #connection: Connection;
+  /** Null until the client has named one. */
+  #user: string | null = null;
 
   constructor(socket: Socket, config: PgConfig, tls: ServerTls | null, shared: Shared) {
     this.#socket = socket;
     this.#config = config;
     this.#tls = tls;
     this.#shared = shared;
-    this.#connection = new Connection(socket, shared.budget);
+    this.#connection = new Connection(socket, shared);
   }
 
   /** @returns null if the connection was closed instead. */
   async run(): Promise<Session | null> {
     const timer = setTimeout(() => this.#socket.destroy(), firstByteMs).unref();
+    const address = this.#socket.remoteAddress ?? "";
     try {
       const packet = await this.#negotiate();
       if (packet !== null) return await this.#admit(packet.version, packet.message);
       this.#connection.close();
     } catch (error) {
-      this.#connection.close(this.#shared.errorOf(error));
+      const why = this.#shared.errorOf(error);
+      // psql disconnects to ask its user for the password.
+      if (this.#user !== null && why.code !== "08006")
+        this.#shared.loginFailed(address, this.#user, why);
+      this.#connection.close(why);
     } finally {
       clearTimeout(timer);
     }
@@ -69,7 +76,7 @@ export class Startup {
     this.#connection.detach();
     this.#socket.write("S");
     const secured = await tls.secure(this.#socket, firstByteMs, ["postgresql"]);
-    if (secured !== null) this.#connection = new Connection(secured, this.#shared.budget);
+    if (secured !== null) this.#connection = new Connection(secured, this.#shared);
     return secured !== null;
   }
 
@@ -89,7 +96,7 @@ export class Startup {
     }
     packet.end();
     if (minor > 0 || extensions.length > 0) connection.out.negotiateVersion(extensions);
-    const user = parameters.get("user") ?? "";
+    const user = (this.#user = parameters.get("user") ?? "");
     if (user === "") throw new PgError("28000", "no user name specified in startup packet");
     const address = this.#socket.remoteAddress ?? "";
     const isEncrypted = connection.socket !== this.#socket;

@@ -70,6 +70,7 @@ export class Listening {
     this.#isIdle = isIdle;
     if (!isIdle || this.#queued === null) return;
     this.#connection.out.raw(this.#queued.take());
+    this.#connection.weigh(0);
     void this.#connection.drain().then(this.#sent?.resolve);
     this.#queued = this.#sent = null;
   }
@@ -102,7 +103,8 @@ export class Listening {
     if (queued.length + this.#connection.socket.writableLength > maxQueuedBytes + messages.length) {
       const hint = "Read notifications as they arrive, and end transactions sooner.";
       this.#connection.close(new PgError("54000", "too many unread notifications", { hint }));
-    } else this.isIdle = this.#isIdle;
+    } else if (this.#isIdle) this.isIdle = true;
+    else this.#connection.weigh(queued.length);
     return promise;
   }
 

@@ -1,10 +1,11 @@
 /** How a listener reads a client's text: as PostgreSQL's SQL, which is translated, or as SQLite's, which is not. */
 import type { PgConfig } from "../../config/node-config.ts";
-import { TimeSlice } from "../../process/time-slice.ts";
+import { allowedBytes } from "../../front/allowance.ts";
+import { TimeSlice, turn } from "../../process/time-slice.ts";
 import { ServiceError } from "../../service/node-service.ts";
-import { eachPart, firstWord } from "../../../core/crdt/sql-text.ts";
-import { PgError } from "../errors.ts";
-import type { Query, Translated } from "../sql/statement.ts";
+import { firstWord } from "../../../core/crdt/sql-text.ts";
+import { scan, statementsOf } from "../sql/sqlite-text.ts";
+import type { Translated } from "../sql/statement.ts";
 import { type PgType, typeOfDeclared, typeOfOid, types } from "../types/types.ts";
 import type { Source } from "./portal.ts";
 import type { SessionState } from "./state.ts";
@@ -18,13 +19,12 @@ const passed = /^(SELECT|INSERT|REPLACE|UPDATE|DELETE|WITH|VALUES|PRAGMA|EXPLAIN
 /** What drivers and tools ask of any PostgreSQL server, and SQLite does not have. */
 const ofPostgres =
   /\b(pg_\w+|information_schema|(version|set_config|current_(schema|database|setting))\s*\()/i;
-const maxStatements = 100_000;
-const token = /'[^']*'|"[^"]*"|`[^`]*`|\[[^\]]*\]|--[^\n]*|\/\*[^]*?(?:\*\/|$)|['"`[][^]*|;/g;
 
 const sqlite: Dialect = async (session, text) => {
   const sources: Source[] = [];
   const slice = new TimeSlice();
-  for (const sql of statementsOf(text)) {
+  const statements = text.length > allowedBytes ? await session.offload("statementsOf", text) : statementsOf(text);
+  for (const sql of statements) {
     if (passed.test(firstWord(sql))) sources.push(passThrough(session, sql));
     else {
       const command = sql.replace(/^\s*begin\s+(deferred|immediate|exclusive)\b/i, "BEGIN");
@@ -36,18 +36,6 @@ const sqlite: Dialect = async (session, text) => {
 };
 
 export const dialects: Readonly<Record<PgConfig["dialect"], Dialect>> = { postgres, sqlite };
-
-function statementsOf(text: string): string[] {
-  const statements: string[] = [];
-  let start = 0;
-  for (const { 0: found, index } of text.matchAll(token)) {
-    if (found !== ";") continue;
-    if (statements.push(text.slice(start, index)) > maxStatements)
-      throw new PgError("54000", `too many statements in one query: the limit is ${maxStatements}`);
-    start = index + 1;
-  }
-  return [...statements, text.slice(start)].filter((sql) => sql.trim() !== "");
-}
 
 function passThrough(session: SessionState, text: string): Source {
   let known: { readonly version: number; readonly plan: Translated } | null = null;
@@ -66,7 +54,7 @@ async function planOf(
 ): Promise<Translated> {
   const translate = async (): Promise<Translated | undefined> =>
     (await postgres(session, text))[0]?.(oids);
-  const { sql, count, verb } = scan(text);
+  const { sql, count, verb } = text.length > allowedBytes ? await session.offload("scan", text) : scan(text);
   let described;
   try {
     described = await session.shared.service.describe(session.caller, { sql, parameters: [] });
@@ -78,6 +66,7 @@ async function planOf(
     return translated;
   }
   const columns = described.columns;
+  await turn();
   // SQLite has no types for parameters and expressions. Where the text is also PostgreSQL's, that tells which are numbers.
   const isOpen = count > 0 || columns.some(({ declared }) => declared === null);
   const guess = isOpen ? await translate().catch(() => undefined) : undefined;
@@ -113,22 +102,3 @@ function plainType(type: PgType | undefined): PgType {
   return type !== undefined && kept.includes(type) ? type : types.text;
 }
 
-/** Writes `$2` as `?2`: to SQLite, `$2` is a name, which is numbered by its place in the text. */
-function scan(text: string): { sql: string; count: number; verb: Query["verb"] } {
-  let [sql, copied, count] = ["", 0, 0];
-  let verb: Query["verb"] | undefined;
-  const names = new Set<string>();
-  const isClosed = eachPart(text, (part, at) => {
-    if (/^[$?]\d+$/.test(part)) {
-      sql += `${text.slice(copied, at)}?`;
-      copied = at + 1;
-      count = Math.max(count, Number(part.slice(1)));
-    } else if (part === "?") count++;
-    else if (/^[:@$]/.test(part) && !names.has(part)) {
-      names.add(part);
-      count++;
-    } else if (/^(insert|update|delete)$/i.test(part)) verb ??= part.toUpperCase() as Query["verb"];
-  });
-  if (!isClosed) throw new PgError("42601", "unterminated quoted string or identifier");
-  return { sql: sql + text.slice(copied), count, verb: verb ?? "INSERT" };
-}

@@ -4,7 +4,7 @@ import { PgError, notSupported } from "../errors.ts";
 import type { Command, Query } from "../sql/statement.ts";
 import { plain } from "../wire/outbox.ts";
 import { copyIn, copyOut } from "./copy.ts";
-import type { Portal } from "./portal.ts";
+import { Portal } from "./portal.ts";
 import { runQuery } from "./queries.ts";
 import type { SessionState } from "./state.ts";
 
@@ -19,11 +19,13 @@ export async function execute(
   if (plan === null) return pipeline.reply(() => connection.out.plain(plain.emptyQuery));
   const send = (): Promise<void> => portal.send(session, maxRows);
   portal.isStarted = true;
+  if (!isStarted) session.shared.counts.pg_statements_total++;
   if (plan.kind === "query" && !isStarted)
     return await runQuery(session, portal, checked(session, plan), send);
   if (plan.kind === "commit" && transaction.state !== "failed") return commit(session, plan.chain);
   await pipeline.settle(false);
   if (isStarted) {
+    if (portal.prepared.fields === null) throw new PgError("55000", "portal cannot be run again");
     session.interrupt.arm(session.timeoutMs, portal.controller);
     return send();
   }
@@ -111,7 +113,7 @@ async function carryOut(session: SessionState, command: Other): Promise<string> 
     }
     case "savepoint":
       needBlock(session, "SAVEPOINT");
-      transaction.savepoint(command.name);
+      transaction.savepoint(command.name, Portal.made);
       return "SAVEPOINT";
     case "release":
       needBlock(session, "RELEASE SAVEPOINT");
@@ -119,7 +121,7 @@ async function carryOut(session: SessionState, command: Other): Promise<string> 
       return "RELEASE";
     case "rollbackTo":
       needBlock(session, "ROLLBACK TO SAVEPOINT");
-      transaction.rollbackTo(command.name);
+      session.closePortalsAfter(transaction.rollbackTo(command.name));
       return "ROLLBACK";
     case "setTransaction":
       transaction.setModes(command.modes, command.session ? "default_" : "");

@@ -4,6 +4,7 @@ import { withinAllowance } from "../../front/allowance.ts";
 import { TimeSlice } from "../../process/time-slice.ts";
 import { type OpenAnswer, usualMs } from "../../service/client-service.ts";
 import { PgError } from "../errors.ts";
+import { bytesIn } from "../offload/jobs.ts";
 import type { Translated } from "../sql/statement.ts";
 import { encodeRow } from "../types/rows.ts";
 import { type Column, plainColumn } from "../types/types.ts";
@@ -44,7 +45,13 @@ export interface Result {
   readonly more?: OpenAnswer;
 }
 
+/** Unread rows up to this size are covered by what a portal is charged. */
+const fewBytes = 2048;
+
 export class Portal {
+  /** How many portals this process has made. Their numbers tell which came after a savepoint. */
+  static made = 0;
+  readonly number = ++Portal.made;
   readonly prepared: Prepared;
   readonly plan: Translated | null;
   readonly binding: Binding;
@@ -52,7 +59,7 @@ export class Portal {
   readonly values: readonly Value[];
   isStarted = false;
   #controller: AbortController | null = null;
-  #result: Result | null = null;
+  #result: Omit<Result, "rows"> | null = null;
   #rows: Rows = [];
   #next = 0;
   #batches: AsyncIterator<Rows> | null = null;
@@ -80,9 +87,14 @@ export class Portal {
     return this.#batches !== null;
   }
 
-  open(result: Result): void {
+  /** Whether it counts towards the limit on portals with unread rows. */
+  get isOpen(): boolean {
+    return this.isReading || this.#rows.length > fewBytes || bytesIn(this.#rows) > fewBytes;
+  }
+
+  open({ rows, ...result }: Result): void {
     this.#result = result;
-    this.#rows = result.rows;
+    this.#rows = rows;
     this.#batches = result.more?.batches[Symbol.asyncIterator]() ?? null;
   }
 
@@ -107,6 +119,7 @@ export class Portal {
     if (maxRows <= 0 || sent < maxRows) return out.commandComplete(result.tag(sent));
     // Reading ahead frees the reader at once if this was the last row, as it is for clients that fetch one row.
     if (this.#next === this.#rows.length && this.isReading) await this.#fetch();
+    if (this.isOpen) session.keepOpen(this);
     out.plain(plain.portalSuspended);
     if (!this.isReading) return;
     // A suspended query keeps a reader's snapshot, and with it the write-ahead log.
@@ -143,6 +156,7 @@ export class Portal {
       if ((slice ??= new TimeSlice()).isOver) await slice.next();
       this.#controller?.signal.throwIfAborted();
     }
+    if (this.#next === this.#rows.length) [this.#rows, this.#next] = [[], 0];
     return sent;
   }
 
@@ -183,6 +197,11 @@ export class Named<T> {
 
   get(name: string): T | undefined {
     return this.#entries.get(name)?.value;
+  }
+
+  /** Removes the entries that pass the test. */
+  remove(test: (value: T) => boolean): void {
+    for (const [name, { value }] of this.#entries) if (test(value)) this.set(name, null);
   }
 
   /** @param value null removes the entry. @returns a function that undoes the change. @throws PgError */

@@ -1,15 +1,11 @@
 /** Runs a portal's query: a plain read goes to a reader at once, and anything else to the writer, by the pipeline. */
 import { afterwards } from "../../service/permissions.ts";
 import { sizeOfStatements } from "../../service/query-rules.ts";
-import { PgError } from "../errors.ts";
 import { checkSize } from "../offload/jobs.ts";
 import type { Query } from "../sql/statement.ts";
 import type { Portal } from "./portal.ts";
 import type { SessionState } from "./state.ts";
 import { bindQuery } from "./translation.ts";
-
-/** Each holds a reader's snapshot and counts as a running request. */
-const maxReading = 16;
 
 const selected = (rows: number): string => `SELECT ${rows}`;
 
@@ -20,7 +16,7 @@ export async function runQuery(
   query: Query,
   send: () => Promise<void>,
 ): Promise<void> {
-  const { pipeline, transaction, interrupt, connection, reading } = session;
+  const { pipeline, transaction, interrupt, connection } = session;
   const { verb, locks, columns } = query;
   if (verb !== "SELECT" || locks.length > 0 || !pipeline.isEmpty || transaction.isLogging) {
     return pipeline.add({
@@ -34,9 +30,6 @@ export async function runQuery(
       },
     });
   }
-  for (const other of reading) if (!other.isReading) reading.delete(other);
-  if (reading.size >= maxReading)
-    throw new PgError("54000", `too many open portals: the limit is ${maxReading}`);
   const bound = bindQuery(session, query, portal.values);
   const statement = bound instanceof Promise ? await bound : bound;
   checkSize(sizeOfStatements([statement]), session.shared.maxExpandedBytes);
@@ -46,6 +39,8 @@ export async function runQuery(
     // A portal may stay open over several Executes, so each has its own timer.
     timeoutMs: null,
     version: null,
+    // The limit counts a blob as JSON, in which it is four times as long.
+    maxRowBytes: 2 * session.shared.maxExpandedBytes,
     abandoned: () => {
       connection.flush();
       const signal = interrupt.arm(session.timeoutMs, portal.controller);
@@ -56,7 +51,7 @@ export async function runQuery(
   if (answer.type === "whole") portal.open({ rows: answer.rows, columns, tag: selected });
   else {
     portal.open({ rows: [], more: answer, columns, tag: selected });
-    reading.add(portal);
+    session.keepOpen(portal);
   }
   await send();
 }

@@ -2,7 +2,7 @@
 import { randomInt } from "node:crypto";
 import type { PgConfig } from "../../config/node-config.ts";
 import { withinAllowance } from "../../front/allowance.ts";
-import { TimeSlice } from "../../process/time-slice.ts";
+import { TimeSlice, turn } from "../../process/time-slice.ts";
 import { afterwards, type Caller } from "../../service/permissions.ts";
 import { notSupported, PgError } from "../errors.ts";
 import { bytesIn } from "../offload/jobs.ts";
@@ -58,10 +58,12 @@ export class Session {
       if (!state.pipeline.isCommitting) state.interrupt.raise("a lost connection");
     };
     shared.sessions.set(processId, this);
+    shared.counts.pg_sessions_total++;
     try {
       shared.service.permissions.access(state.caller, "token");
       connection.out.backendKey(processId, this.#secret);
       this.#ready();
+      await turn();
       for (;;) {
         const message = connection.take(frontendTypes, shared.maxBytes) ?? (await this.#wait());
         if (message === null || message.type === "X") break;
@@ -81,6 +83,10 @@ export class Session {
       state.statements.clear();
       state.listening.stop(null);
     }
+  }
+
+  get isInBlock(): boolean {
+    return this.#state.transaction.isBlock;
   }
 
   cancel(secret: number): void {
@@ -111,6 +117,7 @@ export class Session {
     } finally {
       clearTimeout(timer);
       this.#isWaiting = false;
+      await turn();
       this.#slice = new TimeSlice();
     }
   }
@@ -164,6 +171,8 @@ export class Session {
     for (const portal of reading) if (portal.controller.signal.aborted) portal.close();
     transaction.fail();
     const error = shared.errorOf(first);
+    shared.counts.pg_errors_total++;
+    if (error.code === "40001") shared.counts.pg_serialization_failures_total++;
     if (error.fields.severity === "FATAL") connection.close(error);
     else connection.out.report("ERROR", error);
   }
@@ -206,6 +215,8 @@ export class Session {
     const text = message.string();
     message.end();
     state.statements.set("", null);
+    const unnamed = state.portals.get("");
+    if (unnamed !== undefined) pipeline.reply(() => unnamed.close(), state.portals.set("", null));
     const sources = await this.#dialect(state, text);
     for (const source of sources.length === 0 ? [null] : sources) {
       const plan = await this.#plan(source, []);
@@ -306,11 +317,11 @@ export class Session {
     const { pipeline, connection } = this.#state;
     const { out } = connection;
     const { isPortal, name } = targetOf(message);
-    if (isPortal) {
-      const { prepared, binding } = this.#portal(name);
-      return pipeline.reply(() => out.rowDescription(prepared.fields, binding.resultFormats));
-    }
-    const { parameterOids, fields } = this.#statement(name);
+    const portal = isPortal ? this.#portal(name) : null;
+    const { parameterOids, fields } = portal?.prepared ?? this.#statement(name);
+    if (fields !== null && this.#state.transaction.state === "failed") throw aborted();
+    if (portal !== null)
+      return pipeline.reply(() => out.rowDescription(fields, portal.binding.resultFormats));
     pipeline.reply(() => {
       out.parameterDescription(parameterOids);
       out.rowDescription(fields, []);

@@ -49,8 +49,13 @@ function millisecondsOf(value: string): number {
 function duration(value: string, name: string): string {
   const ms = millisecondsOf(value);
   if (!(ms < 2 ** 31)) throw invalid(value, name);
-  const [unit, size] = Object.entries(unitMs).find(([, each]) => ms % each === 0) ?? ["ms", 1];
-  return ms === 0 ? "0" : `${ms / size}${unit}`;
+  const [unit, step] = Object.entries(unitMs).find(([, each]) => ms % each === 0) ?? ["ms", 1];
+  return ms === 0 ? "0" : `${ms / step}${unit}`;
+}
+
+function size(value: string, name: string): string {
+  if (!/^\d+ *([kMGT]?B)?$/.test(value)) throw invalid(value, name);
+  return value;
 }
 
 /** SQL_ASCII asks for no conversion, which is what happens. */
@@ -109,6 +114,7 @@ const unreported: readonly Row[] = [
   ["synchronous_commit", "on", oneOf("on", "off", "local")],
   ["transaction_isolation", "", isolation],
   ["transaction_read_only", "", flag],
+  ["work_mem", "4MB", size],
 ];
 
 const definitions = new Map<string, Definition>(
@@ -156,10 +162,15 @@ export class Settings {
     for (const [name, value] of [...optionsOf(parameters.get("options") ?? ""), ...parameters]) {
       const key = name.toLowerCase();
       if (key === "user" || key === "database" || key === "options") continue;
-      if (key === "replication") throw notSupported("replication connections are not supported");
+      if (key === "replication") {
+        if (/^(off|false|no|0)$/i.test(value)) continue;
+        throw notSupported("replication connections are not supported");
+      }
       // JDBC always sends its machine's time zone, and must still be able to connect.
       if (key === "timezone" && !utc.test(value))
         warnings.push(new PgError("01000", `time zone "${value}" is ignored: sessions use UTC`));
+      else if (key === "extra_float_digits" && Number(value) < 1)
+        warnings.push(new PgError("01000", `${key} is ignored: floats have all their digits`));
       else this.atStart.set(key, parsed(key, value));
     }
     return warnings;

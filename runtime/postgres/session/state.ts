@@ -14,6 +14,9 @@ import { Named, type Portal, type Prepared } from "./portal.ts";
 import { Settings } from "./settings.ts";
 import { Transaction } from "./transaction.ts";
 
+/** Each holds rows, and perhaps a reader's snapshot. */
+const maxOpenPortals = 16;
+
 export class SessionState implements SessionFacts {
   readonly connection: Connection;
   readonly caller: Caller;
@@ -28,7 +31,7 @@ export class SessionState implements SessionFacts {
   readonly listening: Listening;
   readonly statements: Named<Prepared>;
   readonly portals: Named<Portal>;
-  /** The portals that may hold a reader. */
+  /** The portals that may have unread rows. */
   readonly reading = new Set<Portal>();
   readonly interrupt = new Interrupt();
   readonly #isListenerReadOnly: boolean;
@@ -49,7 +52,13 @@ export class SessionState implements SessionFacts {
     this.#isListenerReadOnly = readonly;
     this.settings = new Settings(this.user, readonly);
     const { service, channels } = shared;
-    this.transaction = new Transaction(service, caller, this.settings, () => this.closePortals());
+    this.transaction = new Transaction(
+      service,
+      caller,
+      this.settings,
+      () => this.closePortals(),
+      this.holder("notifications and savepoints"),
+    );
     this.pipeline = new Pipeline(this);
     this.listening = new Listening(channels, connection, service, caller);
     this.statements = new Named(this.holder("prepared statements"));
@@ -83,8 +92,11 @@ export class SessionState implements SessionFacts {
       .tables.some((name) => foldCase(name) === foldCase(channel));
     if (isTable && !admin && !holds(write, channel))
       throw new PgError("42501", `permission denied for table ${channel}`, { table: channel });
-    const send = (): void => channels.notify(this.processId, { channel, payload });
-    this.transaction.atCommit(send, `${channel}\0${payload}`);
+    // The action keeps only its key, so that the payload is held once.
+    const key = [channel, payload].join("\0");
+    const send = (): void =>
+      channels.notify(this.processId, { channel, payload: key.slice(channel.length + 1) });
+    this.transaction.atCommit(send, key);
   }
 
   /** Runs work of the current statement in the offload process. @throws PgError */
@@ -94,6 +106,7 @@ export class SessionState implements SessionFacts {
   ): Promise<ReturnType<Jobs[Name]>> {
     const signal = this.interrupt.signal(this.timeoutMs);
     if (this.connection.isClosed) this.interrupt.raise("a lost connection");
+    this.shared.counts.pg_offloads_total++;
     return this.shared.offload.run(name, args, signal);
   }
 
@@ -118,6 +131,22 @@ export class SessionState implements SessionFacts {
       throw error;
     }
     await this.transaction.commit();
+  }
+
+  /** Counts a portal that has unread rows. @throws PgError, and closes it, if there are too many */
+  keepOpen(portal: Portal): void {
+    if (this.reading.add(portal).size <= maxOpenPortals) return;
+    for (const other of this.reading) if (!other.isOpen) this.reading.delete(other);
+    if (this.reading.size <= maxOpenPortals) return;
+    const why = new PgError("54000", `too many open portals: the limit is ${maxOpenPortals}`);
+    portal.controller.abort(why);
+    portal.close();
+    throw why;
+  }
+
+  closePortalsAfter(number: number): void {
+    for (const portal of this.reading) if (portal.number > number) portal.close();
+    this.portals.remove((portal) => portal.number > number);
   }
 
   closePortals(): void {

@@ -13,6 +13,7 @@ import type {
 import type { Statement } from "../../service/node-service.ts";
 import type { Caller } from "../../service/permissions.ts";
 import { PgError } from "../errors.ts";
+import { bytesIn } from "../offload/jobs.ts";
 import type { TransactionModes } from "../sql/statement.ts";
 import type { Changes, Settings } from "./settings.ts";
 
@@ -24,6 +25,9 @@ interface Savepoint {
   readonly position: number;
   readonly changes: Changes;
   readonly actions: number;
+  readonly bytes: number;
+  /** The number of the last portal before it. */
+  readonly portal: number;
 }
 
 export class Transaction {
@@ -37,13 +41,23 @@ export class Transaction {
   readonly #caller: Caller;
   readonly #settings: Settings;
   readonly #ended: () => void;
+  readonly #hold: (bytes: number) => void;
+  /** The size of the notifications, and of the settings that savepoints keep. */
+  #bytes = 0;
   #open: OpenTransaction | null = null;
   #changesAtStart: Changes;
   #savepoints: Savepoint[] = [];
   #actions: (readonly [key: unknown, action: () => unknown])[] = [];
 
-  /** @param ended called at each commit and rollback. */
-  constructor(service: ClientService, caller: Caller, settings: Settings, ended: () => void) {
+  /** @param ended called at each commit and rollback. @param hold see `SessionState.holder`. */
+  constructor(
+    service: ClientService,
+    caller: Caller,
+    settings: Settings,
+    ended: () => void,
+    hold: (bytes: number) => void,
+  ) {
+    this.#hold = hold;
     this.#service = service;
     this.#caller = caller;
     this.#settings = settings;
@@ -118,7 +132,13 @@ export class Transaction {
       const why = `too many notifications in one transaction: the limit is ${maxActions}`;
       throw new PgError("54000", why);
     }
+    if (typeof key === "string") this.#resize(this.#bytes + key.length);
     this.#actions.push([key, action]);
+  }
+
+  #resize(bytes: number): void {
+    this.#hold(bytes);
+    this.#bytes = bytes;
   }
 
   /** @param isLast commits in the same step, so that a transaction of one step cannot conflict. `commit` must follow. */
@@ -153,25 +173,37 @@ export class Transaction {
     if (this.#savepoints.length === 0) this.#dropStatements();
   }
 
-  savepoint(name: string): void {
+  savepoint(name: string, portal: number): void {
     if (this.#savepoints.length >= maxSavepoints)
       throw new PgError("54000", `too many savepoints: the limit is ${maxSavepoints}`);
     const position = this.#statements.savepoint();
     const { changes } = this.#settings;
-    this.#savepoints.push({ name, position, changes, actions: this.#actions.length });
+    const isKept = changes === (this.#savepoints.at(-1)?.changes ?? changes);
+    if (!isKept) this.#resize(this.#bytes + bytesIn([...changes.session, ...changes.local]));
+    this.#savepoints.push({
+      name,
+      position,
+      changes,
+      actions: this.#actions.length,
+      bytes: this.#bytes,
+      portal,
+    });
   }
 
   release(name: string): void {
     this.#savepoints.length = this.#indexOf(name);
   }
 
-  rollbackTo(name: string): void {
+  /** @returns the number of the last portal that survives */
+  rollbackTo(name: string): number {
     this.#savepoints.length = this.#indexOf(name) + 1;
-    const { position, changes, actions } = this.#savepoints.at(-1) as Savepoint;
+    const { position, changes, actions, bytes, portal } = this.#savepoints.at(-1) as Savepoint;
     this.#statements.rollbackTo(position);
     this.#settings.changes = changes;
     this.#actions.length = actions;
+    this.#resize(bytes);
     this.state = "block";
+    return portal;
   }
 
   #indexOf(name: string): number {
@@ -191,6 +223,7 @@ export class Transaction {
     this.hasQueried = false;
     this.#savepoints = [];
     this.#actions = [];
+    this.#resize(0);
     this.#settings.endTransaction();
     this.#ended();
   }

@@ -394,7 +394,12 @@ function lock(scope: Scope, { lockingClause = [], groupClause, distinctClause }:
     }
     const ranges =
       lockedRels?.map((name) => scope.range(as(name, "RangeVar")?.relname ?? "")) ?? scope.ranges;
-    for (const { table } of ranges) if (table !== undefined) scope.context.locks.add(table);
+    for (const { table } of ranges) {
+      if (table === undefined) continue;
+      // A lock keeps writers waiting, so it needs their right, as in PostgreSQL.
+      scope.context.rules.relation(table, "write");
+      scope.context.locks.add(table);
+    }
     if (ranges.some(({ subquery }) => subquery)) {
       throw unsupported(
         "FOR UPDATE of a subquery",

@@ -71,6 +71,8 @@ export class CopyReader {
   #isQuoted = false;
   #isEscaped = false;
   #followsReturn = false;
+  /** Whether lines end with a carriage return alone. The first line decides. */
+  #endsWithReturn = false;
   readonly #binary = this.#readBinary();
   #wanted = 0;
   #rows: Rows = [];
@@ -172,7 +174,8 @@ export class CopyReader {
     let start = 0;
     for (let at = 0; at < chunk.length && !this.#isOver; at++) {
       const byte = chunk[at];
-      const followsReturn = this.#followsReturn;
+      if (this.#followsReturn && byte !== lineFeed && this.#line === 2) this.#endsWithReturn = true;
+      const followsReturn = this.#followsReturn && !this.#endsWithReturn;
       this.#followsReturn = false;
       if (followsReturn && byte !== lineFeed)
         throw badData("literal carriage return found in data");
@@ -182,6 +185,8 @@ export class CopyReader {
         this.#isEscaped = true;
       else if (followsReturn) start = at + 1;
       else if ((byte === lineFeed || byte === carriageReturn) && !this.#isQuoted) {
+        if (byte === lineFeed && this.#endsWithReturn)
+          throw badData("literal newline found in data");
         this.#keep(chunk.subarray(start, at));
         this.#readLine(this.#take());
         [start, this.#followsReturn] = [at + 1, byte === carriageReturn];

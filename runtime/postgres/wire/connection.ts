@@ -1,7 +1,8 @@
 /** A client's socket as a source of messages and a sink for answers. Neither direction buffers without limit. */
 import type { Duplex } from "node:stream";
+import type { Backlogs, InputBudget } from "../../front/client-memory.ts";
 import { defaultTimeouts } from "../../front/client-timeouts.ts";
-import { PgError, toPgError } from "../errors.ts";
+import { type PgError, toPgError } from "../errors.ts";
 import { Inbox, type Message } from "./inbox.ts";
 import { Outbox } from "./outbox.ts";
 
@@ -10,31 +11,11 @@ const bufferBytes = 64 * 1024;
 /** A closed connection stays open this long, so that a reset does not discard its last message. */
 const lingerMs = 1000;
 
-/** The memory that all clients together may hold in long messages, pipelines and COPY data. */
-export class InputBudget {
-  readonly #maxBytes: number;
-  #bytes = 0;
-  /** Set while the node is short of memory. */
-  isShort = false;
-
-  constructor(maxBytes: number) {
-    this.#maxBytes = maxBytes;
-  }
-
-  /** @returns a function that sets how much one holder has. It throws a PgError if there is no room for more. */
-  share(): (bytes: number) => void {
-    let held = 0;
-    return (bytes) => {
-      const more = (bytes > 2 * bufferBytes ? bytes : 0) - held;
-      if (more > 0 && (this.isShort || this.#bytes + more > this.#maxBytes)) {
-        throw new PgError("53200", "the node has no memory left for more input from clients", {
-          hint: "Try again in a moment, or raise limits.memory.",
-        });
-      }
-      this.#bytes += more;
-      held += more;
-    };
-  }
+/** The memory that all clients share. */
+export interface Room {
+  /** For long messages, pipelines and COPY data. */
+  readonly budget: InputBudget;
+  readonly backlogs: Backlogs;
 }
 
 export class Connection {
@@ -42,6 +23,8 @@ export class Connection {
   readonly out = new Outbox();
   readonly #inbox = new Inbox();
   readonly #hold: (bytes: number) => void;
+  readonly #backlogs: Backlogs;
+  #queuedBytes = 0;
   #wakeReader: (() => void) | null = null;
   #drained: PromiseWithResolvers<void> | null = null;
   /** Ends a client that holds memory with a long message that it never finishes. */
@@ -50,7 +33,8 @@ export class Connection {
   /** Called once, when either side has closed the connection. */
   closed: () => void = () => {};
 
-  constructor(socket: Duplex, budget: InputBudget) {
+  constructor(socket: Duplex, { budget, backlogs }: Room) {
+    this.#backlogs = backlogs;
     this.socket = socket;
     this.#hold = budget.share();
     this.#isClosed = socket.destroyed;
@@ -76,7 +60,9 @@ export class Connection {
     if (this.#isClosed) return null;
     try {
       const message = this.#inbox.take(types, maxBytes);
-      this.#hold(this.#inbox.length);
+      // The text of a statement may wait for another process. Parameters are counted with their portal.
+      const isText = message?.type === "Q" || message?.type === "P";
+      this.#hold(this.#inbox.length + (isText ? message.length : 0));
       if (message !== null) {
         clearTimeout(this.#deadline);
         this.#deadline = undefined;
@@ -118,6 +104,14 @@ export class Connection {
     if (this.out.length === 0) return;
     const bytes = this.out.take();
     if (!this.#isClosed) this.socket.write(bytes);
+    this.weigh();
+  }
+
+  /** Counts the output that the client has not read. @param queuedBytes more of it, which waits elsewhere */
+  weigh(queuedBytes = this.#queuedBytes): void {
+    this.#queuedBytes = queuedBytes;
+    const bytes = queuedBytes + (this.socket.writableNeedDrain ? this.socket.writableLength : 0);
+    this.#backlogs.set(this, this.#isClosed ? 0 : bytes, () => this.socket.destroy());
   }
 
   /** Sends what was collected, and waits until the client has read most of it or the connection has closed. */
@@ -149,6 +143,7 @@ export class Connection {
   };
 
   readonly #wakeWriters = (): void => {
+    this.weigh();
     this.#drained?.resolve();
     this.#drained = null;
   };

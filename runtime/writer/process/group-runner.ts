@@ -15,8 +15,8 @@ import type { CommittedGroup, CommittedVersion, GroupTransaction } from "../mess
 import type { Heads, OutcomeTable } from "./outcome-table.ts";
 import { keptSeconds } from "./packed-result.ts";
 import { refusals } from "../recovery.ts";
-import { ReplayRun } from "./replay-run.ts";
-import { requestFingerprint } from "./request-fingerprint.ts";
+import { ReplayRun } from "../../service/replay-run.ts";
+import { requestFingerprint } from "../../service/request-fingerprint.ts";
 
 export interface GroupAnswer {
   readonly committed: CommittedVersion[];

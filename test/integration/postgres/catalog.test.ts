@@ -200,6 +200,12 @@ describe("the catalog's process", () => {
     expect(await ask("SELECT pg_typeof((SELECT n FROM counted))")).toEqual(["bigint"]);
   });
 
+  test("is ended by a query that overflows its stack, which gets an error", async () => {
+    const { catalog, ask } = open({ schema: () => ({ version: 1, statements: [] }) });
+    await expect(ask("SELECT repeat('[', 100000)::jsonb")).rejects.toMatchObject({ code: "54001" });
+    expect(catalog.pid).toBeNull();
+  });
+
   test("is ended by a query that takes too long", async () => {
     const { catalog, ask } = open({ schema: () => ({ version: 1, statements: [] }), queryMs: 50 });
     await expect(ask("SELECT pg_sleep(1000)")).rejects.toMatchObject({ code: "57014" });

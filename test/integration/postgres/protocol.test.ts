@@ -250,6 +250,83 @@ describe("LISTEN", () => {
   });
 });
 
+describe("a transaction at REPEATABLE READ", () => {
+  const begin = "BEGIN ISOLATION LEVEL REPEATABLE READ";
+
+  test.each(["READ ONLY", "READ WRITE"])(
+    "does not keep writes waiting while it reads: %s",
+    async (mode) => {
+      const [report, other] = [await open(), await open()];
+      await report.until(/^BEGIN/, query(`${begin} ${mode}; ${endless}`));
+      for (const n of [1, 2, 3]) expect(await other.ask(put(mode + n))).toBe("INSERT 0 1; ready I");
+      // The query still runs: it has sent nothing.
+      const next = report.send();
+      expect(await Promise.race([next, other.ask("")])).toBe("I; ready I");
+      await report.cancel(address);
+      expect(await next).toContain("ERROR 57014");
+    },
+  );
+
+  test("can write after it has read, and fails if what it read has changed", async () => {
+    const [client, other] = [await open(), await open()];
+    const read = `${begin}; SELECT count(*), random(), 1.5::float8 FROM kv`;
+    await client.ask(read);
+    expect(await client.ask("SAVEPOINT s; SELECT 1 / count(*) FROM kv WHERE k = ''")).toBe(
+      "SAVEPOINT; ERROR 22012; ready E",
+    );
+    expect(await client.ask(`ROLLBACK TO s; ${put("rr1")}; COMMIT`)).toBe(
+      "ROLLBACK; INSERT 0 1; COMMIT; ready I",
+    );
+    expect(await client.ask(`${read}; COMMIT`)).toMatch(/SELECT 1; COMMIT; ready I$/);
+    await client.ask(read);
+    await other.ask(put("rr2"));
+    expect(await client.ask("SELECT 1")).toBe("ERROR 40001; ready E");
+  });
+});
+
+describe("a portal", () => {
+  test.each([
+    ["of a write runs once", [run(put("twice")), sync], execute(), "55000"],
+    ["without a name ends at a Query", [parse("SELECT 1"), bind(), query("")], execute(), "34000"],
+    [
+      "ends with its savepoint",
+      [parse("SELECT 1"), bind([], "", "p"), query("ROLLBACK TO s")],
+      execute("p"),
+      "34000",
+    ],
+    [
+      "is not described in a failed block",
+      [parse("SELECT 1"), bind([], "", "p"), query("?")],
+      message("D", "Pp"),
+      "25P02",
+    ],
+  ])("%s", async (_, before, last, code) => {
+    const client = await open();
+    await client.ask("BEGIN; SAVEPOINT s");
+    await client.send(...before);
+    expect(await client.send(last, sync)).toEqual([`ERROR ${code}`, "ready E"]);
+  });
+});
+
+test("a client may connect with settings that have no effect here", async () => {
+  const client = await open(
+    ports.plain,
+    "replication",
+    "false",
+    "extra_float_digits",
+    "0",
+    "options",
+    "-c work_mem=64MB",
+  );
+  expect(await client.ask("SHOW work_mem")).toBe("row 64MB; SHOW; ready I");
+});
+
+test("the notifications of a transaction have a size limit", async () => {
+  const client = await open();
+  const many = Array<Buffer>(600).fill(run("SELECT pg_notify('c', $1)", "x".repeat(7900)));
+  expect((await client.send(...many, sync)).at(-2)).toBe("ERROR 54000");
+});
+
 describe("beyond the allowance of a message", () => {
   const padding = `/*${" ".repeat(70_000)}*/`;
   const long = "x".repeat(70_000);

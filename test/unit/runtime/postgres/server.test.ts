@@ -11,6 +11,7 @@ import { loadConfig } from "../../../../runtime/config/load-config.ts";
 import type { NodeConfig, TokenConfig } from "../../../../runtime/config/node-config.ts";
 import { whyExposed } from "../../../../runtime/front/listener.ts";
 import { postgres } from "../../../../runtime/node/front-ends.ts";
+import { NodeMetrics } from "../../../../runtime/observe/metrics.ts";
 import { authenticate, LoginLimit } from "../../../../runtime/postgres/server/passwords.ts";
 import { startPostgres } from "../../../../runtime/postgres/server/server.ts";
 import type { Connection } from "../../../../runtime/postgres/wire/connection.ts";
@@ -49,15 +50,18 @@ async function served(tokens: readonly TokenConfig[] = [], more = "") {
     denied() {},
   });
   const logged: string[] = [];
-  const log = pino({ level: "error" }, { write: (line) => logged.push(line) });
+  const log = pino({ level: "warn" }, { write: (line) => logged.push(line) });
+  const metrics = new NodeMetrics();
   const front = await startPostgres(postgres(0).listener(config)!, config.api.pg![0]!, {
     service,
     config,
     log,
+    metrics,
   });
   onTestFinished(async () => {
     await front.close(0);
     service.close();
+    metrics.close();
   });
   const address = front.addresses[0]!;
   const login = async (options: pg.ClientConfig): Promise<pg.Client> => {
@@ -70,7 +74,7 @@ async function served(tokens: readonly TokenConfig[] = [], more = "") {
     await client.on("error", () => {}).connect();
     return client;
   };
-  return { address, service, logged, login };
+  return { address, service, logged, login, metrics };
 }
 
 /** Its secret is its name. */
@@ -118,6 +122,29 @@ describe("api.pg", () => {
     const config = configOf('api.pg.addr = "0.0.0.0:5432"');
     expect(whyExposed(postgres(0).listener(config)!, config.api)).toContain("create a token");
   });
+});
+
+test("failed logins are logged without their password, and sessions are counted", async () => {
+  const { login, logged, metrics } = await served([old("one")]);
+  await expect(login({ user: "ann", password: "guess" })).rejects.toMatchObject({ code: "28P01" });
+  expect(logged.map((line) => JSON.parse(line))).toMatchObject([
+    { address: "127.0.0.1", user: "ann", code: "28P01" },
+  ]);
+  expect(logged.join()).not.toContain("guess");
+  const client = await login({ password: "one" });
+  await expect(client.query("BEGIN; SELECT * FROM kv FOR UPDATE")).rejects.toMatchObject({
+    code: "42501",
+  });
+  const text = await metrics.text(await node.status());
+  for (const name of [
+    "sessions",
+    "sessions_in_transaction",
+    "sessions_total",
+    "failed_logins_total",
+    "statements_total",
+    "errors_total",
+  ])
+    expect(text).toContain(`\npatina_pg_${name} 1\n`);
 });
 
 describe("passwords", () => {
@@ -275,7 +302,7 @@ describe("bad input", () => {
     });
     await fc.assert(property, { numRuns: deep(600) });
     await expect.poll(() => service.running.inside + service.streams.inside).toBe(0);
-    expect(logged).toEqual([]);
+    expect(logged.filter((line) => !line.includes("failed to log in"))).toEqual([]);
     expect(await (await WireClient.open(address)).ask("SELECT 1")).toBe("row 1; SELECT 1; ready I");
   });
 });

@@ -155,6 +155,12 @@ describe("COPY", () => {
     expect(read({ format: "csv" }, '1,a"b,\r\n"c\r\n\\.\nignored')).toEqual([[1, "ab,\r\nc"]]);
   });
 
+  test("reads lines that end with a carriage return, unless others end with a newline", () => {
+    expect(read({ format: "csv" }, "1,a\r2,b\r3,c\r").flat()).toEqual([1, "a", 2, "b", 3, "c"]);
+    expect(() => read({ format: "csv" }, "1,a\r2,b\n")).toThrow("literal newline");
+    expect(() => read({ format: "csv" }, "1,a\n2,b\r3,c")).toThrow("literal carriage return");
+  });
+
   test("reads back what it wrote, however the data is cut", () => {
     const text = fc.string({ unit: fc.constantFrom(...Array.from("N.é😀\\\"',|\t\r\n")) });
     const rows = fc.array(fc.tuple(fc.option(fc.integer()), fc.option(text)));

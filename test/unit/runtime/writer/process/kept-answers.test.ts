@@ -5,7 +5,7 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import { KeptAnswers } from "../../../../../runtime/writer/process/kept-answers.ts";
 import { packResult } from "../../../../../runtime/writer/process/packed-result.ts";
-import { requestFingerprint } from "../../../../../runtime/writer/process/request-fingerprint.ts";
+import { requestFingerprint } from "../../../../../runtime/service/request-fingerprint.ts";
 
 const keptMs = 1000;
 const bytes = (text: string): Uint8Array => new Uint8Array(Buffer.from(text));

@@ -9,7 +9,7 @@ import {
   packResult,
   unpackResult,
 } from "../../../../../runtime/writer/process/packed-result.ts";
-import { requestFingerprint } from "../../../../../runtime/writer/process/request-fingerprint.ts";
+import { requestFingerprint } from "../../../../../runtime/service/request-fingerprint.ts";
 import type { PlainResult } from "../../../../../runtime/service/result.ts";
 
 const dayMs = 24 * 3_600_000;

@@ -3,18 +3,18 @@
  * repeat, and then its new statements. A rehearsal ends by throwing, so the store undoes it like any failed transaction.
  */
 import { createHash } from "node:crypto";
-import { OpError } from "../../../core/crdt/op-values.ts";
-import { machineMs } from "../../process/clock.ts";
+import { OpError } from "../../core/crdt/op-values.ts";
+import { machineMs } from "../process/clock.ts";
 import type {
   Replay,
   ReplayReport,
   Statement,
   StatementRecord,
   StatementResult,
-} from "../../service/node-service.ts";
-import { withoutPrefixes } from "../../service/result.ts";
-import type { RepeatableFunctions } from "../../store/repeatable-functions.ts";
-import { type GeneratedKeys, KeyTape, type KeyRuns } from "../../store/tables/key-runs.ts";
+} from "./node-service.ts";
+import { withoutPrefixes } from "./result.ts";
+import type { RepeatableFunctions } from "../store/repeatable-functions.ts";
+import { type GeneratedKeys, KeyTape, type KeyRuns } from "../store/tables/key-runs.ts";
 import { plainValue } from "./request-fingerprint.ts";
 
 const rehearsed = new OpError("REHEARSED", "the rehearsal was rolled back");
@@ -22,14 +22,14 @@ const differs = new OpError("DIFFERS", "a logged statement gave another result")
 
 export class ReplayRun {
   readonly #replay: Replay;
-  readonly #keys: KeyRuns;
+  readonly #keys: Pick<KeyRuns, "tape">;
   readonly #results: StatementResult[] = [];
   readonly #records: StatementRecord[] = [];
   readonly #moreKeys: [number, GeneratedKeys][] = [];
   #replayMs = 0;
   #isInLog = true;
 
-  constructor(replay: Replay, keys: KeyRuns) {
+  constructor(replay: Replay, keys: Pick<KeyRuns, "tape">) {
     this.#replay = replay;
     this.#keys = keys;
   }

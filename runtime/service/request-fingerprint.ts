@@ -3,8 +3,8 @@
  * different request with the same key does not get that answer.
  */
 import { createHash } from "node:crypto";
-import { isReal, type Value } from "../../../core/crdt/value.ts";
-import type { Statement } from "../../service/node-service.ts";
+import { isReal, type Value } from "../../core/crdt/value.ts";
+import type { Statement } from "./node-service.ts";
 
 /** Long enough that two requests do not collide by accident. */
 const printBytes = 16;
