@@ -142,7 +142,8 @@ function findVariables(sql: string, mayCopy = true): Variables {
     highest = Math.max(highest, n);
     if (!written.has(n)) written.set(n, text);
     if (text !== "?") numbers.set(text, n);
-    if (places.push({ at, text, n }) > maxUses) throw rangeError(`a statement can use parameters at most ${maxUses} times`);
+    if (places.push({ at, text, n }) > maxUses)
+      throw rangeError(`a statement can use parameters at most ${maxUses} times`);
   });
   if (!whole) throw new ServiceError("sql", "unterminated quoted string or identifier");
   const common = { highest, named: namesOf(written), order: null };

@@ -16,7 +16,8 @@ export function jsonBody<T>(request: FastifyRequest, schema: GenericSchema<unkno
 export function jsonOf<T>(text: string, schema: GenericSchema<unknown, T>): T {
   const starts = /[,[{]/g;
   for (let count = 0; text.length > maxValues && starts.test(text); count++) {
-    if (count === maxValues) throw new JsonShapeError(`the body has more than ${maxValues} commas and brackets`);
+    if (count === maxValues)
+      throw new JsonShapeError(`the body has more than ${maxValues} commas and brackets`);
   }
   let parsed: unknown;
   try {

@@ -23,7 +23,8 @@ const ofPostgres =
 const sqlite: Dialect = async (session, text) => {
   const sources: Source[] = [];
   const slice = new TimeSlice();
-  const statements = text.length > allowedBytes ? await session.offload("statementsOf", text) : statementsOf(text);
+  const statements =
+    text.length > allowedBytes ? await session.offload("statementsOf", text) : statementsOf(text);
   for (const sql of statements) {
     if (passed.test(firstWord(sql))) sources.push(passThrough(session, sql));
     else {
@@ -54,7 +55,8 @@ async function planOf(
 ): Promise<Translated> {
   const translate = async (): Promise<Translated | undefined> =>
     (await postgres(session, text))[0]?.(oids);
-  const { sql, count, verb } = text.length > allowedBytes ? await session.offload("scan", text) : scan(text);
+  const { sql, count, verb } =
+    text.length > allowedBytes ? await session.offload("scan", text) : scan(text);
   let described;
   try {
     described = await session.shared.service.describe(session.caller, { sql, parameters: [] });
@@ -101,4 +103,3 @@ function plainType(type: PgType | undefined): PgType {
   const kept: readonly unknown[] = [types.int8, types.float8, types.bool, types.bytea];
   return type !== undefined && kept.includes(type) ? type : types.text;
 }
-

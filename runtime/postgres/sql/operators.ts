@@ -216,7 +216,8 @@ function jsonStep(context: Context, name: string, document: Expr, step: Expr): E
 
 const oneKey = "nullif(json_array($2), '[null]')";
 const jsonbOperators: Readonly<Record<string, readonly Overload[]>> = {
-  "@>": [overload("jsonb jsonb: bool", ["pg_jsonb_contains"])],
+  // Containment takes quadratic time, so it is never computed in advance.
+  "@>": [overload("jsonb jsonb: bool", "pg_jsonb_contains($1, $2)")],
   "<@": [overload("jsonb jsonb: bool", "pg_jsonb_contains($2, $1)")],
   "?": [overload("jsonb text: bool", `pg_jsonb_has('any', $1, ${oneKey})`)],
   "?|": [overload("jsonb text[]: bool", ["pg_jsonb_has", "any"])],

@@ -5,6 +5,8 @@ import { PgError, quoted } from "./pg-error.ts";
 export interface Json {
   /** The text as it was written. */
   readonly text: string;
+  /** Set instead of the parts, if `text` is already that of `jsonbText`. */
+  readonly isNormal?: true;
   readonly items?: readonly Json[];
   /** Of a repeated key, the last value counts. */
   readonly members?: ReadonlyMap<string, Json>;
@@ -25,7 +27,8 @@ export function checkJson(text: string): string {
   }
 }
 
-export function parseJson(text: string): Json {
+/** @param reduce replaces each array and object as soon as it is read */
+export function parseJson(text: string, reduce = (json: Json): Json => json): Json {
   checkJson(text);
   // The syntax is valid, so commas and colons can be skipped like white space.
   const [separators, scalarEnd] = [/[\s,:]*/y, /[\s,\]}]|$/g];
@@ -42,12 +45,12 @@ export function parseJson(text: string): Json {
     if (first === "[") {
       const items: Json[] = [];
       while (peek() !== "]") items.push(read(depth + 1));
-      return { text: text.slice(start, ++at), items };
+      return reduce({ text: text.slice(start, ++at), items });
     }
     if (first === "{") {
       const members = new Map<string, Json>();
       while (peek() !== "}") members.set(JSON.parse(read(depth).text) as string, read(depth + 1));
-      return { text: text.slice(start, ++at), members };
+      return reduce({ text: text.slice(start, ++at), members });
     }
     if (first === '"') {
       while (text[at] !== '"') at += text[at] === "\\" ? 2 : 1;
@@ -62,6 +65,7 @@ export function parseJson(text: string): Json {
 
 /** The text that `jsonb` has: keys sorted by length and then by bytes, numbers without exponents. */
 export function jsonbText(json: Json, growth = { left: maxGrowth }): string {
+  if (json.isNormal) return json.text;
   if (json.items) return `[${json.items.map((item) => jsonbText(item, growth)).join(", ")}]`;
   if (json.members) {
     const members = Array.from(json.members, ([key, value]) => ({
@@ -78,6 +82,13 @@ export function jsonbText(json: Json, growth = { left: maxGrowth }): string {
   if (!(growth.left >= 0))
     throw new PgError("22003", `number ${quoted(json.text)} is out of range for type jsonb`);
   return decimalText(decimal);
+}
+
+/** As `jsonbText`, without holding the document's tree, which takes a hundred times the memory of its text. */
+export function normalJsonb(text: string): string {
+  const growth = { left: maxGrowth };
+  const reduce = (json: Json): Json => ({ text: jsonbText(json, growth), isNormal: true });
+  return reduce(parseJson(text, reduce)).text;
 }
 
 /** The value of a JSON string; the text of any other JSON. */

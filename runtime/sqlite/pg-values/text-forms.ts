@@ -1,7 +1,7 @@
 /** For each of PostgreSQL's types, how its text becomes a stored value and back. */
 import { isUtf8 } from "node:buffer";
 import { intervalText, parseInterval } from "./intervals.ts";
-import { checkJson, jsonbText, parseJson } from "./json.ts";
+import { checkJson, normalJsonb } from "./json.ts";
 import {
   checkedInteger,
   floatingText,
@@ -153,7 +153,7 @@ export const textForms = {
   },
   interval: normalized((value) => intervalText(parseInterval(textOf(value)))),
   json: normalized((value) => checkJson(textOf(value))),
-  jsonb: normalized((value) => jsonbText(parseJson(textOf(value)))),
+  jsonb: normalized((value) => normalJsonb(textOf(value))),
   uuid: normalized(uuidOf),
   void: normalized(() => ""),
 } satisfies Record<string, TextForm>;

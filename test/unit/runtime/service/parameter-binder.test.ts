@@ -130,3 +130,11 @@ describe("an object", () => {
     expect(() => read("SELECT :a", { a: 1 })).toThrow("invalid parameter name");
   });
 });
+
+test("a long value that is used thousands of times is bound once", () => {
+  const [sql, value] = [`SELECT 1 IN (${Array(2000).fill(":a").join()})`, "a".repeat(10_000)];
+  expect(new ParameterBinder().bind({ sql, parameters: [value] })).toEqual({
+    sql,
+    parameters: { ":a": value },
+  });
+});

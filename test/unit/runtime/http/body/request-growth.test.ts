@@ -1,7 +1,7 @@
 /**
  * What a request costs on the thread that answers everybody grows with its length, whatever stands in it.
- * A pattern that can be matched in two ways, or a list that is looked through for each of its items, shows as a text of eight
- * times the length that takes sixty times as long. So texts are made by repeating any few pieces, at two lengths.
+ * A pattern that can be matched in two ways, or a list that is searched for each of its items, makes one long text cost
+ * far more than many short ones of the same total length. Texts are made by repeating any few pieces.
  */
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
@@ -14,45 +14,48 @@ import { withoutTargets } from "../../../../../runtime/rights/upsert-targets.ts"
 import { shownLine } from "../../../../../runtime/observe/terminal-escape.ts";
 import { classify } from "../../../../../runtime/store/local/local-statement.ts";
 import { eachPart, firstWord } from "../../../../../core/crdt/sql-text.ts";
+import { types } from "../../../../../runtime/postgres/types/types.ts";
+import { beginWork } from "../../../../../runtime/process/clock.ts";
 import { deep } from "../../../../depth.ts";
 
-const [short, long] = [12_000, 96_000];
-/** Below this the clock and the garbage collector are what is measured. */
-const leastMs = 1;
-/** Linear is 8, the square 64. */
-const mostTimes = 28;
+const [short, count] = [600, 160];
+/** Of the long text's cost to that of `count` short ones: 1 if it is linear, and `count` if it is quadratic. */
+const maxRatio = 12;
+/** Compiling, collecting garbage and a coarse clock spoil single measurements. Quadratic code fails them all. */
+const attempts = 10;
 
-function workMs(work: () => void): number {
-  let least = Infinity;
-  for (let i = 0; i < 3; i++) {
-    const before = process.threadCpuUsage();
+function workMs(read: (text: string) => unknown, text: string, times: number): number {
+  const workedMs = beginWork();
+  for (let i = 0; i < times; i++) {
     try {
-      work();
+      read(text);
     } catch {
       // To refuse a text is as good as to read it.
     }
-    const { user, system } = process.threadCpuUsage(before);
-    least = Math.min(least, (user + system) / 1000);
-    if (least < leastMs * 8) break;
   }
-  return least;
+  return workedMs();
 }
 
-function expectLinear(textOf: (length: number) => string, read: (text: string) => void): void {
-  const [few, many] = [textOf(short), textOf(long)];
-  read0(read, few);
-  const [fewMs, manyMs] = [workMs(() => read(few)), workMs(() => read(many))];
-  expect(manyMs).toBeLessThan(Math.max(fewMs, leastMs) * mostTimes);
+/** Compares only work that is done side by side, so the machine's speed cancels out. */
+function isLinear(textOf: (length: number) => string, read: (text: string) => unknown): boolean {
+  const [few, many] = [textOf(short), textOf(short * count)];
+  // Whatever is about as cheap as a plain pass over the text is linear enough.
+  const usualMs = (): number => workMs(read, few, count) + workMs(JSON.stringify, many, 4);
+  for (let attempt = 0; attempt < attempts; attempt++) {
+    const beforeMs = usualMs();
+    if (workMs(read, many, 1) <= maxRatio * Math.min(beforeMs, usualMs())) return true;
+  }
+  return false;
 }
 
-/** The first time code is compiled. */
-function read0(read: (text: string) => void, text: string): void {
-  try {
-    read(text.slice(0, 1000));
-  } catch {
-    // As above.
-  }
+function expectLinear(textOf: (length: number) => string, read: (text: string) => unknown): void {
+  expect(isLinear(textOf, read), JSON.stringify(textOf(40))).toBe(true);
 }
+
+test("a reader that searches the rest of the text again and again is noticed", () => {
+  const textOf = (length: number): string => `${"a".repeat(39)}b`.repeat(length / 40);
+  expect(isLinear(textOf, (text) => /b[ab]*c/.test(text))).toBe(false);
+});
 
 const sqlPieces = [
   ...Array.from("()'\"`[];,.?:@$/*-+%=<>| \t\n\0"),
@@ -108,13 +111,13 @@ describe("a statement", () => {
   });
 
   test("parameters that are given by name", () => {
-    const bind = (count: number) => () => {
-      const names = Array.from({ length: count }, (_, i) => `:p${i}`);
-      const parameters = Object.fromEntries(names.map((name, i) => [name, i]));
-      new ParameterBinder().bind({ sql: `SELECT 1 WHERE 1 IN (${names.join(", ")})`, parameters });
-    };
-    bind(4_000)();
-    expect(workMs(bind(32_000))).toBeLessThan(Math.max(workMs(bind(4_000)), 2) * mostTimes);
+    expectLinear(
+      (length) => Array.from({ length: length / 4 }, (_, i) => `:p${i}`).join(),
+      (names) => {
+        const parameters = Object.fromEntries(names.split(",").map((name, i) => [name, i]));
+        new ParameterBinder().bind({ sql: `SELECT 1 WHERE 1 IN (${names})`, parameters });
+      },
+    );
   });
 });
 
@@ -129,4 +132,26 @@ describe("a body", () => {
       { numRuns: deep(50) },
     );
   });
+});
+
+test.each([
+  "bool",
+  "int8",
+  "float8",
+  "numeric",
+  "bytea",
+  "time",
+  "timestamptz",
+  "interval",
+  "uuid",
+  "jsonb",
+  "text[]",
+] as const)("a PostgreSQL parameter of type %s", (name) => {
+  const pieces = [...Array.from('{}[]",:\\ 019.-+eaPT'), "\\x", "1 day ", "2024-01-01"];
+  const read = (text: string): unknown => types[name].fromText(text);
+  for (const sign of "09 a") expectLinear((length) => `1${sign.repeat(length)}!`, read);
+  fc.assert(
+    fc.property(repeated(pieces), (textOf) => expectLinear(textOf, read)),
+    { numRuns: deep(15) },
+  );
 });
