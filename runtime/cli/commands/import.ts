@@ -19,6 +19,12 @@ export const add: AddCommand = (program, done) => {
     )
     .option("--create", "create missing tables by a change of the cluster's schema")
     .option("--key <COLUMNS>", "the primary key of a new table, separated by commas")
+    .option(
+      "--type <COLUMN=TYPE>",
+      "the type of a column, such as zip=TEXT; may be repeated (default: detected)",
+      (pair: string, earlier?: string[]) => [...(earlier ?? []), pair],
+    )
+    .option("--all-text", "store cells as they are written: columns without a --type are TEXT")
     .option("--dry-run", "read the whole file and show what was understood; write nothing")
     .addOption(
       choice(
@@ -37,6 +43,7 @@ export const add: AddCommand = (program, done) => {
     .addOption(choice("--format <FORMAT>", "the file's format (default: detected)", ...formats))
     .option("--encoding <NAME>", "such as windows-1250 (default: UTF-8, UTF-16 or Windows-1252)")
     .option("--delimiter <CHARACTER>", "the character between cells, or tab (default: detected)")
+    .option("--no-quotes", "read double quotes as ordinary characters")
     .option(
       "--header-line <N>",
       "the line with the column names; 0 if there is none (default: detected)",
@@ -66,6 +73,7 @@ export const add: AddCommand = (program, done) => {
   withExamples(nodeOptions(command), [
     "patina import people.csv --create",
     "patina import people.csv --dry-run",
+    "patina import hosts.csv --create --all-text --type port=INTEGER",
     "patina import shop.db --create",
     "patina import orders.ndjson.gz --table orders --on-conflict update",
   ]);

@@ -1,9 +1,9 @@
-/** Converts the cells of one column to the values of its declared type. Nothing is guessed and nothing rounded. */
+/** Converts the cells of one column to the values of its declared type. An ambiguous cell is refused. */
 import { affinityOf } from "../../../core/crdt/affinity.ts";
 import { isReal, type Value } from "../../../core/crdt/value.ts";
 import { isIsoDate, isoDate, type Order } from "./dates.ts";
 import { isSmallInteger, type Mark, plainDigits, plainNumber } from "./numbers.ts";
-import { shownText, type Typed } from "./records.ts";
+import { shownText, type Typed, typeOption } from "./records.ts";
 import type { ImportFlags } from "./source.ts";
 import { type Column, unknownType } from "./table-shape.ts";
 
@@ -28,6 +28,8 @@ export interface Habits {
   order: Order | null;
   /** Whether 1.234 is read as a fraction when nothing decides it. */
   readonly prefersPoint: boolean;
+  /** Whether `--dates` applies although the column is TEXT. */
+  readonly isAllDates: boolean;
 }
 
 export class CellReader {
@@ -64,8 +66,9 @@ export class CellReader {
 
   #typed({ value, digits, isLiteral, isJson }: Typed): Value {
     const kind = this.#kind;
+    if (kind === "text" && digits !== undefined) return digits;
     if (value instanceof Uint8Array || (isLiteral === true && kind !== "date")) return value;
-    if (kind === "text") return digits ?? this.#text(value as string);
+    if (kind === "text") return this.#text(value as string);
     if (isJson === true && this.#column.type === "BLOB") return bytesOf(value as string) ?? value;
     if (kind === "any") return value;
     if (kind === "date") return typeof value === "string" ? this.#text(value) : value;
@@ -77,6 +80,7 @@ export class CellReader {
   #text(text: string): string {
     const { dates } = this.#flags;
     if (dates === undefined || dates === "text") return text;
+    if (this.#kind === "text" && !this.#habits.isAllDates) return text;
     return isoDate(text.trim(), dates, true) ?? text;
   }
 
@@ -112,7 +116,7 @@ export class CellReader {
     if (point === comma) return point;
     if (point !== null && comma !== null && !(habits.prefersPoint && point.includes("."))) {
       throw new WrongCell(
-        `${shownText(text)} is ambiguous: ${point} with --decimal point, or ${comma} with --decimal comma`,
+        `${shownText(text)} is ambiguous: ${point} with --decimal point, or ${comma} with --decimal comma (in a new table, ${typeOption(this.#column.name, "TEXT")} keeps it as written)`,
       );
     }
     habits.mark = point === null ? "comma" : "point";

@@ -1,7 +1,8 @@
 /** What the cells of a column have in common: the type that holds them all, and how numbers and dates are written. */
 import { storageClassOf } from "../../../core/crdt/value.ts";
 import { isIsoDate, isoDate, type Order } from "./dates.ts";
-import { isSmallInteger, type Mark, plainDigits, plainNumber } from "./numbers.ts";
+import { Lookalikes } from "./lookalikes.ts";
+import { isExact, isSmallInteger, type Mark, plainDigits, plainNumber } from "./numbers.ts";
 import type { Cell, Line } from "./records.ts";
 import type { ImportFlags } from "./source.ts";
 
@@ -24,10 +25,13 @@ export class ColumnSurvey {
   odd: Found | null = null;
   /** The first cell that is no number and whose quotes mark it as text. */
   literal: Found | null = null;
-  /** The first cell that the file states to be text, and that is no ISO date. */
+  /** The first cell that the file states to be text, and that is no date. */
   undated: Found | null = null;
   /** Numbers, dates and booleans, less the cells of plain text. */
   lead = 0;
+  /** Whether every cell is a date that `--dates` can rewrite. */
+  isAllDates = true;
+  readonly lookalikes = new Lookalikes();
   readonly #flags: ImportFlags;
   readonly #kinds = new Set<Kind>();
   /** Marks with which some number has a fraction. */
@@ -51,8 +55,8 @@ export class ColumnSurvey {
       this.#hasTyped = true;
       if (this.literal === null && cell.isLiteral === true && Number.isNaN(Number(cell.value)))
         this.literal = { text: cell.value as string, line };
-      if (this.undated === null && typeof cell.value === "string" && !isIsoDate(cell.value))
-        this.undated = { text: cell.value, line };
+      if (typeof cell.value !== "string") this.isAllDates = false;
+      else if (this.undated === null) this.#addText(cell.value, cell.isLiteral === true, line);
       const kind = typeof cell.value === "bigint" ? "long" : storageClassOf(cell.value);
       this.#kinds.add(
         cell.digits === "true" || cell.digits === "false" ? "boolean" : (kind as Kind),
@@ -64,9 +68,15 @@ export class ColumnSurvey {
     if (text === "") return;
     const kind = this.#numberKind(text, line) ?? this.#dateKind(text, line) ?? this.#wordKind(text);
     this.#kinds.add(kind);
+    this.isAllDates &&= kind === "date" || kind === "datetime";
     this.lead += kind === "text" ? -1 : 1;
     if (this.odd !== null) return;
     if (kind === "text" || this.marks.size > 1 || this.orders.size > 1) this.odd = { text, line };
+  }
+
+  /** Whether the column has numbers with fractions, written with this mark and no other. */
+  hasDecimals(mark: Mark): boolean {
+    return this.odd === null && this.marks.has(mark) && this.#fractions.has(mark);
   }
 
   /** The type that changes no value; "" if only a column without a type does that. */
@@ -85,10 +95,19 @@ export class ColumnSurvey {
     return this.#hasTyped && !only("text", "date", "datetime") ? "" : "TEXT";
   }
 
+  /** Text that the file marks as text is read as a date only with `--dates`. */
+  #addText(text: string, isLiteral: boolean, line: Line): void {
+    if (text === "" || isIsoDate(text)) return;
+    const isDate = this.#flags.dates !== undefined && this.#dateKind(text.trim(), line) !== null;
+    if (!isDate) this.undated = { text, line };
+    this.isAllDates &&= isDate && !isLiteral;
+  }
+
   #numberKind(text: string, line: Line): Kind | null {
     if (isSmallInteger(text)) return "integer";
     // Most cells are like those before them.
-    if (this.marks.has("point") && /^-?(?:0|[1-9]\d{0,8})\.\d{1,8}$/.test(text)) {
+    if (this.marks.has("point") && /^-?(?:0|[1-9]\d{0,6})\.\d{1,8}$/.test(text)) {
+      this.lookalikes.addNumber(text);
       this.#fractions.add("point");
       return "integer";
     }
@@ -103,6 +122,8 @@ export class ColumnSurvey {
     const value = plainNumber(digits);
     // Postcodes, telephone numbers and codes such as 12E3 would not be written back as they came.
     if (value === null || /^(?:\+\d[\d ]*$|-?0\d|\d+E\d+$)/.test(text)) return "text";
+    if (typeof value !== "bigint" && !isExact(digits)) return "text";
+    this.lookalikes.addNumber(text);
     if (/[.e]/i.test(point ?? "")) this.#fractions.add("point");
     if (/[.e]/i.test(comma ?? "")) this.#fractions.add("comma");
     return typeof value === "bigint" ? "long" : "integer";
@@ -116,6 +137,7 @@ export class ColumnSurvey {
     const mdy = dates === "dmy" ? null : isoDate(text, "mdy", dates !== undefined);
     const date = dmy ?? mdy;
     if (date === null) return null;
+    this.lookalikes.addDate(text);
     if (dmy === null || mdy === null) this.orders.add(dmy === null ? "mdy" : "dmy");
     else if (dmy !== mdy) this.doubt ??= { text, line };
     return date.length > 10 ? "datetime" : "date";

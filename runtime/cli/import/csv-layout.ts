@@ -1,8 +1,8 @@
 /** Finds the delimiter and the header of a CSV file from its first lines. */
 import { parse } from "csv-parse/sync";
 import { usageError } from "../exit-codes.ts";
-import { type Input, wrongAt } from "./input.ts";
-import { looseName } from "./records.ts";
+import { headBytes, type Input, wrongAt } from "./input.ts";
+import { looseName, shownText } from "./records.ts";
 import type { ImportFlags } from "./source.ts";
 
 export interface Layout {
@@ -11,12 +11,14 @@ export interface Layout {
   readonly headerLine: number | null;
   /** Lines before the header, or before the first row. */
   readonly skipped: number;
-  /** Whether there is anything in them but `sep=`. */
-  readonly hasTitle: boolean;
+  /** Null if quotes are ordinary characters. */
+  readonly quote: '"' | null;
   /** Whether a space follows each delimiter. */
   readonly isSpaced: boolean;
-  /** Whether the first rows are written as `patina export` writes them. */
+  /** Whether the first rows are written as `patina export` writes them, and other programs seldom do. */
   readonly isLikeExport: boolean;
+  /** Also true if other programs would write them alike, or if only their line ends differ. */
+  readonly mayBeExport: boolean;
 }
 
 interface Line {
@@ -41,6 +43,7 @@ export const dialect = {
 
 const titleLines = 30;
 const isFigure = (cell: string): boolean => /^\s*[-+]?\d[\d.,:/ T-]*$/.test(cell);
+const isNames = ({ cells }: Line): boolean => !cells.some(isFigure);
 
 /** @param columns those of the table, if it exists. @throws CliError */
 export function layoutOf(
@@ -57,11 +60,15 @@ export function layoutOf(
   const candidates = given !== undefined ? [given] : [isTsv ? "\t" : ",", ";", "\t", ",", "|"];
   const known = new Set(columns.map(looseName));
   const matches = ({ cells }: Line): number => cells.filter((c) => known.has(looseName(c))).length;
+  const quote = flags.quotes === false ? null : '"';
   const readings = [...new Set(candidates)].map((delimiter) => {
-    const lines = linesOf(text, delimiter).filter((l) => l.number >= (flags.headerLine ?? 0));
+    const lines = linesOf(text, delimiter, quote).filter(
+      (l) => l.number >= (flags.headerLine ?? 0),
+    );
     const named = Math.max(0, ...lines.slice(0, titleLines).map(matches));
     // A delimiter that splits no line of names, as in a column of decimal commas, is none.
-    const hasNames = lines.some(({ cells }) => cells.length > 1 && !cells.every(isFigure));
+    const headers = (flags.headerLine ?? 0) > 0 ? lines.slice(0, 1) : lines;
+    const hasNames = headers.some(({ cells }) => cells.length > 1 && !cells.every(isFigure));
     const { width, count } = usualWidth(lines);
     const even = width > 1 && (hasNames || lines[0]?.cells.length === width) ? count : 0;
     return { delimiter, lines, named, even, width };
@@ -74,33 +81,40 @@ export function layoutOf(
   if (flags.headerLine === undefined)
     header = named > 0 ? lines.find((line) => matches(line) === named) : likelyHeader(lines);
   if (header === undefined) throw usageError(`${input.name} has no header and no rows`);
-  if (flags.headerLine === undefined && named === 0 && looksLikeData(header)) {
-    const advice = `use --header-line 0 if there are none, or --header-line ${header.number} if these are the names`;
-    throw wrongAt(input.name, header.number, `this looks like data, not column names; ${advice}`);
-  }
+  if (flags.headerLine === undefined && named === 0) checkGuess(input.name, lines, header);
   return {
     delimiter,
     headerLine: flags.headerLine === 0 ? null : header.number,
     skipped: header.number - 1,
-    hasTitle: header !== lines[0],
+    quote,
     isSpaced: header.cells.length > 1 && header.cells.slice(1).every((c) => c.startsWith(" ")),
-    isLikeExport: header.number === 1 && isLikeExport(head, delimiter),
+    ...exportSigns(head, input.head.length < headBytes, delimiter, header.number),
   };
 }
 
 /** An export has no mark of its own, but it ends lines with LF, and quotes all text, needlessly too, and nothing else. */
-function isLikeExport(head: string, delimiter: string): boolean {
+function exportSigns(
+  head: string,
+  isWhole: boolean,
+  delimiter: string,
+  headerLine: number,
+): Pick<Layout, "isLikeExport" | "mayBeExport"> {
   let hasNeedless = false;
   const bare = head.replace(/(?:"[^"]*(?:"|$))+/g, (cell) => {
     hasNeedless ||= !/["\r\n]/.test(cell.slice(1, -1)) && !cell.includes(delimiter);
     return '"';
   });
   const cells = bare
-    .split("\n")
-    .slice(1, -1)
+    .split(/\r?\n/)
+    .slice(headerLine, isWhole ? undefined : -1)
     .flatMap((line) => line.split(delimiter));
   const exported = /^(?:"?|-?(?:0|[1-9]\d*)(?:\.\d+)?(?:e[-+]?\d+)?|x'[0-9a-f]*')$/;
-  return hasNeedless && cells.length > 0 && cells.every((cell) => exported.test(cell));
+  const fits = cells.every((cell) => exported.test(cell));
+  const isUntouched = headerLine === 1 && !bare.includes("\r");
+  return {
+    isLikeExport: fits && hasNeedless && isUntouched && cells.length > 0,
+    mayBeExport: fits && (hasNeedless || isUntouched),
+  };
 }
 
 function delimiterOf(given: string): string {
@@ -117,8 +131,8 @@ export function breaksIn(text: string): number {
 }
 
 /** The first lines that are not empty. */
-function linesOf(text: string, delimiter: string): Line[] {
-  const options = { ...dialect, delimiter, to: 1100, skip_records_with_error: true };
+function linesOf(text: string, delimiter: string, quote: Layout["quote"]): Line[] {
+  const options = { ...dialect, delimiter, quote, to: 1100, skip_records_with_error: true };
   const lines: Line[] = [];
   let [number, isAfterGap] = [1, false];
   for (const cells of parse(text, options)) {
@@ -142,14 +156,47 @@ function usualWidth(lines: readonly Line[]): { readonly width: number; readonly 
 function likelyHeader(lines: readonly Line[]): Line | undefined {
   const { width } = usualWidth(lines);
   const full = Math.max(...lines.map(({ cells, filled }) => (cells.length === width ? filled : 0)));
-  const isNames = ({ cells }: Line): boolean => !cells.some(isFigure);
   const top = lines.slice(0, titleLines);
-  const first = top.find(({ filled }) => filled > full / 2) ?? lines[0];
+  // pandas and R leave the column of row labels without a name.
+  const lacksLabel = ({ cells, filled }: Line, i: number): boolean =>
+    cells.length === width &&
+    cells[0] === "" &&
+    filled === width - 1 &&
+    lines[i + 1]?.isAfterGap !== true;
+  const first = top.find((line, i) => line.filled > full / 2 || lacksLabel(line, i)) ?? lines[0];
+  if (first !== undefined && lacksLabel(first, lines.indexOf(first))) return first;
   const fuller = top.find((line) => line.filled > (first?.filled ?? 0));
   if (first === undefined || fuller === undefined || !isNames(fuller)) return first;
   const next = lines[lines.indexOf(fuller) + 1];
-  const isSecond = fuller.number === first.number + 1 && next !== undefined && !isNames(next);
+  // A line without rows below it is a footer.
+  if (next?.cells.length !== fuller.cells.length) return first;
+  const isSecond = fuller.number === first.number + 1 && !isNames(next);
   return fuller.isAfterGap || isSecond ? fuller : first;
+}
+
+/** @throws CliError if the header may be a row, or the lines above it may be. */
+function checkGuess(file: string, lines: readonly Line[], header: Line): void {
+  const at = lines.indexOf(header);
+  const [above, rows] = [lines.slice(0, at), lines.slice(at + 1)];
+  const [top] = above;
+  if (top === undefined) {
+    if (!looksLikeData(header)) return;
+    const advice = `use --header-line 0 if there are none, or --header-line ${header.number} if these are the names`;
+    throw wrongAt(file, header.number, `this looks like data, not column names; ${advice}`);
+  }
+  const recurs = rows.some(({ cells }) => cells.some((c, i) => c !== "" && c === header.cells[i]));
+  const isBelowNames = !header.isAfterGap && (recurs || top.cells.every((c) => !/\S\s+\S/.test(c)));
+  const isBelowTable = above.filter(({ filled }) => filled > 1).length > Math.max(1, rows.length);
+  // Figures below a line of names show where a table begins.
+  if (
+    !looksLikeData(header) &&
+    !(rows.every(isNames) && (isBelowNames || isBelowTable || rows.length === 0))
+  )
+    return;
+  const [first, second] = [top, header].map(
+    ({ cells, number }) => `${shownText(cells.join(", "))} with --header-line ${number}`,
+  );
+  throw wrongAt(file, top.number, `the header is ambiguous: ${first}, or ${second}`);
 }
 
 /** Years are usual names of columns; other numbers are not. */

@@ -2,8 +2,24 @@
 import { isAscii } from "node:buffer";
 import { TextDecoder } from "node:util";
 import { CliError, exitCodes, usageError } from "../exit-codes.ts";
+import { shownText } from "./records.ts";
+
+/** Names from Windows and Python that the Encoding Standard lacks. */
+const aliases = new Map([
+  ["cp874", "windows-874"],
+  ["cp932", "shift_jis"],
+  ["cp936", "gbk"],
+  ["cp949", "euc-kr"],
+  ["cp950", "big5"],
+  ["latin-1", "latin1"],
+  ["macroman", "macintosh"],
+  ["utf-8-sig", "utf-8"],
+]);
+const otherScripts = ["windows-1251", "windows-1253", "gbk", "shift_jis", "euc-kr"];
 
 export class Decoder {
+  /** What to tell the user, if the text is not UTF-8 and nothing states its encoding. */
+  guess: string | null = null;
   readonly #name: string;
   #decoder: TextDecoder;
   /** True while all bytes were ASCII, which UTF-8 and Windows-1252 share. */
@@ -13,7 +29,9 @@ export class Decoder {
   /** @throws CliError if the given encoding is unknown. */
   constructor(name: string, head: Buffer, given: string | undefined) {
     this.#name = name;
-    const known = markedEncoding(head) ?? given ?? wideEncoding(head);
+    const stated = markedEncoding(head) ?? aliases.get(given?.toLowerCase() ?? "") ?? given;
+    const known = stated ?? wideEncoding(head);
+    if (known !== stated) this.guess = `read as ${known}; --encoding names another encoding`;
     this.#isOpen = known === undefined;
     try {
       this.#decoder = strict(known ?? "utf-8");
@@ -33,7 +51,7 @@ export class Decoder {
       // Text in Windows-1252 hardly ever holds a valid UTF-8 sequence; damaged UTF-8 does.
       const loose = new TextDecoder().decode(chunk, { stream: true });
       const isUtf8 = !loose.includes("\ufffd") || /[^\p{ASCII}\ufffd]/u.test(loose);
-      if (!isUtf8 && !chunk.includes("\ufffd")) this.#decoder = strict("windows-1252");
+      if (!isUtf8 && !chunk.includes("\ufffd")) this.#assumeWestern(chunk);
     }
     try {
       const text = this.#decoder.decode(chunk ?? undefined, { stream: chunk !== null });
@@ -48,6 +66,28 @@ export class Decoder {
         `${this.#name}, line ${line}: not valid ${this.encoding}; correct it, or name the encoding with --encoding`,
       );
     }
+  }
+
+  /** @throws CliError if the text is in another script: Western words have few accented letters in a row. */
+  #assumeWestern(chunk: Buffer): void {
+    const bytes = chunk.toString("latin1");
+    const runs = bytes.match(/[\x80-\xff]+/g) ?? [];
+    const words = runs.filter((run) => new Set(run).size >= 4);
+    const isWestern = words.length < 2 || 2 * words.join("").length < runs.join("").length;
+    const sample =
+      (isWestern ? /\w{0,20}[\x80-\xff][\w\x80-\xff]*/.exec(bytes)?.[0] : words[0]) ?? "";
+    const line = this.#line + lineBreaks(bytes.slice(0, bytes.indexOf(sample)));
+    const readAs = (encoding: string): string =>
+      shownText(new TextDecoder(encoding).decode(Buffer.from(sample, "latin1")));
+    if (!isWestern) {
+      const readings = [...otherScripts, "windows-1252"].map((one) => `${readAs(one)} in ${one}`);
+      throw new CliError(
+        exitCodes.failure,
+        `${this.#name}, line ${line}: not UTF-8; name the encoding with --encoding. The line has ${readings.filter((one) => !one.includes("\ufffd")).join(", or ")}`,
+      );
+    }
+    this.#decoder = strict("windows-1252");
+    this.guess = `read as windows-1252, which gives ${readAs("windows-1252")} on line ${line}; --encoding names another encoding`;
   }
 }
 

@@ -61,7 +61,9 @@ export async function importFile(
   signal?: AbortSignal,
 ): Promise<void> {
   const input = await Input.open(path, flags.encoding, signal);
+  input.onNote = (note) => terminal.talk(note);
   let source: Source | undefined;
+  let journal: Journal | null = null;
   const reading = setInterval(() => {
     if (source === undefined) terminal.progress(`reading ${input.name}${percent(input.progress)}`);
   }, 250);
@@ -77,13 +79,17 @@ export async function importFile(
     );
     source = await openSource(format, { input, flags, client });
     for (const note of source.notes) terminal.talk(note);
+    // This may wait for another run, which may create what is missing.
+    if (flags.dryRun !== true && !source.isRepeatable)
+      journal = await Journal.open(node, input, flags, source.table, signal);
     const missing = await missingOf(client, source, flags);
     const run = { input, source, flags, terminal, signal };
     if (flags.dryRun === true) await dryRun(run, format, missing);
-    else await load(run, node, missing);
+    else await load(run, node, journal, missing);
   } finally {
     clearInterval(reading);
     terminal.clearProgress();
+    journal?.close();
     source?.close?.();
     await input.close();
   }
@@ -105,7 +111,12 @@ async function missingOf(
   throw new CliError(exitCodes.notFound, `no such table: ${names} (--create creates tables)`);
 }
 
-async function load(run: Run, client: PatinaClient, missing: readonly SchemaObject[]) {
+async function load(
+  run: Run,
+  client: PatinaClient,
+  journal: Journal | null,
+  missing: readonly SchemaObject[],
+) {
   const { input, source, flags, terminal, signal } = run;
   const began = performance.now();
   const create = async (objects: readonly SchemaObject[]): Promise<void> => {
@@ -113,9 +124,6 @@ async function load(run: Run, client: PatinaClient, missing: readonly SchemaObje
     for (const line of await createObjects(client, objects)) terminal.talk(line);
     for (const note of objects.flatMap(({ notes = [] }) => notes)) terminal.talk(note);
   };
-  const journal = source.isRepeatable
-    ? null
-    : await Journal.open(client, input, flags, source.table);
   await create(missing.filter(({ isLate }) => isLate !== true));
   if (missing.length > 0) terminal.talk(schemaNote);
   const tally: Tally = { tables: new Map(), existing: 0, earlier: 0, last: null };
@@ -127,7 +135,7 @@ async function load(run: Run, client: PatinaClient, missing: readonly SchemaObje
     terminal.progress(`importing: ${rows}${percent(source.progress?.() ?? input.progress)}`);
   };
   const { onConflict = "fail" } = flags;
-  const note = (text: string): void => terminal.talk(`${input.name}: ${text}`);
+  const note = (text: string): void => input.note(text);
   try {
     const loading = { client, journal, onConflict, tally, placeOf, onBatch, note, signal };
     await new Loader(loading).load(source);

@@ -21,6 +21,9 @@ export class Input {
   isZipped = false;
   /** May change while the text is read, if it begins with ASCII only. */
   encoding = "utf-8";
+  /** Receives the notes that come up while the file is read. */
+  onNote: (text: string) => void = () => {};
+  readonly #notes = new Set<string>();
   readonly #givenEncoding: string | undefined;
   /** Null for a pipe, which can be read only once. */
   #file: { readonly path: string; readonly size: number } | null = null;
@@ -63,6 +66,13 @@ export class Input {
     return this.#file === null ? null : this.#position / Math.max(1, this.#file.size);
   }
 
+  /** Tells the user what was guessed, converted or skipped: once, however often the file is read. */
+  note(what: string, line?: Line, column?: string): void {
+    const text = `${line === undefined ? this.name : placeOf(this.name, line, column)}: ${what}`;
+    if (!this.#notes.has(text)) this.onNote(text);
+    this.#notes.add(text);
+  }
+
   /** @throws CliError */
   bytes(): AsyncIterable<Buffer> {
     const unread = this.#unread;
@@ -78,6 +88,7 @@ export class Input {
     for await (const chunk of this.bytes()) {
       const text = decoder.decode(chunk);
       this.encoding = decoder.encoding;
+      if (decoder.guess !== null) this.note(decoder.guess);
       yield text;
     }
     yield decoder.decode(null);
@@ -169,6 +180,9 @@ async function peek(chunks: AsyncGenerator<Buffer>): Promise<[Buffer, AsyncGener
 
 /** An error in the file's content. */
 export function wrongAt(name: string, line: Line, what: string, column?: string): CliError {
-  const place = `${name}, line ${line}${column === undefined ? "" : `, column ${column}`}`;
-  return new CliError(exitCodes.failure, `${place}: ${what}`);
+  return new CliError(exitCodes.failure, `${placeOf(name, line, column)}: ${what}`);
+}
+
+function placeOf(name: string, line: Line, column?: string): string {
+  return `${name}, line ${line}${column === undefined ? "" : `, column ${column}`}`;
 }

@@ -3,7 +3,7 @@
  * sent and after it is answered. If the answer is missing, the next run sends it with the same idempotency key.
  *
  * A journal has two names (hard links): one from the file's path, which finds it after the file was corrected, and one
- * from the file's first bytes, which finds it for a copy.
+ * from the file's first bytes, which finds it for a copy. A run locks both names.
  */
 import { createHash, randomUUID } from "node:crypto";
 import {
@@ -16,7 +16,10 @@ import {
   rmSync,
 } from "node:fs";
 import { homedir } from "node:os";
-import { dirname, join, resolve } from "node:path";
+import { dirname, join, relative, resolve } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { isDeepStrictEqual } from "node:util";
+import Database from "better-sqlite3";
 import { type PatinaClient, PatinaError } from "../../client/client.ts";
 import { parameterText } from "../../client/parameter-text.ts";
 import { quoteName } from "../../sqlite/text/quoting.ts";
@@ -39,11 +42,15 @@ type Line = Batch | "written" | "refused" | "finished";
 
 /** How long a node keeps idempotency keys by default. */
 const keyLifeMs = 24 * 3600 * 1000;
+const lockRetryMs = 250;
 
 export class Journal {
   /** The batches of earlier runs that this one has not reached yet. */
   earlier: Batch[] = [];
   wasFinished = false;
+  /** Whether the earlier file began with the same bytes. Then other values mean that it was read in another way. */
+  isOfSameContent = false;
+  readonly #locks: Database.Database[] = [];
   readonly #path: string;
   readonly #node: Batch["node"];
   #otherPath = "";
@@ -55,12 +62,13 @@ export class Journal {
     this.#read();
   }
 
-  /** @throws CliError, PatinaError */
+  /** Waits while another process has the journal open. @throws CliError, PatinaError */
   static async open(
     client: PatinaClient,
     input: Input,
     flags: ImportFlags,
     table = "",
+    signal?: AbortSignal,
   ): Promise<Journal> {
     const file = input.path;
     const status = await client.status();
@@ -80,20 +88,64 @@ export class Journal {
     };
     const folder = join(state, "patina", "imports");
     const ofTable = join(folder, digest(table.toLowerCase()));
-    const byPath = find(join(folder, digest(what)));
-    const byContent = find(join(ofTable, digest(input.head.subarray(0, headBytes))));
-    const [journal, other] =
-      byContent.earlier.length > 0 ? [byContent, byPath] : [byPath, byContent];
-    journal.#otherPath = other.#path;
-    const tables = table === "" ? journal.earlier.map((batch) => batch.table) : [table];
-    const isEmptied = await isEmpty(client, tables);
-    if (isEmptied || flags.again === true || journal.earlier.length === 0) journal.forget();
-    if (isEmptied && table !== "" && existsSync(ofTable)) {
-      // The rows of the other files are gone too.
-      for (const path of readdirSync(ofTable).map((name) => join(ofTable, name)))
-        if (isOurs(new Journal(path, node))) journal.#change(() => rmSync(path, { force: true }));
+    const choose = (): Journal => {
+      const byPath = find(join(folder, digest(what)));
+      const byContent = find(join(ofTable, digest(input.head.subarray(0, headBytes))));
+      byContent.isOfSameContent = true;
+      const [one, other] = byContent.earlier.length > 0 ? [byContent, byPath] : [byPath, byContent];
+      one.#otherPath = other.#path;
+      return one;
+    };
+    let journal = choose();
+    // The holder of the lock may have written between the reading and the locking.
+    while (!journal.#lock(join(folder, "locks")) || !journal.#equals(choose())) {
+      journal.close();
+      input.note("waiting for another import of this file to end");
+      await sleep(lockRetryMs);
+      if (signal?.aborted === true) throw new CliError(exitCodes.interrupted, "interrupted");
+      journal = choose();
     }
-    return journal;
+    try {
+      const tables = table === "" ? journal.earlier.map((batch) => batch.table) : [table];
+      const isEmptied = await isEmpty(client, tables);
+      if (isEmptied || flags.again === true || journal.earlier.length === 0) journal.forget();
+      if (isEmptied && table !== "" && existsSync(ofTable)) {
+        // The rows of the other files are gone too.
+        for (const path of readdirSync(ofTable).map((name) => join(ofTable, name)))
+          if (isOurs(new Journal(path, node))) journal.#change(() => rmSync(path, { force: true }));
+      }
+      return journal;
+    } catch (error) {
+      journal.close();
+      throw error;
+    }
+  }
+
+  close(): void {
+    for (const lock of this.#locks.splice(0)) lock.close();
+  }
+
+  /** Node.js has no file locks, so these are SQLite's. They end with the process. @returns false if one is taken. */
+  #lock(folder: string): boolean {
+    return this.#change(() => {
+      mkdirSync(folder, { recursive: true, mode: 0o700 });
+      try {
+        for (const path of [this.#path, this.#otherPath].sort()) {
+          const lock = new Database(join(folder, digest(relative(folder, path))), { timeout: 0 });
+          this.#locks.push(lock);
+          lock.exec("BEGIN EXCLUSIVE");
+        }
+        return true;
+      } catch (error) {
+        if ((error as { code?: string }).code === "SQLITE_BUSY") return false;
+        throw error;
+      }
+    });
+  }
+
+  #equals(other: Journal): boolean {
+    const hasSameNames = this.#path === other.#path && this.#otherPath === other.#otherPath;
+    return hasSameNames && isDeepStrictEqual(this, other);
   }
 
   #read(): void {
@@ -168,9 +220,9 @@ export class Journal {
     );
   }
 
-  #change(change: () => void): void {
+  #change<T>(change: () => T): T {
     try {
-      change();
+      return change();
     } catch (error) {
       throw usageError(
         `cannot write the import's journal ${this.#path}: ${systemReason(error)}; set XDG_STATE_HOME to a writable folder`,

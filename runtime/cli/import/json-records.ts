@@ -38,9 +38,13 @@ export function jsonRecords(input: Input, flags: ImportFlags): Records {
     }
     return place;
   };
-  const rowOf = (text: string, line: Line): FileRow => {
+  let firstRepeat: Line | undefined;
+  const rowOf = (text: string, line: Line, keys: number): FileRow => {
     const cells: Cell[] = [];
-    for (const [key, value] of Object.entries(parsed(text, input.name, line))) {
+    const members = Object.entries(parsed(text, input.name, line));
+    if (members.length < keys)
+      input.note("a key is repeated; only its last value is stored", (firstRepeat ??= line));
+    for (const [key, value] of members) {
       const place = placeOf(key);
       if (names.length > 2000) throw wrongAt(input.name, line, "more than 2,000 different keys");
       if (cells[place] !== undefined)
@@ -56,7 +60,7 @@ export function jsonRecords(input: Input, flags: ImportFlags): Records {
     for await (const text of input.text()) {
       const rows: FileRow[] = [];
       try {
-        splitter.add(text, (object, line) => rows.push(rowOf(object, line)));
+        splitter.add(text, (object, line, keys) => rows.push(rowOf(object, line, keys)));
       } finally {
         yield rows;
       }
@@ -68,7 +72,7 @@ export function jsonRecords(input: Input, flags: ImportFlags): Records {
     names,
     facts: path === undefined ? [] : [["rows", path]],
     notes,
-    hasSemicolons: false,
+    delimiter: null,
     read,
   };
 }
@@ -115,8 +119,9 @@ class Splitter {
   #depth = 0;
   #isInString = false;
   #isEscaped = false;
-  /** The unfinished object, and its first line. */
+  /** The unfinished object, the number of its keys, and its first line. */
   #held = "";
+  #keys = 0;
   #heldLine: Line = 1;
   /** The rows begun so far, and the last line with anything but white space. */
   #rows = 0;
@@ -129,7 +134,7 @@ class Splitter {
     this.#name = name;
   }
 
-  add(text: string, take: (object: string, line: Line) => void): void {
+  add(text: string, take: (object: string, line: Line, keys: number) => void): void {
     let start = 0;
     for (let i = 0; i < text.length; i++) {
       const c = text[i] as string;
@@ -145,10 +150,11 @@ class Splitter {
         this.#isEscaped = !this.#isEscaped && c === "\\";
       } else if (this.#depth > 0) {
         if (c === '"') this.#isInString = true;
+        else if (c === ":" && this.#depth === 1) this.#keys++;
         else if (c === "{") this.#depth++;
         else if (c === "}" && --this.#depth === 0) {
-          take(this.#held + text.slice(start, i + 1), this.#heldLine);
-          this.#held = "";
+          take(this.#held + text.slice(start, i + 1), this.#heldLine, this.#keys);
+          [this.#held, this.#keys] = ["", 0];
         }
       } else if (this.#path !== undefined && this.#isOfEnvelope(c)) this.#envelope.add(c);
       else if (c === "{")

@@ -93,7 +93,7 @@ export class Loader {
     const journal = this.#job.journal as Journal;
     const place = placeOf(groups[0]?.[0] as Item);
     if (hashOf(groups) !== earlier.hash) {
-      if (!journal.wasFinished || tally.last !== null) {
+      if (!journal.wasFinished || journal.isOfSameContent || tally.last !== null) {
         throw new CliError(
           exitCodes.failure,
           `${place}: the rows from here on differ from those that an earlier run imported. ` +

@@ -5,9 +5,15 @@ import type { Format, Opening, Source } from "./source.ts";
 
 /** @throws CliError */
 export async function openSource(format: Format, opening: Opening): Promise<Source> {
+  const { input, flags } = opening;
   switch (format) {
     case "sqlite":
     case "sql":
+      if (flags.type !== undefined || flags.allText === true)
+        throw usageError(
+          `--type and --all-text are for CSV and JSON; ${input.name} has types of its own`,
+        );
+      if (flags.key !== undefined) input.note("--key is ignored; the tables keep their own keys");
       return await (await import("./database/database-source.ts")).openDatabase(format, opening);
     default:
       return await (await import("./table-source.ts")).openTable(format, opening);

@@ -4,8 +4,10 @@ import type { Value } from "../../../core/crdt/value.ts";
 /** A value whose type the file states: a JSON value, a BLOB, or a CSV cell that was quoted to mark it as text. */
 export interface Typed {
   readonly value: Exclude<Value, null>;
-  /** A number's digits as written. */
+  /** A number or a BLOB as written, which is what a TEXT column gets. */
   readonly digits?: string;
+  /** Text as written, with the apostrophe that an export puts before a formula. */
+  readonly written?: string;
   /** Text that stays text in a column of numbers. */
   readonly isLiteral?: true;
   /** The text is that of a JSON array or object. */
@@ -28,8 +30,8 @@ export interface Records {
   readonly names: readonly string[];
   readonly facts: readonly (readonly [name: string, value: string])[];
   readonly notes: readonly string[];
-  /** Semicolons come from places where 1.234 may well be a thousand and more. */
-  readonly hasSemicolons: boolean;
+  /** Null for JSON. */
+  readonly delimiter: string | null;
   /** Each call reads from the start. @throws CliError */
   read(): AsyncGenerator<readonly FileRow[]>;
 }
@@ -45,7 +47,18 @@ export function looseName(name: string): string {
     .replace(/[\s_-]+/g, "");
 }
 
+/** What a column of the file is called in options and messages. */
+export function nameAt(names: readonly string[], place: number): string {
+  return names[place] || `column${place + 1}`;
+}
+
 /** A cell's text in a message. */
 export function shownText(text: string): string {
   return JSON.stringify(text.length > 60 ? `${text.slice(0, 60)}…` : text);
+}
+
+/** The option as it would be typed. */
+export function typeOption(column: string, type: string): string {
+  const pair = `${column}=${type}`;
+  return `--type ${/^\w+$/.test(column) ? pair : `'${pair.replaceAll("'", "'\\''")}'`}`;
 }

@@ -2,13 +2,15 @@
 import type { Value } from "../../../core/crdt/value.ts";
 import { CliError, exitCodes } from "../exit-codes.ts";
 import { CellReader, type Habits, WrongCell } from "./cell-reader.ts";
-import { wrongAt } from "./input.ts";
-import { type Cell, type FileRow, type Line, looseName } from "./records.ts";
+import { Conversions } from "./conversions.ts";
+import { type Input, wrongAt } from "./input.ts";
+import { type Cell, type FileRow, type Line, looseName, nameAt } from "./records.ts";
 import type { ImportFlags, Row, Target } from "./source.ts";
+import { asStated } from "./stated-types.ts";
 import type { Column, TableShape } from "./table-shape.ts";
 
 export interface Matching {
-  readonly file: string;
+  readonly input: Input;
   readonly shape: TableShape;
   readonly flags: ImportFlags;
   /** The file's names, which may grow. */
@@ -20,11 +22,7 @@ interface Field {
   readonly place: number;
   readonly column: Column;
   readonly reader: CellReader;
-}
-
-/** What a column of the file is called in options and messages. */
-export function nameAt(names: readonly string[], place: number): string {
-  return names[place] || `column${place + 1}`;
+  readonly conversions: Conversions;
 }
 
 export function isIgnored(name: string, { ignore }: ImportFlags): boolean {
@@ -44,12 +42,13 @@ export class RowMaker {
   /** @throws CliError */
   constructor(job: Matching) {
     this.#job = job;
-    this.#match(job.file);
+    this.#match(job.input.name);
   }
 
   /** @throws CliError */
   rowOf({ line, cells }: FileRow): Row {
-    const { file, names, flags } = this.#job;
+    const { input, names, flags } = this.#job;
+    const file = input.name;
     if (cells.length > this.#matched) this.#match(`${file}, line ${line}`);
     for (const place of this.#unnamed) {
       const name = nameAt(names, place);
@@ -63,7 +62,7 @@ export class RowMaker {
     }
     const values: Value[] = [];
     let omitted = "";
-    for (const { place, column, reader } of this.fields) {
+    for (const { place, column, reader, conversions } of this.fields) {
       const cell = cells[place];
       const isEmpty = cell === undefined || cell === null;
       if (isEmpty && column.isKey && this.needsKey)
@@ -71,15 +70,19 @@ export class RowMaker {
       const takesDefault = column.hasDefault && (cell === undefined || column.isNotNull);
       if (isEmpty && (takesDefault || (cell === undefined && flags.onConflict === "update"))) {
         omitted += `${place},`;
+        if (cell === null) input.note(`empty cells of column ${column.name} get its default`);
         continue;
       }
-      values.push(this.#read(reader, cell, line, place));
+      const value = this.#read(reader, cell, line, place);
+      const converted = isEmpty ? null : conversions.add(cell, value);
+      if (converted !== null) input.note(converted, line, nameAt(names, place));
+      values.push(value);
     }
     if (values.length === 0) throw wrongAt(file, line, "the row has no values");
     return { target: this.#targets.get(omitted) ?? this.#newTarget(omitted), values, at: line };
   }
 
-  /** Refuses an ambiguous cell before anything is written. @throws CliError */
+  /** Refuses a cell before anything is written. @throws CliError */
   check({ place, reader }: Field, text: string, line: Line): void {
     this.#read(reader, text, line, place);
   }
@@ -89,7 +92,7 @@ export class RowMaker {
       return reader.read(cell ?? null);
     } catch (error) {
       if (!(error instanceof WrongCell)) throw error;
-      throw wrongAt(this.#job.file, line, error.message, nameAt(this.#job.names, place));
+      throw wrongAt(this.#job.input.name, line, error.message, nameAt(this.#job.names, place));
     }
   }
 
@@ -107,7 +110,7 @@ export class RowMaker {
   }
 
   #match(where: string): void {
-    const { names, shape, flags, habitsOf } = this.#job;
+    const { input, names, shape, flags, habitsOf } = this.#job;
     const unknown: string[] = [];
     this.#targets.clear();
     for (; this.#matched < names.length; this.#matched++) {
@@ -125,8 +128,11 @@ export class RowMaker {
           exitCodes.failure,
           `${where}: two columns are named ${name}; rename one`,
         );
-      } else if (!column.isGenerated) {
-        this.fields.push({ place, column, reader: new CellReader(column, habitsOf(place), flags) });
+      } else if (column.isGenerated) {
+        input.note(`column ${name} is skipped, because the table computes it`);
+      } else {
+        const reader = new CellReader(asStated(column, flags), habitsOf(place), flags);
+        this.fields.push({ place, column, reader, conversions: new Conversions(column.type) });
       }
     }
     if (unknown.length === 0) return;

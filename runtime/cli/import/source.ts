@@ -14,6 +14,8 @@ export interface ImportFlags extends NodeFlags {
   readonly table?: string;
   readonly create?: true;
   readonly key?: string;
+  readonly type?: readonly string[];
+  readonly allText?: true;
   readonly dryRun?: true;
   readonly onConflict?: OnConflict;
   readonly again?: true;
@@ -21,6 +23,7 @@ export interface ImportFlags extends NodeFlags {
   readonly format?: Format;
   readonly encoding?: string;
   readonly delimiter?: string;
+  readonly quotes?: boolean;
   readonly headerLine?: number;
   readonly rows?: string;
   readonly ignore?: string;

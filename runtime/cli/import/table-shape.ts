@@ -1,6 +1,8 @@
 /** The columns of a table, as a node has them. */
 import { type PatinaClient, PatinaError } from "../../client/client.ts";
 import { quoteName, quoteText } from "../../sqlite/text/quoting.ts";
+import { usageError } from "../exit-codes.ts";
+import { looseName } from "./records.ts";
 
 export interface Column {
   readonly name: string;
@@ -35,6 +37,33 @@ export async function describeTable(
   } catch (error) {
     if (error instanceof PatinaError && error.code === "sql") return null;
     throw error;
+  }
+}
+
+/** @param given `--key`. @throws CliError unless the table tells its rows apart by these columns; PatinaError */
+export async function checkKey(
+  client: PatinaClient,
+  { name, columns }: TableShape,
+  given: string,
+): Promise<void> {
+  const named = given.split(",").map((wanted) => {
+    const column = columns.find((one) => looseName(one.name) === looseName(wanted));
+    if (column !== undefined) return column;
+    throw usageError(`--key: table ${name} has no column ${wanted}`);
+  });
+  if (columns.every((column) => column.isKey === named.includes(column))) return;
+  const list = named.map((column) => quoteName(column.name)).join(",");
+  const table = quoteName(name);
+  try {
+    // This writes nothing, and needs no right to read the schema.
+    await client.execute(
+      `INSERT INTO ${table} (${list}) SELECT ${list} FROM ${table} WHERE 0 ON CONFLICT (${list}) DO NOTHING`,
+    );
+  } catch (error) {
+    if (!(error instanceof PatinaError) || error.code !== "sql") throw error;
+    throw usageError(
+      `--key: table ${name} exists, and ${given} is neither its primary key nor UNIQUE; create a unique index to match rows by it`,
+    );
   }
 }
 

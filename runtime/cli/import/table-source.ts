@@ -1,64 +1,17 @@
 /** A CSV or JSON file as the rows of one table. */
 import { basename } from "node:path";
-import { affinityOf } from "../../../core/crdt/affinity.ts";
 import { CliError, exitCodes, usageError } from "../exit-codes.ts";
 import { type Habits, kindOf } from "./cell-reader.ts";
-import { ColumnSurvey } from "./column-survey.ts";
 import { csvRecords } from "./csv-records.ts";
 import { jsonRecords } from "./json-records.ts";
-import { KeyCheck, newTable } from "./new-table.ts";
+import { newTable } from "./new-table.ts";
 import { ownReferences, parentsFirst } from "./parents-first.ts";
-import { type FileRow, looseName, type Records, shownText } from "./records.ts";
-import { isIgnored, nameAt, RowMaker } from "./row-maker.ts";
+import { looseName, nameAt, type Records, shownText, typeOption } from "./records.ts";
+import { isIgnored, RowMaker } from "./row-maker.ts";
 import type { Format, ImportFlags, Opening, Row, Source } from "./source.ts";
-import { describeTable, type TableShape } from "./table-shape.ts";
-
-/** How much of a file is looked at before the first row goes to a table that exists. */
-const sampleChunks = 4;
-
-type Rows = AsyncIterable<readonly FileRow[]>;
-
-class Survey {
-  rows = 0;
-  last: FileRow | null = null;
-  readonly id = new KeyCheck();
-  readonly #columns: ColumnSurvey[] = [];
-  readonly #records: Records;
-  readonly #flags: ImportFlags;
-  readonly #isForTypes: boolean;
-
-  constructor(records: Records, flags: ImportFlags, isForTypes: boolean) {
-    this.#records = records;
-    this.#flags = flags;
-    this.#isForTypes = isForTypes;
-  }
-
-  at(place: number): ColumnSurvey {
-    return (this.#columns[place] ??= new ColumnSurvey(this.#flags));
-  }
-
-  add(rows: readonly FileRow[]): void {
-    const id = this.#records.names.findIndex((name) => looseName(name) === "id");
-    for (const { line, cells } of rows) {
-      for (let i = 0; i < cells.length; i++) this.at(i).add(cells[i], line, this.#isForTypes);
-      if (this.#isForTypes) this.id.add(cells[id], line);
-    }
-    this.rows += rows.length;
-    this.last = rows.at(-1) ?? this.last;
-  }
-
-  habitsOf(place: number): Habits {
-    const { decimal, dates } = this.#flags;
-    const [mark = null] = this.at(place).marks;
-    const [order = null] = this.at(place).orders;
-    const hasCommas = this.#columns.some(({ marks, odd }) => odd === null && marks.has("comma"));
-    return {
-      mark: decimal ?? mark,
-      order: dates === undefined || dates === "text" ? order : dates,
-      prefersPoint: !this.#records.hasSemicolons && !hasCommas,
-    };
-  }
-}
+import { checkStatedNames, statedType, withStatedTypes } from "./stated-types.ts";
+import { beforeWriting, type Survey, surveyed } from "./survey.ts";
+import { checkKey, describeTable, type TableShape } from "./table-shape.ts";
 
 /** @throws CliError, PatinaError */
 export async function openTable(format: Format, opening: Opening): Promise<Source> {
@@ -69,27 +22,39 @@ export async function openTable(format: Format, opening: Opening): Promise<Sourc
     const advice = `--create creates it${flags.table === undefined ? ", --table names another" : ""}`;
     throw new CliError(exitCodes.notFound, `no such table: ${name} (${advice})`);
   }
+  if (client !== null && existing !== null && flags.key !== undefined)
+    await checkKey(client, existing, flags.key);
   const columns = existing?.columns.filter((c) => !c.isGenerated) ?? [];
   const isJson = format === "json" || format === "ndjson";
   if (!isJson && flags.rows !== undefined)
     throw usageError(`--rows is for JSON, and ${input.name} is ${format.toUpperCase()}`);
-  const records = isJson
-    ? jsonRecords(input, flags)
-    : csvRecords(input, format === "tsv", flags, columns);
+  const records = withStatedTypes(
+    isJson ? jsonRecords(input, flags) : csvRecords(input, format === "tsv", flags, columns),
+    flags,
+  );
   const { survey, rows } = await surveyed(records, opening, existing === null);
   const notes = [...records.notes];
   const created = existing === null ? design(name, records, survey, opening, notes) : null;
   const shape = existing ?? (created?.shape as TableShape);
+  checkStatedNames(
+    shape.columns.map((column) => column.name),
+    flags,
+  );
   const habitsOf = (place: number): Habits => survey.habitsOf(place);
-  const maker = new RowMaker({ file: input.name, shape, flags, names: records.names, habitsOf });
+  const maker = new RowMaker({ input, shape, flags, names: records.names, habitsOf });
   try {
     for (const field of maker.fields) {
-      const { doubt, marks, orders } = survey.at(field.place);
+      const { doubt, odd, marks, orders } = survey.at(field.place);
       if (doubt !== null && marks.size + orders.size === 0)
         maker.check(field, doubt.text, doubt.line);
+      if (odd !== null && existing === null) maker.check(field, odd.text, odd.line);
     }
   } catch (error) {
     throw beforeWriting(error);
+  }
+  for (const wanted of survey.rows > 0 ? (flags.key?.split(",") ?? []) : []) {
+    if (!maker.fields.some(({ column }) => looseName(column.name) === looseName(wanted)))
+      throw usageError(`--key: ${input.name} has no column ${wanted}`);
   }
   const key = shape.columns.filter(({ isKey }) => isKey);
   const keyFields = maker.fields.filter(({ column }) => column.isKey);
@@ -141,57 +106,6 @@ function tableNameOf(path: string, { dryRun }: ImportFlags): string {
   );
 }
 
-/**
- * A new table's types come from all rows, so that no later value is changed to fit. For a table that exists the first
- * rows are enough, unless they leave open how numbers or dates are written.
- */
-async function surveyed(
-  records: Records,
-  { input, flags }: Opening,
-  isNew: boolean,
-): Promise<{ readonly survey: Survey; readonly rows: Rows }> {
-  if (isNew) await input.keep();
-  let survey = new Survey(records, flags, isNew);
-  if (!isNew) {
-    const rest = records.read();
-    const first: (readonly FileRow[])[] = [];
-    let failure: unknown = null;
-    try {
-      while (first.length < sampleChunks) {
-        const next = await rest.next();
-        if (next.done === true) break;
-        if (next.value.length > 0) first.push(next.value);
-        survey.add(next.value);
-      }
-    } catch (error) {
-      if (survey.rows === 0) throw beforeWriting(error);
-      failure = error;
-    }
-    const isOpen = records.names.some((_, place) => {
-      const { doubt, marks, orders } = survey.at(place);
-      return doubt !== null && marks.size + orders.size === 0;
-    });
-    async function* all(): Rows {
-      yield* first;
-      if (failure instanceof Error) throw failure;
-      yield* rest;
-    }
-    if (!isOpen || failure !== null || !input.canBeReadAgain) return { survey, rows: all() };
-    survey = new Survey(records, flags, false);
-  }
-  try {
-    for await (const rows of records.read()) survey.add(rows);
-  } catch (error) {
-    throw beforeWriting(error);
-  }
-  return { survey, rows: records.read() };
-}
-
-function beforeWriting(error: unknown): unknown {
-  if (!(error instanceof CliError)) return error;
-  return new CliError(error.exitCode, `${error.message}\nNo rows were written.`);
-}
-
 function design(
   name: string,
   { names }: Records,
@@ -203,10 +117,16 @@ function design(
     const column = nameAt(names, place);
     const seen = survey.at(place);
     if (isIgnored(column, flags) || (given === "" && seen.filled === 0)) return [];
+    const stated = statedType(column, flags);
+    if (stated !== undefined) return [{ name: column, type: stated }];
     const { odd, lead } = seen;
     if (odd !== null && lead > 0)
       notes.push(`${column} is TEXT because of ${shownText(odd.text)} on line ${odd.line}`);
-    return [{ name: column, type: seen.typeWith(survey.habitsOf(place).mark) }];
+    const type = seen.typeWith(survey.habitsOf(place).mark);
+    const doubt = /^(?:TEXT|)$/.test(type) ? null : survey.lookalikeAt(place);
+    if (doubt === null) return [{ name: column, type }];
+    notes.push(`${column} is TEXT because ${doubt} (${typeOption(column, type)} converts it)`);
+    return [{ name: column, type: "TEXT" }];
   });
   if (found.length === 0) throw usageError(`${input.name} has no columns to make a table from`);
   return newTable(name, found, flags.key, survey.id);
@@ -233,10 +153,15 @@ function remarks(
     notes.push(
       `${file} has no column ${absent.map(({ name }) => name).join(", ")}; new rows get the default`,
     );
+  const unmatched = shape.columns.find((c) => c.isKey && !fields.some((f) => f.column === c));
+  if (exists && unmatched !== undefined && (flags.onConflict ?? "fail") !== "fail")
+    notes.push(
+      `${file} lacks the key ${unmatched.name}, so --on-conflict applies only to rows that repeat a UNIQUE value; the others are added`,
+    );
   for (const { place, column } of fields) {
-    const { odd, literal, undated } = survey.at(place);
+    const { literal, undated, orders } = survey.at(place);
     const kind = kindOf(column.type);
-    if (undated !== null && kind === "date" && flags.dates === undefined)
+    if (undated !== null && kind === "date" && flags.dates !== "text")
       notes.push(
         `${file}, line ${undated.line}: ${shownText(undated.text)} is no ISO date, and is stored as written although ${column.name} is ${column.type} (--dates dmy or mdy converts dates)`,
       );
@@ -244,13 +169,12 @@ function remarks(
       notes.push(
         `${file}, line ${literal.line}: ${shownText(literal.text)} is quoted as in an export, so it stays text although ${column.name} is ${column.type}`,
       );
-    if (
-      odd !== null &&
-      /^0\d+$/.test(odd.text) &&
-      !["TEXT", "BLOB"].includes(affinityOf(column.type).toUpperCase())
-    )
+    const hasDates = flags.dates !== undefined && orders.size > 0;
+    const isKept =
+      statedType(column.name, flags) === undefined && !survey.habitsOf(place).isAllDates;
+    if (exists && kind === "text" && hasDates && isKept)
       notes.push(
-        `${file}, line ${odd.line}: ${column.name} is ${column.type}, which drops the leading zeros of ${odd.text}`,
+        `${file}: ${column.name} is stored as written, since it may hold more than dates (${typeOption(column.name, "DATE")} converts it)`,
       );
   }
   const { line, cells = [] } = survey.last ?? {};

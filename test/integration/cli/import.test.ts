@@ -17,6 +17,7 @@ CREATE TABLE people (id INTEGER PRIMARY KEY, first_name TEXT NOT NULL, age INTEG
 CREATE TABLE log (id TEXT PRIMARY KEY DEFAULT (hex(randomblob(16))), n INTEGER, text TEXT);
 CREATE TABLE staff (id INTEGER PRIMARY KEY, boss INTEGER REFERENCES staff);
 CREATE TABLE events (id INTEGER PRIMARY KEY, n INTEGER, day DATE, what);
+CREATE TABLE users (id INTEGER PRIMARY KEY, email TEXT UNIQUE, name TEXT);
 CREATE TABLE cache /* patina: local */ (k TEXT PRIMARY KEY);
 CREATE VIEW adults AS SELECT * FROM people WHERE age >= 18;`;
 
@@ -171,6 +172,24 @@ test("after a wrong cell is corrected, rows without a key continue from there", 
   await expect(run("log.csv", wrong)).rejects.toThrow("line 1502, column n");
   expect(await run("log.csv", logOf(2000))).toContain("imported 500 rows");
   expect(await logged()).toEqual([[2000, 2000]]);
+});
+
+test("two runs at the same time write each row once", async () => {
+  await client.execute("DELETE FROM log");
+  await Promise.all(["a.csv", "b.csv"].map((name) => run(name, logOf(3000), { table: "log" })));
+  expect(await logged()).toEqual([[3000, 3000]]);
+  await expect(run("a.csv", logOf(3000), { table: "log", null: "1" })).rejects.toThrow("--again");
+});
+
+test("--key must be unique in a table that exists", async () => {
+  const update = (key: string, name: string) =>
+    run("users.csv", `email,name\na@example.org,${name}\n`, { key, onConflict: "update" });
+  await update("email", "Ada");
+  await update("email", "Ada L.");
+  await expect(update("name", "A")).rejects.toThrow("neither its primary key nor UNIQUE");
+  await expect(update("nick", "A")).rejects.toThrow("has no column nick");
+  await expect(update("id", "A")).rejects.toThrow("users.csv has no column id");
+  expect(await rows("SELECT name FROM users")).toEqual([["Ada L."]]);
 });
 
 test("an import from standard input that is killed finishes in the next run", async () => {

@@ -19,6 +19,14 @@ const allowedPragmas = new Set(
 );
 /** These change no row. */
 const skipped = new Set(["SELECT", "VALUES", "EXPLAIN", "ANALYZE", "REINDEX"]);
+const otherDialects = [
+  [
+    /PostgreSQL|^SET (?:client_encoding|search_path)|FROM stdin;|^\\c /im,
+    "PostgreSQL",
+    "psql --csv",
+  ],
+  [/MySQL|MariaDB|^\/\*!\d{5}|\bENGINE ?=|^USE [`\w]+;/im, "MySQL", "mysql --batch"],
+] as const;
 const otherFiles = "an imported file cannot use other files; remove this statement";
 
 /** @param node the cluster's tables. The text may insert into them without creating them. @throws CliError */
@@ -63,7 +71,7 @@ export async function runSqlText(input: Input, path: string, node: Db): Promise<
       if (table.startsWith("sqlite_stat")) return;
       const mayBorrow = table !== "" && verb !== "CREATE" && verb !== "ALTER" && verb !== "DROP";
       if (!mayBorrow || borrowed.has(foldCase(table)) || !borrow(db, node, table)) {
-        throw fail(refusal ?? message);
+        throw fail(refusal ?? message + dialectHint(input));
       }
       borrowed.add(foldCase(table));
       run(statement);
@@ -81,6 +89,14 @@ export async function runSqlText(input: Input, path: string, node: Db): Promise<
   } finally {
     db.close();
   }
+}
+
+function dialectHint({ head }: Input): string {
+  const text = head.toString("latin1");
+  const [, system, command] = otherDialects.find(([sign]) => sign.test(text)) ?? [];
+  return system === undefined
+    ? ""
+    : `; this looks like SQL for ${system}, and only SQLite's is read. Save each table with ${command}, and import those files`;
 }
 
 /** Creates a stand-in for a table of the cluster. It has no key, so that the node generates those that are left out. */

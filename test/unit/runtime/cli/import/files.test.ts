@@ -1,34 +1,17 @@
 /** Files as people save them, read for a new table. */
-import { writeFileSync } from "node:fs";
 import { gzipSync } from "node:zlib";
+import Database from "better-sqlite3";
 import { afterAll, expect, test } from "vitest";
-import { Input } from "../../../../../runtime/cli/import/input.ts";
-import { formatOf, openSource } from "../../../../../runtime/cli/import/open-source.ts";
+import { hashOf } from "../../../../../runtime/cli/import/journal.ts";
 import type { ImportFlags } from "../../../../../runtime/cli/import/source.ts";
+import { readImport } from "../../../../support/import-file.ts";
 import { temporaryFolder } from "../../../../support/patina-process.ts";
 
 const folder = temporaryFolder();
 afterAll(() => folder.remove());
 
-async function read(content: string | Buffer, given: ImportFlags = {}) {
-  writeFileSync(folder.path("t"), content);
-  const input = await Input.open(folder.path("t"), given.encoding);
-  try {
-    const flags = { ...given, dryRun: true } as const;
-    const source = await openSource(formatOf(input, flags.format), { input, flags, client: null });
-    const items = [];
-    for await (const groups of source.read()) items.push(...groups.flat());
-    const { columns, key } = Object.fromEntries(source.facts);
-    return {
-      columns,
-      key,
-      rows: items.map(({ values }) => values),
-      notes: source.notes.join("\n"),
-    };
-  } finally {
-    await input.close();
-  }
-}
+const read = (content: string | Buffer, flags?: ImportFlags, db?: Database.Database) =>
+  readImport(folder.path("t"), content, flags, db);
 
 const clean = "id,name,zip,price,born\n1,Zoë,01067,1234.5,1990-03-25\n2,,10001,-2.25,1985-12-01\n";
 const german =
@@ -63,6 +46,11 @@ test.each<[string, string | Buffer]>([
       [2, null, "10001", -2.25, "1985-12-01"],
     ],
   });
+});
+
+test("rows have the hash that a journal of release 0.3.0 has for them", async () => {
+  const { items } = await read(german);
+  expect(hashOf(items.map((row) => [row]))).toBe("6139f0d70d03526d6e6b7ec87c427c01");
 });
 
 test("a value far down decides the type and the encoding", async () => {
@@ -149,7 +137,104 @@ test("one column of decimal commas is not split", async () => {
   expect((await read("price\n1,5\n2,25\n")).rows).toEqual([[1.5], [2.25]]);
 });
 
+const beside = (cells: readonly string[], other: string, delimiter = ","): string =>
+  `a${delimiter}b\n${cells.map((cell) => `${cell.includes(delimiter) ? `"${cell}"` : cell}${delimiter}${other}\n`).join("")}`;
+
+test.each<[string[], string, string?]>([
+  [["255.255.255.128", "10.100.100.101"], "x"],
+  [["192.168.100.101"], "1,5", ";"],
+  [["612 345 678", "698765432"], "x"],
+  [["1.100.200"], "4.5"],
+  [["1,2", "3,4"], "4.5"],
+  [["2,10", "2,1"], "x", ";"],
+  [["2", "2,2", "0"], "x"],
+  [["80,443", "8080,443"], "x"],
+  [["3.1", "3.10"], "x"],
+  [["3.9", "3.10", "3.11"], "x"],
+  [["2024.1.2", "2024.10.12"], "x"],
+  [["1.5", "2.5", "99999999999999.99"], "x"],
+  [["1", "2", "12e345"], "x"],
+])("a column of %j stays text, with a note", async (cells, other, delimiter) => {
+  const { rows, notes } = await read(beside(cells, other, delimiter));
+  expect(rows.map(([value]) => value)).toEqual(cells);
+  expect(notes).toContain("a is TEXT because");
+});
+
+test.each<[string[], unknown[], string]>([
+  [["12,50", "3,99"], [12.5, 3.99], "decimal comma"],
+  [["3.645.000", "620.523"], [3645000, 620523], "decimal comma"],
+  [["612 345 678", "1 200"], [612345678, 1200], "thousands separators"],
+  [["5.50", "3.5"], [5.5, 3.5], "formatting"],
+  [["1.000000000000000056e-01"], [0.1], "formatting"],
+  [["TRUE", "false"], [1, 0], "booleans"],
+  [["2024.01.02"], ["2024-01-02"], "ISO 8601"],
+])("a column of %j is converted, with one example", async (cells, values, kind) => {
+  const { rows, notes } = await read(beside(cells, "x"));
+  expect(rows.map(([value]) => value)).toEqual(values);
+  expect(notes).toMatch(new RegExp(`^.*line 2, column a: "${cells[0]}" is stored as .*${kind}.*$`));
+});
+
+test("--dates rewrites a TEXT column only if all its cells are dates", async () => {
+  const row = "01/02/2024,01/02/2024,20-11-43\n";
+  const text = `a,b,c\n${row.repeat(12_000)}03/04/2024,soon,10-10-10\n`;
+  const db = new Database(":memory:").exec("CREATE TABLE t (a TEXT, b TEXT, c TEXT)");
+  for (const table of [undefined, db]) {
+    const { rows } = await read(text, { dates: "dmy" }, table);
+    expect(rows[0]).toEqual(["2024-02-01", "01/02/2024", "20-11-43"]);
+  }
+  const { rows } = await read(`a,b,c\n${row}`, { dates: "dmy", type: ["a=TEXT", "c=DATE"] }, db);
+  expect(rows).toEqual([["01/02/2024", "2024-02-01", "2043-11-20"]]);
+  await expect(read("a\n1\n", { type: ["a=REAL"] }, db)).rejects.toThrow("a is TEXT, not REAL");
+  db.close();
+});
+
+test("--type and --all-text state the types", async () => {
+  const flags = { allText: true, type: ["B=integer,c=DATE"] } as const;
+  for (const text of ["a,b,c\n1.50,007,2024.1.2\n", '{"a":1.50,"b":"007","c":"2024.1.2"}']) {
+    expect(await read(text, flags)).toMatchObject({
+      columns: "a TEXT, b INTEGER, c DATE",
+      rows: [["1.50", 7, "2024-01-02"]],
+    });
+  }
+  await expect(read("a\n1\n", { type: ["b=TEXT"] })).rejects.toThrow("no such column: b");
+  await expect(read("a\n1\n", { type: ["a"] })).rejects.toThrow("expected COLUMN=TYPE");
+  await expect(read("a\nx\n", { type: ["a=REAL"] })).rejects.toThrow("No rows were written");
+});
+
+test("an apostrophe is removed only where an export may have added it", async () => {
+  const cell = "'@ada', '@bob'";
+  for (const text of [`a,b\n"${cell}",x\n`, `a,b\n"${cell}",x`, `a,b\r\n"${cell}",1\r\n`])
+    expect((await read(text)).rows[0]?.[0]).toBe(cell);
+  expect((await read(`"a;b",c\n"'-1,5",1\n`)).rows).toEqual([["-1,5", 1]]);
+});
+
+test("a header whose first name is empty is the header", async () => {
+  expect((await read(",city\nAda,London\nBob,7\n")).columns).toBe("column1 TEXT, city TEXT");
+});
+
+test("options read what is otherwise refused", async () => {
+  expect((await read('a\tb\n"x\t1\n', { quotes: false })).rows).toEqual([['"x', 1]]);
+  expect((await read("c\na|b\nd|e\n", { headerLine: 1 })).rows).toEqual([["a|b"], ["d|e"]]);
+  expect((await read(Buffer.of(97, 10, 0x93, 0x8c), { encoding: "cp932" })).rows).toEqual([["東"]]);
+});
+
 test.each<[string | Buffer, string]>([
+  [Buffer.from("a\n\xa3\xf3d\x9f\n", "latin1"), 'windows-1252, which gives "£ódŸ" on line 2'],
+  [utf16(clean), "read as utf-16le"],
+  [`People\n\n${clean}`, "lines 1 to 2 are skipped"],
+  ["a,b\n1,2\n\n,\n3,4\n", "skipped 2 empty lines: 3, 4"],
+  ['a,b\n1,"x\n2,y\n3,z"\n', "line 2: quotes join 3 lines"],
+  ['{"a":{"b":1}}\n{"a":1,"a":2}', "line 2: a key is repeated"],
+  ['{"a":0.12345678901234567891}', "numbers are rounded"],
+])("file %# gets a note", async (content, note) => {
+  expect((await read(content)).notes).toContain(note);
+});
+
+test.each<[string | Buffer, string]>([
+  [Buffer.from("610acceef1eae2e00acae0e7e0edfc", "hex"), '"Москва" in windows-1251'],
+  ["town,people\nLeeds,5\n\nSource: census, England, rounded\n", "line 4: 3 cells"],
+  ["colours\nred\nred|blue\ngreen|red\nblue|grey\n", '"colours" with --header-line 1'],
+  ["-- dump\nSET client_encoding = 'UTF8';", "SQL for PostgreSQL"],
   [
     'a,n\n"x\r\ny",1\nz,"1,234"\n',
     'line 4, column n: "1,234" is ambiguous: 1234 with --decimal point, or 1.234',

@@ -1,0 +1,73 @@
+/** Recognizes columns whose cells can all be read as numbers or dates, but that often are something else. */
+import { isIPv4 } from "node:net";
+
+/** Versions repeat early, if they do at all. */
+const maxRemembered = 2000;
+
+/** What the rest of the file suggests about a column. */
+export interface Surroundings {
+  /** Null for JSON. */
+  readonly delimiter: string | null;
+  /** Whether another column has decimal points; decimal commas; dates with full years that are not in ISO form. */
+  readonly hasPoints: boolean;
+  readonly hasCommas: boolean;
+  readonly hasFullYears: boolean;
+}
+
+export class Lookalikes {
+  hasFullYears = false;
+  /** The numbers that are more than digits, and the first of them. */
+  #marked = 0;
+  #first = "";
+  /** Whether each of them is grouped like an IP address or a telephone number. */
+  #areCodes = true;
+  /** Those that are two integers with a point or a comma between them. Null once another is seen, such as 4.05. */
+  #pairs: Set<string> | null = new Set();
+  #dottedDate: string | null = null;
+  #shortDate: string | null = null;
+
+  addNumber(text: string): void {
+    if (this.#marked++ === 0) this.#first = text;
+    this.#areCodes &&= isIPv4(text) || /^(?:\d{1,3} )?\d{3}([ .])\d{3}\1\d{3}$/.test(text);
+    if (this.#pairs === null) return;
+    if (!/^(?:0\.|[1-9]\d*[.,])(?:0|[1-9]\d*)$/.test(text)) this.#pairs = null;
+    else if (this.#pairs.size < maxRemembered) this.#pairs.add(text);
+  }
+
+  addDate(text: string): void {
+    if (/^\d{4}\.(?:\d\.\d\d?|\d\d\.\d)$/.test(text)) this.#dottedDate ??= text;
+    else if (/^\d\d?[-.]\d\d?[-.]\d\d$/.test(text)) this.#shortDate ??= text;
+    else this.hasFullYears ||= /\d{4}/.test(text);
+  }
+
+  /** Why the cells may be no numbers; null if nothing suggests it. */
+  ofNumbers(cells: number, { delimiter, hasPoints, hasCommas }: Surroundings): string | null {
+    const first = this.#first;
+    const isStray = /\..*\.\d+$/.test(first) && hasPoints && delimiter !== ";";
+    if (this.#marked > 0 && (this.#areCodes || isStray))
+      return `"${first}" may be an address, a version or a telephone number`;
+    const pairs = this.#pairs;
+    if (pairs === null) return null;
+    // A program writes either all the zeros at the end of a fraction, or none.
+    for (const text of pairs) {
+      if (!/[.,]\d+0$/.test(text)) continue;
+      const rivals = [text.slice(0, -1), text.replace(/\.10$/, ".9")];
+      const rival = rivals.find((one) => one !== text && pairs.has(one));
+      if (rival !== undefined) return `"${rival}" and "${text}" may be versions or lists`;
+    }
+    // 1,234 may have a thousands separator, which is for the reader of cells to decide.
+    const list = pairs.values().find((text) => /,/.test(text) && !/^\d{1,3},\d{3}$/.test(text));
+    if (list === undefined || delimiter === ";") return null;
+    const isUnusual = this.#marked < cells / 2 || /,\d{3}$/.test(list);
+    return hasPoints || (delimiter === "," && !hasCommas && isUnusual)
+      ? `"${list}" may be a list`
+      : null;
+  }
+
+  /** Why the cells may be no dates; null if nothing suggests it. */
+  ofDates({ hasFullYears }: Surroundings): string | null {
+    const isStray = hasFullYears && !this.hasFullYears;
+    const text = this.#dottedDate ?? (isStray ? this.#shortDate : null);
+    return text === null ? null : `"${text}" may be a version or a code`;
+  }
+}
