@@ -138,6 +138,7 @@ export class DemoCluster {
       marker,
       "The nodes of `patina demo`. The next demo with this folder removes it.\n",
     );
+    writeFileSync(join(dir, ".gitignore"), "*\n");
     const names = Array.from({ length: this.#count }, (_, i) => `n${i}`);
     this.#plans = await writeCluster({ dir, names, schema, cluster: "demo" });
   }

@@ -10,6 +10,7 @@ import { makeAuthority, makeNodeCertificate } from "../../security/certificates.
 import { formatRefusal, splitSchema } from "../../sqlite/text/schema-source.ts";
 import { formatHostPort, isUnspecified } from "../../transport/address.ts";
 import { CliError, type ExitCode, exitCodes, systemReason, usageError } from "../exit-codes.ts";
+import { ignoreInGit } from "../git-ignore.ts";
 import { configSchemaLine } from "../json-schemas.ts";
 import type { Terminal } from "../terminal.ts";
 import { type FileToWrite, writeFiles } from "../tls/tls-files.ts";
@@ -30,6 +31,7 @@ interface Host {
 }
 
 const authorityFolder = "authority";
+const privateFiles = ["*.key", tokenFileName, "state.db*"];
 
 /** @throws CliError, before it has written anything */
 export async function initCommand(
@@ -46,6 +48,7 @@ export async function initCommand(
     throw error instanceof CertificateError ? usageError(error.message) : error;
   });
   writeFiles(files, false, "patina init never overwrites; choose another folder with --dir");
+  ignoreInGit(dir, privateFiles, terminal);
   if (flags.json === true) {
     terminal.print(JSON.stringify({ nodes: hosts, files: files.map(({ path }) => path) }));
     return exitCodes.ok;
@@ -132,7 +135,7 @@ async function filesFor(hosts: readonly Host[], flags: InitFlags): Promise<FileT
   }
   add(join(dir, authorityFolder), "ca.key", authority.key);
   add(join(dir, authorityFolder), "ca.pem", authority.cert);
-  add(dir, ".gitignore", `*.key\n${tokenFileName}\nstate.db*\n`);
+  add(dir, ".gitignore", `${privateFiles.join("\n")}\n`);
   return files;
 }
 

@@ -18,6 +18,7 @@ import type { KeyAndCertificate } from "../../security/certificates.ts";
 import { runningConfigOf } from "../node/config-source.ts";
 import { CliError, exitCodes, usageError } from "../exit-codes.ts";
 import type { ExitCode } from "../exit-codes.ts";
+import { ignoreInGit, isInRepository } from "../git-ignore.ts";
 import type { Terminal } from "../terminal.ts";
 import { ownerWarning } from "../replaced-file.ts";
 import { readTextFile, writeFiles } from "./tls-files.ts";
@@ -304,6 +305,7 @@ function write(
     hint,
   );
   for (const path of disowned) terminal.complain(ownerWarning(path));
+  if (isInRepository(dirname(key))) ignoreInGit(dirname(key), ["*.key"], terminal);
 }
 
 function report(

@@ -1,4 +1,5 @@
 /** `patina init`, and `patina sql` on the node that it has set up. No command is given an address or a token. */
+import { execFileSync } from "node:child_process";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { globSync, readFileSync, statSync, writeFileSync } from "node:fs";
@@ -48,6 +49,17 @@ test("init never overwrites, and its token is not sent to a given address", asyn
   });
   expect(readFileSync(folder.path("patina.token"), "utf8")).toBe(token);
   expect((await run("sql", "--api-addr", node.api, "-e", "SELECT 1")).status).toBe(5);
+});
+
+test("init and tls keep their secrets out of git", needs("git"), async () => {
+  const git = (...args: string[]) => execFileSync("git", args, { cwd, encoding: "utf8" });
+  git("init", "-q", "repo");
+  await run("tls", "init", "--cluster", "c", "--dir", "repo/certs");
+  const untracked = () => git("-C", "repo", "ls-files", "--others", "--exclude-standard");
+  expect(untracked()).toBe("certs/.gitignore\ncerts/ca.pem\n");
+  writeFileSync(folder.path("repo/.gitignore"), "*.sql");
+  expect((await run("init", "--dir", "repo")).stderr).toContain(".gitignore");
+  expect(untracked()).not.toMatch(/\.(key|token|sql)/);
 });
 
 test("init writes a folder for each host, and the nodes form a cluster", needsLinux, async () => {
