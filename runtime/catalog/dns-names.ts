@@ -2,9 +2,11 @@
 import { isIP } from "node:net";
 import type { InstanceDefinition } from "./records.ts";
 
+export const maxNameLength = 253;
+
 /** Whether a name from the catalogue can be sent as a DNS name. */
 export function isDnsName(name: string): boolean {
-  return name.length <= 253 && /^[\w-]{1,63}(?:\.[\w-]{1,63})*$/.test(name);
+  return name.length <= maxNameLength && /^[\w-]{1,63}(?:\.[\w-]{1,63})*$/.test(name);
 }
 
 /** Why DNS cannot answer with this instance; null if it can. */

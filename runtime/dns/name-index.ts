@@ -1,4 +1,5 @@
 /** Finds nodes by name in any letter case, and nodes and instances by IP address. It follows the catalogue's changes. */
+import { maxNameLength } from "../catalog/dns-names.ts";
 import type { NodeRecord } from "../catalog/records.ts";
 import type { CatalogState } from "../catalog/state/catalog-state.ts";
 import { addressData, hexOf } from "./packets.ts";
@@ -12,6 +13,8 @@ export class NameIndex {
   readonly #state: CatalogState;
   /** By lower-case name. Built when it is asked for, like the next. */
   #nodes: Map<string, NodeRecord> | null = null;
+  /** What follows a dot in a node's name. Built with `#nodes`. */
+  readonly #parents = new Set<string>();
   /** By address in hex, then by the key of the row that has it. */
   #owners: Map<string, Map<string, Named>> | null = null;
   readonly #addressOf = new Map<string, string>();
@@ -28,17 +31,21 @@ export class NameIndex {
     });
   }
 
-  node(name: string): NodeRecord | undefined {
+  /** "parent" if only longer names of nodes end in this one. */
+  node(name: string): NodeRecord | "parent" | undefined {
     if (this.#nodes === null) {
       this.#nodes = new Map();
+      this.#parents.clear();
       for (const { record } of this.#state.nodes.values()) {
         if (record === null) continue;
         const key = record.name.toLowerCase();
         const rival = this.#nodes.get(key);
         if (rival === undefined || precedes(record, rival)) this.#nodes.set(key, record);
+        if (key.length > maxNameLength) continue;
+        for (const { index } of key.matchAll(/\./g)) this.#parents.add(key.slice(index + 1));
       }
     }
-    return this.#nodes.get(name);
+    return this.#nodes.get(name) ?? (this.#parents.has(name) ? "parent" : undefined);
   }
 
   /** A node that has this address, else a service with an instance that has it. */

@@ -11,7 +11,7 @@ export type Asked =
   /** `hex` is an IP address: 8 or 32 digits. */
   | { readonly type: "address" | "reverse"; readonly hex: string }
   /** `branch`: a name without records that has names below it, which must not be denied (RFC 8020). */
-  | { readonly type: "apex" | "branch" | "missing" | "foreign" };
+  | { readonly type: "apex" | "server" | "branch" | "missing" | "foreign" };
 
 const kinds = new Set(["service", "node", "addr"]);
 const foreign: Asked = { type: "foreign" };
@@ -21,6 +21,8 @@ const branch: Asked = { type: "branch" };
 /** @param name in lower case, without the final dot */
 export function parseName(name: string, domain: string, datacenter: string): Asked {
   if (name === domain) return { type: "apex" };
+  if (name === `ns.${domain}`) return { type: "server" };
+  if (name === `dc.${domain}`) return branch;
   if (!name.endsWith(`.${domain}`)) return reverseName(name.split("."));
   const labels = name.slice(0, -domain.length - 1).split(".");
   if (labels.at(-1) === "dc" && labels.at(-2) === datacenter) labels.pop();
@@ -47,7 +49,6 @@ function serviceName(labels: string[]): Asked {
   const isNearest = labels.length > 1 && labels[0] === "nearest";
   if (isNearest) labels.shift();
   const [first = "", second = ""] = labels;
-  if (labels.length === 1 && first === "_tcp") return branch;
   if (labels.length === 2 && first.startsWith("_") && second.startsWith("_")) {
     return {
       type: "service",

@@ -22,6 +22,7 @@ const maxPointed = 0x3fff;
 /** A record's type, class, TTL and length; then an SRV record's priority, weight and port. */
 const fixedBytes = 10;
 const srvTargetAt = fixedBytes + 6;
+const srvType = 33;
 const minUdpBytes = 512;
 const maxUdpBytes = 65_000;
 const maxTcpBytes = 65_535;
@@ -45,14 +46,18 @@ export type RecordData = Buffer;
 
 export interface Answered {
   readonly data: RecordData;
-  /** For an SRV record: its target's address, which is added if there is room. */
+  /** For an SRV or NS record: its target's address, which is added if there is room. */
   readonly glue?: RecordData | null;
+  /** The target, if its address has yet to be looked up. */
+  readonly target?: string;
   /** For a CNAME record: its target, which is the name of the answers that follow it. */
   readonly alias?: string;
 }
 
 export interface Reply {
   readonly rcode: number;
+  /** The CNAME records that lead to the name which the rest is about. */
+  readonly aliases?: readonly Answered[];
   /** Read only as far as the packet has room. */
   readonly answers?: Iterable<Answered>;
   /** A whole record, sent if there are no answers. */
@@ -77,7 +82,23 @@ export function addressData(ip: string, ttl: number): RecordData | null {
   if (isIP(ip) === 0 || ip.includes("%")) return null;
   if (isIP(ip) === 4) return recordData("A", ttl, ip);
   // The URL parser writes an embedded IPv4 address in hex.
-  return recordData("AAAA", ttl, new URL(`http://[${ip}]`).hostname.slice(1, -1));
+  const data = recordData("AAAA", ttl, new URL(`http://[${ip}]`).hostname.slice(1, -1));
+  const [, mapped] = /^0{20}ffff(.*)/.exec(hexOf(data)) ?? [];
+  return mapped === undefined ? data : recordData("A", ttl, ipOf(mapped));
+}
+
+/** A host's A and AAAA records, by type. As in Consul, the addresses tagged `lan_ipv4` and `lan_ipv6` take precedence. */
+export function addressesOf(
+  host: string,
+  tagged: (tag: string) => string | undefined,
+  ttl: number,
+): Map<string, RecordData> {
+  const byType = new Map<string, RecordData>();
+  for (const ip of [host, tagged("lan_ipv4"), tagged("lan_ipv6")]) {
+    const data = addressData(ip ?? "", ttl);
+    if (data !== null) byType.set(hexOf(data).length === 8 ? "A" : "AAAA", data);
+  }
+  return byType;
 }
 
 export function hexOf(address: RecordData): string {
@@ -91,13 +112,16 @@ export function ipOf(hex: string): string {
 /** Null if the message gets no reply: it has no header, or is itself a reply. */
 export function readQuery(message: Buffer, isTcp: boolean): Query | null {
   if (message.length < headerBytes || (message.readUInt8(2) & 0x80) !== 0) return null;
+  const packet = decoded(message);
+  const options = (packet?.additionals ?? []).filter((one): one is OptAnswer => one.type === "OPT");
+  const [edns] = options;
+  const hasEdns = edns !== undefined;
   const failed = (rcode: number): Query => {
     const head = message.subarray(0, headerBytes);
-    return { head, name: "", type: "", hasEdns: false, maxReplyBytes: minUdpBytes, rcode };
+    return { head, name: "", type: "", hasEdns, maxReplyBytes: minUdpBytes, rcode };
   };
   if ((message.readUInt8(2) & 0x78) !== 0) return failed(rcodes.notImplemented);
-  if (message.length > maxQueryBytes || message.readUInt16BE(4) !== 1)
-    return failed(rcodes.formatError);
+  if (packet === null || message.readUInt16BE(4) !== 1) return failed(rcodes.formatError);
   let end = headerBytes;
   let labels = 0;
   for (; (message[end] ?? 0) !== 0; labels++) {
@@ -105,15 +129,7 @@ export function readQuery(message: Buffer, isTcp: boolean): Query | null {
     if (message.readUInt8(end) > 63) return failed(rcodes.formatError);
     end += message.readUInt8(end) + 1;
   }
-  let packet: dnsPacket.Packet;
-  try {
-    packet = dnsPacket.decode(message);
-  } catch {
-    return failed(rcodes.formatError);
-  }
   const [question] = packet.questions ?? [];
-  const options = (packet.additionals ?? []).filter((one): one is OptAnswer => one.type === "OPT");
-  const [edns] = options;
   if (question === undefined || options.length > 1) return failed(rcodes.formatError);
   const type: string = question.type;
   const isServed = /^(?:IN|ANY)$/.test(question.class ?? "") && type !== "AXFR" && type !== "IXFR";
@@ -124,10 +140,18 @@ export function readQuery(message: Buffer, isTcp: boolean): Query | null {
     // A label that holds a dot is not the two labels that it looks like.
     name: name.split(".").length === labels ? name : "",
     type,
-    hasEdns: edns !== undefined,
+    hasEdns,
     maxReplyBytes: isTcp ? maxTcpBytes : offered,
     rcode: (edns?.ednsVersion ?? 0) > 0 ? rcodes.badVersion : isServed ? rcodes.ok : rcodes.refused,
   };
+}
+
+function decoded(message: Buffer): dnsPacket.Packet | null {
+  try {
+    return message.length > maxQueryBytes ? null : dnsPacket.decode(message);
+  } catch {
+    return null;
+  }
 }
 
 const scratch = Buffer.allocUnsafe(maxTcpBytes);
@@ -135,7 +159,10 @@ const scratch = Buffer.allocUnsafe(maxTcpBytes);
 const optRecord = Buffer.from([0, 0, 41, maxQueryBytes >> 8, 0, 0, 0, 0, 0, 0, 0]);
 
 /** Fills the packet with answers, and sets TC if some are left. Glue is optional, so it never sets TC (RFC 2181, 9). */
-export function writeReply(query: Query, { rcode, answers = [], soa }: Reply): Buffer {
+export function writeReply(
+  query: Query,
+  { rcode, aliases = [], answers = [], soa }: Reply,
+): Buffer {
   const room = query.maxReplyBytes - (query.hasEdns ? optRecord.length : 0);
   let at = query.head.copy(scratch);
   const add = (nameAt: number, data: RecordData): boolean => {
@@ -147,15 +174,16 @@ export function writeReply(query: Query, { rcode, answers = [], soa }: Reply): B
   const glues = new Map<RecordData, number>();
   let [answered, authorities, additionals, isCut] = [0, 0, 0, false];
   let ownerAt = headerBytes;
-  for (const { data, glue, alias } of answers) {
-    const targetAt = at + pointerBytes + srvTargetAt;
+  for (const { data, glue, alias } of aliases.length === 0 ? answers : joined(aliases, answers)) {
+    const targetAt =
+      at + pointerBytes + (data.readUInt16BE(0) === srvType ? srvTargetAt : fixedBytes);
     isCut = !add(ownerAt, data);
     if (isCut) break;
     if (alias !== undefined) ownerAt = at - data.length + fixedBytes;
     answered++;
     if (glue && !glues.has(glue) && targetAt <= maxPointed) glues.set(glue, targetAt);
   }
-  if (answered === 0 && soa !== undefined && at + soa.length <= room) {
+  if (answered === aliases.length && soa !== undefined && at + soa.length <= room) {
     at += soa.copy(scratch, at);
     authorities++;
   }
@@ -166,7 +194,7 @@ export function writeReply(query: Query, { rcode, answers = [], soa }: Reply): B
     at += optRecord.length;
     additionals++;
   }
-  const isAuthoritative = rcode === rcodes.ok || rcode === rcodes.noSuchName;
+  const isAuthoritative = rcode === rcodes.ok || soa !== undefined;
   // The opcode and RD come back as they were sent.
   scratch[2] =
     0x80 | (query.head.readUInt8(2) & 0x79) | (isAuthoritative ? 4 : 0) | (isCut ? 2 : 0);
@@ -176,6 +204,10 @@ export function writeReply(query: Query, { rcode, answers = [], soa }: Reply): B
   scratch.writeUInt16BE(authorities, 8);
   scratch.writeUInt16BE(additionals, 10);
   return Buffer.from(scratch.subarray(0, at));
+}
+
+export function* joined(...parts: Iterable<Answered>[]): Generator<Answered> {
+  for (const part of parts) yield* part;
 }
 
 export function isTruncated(reply: Buffer): boolean {

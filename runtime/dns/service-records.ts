@@ -6,6 +6,7 @@ import type { Measured } from "../catalog/state/distances.ts";
 import type { Asked } from "./names.ts";
 import {
   addressData,
+  addressesOf,
   aliasTo,
   type Answered,
   hexOf,
@@ -21,6 +22,8 @@ type Tiers = Answered[][];
 interface Cached {
   /** The round trips that the order is based on; null if it is random. */
   readonly measured: Measured | null;
+  /** Whether a longer tag ends in this one, as 1.2 does in 2. */
+  readonly isParent: boolean;
   readonly byType: ReadonlyMap<string, Tiers>;
 }
 
@@ -46,17 +49,19 @@ export class ServiceRecords {
     const key = `${isNearest} ${tag ?? ""}`;
     let cached = kept.get(key);
     if (cached?.measured !== measured) {
-      const healthy = listed.filter(
-        ({ status, instance }) =>
-          status !== "critical" &&
-          (tag === null || instance.tags.some((one) => one.toLowerCase() === tag)),
-      );
-      cached = { measured, byType: this.#encode(healthy, isNearest) };
+      const healthy = listed.filter(({ status }) => status !== "critical");
+      const having = (fits: (tag: string) => boolean): Listed[] =>
+        healthy.filter(({ instance }) => instance.tags.some((one) => fits(one.toLowerCase())));
+      cached = {
+        measured,
+        isParent: tag !== null && having((one) => one.endsWith(`.${tag}`)).length > 0,
+        byType: this.#encode(tag === null ? healthy : having((one) => one === tag), isNearest),
+      };
       if (kept.size >= maxCached) kept.clear();
       this.#cache.set(listed, kept.set(key, cached));
     }
     const { byType } = cached;
-    if (byType.size === 0) return null;
+    if (byType.size === 0) return cached.isParent ? [] : null;
     if (type === "SRV") return shuffled(byType.get(type) ?? []);
     const addresses = type === "ANY" ? (byType.get("A") ?? byType.get("AAAA")) : byType.get(type);
     if (byType.has("A") || byType.has("AAAA"))
@@ -82,13 +87,16 @@ export class ServiceRecords {
       for (const { node, instance, status } of group) {
         const host = hostOf({ node, instance });
         const address = addressData(host, ttl);
+        const tagged = (name: string): string | undefined =>
+          instance.taggedAddresses[name]?.Address ??
+          (instance.address === "" ? node.taggedAddresses[name] : undefined);
+        for (const [type, data] of addressesOf(host, tagged, ttl)) add(type, hexOf(data), { data });
         let target = host;
         if (address === null) {
           if (!isDnsName(host)) continue;
           add("CNAME", host, aliasTo(host, ttl));
         } else {
           const hex = hexOf(address);
-          add(hex.length === 8 ? "A" : "AAAA", hex, { data: address });
           target = `${node.name}.node.${datacenter}.${dns.domain}`;
           if (instance.address !== "" || !isDnsName(target))
             target = `${hex}.addr.${datacenter}.${dns.domain}`;
@@ -101,7 +109,8 @@ export class ServiceRecords {
           Math.min(0xffff, status === "warning" ? weights.warning : weights.passing),
         );
         const data = recordData("SRV", ttl, { priority: 1, weight, port, target });
-        add("SRV", `${target} ${port}`, { data, glue: glues.get(target) ?? null });
+        const glue = glues.get(target);
+        add("SRV", `${target} ${port}`, glue === undefined ? { data, target } : { data, glue });
       }
       for (const [type, tier] of tiers) byType.set(type, [...(byType.get(type) ?? []), tier]);
     }

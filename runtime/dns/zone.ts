@@ -1,19 +1,20 @@
 /** Answers DNS queries from the catalogue in memory. It is authoritative for its domain, and forwards nothing. */
 import type { Catalog } from "../catalog/catalog.ts";
 import { isDnsName } from "../catalog/dns-names.ts";
-import type { NodeRecord } from "../catalog/records.ts";
+import type { Meta, NodeRecord } from "../catalog/records.ts";
 import { NameIndex } from "./name-index.ts";
 import { parseName } from "./names.ts";
 import {
-  addressData,
+  addressesOf,
   aliasTo,
   type Answered,
   encodeRecord,
-  hexOf,
   ipOf,
+  joined,
   rcodes,
   readQuery,
   recordData,
+  type RecordData,
   type Reply,
   writeReply,
 } from "./packets.ts";
@@ -50,10 +51,9 @@ export class Zone {
     if (query === null) return null;
     if (query.rcode !== rcodes.ok) return writeReply(query, query);
     const { name, type } = query;
+    if (type === "A" || type === "AAAA") return writeReply(query, this.#followed(name, type));
     const reply = this.#answer(name, type);
-    if (reply.answers === undefined || (type !== "A" && type !== "AAAA"))
-      return writeReply(query, reply);
-    return writeReply(query, { ...reply, answers: this.#followed(reply.answers, type, [name]) });
+    return writeReply(query, { ...reply, answers: this.#withGlue(reply.answers ?? []) });
   }
 
   close(): void {
@@ -62,15 +62,40 @@ export class Zone {
 
   /**
    * Follows a CNAME within the domain (RFC 1034, 4.3.2), which stub resolvers and forwarders do not do themselves.
-   * @param chain the names so far
+   * The last name decides the reply's code (RFC 6604).
    */
-  *#followed(answers: Iterable<Answered>, type: string, chain: string[]): Generator<Answered> {
-    for (const answer of answers) {
-      yield answer;
-      const { alias } = answer;
-      if (alias === undefined || chain.includes(alias) || chain.length > maxAliases) continue;
-      yield* this.#followed(this.#answer(alias, type).answers ?? [], type, [...chain, alias]);
+  #followed(name: string, type: string): Reply {
+    const names = [name];
+    const aliases: Answered[] = [];
+    for (let reply = this.#answer(name, type); ; ) {
+      const rest = Iterator.from(reply.answers ?? []);
+      const { value: first } = rest.next();
+      if (first?.alias === undefined)
+        return { ...reply, aliases, answers: first === undefined ? [] : joined([first], rest) };
+      aliases.push(first);
+      reply = this.#answer(first.alias, type);
+      const isEndless = names.includes(first.alias) || names.length > maxAliases;
+      if (isEndless || reply.soa === undefined) return { rcode: rcodes.ok, aliases };
+      names.push(first.alias);
     }
+  }
+
+  /** Adds the addresses of targets within the domain. */
+  *#withGlue(answers: Iterable<Answered>): Generator<Answered> {
+    const seen = new Set<string>();
+    for (const answer of answers) {
+      const target = answer.target?.toLowerCase();
+      if (target === undefined || seen.has(target)) yield answer;
+      else {
+        seen.add(target);
+        yield { ...answer, glue: this.#address(target, "A") ?? this.#address(target, "AAAA") };
+      }
+    }
+  }
+
+  #address(name: string, type: string): RecordData | null {
+    const [first] = this.#answer(name, type).answers ?? [];
+    return first === undefined || first.alias !== undefined ? null : first.data;
   }
 
   #answer(name: string, type: string): Reply {
@@ -85,16 +110,23 @@ export class Zone {
         return this.#found([]);
       case "apex":
         return this.#found(this.#apex(type));
-      case "service":
-        return this.#found(this.#services.answers(asked, type));
+      case "server":
+        return this.#found(this.#host(this.#catalog.registry.self.address, type));
+      case "service": {
+        // `_TAG` is above the `_NAME._TAG` of every service.
+        const isBranch =
+          asked.tag === null && name.startsWith(`${asked.service}.`) && name.startsWith("_");
+        return this.#found(this.#services.answers(asked, type) ?? (isBranch ? [] : null));
+      }
       case "address":
         return this.#found(this.#host(ipOf(asked.hex), type));
       case "node": {
         const node = this.#names.node(asked.node);
+        if (node === "parent") return this.#found([]);
         return this.#found(
           node === undefined
             ? null
-            : [...this.#texts(node, type), ...this.#host(node.address, type)],
+            : [...this.#texts(node, type), ...this.#host(node.address, type, node.taggedAddresses)],
         );
       }
       case "reverse": {
@@ -124,15 +156,17 @@ export class Zone {
     if (type === "SOA" || type === "ANY") return [this.#record("SOA", this.#soaData)];
     const { registry, config } = this.#catalog;
     const self = `${registry.self.name}.node.${config.datacenter}.${config.dns.domain}`;
-    return type === "NS" && isDnsName(self) ? [this.#record("NS", self)] : [];
+    return type === "NS" && isDnsName(self) ? [{ ...this.#record("NS", self), target: self }] : [];
   }
 
-  #host(host: string, type: string): Answered[] {
+  #host(host: string, type: string, tagged: Meta = {}): Answered[] {
     const ttl = this.#catalog.config.dns.ttlSeconds;
-    const data = addressData(host, ttl);
+    const addresses = addressesOf(host, (tag) => tagged[tag], ttl);
     const name = host.replace(/\.$/, "");
-    if (data === null) return type !== "TXT" && isDnsName(name) ? [aliasTo(name, ttl)] : [];
-    return type === "ANY" || type === (hexOf(data).length === 8 ? "A" : "AAAA") ? [{ data }] : [];
+    if (addresses.size === 0) return type !== "TXT" && isDnsName(name) ? [aliasTo(name, ttl)] : [];
+    return [...addresses].flatMap(([own, data]) =>
+      type === "ANY" || type === own ? { data } : [],
+    );
   }
 
   #texts({ meta }: NodeRecord, type: string): Answered[] {

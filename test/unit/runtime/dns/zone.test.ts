@@ -64,7 +64,7 @@ describe("names", () => {
       ["_web._udp.service.consul", "SRV", "NXDOMAIN"],
       ["web.service.consul", "AAAA", []],
       ["web.service.consul", "TXT", []],
-      ["six.service.consul", "AAAA", ["::ffff:102:304"]],
+      ["six.service.consul", "A", ["1.2.3.4"]],
       ["db.service.consul", "A", ["db.example.org"]],
       ["db.service.consul", "SRV", ["1 80 db.example.org"]],
       ["N0.node.consul", "A", ["10.0.0.1"]],
@@ -76,7 +76,9 @@ describe("names", () => {
       ["3.0.1.10.in-addr.arpa", "PTR", "NXDOMAIN"],
       ["consul", "SOA", ["SOA"]],
       ["consul", "NS", ["n0.node.dc1.consul"]],
+      ["ns.consul", "A", ["10.0.0.1"]],
       ["service.consul", "A", []],
+      ["_none._tcp.service.consul", "SRV", "NXDOMAIN"],
       ["none.service.consul", "A", "NXDOMAIN"],
       ["none.node.consul", "A", "NXDOMAIN"],
       ["web.consul", "A", "NXDOMAIN"],
@@ -104,6 +106,53 @@ describe("names", () => {
       "NXDOMAIN",
       ["web.service.dc1.consul"],
     ]);
+  });
+
+  test("no name above a record is denied", async () => {
+    const { add, ask, sql } = await served();
+    await sql("INSERT INTO catalog_nodes (name, address) VALUES ('db3.Example.org', '10.0.0.3')");
+    await add("n0", instance("a", { tags: ["v1", "1.2.X"] }));
+    for (const start of [
+      "db3.example.org.node",
+      "nearest.1.2.x.web.service",
+      "_web._v1.service",
+      "_web._tcp",
+    ]) {
+      const labels = `${start}.dc1.dc.consul`.split(".");
+      expect(ask(labels.join("."))).toHaveLength(1);
+      const names = labels.map((_, i) => labels.slice(i).join("."));
+      expect(names.filter((name) => !Array.isArray(ask(name)))).toEqual([]);
+    }
+    await sql("DELETE FROM catalog_nodes WHERE name LIKE 'db3%'");
+    expect([ask("org.node.consul"), ask("1.web.service.consul")]).toEqual(["NXDOMAIN", "NXDOMAIN"]);
+  });
+
+  test("tagged addresses are answered, and targets within the domain get their address", async () => {
+    const { add, ask, packet } = await served();
+    await add(
+      "n0",
+      instance("a", { taggedAddresses: { lan_ipv6: { Address: "fd00::5", Port: 1 } } }),
+      instance("b", { service: "db", address: "web.service.consul" }),
+    );
+    expect(ask("web.service.consul", "AAAA")).toEqual(["fd00::5"]);
+    expect(packet("db.service.consul", "SRV").additionals).toMatchObject([
+      { name: "web.service.consul", data: "10.0.0.1" },
+    ]);
+    expect(packet("consul", "NS").additionals).toMatchObject([
+      { name: "n0.node.dc1.consul", data: "10.0.0.1" },
+    ]);
+  });
+
+  test("a denial is authoritative only within the domain, and applies to the end of a CNAME", async () => {
+    const { add, packet } = await served();
+    await add("n0", instance("a", { address: "none.node.consul" }));
+    expect(packet("web.service.consul")).toMatchObject({
+      rcode: "NXDOMAIN",
+      flag_aa: true,
+      answers: [{ type: "CNAME" }],
+      authorities: [{ type: "SOA" }],
+    });
+    expect(packet("9.9.9.10.in-addr.arpa", "PTR").flag_aa).toBe(false);
   });
 
   test("a CNAME within the domain is followed, and a loop ends", async () => {
@@ -221,6 +270,15 @@ describe("packets", () => {
     expect(reply).toMatchObject({
       answers: [],
       additionals: [{ type: "OPT", extendedRcode: 1, ednsVersion: 0 }],
+    });
+  });
+
+  test("the reply to an unknown opcode has EDNS if the query has", async () => {
+    const { zone } = await served();
+    const reply = zone.reply(queryOf("consul", "SOA", 1232).fill(0x10, 2, 3), false)!;
+    expect(dnsPacket.decode(reply)).toMatchObject({
+      rcode: "NOTIMP",
+      additionals: [{ type: "OPT" }],
     });
   });
 
