@@ -2,6 +2,7 @@
 import { isDeepStrictEqual } from "node:util";
 import type { Logger } from "../../observe/logger.ts";
 import { ServiceError } from "../../service/node-service.ts";
+import { maxTimerMs } from "../definitions/fields.ts";
 import { type CheckDefinition, ttlExpired } from "../own/definitions.ts";
 import type { Registry } from "../own/registry.ts";
 import { type Status, worse } from "../records.ts";
@@ -210,5 +211,6 @@ function clearTimer({ timers }: Running, name: TimerName): void {
 
 function setTimer(check: Running, name: TimerName, delayMs: number, due: () => void): void {
   clearTimer(check, name);
-  check.timers.set(name, setTimeout(due, delayMs));
+  const next = delayMs > maxTimerMs ? () => setTimer(check, name, delayMs - maxTimerMs, due) : due;
+  check.timers.set(name, setTimeout(next, Math.min(delayMs, maxTimerMs)));
 }

@@ -5,7 +5,13 @@ import { type IncomingMessage, request as httpRequest } from "node:http";
 import { connect as connectHttp2 } from "node:http2";
 import { connect as connectTcp, isIP, type Socket } from "node:net";
 import type { Readable } from "node:stream";
-import { connect as connectTls, createSecureContext, type SecureContext } from "node:tls";
+import {
+  checkServerIdentity,
+  connect as connectTls,
+  createSecureContext,
+  type SecureContext,
+} from "node:tls";
+import { maxTimerMs } from "../definitions/fields.ts";
 import { splitTarget } from "../definitions/parse.ts";
 import type { Probe, ProbeTls } from "../own/definitions.ts";
 import type { Status } from "../records.ts";
@@ -20,20 +26,40 @@ export interface ProbeResult {
 
 const maxOutputBytes = 4096;
 const maxRedirects = 10;
+const maxHeaderBytes = 256 * 1024;
+/** The status code decides an HTTP check, so a body that pauses is not awaited for long. */
+const bodyWaitMs = 500;
+
+/** What a probe has learnt so far, which counts even if it then fails or times out. */
+class Progress {
+  /** Set by an HTTP response's status line. */
+  verdict: ProbeResult | null = null;
+  bytes = Buffer.alloc(0);
+
+  add(chunk: Buffer): void {
+    if (this.bytes.length < maxOutputBytes)
+      this.bytes = Buffer.concat([this.bytes, chunk]).subarray(0, maxOutputBytes);
+  }
+
+  after({ status, output }: ProbeResult): ProbeResult {
+    return { status, output: output + this.bytes.toString() };
+  }
+}
 
 /** Never rejects. @param stopped ends the probe early */
 export async function runProbe(probe: RepeatedProbe, stopped: AbortSignal): Promise<ProbeResult> {
   const ended = new AbortController();
   const end = (): void => ended.abort();
-  const timer = setTimeout(end, probe.timeoutMs);
+  const timer = setTimeout(end, Math.min(probe.timeoutMs, maxTimerMs));
   stopped.addEventListener("abort", end);
   const { signal } = ended;
+  const progress = new Progress();
   try {
     const work =
       probe.type === "http"
-        ? http(probe, signal)
+        ? http(probe, signal, progress)
         : probe.type === "script"
-          ? script(probe, signal)
+          ? script(probe, signal, progress)
           : probe.type === "tcp"
             ? tcp(probe, signal)
             : grpc(probe, signal);
@@ -43,10 +69,9 @@ export async function runProbe(probe: RepeatedProbe, stopped: AbortSignal): Prom
     ]);
   } catch (error) {
     const { message, code } = error as NodeJS.ErrnoException;
-    return {
-      status: "critical",
-      output: `${labelOf(probe)}: ${signal.aborted ? `timed out after ${probe.timeoutMs} ms` : message || code}`,
-    };
+    const why = signal.aborted ? `timed out after ${probe.timeoutMs} ms` : message || code;
+    const output = `${labelOf(probe)}: ${why}${progress.bytes.length > 0 ? "\n" : ""}`;
+    return progress.after(progress.verdict ?? { status: "critical", output });
   } finally {
     clearTimeout(timer);
     stopped.removeEventListener("abort", end);
@@ -84,6 +109,7 @@ async function connect(
           secureContext: (secureContext ??= createSecureContext()),
           rejectUnauthorized: !tls.skipVerify,
           ALPNProtocols: alpn,
+          checkServerIdentity: (_, certificate) => checkServerIdentity(name, certificate),
           ...(isIP(name) === 0 ? { servername: name } : {}),
         });
   socket.on("error", () => {});
@@ -93,13 +119,12 @@ async function connect(
 }
 
 /** Reads until the stream ends or `maxOutputBytes` have come. */
-async function firstBytes(stream: Readable): Promise<Buffer> {
-  let bytes = Buffer.alloc(0);
+async function firstBytes(stream: Readable, progress = new Progress()): Promise<Buffer> {
   for await (const chunk of stream) {
-    bytes = Buffer.concat([bytes, chunk]);
-    if (bytes.length >= maxOutputBytes) break;
+    progress.add(chunk);
+    if (progress.bytes.length >= maxOutputBytes) break;
   }
-  return bytes.subarray(0, maxOutputBytes);
+  return progress.bytes;
 }
 
 async function tcp(probe: Of<"tcp">, signal: AbortSignal): Promise<ProbeResult> {
@@ -108,14 +133,34 @@ async function tcp(probe: Of<"tcp">, signal: AbortSignal): Promise<ProbeResult> 
   return { status: "passing", output: `${labelOf(probe)}: Success` };
 }
 
-async function http(probe: Of<"http">, signal: AbortSignal): Promise<ProbeResult> {
+/** The check's headers may hold credentials. Another host gets none of them, and another port not the usual ones. */
+function headersFor(probe: Of<"http">, url: URL): Record<string, string | string[]> {
+  const { origin, hostname, protocol } = new URL(probe.url);
+  if (url.hostname !== hostname || (protocol === "https:" && url.protocol !== protocol)) return {};
+  return Object.fromEntries(
+    Object.entries(probe.headers)
+      .filter(
+        ([name]) => url.origin === origin || !/^host$|auth|cookie|token|key|secret/i.test(name),
+      )
+      .map(([name, values]) => [
+        name.toLowerCase(),
+        values.length > 1 ? [...values] : (values[0] ?? ""),
+      ]),
+  );
+}
+
+function verdictOf(probe: Of<"http">, code: number, reason = ""): ProbeResult {
+  const status = code >= 200 && code < 300 ? "passing" : code === 429 ? "warning" : "critical";
+  return { status, output: `${labelOf(probe)}: ${code} ${reason} Output: ` };
+}
+
+async function http(
+  probe: Of<"http">,
+  signal: AbortSignal,
+  progress: Progress,
+): Promise<ProbeResult> {
   let { method, body } = probe;
   let url = new URL(probe.url);
-  const { origin } = url;
-  const given = Object.entries(probe.headers).map(([name, values]) => [
-    name.toLowerCase(),
-    values.join(", "),
-  ]);
   for (let redirects = 0; redirects <= maxRedirects; redirects++) {
     const isTls = url.protocol === "https:";
     const socket = await connect(
@@ -124,14 +169,12 @@ async function http(probe: Of<"http">, signal: AbortSignal): Promise<ProbeResult
       isTls ? probe.tls : null,
       signal,
     );
-    // The check's headers may hold credentials, which another origin must not get.
-    const own = url.origin === origin ? Object.fromEntries(given) : {};
     const length = body === "" ? {} : { "content-length": Buffer.byteLength(body) };
     const headers = {
       host: url.host,
       "user-agent": "Patina Health Check",
       accept: "text/plain, text/*, */*",
-      ...own,
+      ...headersFor(probe, url),
       ...length,
     };
     const request = httpRequest(url, {
@@ -139,10 +182,20 @@ async function http(probe: Of<"http">, signal: AbortSignal): Promise<ProbeResult
       headers,
       protocol: "http:",
       createConnection: () => socket,
+      // Responders are often shell scripts. Strictness guards shared connections, and this one has a single response.
+      insecureHTTPParser: true,
+      maxHeaderSize: maxHeaderBytes,
     });
-    const [response] = (await once(request.on("error", () => {}).end(body), "response")) as [
-      IncomingMessage,
-    ];
+    const raw = new Progress();
+    socket.on("data", (chunk: Buffer) => raw.add(chunk));
+    const responded = once(request.on("error", () => {}).end(body), "response");
+    const [response] = (await responded.catch((error: NodeJS.ErrnoException) => {
+      // Even the lenient parser refuses some headers that Consul accepts, such as a repeated length.
+      const [, code, reason] = /^HTTP\/\S+ (\d{3})\b ?(.*)/.exec(raw.bytes.toString()) ?? [];
+      if (code !== undefined && error.code?.startsWith("HPE_") === true)
+        progress.verdict = verdictOf(probe, Number(code), reason);
+      throw error;
+    })) as [IncomingMessage];
     const {
       statusCode: code = 0,
       statusMessage,
@@ -153,11 +206,10 @@ async function http(probe: Of<"http">, signal: AbortSignal): Promise<ProbeResult
       location === undefined ||
       ![301, 302, 303, 307, 308].includes(code)
     ) {
-      const status = code >= 200 && code < 300 ? "passing" : code === 429 ? "warning" : "critical";
-      return {
-        status,
-        output: `${labelOf(probe)}: ${code} ${statusMessage} Output: ${(await firstBytes(response)).toString()}`,
-      };
+      progress.verdict = verdictOf(probe, code, statusMessage);
+      socket.setTimeout(bodyWaitMs, () => socket.destroy());
+      await firstBytes(response, progress);
+      return progress.after(progress.verdict);
     }
     socket.destroy();
     url = new URL(location, url);
@@ -203,6 +255,7 @@ async function grpc(probe: Of<"grpc">, signal: AbortSignal): Promise<ProbeResult
 async function script(
   { args: [program = "", ...args] }: Of<"script">,
   signal: AbortSignal,
+  progress: Progress,
 ): Promise<ProbeResult> {
   // Its own process group, so that its children end with it.
   const detached = process.platform !== "win32";
@@ -215,16 +268,11 @@ async function script(
       // It has ended already.
     }
   });
-  let output = Buffer.alloc(0);
-  for (const stream of [child.stdout, child.stderr]) {
-    stream.on("data", (chunk: Buffer) => {
-      if (output.length < maxOutputBytes)
-        output = Buffer.concat([output, chunk]).subarray(0, maxOutputBytes);
-    });
-  }
+  for (const stream of [child.stdout, child.stderr])
+    stream.on("data", (chunk: Buffer) => progress.add(chunk));
   const [code] = await once(child, "close");
   return {
     status: code === 0 ? "passing" : code === 1 ? "warning" : "critical",
-    output: output.toString(),
+    output: progress.bytes.toString(),
   };
 }

@@ -24,8 +24,10 @@ const unitMs: Readonly<Record<string, number>> = {
   m: 6e4,
   h: 3.6e6,
 };
+/** Go's durations have 63 bits of nanoseconds. */
+const maxDurationMs = 2 ** 63 / 1e6;
 /** The longest delay of a timer. */
-const maxDurationMs = 2 ** 31 - 1;
+export const maxTimerMs = 2 ** 31 - 1;
 
 /** A duration as Go writes it, such as "1m30s", in ms; null if it is none. */
 export function parseDuration(text: string): number | null {
@@ -70,6 +72,10 @@ export class Fields {
     return Object.values(this.#object).every(isEmpty);
   }
 
+  get isFromFile(): boolean {
+    return keyLines.has(this.#object);
+  }
+
   /** @param name the field at fault, for its line */
   fail(message: string, name = ""): never {
     throw new DefinitionError(`${this.#what}: ${message}`, this.#lineOf(name));
@@ -106,30 +112,31 @@ export class Fields {
   duration(name: string): number {
     const value = this.value(name) || 0;
     // In a file, `interval = 10` is meant as seconds, and Consul refuses it too.
-    const isNumber = typeof value === "number" && (value === 0 || !keyLines.has(this.#object));
+    const isNumber = typeof value === "number" && (value === 0 || !this.isFromFile);
     const ms = isNumber ? value / 1e6 : typeof value === "string" ? parseDuration(value) : null;
     return ms !== null && ms >= 0 && ms <= maxDurationMs
       ? ms
-      : this.#wrong(name, 'a duration of at most 24 days, such as "10s" or "1m30s"');
+      : this.#wrong(name, 'a duration, such as "10s" or "1m30s"');
   }
 
   texts(name: string): string[] {
     const value = this.value(name) ?? [];
-    return Array.isArray(value) && value.every((one) => typeof one === "string")
-      ? value
+    return Array.isArray(value) && value.every((one) => one === null || typeof one === "string")
+      ? value.map((one) => one ?? "")
       : this.#wrong(name, "a list of strings");
   }
 
-  /** An object whose keys are the user's own, kept as they are. */
+  /** An object whose keys are the user's own, kept as they are. Tools that turn HCL into JSON put it in a list. */
   table<T>(
     name: string,
     form: string,
     read: (value: unknown, key: string) => T | null,
   ): Record<string, T> {
-    const value = this.value(name) ?? {};
-    if (!isObject(value)) this.#wrong(name, form);
+    const parts = [this.value(name) ?? []].flat();
+    if (!parts.every(isObject)) this.#wrong(name, form);
+    const pairs = parts.flatMap((part) => Object.entries(part));
     return Object.fromEntries(
-      Object.entries(value).map(([key, one]) => [key, read(one, key) ?? this.#wrong(name, form)]),
+      pairs.map(([key, one]) => [key, read(one, key) ?? this.#wrong(name, form)]),
     );
   }
 
@@ -147,10 +154,10 @@ export class Fields {
       if (!isEmpty(this.value(name))) this.fail(`${name} is not supported: ${why}`, name);
   }
 
-  /** Like `unsupported`, for an object that Go's clients fill with empty objects. */
-  unsupportedStruct(name: string, why: string): void {
+  /** Like `unsupported`, for an object that Go's clients fill with empty values. */
+  unsupportedStruct(name: string, why: string, isBlank = isEmpty): void {
     const value = this.value(name);
-    if (!isObject(value) || !Object.values(value).every(isEmpty)) this.unsupported([name], why);
+    if (!isObject(value) || !Object.values(value).every(isBlank)) this.unsupported([name], why);
   }
 
   /** Refuses the fields that nobody has asked for. */

@@ -2,14 +2,20 @@
  * Reads HCL 1, the language of Consul's files, and with it JSON. It records the line of each key for error messages,
  * which the HCL packages for JavaScript do not.
  */
+import { isUtf8 } from "node:buffer";
 import { oddSignIn } from "../../../core/base/confusables.ts";
 import { DefinitionError, keyLines } from "./fields.ts";
 
 const maxDepth = 32;
 const space = /(?:\s|#[^\n]*|\/\/[^\n]*|\/\*[^]*?\*\/)/y;
-const quoted = /"[^"\\\n]*(?:\\.[^"\\\n]*)*"/y;
+const plainText = /[^"\\\n][^"\\\n]*?(?=["\\\n]|\$\{|$)/y;
+/** HCL leaves this as it is, with its quotes and backslashes. */
+const interpolation = /\$\{[^{}\n]*(?:\{[^{}\n]*\}[^{}\n]*){0,8}\}/y;
+const byteEscapes = /(?:\\x[\da-fA-F]{2}|\\[0-3][0-7]{2})+/y;
+const unicodeEscape = /\\u[\da-fA-F]{4}|\\U00(?:0[\da-fA-F]|10)[\da-fA-F]{4}/y;
+const [escapeLetters, escapedCharacters] = ['abfnrtv"\\/', '\x07\b\f\n\r\t\v"\\/'];
 const word = /[A-Za-z_][\w.-]*/y;
-const number = /-?\d+(?:\.\d+)?(?:e[+-]?\d+)?(?![\w.])/iy;
+const number = /(?:0x[\da-f]+|-?\d+(?:\.\d+)?(?:e[+-]?\d+)?)(?![\w.])/iy;
 const heredoc = /<<(-?)(\w+)\r?\n([^]*?)^[ \t]*\2[ \t]*$/my;
 
 /** A block that is repeated becomes a list. @throws DefinitionError */
@@ -21,13 +27,15 @@ class Parser {
   readonly #text: string;
   #at = 0;
   #line = 1;
+  #isJson = false;
 
   constructor(text: string) {
     this.#text = text;
   }
 
   file(): Record<string, unknown> {
-    const object = this.#body(this.#sign("{") ? "}" : "", 0);
+    this.#isJson = this.#sign("{");
+    const object = this.#body(this.#isJson ? "}" : "", 0);
     if (!this.#sign("")) this.#fail("the end of the file");
     return object;
   }
@@ -78,13 +86,14 @@ class Parser {
       return list;
     }
     const [, isIndented, , lines] = this.#match(heredoc) ?? [];
-    if (lines !== undefined)
-      return isIndented === "-"
-        ? lines.replace(new RegExp(`^${/^[ \t]*/.exec(lines)?.[0]}`, "gm"), "")
-        : lines;
+    if (lines !== undefined) {
+      const indent = isIndented === "-" ? (/^[ \t]*/.exec(lines)?.[0] ?? "") : "";
+      return lines.slice(indent.length).replaceAll(`\n${indent}`, "\n");
+    }
     const [literal] = this.#match(number) ?? this.#match(/(?:true|false|null)\b/y) ?? [];
     if (literal === undefined)
       return this.#string() ?? this.#fail("a value; strings need double quotes");
+    if (/^0[0-7]+$/.test(literal)) return Number.parseInt(literal, 8);
     return /\d/.test(literal) ? Number(literal) : JSON.parse(literal);
   }
 
@@ -93,15 +102,32 @@ class Parser {
   }
 
   #string(): string | null {
-    const [text] = this.#match(quoted) ?? [];
-    try {
-      return text === undefined ? null : JSON.parse(text.replaceAll("\t", "\\t"));
-    } catch {
-      throw new DefinitionError(
-        "invalid escape in a string; write a backslash as \\\\",
-        this.#line,
-      );
+    if (this.#text[this.#at] !== '"') return null;
+    let text = "";
+    for (this.#at++; this.#text[this.#at] !== '"'; ) {
+      const kept = (this.#isJson ? null : this.#match(interpolation)) ?? this.#match(plainText);
+      text += kept?.[0] ?? this.#escape();
     }
+    this.#at++;
+    return text;
+  }
+
+  /** Those of Go and of JSON. */
+  #escape(): string {
+    if (this.#text[this.#at] !== "\\") this.#fail("a closing quote");
+    const character = escapedCharacters[escapeLetters.indexOf(this.#text[this.#at + 1] ?? "?")];
+    if (character !== undefined) {
+      this.#at += 2;
+      return character;
+    }
+    const [point] = this.#match(unicodeEscape) ?? [];
+    if (point !== undefined) return String.fromCodePoint(Number.parseInt(point.slice(2), 16));
+    const codes = this.#match(byteEscapes)?.[0].split("\\").slice(1) ?? [];
+    const bytes = Buffer.from(
+      codes.map((code) => Number(code.startsWith("x") ? `0${code}` : `0o${code}`)),
+    );
+    if (bytes.length > 0 && isUtf8(bytes)) return bytes.toString();
+    throw new DefinitionError("invalid escape in a string; write a backslash as \\\\", this.#line);
   }
 
   /** Skips spaces and comments, and the sign if it follows. @param sign "" for the end of the file */

@@ -36,6 +36,8 @@ export function serviceOf(fields: Fields, scripts: ScriptRule): Definitions {
   if (given.length > maxChecks) fields.fail(`an instance may have at most ${maxChecks} checks`);
   fields.finish();
   const checks = given.map((check, i) => {
+    // As in Consul, the check belongs to this service, whichever it names.
+    check.text("service_id");
     // Heartbeats compute these ids.
     const id = `service:${instance.id}${given.length > 1 ? `:${i + 1}` : ""}`;
     return checkOf(
@@ -79,19 +81,21 @@ export function instanceOf(fields: Fields, nameField = "service"): InstanceDefin
       "tagged_addresses",
       "a table of addresses with ports",
       (value, key) => {
-        const tagged = new Fields(value, `tagged address ${key}`);
+        const tagged = new Fields([value].flat().at(-1), `tagged address ${key}`);
         return { Address: tagged.text("address"), Port: tagged.integer("port", 0, 65_535) };
       },
     ),
     weights: {
       passing: weights?.integer("passing", 1, 65_535, 1) ?? 1,
-      warning: weights?.integer("warning", 0, 65_535) ?? 1,
+      // Consul has one default for files and another for requests.
+      warning: weights?.integer("warning", 0, 65_535, fields.isFromFile ? 1 : 0) ?? 1,
     },
     tagOverride: fields.flag("enable_tag_override"),
   };
   weights?.finish();
+  if (fields.value("kind") !== "typical") fields.unsupported(["kind"], noMesh);
   // An empty `sidecar_service` in `connect` asks for a proxy; empty objects in `proxy` ask for nothing.
-  fields.unsupported(["kind", "connect"], noMesh);
+  fields.unsupportedStruct("connect", noMesh, (value) => !value);
   fields.unsupportedStruct("proxy", noMesh);
   fields.unsupported(["socket_path", "ports"], "give an address and a port");
   ignoreScope(fields);
@@ -238,7 +242,7 @@ function nameOf(fields: Fields, field: string): string {
 
 export function metaOf(fields: Fields, field = "meta"): Record<string, string> {
   const meta = fields.table(field, "a table of strings", (value) =>
-    typeof value === "string" ? value : null,
+    typeof value === "string" || value === null ? (value ?? "") : null,
   );
   const pairs = Object.entries(meta);
   if (pairs.length > maxMetaPairs)

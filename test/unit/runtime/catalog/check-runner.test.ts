@@ -65,6 +65,11 @@ test("thresholds count results in a row, and output alone is not written", async
   ]);
 });
 
+test("a TTL may be longer than a timer can wait", async () => {
+  const { after } = running({ ttl: "720h", status: "passing" });
+  expect([await after(720 * 3.6e6 - 1), await after(1)]).toEqual(["passing", "critical"]);
+});
+
 test("a TTL check turns critical without heartbeats, and its instance is then deregistered", async () => {
   const { runner, registry, after } = running({
     ttl: "10s",

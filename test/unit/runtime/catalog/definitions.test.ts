@@ -71,6 +71,38 @@ describe("files", () => {
     ]);
   });
 
+  test("rare spellings give the values that Consul gives", () => {
+    const text = String.raw`service {
+      name = "a", port = 0100, meta = [{ a = "1" }], weights { passing = 0x50 }
+      tags = ["\x41\101\xc3\xa9\U0001F600", "${"$"}{f("a\n")}\t"]
+      connect { native = false }
+      check { ttl = "720h", service_id = "other" }
+    }`;
+    expect(read({ "a.hcl": text })).toMatchObject({
+      instances: [
+        {
+          port: 64,
+          meta: { a: "1" },
+          weights: { passing: 80, warning: 1 },
+          tags: ["AAé😀", '${f("a\\n")}\t'],
+        },
+      ],
+      checks: [{ instance: "a", probe: { ttlMs: 720 * 3.6e6 } }],
+    });
+    const body = {
+      Name: "b",
+      Kind: "typical",
+      Tags: [null],
+      Meta: { a: null },
+      Weights: { Passing: 5 },
+    };
+    expect(parseService(body).instances).toMatchObject([
+      { tags: [""], meta: { a: "" }, weights: { warning: 0 } },
+    ]);
+    const indent = " ".repeat(60_000);
+    expect(parseHcl(`a = <<-E\n${indent}x\n${indent} y\nE\n`)).toEqual({ a: "x\n y\n" });
+  });
+
   test("a byte order mark, UTF-16 and CRLF change nothing", () => {
     const text = hcl.replace(/ *body = <<EOT[^]*?EOT\n/, "");
     const windows = `\ufeff${text.replaceAll("\n", "\r\n")}`;

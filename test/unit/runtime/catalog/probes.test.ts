@@ -2,7 +2,7 @@ import { once } from "node:events";
 import { createServer, type RequestListener } from "node:http";
 import { createServer as createHttp2Server } from "node:http2";
 import { createServer as createHttpsServer } from "node:https";
-import type { AddressInfo, Server } from "node:net";
+import { type AddressInfo, createServer as createTcpServer, type Server } from "node:net";
 import { buffer, text } from "node:stream/consumers";
 import { expect, onTestFinished, test } from "vitest";
 import { runProbe } from "../../../../runtime/catalog/checks/probes.ts";
@@ -81,6 +81,45 @@ test("an HTTP check goes by the status code, and bounds time, output and redirec
   });
 });
 
+test.each([
+  ["lines that end in LF", "\nA: b\n\nok\n"],
+  ["no headers", "\n\n"],
+  ["20 KB of headers", `\r\nA: ${"b".repeat(20_000)}\r\n\r\n`],
+  ["a repeated length", "\r\nContent-Length: 2\r\nContent-Length: 2\r\n\r\nok"],
+  ["a length and chunks", "\r\nContent-Length: 2\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n"],
+  ["a damaged chunk", "\r\nTransfer-Encoding: chunked\r\n\r\nok\r\n"],
+  ["a folded header", "\r\nA: b\r\n c\r\n\r\n"],
+  ["a space before a colon", "\r\nA : b\r\n\r\n"],
+  ["a short body", "\r\nContent-Length: 44\r\n\r\nok"],
+  ["a long body", "\r\nContent-Length: 1\r\n\r\nok\r\n"],
+  ["a body that stays open", "\r\n\r\n…"],
+])("the status code decides in a response with %s", async (_, rest) => {
+  const server = createTcpServer((socket) => {
+    socket
+      .on("error", () => {})
+      .once("data", (request) => {
+        socket.write(`HTTP/1.1 ${request.toString().slice(5, 8)} X${rest}`);
+        if (!rest.endsWith("…")) socket.end();
+      });
+  });
+  const target = await listening(server);
+  expect(
+    await Promise.all([200, 503].map((code) => probe({ http: `http://${target}/${code}` }))),
+  ).toEqual([
+    { status: "passing", output: expect.stringContaining("200 X") },
+    { status: "critical", output: expect.stringContaining("503 X") },
+  ]);
+});
+
+test("a header's values are sent as lines, also after a redirect to another port", async () => {
+  const echo = createServer(({ headersDistinct }, response) =>
+    response.end(JSON.stringify(headersDistinct["a"])),
+  );
+  const to = encodeURIComponent(`http://${await listening(echo)}`);
+  const http = `http://${await listening(createServer(answer))}/to/${to}`;
+  expect((await probe({ http, header: { A: ["1", "2"] } })).output).toContain('["1","2"]');
+});
+
 test("HTTPS and TCP checks verify the certificate unless they are told not to", async () => {
   const nowMs = Date.now();
   const authority = await makeAuthority({ cluster: "c", nowMs });
@@ -135,5 +174,8 @@ test("a script goes by its exit code, and is killed at its timeout", needsUnix, 
     "critical",
   ]);
   expect((await sh("yes", { timeout: "50ms" })).output).toContain("timed out");
+  await expect
+    .poll(async () => (await sh("echo begun; sleep 60", { timeout: "300ms" })).output)
+    .toContain("ms\nbegun");
   expect((await probe({ args: ["no-such-program"], timeout: "1s" })).output).toContain("ENOENT");
 });
