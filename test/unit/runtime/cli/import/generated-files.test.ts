@@ -2,12 +2,12 @@
 import Database from "better-sqlite3";
 import fc from "fast-check";
 import { afterAll, expect, test } from "vitest";
-import { isReal, type Value } from "../../core/crdt/value.ts";
-import { CliError } from "../../runtime/cli/exit-codes.ts";
-import type { ImportFlags } from "../../runtime/cli/import/source.ts";
-import { deep } from "../depth.ts";
-import { readImport } from "../support/import-file.ts";
-import { temporaryFolder } from "../support/patina-process.ts";
+import { isReal, type Value } from "../../../../../core/crdt/value.ts";
+import { CliError } from "../../../../../runtime/cli/exit-codes.ts";
+import type { ImportFlags } from "../../../../../runtime/cli/import/source.ts";
+import { deep } from "../../../../depth.ts";
+import { readImport } from "../../../../support/import-file.ts";
+import { temporaryFolder } from "../../../../support/patina-process.ts";
 
 const folder = temporaryFolder();
 afterAll(() => folder.remove());
