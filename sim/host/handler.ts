@@ -13,6 +13,7 @@ interface MessageEvent {
   from: Address;
   plane: Plane;
   bytes: Uint8Array;
+  more: boolean;
 }
 
 interface TimerEvent {
@@ -46,6 +47,7 @@ export const message: MessageEvent = {
   from: address(""),
   plane: "swim",
   bytes: new Uint8Array(0),
+  more: false,
 };
 export const timer: TimerEvent = { type: "timer", token: 0 };
 

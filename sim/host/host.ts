@@ -37,6 +37,8 @@ export abstract class Host {
   readonly #world: HostWorld;
   readonly #kernel: Kernel;
   #program: Program | null = null;
+  /** With a finite processor: the pushes read in this round of the event loop. */
+  readonly #pushes: Packet[] = [];
 
   constructor(world: HostWorld, n: number, clock: WallClock) {
     this.#world = world;
@@ -147,6 +149,7 @@ export abstract class Host {
   /** Ends the process. Its queued messages are lost, and `failed` gets its queued transactions. */
   protected halt(failed?: (task: Task) => void): void {
     this.#program = null;
+    this.#pushes.length = 0;
     this.sender.clear();
     this.processor?.stop();
     this.loop.stop((item) => {
@@ -221,6 +224,22 @@ export abstract class Host {
     this.#world.received(packet);
     if (this.processor !== null) this.loop.spend(this.processor.receiveCost(packet));
     if (this.takes(packet)) return;
+    if (this.processor === null || packet.kind !== "push") this.#handleMessage(packet, false);
+    // As in a real node they are handled together, so that a batch costs one transaction and one packet per peer.
+    else if (this.#pushes.push(packet) === 1) {
+      if (!this.submit({ type: "read", run: () => this.#handlePushes() })) this.#handlePushes();
+    }
+  }
+
+  #handlePushes(): void {
+    const pushes = this.#pushes.splice(0);
+    for (const push of pushes) {
+      if (this.life === "running") this.#handleMessage(push, push !== pushes.at(-1));
+    }
+  }
+
+  #handleMessage(packet: Packet, more: boolean): void {
+    message.more = more;
     message.from = this.#world.addressOf(packet.from);
     message.plane = planes[packet.plane] as Plane;
     message.bytes = packet.bytes;
