@@ -23,6 +23,7 @@ const benches: Readonly<Record<string, () => Promise<Bench>>> = {
   sign: () => import("./sign.ts"),
   sim: () => import("./sim.ts"),
   store: () => import("./store.ts"),
+  storm: () => import("./storm.ts"),
   swim: () => import("./swim.ts"),
   ui: () => import("./ui.ts"),
 };
