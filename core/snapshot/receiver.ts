@@ -19,8 +19,8 @@ export type ReceiverEffect =
   | TransferEffect
   /** A progress message for the operator. */
   | { readonly type: "progress"; readonly what: string }
-  /** Truncate the partial file, and check that there is enough disk space. */
-  | { readonly type: "begin"; readonly total: number }
+  /** Truncate the partial file, check that there is enough disk space, and note its source for `resume`. */
+  | { readonly type: "begin"; readonly from: Address; readonly id: number; readonly total: number }
   | { readonly type: "append"; readonly bytes: Uint8Array; readonly isLast: boolean }
   /** The file is complete. `digest` is the checksum that the sender reported. */
   | { readonly type: "taken"; readonly from: Address; readonly digest: Uint8Array }
@@ -52,6 +52,15 @@ export class TransferReceiver {
   /** @param windowBytes the bytes that a sender sends per request */
   constructor(windowBytes: number) {
     this.#windowBytes = windowBytes;
+  }
+
+  /**
+   * Continues a download from before a restart. Call before the first `want`.
+   * @param at how many bytes the file has; null if it was complete, so that only `refuse` leads to another request
+   */
+  resume(nowMs: number, from: Address, id: number, at: number | null): void {
+    if (at === null) this.#takenFrom = from;
+    else [this.#download, this.#heardMs] = [{ from, id, at, askedTo: at }, nowMs];
   }
 
   /** Call about once a second while this node needs a snapshot. @param senders candidate senders, best first */
@@ -91,7 +100,7 @@ export class TransferReceiver {
     this.#heardMs = this.#askedMs = nowMs;
     if (id === 0) return;
     if (id !== this.#download?.id && part.from === 0) {
-      out.push({ type: "begin", total });
+      out.push({ type: "begin", from, id, total });
       this.#download = { from, id, at: 0, askedTo: this.#windowBytes };
     }
     const download = this.#download;

@@ -34,6 +34,8 @@ interface Side {
   readonly taker: TransferReceiver;
   readonly copies: Map<number, Snapshot>;
   download: Uint8Array[];
+  /** Where an incomplete download comes from. Both survive a restart. */
+  source: { readonly from: Address; readonly id: number } | null;
   /** The peers to ask for a snapshot; empty while the node needs none. */
   givers: readonly Address[];
 }
@@ -53,7 +55,12 @@ export class Transfers {
   }
 
   needs(node: SimNode, givers: readonly Address[]): void {
-    this.#sideOf(node).givers = givers;
+    const side = this.#sideOf(node);
+    if (side.givers.length === 0 && side.source !== null) {
+      const at = side.download.reduce((sum, { length }) => sum + length, 0);
+      side.taker.resume(this.#world.kernel.nowUs / 1000, side.source.from, side.source.id, at);
+    }
+    side.givers = givers;
   }
 
   /** @returns whether the packet was about snapshots */
@@ -82,7 +89,8 @@ export class Transfers {
       giver: new TransferSender({ mayGive, partBytes, windowBytes, rng }),
       taker: new TransferReceiver(windowBytes),
       copies: new Map(),
-      download: [],
+      download: known?.download ?? [],
+      source: known?.source ?? null,
       givers: [],
     };
     this.#sides.set(node, side);
@@ -142,11 +150,13 @@ export class Transfers {
         break;
       case "begin":
         side.download = [];
+        side.source = effect;
         break;
       case "append":
         side.download.push(effect.bytes.slice());
         break;
       case "taken":
+        side.source = null;
         this.#taken(side, this.#made[new Reader(effect.digest).varint()] as Snapshot);
         break;
       default:

@@ -117,7 +117,7 @@ export const snapshotMutants: readonly Mutant[] = [
   {
     name: "snapshot-keeps-former-download",
     file: "core/snapshot/receiver.ts",
-    find: 'out.push({ type: "begin", total });',
+    find: 'out.push({ type: "begin", from, id, total });',
     replace: "",
     fault: "a new snapshot is appended to the rest of an interrupted one",
     ...transfers,

@@ -1,6 +1,7 @@
 /** File handling for a rebuild (`install-snapshot.ts`), up to the moment the new database replaces the former one. */
 import { existsSync, readdirSync, renameSync, rmSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
+import { noteOf, readDownloadNote } from "./download-note.ts";
 
 /** The suffixes of a database's files: the file itself, and those that SQLite keeps beside it. */
 export const databaseSuffixes = ["", "-wal", "-shm"] as const;
@@ -14,12 +15,22 @@ export function nextOf(path: string): string {
   return `${path}.next`;
 }
 
-/** Removes the snapshots that a node was sending or receiving when it stopped. Each is as large as a database. */
+/** The files of a snapshot that is being received, its note first. */
+export function downloadFiles(path: string): string[] {
+  return [
+    noteOf(path),
+    ...["-partial", ...databaseSuffixes].map((suffix) => `${path}.snapshot${suffix}`),
+  ];
+}
+
+/** Removes the snapshots that a node had when it stopped, except one to resume. Each is as large as a database. */
 export function removeSnapshots(path: string): void {
   if (!existsSync(path)) return;
   const [folder, prefix] = [dirname(path), `${basename(path)}.snapshot`];
-  const rest = /^(-partial|-proven|-\d+(\.partial)?)?(-wal|-shm|-journal)?$/;
+  const rest = /^(-note|-partial|-proven|-\d+(\.partial)?)?(-wal|-shm|-journal)?$/;
+  const kept = readDownloadNote(path) === null ? [] : downloadFiles(basename(path));
   for (const name of readdirSync(folder)) {
+    if (kept.includes(name)) continue;
     if (name.startsWith(prefix) && rest.test(name.slice(prefix.length))) {
       rmSync(join(folder, name), { force: true });
     }

@@ -18,6 +18,7 @@ import { takeFreshActor } from "../process/author-key.ts";
 import { carryLocal } from "./carry-local.ts";
 import type { SigningKey } from "../signing-key.ts";
 import { databaseSuffixes, finishInstall, nextOf, removeDatabase } from "./database-files.ts";
+import { removeDownloadNote } from "./download-note.ts";
 import { hasRegionalTables, takeRegionBackup, waitingRegionOf } from "./region-backup.ts";
 import type { Proof } from "./verify-snapshot.ts";
 
@@ -78,6 +79,7 @@ export function installSnapshot(
 ): Installed {
   const next = nextOf(path);
   removeDatabase(next);
+  removeDownloadNote(path);
   renameSync(snapshot, next);
   copyMode(path, next);
   const into = openStoreFile(next);

@@ -5,6 +5,7 @@ import { InconsistencyError, storeError } from "../../sqlite/store-error.ts";
 import { digestOf } from "../../store/file/digest.ts";
 import type { SchemaSource } from "../../sqlite/text/schema-source.ts";
 import type { SigningKey } from "../signing-key.ts";
+import { readDownloadNote, writeDownloadNote } from "./download-note.ts";
 import { installSnapshot, fitSnapshot, schemaForSnapshot } from "./install-snapshot.ts";
 import { type Proof, verifySnapshot, type Trust } from "./verify-snapshot.ts";
 
@@ -36,8 +37,13 @@ async function fit({
   digest,
 }: Extract<RebuildStep, { type: "fit" }>): Promise<Proof> {
   try {
-    if (digest !== null && (await digestOf(snapshot)) !== digest) {
-      return { type: "refused", why: "the snapshot's checksum differs from the sender's" };
+    const note = readDownloadNote(path);
+    if (digest !== null && note?.isChecked !== true) {
+      if ((await digestOf(snapshot)) !== digest)
+        return { type: "refused", why: "the snapshot's checksum differs from the sender's" };
+      // If this fails, a restart only fetches another snapshot.
+      if (note !== null)
+        await writeDownloadNote(path, { ...note, isChecked: true }).catch(() => {});
     }
     const schema = schemaForSnapshot(path, files);
     return trust === null

@@ -1,5 +1,5 @@
 /** Deleted rows that real nodes let go of, and a node that comes after. */
-import { rmSync } from "node:fs";
+import { rmSync, writeFileSync } from "node:fs";
 import { setTimeout } from "node:timers/promises";
 import { expect, test } from "vitest";
 import type { NodeProcess } from "../../../runtime/cluster/node-process.ts";
@@ -80,6 +80,27 @@ test.each([false, true])(
   },
   300_000,
 );
+
+test("TR04: a node that is killed before it has installed its snapshot does not fetch another", async () => {
+  const cluster = await plannedCluster({ nodes: 2, settings: { "log.level": "info" } });
+  const patience = { timeout: 120_000, interval: 100 };
+  const first = await cluster.start(0, ["--set", `gossip.bootstrap=${cluster.plans[0]?.gossip}`]);
+  await first.transact([fill]);
+  await first.transact(["DELETE FROM kv WHERE k <> 'k7'"]);
+  await expect.poll(() => metric(first, "patina_collections_total"), patience).toBeGreaterThan(0);
+  // Without the column v, the node cannot finish.
+  const narrow = `${cluster.dir}/narrow.sql`;
+  writeFileSync(narrow, "CREATE TABLE kv (k TEXT PRIMARY KEY)");
+  const stuck = await cluster.start(1, ["--set", `db.schema_paths=${narrow}`]);
+  await expect.poll(() => cluster.log(1), patience).toContain("snapshot cannot be used yet");
+  await stuck.end("SIGKILL");
+  const again = await cluster.start(1);
+  await expect
+    .poll(() => again.rows("SELECT * FROM kv").catch(String), patience)
+    .toEqual([["k7", "row"]]);
+  expect(cluster.log(1)).toContain("resuming with the snapshot");
+  expect(cluster.log(1)).not.toContain("was refused");
+}, 300_000);
 
 /** Puts a row into a database that none of its versions makes. */
 function spoil(path: string): void {

@@ -76,11 +76,13 @@ export class SnapshotExchange {
 
   tick(): void {
     void this.#sender.tick();
-    const members = this.#parts.host?.replica.membership;
-    if (this.#need === null || members === undefined) return;
+    const replica = this.#parts.host?.replica;
+    if (this.#need === null || replica === undefined) return this.#receiver.idle();
+    const members = replica.membership;
+    const purpose = `${replica.actor} ${this.#need.era}`;
     const { region } = members.identity;
     const isNear = (peer: Address): boolean => members.identityOf(peer)?.region === region;
-    this.#receiver.want(nearestFirst(this.#need.peers, isNear, this.#rtts));
+    this.#receiver.want(nearestFirst(this.#need.peers, isNear, this.#rtts), purpose);
   }
 
   close(): Promise<void> {

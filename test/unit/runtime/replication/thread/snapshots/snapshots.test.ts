@@ -31,7 +31,8 @@ interface Mail {
 class World {
   readonly folder = mkdtempSync(join(tmpdir(), "patina-snapshots-"));
   readonly givers = new Map<Address, SnapshotSender>();
-  readonly taker: SnapshotReceiver;
+  taker: SnapshotReceiver;
+  purpose = "era 1";
   readonly mail: Mail[] = [];
   nowMs = 0;
   /** Parts with content that have arrived. */
@@ -47,7 +48,14 @@ class World {
       writeFileSync(join(this.folder, peer), bytes);
       this.start(peer);
     }
-    this.taker = new SnapshotReceiver({
+    writeFileSync(join(this.folder, self), "");
+    this.taker = this.newTaker();
+  }
+
+  newTaker(): SnapshotReceiver {
+    removeSnapshots(join(this.folder, self));
+    this.takenFrom = null;
+    return new SnapshotReceiver({
       ...this.#host(self),
       progress: (what) => void (this.progress = what),
       taken: (from, path, digest) => {
@@ -76,7 +84,7 @@ class World {
 
   async run(seconds: number): Promise<void> {
     for (let i = 0; i < seconds; i++, this.nowMs += 1000) {
-      this.taker.want([near, far]);
+      this.taker.want([near, far], this.purpose);
       for (const giver of this.givers.values()) await giver.tick();
       for (let mail = this.mail.shift(); mail !== undefined; mail = this.mail.shift()) {
         if (this.loses(mail)) continue;
@@ -91,7 +99,7 @@ class World {
   }
 
   get files(): string[] {
-    return readdirSync(this.folder).filter((name) => name.includes("snapshot"));
+    return readdirSync(this.folder).filter((name) => /snapshot(?!-note)/.test(name));
   }
 }
 
@@ -119,6 +127,31 @@ test("CT11, TR02: after a cut of five minutes no part comes twice", async () => 
   expect(world).toMatchObject({ takenFrom: near, isWhole: true });
   // The other peer was asked meanwhile, and may have sent its two.
   expect(world.parts).toBeLessThanOrEqual(12 + 2);
+});
+
+test.each([
+  ["in the middle", 9, "era 1", 12],
+  ["at the end", 12, "era 1", 12],
+  ["in the middle, with a round of collection since", 9, "era 2", 9 + 12],
+  ["at the end, with a round of collection since", 12, "era 2", 12 + 12],
+])("TR04: the receiver restarts %s", async (_, before, purpose, parts) => {
+  const world = new World();
+  world.loses = () => world.parts >= before && world.nowMs === 0;
+  await world.run(1);
+  world.taker = world.newTaker();
+  world.purpose = purpose;
+  await world.run(1);
+  expect(world).toMatchObject({ takenFrom: near, isWhole: true, parts });
+});
+
+test("TR04: a download that is not needed after a restart is removed", async () => {
+  const world = new World();
+  await world.run(1);
+  world.taker = world.newTaker();
+  expect(world.files).toEqual(["self.snapshot"]);
+  world.nowMs += 600_000;
+  world.taker.idle();
+  await expect.poll(() => world.files, { timeout: 30_000 }).toEqual([]);
 });
 
 test("CT11, TR01: when the sender is gone, nothing of its longer snapshot stays in the next one", async () => {
