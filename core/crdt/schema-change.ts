@@ -13,21 +13,25 @@ const policies: Readonly<Record<MergePolicy, string>> = {
   counter: "COUNTER",
 };
 
-/** Why `next` cannot follow `now`, in one line; null when it can. */
+/**
+ * Why `next` cannot follow `now`, in one line; null when it can.
+ * @param mayAddNotNull the caller checks the rows for NULL
+ */
 export function schemaChange(
   now: readonly TableSchema[],
   next: readonly TableSchema[],
+  mayAddNotNull = false,
 ): string | null {
   for (const table of now) {
     const after = next.find((other) => idOf(other) === idOf(table));
     if (after === undefined) return `table ${table.name} is missing from the schema; put it back`;
-    const why = tableChange(table, after);
+    const why = tableChange(table, after, mayAddNotNull);
     if (why !== null) return why;
   }
   return null;
 }
 
-function tableChange(now: TableSchema, next: TableSchema): string | null {
+function tableChange(now: TableSchema, next: TableSchema, mayAddNotNull: boolean): string | null {
   if (now.regional !== next.regional) {
     const [was, mend] =
       now.regional === true
@@ -51,7 +55,7 @@ function tableChange(now: TableSchema, next: TableSchema): string | null {
     if (after.policy !== column.policy) {
       return `${where} merges by ${policies[column.policy]} and cannot merge by ${policies[after.policy]}; ${otherwise}`;
     }
-    if (after.notNull && !column.notNull)
+    if (after.notNull && !column.notNull && !mayAddNotNull)
       return `${where} may already contain NULL; remove NOT NULL`;
   }
   for (const one of next.columns) {

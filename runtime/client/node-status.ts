@@ -152,6 +152,8 @@ export interface SchemaPlan {
   readonly rewrites?: readonly string[];
   /** The older name of `rewrites`. */
   readonly anew: readonly string[];
+  /** An estimate of the seconds for which the rewrites block writes on each node. Absent if there are none. */
+  readonly pause?: number;
   /** Nodes that will not apply the change at once, and why. */
   readonly nodes: readonly string[];
   /** Live queries that read something the plan changes. */

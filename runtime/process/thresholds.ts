@@ -69,6 +69,8 @@ const values = {
   commitRows: [256, 1, 3, 7],
   /** Rows read at once when a table is scanned. */
   scanRows: [512, 1, 2, 5],
+  /** Rows that get their default written in one transaction. At least 2: each slice begins with the last one's last row. */
+  backfillRows: [2048, 2, 5],
   /** Changes gathered before rows are read and written. More would outlive V8's young generation. */
   mergeChanges: [1000, 1, 3, 8],
   /** From this many changes in a merge on, capture is switched off for the merged tables. */

@@ -330,6 +330,8 @@ export interface SchemaPlan {
   readonly notes?: readonly string[];
   /** Tables that cannot be altered in place: each node recreates them. */
   readonly anew: readonly string[];
+  /** An estimate of the seconds for which the rewrites block writes on each node. Absent if there are none. */
+  readonly pause?: number;
   /** Lower-case names of the objects that will change or be dropped, and of the views that read them. */
   readonly touched: readonly string[];
   /** The affected live queries on other nodes. */

@@ -6,7 +6,7 @@ import type { LiveInfo } from "./live.ts";
 import type { NodeService, SchemaPlan } from "./node-service.ts";
 
 export interface SchemaReport
-  extends Pick<SchemaPlan, "state" | "steps" | "loses" | "effects" | "notes" | "anew"> {
+  extends Pick<SchemaPlan, "state" | "steps" | "loses" | "effects" | "notes" | "anew" | "pause"> {
   /** The nodes that will not apply the change at once, and why: one line each. */
   readonly nodes: readonly string[];
   /** Live queries that read something that will change. `node` is set if they run on another node. */

@@ -16,6 +16,7 @@ import type { UpgradeCopy } from "../store/engine/upgrade-copy.ts";
 import type { SchemaSource } from "../sqlite/text/schema-source.ts";
 import type { SigningKey } from "./signing-key.ts";
 import type { CanaryInfo, Replay, SchemaPlan } from "../service/node-service.ts";
+import type { Backfill } from "../store/migration/backfill.ts";
 import type { OperatorCommand } from "../service/operator-command.ts";
 import type { PlainResult, PlainStatement } from "../service/result.ts";
 
@@ -86,7 +87,13 @@ export type StoreCommand =
   /** Sign with another key. */
   | { readonly type: "rekey"; readonly signing: SigningKey }
   | { readonly type: "migrate"; readonly schema: readonly SchemaSource[] }
-  | { readonly type: "operate"; readonly command: OperatorCommand }
+  | {
+      readonly type: "operate";
+      readonly command: OperatorCommand;
+      /** `return`: a schema change that needs large backfills only returns them. Run them, and repeat it with `done`. */
+      readonly backfills?: "return" | "done";
+    }
+  | { readonly type: "backfill"; readonly work: Backfill }
   /** Report what changing the whole cluster to this schema would do. */
   | { readonly type: "planSchema"; readonly schema: readonly SchemaSource[] }
   /** Report which versions wrote a row's values. */
@@ -254,7 +261,13 @@ export type StoreAnswer =
   | (SchemaNews & {
       readonly type: "schemaChanged";
       readonly versions: readonly CommittedVersion[];
+      readonly backfills?: readonly Backfill[];
     })
+  | {
+      readonly type: "backfilled";
+      readonly versions: readonly CommittedVersion[];
+      readonly rest: Backfill | null;
+    }
   | { readonly type: "own"; readonly chunks: readonly Chunk[]; readonly summary: StoreSummary }
   /** `now` means that more upkeep is ready to run at once; `later` means that some becomes due in a while. */
   | {

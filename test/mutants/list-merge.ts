@@ -157,8 +157,8 @@ export const mergeMutants: readonly Mutant[] = [
   {
     name: "transaction-reports-no-change-as-one",
     file: "core/crdt/net-change.ts",
-    find: "    if (valuesEqual(value, held)) continue;\n",
-    replace: "",
+    find: "valuesEqual(value, held) &&",
+    replace: "false &&",
     fault: "writing what is there already makes a version",
     sim: [],
     tests,

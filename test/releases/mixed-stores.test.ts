@@ -53,3 +53,16 @@ test.skipIf(dir === null)(
     expect(old.check()).toEqual([]);
   },
 );
+
+test.skipIf(dir === null)("SC21: a released node has the same rows after a new default", () => {
+  const [a, old] = [open("a", []), openReleased()];
+  for (const [i, more] of ["", ", w INT", ", w INT DEFAULT 1", ", w INT DEFAULT 2"].entries()) {
+    const text = `CREATE TABLE t (k INT PRIMARY KEY, v${more})`;
+    a.changeSchema(t0 + i, [{ name: "s.sql", text }], { mayDrop: () => true });
+    sync(a, old);
+    sql(old, `INSERT INTO t (k) VALUES (${i})`);
+    sync(old, a);
+  }
+  for (const store of [a, old])
+    expect(rows(store, "t").map((row) => row[2])).toEqual([null, null, 1, 2]);
+});

@@ -54,6 +54,11 @@ export function planLines(plan: SchemaPlan): string[] {
     }),
     ...(plan.notes ?? []),
     ...plan.anew.map((table) => `rewrites table ${table}; writes are blocked meanwhile`),
+    ...(plan.pause === undefined
+      ? []
+      : [
+          `expected pause: ${plan.pause < 1 ? "under 1" : `about ${Math.round(plan.pause)}`} s, on all nodes at once`,
+        ]),
     ...plan.nodes,
     ...plan.subscriptions.map(({ id, sql, node }) => {
       const where = node === undefined ? "" : ` on ${node}`;

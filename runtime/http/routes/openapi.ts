@@ -474,6 +474,10 @@ export const schemas = {
           notes: { type: "array", items: text },
           rewrites: { type: "array", items: text, description: "Tables that must be rewritten" },
           anew: { type: "array", items: text, deprecated: true, description: "Same as rewrites" },
+          pause: {
+            type: "number",
+            description: "Estimated seconds for which the rewrites block writes",
+          },
           nodes: { type: "array", items: text },
           subscriptions: {
             type: "array",

@@ -204,8 +204,8 @@ export class NetRequests {
   }
 
   async operate(command: OperatorCommand): Promise<MigrateReply> {
-    const { store, host } = this.#parts;
-    const answer = await store?.call({ type: "operate", command });
+    const { host } = this.#parts;
+    const answer = await this.#operateInSlices(command);
     if (answer?.type !== "schemaChanged") return refused(answer);
     this.tookSchema(answer);
     this.#info = null;
@@ -214,6 +214,21 @@ export class NetRequests {
     const known = handlingOf[command.type].awaitsPeers ? await this.#awaitPeers(versions) : [];
     const news = [...answer.news, ...known];
     return { type: "migrated", schema: stored, changed: versions.length > 0, news };
+  }
+
+  /** Runs the backfills that a schema change needs as separate jobs, so that other writes get their turns. */
+  async #operateInSlices(command: OperatorCommand): Promise<StoreAnswer | undefined> {
+    const { store, host } = this.#parts;
+    const answer = await store?.call({ type: "operate", command, backfills: "return" });
+    const left = answer?.type === "schemaChanged" ? [...(answer.backfills ?? [])] : [];
+    if (left.length === 0) return answer;
+    for (let work = left.pop(); work !== undefined; work = left.pop()) {
+      const slice = await store?.call({ type: "backfill", work });
+      if (slice?.type !== "backfilled") return slice;
+      for (const { chunks, summary } of slice.versions) host?.committed(chunks, summary);
+      if (slice.rest !== null) left.push(slice.rest);
+    }
+    return await store?.call({ type: "operate", command, backfills: "done" });
   }
 
   /** Waits for the other nodes to apply a command, and reports how many did, so that the operator can rely on it. */

@@ -41,6 +41,14 @@ export function tombstoneOf(cell: ClockCell): number {
   return typeof cell === "string" ? sentinelOfDead(cell) : 0;
 }
 
+/** Whether the row is alive and nobody has written data column `i`, which therefore shows its default. */
+export function isUnwritten(shape: ColumnShape, cell: ClockCell, i: number): boolean {
+  if (typeof cell === "number") return cell > 0 && cell <= (shape.since[i] as number);
+  const { causalLength, ids } =
+    typeof cell === "string" ? readClockText(shape, cell) : readBlobHead(new Reader(cell));
+  return causalLength % 2 === 1 && (ids[shape.slots[i] as number] ?? 0) === 0;
+}
+
 /**
  * Unpacks `cell` into `row`. Cell values are not included: the caller must read them from the table. For counters with
  * tallies the base is unpacked, since the table holds only the sum.
@@ -66,12 +74,12 @@ export function unpackCell(shape: ClockShape, cell: ClockCell, row: Row, origins
     if (covered === 0) row.sentinel = origin;
     return;
   }
-  if (typeof cell === "string") unpackText(shape, cell, row, origins);
+  if (typeof cell === "string") unpackPlain(shape, readClockText(shape, cell), row, origins);
   else unpackBlob(shape, new Reader(cell), row, origins);
 }
 
-function unpackText(shape: ClockShape, cell: string, row: Row, origins: Origins): void {
-  const { causalLength, sentinel, ids } = readClockText(shape, cell);
+function unpackPlain(shape: ClockShape, clock: PlainClock, row: Row, origins: Origins): void {
+  const { causalLength, sentinel, ids } = clock;
   row.causalLength = causalLength;
   if (sentinel !== 0) row.sentinel = origins.get(sentinel);
   if (causalLength % 2 === 0) return;
@@ -80,21 +88,21 @@ function unpackText(shape: ClockShape, cell: string, row: Row, origins: Origins)
   row.counters = shape.rules.hasCounters ? shape.rules.dataColumns.map(() => null) : null;
 }
 
-function unpackBlob(shape: ClockShape, r: Reader, row: Row, origins: Origins): void {
-  const { rules } = shape;
-  row.causalLength = r.varint();
-  const sentinel = r.varint();
-  if (sentinel !== 0) row.sentinel = origins.get(sentinel);
-  if (row.causalLength % 2 === 0) return;
-  const bySlot: (LogOrigin | null)[] = [];
+/** Reads the blob form up to its counters. */
+function readBlobHead(r: Reader): PlainClock {
+  const clock: PlainClock = { causalLength: r.varint(), sentinel: r.varint(), ids: [] };
+  if (clock.causalLength % 2 === 0) return clock;
   for (let runs = r.varint(); runs > 0; runs--) {
     const length = r.varint();
     const id = r.varint();
-    const origin = id === 0 ? null : origins.get(id);
-    for (let k = 0; k < length; k++) bySlot.push(origin);
+    for (let k = 0; k < length; k++) clock.ids.push(id);
   }
-  row.origins = shape.slots.map((slot) => bySlot[slot] ?? null);
-  row.counters = rules.hasCounters ? rules.dataColumns.map(() => null) : null;
+  return clock;
+}
+
+function unpackBlob(shape: ClockShape, r: Reader, row: Row, origins: Origins): void {
+  unpackPlain(shape, readBlobHead(r), row, origins);
+  if (!row.alive) return;
   for (let slot = r.remaining > 0 ? r.varint() : 0; slot !== 0; slot = r.varint()) {
     const i = shape.slots.indexOf(slot - 1);
     assert(i >= 0 && row.counters !== null, "a counter belongs to an existing column");

@@ -16,6 +16,7 @@ import {
   causalLengthOf,
   type ClockCell,
   coversAll,
+  isUnwritten,
   packCell,
   packReplaced,
   takeValues,
@@ -81,8 +82,8 @@ export class RowBatch {
     this.#stored = engine.rows(plan);
   }
 
-  /** Reads the rows of these keys that are not loaded yet. */
-  load(keys: readonly (readonly Value[])[], keyTexts: readonly string[]): void {
+  /** Reads the rows of these keys that are not loaded yet. @param areNew the table is known to have none of them */
+  load(keys: readonly (readonly Value[])[], keyTexts: readonly string[], areNew = false): void {
     const { plan } = this;
     const newKeys: (readonly Value[])[] = [];
     const rowKeys: RowKey[] = [];
@@ -97,6 +98,7 @@ export class RowBatch {
       newKeys.push(key);
       rowKeys.push(rowKey);
     }
+    if (areNew) return;
     const { statements } = this.#engine;
     const rowids = plan.rowids === null ? null : readRowids(statements, plan, newKeys);
     const cells = readClocks(statements, plan, rowKeys, newKeys, rowids);
@@ -354,6 +356,7 @@ export class RowBatch {
     for (const held of rows) {
       const row: NewRow = held.row ?? held;
       const columns = changedColumns(held.shown as readonly Value[], row.values);
+      if (columns.length === 0) columns.push(...this.#addedSince(held));
       if (columns.length === 0) continue;
       const name = columns.join();
       const group = groups.get(name);
@@ -364,6 +367,16 @@ export class RowBatch {
       table.update(group.rows, group.columns);
       if (this.plan.checks.length > 0) for (const { key } of group.rows) table.verify(key);
     }
+  }
+
+  /**
+   * The columns that SQLite's record of the row may lack. They are stored even if a version writes what they showed,
+   * so that their defaults can change in place (`migration/backfill.ts`).
+   */
+  #addedSince({ clockBefore }: HeldRow): readonly number[] {
+    const { plan } = this;
+    if (plan.lastSince === 0 || clockBefore === null) return [];
+    return plan.rules.allColumns.filter((i) => isUnwritten(plan, clockBefore, i));
   }
 
   /** @returns the rows whose new values SQLite rejects. */

@@ -23,6 +23,8 @@ export class SentValues {
   readonly #engine: Engine;
   readonly #rules: TableRules;
   readonly #pages = new Map<number, Page>();
+  /** The chunk that was read last, for versions with several. Without it, an evicted version would be read from its start. */
+  readonly #positions = new Map<number, number>();
 
   /** @param rules the merge rules of the table whose rows are requested in key order */
   constructor(engine: Engine, rules: TableRules) {
@@ -33,7 +35,8 @@ export class SentValues {
   /** The value that `origin` wrote to this cell; undefined if the log no longer has it. */
   of(origin: Origin, keyText: string, column: string): Value | undefined {
     if (!(origin instanceof LogOrigin) || origin.version === 0) return undefined;
-    let page = this.#pages.get(origin.id) ?? this.#read(origin, 0);
+    let page =
+      this.#pages.get(origin.id) ?? this.#read(origin, this.#positions.get(origin.id) ?? 0);
     for (let left = page.count; left > 0; left--) {
       const row = page.rows.get(keyText);
       if (row !== undefined) {
@@ -57,6 +60,7 @@ export class SentValues {
     }
     if (this.#pages.size >= this.#engine.thresholds.cachedChunks) this.#pages.clear();
     this.#pages.set(id, page);
+    if (count > 1) this.#positions.set(id, index);
     return page;
   }
 

@@ -1,10 +1,9 @@
 /** Selects the rows that a schema change must copy so that each keeps its values. Runs before the change takes effect. */
-import { normalise } from "../../../core/crdt/affinity.ts";
 import type { Row } from "../../../core/crdt/row.ts";
 import type { Successor } from "../../../core/crdt/schema-history.ts";
 import { isGenerated, takeApart } from "../../../core/crdt/schema-text.ts";
 import { type ColumnSchema, idOf, type TableSchema } from "../../../core/crdt/schema.ts";
-import { type Value, valuesEqual } from "../../../core/crdt/value.ts";
+import type { Value } from "../../../core/crdt/value.ts";
 import type { RowChange } from "../../../core/wire/changes.ts";
 import { allColumnNames } from "../../sqlite/table-info.ts";
 import type { Engine } from "../engine/engine.ts";
@@ -32,39 +31,6 @@ export function copyToSuccessor(
   copyEach(engine, writer, plan, table, (row) =>
     changeOf(table, renamed(valuesOf(plan.rules, row), ids), from === to ? row.causalLength : 1),
   );
-}
-
-/**
- * Rows older than a column have no value of their own and show its default. If the default changes, they get the old
- * one as their value. The exception is a NULL that is no longer allowed: in that case users expect the new default.
- * @param isUndo such rows get their NULL back
- */
-export function keepDefaults(
-  engine: Engine,
-  writer: CopyWriter,
-  table: TableSchema,
-  isUndo: boolean,
-): void {
-  const plan = engine.byId.get(idOf(table));
-  if (plan === undefined) return;
-  const next = new Map(withConstants(table).columns.map((column) => [idOf(column), column]));
-  const changed = plan.rules.dataColumns.flatMap((before, at) => {
-    const after = next.get(idOf(before));
-    if (after === undefined || !keptDefault(before, after)) return [];
-    if (isUndo && before.notNull && after.defaultValue === null) return [];
-    return [{ at, cell: { column: idOf(before), value: before.defaultValue } }];
-  });
-  if (changed.length === 0) return;
-  copyEach(engine, writer, plan, table, ({ key, causalLength, origins }) => {
-    const cells = changed.flatMap(({ at, cell }) => (origins[at] === null ? cell : []));
-    return cells.length === 0 ? null : { table: plan.id, key, causalLength, cells };
-  });
-}
-
-/** Whether `keepDefaults` writes the old default. */
-export function keptDefault({ defaultValue }: ColumnSchema, after: ColumnSchema): boolean {
-  if (defaultValue === null && after.notNull) return false;
-  return !valuesEqual(normalise(defaultValue, after.affinity), after.defaultValue);
 }
 
 /** A new stored column that gets a value for each row. */

@@ -10,7 +10,6 @@ import { schemaChange } from "../../../core/crdt/schema-change.ts";
 import { type ColumnSchema, idOf, type TableSchema } from "../../../core/crdt/schema.ts";
 import { putTogether, takeApart } from "../../../core/crdt/schema-text.ts";
 import type { TableRules } from "../../../core/crdt/table-rules.ts";
-import { valuesEqual } from "../../../core/crdt/value.ts";
 import type { Engine } from "../engine/engine.ts";
 import type { Db } from "../../sqlite/db.ts";
 import { storedSchema } from "../file/stored-statements.ts";
@@ -114,6 +113,7 @@ export class RemadeTables {
       const to = next === null ? null : (engine.plans.get(next) as TablePlan);
       const isOtherKey = to !== null && !haveSameKey(from.schema, to.schema);
       const sent = new SentValues(engine, from.rules);
+      const indexes = to === null ? [] : dropPlainIndexes(db, to.schema.name);
       // Reports the table even if it is empty.
       this.#leaving?.(from, []);
       for (const rows of new KeyRange(engine, from, everything, everything).batches(true)) {
@@ -122,6 +122,7 @@ export class RemadeTables {
         this.#leaving?.(from, rows);
         for (const row of rows) releaseRow(row);
       }
+      for (const sql of indexes) db.exec(sql);
       if (to === null || this.#emptied !== null) continue;
       const columns = isOtherKey ? null : columnsWithNewPolicy(from.rules, to.rules);
       if (columns === null || columns.size > 0) mergeFromLog(engine, to, columns);
@@ -183,18 +184,13 @@ function isRemade(stored: SchemaObject, next: SchemaObject, isForced: boolean): 
   const lastKnown = to.columns.findLastIndex((column) => known.has(idOf(column)));
   const isBack = (column: ColumnSchema): boolean =>
     !known.has(idOf(column)) && idOf(column) !== column.name;
-  let isOther =
+  return (
     isForced ||
     to.columns.slice(0, lastKnown).some(isBack) ||
     !haveSameKey(from, to) ||
-    tableDiff(stored, next).type === "refused" ||
-    schemaChange([from], [to]) !== null;
-  for (const column of to.columns) {
-    const before = known.get(idOf(column));
-    if (before === undefined) continue;
-    isOther ||= !valuesEqual(before.defaultValue, column.defaultValue);
-  }
-  return isOther;
+    tableDiff(stored, next, true).type === "refused" ||
+    schemaChange([from], [to], true) !== null
+  );
 }
 
 /** Columns whose merge policy changed, by their ids in versions. */
@@ -228,6 +224,23 @@ function setAside(db: Db, table: string, next: string | null, i: number): SetAsi
   return { name, next, sql: putTogether({ ...text, name, was: text.was ?? text.name }) };
 }
 
+/**
+ * Drops the indexes that accept any row. Built afterwards they take one sort, instead of a random page for each row.
+ * @returns their statements
+ */
+function dropPlainIndexes(db: Db, table: string): string[] {
+  const indexes = db
+    .prepare(
+      `SELECT l.name, s.sql FROM pragma_index_list(:table) AS l JOIN sqlite_schema AS s ON s.name = l.name AND s.type = 'index'
+       WHERE NOT l."unique" AND NOT l.partial AND NOT EXISTS (SELECT 1 FROM pragma_index_info(l.name) AS i
+         WHERE i.name IS NULL OR i.name NOT IN (SELECT name FROM pragma_table_info(:table)))
+       ORDER BY s.rowid`,
+    )
+    .all({ table }) as { readonly name: string; readonly sql: string }[];
+  for (const { name } of indexes) db.exec(`DROP INDEX ${quoteName(name)}`);
+  return indexes.map(({ sql }) => sql);
+}
+
 /** Surviving columns keep their `ColumnBirth`, so that the clocks of most rows remain plain numbers. */
 function keepBirths({ db, lastId }: Engine, from: string, to: string): void {
   const read = db.prepare("SELECT since, sql FROM patina_object WHERE name = ?");
@@ -259,6 +272,7 @@ function fill(
   batch.load(
     rows.map(({ key }) => key),
     rows.map(({ keyText }) => keyText),
+    true,
   );
   for (const row of rows) {
     transferRow(before, row, plan.rules, batch.row(row.key, row.keyText), plan.sum, sentValue);

@@ -43,7 +43,8 @@ import { type ApplyOptions, installCapture } from "../schema/apply-schema.ts";
 import { SchemaRefusedError } from "../schema/schema-refusal.ts";
 import type { ClusterSchema, SchemaWrites } from "../schema/cluster-schema.ts";
 import { MissingAsideTableError } from "../tables/row-store.ts";
-import { copyToSuccessor, fillColumns, keepDefaults } from "./copy-rows.ts";
+import { type Backfill, backfill, backfillFor } from "./backfill.ts";
+import { copyToSuccessor, fillColumns } from "./copy-rows.ts";
 import { CopyWriter } from "./copy-writer.ts";
 import { heldWhole, LateRows } from "./late-rows.ts";
 import { rebuiltBy, refuseRebuild, replicatedIn, successorsOf, tagsOf } from "../schema/rebuilt.ts";
@@ -193,20 +194,32 @@ export class SchemaChanges {
     const isSame = writes.found.length + writes.changed.length === 0;
     if (isSame && step.undoes === null) return this.#write(wallMs, []);
     const tables = replicatedIn(split.objects);
-    return this.#writeStep(wallMs, step, writes, (writer) => {
+    const copies = options.isBackfilled === true;
+    return this.#writeStep(wallMs, { ...step, copies }, writes, (writer) => {
       if (undone !== undefined) {
         this.#copyBack(writer, step, undone, undone.lost, tables);
         this.#undo.convertBack(writer, undone, tables);
       }
       const wanted = new Map(replicatedIn(unrebuilt).map((table) => [table.name, table]));
       for (const table of tables) {
-        keepDefaults(this.#engine, writer, table, undone !== undefined);
+        const unfilled = backfillFor(this.#engine, table, undone !== undefined);
+        if (unfilled !== null) backfill(this.#engine, writer, unfilled);
         if (undone !== undefined) continue;
         const successor = anew.find(({ to }) => to === idOf(table));
         if (successor !== undefined) copyToSuccessor(this.#engine, writer, successor, table);
         fillColumns(this.#engine, writer, wanted.get(table.name) as TableSchema, table);
       }
     });
+  }
+
+  /** Writes one slice of a backfill. @returns also what is left, or null */
+  backfill(wallMs: number, work: Backfill): [CommitOutcome, Backfill | null] {
+    const engine = this.#engine;
+    const writer = new CopyWriter(engine, wallMs);
+    const rest = this.#store.guard(() =>
+      backfill(engine, writer, work, engine.thresholds.backfillRows),
+    );
+    return [this.#receiveOwn(wallMs, writer.chunks), rest];
   }
 
   #dropsOf(before: readonly SchemaObject[], next: readonly SchemaObject[]): Dropped[] {

@@ -3,6 +3,8 @@
  * the row may be deleted and another inserted with it. So each saved row also stores the causal length.
  */
 import type { Value } from "../../../core/crdt/value.ts";
+import { causalLengthOf, type ClockCell } from "../clocks/clock-cell.ts";
+import { hasClock } from "../schema/column-contents.ts";
 import type { Engine } from "../engine/engine.ts";
 import type { Db } from "../../sqlite/db.ts";
 import { fromSqlExact } from "../../sqlite/sql-value.ts";
@@ -51,6 +53,11 @@ export function* savedRows(
 
 /** Records the current causal lengths. Call inside a transaction, like all functions below. */
 export function saveCausalLengths(engine: Engine, saved: Saved): void {
+  const { plan } = saved;
+  engine.fold();
+  // The column's default is right for all rows that were never inserted a second time.
+  const isLater = (cell: ClockCell): boolean => causalLengthOf(cell) > 2;
+  if (![plan, plan.rowids].some((one) => one !== null && hasClock(engine.db, one, isLater))) return;
   const set = engine.db.prepare(`UPDATE ${saved.copy} SET ${lifeColumn} = ? WHERE _rowid_ = ?`);
   for (const { rowid, life } of changedRows(engine, saved)) set.run(life, rowid);
 }

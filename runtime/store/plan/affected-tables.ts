@@ -4,15 +4,17 @@
  */
 import { foldCase } from "../../../core/crdt/parse-schema.ts";
 import { putTogether, takeApart } from "../../../core/crdt/schema-text.ts";
-import { idOf, type TableSchema } from "../../../core/crdt/schema.ts";
+import { type ColumnSchema, idOf, type TableSchema } from "../../../core/crdt/schema.ts";
 import { oneLine } from "../../../core/crdt/sql-tokens.ts";
 import { valuesEqual } from "../../../core/crdt/value.ts";
 import type { Engine } from "../engine/engine.ts";
 import type { Db } from "../../sqlite/db.ts";
 import { isAboutRow } from "../../sqlite/store-error.ts";
 import { storedSchema } from "../file/stored-statements.ts";
+import { keptDefault } from "../migration/backfill.ts";
 import type { UndoCopies } from "../migration/undo-trial.ts";
 import { addColumns, workOutColumns } from "../schema/add-columns.ts";
+import { hasUnwritten, losesNulls } from "../schema/column-contents.ts";
 import { withConstants } from "../schema/expression-defaults.ts";
 import { haveSameKey, replicatedIn } from "../schema/rebuilt.ts";
 import { renameStored } from "../schema/rename-stored.ts";
@@ -51,8 +53,11 @@ export function affectedTables(
     replicatedIn([object]).flatMap((schema) => {
       const plan = engine.byId.get(idOf(schema));
       if (plan === undefined || plan.known === 0) return [];
-      const hasAside = engine.rows(plan).asideCount > 0;
-      return [{ plan, schema: withConstants(schema), object, hasAside }];
+      const table = { plan, schema: withConstants(schema), object, copies };
+      // An aside row that returns to the table may displace another row.
+      return [
+        { ...table, mayChange: engine.rows(plan).asideCount > 0 || !keepsValues(engine, table) },
+      ];
     }),
   );
   if (tables.length === 0) return [];
@@ -61,18 +66,17 @@ export function affectedTables(
   try {
     renameStored(engine, sources);
     const stored = storedSchema(db);
-    return tables.flatMap(({ hasAside, ...one }) => {
+    return tables.flatMap(({ mayChange, ...one }) => {
       const { name } = one.object;
       const old = stored.find((object) => object.name === name) as SchemaObject;
       const [had, indexes] = [rejectingIndexes(stored, name), rejectingIndexes(next, name)];
       const newIndexes = indexes.filter(({ sql }) =>
         had.every((index) => oneLine(index.sql) !== oneLine(sql)),
       );
-      const table = { ...one, indexes, newIndexes, copies };
+      const table = { ...one, indexes, newIndexes };
       const isSame = old.sql === one.object.sql && newIndexes.length === 0;
       if (isSame && had.length === indexes.length) return [];
-      // An aside row that returns to the table may displace another row.
-      return !hasAside && keepsValues(table) && fitsInPlace(db, old, table) ? [] : [table];
+      return !mayChange && fitsInPlace(db, old, table) ? [] : [table];
     });
   } finally {
     if (db.inTransaction) db.exec("ROLLBACK");
@@ -92,7 +96,17 @@ function rejectingIndexes(objects: readonly SchemaObject[], table: string): Sche
   });
 }
 
-function keepsValues({ plan: { schema: from }, schema: to, copies }: NextTable): boolean {
+function keepsValues(
+  engine: Engine,
+  { plan, schema: to, copies }: Pick<NextTable, "plan" | "schema" | "copies">,
+): boolean {
+  const from = plan.schema;
+  const keepsDefault = (old: ColumnSchema, column: ColumnSchema): boolean => {
+    if (valuesEqual(old.defaultValue, column.defaultValue)) return true;
+    if (copies === undefined && keptDefault(old, column)) return true;
+    engine.foldNow();
+    return !hasUnwritten(engine.db, plan, old);
+  };
   const known = new Map(from.columns.map((column) => [idOf(column), column]));
   return (
     haveSameKey(from, to) &&
@@ -102,9 +116,9 @@ function keepsValues({ plan: { schema: from }, schema: to, copies }: NextTable):
       return (
         old.affinity === column.affinity &&
         old.policy === column.policy &&
-        (old.notNull || !column.notNull) &&
+        !losesNulls(engine.db, plan, old, column) &&
         (!to.strict || old.declaredType === column.declaredType) &&
-        valuesEqual(old.defaultValue, column.defaultValue)
+        keepsDefault(old, column)
       );
     })
   );
@@ -114,7 +128,7 @@ function keepsValues({ plan: { schema: from }, schema: to, copies }: NextTable):
 function fitsInPlace(db: Db, old: SchemaObject, { object, newIndexes }: NextTable): boolean {
   const { name } = object;
   const kept = withoutDropped(old, object);
-  const diff = kept === undefined ? null : tableDiff(kept, object);
+  const diff = kept === undefined ? null : tableDiff(kept, object, true);
   if (diff?.type !== "grows") return false;
   const known = new Set(checkExpressions(old.sql).map(({ sql }) => sql));
   const checks = checkExpressions(object.sql).filter(({ sql }) => !known.has(sql));

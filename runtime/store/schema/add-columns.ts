@@ -67,7 +67,7 @@ export function redefine(db: Db, table: string, definitions: readonly string[]):
   });
 }
 
-/** Drops and adds CHECK constraints in the table's definition. */
+/** Drops and adds CHECK constraints and foreign keys in the table's definition. */
 export function changeChecks(db: Db, table: string, { dropped, added }: Checks): void {
   rewrite(db, table, (sql) => {
     let next = sql;

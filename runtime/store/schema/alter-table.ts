@@ -11,6 +11,7 @@ import { asideNameOf, birthsAfter } from "../tables/table-plan.ts";
 import { addColumns, changeChecks, redefine, workOutColumns } from "./add-columns.ts";
 import { literal } from "./aside-schema.ts";
 import { hasAside } from "./aside-tables.ts";
+import { countDefaults, hasUnwritten, losesNulls } from "./column-contents.ts";
 import { defaultClause, givesNull } from "./expression-defaults.ts";
 import { withKeyNotNull } from "./key-not-null.ts";
 import { essenceOf } from "./loose-definitions.ts";
@@ -29,8 +30,11 @@ export type DespiteRows = (
 export class TableAlterer {
   readonly #engine: Engine;
   readonly #despiteRows: DespiteRows;
+  readonly #isForCluster: boolean;
 
-  constructor(engine: Engine, despiteRows: DespiteRows) {
+  /** @param isForCluster all nodes make the change, so defaults, NOT NULL and foreign keys may change if the rows allow it */
+  constructor(engine: Engine, isForCluster: boolean, despiteRows: DespiteRows) {
+    this.#isForCluster = isForCluster;
     this.#engine = engine;
     this.#despiteRows = despiteRows;
   }
@@ -43,14 +47,17 @@ export class TableAlterer {
     const before = now.ok ? now.objects[0] : undefined;
     if (before === undefined)
       throw new Error(`could not parse the stored definition of table ${stored.name}`);
-    const diff = tableDiff(before, object);
+    const diff = tableDiff(before, object, this.#isForCluster);
     if (diff.type === "refused") refuseObject(object, whyIn(object, diff));
     const { added, dropped } = diff.checks;
     const isRewritten = diff.redefined.length + added.length + dropped.length > 0;
     if (isRewritten) this.#refuseInvalidSql(object);
     const definitions = diff.redefined.map((one) => this.#definitionInPlace(object, one, schema));
-    if (definitions.length > 0)
+    if (definitions.length > 0) {
+      const checks = diff.redefined.map((one) => this.#checkRows(object, one, schema));
       attempt(object, () => redefine(this.#engine.db, object.name, definitions));
+      for (const check of checks) check?.();
+    }
     // A CHECK added in the same change may refer to a new column.
     if (diff.added.length > 0) this.#addColumns(object, stored, diff.added, schema);
     if (added.length + dropped.length > 0)
@@ -107,13 +114,17 @@ export class TableAlterer {
     const before = plan?.schema.columns.findIndex(({ name }) => name === column) ?? -1;
     const isKey = plan?.schema.keyColumns.includes(before) ?? true;
     const isFixed = schema === null || isKey;
-    const keeps = { type: isFixed || schema.strict, notNull: schema === null };
+    const keeps = {
+      type: isFixed || schema.strict,
+      notNull: schema === null,
+      references: !this.#isForCluster,
+    };
     if (essenceOf(was, keeps) !== essenceOf(sql, keeps))
       refuseObject(object, whyIn(object, obstacle));
     const sameDefault = defaultIn(was) === defaultIn(sql) || (givesNull(was) && givesNull(sql));
     if (schema === null || plan === undefined) {
       if (!sameDefault) refuseObject(object, whyIn(object, obstacle));
-    } else {
+    } else if (!this.#isForCluster) {
       const [value, next] = [valueIn(plan.schema), valueIn(schema)];
       // Rows with no value in the column show the default, which must be the same on all nodes.
       if (!valuesEqual(value, next)) {
@@ -127,6 +138,31 @@ export class TableAlterer {
       if (!sameDefault && !givesNull(was) && !isOld) refuseObject(object, whyIn(object, obstacle));
     }
     return schema === null ? sql : withKeyNotNull(sql, schema, column);
+  }
+
+  /** Refuses a definition under which a row would change. @returns the rest of the check, to run after the change */
+  #checkRows(
+    object: SchemaObject,
+    { column, was, sql, obstacle }: Redefined,
+    schema: TableSchema | null,
+  ): (() => void) | null {
+    const { db, plans } = this.#engine;
+    const plan = plans.get(object.name);
+    const [from, to] = [plan?.schema, schema].map((table) =>
+      table?.columns.find(({ name }) => name === column),
+    );
+    if (!this.#isForCluster || plan === undefined || from === undefined || to === undefined)
+      return null;
+    const refuse = () => refuseObject(object, whyIn(object, obstacle));
+    if (losesNulls(db, plan, from, to)) refuse();
+    if (!valuesEqual(from.defaultValue, to.defaultValue) && hasUnwritten(db, plan, from)) refuse();
+    const wasAdded = (plan.births.get(idOf(from))?.since ?? 0) > 0;
+    if (!wasAdded || defaultIn(was) === defaultIn(sql) || (givesNull(was) && givesNull(sql)))
+      return null;
+    const count = countDefaults(db, plan, from);
+    return () => {
+      if (count > 0 && countDefaults(db, plan, from) !== count) refuse();
+    };
   }
 
   #addColumns(

@@ -95,6 +95,8 @@ export interface ApplyOptions {
   readonly mayDrop?: ((id: string) => boolean) | undefined;
   /** The id of the schema change being undone, when an earlier schema is restored. */
   readonly undoes?: string;
+  /** Whether earlier versions of this node prepare the change, so that other nodes must have those first. */
+  readonly isBackfilled?: boolean;
   readonly localUndo?: LocalUndo;
   /** Tables to rebuild even if SQLite could change them in place. */
   readonly remake?: ReadonlySet<string>;
@@ -123,7 +125,7 @@ export interface ApplyOptions {
 export function applySchema(
   engine: Engine,
   sources: readonly SchemaSource[],
-  { lacking, unfit, own, checksPolicies }: ApplyOptions = {},
+  { lacking, unfit, own, checksPolicies, mayDrop }: ApplyOptions = {},
 ): boolean {
   const split = splitSchema(sources);
   if (!split.ok) throw new SchemaRefusedError(split.refusal);
@@ -132,7 +134,7 @@ export function applySchema(
   if (kept !== null) lacking?.(kept.lacking);
   const objects = [...(kept?.objects ?? split.objects)];
   if (own === true || hasSchemaTable(engine.db)) objects.push(ownTable);
-  const applying = new Applying(engine, objects, unfit);
+  const applying = new Applying(engine, objects, unfit, mayDrop !== undefined);
   return applying.run();
 }
 
@@ -160,9 +162,17 @@ class Applying {
   readonly #triggers: VirtualTriggers;
   readonly #made = new Set<SchemaObject>();
   readonly #unfit: ApplyOptions["unfit"];
+  /** Whether all nodes make the change, and a table that is refused here is rewritten instead. */
+  readonly #isForCluster: boolean;
   #changed = false;
 
-  constructor(engine: Engine, objects: readonly SchemaObject[], unfit: ApplyOptions["unfit"]) {
+  constructor(
+    engine: Engine,
+    objects: readonly SchemaObject[],
+    unfit: ApplyOptions["unfit"],
+    isForCluster: boolean,
+  ) {
+    this.#isForCluster = isForCluster;
     this.#engine = engine;
     this.#unfit = unfit;
     this.#objects = objects;
@@ -384,7 +394,7 @@ class Applying {
       const next = schemas.get(schema.name);
       const object = this.#named.get(foldCase(schema.name));
       if (object === undefined) continue;
-      const why = schemaChange([schema], next === undefined ? [] : [next]);
+      const why = schemaChange([schema], next === undefined ? [] : [next], this.#isForCluster);
       if (why !== null) refuseObject(object, why);
     }
   }
@@ -424,7 +434,11 @@ class Applying {
 
   #alterTable(object: SchemaObject, stored: StoredObject, schema: TableSchema | null): void {
     this.#changedTables.add(foldCase(object.name));
-    const alterer = new TableAlterer(this.#engine, (...change) => this.#runDespiteRows(...change));
+    const alterer = new TableAlterer(
+      this.#engine,
+      this.#isForCluster && schema !== null,
+      (...change) => this.#runDespiteRows(...change),
+    );
     alterer.alter(object, stored, schema);
     this.#changed = true;
   }

@@ -1,6 +1,6 @@
 /**
  * The parts of a table's definition that can change in place, because they do not affect how rows are stored: CHECK
- * constraints, NOT NULL, the default, and a type with the same affinity.
+ * constraints, NOT NULL, the default, foreign keys, and a type with the same affinity.
  */
 import { isPunctuation, isWord } from "../../sqlite/text/quoting.ts";
 import { isGenerated, spellingOf } from "../../../core/crdt/schema-text.ts";
@@ -11,21 +11,22 @@ import { defaultClause } from "./expression-defaults.ts";
 export interface Kept {
   readonly type: boolean;
   readonly notNull: boolean;
+  readonly references: boolean;
 }
 
 /**
  * The part of a column's definition that must not change, in a normalised form. The name and the merge policy are
  * compared elsewhere.
  */
-export function essenceOf(sql: string, keeps: Kept = { type: false, notNull: false }): string {
+export function essenceOf(sql: string, keeps: Kept): string {
   const { text, tokens } = withoutDefault(sql);
   if (isGenerated(text)) return spellingOf(text, tokens.slice(1));
   let at = 1;
   while (at < tokens.length && !constraintWords.some((word) => isWord(tokens[at], word))) at++;
   const kept = tokens.slice(1, keeps.type ? at : 1);
   while (at < tokens.length) {
-    const check = checkAt(tokens, at);
-    if (check !== null) at = check;
+    const end = checkAt(tokens, at) ?? (keeps.references ? null : referenceAt(tokens, at));
+    if (end !== null) at = end;
     else if (!keeps.notNull && isWord(tokens[at], "NOT") && isWord(tokens[at + 1], "NULL")) at += 2;
     else kept.push(tokens[at++] as Token);
   }
@@ -42,6 +43,14 @@ export function isCheck(sql: string): boolean {
   return checkAt(wordsOf(sql), 0) !== null;
 }
 
+/** Whether a table constraint is a foreign key, and nothing else. */
+export function isForeignKey(sql: string): boolean {
+  const tokens = wordsOf(sql);
+  if (!isWord(tokens[isWord(tokens[0], "CONSTRAINT") ? 2 : 0], "FOREIGN")) return false;
+  const at = tokens.findIndex((token) => isWord(token, "REFERENCES"));
+  return referenceAt(tokens, at) === tokens.length;
+}
+
 const constraintWords =
   "CONSTRAINT PRIMARY NOT NULL UNIQUE CHECK COLLATE REFERENCES GENERATED AS".split(" ");
 
@@ -55,6 +64,19 @@ function checkAt(tokens: readonly Token[], from: number): number | null {
     if (isPunctuation(tokens[at], ")") && --depth === 0) break;
   }
   return at + 1;
+}
+
+/** Like `checkAt`, for a REFERENCES clause. */
+function referenceAt(tokens: readonly Token[], from: number): number | null {
+  let at = isWord(tokens[from], "CONSTRAINT") ? from + 2 : from;
+  if (!isWord(tokens[at], "REFERENCES")) return null;
+  for (at++; at < tokens.length; at++) {
+    const belongs =
+      isWord(tokens[at - 1], "SET") ||
+      (isWord(tokens[at], "NOT") && isWord(tokens[at + 1], "DEFERRABLE"));
+    if (!belongs && constraintWords.some((word) => isWord(tokens[at], word))) break;
+  }
+  return at;
 }
 
 function withoutDefault(sql: string): { readonly text: string; readonly tokens: Token[] } {

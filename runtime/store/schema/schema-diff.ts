@@ -4,7 +4,7 @@
  */
 import { isPunctuation, isWord, quoteName } from "../../sqlite/text/quoting.ts";
 import { type Token, tokenize } from "../../../core/crdt/sql-tokens.ts";
-import { essenceOf, essenceOfConstraint, isCheck } from "./loose-definitions.ts";
+import { essenceOf, essenceOfConstraint, isCheck, isForeignKey } from "./loose-definitions.ts";
 import { type SchemaObject } from "../../sqlite/text/schema-source.ts";
 
 export type TableDiff =
@@ -25,7 +25,7 @@ export interface Obstacle {
   readonly needsRewrite: boolean;
 }
 
-/** The table's CHECK constraints to drop (as tokens joined by single spaces) and to add. */
+/** The table's CHECK constraints and foreign keys to drop (as tokens joined by single spaces) and to add. */
 export interface Checks {
   readonly dropped: readonly string[];
   readonly added: readonly string[];
@@ -60,7 +60,10 @@ interface Definition {
   readonly column: string | null;
 }
 
-export function tableDiff(now: SchemaObject, next: SchemaObject): TableDiff {
+/** @param isForCluster all nodes make the change, so foreign keys may change too */
+export function tableDiff(now: SchemaObject, next: SchemaObject, isForCluster = false): TableDiff {
+  const keeps = { type: false, notNull: false, references: !isForCluster };
+  const isLoose = (sql: string): boolean => isCheck(sql) || (isForCluster && isForeignKey(sql));
   const before = definitionsOf(now);
   const after = definitionsOf(next);
   if (before.tail !== after.tail) {
@@ -76,7 +79,7 @@ export function tableDiff(now: SchemaObject, next: SchemaObject): TableDiff {
   const dropped: string[] = [];
   for (const gone of left.values()) {
     const { column } = gone;
-    if (column === null && isCheck(gone.sql)) {
+    if (column === null && isLoose(gone.sql)) {
       dropped.push(gone.text);
       continue;
     }
@@ -92,13 +95,13 @@ export function tableDiff(now: SchemaObject, next: SchemaObject): TableDiff {
       advice: isUnique(twin.text) && !isUnique(gone.text) ? uniqueOtherwise : otherwise,
       needsRewrite: true,
     };
-    if (column === null || essenceOf(gone.sql) !== essenceOf(twin.sql)) {
+    if (column === null || essenceOf(gone.sql, keeps) !== essenceOf(twin.sql, keeps)) {
       return { type: "refused", ...obstacle };
     }
     added.splice(at, 1);
     redefined.push({ column, was: gone.sql, sql: twin.sql, obstacle });
   }
-  const checks = added.filter(({ column, sql }) => column === null && isCheck(sql));
+  const checks = added.filter(({ column, sql }) => column === null && isLoose(sql));
   const constraint = added.find((one) => one.column === null && !checks.includes(one));
   if (constraint !== undefined) {
     const problem = `table ${next.name} exists without «${constraint.text}», which cannot be added in place`;

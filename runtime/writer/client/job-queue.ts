@@ -15,7 +15,7 @@ export interface Job {
 
 /** Whether the command may change the database. */
 export function changes(command: StoreCommand): boolean {
-  if (command.type === "migrate" || command.type === "operate") return true;
+  if (["migrate", "operate", "backfill"].includes(command.type)) return true;
   if (command.type !== "protocol") return false;
   const { type } = command.request;
   // A round of tombstone collection leaves upkeep to do.

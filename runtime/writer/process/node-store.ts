@@ -7,7 +7,13 @@ import { SchemaRefusedError } from "../../store/schema/schema-refusal.ts";
 import { deadReferences } from "../../store/schema/dead-references.ts";
 import { describeAsideChange, describeSchemaChange } from "../../store/schema/change-summary.ts";
 import type { CommitOutcome } from "../../../core/node/store.ts";
-import type { SchemaObject, SchemaSource } from "../../sqlite/text/schema-source.ts";
+import type { ApplyOptions } from "../../store/schema/apply-schema.ts";
+import { replicatedIn } from "../../store/schema/rebuilt.ts";
+import {
+  type SchemaObject,
+  type SchemaSource,
+  splitSchema,
+} from "../../sqlite/text/schema-source.ts";
 import {
   type HeldVersion,
   missingInSchema,
@@ -15,6 +21,7 @@ import {
 } from "../../store/merge/quarantine.ts";
 import { countLeftOut } from "../../store/engine/left-out-table.ts";
 import { SqliteStore } from "../../store/sqlite-store.ts";
+import type { Backfill } from "../../store/migration/backfill.ts";
 import type { Undoable } from "../../store/migration/undo-choice.ts";
 import type { SqliteStoreOptions } from "../../store/store-options.ts";
 import type {
@@ -26,9 +33,16 @@ import type {
 import { canariesOf, carryOut } from "./canaries.ts";
 import { GroupRunner } from "./group-runner.ts";
 import { Maintenance, type ScrubTimes } from "./maintenance.ts";
-import type { CommittedVersion, SchemaNews, StoredSchema, StoreInfo } from "../messages.ts";
+import type {
+  CommittedVersion,
+  SchemaNews,
+  StoreAnswer,
+  StoredSchema,
+  StoreInfo,
+} from "../messages.ts";
 import { OutcomeTable } from "./outcome-table.ts";
 import {
+  backfillsOf,
   effectsOf,
   lossesByUndo,
   planId,
@@ -42,7 +56,7 @@ import type { OperatorCommand } from "../../service/operator-command.ts";
 import { clusterDecides, destructiveChange, nothingToUndo, stalePlan } from "./command-refusals.ts";
 
 /** The result of a command: the new schema, and the versions that carry the change to other nodes. */
-type Operated = SchemaNews & { readonly versions: readonly CommittedVersion[] };
+type Operated = Omit<Extract<StoreAnswer, { type: "schemaChanged" }>, "type">;
 
 /** Refuses an index that would hide rows. */
 const unfit = (why: Error): never => {
@@ -156,10 +170,10 @@ export class NodeStore {
   }
 
   /** @throws SchemaRefusedError, CommandRefusedError */
-  operate(command: OperatorCommand): Operated {
+  operate(command: OperatorCommand, backfills?: "return" | "done"): Operated {
     switch (command.type) {
       case "changeSchema":
-        return this.changeSchema(command.schema, command.options);
+        return this.changeSchema(command.schema, command.options, backfills);
       case "undoSchema":
         return this.undoSchema(command.options);
       case "adoptRows":
@@ -169,10 +183,11 @@ export class NodeStore {
     }
   }
 
-  /** Changes the whole cluster to this schema. */
+  /** Changes the whole cluster to this schema. @param backfills see `StoreCommand` */
   changeSchema(
     schema: readonly SchemaSource[],
     { state = null, destructive = false }: Partial<SchemaChangeOptions> = {},
+    backfills?: "return" | "done",
   ): Operated {
     // In a plan from an earlier release, the id covers only the schema, not the files.
     if (state !== null && state !== schemaState(this.sqlite)) {
@@ -190,19 +205,30 @@ export class NodeStore {
         onlyDrops ? "drop" : "change",
       );
     }
-    const mayDrop = destructive ? () => true : undefined;
     let versions: CommittedVersion[] = [];
-    const change = (): void => {
-      versions = versionsOf(this.sqlite.changeSchema(Date.now(), schema, { unfit, mayDrop }));
+    let first: Backfill[] = [];
+    const change = (options: ApplyOptions): void => {
+      versions = versionsOf(this.sqlite.changeSchema(Date.now(), schema, { unfit, ...options }));
     };
     const news = this.#runAndReport(() => {
       try {
-        change();
+        if (!destructive) return change({});
       } catch (error) {
-        throw destructive ? error : this.#withRecreateHint(error, schema);
+        this.#refuseUnlessInPlace(error, schema);
       }
+      if (backfills === "return")
+        first = this.sqlite.schemaChanges.trial(() => backfillsOf(this.sqlite, schema));
+      // A change that will be refused must not write its backfill.
+      if (first.length > 0) tryOnEmptyCopy(this.sqlite, schema);
+      else change({ mayDrop: () => true, isBackfilled: backfills === "done" });
     });
-    return { ...news, versions };
+    return { ...news, versions, backfills: first };
+  }
+
+  /** Writes the next slice of a backfill. */
+  backfill(work: Backfill): Extract<StoreAnswer, { type: "backfilled" }> {
+    const [outcome, rest] = this.sqlite.schemaChanges.backfill(Date.now(), work);
+    return { type: "backfilled", versions: versionsOf(outcome), rest };
   }
 
   /** Undoes the last change still in effect, whoever made it. */
@@ -281,16 +307,21 @@ export class NodeStore {
     return { ...rest, news: [...report, ...news], versions };
   }
 
-  /** If recreating the table would allow a change that SQLite cannot make in place, adds that hint to the error. */
-  #withRecreateHint(error: unknown, schema: readonly SchemaSource[]): unknown {
-    if (!(error instanceof SchemaRefusedError)) return error;
+  /** Rethrows what a reload would refuse, unless the cluster can change the table without a rewrite. */
+  #refuseUnlessInPlace(error: unknown, schema: readonly SchemaSource[]): void {
+    if (!(error instanceof SchemaRefusedError)) throw error;
+    let rewritten: readonly string[];
     try {
-      tryOnEmptyCopy(this.sqlite, schema);
+      rewritten = tryOnEmptyCopy(this.sqlite, schema).anew;
     } catch {
-      return error;
+      throw error;
     }
+    const split = splitSchema(schema);
+    const isOfTable =
+      split.ok && replicatedIn(split.objects).some(({ name }) => name === error.refusal.name);
+    if (isOfTable && rewritten.length === 0) return;
     const why = `${error.refusal.why}; or rewrite the table with --allow-destructive`;
-    return new SchemaRefusedError({ ...error.refusal, why });
+    throw new SchemaRefusedError({ ...error.refusal, why });
   }
 
   /** The changes of the cluster's schema since the last call; null if there were none. */

@@ -19,6 +19,9 @@ import {
   splitSchema,
 } from "../../sqlite/text/schema-source.ts";
 import { SqliteStore } from "../../store/sqlite-store.ts";
+import { type Backfill, backfillFor } from "../../store/migration/backfill.ts";
+import { rewritePauseMs } from "../../store/plan/rewrite-pause.ts";
+import { losesNulls } from "../../store/schema/column-contents.ts";
 import { filledColumns } from "../../store/migration/copy-rows.ts";
 import { withConstants } from "../../store/schema/expression-defaults.ts";
 import { affectedTables } from "../../store/plan/affected-tables.ts";
@@ -51,17 +54,56 @@ export const stateDigits = 6;
 /** @throws SchemaRefusedError */
 export function planSchema(store: SqliteStore, schema: readonly SchemaSource[]): SchemaPlan {
   refuseChange(store, schema);
-  const { steps, anew, touched: names } = tryOnEmptyCopy(store, schema);
+  const { steps, anew: always, touched: names } = tryOnEmptyCopy(store, schema);
+  const { anew, pause } = rewritesOf(store, schema, always);
+  const backfilled = backfillsOf(store, schema).map(({ table }) => {
+    const name = store.engine.byId.get(table)?.schema.name;
+    return `table ${name}: rows that are older than a column first get its old default written; other writes go on meanwhile`;
+  });
   const { effects, notes } = effectsOf(store, schema, anew);
   return {
     state: planId(store, schema),
     steps,
     loses: effects.map(({ text }) => text),
     effects: effects.map(({ kind, table, column, count }) => ({ kind, table, column, count })),
-    notes: [...notes, ...uncounted(store, schema)],
+    notes: [...notes, ...backfilled, ...uncounted(store, schema)],
     anew,
+    ...(anew.length > 0 && { pause }),
     touched: names,
   };
+}
+
+/** The tables that are rewritten, and about how many seconds that takes. @param always those rewritten even if empty */
+function rewritesOf(
+  store: SqliteStore,
+  schema: readonly SchemaSource[],
+  always: readonly string[],
+) {
+  const { db, byId } = store.engine;
+  const { before, after } = settled(store, schema);
+  const copied = rebuiltTableNames(store, before, schema);
+  const anew = new Set(always);
+  let pauseMs = 0;
+  for (const table of replicatedIn(after)) {
+    const plan = byId.get(idOf(table));
+    if (plan === undefined) continue;
+    const hasNulls = plan.schema.columns.some((old) =>
+      table.columns.some(
+        (column) => idOf(column) === idOf(old) && losesNulls(db, plan, old, column),
+      ),
+    );
+    if (hasNulls) anew.add(table.name);
+    if (anew.has(table.name)) pauseMs += rewritePauseMs(db, plan, table, copied.has(table.name));
+  }
+  return { anew: [...anew], pause: Number((pauseMs / 1000).toPrecision(2)) };
+}
+
+/** The backfills that are too large to share the change's transaction. @throws SchemaRefusedError */
+export function backfillsOf(store: SqliteStore, schema: readonly SchemaSource[]): Backfill[] {
+  const { engine } = store;
+  return replicatedIn(settled(store, schema).after)
+    .filter((table) => (engine.byId.get(idOf(table))?.known ?? 0) > engine.thresholds.backfillRows)
+    .flatMap((table) => backfillFor(engine, table) ?? []);
 }
 
 /** @throws SchemaRefusedError */

@@ -180,7 +180,9 @@ export class StoreServer {
       case "origins":
         return { type: "origins", origins: store.origins(command.table, command.key) };
       case "operate":
-        return { type: "schemaChanged", ...node.operate(command.command) };
+        return { type: "schemaChanged", ...node.operate(command.command, command.backfills) };
+      case "backfill":
+        return node.backfill(command.work);
       case "enterRegion": {
         // A previous process may have made the move and died before answering.
         const isThere = store.region === command.region;

@@ -46,6 +46,26 @@ test("SC02: a schema applied on one node is followed by all, one that was down a
   });
 });
 
+test("SC21: a large table keeps its values under another default, without a rewrite", async () => {
+  const cluster = await plannedCluster({ nodes: 2 });
+  const [one, two] = await Promise.all([cluster.start(0), cluster.start(1)]);
+  const client = clientOf(one);
+  await client.execute(
+    "WITH c (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM c LIMIT 5000) INSERT INTO kv SELECT i, i FROM c",
+  );
+  await client.applySchema([{ name: "s.sql", text: wide }]);
+  const next = [{ name: "s.sql", text: wide.replace("nobody", "root") }];
+  const plan = await client.planSchema(next);
+  expect(plan).toMatchObject({ rewrites: [], notes: [expect.stringContaining("old default")] });
+  expect(await client.applySchema(next, plan)).toEqual(plan.steps);
+  await cluster.agree();
+  await two.transact(["INSERT INTO kv (k) VALUES ('new')"]);
+  expect(await two.rows("SELECT owner, count(*) FROM kv GROUP BY 1")).toEqual([
+    ["nobody", 5000],
+    ["root", 1],
+  ]);
+});
+
 /** Another key is applied on one node while another one has a live query of the table, and taken back on a third. */
 async function keyAndBack(one: NodeProcess, two: NodeProcess, three: NodeProcess): Promise<void> {
   const following = new AbortController();

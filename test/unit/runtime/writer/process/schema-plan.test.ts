@@ -27,7 +27,6 @@ describe("the plan of a schema", () => {
   test.each([
     ["another type", ["cores TEXT", "cores INTEGER"], "changed: 1 column (hosts.cores)"],
     ["a constraint", ["seen INTEGER", "seen INTEGER, UNIQUE (name)"], "changed: 1 table (hosts)"],
-    ["a default", ["cores TEXT", "cores TEXT DEFAULT '1'"], "changed: 1 column (hosts.cores)"],
   ] as const)("SC05: names a table that is made anew for %s", (_, [was, is], step) => {
     const next = files(hosts.replace(was, is));
     expect(node.planSchema(next)).toMatchObject({ steps: [step], anew: ["hosts"] });
