@@ -58,6 +58,10 @@ export class OwnCluster {
     return this.nodes.flatMap((node) => (node === null ? [] : [node.api]));
   }
 
+  plan(i: number): NodePlan {
+    return this.#plans[i] as NodePlan;
+  }
+
   node(i: number): NodeProcess {
     const node = this.nodes[i];
     if (node === undefined || node === null) throw new Error(`node ${i} does not run`);
@@ -66,14 +70,14 @@ export class OwnCluster {
 
   /** The address of node `i`, and its certificate. */
   identity(i: number): { readonly gossip: string; readonly tls: TransportTls } {
-    const { name, gossip } = this.#plans[i] as NodePlan;
+    const { name, gossip } = this.plan(i);
     const file = (of: string): string => readFileSync(join(this.dir, of), "utf8");
     const tls = { ca: file("ca.pem"), cert: file(`${name}.pem`), key: file(`${name}.key`) };
     return { gossip, tls };
   }
 
   async start(i: number): Promise<NodeProcess> {
-    const { name, configFile } = this.#plans[i] as NodePlan;
+    const { name, configFile } = this.plan(i);
     const logFile = join(this.dir, `${name}.log`);
     const node = await NodeProcess.start({
       name,
@@ -113,7 +117,7 @@ export class OwnCluster {
   /** Stops the node and removes its database. */
   async wipe(i: number): Promise<void> {
     await this.stop(i);
-    removeDatabase((this.#plans[i] as NodePlan).dbPath);
+    removeDatabase(this.plan(i).dbPath);
   }
 
   /** Seconds of CPU that all nodes have used so far. */

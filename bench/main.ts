@@ -12,6 +12,7 @@ const benches: Readonly<Record<string, () => Promise<Bench>>> = {
   catalog: () => import("./catalog/main.ts"),
   import: () => import("./import.ts"),
   join: () => import("./join.ts"),
+  large: () => import("./large.ts"),
   live: () => import("./live.ts"),
   month: () => import("./month.ts"),
   net: () => import("./net.ts"),
