@@ -45,7 +45,7 @@ export async function startPostgres(
     reloadTls: (pem) => tls?.reload(pem),
     short: (shortage) => {
       shared.budget.isShort = shortage === "requests";
-      if (shared.budget.isShort) shared.offload.process.stopIfIdle();
+      if (shortage !== "none") shared.offload.process.stopIfIdle();
     },
     close: async (graceMs) => {
       isClosing = true;

@@ -15,52 +15,78 @@ export interface Json {
 const maxDepth = 1000;
 /** Writing out exponents must not make a small document huge: this many digits may be added beyond four times its size. */
 const maxGrowth = 16_384;
+/** When normalizing, the items of an array are joined in runs of this many. */
+const runLength = 1024;
+const scalar = /true|false|null|-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?/y;
+
+const invalid = (text: string): PgError =>
+  new PgError("22P02", "invalid input syntax for type json", {
+    detail: `The text is ${quoted(text)}.`,
+  });
 
 export function checkJson(text: string): string {
   try {
     JSON.parse(text);
     return text;
   } catch {
-    throw new PgError("22P02", "invalid input syntax for type json", {
-      detail: `The text is ${quoted(text)}.`,
-    });
+    throw invalid(text);
   }
 }
 
-/** @param reduce replaces each array and object as soon as it is read */
-export function parseJson(text: string, reduce = (json: Json): Json => json): Json {
-  checkJson(text);
-  // The syntax is valid, so commas and colons can be skipped like white space.
-  const [separators, scalarEnd] = [/[\s,:]*/y, /[\s,\]}]|$/g];
+/** @param normal replaces the parts that have been read by their text */
+export function parseJson(text: string, normal?: (parts: readonly Json[]) => Json): Json {
   let at = 0;
-  const peek = (): string | undefined => {
-    separators.lastIndex = at;
-    separators.test(text);
-    return text[(at = separators.lastIndex)];
+  /** Skips white space, and the sign if it follows. */
+  const takes = (sign: string | undefined): boolean => {
+    while (" \t\r\n".includes(text[at] ?? "end")) at++;
+    return text[at] === sign && ++at > 0;
   };
+  const expect = (sign: string | undefined): void => {
+    if (!takes(sign)) throw invalid(text);
+  };
+  const list = (close: string, readOne: () => void): void => {
+    if (takes(close)) return;
+    do readOne();
+    while (takes(","));
+    expect(close);
+  };
+  const string = (): string => {
+    expect('"');
+    const start = at - 1;
+    while (at < text.length && text[at] !== '"') at += text[at] === "\\" ? 2 : 1;
+    return checkJson(text.slice(start, ++at));
+  };
+  const whole = (json: Json): Json => normal?.([json]) ?? json;
   const read = (depth: number): Json => {
     if (depth > maxDepth)
       throw new PgError("54001", `JSON is nested more than ${maxDepth} levels deep`);
-    const [first, start] = [peek(), at++];
-    if (first === "[") {
-      const items: Json[] = [];
-      while (peek() !== "]") items.push(read(depth + 1));
-      return reduce({ text: text.slice(start, ++at), items });
+    if (takes("[")) {
+      const [start, items] = [at - 1, [] as Json[]];
+      let count = 0;
+      list("]", () => {
+        items.push(read(depth + 1));
+        if (normal && ++count % runLength === 0) items.push(normal(items.splice(-runLength)));
+      });
+      return whole({ text: text.slice(start, at), items });
     }
-    if (first === "{") {
+    const start = at;
+    if (takes("{")) {
       const members = new Map<string, Json>();
-      while (peek() !== "}") members.set(JSON.parse(read(depth).text) as string, read(depth + 1));
-      return reduce({ text: text.slice(start, ++at), members });
+      list("}", () => {
+        const key = JSON.parse(string()) as string;
+        expect(":");
+        members.set(key, read(depth + 1));
+      });
+      return whole({ text: text.slice(start, at), members });
     }
-    if (first === '"') {
-      while (text[at] !== '"') at += text[at] === "\\" ? 2 : 1;
-      return { text: text.slice(start, ++at) };
-    }
-    scalarEnd.lastIndex = at;
-    at = (scalarEnd.exec(text) as RegExpExecArray).index;
-    return { text: text.slice(start, at) };
+    if (text[at] === '"') return { text: string() };
+    scalar.lastIndex = at;
+    if (!scalar.test(text)) throw invalid(text);
+    return { text: text.slice(start, (at = scalar.lastIndex)) };
   };
-  return read(0);
+  const json = read(0);
+  expect(undefined);
+  return json;
 }
 
 /** The text that `jsonb` has: keys sorted by length and then by bytes, numbers without exponents. */
@@ -87,8 +113,11 @@ export function jsonbText(json: Json, growth = { left: maxGrowth }): string {
 /** As `jsonbText`, without holding the document's tree, which takes a hundred times the memory of its text. */
 export function normalJsonb(text: string): string {
   const growth = { left: maxGrowth };
-  const reduce = (json: Json): Json => ({ text: jsonbText(json, growth), isNormal: true });
-  return reduce(parseJson(text, reduce)).text;
+  const normal = (parts: readonly Json[]): Json => ({
+    text: parts.map((part) => jsonbText(part, growth)).join(", "),
+    isNormal: true,
+  });
+  return jsonbText(parseJson(text, normal), growth);
 }
 
 /** The value of a JSON string; the text of any other JSON. */

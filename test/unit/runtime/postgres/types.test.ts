@@ -109,6 +109,32 @@ describe("types", () => {
   });
 });
 
+test("jsonb accepts exactly the texts that JSON.parse does, with the same value", () => {
+  const outcome = (read: () => string): string => {
+    try {
+      return JSON.stringify(JSON.parse(read()), ["a", "b"]);
+    } catch (error) {
+      return error instanceof SyntaxError ? "22P02" : (error as { code: string }).code;
+    }
+  };
+  const valid = ' {"b": [-1.5e2, true, [], "\\n\\""], "a": {"a": null, "b": {}}} ';
+  const texts = [
+    JSON.stringify(Array.from({ length: 3000 }, (_, i) => (i % 2 ? i : [i]))),
+    "[".repeat(1000) + "]".repeat(1000),
+  ];
+  for (let at = 0; at < valid.length; at++) {
+    for (const sign of ["", ...Array.from('[]{},:"\\0.-e \n\u00a0')])
+      texts.push(
+        ...[at, at + 1, Infinity].map((end) => valid.slice(0, at) + sign + valid.slice(end)),
+      );
+  }
+  for (const text of texts) {
+    const read = () => types.jsonb.fromText(text) as string;
+    const expected = outcome(() => text);
+    expect(expected === "22P02" ? failureOf(read)?.code : outcome(read), text).toBe(expected);
+  }
+});
+
 describe("COPY", () => {
   const columns = [
     { name: "n", type: types.int8 },
