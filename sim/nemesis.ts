@@ -16,6 +16,8 @@ const maxJoins = 2;
 /** Wall clock jumps in milliseconds, from an hour back to a year ahead. */
 const jumpsMs = [-3_600_000, -5000, -300, 300, 5000, 60_000, 3_600_000, 31_536_000_000];
 const slowFactors = [10, 100, 500];
+/** With finite processors work takes milliseconds, and at 500 one handler would outlast the fault by minutes. */
+const cpuSlowFactors = [3, 10, 30];
 const usualFates: readonly DiskFate[] = ["kept", "kept", "torn", "torn", "lost"];
 
 export class Nemesis {
@@ -151,7 +153,9 @@ export class Nemesis {
           kind,
           atMs,
           node: one.n,
-          factor: slowFactors[rng.below(slowFactors.length)] as number,
+          factor: (one.processor === null ? slowFactors : cpuSlowFactors)[
+            rng.below(slowFactors.length)
+          ] as number,
         };
       case "leave":
         // Leaving is permanent, so small clusters are spared.
