@@ -1,6 +1,6 @@
 /** One request and its response: the token, the body, and the metrics. */
 import type { IncomingMessage, ServerResponse } from "node:http";
-import type { Backlogs } from "../front/client-memory.ts";
+import { type Backlogs, discard } from "../front/client-memory.ts";
 import type { FrontContext } from "../front/front-end.ts";
 import type { Principal } from "../rights/authenticator.ts";
 import { ServiceError } from "../service/node-service.ts";
@@ -69,7 +69,7 @@ export class Exchange {
           admit((bytes += chunk.length));
           chunks.push(chunk);
         } catch (error) {
-          this.#request.off("data", take);
+          discard(this.#request.off("data", take));
           chunks.length = 0;
           reject(error as Error);
         }

@@ -1,6 +1,8 @@
 /** Limits on the memory that all clients of a front end together hold: in what they send, and in what they do not read. */
 import type { ServerResponse } from "node:http";
+import type { Readable } from "node:stream";
 import { expectGrowth } from "../process/memory-use.ts";
+import { TaskQueue } from "../process/time-slice.ts";
 
 /** Input beyond the limit is refused. */
 export class InputBudget {
@@ -69,4 +71,18 @@ export class Backlogs {
     });
     this.set(body, body.length, () => readers.forEach((one) => one.destroy()));
   }
+}
+
+const discarding = new TaskQueue({ onePerTurn: true });
+
+/**
+ * Reads and drops the rest of a refused input, one piece per turn of the event loop. Unchecked, Node.js reads 2 MB from
+ * each connection in a turn, and the allocator may never give that memory back.
+ */
+export function discard(input: Readable): void {
+  const pace = (): void => {
+    input.pause();
+    discarding.defer(() => input.resume());
+  };
+  input.on("data", pace).resume();
 }

@@ -22,7 +22,7 @@ import { NodeMetrics } from "../observe/metrics.ts";
 import { noSpans, type SpanOptions, startSpans } from "../observe/spans.ts";
 import { expiryWarningMs, readCertificate } from "../security/certificate-info.ts";
 import { signal } from "../process/child.ts";
-import { collect, giveBackSignal } from "../process/idle-gc.ts";
+import { collectSparingly, giveBackSignal } from "../process/idle-gc.ts";
 import { measureMemory } from "../process/memory-use.ts";
 import { removeLeftovers } from "../store/engine/backup-leftovers.ts";
 import { isLocked } from "../store/engine/open-database.ts";
@@ -254,7 +254,7 @@ function guardMemory(
     },
     giveBack: (pid) => {
       node.readers.endIdle();
-      if (pid === process.pid) void collect();
+      if (pid === process.pid) void collectSparingly();
       else signal(pid, giveBackSignal);
     },
     log: (message, fields) => log.warn(fields, message),

@@ -78,3 +78,14 @@ export async function collect(): Promise<void> {
   await new Promise((done) => session.post("HeapProfiler.collectGarbage", done));
   session.disconnect();
 }
+
+let nextCollectionMs = 0;
+
+/** As `collect`, but for a fifth of the time at most: a thread that only collects never ends the work that holds memory. */
+export async function collectSparingly(): Promise<void> {
+  const fromMs = performance.now();
+  if (fromMs < nextCollectionMs) return;
+  nextCollectionMs = Infinity;
+  await collect();
+  nextCollectionMs = fromMs + 5 * (performance.now() - fromMs);
+}

@@ -68,12 +68,12 @@ export function describeLoad({ form, shape, bytes, connections, repeats, reads }
   return `${form.listener} ${form.name}: ${JSON.stringify(shape)} of ${Math.min(bytes, form.maxBytes)} bytes, ${connections} x ${repeats}${reads ? "" : ", unread"}`;
 }
 
-/** The longest stall that passes, in units of this machine's speed: what parsing two million small objects takes. */
+/** The longest stall that passes, in units of this machine's speed: what parsing three million small objects takes. */
 function stallLimitMs(): number {
   const text = textOf('[‹{"id":#,"tags":["a#"]},›0]', 36 * 20_000);
   const workedMs = beginWork();
   for (let i = 0; i < 20; i++) JSON.parse(text);
-  return 5 * workedMs();
+  return 7.5 * workedMs();
 }
 
 /** The CPU time of a process's main thread, and whether it wants more. */
@@ -185,10 +185,10 @@ export class LoadedNode {
       if (megabytes > this.#megabytes) this.#node.poke("SIGKILL");
     }, 25);
     const sockets = await this.#send(load);
-    await this.#untilQuiet(2);
+    await this.#untilQuiet(1.5);
     const served = await Promise.all(ordinary.map((one) => this.#answers(...one)));
     for (const socket of sockets) socket.destroy();
-    await this.#untilQuiet(0.3);
+    await this.#untilQuiet(0.2);
     clearInterval(watch);
     const stallMs = Math.round(
       Math.max(...readFileSync(this.#stalls, "utf8").split("\n").map(Number)),

@@ -6,6 +6,7 @@
  */
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { constants, type Http2ServerRequest } from "node:http2";
+import { discard } from "../../front/client-memory.ts";
 
 /** Stop discarding after this long: a client that still sends is not interested in the response. */
 const longestMs = 60_000;
@@ -38,7 +39,7 @@ export function answerEarly(
   { status, headers, text }: EarlyAnswer,
   { bodyLimitBytes, lingerMs }: Lingering,
 ): void {
-  request.resume();
+  discard(request);
   // Wait a turn: a body sent along with the headers is complete by then, and the connection can stay open.
   setImmediate(() => {
     if (response.destroyed) return;

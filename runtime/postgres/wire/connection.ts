@@ -1,6 +1,6 @@
 /** A client's socket as a source of messages and a sink for answers. Neither direction buffers without limit. */
 import type { Duplex } from "node:stream";
-import type { Backlogs, InputBudget } from "../../front/client-memory.ts";
+import { type Backlogs, discard, type InputBudget } from "../../front/client-memory.ts";
 import { defaultTimeouts } from "../../front/client-timeouts.ts";
 import { type PgError, toPgError } from "../errors.ts";
 import { Inbox, type Message } from "./inbox.ts";
@@ -131,7 +131,7 @@ export class Connection {
     if (this.#isClosed) return;
     if (error !== undefined) this.out.report("FATAL", error);
     this.flush();
-    this.socket.off("data", this.#received).resume().end();
+    discard(this.socket.off("data", this.#received).end());
     setTimeout(() => this.socket.destroy(), lingerMs).unref();
     this.#ended();
   }
