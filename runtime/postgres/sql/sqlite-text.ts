@@ -1,21 +1,18 @@
 /** Reads a client's text in SQLite's dialect, as far as a session needs to. */
+import { splitStatements } from "../../../core/crdt/sql-splitter.ts";
 import { eachPart } from "../../../core/crdt/sql-text.ts";
 import { PgError } from "../../sqlite/pg-values/pg-error.ts";
 import type { Query } from "./statement.ts";
 
 const maxStatements = 100_000;
-const token = /'[^']*'|"[^"]*"|`[^`]*`|\[[^\]]*\]|--[^\n]*|\/\*[^]*?(?:\*\/|$)|['"`[][^]*|;/g;
 
 export function statementsOf(text: string): string[] {
   const statements: string[] = [];
-  let start = 0;
-  for (const { 0: found, index } of text.matchAll(token)) {
-    if (found !== ";") continue;
-    if (statements.push(text.slice(start, index)) > maxStatements)
+  for (const { sql } of splitStatements(text)) {
+    if (statements.push(sql) > maxStatements)
       throw new PgError("54000", `too many statements in one query: the limit is ${maxStatements}`);
-    start = index + 1;
   }
-  return [...statements, text.slice(start)].filter((sql) => sql.trim() !== "");
+  return statements;
 }
 
 /** Writes `$2` as `?2`: to SQLite, `$2` is a name, which is numbered by its place in the text. */
