@@ -321,6 +321,11 @@ export class PatinaClient {
     return { ...plan, rewrites: plan.rewrites ?? plan.anew };
   }
 
+  /** Plans CREATE, ALTER and DROP statements as one change. Pass the result's `files` and `plan` to `applySchema`. */
+  async draftSchema(sql: string): Promise<SchemaPlan & { readonly files: readonly SchemaFile[] }> {
+    return (await this.#ask("/v1/schema/draft", { sql })) as SchemaPlan & { files: SchemaFile[] };
+  }
+
   /**
    * Applies this schema to the whole cluster.
    * @param plan a result of `planSchema`: apply only if neither the schema nor the files have changed since.

@@ -111,6 +111,13 @@ export interface TableList {
       readonly key: number;
       readonly generated: boolean;
     }[];
+    /** Its foreign keys to listed tables. Nodes on earlier releases leave this out. */
+    readonly references?: readonly {
+      readonly columns: readonly string[];
+      readonly table: string;
+      readonly to: readonly string[];
+      readonly on_delete: string;
+    }[];
   }[];
 }
 

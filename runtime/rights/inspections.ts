@@ -6,6 +6,7 @@
 import { type CalledChild, callChild } from "../process/child.ts";
 import { machineMs } from "../process/clock.ts";
 import { FairQueue } from "../process/fair-queue.ts";
+import type { Draft } from "../sqlite/schema-draft.ts";
 import { PrepareCost } from "./prepare-cost.ts";
 import type { Inspected, InspectorCalls } from "./inspector-messages.ts";
 import { namesOwn } from "./own-tables.ts";
@@ -14,6 +15,8 @@ import { SqlInspector } from "./sql-inspector.ts";
 /** The CPU time allowed for preparing a statement, plus some per character: long row lists are slow to parse. */
 const maxWorkMs = 2_000;
 const maxWorkMsOfCharacter = 0.25e-3;
+/** A draft builds a copy of the schema first, and SQLite rereads all of it for each ALTER. */
+const draftFactor = 5;
 /** The limit in wall time, if the system does not report CPU time. */
 const maxWaitMs = 20_000;
 /** How long the process may take to start on a busy machine. */
@@ -29,7 +32,9 @@ interface Waiting {
   readonly sql: string;
   readonly who: string;
   readonly texts: boolean;
-  readonly done: (found: Inspected) => void;
+  /** `sql` changes the schema, and is to be drafted instead of inspected. */
+  readonly isDraft?: true;
+  done(found: Inspected | Draft): void;
 }
 
 interface Head extends Waiting {
@@ -110,9 +115,17 @@ export class Inspections {
       this.#addToCache(sql, found);
       return found;
     }
-    return new Promise((done) => {
+    return new Promise((done: (found: Inspected) => void) => {
       const waiting = { sql, who: who ?? "", texts, done };
       this.#queue.push(waiting, waiting.who);
+      this.#next();
+    });
+  }
+
+  /** Drafts a schema change in the process, since SQLite prepares every view for it. An `Inspected` says why it gave up. */
+  draft(script: string): Promise<Draft | Inspected> {
+    return new Promise((done) => {
+      this.#queue.push({ sql: script, who: "", texts: false, isDraft: true, done }, "");
       this.#next();
     });
   }
@@ -151,7 +164,10 @@ export class Inspections {
       head.sinceMs = machineMs();
       head.workedMs = process.child.workedMs();
     });
-    void process.calls.call("inspect", waiting.sql, waiting.texts).then((found) => {
+    const answer = waiting.isDraft
+      ? process.calls.call("draft", waiting.sql)
+      : process.calls.call("inspect", waiting.sql, waiting.texts);
+    void answer.then((found) => {
       if (this.#process === process) this.#finish(found);
     });
     this.#watch(checkEveryMs);
@@ -179,13 +195,13 @@ export class Inspections {
     this.#begin(head);
   }
 
-  #finish(found: Inspected): void {
+  #finish(found: Inspected | Draft): void {
     const head = this.#head;
     if (head === null) return;
     this.#head = null;
     if (this.#stale && found !== tooHard) this.#begin(head);
     else {
-      if (found !== noProcess) this.#addToCache(head.sql, found);
+      if (found !== noProcess && !head.isDraft) this.#addToCache(head.sql, found as Inspected);
       head.done(found);
     }
     // Other tokens' statements that arrived meanwhile run before this token's next one.
@@ -215,7 +231,10 @@ export class Inspections {
     const workedMs = this.#process?.child.workedMs() ?? null;
     let [spentMs, maxMs] = [machineMs() - head.sinceMs, head.isBegun ? maxWaitMs : maxStartMs];
     if (workedMs !== null && head.workedMs !== null) {
-      [spentMs, maxMs] = [workedMs - head.workedMs, this.#workMs];
+      [spentMs, maxMs] = [
+        workedMs - head.workedMs,
+        this.#workMs * (head.isDraft ? draftFactor : 1),
+      ];
     }
     if (spentMs > maxMs + maxWorkMsOfCharacter * head.sql.length) this.#process?.child.kill();
     else this.#watch(checkEveryMs);

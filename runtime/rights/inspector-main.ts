@@ -1,6 +1,7 @@
 /** The process that inspects statements which may be slow to prepare. */
 import { childHeapGrowsPercent, tuneOnceStarted } from "../process/v8-options.ts";
 import { serveParent } from "../process/parent-pipe.ts";
+import { draftOf } from "../sqlite/schema-draft.ts";
 import type { InspectorCalls } from "./inspector-messages.ts";
 import { namesOwn } from "./own-tables.ts";
 import { type Inspection, SqlInspector } from "./sql-inspector.ts";
@@ -28,6 +29,7 @@ serveParent({
     const columns = wanted ? inspector.columns(sql) : undefined;
     return { inspection, prompt: workedMs <= promptMs && !namesOwn(sql), texts, columns };
   },
+  draft: (script) => draftOf(statements, script),
 } satisfies InspectorCalls);
 
 function timed(sql: string): [inspection: Inspection, workedMs: number] {

@@ -1,4 +1,5 @@
 /** The calls that the inspector process answers. */
+import type { Draft } from "../sqlite/schema-draft.ts";
 import type { Inspection, ResultColumn } from "./sql-inspector.ts";
 
 export interface InspectorCalls {
@@ -8,6 +9,7 @@ export interface InspectorCalls {
    */
   prepare(schema: readonly string[] | null): void;
   inspect(sql: string, texts: boolean): Inspected;
+  draft(script: string): Draft;
 }
 
 export interface Inspected {

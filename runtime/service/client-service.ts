@@ -11,7 +11,12 @@ import { isForQueries } from "../rights/own-tables.ts";
 import type { ResultColumn } from "../rights/sql-inspector.ts";
 import type { SchemaSource } from "../sqlite/text/schema-source.ts";
 import type { OperatorCommand } from "./operator-command.ts";
-import { reportOf, type SchemaReport } from "./schema-service.ts";
+import {
+  reportOf,
+  type SchemaReport,
+  type ScriptReport,
+  scriptReportOf,
+} from "./schema-service.ts";
 import { type CanaryRequest, canaryOrderOf } from "./canary-service.ts";
 import { answerKey } from "./answer-key.ts";
 import { type CatalogCommand, catalogOff } from "./catalog-service.ts";
@@ -500,6 +505,12 @@ export class ClientService {
   async planSchema(caller: Caller, schema: readonly SchemaSource[]): Promise<SchemaReport> {
     this.permissions.access(caller, "admin");
     return await reportOf(this.node, schema);
+  }
+
+  /** Like `planSchema`, for CREATE, ALTER and DROP. @throws ServiceError */
+  async planScript(caller: Caller, script: string): Promise<ScriptReport> {
+    this.permissions.access(caller, "admin");
+    return await scriptReportOf(this.node, this.#inspections, script);
   }
 
   /** @returns one line per change made @throws ServiceError */

@@ -1,9 +1,11 @@
 /** Reports to an operator how a change of the cluster's schema would affect rows, nodes and live queries. */
 import { foldCase } from "../../core/crdt/parse-schema.ts";
 import { SchemaError, tokenize } from "../../core/crdt/sql-tokens.ts";
+import type { Inspections } from "../rights/inspections.ts";
+import { type Draft, withoutPlace } from "../sqlite/schema-draft.ts";
 import type { SchemaSource } from "../sqlite/text/schema-source.ts";
 import type { LiveInfo } from "./live.ts";
-import type { NodeService, SchemaPlan } from "./node-service.ts";
+import { type NodeService, type SchemaPlan, ServiceError } from "./node-service.ts";
 
 export interface SchemaReport
   extends Pick<SchemaPlan, "state" | "steps" | "loses" | "effects" | "notes" | "anew" | "pause"> {
@@ -40,6 +42,39 @@ export async function reportOf(
       ...(elsewhere?.queries ?? []),
     ],
   };
+}
+
+/** The plan of a change with the files that apply it, or the statement that failed. */
+export type ScriptReport =
+  | (SchemaReport & { readonly files: readonly SchemaSource[] })
+  | Extract<Draft, { readonly error: string }>;
+
+/** Plans a script of CREATE, ALTER and DROP. @throws ServiceError */
+export async function scriptReportOf(
+  node: NodeService,
+  inspections: Inspections,
+  script: string,
+): Promise<ScriptReport> {
+  await node.renew?.();
+  const draft = await inspections.draft(script);
+  if ("inspection" in draft)
+    throw new ServiceError("refused", "the node could not prepare the change in time", {
+      hint: "run it in patina sql",
+    });
+  if ("error" in draft) return draft;
+  const { base, files } = draft;
+  const report = await reportOf(node, files).catch((error: unknown) => {
+    if (!(error instanceof ServiceError) || error.code !== "schema_refused") throw error;
+    throw new ServiceError(error.code, withoutPlace(error.message, files), error);
+  });
+  await node.renew?.();
+  // The files would undo a change made since the draft began. The plan's id guards against later ones.
+  if (JSON.stringify(node.schema().statements) !== JSON.stringify(base))
+    throw new ServiceError(
+      "schema_refused",
+      "the cluster's schema was changed meanwhile; try again",
+    );
+  return { ...report, files };
 }
 
 /** @param names lower-case names */

@@ -24,6 +24,13 @@ export interface ListedTable {
     readonly key: number;
     readonly generated: boolean;
   }[];
+  /** Its foreign keys to listed tables. */
+  readonly references: readonly {
+    readonly columns: readonly string[];
+    readonly table: string;
+    readonly to: readonly string[];
+    readonly on_delete: string;
+  }[];
 }
 
 const asidePrefix = `${ownPrefix}aside_`;
@@ -32,6 +39,10 @@ const tablesSql = `SELECT name, type, wr FROM pragma_table_list
 /** `hidden` is 1 for the hidden columns of a virtual table, and above that for generated ones. */
 const columnsSql = `SELECT t.value, c.name, c.type, c."notnull", c.dflt_value, c.pk, c.hidden
   FROM json_each(?) AS t, pragma_table_xinfo(t.value) AS c WHERE c.hidden <> 1 ORDER BY t.key, c.cid`;
+/** The parent's columns are spelt as it declares them, and are NULL if it lacks them. */
+const referencesSql = `SELECT t.value, f.id, f."table", f.on_delete, f."from",
+    (SELECT name FROM pragma_table_xinfo(f."table") WHERE coalesce(name = f."to" COLLATE NOCASE, pk = f.seq + 1))
+  FROM json_each(?) AS t, pragma_foreign_key_list(t.value) AS f ORDER BY t.key, f.id DESC, f.seq`;
 
 export async function listTables(
   node: NodeService,
@@ -60,6 +71,7 @@ export async function listTables(
     node,
     listed.filter((name) => names.has(asidePrefix + name)),
   );
+  const references = await referencesAmong(node, listed);
   const replicated = new Set(node.schema().tables);
   return visible.map(({ name, type, withoutRowid }) => ({
     name,
@@ -76,7 +88,34 @@ export async function listTables(
       key: key as number,
       generated: hidden !== 0,
     })),
+    references: references(name),
   }));
+}
+
+async function referencesAmong(
+  node: NodeService,
+  tables: readonly string[],
+): Promise<(child: string) => ListedTable["references"]> {
+  type Part = [
+    child: string,
+    id: number,
+    parent: string,
+    onDelete: string,
+    from: string,
+    to: string | null,
+  ];
+  const rows = (await rowsOf(node, referencesSql, [JSON.stringify(tables)])) as Part[];
+  const byChild = Map.groupBy(rows, ([child]) => child);
+  const spelt = new Map(tables.map((name) => [foldCase(name), name]));
+  return (child) =>
+    [...Map.groupBy(byChild.get(child) ?? [], ([, id]) => id).values()].flatMap((parts) => {
+      const [, , parent, on_delete] = parts[0] as Part;
+      const table = spelt.get(foldCase(parent));
+      const [columns, to] = [parts.map((part) => part[4]), parts.flatMap((part) => part[5] ?? [])];
+      return table === undefined || to.length < columns.length
+        ? []
+        : { columns, table, to, on_delete };
+    });
 }
 
 async function countAside(

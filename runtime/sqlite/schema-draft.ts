@@ -6,6 +6,7 @@ import { DatabaseSync } from "node:sqlite";
 import { OpError } from "../../core/crdt/op-values.ts";
 import { foldCase } from "../../core/crdt/parse-schema.ts";
 import { withIds } from "../../core/crdt/schema-text.ts";
+import { splitStatements } from "../../core/crdt/sql-splitter.ts";
 import { SchemaError, tokenize } from "../../core/crdt/sql-tokens.ts";
 import { addStandIns, createSchema, knownColumns } from "./schema-copy.ts";
 import { isPunctuation, isWord } from "./text/quoting.ts";
@@ -15,6 +16,33 @@ import { firstWord } from "../../core/crdt/sql-text.ts";
 interface Drafted extends Pick<SchemaObject, "kind" | "name" | "local" | "sql"> {
   /** The names in the cluster of the table (key null) and its columns, by their names in the draft. */
   readonly formerNames: Map<string | null, string>;
+}
+
+export type Draft =
+  | { readonly base: readonly string[]; readonly files: readonly SchemaSource[] }
+  /** `statement` counts from 0. */
+  | { readonly code: "sql" | "schema_refused"; readonly error: string; readonly statement: number };
+
+/** Runs all statements of `script` on a draft of the schema `base`. */
+export function draftOf(base: readonly string[], script: string): Draft {
+  using draft = new SchemaDraft(base);
+  let statement = 0;
+  try {
+    for (const { lead, sql } of splitStatements(script)) {
+      draft.run(lead + sql);
+      statement++;
+    }
+    return { base, files: draft.files() };
+  } catch (error) {
+    const code = error instanceof SchemaError ? "schema_refused" : "sql";
+    return { code, error: (error as Error).message, statement };
+  }
+}
+
+/** A refusal of the files begins with a file and a line, which the user of a draft never sees. */
+export function withoutPlace(refusal: string, files: readonly SchemaSource[]): string {
+  const file = files.find(({ name }) => refusal.startsWith(`${name}:`));
+  return refusal.slice(file?.name.length ?? 0).replace(/^:\d+: /, "");
 }
 
 export class SchemaDraft {
@@ -36,6 +64,10 @@ export class SchemaDraft {
     }
     // Views may read Patina's own tables, and SQLite checks every view when it renames.
     addStandIns(this.#db, true);
+  }
+
+  [Symbol.dispose](): void {
+    this.#db.close();
   }
 
   /** The names of tables and views. */
@@ -70,8 +102,9 @@ export class SchemaDraft {
     }
   }
 
-  /** One file for each object. */
+  /** One file for each object. The API wants at least one. */
   files(): SchemaSource[] {
+    if (this.#objects.length === 0) return [{ name: "schema", text: "" }];
     return this.#objects.map(({ kind, name, local, sql, formerNames }) => {
       // This also removes older `was` comments, which could be taken for a rename of another table.
       const text = kind === "table" ? withIds(sql, formerNames) : sql;

@@ -30,9 +30,12 @@ const compositionRoots = ["runtime/cli/", "runtime/simulation/"];
 /** The console is a client of a node. It writes names and values as the node does. */
 const forConsole: ReadonlySet<string> = new Set([
   "runtime/client/client.ts",
+  "runtime/client/last-write.ts",
+  "runtime/client/wire/plan-lines.ts",
   "runtime/client/wire/row-writer.ts",
   "runtime/service/value-text.ts",
   "runtime/sqlite/text/quoting.ts",
+  "runtime/sqlite/text/schema-source.ts",
 ]);
 
 /** Packages of the rooms that run in browsers as well as in Node.js. */

@@ -1,5 +1,5 @@
 /**
- * The console's picture in the README, from three real nodes. With PATINA_SHOTS_PNG=FOLDER it also writes every page
+ * The console's pictures in the manual, from three real nodes. With PATINA_SHOTS_PNG=FOLDER it also writes every page
  * there, on a laptop and a phone, light and dark, and with a member down.
  */
 import { mkdtempSync, rmSync } from "node:fs";
@@ -13,11 +13,14 @@ import { ensureBundle } from "../../runtime/replay/bundle.ts";
 import { launch } from "./browser.ts";
 
 const schema = `
-CREATE TABLE machines (id INTEGER PRIMARY KEY, app TEXT NOT NULL, region TEXT NOT NULL, state TEXT NOT NULL DEFAULT 'created',
-  memory_mb INTEGER, load REAL, started_at TEXT);
-CREATE TABLE apps (name TEXT NOT NULL PRIMARY KEY, domain TEXT, icon BLOB);
+CREATE TABLE machines (id INTEGER PRIMARY KEY, app TEXT NOT NULL REFERENCES apps ON DELETE CASCADE, region TEXT NOT NULL, state TEXT NOT NULL DEFAULT 'created',
+  memory_mb INTEGER, load REAL, started_at DATETIME);
+CREATE INDEX machines_app ON machines (app, state);
+CREATE TABLE apps (name TEXT NOT NULL PRIMARY KEY, domain TEXT, icon BLOB, public BOOLEAN DEFAULT 1, since DATE, env JSON);
 CREATE TABLE volumes (machine INTEGER NOT NULL, path TEXT NOT NULL, size_gb INTEGER, PRIMARY KEY (machine, path));
 CREATE VIEW busy_machines AS SELECT id, app, load FROM machines WHERE load > 0.8;`;
+const apps = `INSERT INTO apps (name, since, env) SELECT value, '2026-02-24', '{"PORT": 8080}'
+  FROM json_each('["web","api","worker","search","billing"]')`;
 const machines = `WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 2400)
 INSERT INTO machines SELECT i, '["web","api","worker","search","billing"]' ->> (i * i * 3 % 11 % 5), '["ams","iad","syd"]' ->> (i * 5 / 3 % 3),
   iif(i % 7 = 0, 'stopped', 'started'), 256 << (i * 3 % 4), iif(i % 7 = 0, NULL, (i * 37 % 100) / 100.0),
@@ -43,6 +46,31 @@ const shots: Readonly<Record<string, readonly [link: string, act: (page: Page) =
     row: [
       "tables/machines?where=app&is=%3D&value=api&sort=load",
       (page) => page.getByTitle("Open the row").first().click(),
+    ],
+    fields: ["tables/apps", (page) => page.getByTitle("Open the row").first().click()],
+    definition: [
+      "tables/machines",
+      async (page) => {
+        await page.getByRole("button", { name: "Definition" }).click();
+        await page.getByText("Indexes").scrollIntoViewIfNeeded();
+      },
+    ],
+    delete: [
+      "tables/apps",
+      async (page) => {
+        await page.locator("tbody td").nth(1).press("Delete");
+        await page.getByRole("dialog").waitFor();
+      },
+    ],
+    plan: [
+      "sql",
+      async (page) => {
+        await typeSql(
+          page,
+          "ALTER TABLE machines ADD image TEXT;\nALTER TABLE machines DROP memory_mb;",
+        );
+        await page.getByRole("dialog").waitFor();
+      },
     ],
     aside: ["tables/apps", (page) => page.getByRole("button", { name: "Review" }).click()],
     sql: [
@@ -71,7 +99,7 @@ try {
     );
   }
   const [first, second, third] = nodes as [NodeProcess, NodeProcess, NodeProcess];
-  await second.transact([machines], "?wait=2&wait_timeout=60");
+  await second.transact([apps, machines], "?wait=2&wait_timeout=60");
   const shoot = async (name: string, look: BrowserContextOptions, path: string): Promise<void> => {
     const [link, act] = shots[name] ?? [];
     const page = await browser.newPage(look);
@@ -81,8 +109,10 @@ try {
     await page.screenshot({ path });
     await page.close();
   };
-  await shoot("tables", laptop, join(import.meta.dirname, "../../docs/pictures/console.png"));
-  process.stdout.write("docs/pictures/console.png\n");
+  for (const [name, file] of Object.entries({ tables: "console.png", plan: "console-plan.png" })) {
+    await shoot(name, laptop, join(import.meta.dirname, "../../docs/pictures", file));
+    process.stdout.write(`docs/pictures/${file}\n`);
+  }
   const preview = process.env["PATINA_SHOTS_PNG"];
   if (preview !== undefined) {
     for (const [i, { api }] of nodes.entries()) {
@@ -91,7 +121,7 @@ try {
         await client.changeServices("register", { service: { name, port: 8080, tags: ["v2"] } });
       if (i === 0) {
         await client.execute(
-          "INSERT INTO apps VALUES ('web', 'example.org', x'89504e47'), ('www', 'example.org', NULL)",
+          "INSERT INTO apps (name, domain, icon) VALUES ('site', 'example.org', x'89504e47'), ('www', 'example.org', NULL)",
         );
         const text = `${schema} CREATE UNIQUE INDEX apps_domain ON apps (domain);`;
         await client.applySchema([{ name: "schema.sql", text }], { allowDestructive: true });

@@ -11,6 +11,7 @@ import { type NodePlan, writeCluster } from "../../runtime/cluster/cluster-files
 import { ensureBundle } from "../../runtime/replay/bundle.ts";
 import { createToken } from "../../runtime/rights/token.ts";
 import { TestCluster } from "../support/node-process.ts";
+import { patina } from "../support/patina-process.ts";
 import { launch, whenOpen } from "./browser.ts";
 import { eventually } from "./case.ts";
 
@@ -19,6 +20,10 @@ const schema = `
 CREATE TABLE items (id INTEGER PRIMARY KEY, name TEXT, price REAL, hits INTEGER NOT NULL DEFAULT 0 /* patina: counter */);
 CREATE TABLE parts (shelf BLOB NOT NULL, n INTEGER NOT NULL, big INTEGER, note TEXT, data BLOB, twice AS (n * 2), PRIMARY KEY (n, shelf));
 CREATE TABLE people (id INTEGER PRIMARY KEY, mail TEXT);
+CREATE TABLE teams (id INTEGER PRIMARY KEY, parent INTEGER REFERENCES teams ON DELETE CASCADE, active BOOLEAN, since DATE, seen DATETIME, extra JSON);
+CREATE TABLE seats (team INTEGER NOT NULL REFERENCES TEAMS (ID) ON DELETE CASCADE, code TEXT NOT NULL, guest INTEGER REFERENCES teams ON DELETE SET NULL, PRIMARY KEY (code, team));
+CREATE TABLE tickets (id INTEGER PRIMARY KEY, code TEXT, team INTEGER, FOREIGN KEY (code, team) REFERENCES seats ON DELETE CASCADE);
+CREATE INDEX seats_guest ON seats (guest);
 CREATE TABLE scratch /* patina: local */ (line TEXT);
 CREATE TABLE "${markup}/?" ("${markup}" TEXT NOT NULL PRIMARY KEY);
 CREATE VIEW cheap AS SELECT name, printf('%.500c', 'x') AS long FROM items WHERE id <= 150;
@@ -32,7 +37,7 @@ const [plan] = (await writeCluster({ dir, names: ["n0"], schema, settings })) as
 appendFileSync(
   plan.configFile,
   `\n[[api.tokens]]\nname = "admin"\nhash = "${admin.hash}"\nadmin = true\n` +
-    `[[api.tokens]]\nname = "clerk"\nhash = "${clerk.hash}"\nread = ["items", "parts"]\nwrite = ["parts"]\n`,
+    `[[api.tokens]]\nname = "clerk"\nhash = "${clerk.hash}"\nread = ["items", "parts", "tickets"]\nwrite = ["parts"]\n`,
 );
 const cluster = new TestCluster(dir, [plan]);
 const node = await cluster.start(0);
@@ -108,6 +113,17 @@ async function downloaded(page: Page, button: string): Promise<string> {
   return readFileSync(await file.path(), "utf8");
 }
 
+async function writeSql(page: Page, sql: string): Promise<void> {
+  await page.getByRole("textbox", { name: "SQL" }).press("Control+a");
+  await page.keyboard.press("Backspace");
+  await page.keyboard.insertText(sql);
+}
+
+async function runSql(page: Page, sql: string): Promise<void> {
+  await writeSql(page, sql);
+  await page.keyboard.press("Control+Enter");
+}
+
 describe("tables", () => {
   test("rows are paged, sorted and filtered, and the address restores them", async () => {
     const page = await open("#/tables/items");
@@ -162,7 +178,7 @@ describe("tables", () => {
     await page.getByText("The node does not know this token").waitFor();
     await page.getByLabel("Token", { exact: true }).fill(clerk.token);
     await click(page, "Connect");
-    await shows(page.locator("aside nav a")).toBe("items|parts|cheap");
+    await shows(page.locator("aside nav a")).toBe("items|parts|tickets|cheap");
     await shows(page.locator(".table-view header .badge")).toBe("read-only");
     await page.getByRole("link", { name: "parts" }).click();
     await click(page, "New row");
@@ -248,7 +264,87 @@ describe("tables", () => {
   });
 });
 
+describe("types and foreign keys", () => {
+  test("fields fit booleans, dates and JSON, and × asks before it discards", async () => {
+    const page = await open("#/tables/teams");
+    const field = (name: string) => page.getByLabel(name, { exact: true });
+    await click(page, "New row");
+    await field("active").check();
+    await field("since").press("1");
+    await click(page, "Insert");
+    await shows(page.locator(".field-error")).toContain("Complete the date");
+    const values = { parent: "99", since: "2024-01-31", seen: "2024-01-31T14:30", extra: "{a" };
+    for (const [name, text] of Object.entries(values)) await field(name).fill(text);
+    await click(page, "Close");
+    await click(page, "Cancel");
+    await click(page, "Insert");
+    await shows(page.locator(".field-error")).toContain("Enter valid JSON");
+    await field("extra").fill("[1]");
+    await click(page, "Insert");
+    await shows(page.locator(".dialog-problem")).toContain("parent must be in teams (id)");
+    await field("parent").fill("");
+    await click(page, "Insert");
+    const row = "SELECT active, since, seen, extra FROM teams";
+    await stored(row).toEqual([[1, "2024-01-31", "2024-01-31 14:30:00", "[1]"]]);
+    await cell(page, 0, 2).dblclick();
+    await page.keyboard.type("false\n");
+    await shows(cell(page, 0, 2)).toBe("0");
+    await click(page, "Open the row");
+    await page.getByLabel("Type of seen").selectOption("null");
+    await page.getByLabel("Type of since").selectOption("text");
+    await field("since").fill("long ago");
+    await click(page, "Save");
+    await stored(row).toEqual([[0, "long ago", null, "[1]"]]);
+  });
+
+  test("a foreign key leads to its row, and a delete counts each row that it reaches once", async () => {
+    await client.transaction([
+      "INSERT INTO teams (id, parent) VALUES (1, 3), (2, 1), (3, 2), (4, NULL)",
+      "INSERT INTO seats VALUES (1, '07', 2), (3, '07', NULL), (3, '7', 4), (4, '07', 3)",
+      "INSERT INTO tickets VALUES (1, '07', 3), (2, '07', 4)",
+    ]);
+    const page = await open("#/tables/tickets");
+    await cell(page, 0, 1).getByTitle("Go to the row in seats").click();
+    await shows(page.locator(".grid td")).toBe("|3|07|NULL");
+    await click(page, "Definition");
+    await shows(page.locator(".definition")).toMatch(
+      /tickets \(code, team\)seats \(code, team\)CASCADE.*CREATE TABLE seats.*IndexesCREATE INDEX seats_guest/s,
+    );
+    await click(page, "Close");
+    await cell(page, 0, 0).press("Control+Enter");
+    await shows(page.locator(".chip")).toBe("id = 3");
+    await cell(page, 0, 0).press("Delete");
+    await eventually(() => page.locator("dialog li").allTextContents()).toEqual([
+      "3 rows of seats will be deleted with it.",
+      "2 rows of teams will be deleted with it.",
+      "1 row of tickets will be deleted with it.",
+      "1 row of seats will have a reference set to NULL.",
+    ]);
+    await click(page, "Delete");
+    await stored("SELECT seats.*, id FROM seats, tickets").toEqual([[4, "07", null, 2]]);
+  });
+});
+
 describe("the routes behind the tables", () => {
+  test("a token learns nothing of other tables from foreign keys, the shell or a draft", async () => {
+    const limited = new PatinaClient({ address: node.api, token: clerk.token });
+    onTestFinished(() => limited.close());
+    expect(JSON.stringify(await limited.tables())).not.toContain("seats");
+    await expect(limited.draftSchema("DROP TABLE seats")).rejects.toMatchObject({
+      code: "forbidden",
+    });
+    const listed = await patina([
+      "sql",
+      "--api-addr",
+      node.api,
+      "--token",
+      clerk.token,
+      "-e",
+      ".tables",
+    ]);
+    expect(listed.stdout).toBe("cheap\nitems\nparts\ntickets\n");
+  });
+
   test("origins name the version of each column, and need the right to read the table", async () => {
     const first = await client.execute("INSERT INTO items (id, name) VALUES (-1, 'a')");
     const second = await client.execute(
@@ -282,20 +378,40 @@ describe("the routes behind the tables", () => {
 });
 
 describe("SQL", () => {
+  test("CREATE, ALTER and DROP run through a plan, and last_insert_rowid() outlasts a run", async () => {
+    const page = await open("#/sql");
+    const results = page.locator(".results");
+    const run = (sql: string) => runSql(page, sql);
+    await run("CREATE TABLE a (x); CREATE TABLE b (x, y,, z)");
+    await shows(results).toMatch(/^Line 1, column 42: near ",": syntax error/);
+    await run(`CREATE TABLE pets (id INTEGER PRIMARY KEY, name TEXT, "end" TEXT);
+    CREATE TRIGGER named BEFORE INSERT ON pets BEGIN SELECT new.end; SELECT 1; END;`);
+    await shows(page.locator("dialog li")).toContain("pets");
+    await click(page, "Apply");
+    await shows(results).toMatch(/^The schema was changed/);
+    await run("INSERT INTO pets (name) VALUES ('Rex')");
+    await shows(results).toMatch(/^Committed/);
+    await run("ALTER TABLE pets RENAME name TO called");
+    await click(page, "Apply");
+    await shows(results).toMatch(/^The schema was changed/);
+    await run("DROP TABLE pets");
+    await click(page, "Cancel");
+    await shows(results).toBe("The schema was not changed.");
+    await run("SELECT called FROM pets WHERE id = last_insert_rowid()");
+    await shows(cell(page, 0, 0)).toBe("Rex");
+    await run("DROP TABLE pets");
+    expect(await page.getByRole("button", { name: "Apply" }).isDisabled()).toBe(true);
+    await page.getByLabel('Type "destroy"').fill("destroy");
+    await click(page, "Apply");
+    await stored("SELECT name FROM sqlite_schema WHERE name = 'pets'").toEqual([]);
+  });
+
   test("it completes, reads, writes, exports, and shows errors at their place", async () => {
     const page = await open("#/sql");
     const editor = page.getByRole("textbox", { name: "SQL" });
     const results = page.locator(".results");
-    const write = async (sql: string): Promise<void> => {
-      await editor.press("Control+a");
-      await editor.press("Backspace");
-      await page.keyboard.insertText(sql);
-    };
-    const run = async (sql: string): Promise<void> => {
-      await write(sql);
-      await editor.press("Control+Enter");
-    };
-    await write("SELECT 1 FROM items WHERE ");
+    const run = (sql: string) => runSql(page, sql);
+    await writeSql(page, "SELECT 1 FROM items WHERE ");
     await editor.pressSequentially("pric");
     await shows(page.getByRole("option").first()).toBe("priceitems");
     await run("SELECT 1;\nSELECT id, name,, price FROM items");
@@ -306,7 +422,7 @@ describe("SQL", () => {
     await run("DELETE FROM items; INSERT INTO nope VALUES (1)");
     await shows(results).toMatch(/^Line 1, column 32: no such table: nope.*Nothing was changed/);
     await run("DELETE FROM items; DROP TABLE items");
-    await shows(results).toMatch(/patina sql.*patina schema apply.*Nothing was run/);
+    await shows(results).toMatch(/only CREATE, ALTER and DROP.*Nothing was changed/);
     await run("BEGIN; UPDATE items SET hits = 1 WHERE id > 247 RETURNING id; COMMIT;");
     await shows(results).toMatch(/^Committed: 3 rows changed\.3 rows/);
     await run("SELECT '=1+1' AS a, 9007199254740993 AS a, -9e999 AS r, x'ff' AS b, NULL AS n");

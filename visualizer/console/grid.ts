@@ -21,6 +21,9 @@ export interface GridActions<Row> {
   activate(row: Row, column: number): void;
   /** Space, or the button at the start of a row. */
   open(row: Row): void;
+  /** The table that the column refers to. Its cells get a button that calls `follow`, as Ctrl+Enter does. */
+  target?(column: number): string | undefined;
+  follow?(row: Row, column: number): void;
   remove?(row: Row): void;
   /** The current cell is another, or has another value. */
   moved?(row: Row, column: number): void;
@@ -87,6 +90,7 @@ export class Grid<Row extends GridRow> {
           continue;
         const element = line.cells[k + 1] as HTMLTableCellElement;
         fill(element, cell);
+        if (cell.value !== null) this.#addLink(element, k);
         if (marksChanges) flash(element);
         isCurrentChanged ||= element === this.#current;
       }
@@ -145,6 +149,18 @@ export class Grid<Row extends GridRow> {
     return h("tr", {}, first, ...row.cells.map(() => h("td", { tabindex: -1 })));
   }
 
+  #addLink(cell: HTMLTableCellElement, column: number): void {
+    const target = this.#actions.target?.(column);
+    const follow = (): void => this.#actions.follow?.(this.#rowOf(cell), column);
+    if (target !== undefined)
+      cell.append(
+        iconButton("link", `Go to the row in ${target}`, follow, {
+          tabindex: -1,
+          class: "icon-button link",
+        }),
+      );
+  }
+
   #rowOf(cell: HTMLTableCellElement): Row {
     return this.#rows[placeOf(cell)[0]] as Row;
   }
@@ -183,6 +199,7 @@ export class Grid<Row extends GridRow> {
     };
     const to = moves[key];
     if (to !== undefined) this.#cellAt(...to)?.focus();
+    else if (key === "Enter" && far > 0) this.#actions.follow?.(this.#rowOf(target), x - 1);
     else if (key === "Enter" || key === "F2") this.#actions.activate(this.#rowOf(target), x - 1);
     else if (key === " ") this.#actions.open(this.#rowOf(target));
     else if (key === "Delete") this.#actions.remove?.(this.#rowOf(target));

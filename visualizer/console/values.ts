@@ -63,8 +63,64 @@ export function guessValue(text: string): Value {
   return isInt64(BigInt(text)) ? parseValue(text, "integer") : text;
 }
 
+/** Declared types that mean more than SQLite checks. */
+const kinds = {
+  boolean: /^BOOL(EAN)?\b/i,
+  timestamp: /^(DATETIME|TIMESTAMP)/i,
+  date: /^DATE\b/i,
+  time: /^TIME(TZ)?\b/i,
+  json: /^JSONB?\b/i,
+  number: /^(NUMERIC|NUMBER|DEC(IMAL)?|MONEY)\b/i,
+};
+export type Kind = keyof typeof kinds;
+
+export function kindOf(declared: string): Kind | undefined {
+  return (Object.keys(kinds) as Kind[]).find((kind) => kinds[kind].test(declared));
+}
+
+export function booleanOf(text: string): 0 | 1 | undefined {
+  if (/^(1|t|true|y|yes|on)$/i.test(text)) return 1;
+  return /^(0|f|false|n|no|off)$/i.test(text) ? 0 : undefined;
+}
+
+const timeForm = /^([01]\d|2[0-3]):[0-5]\d(:[0-5]\d(\.\d+)?)?(Z|[+-]\d\d:\d\d)?$/;
+
+/** A day of the calendar, perhaps with a time, as SQLite's date functions read it. */
+function isDate(text: string): boolean {
+  const [, day = "?", time = "00:00"] = /^(\d{4}-\d\d-\d\d)(?:[ T](.+))?$/.exec(text) ?? [];
+  const ms = Date.parse(day);
+  return !Number.isNaN(ms) && new Date(ms).toISOString().startsWith(day) && timeForm.test(time);
+}
+
+/** @throws RangeError with a message for the user */
+function valueOfKind(text: string, kind: Kind, old: Value): Value {
+  const word = text.trim();
+  const refuse = (wanted: string): never => {
+    throw new RangeError(`Enter ${wanted}.`);
+  };
+  if (word === "") return null;
+  if (kind === "boolean") return booleanOf(word) ?? refuse("true or false");
+  if (kind === "json") {
+    try {
+      JSON.parse(text);
+      return text;
+    } catch (error) {
+      return refuse(`valid JSON: ${(error as Error).message}`);
+    }
+  }
+  // Some programs store times as numbers.
+  if (kind === "number" || (/integer|real/.test(storageClassOf(old)) && realForm.test(word)))
+    return parseValue(word, integerForm.test(word) ? "integer" : "real");
+  if (kind === "time") return timeForm.test(word) ? word : refuse("a time, such as 14:30:00");
+  return isDate(word)
+    ? word
+    : refuse(`a date, such as 2024-01-31${kind === "date" ? "" : " 14:30:00"}`);
+}
+
 /** What text typed into a cell means, given the column's type and the value that it replaces. @throws RangeError */
 export function typedValue(text: string, declared: string, old: Value): Value {
+  const kind = kindOf(declared);
+  if (kind !== undefined) return valueOfKind(text, kind, old);
   const meant = declaredClass(declared);
   if (meant === "text" || typeof old === "string") return text;
   if (text.trim() === "") return null;

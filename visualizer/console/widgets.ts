@@ -22,6 +22,7 @@ const paths = {
   up: "M10 16V4M5.500 8.500L10 4l4.500 4.500",
   down: "M10 4v12M5.500 11.500L10 16l4.500-4.500",
   check: "M4 10.500l4 4 8-9",
+  link: "M4 10h12M11.500 5.500L16 10l-4.500 4.500",
   leave: "M8 4H4v12h4M8 10h9M14 7l3 3-3 3",
 };
 
@@ -68,6 +69,10 @@ export function notice(tone: Tone, ...children: readonly Child[]): HTMLElement {
 
 export function empty(title: string, ...text: readonly Child[]): HTMLElement {
   return h("div", { class: "empty" }, h("h2", {}, title), h("p", {}, ...text));
+}
+
+export function bullets(lines: readonly string[]): HTMLElement | null {
+  return lines.length === 0 ? null : h("ul", {}, ...lines.map((line) => h("li", {}, line)));
 }
 
 export function code(text: string): HTMLElement {
@@ -133,14 +138,16 @@ export function patch(target: Node, ...children: readonly Child[]): void {
   while (target.childNodes.length > wanted.length) target.lastChild?.remove();
 }
 
-/** Opens a modal dialog, which removes itself when it is closed. */
+/** Opens a modal dialog, which removes itself when it is closed. Its × fires `cancel` first, as Escape does. */
 export function openDialog(
   kind: "drawer" | "prompt",
   title: string,
   ...children: readonly Child[]
 ): HTMLDialogElement {
   const dialog = h("dialog", { class: kind, "aria-label": title, onclose: () => dialog.remove() });
-  const close = iconButton("close", "Close", () => dialog.close());
+  const close = iconButton("close", "Close", () => {
+    if (dialog.dispatchEvent(new Event("cancel", { cancelable: true }))) dialog.close();
+  });
   dialog.append(
     h("header", {}, h("h2", {}, title), close),
     ...h("div", {}, ...children).childNodes,
@@ -150,17 +157,36 @@ export function openDialog(
   return dialog;
 }
 
-/** Asks before something that cannot be undone. */
-export function confirmed(question: string, detail: string, verb: string): Promise<boolean> {
+/** Asks before something that cannot be undone. @param word must be typed first. */
+export function confirmed(
+  question: string,
+  detail: readonly Child[],
+  verb: string,
+  { word = "", look = "danger" } = {},
+): Promise<boolean> {
+  const agree = button(verb, () => dialog.close("yes"), {
+    class: `button ${look}`,
+    disabled: word !== "",
+  });
+  const typed = h("input", { autocapitalize: "off", spellcheck: "false", autofocus: true });
+  typed.addEventListener(
+    "input",
+    () => (agree.disabled = typed.value.trim().toLowerCase() !== word),
+  );
   const dialog = openDialog(
     "prompt",
     question,
-    h("p", { class: "dialog-body" }, detail),
+    h(
+      "div",
+      { class: "dialog-body" },
+      ...detail,
+      word !== "" && h("label", {}, `Type "${word}" to go on`, typed),
+    ),
     h(
       "footer",
       {},
       button("Cancel", () => dialog.close(), { autofocus: true }),
-      button(verb, () => dialog.close("yes"), { class: "button danger" }),
+      agree,
     ),
   );
   return new Promise((resolve) =>

@@ -1,5 +1,4 @@
-/** `patina schema`: changes the schema of the whole cluster with one command. */
-import type { SchemaPlan } from "../../client/client.ts";
+import { planLines } from "../../client/wire/plan-lines.ts";
 import { readSchemaFiles } from "../../config/schema-files.ts";
 import { ConfigError } from "../../config/config-error.ts";
 import type { SchemaSource } from "../../sqlite/text/schema-source.ts";
@@ -43,28 +42,6 @@ export async function schemaPlanCommand(
   const allow = isDestructive ? "--allow-destructive " : "";
   terminal.print(`to apply: patina schema apply ${allow}--plan ${plan.plan} ${paths.join(" ")}`);
   return exitCodes.ok;
-}
-
-export function planLines(plan: SchemaPlan): string[] {
-  return [
-    ...plan.steps,
-    ...plan.loses.map((line, i) => {
-      const kind = plan.effects?.[i]?.kind ?? "dropped";
-      return `${kind === "dropped" ? "drops data" : "changes rows"}: ${line}`;
-    }),
-    ...(plan.notes ?? []),
-    ...plan.anew.map((table) => `rewrites table ${table}; writes are blocked meanwhile`),
-    ...(plan.pause === undefined
-      ? []
-      : [
-          `expected pause: ${plan.pause < 1 ? "under 1" : `about ${Math.round(plan.pause)}`} s, on all nodes at once`,
-        ]),
-    ...plan.nodes,
-    ...plan.subscriptions.map(({ id, sql, node }) => {
-      const where = node === undefined ? "" : ` on ${node}`;
-      return `subscription ${id}${where} is affected by the change: ${sql.replace(/\s+/g, " ")}`;
-    }),
-  ];
 }
 
 /** @throws CliError */

@@ -1,7 +1,7 @@
 /** Shows the plan of a schema change, asks for consent, and applies it to the cluster. */
 import type { PatinaClient, SchemaFile, SchemaPlan } from "../../client/client.ts";
+import { planLines } from "../../client/wire/plan-lines.ts";
 import { CliError, exitCodes } from "../exit-codes.ts";
-import { planLines } from "../node/schema-commands.ts";
 import type { Terminal } from "../terminal.ts";
 
 export interface Consent {

@@ -20,7 +20,7 @@ import type { Terminal } from "../terminal.ts";
 import { errorAt, PlacedError } from "./error-place.ts";
 import { type Mode, modeWriter, printingTo } from "./modes.ts";
 import { changeSchema, type Consent } from "./schema-change.ts";
-import { SchemaDraft } from "../../sqlite/schema-draft.ts";
+import { SchemaDraft, withoutPlace } from "../../sqlite/schema-draft.ts";
 import { maxRequestChars, type Statement } from "./statements.ts";
 
 export interface SessionOptions {
@@ -194,10 +194,7 @@ export class Session {
       if (signal.aborted)
         throw failure("interrupted; a confirmed change may still be applied, see .schema");
       if (!(error instanceof PatinaError) || error.code !== "schema_refused") throw error;
-      // The file and line in the message are those of the draft, which the user never sees.
-      const file = change.files.find(({ name }) => error.message.startsWith(`${name}:`));
-      const why = error.message.slice(file?.name.length ?? 0).replace(/^:\d+: /, "");
-      throw new CliError(exitCodes.schemaRefused, why);
+      throw new CliError(exitCodes.schemaRefused, withoutPlace(error.message, change.files));
     }
   }
 

@@ -449,6 +449,17 @@ export const schemas = {
       ...failed,
     },
   }),
+  schemaDraft: described({
+    summary: "Plans CREATE, ALTER and DROP statements without applying them",
+    body: { type: "object", required: ["sql"], properties: { sql: text } },
+    response: {
+      200: json(
+        "The answer of /v1/schema/plan, with the files to pass to /v1/schema/apply",
+        schemaFiles,
+      ),
+      ...failed,
+    },
+  }),
   schemaPlan: described({
     summary: "Plans a change of the cluster's schema without applying it",
     body: schemaFiles,

@@ -12,7 +12,7 @@ import * as v from "valibot";
 import type { Access } from "../../service/permissions.ts";
 import { catalogActions } from "../../service/catalog-service.ts";
 import type { ApiContext, Handler } from "../api-context.ts";
-import { HttpError } from "../api-error.ts";
+import { HttpError, statusOf } from "../api-error.ts";
 import { callerOf, exchangeOf } from "../exchange.ts";
 import { health, livez, readyz } from "./health.ts";
 import { jsonBody, jsonOf } from "../body/json-body.ts";
@@ -157,6 +157,8 @@ const schemaBody = v.object({
   allow_destructive: v.nullish(v.boolean()),
 });
 
+const draftBody = v.object({ sql: v.pipe(v.string(), v.maxLength(2 ** 20)) });
+
 const undoBody = v.object({
   allow_destructive: v.nullish(v.boolean()),
   allow_incomplete: v.nullish(v.boolean()),
@@ -195,6 +197,13 @@ function addAdminRoutes(app: FastifyInstance, ctx: ApiContext): void {
     const { state, ...report } = await ctx.service.planSchema(callerOf(request), files);
     return { plan: state, ...report, rewrites: report.anew };
   };
+  const draft: Handler = async (request, reply) => {
+    const found = await ctx.service.planScript(callerOf(request), jsonBody(request, draftBody).sql);
+    if ("error" in found)
+      return reply.code(statusOf(new ServiceError(found.code, found.error))).send(found);
+    const { state, ...report } = found;
+    return { plan: state, ...report, rewrites: report.anew };
+  };
   const operate = async (
     request: Parameters<Handler>[0],
     command: Parameters<typeof ctx.service.operate>[1],
@@ -223,6 +232,7 @@ function addAdminRoutes(app: FastifyInstance, ctx: ApiContext): void {
   post(app, "/v1/schema/adopt", schemas.schemaAdopt, adopt, "admin");
   get(app, "/v1/schema", schemas.schema, schemaOf, "reader");
   post(app, "/v1/schema/plan", schemas.schemaPlan, plan, "admin");
+  post(app, "/v1/schema/draft", schemas.schemaDraft, draft, "admin");
   post(app, "/v1/schema/apply", schemas.schemaApply, apply, "admin");
   post(app, "/v1/backup", schemas.backup, backup, "admin");
   post(app, "/v1/reload", schemas.reload, reload, "admin");

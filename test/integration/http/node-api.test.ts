@@ -417,6 +417,7 @@ describe("health", () => {
         "/v1/schema",
         "/v1/schema/adopt",
         "/v1/schema/apply",
+        "/v1/schema/draft",
         "/v1/schema/plan",
         "/v1/schema/undo",
         "/v1/services/register",

@@ -1,4 +1,5 @@
 /** SQL: an editor above the results of its last run. */
+import { LastWrite } from "../../../runtime/client/last-write.ts";
 import { quoteName } from "../../../runtime/sqlite/text/quoting.ts";
 import { h, replace } from "../../ui/dom.ts";
 import { exportButtons, type RowSource } from "../export.ts";
@@ -8,16 +9,9 @@ import { recall, remember } from "../memory.ts";
 import type { Page } from "../route.ts";
 import type { Session } from "../session.ts";
 import { ValueField } from "../tables/value-field.ts";
-import { button, code, empty, messageOf, notice, openDialog } from "../widgets.ts";
+import { button, empty, messageOf, notice, openDialog } from "../widgets.ts";
 import { Editor } from "./editor.ts";
-import {
-  isWrite,
-  maxRows,
-  type Outcome,
-  type Result,
-  runScript,
-  SchemaStatementError,
-} from "./run.ts";
+import { isWrite, maxRows, type Outcome, type Result, runScript } from "./run.ts";
 import { splitScript } from "./script.ts";
 
 const keptRuns = 20;
@@ -32,6 +26,7 @@ export class SqlPage implements Page {
   readonly #run = button("Run", () => void this.#start(), { class: "button primary" }, "play");
   readonly #stop = button("Stop", () => this.#running?.abort(), { hidden: true }, "close");
   readonly #history = h("select", { "aria-label": "Earlier statements", hidden: true });
+  readonly #last = new LastWrite();
   #runs: readonly string[] = [];
   #running: AbortController | null = null;
   #isShown = false;
@@ -91,7 +86,12 @@ export class SqlPage implements Page {
     this.#editor.clearError();
     this.#stop.hidden = isWrite(script);
     this.#run.ariaBusy = this.#results.ariaBusy = "true";
-    const { results, failure } = await runScript(this.#session.client, script, signal);
+    const {
+      results,
+      report = null,
+      failure,
+    } = await runScript(this.#session.client, this.#last, script, signal);
+    if (report !== null) this.#session.refresh();
     this.#running = null;
     this.#stop.hidden = true;
     this.#run.ariaBusy = this.#results.ariaBusy = null;
@@ -105,6 +105,7 @@ export class SqlPage implements Page {
     replace(
       this.#results,
       problem,
+      report,
       committed(results),
       omitted,
       ...grids.slice(-maxGrids).map((result) => this.#grid(result)),
@@ -129,23 +130,12 @@ export class SqlPage implements Page {
       place !== null &&
       text === this.#editor.text &&
       h("strong", {}, `${this.#editor.showError(place)}: `);
-    const box =
-      error instanceof SchemaStatementError
-        ? notice(
-            "warn",
-            where,
-            "The schema belongs to the whole cluster, and is changed by a plan. Run this in ",
-            code("patina sql"),
-            ", or edit the schema file and run ",
-            code("patina schema apply"),
-            ". Nothing was run.",
-          )
-        : notice(
-            "bad",
-            where,
-            messageOf(error),
-            writes && place !== null && h("p", {}, "Nothing was changed."),
-          );
+    const box = notice(
+      "bad",
+      where,
+      messageOf(error),
+      writes && place !== null && h("p", {}, "Nothing was changed."),
+    );
     box.role = "alert";
     return box;
   }
@@ -172,7 +162,10 @@ export class SqlPage implements Page {
     const all = async (): Promise<RowSource> => {
       // Only a read is ever cut, so this never repeats a write.
       if (isCut)
-        return await this.#session.client.query(statement.sql, [], { exact: true, infinity: true });
+        return await this.#session.client.query(this.#last.carry(statement.sql), [], {
+          exact: true,
+          infinity: true,
+        });
       return {
         columns,
         async *[Symbol.asyncIterator]() {

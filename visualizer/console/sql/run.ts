@@ -1,6 +1,8 @@
 /** Runs the statements of the editor: reads one after the other, and a script that writes as one transaction. */
 import { type PatinaClient, PatinaError, type Value } from "../../../runtime/client/client.ts";
+import { type LastWrite, namesAsWritten } from "../../../runtime/client/last-write.ts";
 import type { Rows } from "../follow.ts";
+import { changeSchema } from "./schema-change.ts";
 import { placeOf, type ScriptStatement, type Span } from "./script.ts";
 
 export const maxRows = 1000;
@@ -21,47 +23,43 @@ export interface Result {
 
 export interface Outcome {
   readonly results: readonly Result[];
+  /** What became of a schema change. */
+  readonly report?: HTMLElement;
   readonly failure: { readonly error: unknown; readonly place: Span | null } | null;
-}
-
-export class SchemaStatementError extends Error {
-  override name = "SchemaStatementError";
 }
 
 const writes = new Set(["INSERT", "REPLACE", "UPDATE", "DELETE", "SAVEPOINT", "RELEASE"]);
 const schemaVerbs = new Set(["CREATE", "ALTER", "DROP"]);
 
 export function isWrite(script: readonly ScriptStatement[]): boolean {
-  return script.some(({ verb }) => writes.has(verb));
+  return script.some(({ verb }) => writes.has(verb) || schemaVerbs.has(verb));
 }
 
 /** Never throws. @param signal stops reads; a transaction cannot be stopped. */
 export async function runScript(
   client: PatinaClient,
+  last: LastWrite,
   script: readonly ScriptStatement[],
   signal: AbortSignal,
 ): Promise<Outcome> {
-  const ddl = script.find(({ verb }) => schemaVerbs.has(verb));
-  if (ddl !== undefined)
-    return {
-      results: [],
-      failure: { error: new SchemaStatementError(), place: ddl.tokens[0] ?? ddl },
-    };
   const isWrapped =
     script[0]?.verb === "BEGIN" && /^(?:COMMIT|END)$/.test(script.at(-1)?.verb ?? "");
   const statements = isWrapped ? script.slice(1, -1) : script;
   const results: Result[] = [];
+  const isDdl = statements.some(({ verb }) => schemaVerbs.has(verb));
   try {
-    if (isWrite(statements)) return { results: await transact(client, statements), failure: null };
-    for (const statement of statements) results.push(await read(client, statement, signal));
+    if (isDdl) return { results, report: await changeSchema(client, statements), failure: null };
+    if (isWrite(statements))
+      return { results: await transact(client, last, statements), failure: null };
+    for (const statement of statements) results.push(await read(client, last, statement, signal));
     return { results, failure: null };
   } catch (error) {
     if (!(error instanceof PatinaError) || error.code === "unreachable")
       return { results, failure: { error, place: null } };
     const failed = statements[isWrite(statements) ? (error.statement ?? -1) : results.length];
-    // This route only prepares a statement.
+    // These routes change nothing.
     const failsAlike = (sql: string): Promise<boolean> =>
-      client.textParameters(sql).then(
+      (isDdl ? client.draftSchema(sql) : client.textParameters(sql)).then(
         () => false,
         (other: unknown) => (other as Error).message === error.message,
       );
@@ -72,26 +70,40 @@ export async function runScript(
 
 async function transact(
   client: PatinaClient,
+  last: LastWrite,
   statements: readonly ScriptStatement[],
 ): Promise<Result[]> {
-  const { results } = await client.transaction(
+  const results = await last.transaction(
+    client,
     statements.map(({ sql }) => sql),
     { exact: true, infinity: true },
   );
   return results.map(({ columns = [], rows = [], rows_affected, time }, i) => {
     const statement = statements[i] as ScriptStatement;
     const changed = writes.has(statement.verb) ? rows_affected : null;
-    return { statement, columns, rows, isCut: false, changed, seconds: time };
+    return {
+      statement,
+      columns: namesAsWritten(columns),
+      rows,
+      isCut: false,
+      changed,
+      seconds: time,
+    };
   });
 }
 
 async function read(
   client: PatinaClient,
+  last: LastWrite,
   statement: ScriptStatement,
   signal: AbortSignal,
 ): Promise<Result> {
   const began = performance.now();
-  const answer = await client.query(statement.sql, [], { exact: true, infinity: true, signal });
+  const answer = await client.query(last.carry(statement.sql), [], {
+    exact: true,
+    infinity: true,
+    signal,
+  });
   const rows: (readonly Value[])[] = [];
   let length = 0;
   let isCut = false;
@@ -104,5 +116,12 @@ async function read(
       if (typeof value === "string" || value instanceof Uint8Array) length += value.length;
   }
   const seconds = answer.seconds ?? (performance.now() - began) / 1000;
-  return { statement, columns: answer.columns, rows, isCut, changed: null, seconds };
+  return {
+    statement,
+    columns: namesAsWritten(answer.columns),
+    rows,
+    isCut,
+    changed: null,
+    seconds,
+  };
 }

@@ -5,7 +5,7 @@ import { quoteName } from "../../../runtime/sqlite/text/quoting.ts";
 import type { Statement } from "../follow.ts";
 import type { Cell, GridRow } from "../grid.ts";
 import type { Table } from "../session.ts";
-import { declaredClass, guessValue, parseValue } from "../values.ts";
+import { booleanOf, declaredClass, guessValue, kindOf, parseValue } from "../values.ts";
 
 export const pageSize = 100;
 /** A row's form shows values up to this size. Larger ones are for download. */
@@ -71,18 +71,22 @@ class Bound {
 
 function conditionsOf(table: Table, { search, filters }: Selection, { add }: Bound): string[] {
   const like = (text: string, start = "%"): string =>
-    `LIKE ${add(`${start}${text.replace(/[\\%_]/g, "\\$&")}%`)} ESCAPE '\\'`;
+    /\P{ASCII}/u.test(text)
+      ? `GLOB ${add(`${start && "*"}${anyCase(text)}*`)}`
+      : `LIKE ${add(`${start}${text.replace(/[\\%_]/g, "\\$&")}%`)} ESCAPE '\\'`;
   const conditions = filters.map(([name, operator, text]) => {
     const left = column(name);
     if (operator === "is NULL" || operator === "is not NULL") return `${left} ${operator}`;
     if (operator === "contains") return `${left} ${like(text)}`;
     if (operator === "starts with") return `${left} ${like(text, "")}`;
-    const type = declaredClass(table.columns.find((one) => one.name === name)?.type ?? "");
+    const declared = table.columns.find((one) => one.name === name)?.type ?? "";
+    const type = declaredClass(declared);
+    const truth = kindOf(declared) === "boolean" ? booleanOf(text) : undefined;
     const [, hex] = /^x'((?:[\da-f]{2})*)'$/i.exec(text) ?? [];
     const value =
       type === "text" ? text : hex === undefined ? guessValue(text) : parseValue(hex, "blob");
     const signs: Readonly<Record<string, string>> = { "≠": "IS NOT", "≤": "<=", "≥": ">=" };
-    return `${left} ${signs[operator] ?? operator} ${add(value)}`;
+    return `${left} ${signs[operator] ?? operator} ${add(truth ?? value)}`;
   });
   if (search === "") return conditions;
   const pattern = like(search);
@@ -90,6 +94,14 @@ function conditionsOf(table: Table, { search, filters }: Selection, { add }: Bou
     ...conditions,
     `(${table.columns.map(({ name }) => `${column(name)} ${pattern}`).join(" OR ")})`,
   ];
+}
+
+/** A pattern for GLOB, since LIKE ignores case only in ASCII. */
+function anyCase(text: string): string {
+  return text.replace(/[\p{L}*?[]/gu, (letter) => {
+    const forms = new Set([letter, letter.toLowerCase(), letter.toUpperCase()]);
+    return `[${[...forms].filter(({ length }) => length === letter.length).join("")}]`;
+  });
 }
 
 function where(conditions: readonly string[]): string {

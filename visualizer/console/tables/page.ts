@@ -104,8 +104,10 @@ export class TablesPage implements Page {
       "No tables yet",
       "Load a file with ",
       code("patina import FILE --create"),
-      ", or create a table in ",
-      code("patina sql"),
+      ", or run ",
+      code("CREATE TABLE"),
+      " under ",
+      h("a", { href: linkTo("sql") }, "SQL"),
       ".",
     );
   }

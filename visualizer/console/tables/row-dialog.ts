@@ -3,6 +3,7 @@ import type { Value } from "../../../core/crdt/value.ts";
 import { h, replace, setText } from "../../ui/dom.ts";
 import { button, confirmed, failure, openDialog } from "../widgets.ts";
 import type { TableRow } from "./page-query.ts";
+import { referenceOf, targetText } from "./references.ts";
 import type { RowStore } from "./row-store.ts";
 import { ValueField } from "./value-field.ts";
 
@@ -16,7 +17,11 @@ export function openRow(store: RowStore, row: TableRow | null, focused?: number)
     const isEditable = writable && !column.generated;
     const isRowid = hasOneKey && column.key === 1 && /^integer$/i.test(column.type);
     const described = isRowid ? { ...column, default: "chosen by the node" } : column;
-    return [new ValueField({ column: described, cell: row?.cells[i] ?? null, isEditable, load })];
+    const reference = referenceOf(store.table, column.name);
+    const target = reference && targetText(reference);
+    return [
+      new ValueField({ column: described, target, cell: row?.cells[i] ?? null, isEditable, load }),
+    ];
   });
   const problem = h("div", { class: "dialog-problem" });
   let isBusy = false;
@@ -64,12 +69,18 @@ export function openRow(store: RowStore, row: TableRow | null, focused?: number)
         }),
     ),
   );
-  dialog.addEventListener("keydown", (event) => {
-    if (event.key === "Enter" && (event.ctrlKey || event.metaKey) && writable) save();
-    else if (event.key === "Escape" && fields.some(({ isTouched }) => isTouched))
-      void attempt(() => confirmed("Discard the changes?", "They have not been saved.", "Discard"));
-    else return;
+  const askFirst = (event: Event): void => {
+    if (!fields.some(({ isTouched }) => isTouched)) return;
     event.preventDefault();
+    void attempt(() => confirmed("Discard the changes?", ["They have not been saved."], "Discard"));
+  };
+  // A file picker's `cancel` bubbles up to here.
+  dialog.addEventListener("cancel", (event) => event.target === dialog && askFirst(event));
+  dialog.addEventListener("keydown", (event) => {
+    if (event.key === "Escape") askFirst(event);
+    if (event.key !== "Enter" || !(event.ctrlKey || event.metaKey) || !writable) return;
+    event.preventDefault();
+    save();
   });
   // On a phone the keyboard would cover the row.
   if (matchMedia("(pointer: fine)").matches)

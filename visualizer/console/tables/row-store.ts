@@ -10,8 +10,9 @@ import type { Statement } from "../follow.ts";
 import { ago } from "../format.ts";
 import { previewOf } from "../grid.ts";
 import type { Table } from "../session.ts";
-import { confirmed, toast } from "../widgets.ts";
+import { bullets, confirmed, messageOf, toast } from "../widgets.ts";
 import { keyCondition, keyOf, rowOf, rowQuery, type TableRow, valueQuery } from "./page-query.ts";
+import { reachLines, reachQuery, targetText } from "./references.ts";
 
 /** New values by column name. */
 export type Changes = ReadonlyMap<string, Value>;
@@ -22,6 +23,7 @@ export class RowStore {
   readonly table: Table;
   readonly #client: PatinaClient;
   readonly #written: () => void;
+  #isCounting = false;
 
   constructor(client: PatinaClient, table: Table, written: () => void) {
     this.#client = client;
@@ -53,7 +55,11 @@ export class RowStore {
       names.length === 0
         ? "DEFAULT VALUES"
         : `(${names.join(", ")}) VALUES (${names.map(() => "?").join(", ")})`;
-    await this.#write(`INSERT INTO ${quoteName(this.table.name)} ${rest}`, [...values.values()]);
+    await this.#write(
+      `INSERT INTO ${quoteName(this.table.name)} ${rest}`,
+      [...values.values()],
+      values,
+    );
     toast("Row inserted.");
   }
 
@@ -61,7 +67,7 @@ export class RowStore {
   async update({ key }: TableRow, changes: Changes): Promise<void> {
     const set = [...changes.keys()].map((name) => `${quoteName(name)} = ?`).join(", ");
     const sql = `UPDATE ${quoteName(this.table.name)} AS t SET ${set} WHERE ${keyCondition(this.table)}`;
-    await this.#write(sql, [...changes.values(), ...key]);
+    await this.#write(sql, [...changes.values(), ...key], changes);
     toast("Saved.");
   }
 
@@ -70,13 +76,37 @@ export class RowStore {
     const { name, kind } = this.table;
     const where = kind === "replicated" ? "on every node" : "on this node";
     const detail = `The row of ${name} with ${this.describe(row)} will be deleted ${where}. This cannot be undone.`;
-    if (!(await confirmed("Delete this row?", detail, "Delete"))) return false;
+    if (this.#isCounting) return false;
+    this.#isCounting = true;
+    const reach = await this.#reach(row);
+    this.#isCounting = false;
+    if (!(await confirmed("Delete this row?", [detail, bullets(reach)], "Delete"))) return false;
     await this.#write(
       `DELETE FROM ${quoteName(name)} AS t WHERE ${keyCondition(this.table)}`,
       row.key,
     );
     toast("Row deleted.");
     return true;
+  }
+
+  /** What a delete does to other rows, as sentences. Never throws. */
+  async #reach({ key }: TableRow): Promise<string[]> {
+    try {
+      // The polled list may lack a table that was just created.
+      const { tables, token } = await this.#client.tables();
+      const query = reachQuery(tables, this.table, key);
+      const lines =
+        query === null
+          ? []
+          : reachLines(tables, await this.#client.query(query, { timeout: 10 }).all());
+      return token.reads_all
+        ? lines
+        : [...lines, "Rows in tables that the token may not read are not counted."];
+    } catch (error) {
+      return [
+        `Rows that refer to it may be deleted too, but could not be counted: ${messageOf(error)}`,
+      ];
+    }
   }
 
   /** Such as "id = 7". */
@@ -91,11 +121,18 @@ export class RowStore {
     return row;
   }
 
-  async #write(sql: string, parameters: readonly Value[]): Promise<void> {
+  async #write(sql: string, parameters: readonly Value[], changes?: Changes): Promise<void> {
     try {
       await this.#client.execute(sql, parameters, { mustChange: true });
     } catch (error) {
-      if (!(error instanceof PatinaError) || error.code !== "nothing_changed") throw error;
+      if (!(error instanceof PatinaError)) throw error;
+      // SQLite's message names no column.
+      const rules = (this.table.references ?? [])
+        .filter(({ columns }) => columns.some((name) => (changes?.get(name) ?? null) !== null))
+        .map((one) => `${one.columns.join(", ")} must be in ${targetText(one)}`);
+      if (error.message.startsWith("FOREIGN KEY") && rules.length > 0)
+        throw new Error(`${error.message}: ${rules.join("; ")}`, { cause: error });
+      if (error.code !== "nothing_changed") throw error;
       throw new Error("No row was changed. It may have been deleted meanwhile.", { cause: error });
     }
     this.#written();

@@ -20,6 +20,7 @@ import {
   toast,
 } from "../widgets.ts";
 import { openAside } from "./aside-dialog.ts";
+import { openDefinition } from "./definition-dialog.ts";
 import {
   countQuery,
   exportQuery,
@@ -32,6 +33,7 @@ import {
   type TableRow,
   wholeBytes,
 } from "./page-query.ts";
+import { parentFilters, type Reference, referenceOf } from "./references.ts";
 import { openRow } from "./row-dialog.ts";
 import { RowStore } from "./row-store.ts";
 import { askForFilter, fieldsOf, filterChip, selectionOf } from "./selection.ts";
@@ -82,10 +84,13 @@ export class TableView {
     this.#table = table;
     this.#selection = selectionOf(table, fields);
     this.#store = new RowStore(session.client, table, () => this.#written());
+    const references = table.columns.map(({ name }) => referenceOf(table, name));
     this.#grid = new Grid<TableRow>(`Rows of ${table.name}`, {
       activate: (row, column) => this.#edit(row, column),
       open: (row) => this.#open(row),
       moved: (row, column) => void this.#describe(row, column),
+      target: (column) => references[column]?.table,
+      follow: (row, column) => void this.#follow(row, references[column]).catch(fail),
       remove: (row) => void (table.writable && this.#store.remove(row).catch(fail)),
     });
     this.#headings = table.columns.map((column) => this.#heading(column));
@@ -139,6 +144,7 @@ export class TableView {
         kind !== "replicated" && badge(kind),
         !writable && badge("read-only"),
         this.#total,
+        button("Definition", () => openDefinition(this.#session, this.#table)),
         writable &&
           button("New row", () => openRow(this.#store, null), { class: "button primary" }, "plus"),
       ),
@@ -295,6 +301,14 @@ export class TableView {
 
   #open(row: TableRow, column?: number): void {
     this.#whole(row).then((whole) => openRow(this.#store, whole, column), fail);
+  }
+
+  async #follow(row: TableRow, reference: Reference | undefined): Promise<void> {
+    if (reference === undefined) return;
+    const filters = parentFilters(this.#table, await this.#store.whole(row), reference);
+    if (filters === null) return toast("A foreign key with a NULL refers to no row.", "warn");
+    const fields = fieldsOf({ search: "", filters, sort: null, descending: false });
+    location.assign(linkTo("tables", reference.table, fields));
   }
 
   /** A row of a view has no key, so it is found again by its position. */

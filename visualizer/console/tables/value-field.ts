@@ -9,11 +9,22 @@ import { h, setText } from "../../ui/dom.ts";
 import { bytes } from "../format.ts";
 import { type Cell, previewOf } from "../grid.ts";
 import type { Column } from "../session.ts";
-import { declaredClass, guessValue, parseValue, textOf } from "../values.ts";
+import {
+  declaredClass,
+  guessValue,
+  type Kind,
+  kindOf,
+  parseValue,
+  textOf,
+  typedValue,
+} from "../values.ts";
 import { button, download, messageOf, symbol } from "../widgets.ts";
+import { type Picker, pickerFor } from "./picker.ts";
 
 export interface FieldOptions {
   readonly column: Pick<Column, "name"> & Partial<Column>;
+  /** What its foreign key refers to. */
+  readonly target?: string | undefined;
   /** Null in a new row. */
   readonly cell: Cell | null;
   readonly isEditable: boolean;
@@ -41,6 +52,10 @@ export class ValueField {
     "aria-describedby": this.note.id,
   });
   readonly #type: HTMLSelectElement;
+  readonly #kind: Kind | undefined;
+  /** Stands in for the text area, which still holds the value, until a type is chosen. */
+  #picker: Picker | null = null;
+  readonly #state = h("span", { class: "hint" });
   readonly #files = h("div", { class: "file-actions" });
   readonly #error = h("p", { class: "field-error", role: "alert" });
   /** The value is too large for the text area, which then shows only a preview. */
@@ -54,6 +69,7 @@ export class ValueField {
     this.#options = options;
     this.name = column.name;
     const value = cell?.value ?? null;
+    this.#kind = value instanceof Uint8Array ? undefined : kindOf(column.type ?? "");
     this.#isLarge =
       cell?.size !== undefined || (value instanceof Uint8Array && value.length > maxHexBytes);
     const choices = [
@@ -78,6 +94,7 @@ export class ValueField {
       column.type,
       column.not_null === true && "NOT NULL",
       column.generated === true && "generated",
+      options.target !== undefined && `refers to ${options.target}`,
     ];
     this.root = h(
       "div",
@@ -94,23 +111,43 @@ export class ValueField {
       this.#error,
       this.note,
     );
+    if (isEditable) this.#addPicker();
     this.#draw();
   }
 
+  #addPicker(): void {
+    const picker = pickerFor(this.#kind, this.#text.value);
+    if (picker?.show(this.#text.value) !== true) return;
+    this.#picker = picker;
+    picker.input.id = this.#text.id;
+    picker.input.addEventListener("input", () => {
+      this.#text.value = picker.read();
+      this.#typed();
+    });
+    this.#text.replaceWith(h("div", { class: "actions" }, picker.input, this.#state));
+  }
+
   focus(): void {
-    this.#text.focus();
+    (this.#picker?.input ?? this.#text).focus();
   }
 
   /** The value to write; undefined if there is none. @throws RangeError, which the field shows */
   read(): Value | undefined {
     const choice = this.#type.value as Choice;
-    if (!this.#isTouched || choice === "default") return undefined;
-    const { cell } = this.#options;
+    const { cell, column } = this.#options;
     // A text area turns every line break into \n.
     const hasCrLf = typeof cell?.value === "string" && cell.value.includes("\r\n");
     const text = hasCrLf ? this.#text.value.replaceAll("\n", "\r\n") : this.#text.value;
     try {
-      const value = this.#file ?? parseValue(text, choice);
+      // The control reports half a date as none.
+      if (this.#picker?.input.validity.badInput === true)
+        throw new RangeError(`Complete the ${this.#kind}, or clear it.`);
+      if (!this.#isTouched || choice === "default") return undefined;
+      const value =
+        this.#file ??
+        (this.#isChecked
+          ? typedValue(text, column.type ?? "", cell?.value ?? null)
+          : parseValue(text, choice));
       return cell !== null && cell.size === undefined && valuesEqual(cell.value, value)
         ? undefined
         : value;
@@ -125,11 +162,21 @@ export class ValueField {
     return this.#isTouched;
   }
 
+  /** Choosing a type is the way to store a value that does not fit the column. */
+  get #isChecked(): boolean {
+    return this.#kind !== undefined && !this.#isTypeChosen;
+  }
+
   /** Typing into a NULL chooses the type that suits the column. */
   #typed(): void {
     const { column, cell } = this.#options;
     const isOpen = (cell?.value ?? null) === null && !this.#isTypeChosen;
-    if (isOpen || this.#type.value === "null" || this.#type.value === "default") {
+    if (
+      isOpen ||
+      this.#isChecked ||
+      this.#type.value === "null" ||
+      this.#type.value === "default"
+    ) {
       const { value } = this.#text;
       const suited = declaredClass(column.type ?? "") ?? storageClassOf(guessValue(value));
       this.#type.value = value !== "" ? suited : cell === null ? "default" : "null";
@@ -140,6 +187,10 @@ export class ValueField {
   #chosen(): void {
     this.#isTypeChosen = this.#type.value !== "null" && this.#type.value !== "default";
     if (this.#isLarge || !this.#isTypeChosen) this.#text.value = "";
+    if (this.#isTypeChosen) {
+      this.#picker?.input.parentElement?.replaceWith(this.#text);
+      this.#picker = null;
+    } else this.#picker?.show("");
     this.#isLarge = false;
     this.#file = null;
     this.#touch();
@@ -168,7 +219,12 @@ export class ValueField {
     };
     this.#text.placeholder = hints[choice] ?? "";
     this.#text.readOnly = !isEditable || this.#isLarge;
-    this.#text.className = choice;
+    this.#text.className = this.#kind === "json" ? "json" : choice;
+    const { value, placeholder } = this.#text;
+    setText(
+      this.#state,
+      value === "" ? placeholder : this.#kind === "boolean" ? String(value === "1") : "",
+    );
     this.#files.hidden = choice !== "blob" && !this.#isLarge;
   }
 
@@ -185,7 +241,7 @@ export class ValueField {
       this.#files.append(button(`Download ${bytes(size)}`, save, {}, "download"));
     if (!isEditable) return;
     const take = attempt(async () => {
-      const file = picker.files?.[0];
+      const file = chooser.files?.[0];
       if (file === undefined) return;
       if (file.size > maxFileBytes)
         throw new RangeError(`A file may have at most ${bytes(maxFileBytes)}.`);
@@ -195,10 +251,10 @@ export class ValueField {
       this.#text.value = `${file.name} · ${bytes(file.size)}`;
       this.#touch();
     });
-    const picker = h("input", { type: "file", hidden: true, onchange: take });
+    const chooser = h("input", { type: "file", hidden: true, onchange: take });
     this.#files.append(
-      button("Choose a file", () => picker.click(), {}, "open"),
-      picker,
+      button("Choose a file", () => chooser.click(), {}, "open"),
+      chooser,
     );
   }
 }

@@ -17,7 +17,7 @@ const db = new DatabaseSync(":memory:");
 db.exec(`CREATE TABLE "a""b" (shelf TEXT NOT NULL, n INTEGER NOT NULL, word TEXT COLLATE NOCASE, mixed, PRIMARY KEY (n, shelf));
   CREATE INDEX by_word ON "a""b" (word, n, shelf);
   WITH RECURSIVE s(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM s WHERE i < 450)
-  INSERT INTO "a""b" SELECT char(97 + i % 3), i / 3, '[null,"b","B","100%","a_c",null]' ->> (i % 6),
+  INSERT INTO "a""b" SELECT char(97 + i % 3), i / 3, '[null,"b","B","100%","a_c [Élodie?] Москва",null]' ->> (i % 6),
     CASE i % 5 WHEN 0 THEN NULL WHEN 1 THEN i % 7 WHEN 2 THEN i / 7 + 0.5 WHEN 3 THEN 'x' || (i % 4) ELSE x'00ff' END FROM s`);
 
 const column = (name: string, type: string, key = 0) => ({
@@ -101,6 +101,9 @@ describe("pages of a table", () => {
   test.each<[Filter, number]>([
     [["word", "contains", "%"], 75],
     [["word", "starts with", "_"], 0],
+    [["word", "contains", "[éLODIE?] москва"], 75],
+    [["word", "contains", "é*"], 0],
+    [["word", "starts with", "é"], 0],
     [["word", "≠", "b"], 300],
     [["word", "is NULL", ""], 150],
     [["word", "=", "' OR 1 --"], 0],

@@ -16,9 +16,29 @@ test.each<[string, string, Value, Value]>([
   ["007", "ANY", null, "007"],
   ["7", "ANY", null, 7],
   ["7", "ANY", "6", "7"],
+  ["true", "BOOLEAN", 0, 1],
+  [" No", "bool", "true", 0],
+  ["", "DATE", "2026-01-02", null],
+  ["12.5", "DECIMAL(5,2)", 12, 12.5],
+  ["1700000001", "TIMESTAMP", 1700000000, 1700000001],
+  ["2024-02-29T10:00:00.000Z", "DATETIME", null, "2024-02-29T10:00:00.000Z"],
+  ['{"n": 9007199254740993}', "JSON", null, '{"n": 9007199254740993}'],
   ["2026-01-02", "DATE", null, "2026-01-02"],
 ])("%j typed into a cell of the type %s", (text, type, old, value) => {
   expect(typedValue(text, type, old)).toEqual(value);
+});
+
+test.each([
+  ["maybe", "BOOLEAN"],
+  ["12,5", "NUMERIC"],
+  ["31.01.2024", "DATE"],
+  ["31.01", "DATE"],
+  ["2023-02-29", "DATE"],
+  ["2024-01-31 25:00", "DATETIME"],
+  ["9.30", "TIME"],
+  ["{a: 1}", "JSON"],
+])("%s is refused for a %s", (text, type) => {
+  for (const old of [null, "text"]) expect(() => typedValue(text, type, old)).toThrow(RangeError);
 });
 
 test.each(["1,5", "1.5", "0x10", "9223372036854775808"])("%s is refused for an integer", (text) => {

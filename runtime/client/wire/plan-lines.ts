@@ -1,0 +1,24 @@
+/** The plan of a schema change, for people. */
+import type { SchemaPlan } from "../node-status.ts";
+
+export function planLines(plan: SchemaPlan): string[] {
+  return [
+    ...plan.steps,
+    ...plan.loses.map((line, i) => {
+      const kind = plan.effects?.[i]?.kind ?? "dropped";
+      return `${kind === "dropped" ? "drops data" : "changes rows"}: ${line}`;
+    }),
+    ...(plan.notes ?? []),
+    ...plan.anew.map((table) => `rewrites table ${table}; writes are blocked meanwhile`),
+    ...(plan.pause === undefined
+      ? []
+      : [
+          `expected pause: ${plan.pause < 1 ? "under 1" : `about ${Math.round(plan.pause)}`} s, on all nodes at once`,
+        ]),
+    ...plan.nodes,
+    ...plan.subscriptions.map(({ id, sql, node }) => {
+      const where = node === undefined ? "" : ` on ${node}`;
+      return `subscription ${id}${where} is affected by the change: ${sql.replace(/\s+/g, " ")}`;
+    }),
+  ];
+}

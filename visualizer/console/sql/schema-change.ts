@@ -1,0 +1,24 @@
+/** CREATE, ALTER and DROP: shows the node's plan, asks, and applies it to the cluster. */
+import type { PatinaClient } from "../../../runtime/client/client.ts";
+import { planLines } from "../../../runtime/client/wire/plan-lines.ts";
+import { bullets, confirmed, notice } from "../widgets.ts";
+import type { ScriptStatement } from "./script.ts";
+
+/** @returns what happened, to be shown @throws PatinaError */
+export async function changeSchema(
+  client: PatinaClient,
+  statements: readonly ScriptStatement[],
+): Promise<HTMLElement> {
+  const plan = await client.draftSchema(statements.map(({ lead, sql }) => lead + sql).join(";"));
+  if (plan.steps.length === 0) return notice("good", "The cluster already has this schema.");
+  const destroys = plan.loses.length > 0;
+  const detail = [
+    bullets(planLines(plan)),
+    destroys && notice("bad", "This destroys data on every node."),
+  ];
+  const options = destroys ? { word: "destroy" } : { look: "primary" };
+  if (!(await confirmed("Change the schema of the whole cluster?", detail, "Apply", options)))
+    return notice("warn", "The schema was not changed.");
+  const changes = await client.applySchema(plan.files, { plan: plan.plan, allowDestructive: true });
+  return notice("good", "The schema was changed.", bullets(changes));
+}
