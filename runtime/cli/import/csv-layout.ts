@@ -81,7 +81,8 @@ export function layoutOf(
   if (flags.headerLine === undefined)
     header = named > 0 ? lines.find((line) => matches(line) === named) : likelyHeader(lines);
   if (header === undefined) throw usageError(`${input.name} has no header and no rows`);
-  if (flags.headerLine === undefined && named === 0) checkGuess(input.name, lines, header);
+  if (flags.headerLine === undefined && named === 0)
+    checkGuess(input.name, lines, header, delimiter);
   return {
     delimiter,
     headerLine: flags.headerLine === 0 ? null : header.number,
@@ -175,7 +176,7 @@ function likelyHeader(lines: readonly Line[]): Line | undefined {
 }
 
 /** @throws CliError if the header may be a row, or the lines above it may be. */
-function checkGuess(file: string, lines: readonly Line[], header: Line): void {
+function checkGuess(file: string, lines: readonly Line[], header: Line, delimiter: string): void {
   const at = lines.indexOf(header);
   const [above, rows] = [lines.slice(0, at), lines.slice(at + 1)];
   const [top] = above;
@@ -185,7 +186,10 @@ function checkGuess(file: string, lines: readonly Line[], header: Line): void {
     throw wrongAt(file, header.number, `this looks like data, not column names; ${advice}`);
   }
   const recurs = rows.some(({ cells }) => cells.some((c, i) => c !== "" && c === header.cells[i]));
-  const isBelowNames = !header.isAfterGap && (recurs || top.cells.every((c) => !/\S\s+\S/.test(c)));
+  // A single word may be a title, or the name of a column whose cells contain the delimiter.
+  const mayBeName =
+    (header.filled <= 2 || delimiter === "|") && !/\S\s+\S/.test(top.cells.join(""));
+  const isBelowNames = !header.isAfterGap && (recurs || mayBeName);
   const isBelowTable = above.filter(({ filled }) => filled > 1).length > Math.max(1, rows.length);
   // Figures below a line of names show where a table begins.
   if (

@@ -73,7 +73,7 @@ class CsvReader {
   #isExport = false;
   /** The places where quotes do not excuse a cell from fitting its column. */
   #isChecked: readonly boolean[] = [];
-  /** The places where an apostrophe before a formula is taken for an export's. */
+  /** The places where an apostrophe before a formula, and a BLOB among text, are taken for an export's. */
   #isEscaped: readonly boolean[] = [];
   readonly #empty = { count: 0, first: [] as number[] };
   #hasJoinedRows = false;
@@ -162,7 +162,7 @@ class CsvReader {
 
   /** @returns null for the header and for empty rows. */
   #cellsOf({ record, raw }: Parsed): Cell[] | null {
-    const { quote, mayBeExport } = this.#layout;
+    const { quote } = this.#layout;
     const quoted = quote !== null && raw.includes(quote) ? this.#quotedCells(record, raw) : null;
     if (!this.#hasBegun && this.#begin(record, quoted)) return null;
     const isMarked = quoted !== null && this.#doQuotesMarkText;
@@ -192,7 +192,7 @@ class CsvReader {
       else if (text.startsWith("x'") && /^x'[0-9a-fA-F]*'$/.test(text) && text.length % 2 === 1)
         cells.push({
           value: Buffer.from(text.slice(2, -1), "hex"),
-          ...(mayBeExport ? {} : { digits: text }),
+          ...(this.#isEscaped[i] === true ? {} : { digits: text }),
         });
       else cells.push(text);
     }

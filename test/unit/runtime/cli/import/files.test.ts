@@ -220,6 +220,7 @@ test("options read what is otherwise refused", async () => {
 
 test.each<[string | Buffer, string]>([
   [Buffer.from("a\n\xa3\xf3d\x9f\n", "latin1"), 'windows-1252, which gives "£ódŸ" on line 2'],
+  ["People\nname,city,job\nAda,London,none\n", "line 1 is skipped"],
   [utf16(clean), "read as utf-16le"],
   [`People\n\n${clean}`, "lines 1 to 2 are skipped"],
   ["a,b\n1,2\n\n,\n3,4\n", "skipped 2 empty lines: 3, 4"],
