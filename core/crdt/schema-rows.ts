@@ -12,9 +12,11 @@ import {
   regionalMark,
   renameInIndex,
   tableNames,
+  takeApart,
   wholeRowsMark,
   withOneKey,
 } from "./schema-text.ts";
+import { SchemaError, tokenize } from "./sql-tokens.ts";
 
 /** No schema file may use this name. */
 export const schemaTable = "patina_schema";
@@ -118,11 +120,17 @@ export function schemaFromRows(rows: readonly SchemaRow[]): ClusterSchema {
       if (name !== row.name)
         left.push(`${what}: its name is already in use, so it was renamed to ${name}`);
       const table = { ...row, name };
-      const sql = isTable
-        ? tableSql(table, owned.get(row.id) ?? [], left)
-        : kind === "index"
-          ? renameInIndex(row.sql, tableNames(objects, "name"))
-          : row.sql;
+      let sql = row.sql;
+      try {
+        if (isTable) sql = tableSql(table, owned.get(row.id) ?? [], left);
+        else if (kind === "index") sql = renameInIndex(sql, tableNames(objects, "name"));
+        // A peer may have written any text, and those who use the objects take them apart.
+        if (kind !== "table") (isTable ? takeApart : tokenize)(sql);
+      } catch (error) {
+        if (!(error instanceof SchemaError)) throw error;
+        left.push(`${what}: ${error.message}`);
+        continue;
+      }
       const parsed = kind === "table" ? parseSchema([sql]) : null;
       if (parsed !== null && !parsed.ok) {
         left.push(`${what}: ${parsed.error}`);

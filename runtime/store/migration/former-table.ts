@@ -9,7 +9,13 @@ import { exportRow, mergeRowState } from "../../../core/crdt/row-exchange.ts";
 import { Row } from "../../../core/crdt/row.ts";
 import type { SchemaStep, Successor } from "../../../core/crdt/schema-history.ts";
 import type { SchemaRow } from "../../../core/crdt/schema-rows.ts";
-import { putTogether, type TablePart, takeApart } from "../../../core/crdt/schema-text.ts";
+import {
+  putTogether,
+  type TablePart,
+  type TableText,
+  takeApart,
+} from "../../../core/crdt/schema-text.ts";
+import { SchemaError } from "../../../core/crdt/sql-tokens.ts";
 import { opOf } from "../../../core/crdt/schema-to-rows.ts";
 import { idOf, type TableSchema } from "../../../core/crdt/schema.ts";
 import { StateSum } from "../../../core/crdt/state-hash.ts";
@@ -218,7 +224,9 @@ export class FormerTable {
       const next = now.get(id);
       if (row.gone) return [];
       if (had === undefined) {
-        added.push({ column: adoptedId(own.from, row.id), was: row.id, sql: row.sql });
+        const part = { column: adoptedId(own.from, row.id), was: row.id, sql: row.sql };
+        if (!isValid({ ...text, parts: [...added, part, ...text.parts] })) return [];
+        added.push(part);
         const adopted = { ...row, owner: own.to, id, place: lastPlace + row.place };
         return next === undefined ? [opOf(adopted, next)] : [];
       }
@@ -301,6 +309,16 @@ export function queueLate(
 function numberOf(db: Db, change: string, id: string): number | null {
   const find = "SELECT n FROM patina_former WHERE change = ? AND id = ?";
   return (db.prepare(find).pluck().get(change, id) as number | undefined) ?? null;
+}
+
+/** A peer may have written any text as a column's definition. */
+function isValid(table: TableText): boolean {
+  try {
+    return parseSchema([putTogether(table)]).ok;
+  } catch (error) {
+    if (error instanceof SchemaError) return false;
+    throw error;
+  }
 }
 
 function rulesOf(sql: string): TableRules {

@@ -5,12 +5,15 @@
  * puts the rows that it wrote and the maker lacked into the cluster's schema table. The maker merges them into the rows
  * it kept, and copies the result to the new table, or to that table's successor.
  */
+import * as v from "valibot";
 import type { ActorId } from "../../../core/base/ids.ts";
 import type { Row } from "../../../core/crdt/row.ts";
 import { type SchemaStep, stepsIn } from "../../../core/crdt/schema-history.ts";
 import { lateKind, type SchemaRow, schemaTable } from "../../../core/crdt/schema-rows.ts";
 import { realValue } from "../../../core/crdt/value.ts";
 import type { Chunk, CommitOutcome, Op, RowState } from "../../../core/node/store.ts";
+import { WireError } from "../../../core/wire/wire-error.ts";
+import { typedSchemaTable } from "../schema/cluster-sources.ts";
 import type { Engine } from "../engine/engine.ts";
 import { CopyWriter } from "./copy-writer.ts";
 import { FormerTable, type MergedRow, queueLate, versionsOf } from "./former-table.ts";
@@ -33,8 +36,9 @@ export interface LateStore {
 const lateTable =
   "CREATE TABLE IF NOT EXISTS patina_late (n INTEGER PRIMARY KEY, change TEXT NOT NULL, id TEXT NOT NULL, key BLOB NOT NULL, life INTEGER NOT NULL, cells BLOB NOT NULL)";
 
-/** Keys and cells in base64, as stored in the schema table. */
-type Packed = readonly (readonly [key: string, causalLength: number, cells: string])[];
+/** Each row's key, causal length and cells, with bytes in base64, as stored in the schema table. */
+const packedForm = v.array(v.tuple([v.string(), v.pipe(v.number(), v.integer()), v.string()]));
+type Packed = v.InferOutput<typeof packedForm>;
 
 /** For each author, the version up to which this node has applied everything. */
 export function heldWhole(engine: Engine): Record<string, number> {
@@ -213,10 +217,24 @@ export class LateRows {
       yield this.#store.commit(wallMs, [done], () => {});
       return;
     }
-    const states = (JSON.parse(sql) as Packed).map(([key, causalLength, cells]): RowState => {
-      return { table: name, key: fromText(key), causalLength, cells: fromText(cells) };
-    });
-    const merged = merge(states, target);
+    let merged: readonly MergedRow[];
+    try {
+      const states = v
+        .parse(packedForm, JSON.parse(sql))
+        .map(([key, causalLength, cells]): RowState => {
+          return { table: name, key: fromText(key), causalLength, cells: fromText(cells) };
+        });
+      merged = merge(states, target);
+    } catch (error) {
+      if (!(error instanceof SyntaxError || error instanceof WireError || v.isValiError(error)))
+        throw error;
+      this.#messages.push(
+        `${name}: skipped the invalid late rows ${id}; they stay in ${schemaTable}`,
+      );
+      const skip: Op = ["update", schemaTable, { kind: lateKind, owner, id }, { gone: 1 }];
+      yield this.#store.commit(wallMs, [skip], () => {});
+      return;
+    }
     const late = new LateWriter(this.#engine, target);
     const left = new Set(late.writeAll(merged));
     const copies = new CopyWriter(this.#engine, wallMs);
@@ -270,7 +288,7 @@ interface WaitingRow {
 }
 
 function waitingRows({ db }: Engine): readonly WaitingRow[] {
-  const all = `SELECT owner, id, name, sql, place FROM ${schemaTable} WHERE kind = ? AND name IS NOT NULL AND sql <> '' AND NOT gone ORDER BY owner, id`;
+  const all = `SELECT owner, id, name, sql, place FROM ${typedSchemaTable} WHERE kind = ? AND name IS NOT NULL AND sql <> '' AND NOT gone ORDER BY owner, id`;
   return db.prepare(all).all(lateKind) as WaitingRow[];
 }
 

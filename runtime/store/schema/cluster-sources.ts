@@ -27,11 +27,16 @@ import type { Db } from "../../sqlite/db.ts";
 import { hasSchemaTable } from "./stored-objects.ts";
 import type { SchemaObject, SchemaSource } from "../../sqlite/text/schema-source.ts";
 
+/** The table with the types that its readers expect, since a peer can write any. A key that is not text names nothing. */
+export const typedSchemaTable = `(SELECT kind, owner, id, CAST(name AS TEXT) AS name, CAST(sql AS TEXT) AS sql,
+    CAST(place AS REAL) AS place, gone, dropped
+  FROM ${schemaTable} WHERE typeof(kind) = 'text' AND typeof(owner) = 'text' AND typeof(id) = 'text')`;
+
 /** The schema rows whose statement has arrived. An update may arrive before its insert. */
 export function readSchemaRows(db: Db): SchemaRow[] {
   const rows = db
     .prepare(
-      `SELECT kind, owner, id, name, sql, place, gone OR dropped AS gone FROM ${schemaTable} WHERE name IS NOT NULL AND sql IS NOT NULL AND kind NOT IN (?, ?)`,
+      `SELECT kind, owner, id, name, sql, place, gone OR dropped AS gone FROM ${typedSchemaTable} WHERE name IS NOT NULL AND sql IS NOT NULL AND kind NOT IN (?, ?)`,
     )
     .all(canaryKind, lateKind) as (Omit<SchemaRow, "gone"> & { readonly gone: number })[];
   return rows.map((row) => ({ ...row, gone: row.gone !== 0 }));
@@ -41,7 +46,7 @@ export function readSchemaRows(db: Db): SchemaRow[] {
 export function readCanaries(db: Db): Canary[] {
   const rows = db
     .prepare(
-      `SELECT id, name, sql, place FROM ${schemaTable} WHERE kind = ? AND name IS NOT NULL AND sql IS NOT NULL AND NOT gone ORDER BY id`,
+      `SELECT id, name, sql, place FROM ${typedSchemaTable} WHERE kind = ? AND name IS NOT NULL AND sql IS NOT NULL AND NOT gone ORDER BY id`,
     )
     .all(canaryKind) as CanaryRow[];
   return rows.map(canaryOf);
