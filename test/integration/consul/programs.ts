@@ -24,18 +24,19 @@ export function workshop(env: Readonly<Record<string, string>> = {}) {
     write: (name: string, text: string) => writeFileSync(join(cwd, name), text),
     run: async (program: string, ...args: string[]) =>
       (await promisify(execFile)(program, args, options)).stdout.trim(),
-    /** It runs until the test ends. @returns what it has printed so far */
-    start: (program: string, ...args: string[]): (() => string) => {
+    /** It runs until the test ends. @returns what it has printed so far, and `end` */
+    start: (program: string, ...args: string[]) => {
       const child = spawn(program, args, { ...options, stdio: ["ignore", "pipe", "pipe"] });
       const exited = once(child, "exit");
       let printed = "";
       for (const stream of [child.stdout, child.stderr])
         stream.on("data", (chunk) => (printed += String(chunk)));
-      onTestFinished(async () => {
-        child.kill("SIGKILL");
+      const end = async (signal: NodeJS.Signals): Promise<void> => {
+        child.kill(signal);
         await exited;
-      });
-      return () => printed;
+      };
+      onTestFinished(() => end("SIGKILL"));
+      return Object.assign(() => printed, { end });
     },
   };
 }
@@ -44,12 +45,20 @@ export function workshop(env: Readonly<Record<string, string>> = {}) {
 export async function realConsul() {
   const [http, serf, server] = await freePorts(3);
   const ports = `http = ${http} serf_lan = ${serf} server = ${server} dns = -1 serf_wan = -1 grpc = -1`;
-  workshop().start(
-    "consul",
-    ..."agent -dev -node n0 -bind 127.0.0.1 -log-level warn -hcl".split(" "),
-    `disable_update_check = true ports { ${ports} }`,
-  );
+  const folder = workshop();
   const api = consulAt(`127.0.0.1:${http}`);
-  await expect.poll(async () => (await api.get("health/node/n0")).text).toContain("serfHealth");
-  return api;
+  let running: ReturnType<typeof folder.start>;
+  const start = async (): Promise<void> => {
+    running = folder.start(
+      "consul",
+      ..."agent -server -bootstrap -data-dir data -node n0 -bind 127.0.0.1 -log-level warn -hcl".split(
+        " ",
+      ),
+      `disable_update_check = true performance { raft_multiplier = 1 } ports { ${ports} }`,
+    );
+    // The node has tagged addresses once the agent has reported to the server.
+    await expect.poll(async () => (await api.get("health/service/consul")).text).toContain('"lan"');
+  };
+  await start();
+  return { ...api, start, stop: (signal: NodeJS.Signals) => running.end(signal) };
 }

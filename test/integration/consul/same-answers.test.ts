@@ -1,6 +1,7 @@
 import { expect, test } from "vitest";
 import { needs } from "../../support/needs.ts";
-import { type Answered, smallConsul } from "../../support/small-consul.ts";
+import { smallConsul } from "../../support/small-consul.ts";
+import { comparable } from "./comparable.ts";
 import { realConsul } from "./programs.ts";
 
 const web = { Name: "web", Port: 80, Check: { TTL: "1h" } };
@@ -46,6 +47,7 @@ const writes: [line: string, body?: unknown][][] = [
 
 const filters = [
   '"v1" in Service.Tags',
+  "Service.Connect.Native == false and Service.Proxy.DestinationServiceName != web",
   'Service.Meta["a-b"] == c',
   "Node.Meta.rack != r1 and not Service.Port == 81",
   'Checks.Status == "critical" or Service.Tags is empty',
@@ -69,27 +71,13 @@ const reads = [
      catalog/datacenters agent/services agent/services?filter=Service==db agent/checks agent/service/a
      agent/service/none agent/health/service/name/none agent/health/service/id/a?format=text
      agent/health/service/name/db?format=text kv/a kv/a?raw kv/ab kv/none kv/a?recurse kv/none?recurse kv/?keys
-     kv/a?keys&separator=/ kv/a/?keys&separator=/ kv/none?keys kv/`.split(/\s+/),
+     kv/a?keys&separator=/ kv/a/?keys&separator=/ kv/none?keys kv/
+     catalog/service/web?passing catalog/services?tag=v2 catalog/nodes?_=1`.split(/\s+/),
   );
-
-/** What differs between any two clusters, and what Consul adds for its own servers and its service mesh. */
-const leftOut =
-  /^(CreateIndex|ModifyIndex|ContentHash|consul|consul-network-segment|(lan|wan)_ipv4|(Service)?(Proxy|Connect))$/;
-
-function comparable({ status, text, json, index }: Answered): unknown {
-  const plain = (key: string, value: unknown): unknown => {
-    if (leftOut.test(key) || value === null) return undefined;
-    if (Array.isArray(value)) return key === "web" ? value.map(String).sort() : value;
-    if (typeof value === "object") return JSON.stringify(value) === "{}" ? undefined : value;
-    return typeof value === "string" && /^[\da-f-]{36}$/.test(value) ? "a UUID" : value;
-  };
-  const body: unknown = json === undefined ? status < 400 && text : JSON.parse(text, plain);
-  return { status, hasIndex: status < 400 && index > 0, body };
-}
 
 test("Consul and Patina give the same answers to the same requests", needs("consul"), async () => {
   const [consul, patina] = [await realConsul(), await smallConsul(["catalog.address=127.0.0.1"])];
-  const readAll = async (api: typeof consul) => {
+  const readAll = async (api: Pick<typeof consul, "get">) => {
     const answers = reads.map(async (path) => [path, comparable(await api.get(path))] as const);
     return Object.fromEntries(await Promise.all(answers));
   };
