@@ -93,7 +93,7 @@ test("CA04: a node whose name is in use refuses registrations, and takes over wh
   expect(catalog.state.nodes.get("n0")?.record?.member).toBe(smallSelf.addr);
 });
 
-test("CA04: a node writes nothing under its name before it is ready", async () => {
+test("CA04: a node registers nothing under its name before it is ready", async () => {
   const { node, reopen, rows } = await smallCatalog();
   node.unready = "joining";
   const catalog = await reopen({ ...smallSelf, name: "new" });
