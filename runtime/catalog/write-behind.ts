@@ -100,7 +100,9 @@ export class WriteBehind {
       for (const key of keys) this.#changed.add(key);
       const why = (error as Error).message;
       if (this.#isClosed) throw error;
-      if (why !== this.#failure)
+      // A node that stops or waits for a rebuild says so itself.
+      const isExpected = error instanceof ServiceError && error.code === "shutting_down";
+      if (why !== this.#failure && !isExpected)
         this.#log.error({ why }, "could not write to the catalogue; retrying");
       this.#failure = why;
       clearTimeout(this.#retry);

@@ -5,6 +5,7 @@ import { type Change, type ChangeKind, Changes } from "./changes.ts";
 import type { Fleet } from "./fleet.ts";
 import { Model } from "./model.ts";
 import { differenceOn } from "./oracle.ts";
+import type { Services } from "./services.ts";
 import { schemaFile, type Table } from "./tables.ts";
 import { type Write, Writes } from "./writes.ts";
 
@@ -27,6 +28,8 @@ export class Application {
   /** Oldest first. */
   undoable: Undoable[] = [];
   acknowledged = 0;
+  /** Null in a cluster without the catalogue. */
+  services: Services | null = null;
   readonly #fleet: Fleet;
   readonly #draw: Draw;
   readonly #regions: readonly string[];
@@ -51,6 +54,7 @@ export class Application {
     for (let round = this.#draw.between(1, 4); round > 0; round--) {
       const writes = nodes.map((node) => this.writes.any(node, this.#draw.one(tables)));
       await Promise.all(nodes.map((node, i) => this.commit(node, writes[i] as Write)));
+      await Promise.all(nodes.map(async (node) => this.services?.change(node)));
     }
   }
 
@@ -106,6 +110,7 @@ export class Application {
         return difference === null ? null : `n${node}: ${difference}`;
       });
     }
+    await this.services?.check(fleet.all);
   }
 
   /** Applies a change on one of these nodes, which have met, and waits until all of them have it. */

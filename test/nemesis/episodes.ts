@@ -71,6 +71,7 @@ export const episodes = {
     tell(`  n${node} is stopped`);
     const oldFile = fileFor(stage);
     await fleet.stop(node);
+    await app.services?.remove(others[0] as number, node);
     await app.writeOn(others);
     await app.meet(others);
     await app.changeSchema(others, changeKinds);
@@ -131,6 +132,8 @@ export const episodes = {
     }
     await app.writeOn(fleet.all.filter((other) => other !== node));
     await fleet.start(node, { schema });
+    if (backups?.made.some(({ from }) => from === node)) await app.services?.registerAgain(node);
+    else app.services?.lose(node);
   },
 
   async reseed(stage: Stage) {
@@ -201,6 +204,7 @@ async function apart(stage: Stage, forgets: boolean): Promise<void> {
   const kinds = whileApart.filter((kind) => !listsTwice || !/key|policy/.test(kind));
   tell(`  cut: ${centre.join(" ")} | ${away.join(" ")}`);
   fleet.network.cut([centre, away]);
+  for (const node of away) await app.services?.remove(centre[0] as number, node);
   await deleteAndUpdate(stage, draw.one(centre), draw.one(away));
   for (let round = 0; round < 2; round++) {
     await Promise.all([app.writeOn(centre), app.writeOn(away, known)]);

@@ -2,10 +2,10 @@
 import { randomUUID } from "node:crypto";
 import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
 import { type NodePlan, writeCluster } from "../../runtime/cluster/cluster-files.ts";
 import { NodeProcess } from "../../runtime/cluster/node-process.ts";
 import { UdpNetwork } from "../../experiments/framework/udp-network.ts";
+import { patienceMs, until } from "../chaos/until.ts";
 import { patina } from "../support/patina-process.ts";
 
 export interface FleetPlan {
@@ -14,6 +14,7 @@ export interface FleetPlan {
   /** Of each node. */
   readonly regions: readonly string[];
   readonly signed: boolean;
+  readonly hasCatalog: boolean;
   /** Added to the environment of a node or command, each time that one starts. */
   readonly env: () => NodeJS.ProcessEnv;
 }
@@ -29,9 +30,6 @@ export interface Answer {
   readonly status: number;
   readonly text: string;
 }
-
-/** Long enough for a rebuild on a busy machine. */
-const patienceMs = 240_000;
 
 export class Fleet {
   readonly all: readonly number[];
@@ -55,7 +53,11 @@ export class Fleet {
       dir: plan.dir,
       names: plan.regions.map((_, node) => `n${node}`),
       schema: "",
-      settings: { "gossip.profile": "fast", "gossip.sign": plan.signed },
+      settings: {
+        "gossip.profile": "fast",
+        "gossip.sign": plan.signed,
+        ...(plan.hasCatalog && { "catalog.enabled": true }),
+      },
       place: (node) => network.place(node),
     });
     for (const [node, { name, configFile }] of files.entries()) {
@@ -150,19 +152,9 @@ export class Fleet {
     return Number(new RegExp(`^${name} (\\S+)`, "m").exec(text)?.[1] ?? 0);
   }
 
-  /**
-   * Asks until nothing is amiss. An error counts as something amiss: a node that restarts refuses connections.
-   * @throws what is still amiss after a long time, or at once if a node has ended by itself
-   */
-  async until(amiss: () => Promise<string | null>): Promise<void> {
-    const untilMs = performance.now() + patienceMs;
-    for (let pauseMs = 50; ; pauseMs = Math.min(2 * pauseMs, 1000)) {
-      const why = await amiss().catch((error: Error) => error.message);
-      if (this.#ended !== null) throw new Error(this.#ended);
-      if (why === null) return;
-      if (performance.now() > untilMs) throw new Error(why);
-      await sleep(pauseMs);
-    }
+  /** Gives up at once if a node has ended by itself. */
+  until(amiss: () => Promise<string | null>): Promise<void> {
+    return until(amiss, () => this.#ended);
   }
 }
 

@@ -1,7 +1,7 @@
 /**
  * A nemesis that draws from all features together, on five real nodes in two regions. Each cluster lives for some
  * episodes: signed or not, with the usual thresholds or small ones, and new or upgraded from a release. After each
- * episode every node must show exactly what the model has.
+ * episode every node must show exactly what the model has, and list the living service instances.
  */
 import { readFileSync, rmSync } from "node:fs";
 import { marksVariable } from "../../runtime/process/marks.ts";
@@ -16,6 +16,7 @@ import { type Release, releases, unpackRelease } from "../releases/sources.ts";
 import { Application } from "./application.ts";
 import { type Episode, episodes, type Stage } from "./episodes.ts";
 import { Fleet } from "./fleet.ts";
+import { Services } from "./services.ts";
 import { schemaFile } from "./tables.ts";
 
 export interface ClusterLife {
@@ -73,8 +74,11 @@ export async function runLife(life: ClusterLife): Promise<LifeResult> {
       small ? { ...drawThresholds(rng), snapshotWindowBytes } : {},
     ),
   });
-  const fleet = await Fleet.create({ dir, seed, regions, signed, env });
+  // The first two releases have no catalogue.
+  const hasCatalog = !releases.slice(0, 2).some((one) => one === release);
+  const fleet = await Fleet.create({ dir, seed, regions, signed, hasCatalog, env });
   const app = new Application(fleet, draw, regions, tell);
+  if (hasCatalog) app.services = new Services(fleet, seed, tell);
   const stage: Stage = { fleet, app, draw, regions, backups: [], reseedId: null, tell };
   const lots = Object.entries(weights).flatMap(([name, n]) =>
     Array<Episode>(n).fill(name as Episode),

@@ -6,7 +6,7 @@ import { keyColumns, keyKinds, objectsOf, type Table } from "./tables.ts";
 
 const objectsSql = String.raw`SELECT name FROM sqlite_schema
   WHERE name NOT LIKE 'patina\_%' ESCAPE '\' AND name NOT LIKE 'sqlite\_%' ESCAPE '\'
-    AND name NOT LIKE '\_\_corro%' ESCAPE '\' AND name != 'beats'`;
+    AND name NOT LIKE '\_\_corro%' ESCAPE '\' AND name NOT GLOB 'catalog_*' AND name != 'beats'`;
 
 /** The first difference, or null. */
 export async function differenceOn(

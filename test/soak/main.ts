@@ -73,7 +73,7 @@ async function features(): Promise<boolean> {
   const reached = readFileSync(marks, "utf8").split("\n");
   const missed = nodeMarks.filter((mark) => !reached.includes(mark));
   say(`rare paths that no node took: ${missed.join("; ") || "none"}`);
-  say("✓ After each episode every node showed the rows and the schema of the model.");
+  say("✓ After each episode every node showed the rows, the schema and the services of the model.");
   return true;
 }
 
@@ -96,7 +96,7 @@ async function faults(network: SoakNetwork): Promise<boolean> {
   const again = `npm run soak -- --only faults --minutes ${shareMs / 60_000} --seed ${seed} --nodes ${nodes} --network ${network} --pause ${pause} --write-every ${writeEvery}`;
   say(
     result.wrong === null
-      ? "✓ No node ended, every acknowledged write is on every node, all show equal tables, and every row is sound."
+      ? "✓ No node ended, every acknowledged write is on every node, all show equal tables and the living services, and every row is sound."
       : `✗ ${result.wrong}\n  the same faults again: ${again}`,
   );
   return result.wrong === null;

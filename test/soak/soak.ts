@@ -4,7 +4,8 @@
  * side with them cuts and bad weather of the network, and schema files with random tables that reach the
  * nodes at different times, over which random SQL is run. No node may end by itself. At the end all run and
  * reach each other again, and every write that was acknowledged must be on every node, with equal state
- * hashes; each database must pass the check of every row, and the files must show equal tables.
+ * hashes; each database must pass the check of every row, and the files must show equal tables. Services
+ * register throughout, and the catalogue must list exactly the living ones.
  */
 import { readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
@@ -21,6 +22,8 @@ import { stateOf } from "../chaos/node-state.ts";
 import { SlowReader } from "../chaos/slow-reader.ts";
 import { SmallDisk, whyNoSmallDisk } from "../chaos/small-disk.ts";
 import { UdpNetwork } from "../../experiments/framework/udp-network.ts";
+import { until } from "../chaos/until.ts";
+import { Services } from "../nemesis/services.ts";
 import { patina } from "../support/patina-process.ts";
 import { GrowingSchema } from "./growing-schema.ts";
 import { RandomWriters } from "./random-writers.ts";
@@ -66,6 +69,8 @@ export type Fault = NodeFault | NetworkFault | typeof schemaFault;
 const agreeMs = 180_000;
 /** Between two transactions of random SQL through a node. */
 const randomPauseMs = 20;
+/** Slow enough that no check counts as flapping: a kill would lose its delayed recovery. */
+const servicePauseMs = 1000;
 
 export async function runSoak(plan: SoakPlan): Promise<SoakResult> {
   const network = await networkOf(plan);
@@ -96,7 +101,7 @@ async function filesOf({ dir, nodes }: SoakPlan, network: BadNetwork | null): Pr
     names,
     schema: loadSchema,
     // Nodes in namespaces are asked from outside; the proxies carry UDP alone.
-    settings: { "api.open": true },
+    settings: { "api.open": true, "catalog.enabled": true },
     ...(network === null ? {} : { place: (i: number) => network.place(i) }),
   });
   network?.connect(plans.map(({ gossip }) => gossip));
@@ -116,6 +121,7 @@ class Soak {
   readonly #files: SchemaFiles;
   readonly #faults: Record<Fault, number>;
   readonly #disk: SmallDisk | null;
+  readonly #services: Services;
   #load: Load | null = null;
   #writers: RandomWriters | null = null;
   /** Processes that the soak ends itself. */
@@ -131,6 +137,14 @@ class Soak {
     this.#random = seedrandom.alea(plan.seed);
     this.#networkRandom = seedrandom.alea(`${plan.seed} network`);
     this.#schemaRandom = seedrandom.alea(`${plan.seed} schema`);
+    this.#services = new Services(
+      {
+        process: (i) => this.#nodes[i] as NodeProcess,
+        until: (amiss) => until(amiss, () => this.#wrong),
+      },
+      plan.seed,
+      () => {},
+    );
     this.#growing = new GrowingSchema(plan.seed);
     this.#files = new SchemaFiles(plan.dir, loadSchema, this.#growing, plan.nodes);
     const none = [...nodeFaults, ...networkFaults, schemaFault].map((kind) => [kind, 0]);
@@ -166,6 +180,7 @@ class Soak {
       this.#nodeFaults(untilMs),
       this.#networkFaults(untilMs),
       this.#schemaChanges(untilMs),
+      ...this.#plans.map((_, i) => this.#serviceChanges(i, untilMs)),
     ]);
     this.#network?.heal();
     await Promise.all([this.#load.stop(), this.#writers.stop()]);
@@ -191,6 +206,13 @@ class Soak {
           await this.#giveSchema(i);
         }),
       );
+    }
+  }
+
+  async #serviceChanges(i: number, untilMs: number): Promise<void> {
+    while (performance.now() < untilMs && !this.#isWrong) {
+      await this.#services.change(i).catch((error: Error) => (this.#wrong ??= error.message));
+      await sleep(servicePauseMs);
     }
   }
 
@@ -250,7 +272,10 @@ class Soak {
       const missing = await load.missingOn(node);
       if (missing !== null) return missing;
     }
-    return await this.#checkFiles();
+    return await this.#services.check([...this.#plans.keys()]).then(
+      () => this.#checkFiles(),
+      (error: Error) => error.message,
+    );
   }
 
   /** The deep check needs the nodes stopped. */
