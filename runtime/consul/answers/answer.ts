@@ -35,9 +35,9 @@ export interface Query {
   items(row: Row): readonly Item[];
   /**
    * For an answer that shows only a part of its rows: when the row last changed. That raises the index too, because
-   * clients watch such an answer to learn when to read the rest.
+   * clients watch such an answer to learn when to read the rest. Undefined for a row that does not count.
    */
-  changedAt?(row: Row): number | undefined;
+  changedAt?(row: Row, hasItems: boolean): number | undefined;
   /** @param items sorted */
   reply(items: readonly Item[]): Reply;
   /** The answer's index, where a row has one that clients may block on. */
@@ -154,9 +154,9 @@ export class Answer {
     const before = this.#byRow.get(key);
     for (const counted of before?.given ?? []) round.released.push(counted);
     const given = this.query.items(row).map((item) => this.#count(item, round));
-    const changedAt = given.length === 0 ? undefined : this.query.changedAt?.(row);
+    const changedAt = this.query.changedAt?.(row, given.length > 0);
     if (changedAt !== before?.changedAt) round.hasChanged = true;
-    if (given.length === 0) this.#byRow.delete(key);
+    if (given.length === 0 && changedAt === undefined) this.#byRow.delete(key);
     else this.#byRow.set(key, { given, changedAt });
   }
 

@@ -87,11 +87,14 @@ function ofAll({ catalog: { state } }: Asked): Scope {
   return { topics: ["nodes", "instances"], rows: () => rowsOf(state, [...state.nodes.keys()]) };
 }
 
-/** An instance without an address has its node's, so the node's changes count too. */
-function changedAt({ catalog: { state } }: Asked): (row: Row) => number {
-  return ([node, id]) => {
+/** @param countsAll also instances that give no item, such as those without checks */
+function changedAt({ catalog: { state } }: Asked, countsAll = false): NonNullable<Query["changedAt"]> {
+  return ([node, id], hasItems) => {
     const entry = state.nodes.get(node);
-    return Math.max(entry?.record?.modifyIndex ?? 0, entry?.instances.get(id)?.modifyIndex ?? 0);
+    const instance = entry?.instances.get(id);
+    if (!entry?.record || !instance || !(hasItems || countsAll)) return undefined;
+    // An instance without an address has its node's.
+    return Math.max(entry.record.modifyIndex, instance.modifyIndex);
   };
 }
 
@@ -238,8 +241,10 @@ export const catalogReads: readonly QueryRoute[] = [
     path: "health/state/",
     needs: "check state",
     parameters: ofList,
-    query: (asked) =>
-      checks(asked, ofAll(asked), ({ Status }) => asked.name === "any" || Status === asked.name),
+    query: (asked) => ({
+      ...checks(asked, ofAll(asked), ({ Status }) => asked.name === "any" || Status === asked.name),
+      changedAt: changedAt(asked, asked.name === "any"),
+    }),
   },
   {
     ...catalog,
