@@ -120,6 +120,7 @@ async function begin({ fleet, app, draw, tell }: Stage, from: Release | null): P
     );
   app.model.contents.tables = tables;
   const schema = schemaFile(tables);
+  if (app.services !== null) app.services.overridesTags = release === null;
   try {
     const start = release === null ? { schema } : { schema, release };
     await Promise.all(fleet.all.map((node) => fleet.start(node, start)));

@@ -19,6 +19,8 @@ interface Instance {
 const ids = ["a", "b", "c"];
 
 export class Services {
+  /** Off in an upgraded cluster: release 0.3.0 would ignore the new tags of such an instance. */
+  overridesTags = true;
   readonly #hosts: Hosts;
   readonly #seed: string;
   readonly #tell: (line: string) => void;
@@ -97,7 +99,13 @@ export class Services {
 
   async #register(node: number, id: string, instance: Instance): Promise<void> {
     const { port } = instance;
-    const service = { id, name: "web", port, tags: [`${port}`], enable_tag_override: id === "a" };
+    const service = {
+      id,
+      name: "web",
+      port,
+      tags: [`${port}`],
+      enable_tag_override: this.overridesTags && id === "a",
+    };
     await this.#send(node, "register", { service: { ...service, check: { ttl: "500h" } } });
     await this.#report(node, id, instance);
   }

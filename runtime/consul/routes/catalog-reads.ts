@@ -88,7 +88,10 @@ function ofAll({ catalog: { state } }: Asked): Scope {
 }
 
 /** @param countsAll also instances that give no item, such as those without checks */
-function changedAt({ catalog: { state } }: Asked, countsAll = false): NonNullable<Query["changedAt"]> {
+function changedAt(
+  { catalog: { state } }: Asked,
+  countsAll = false,
+): NonNullable<Query["changedAt"]> {
   return ([node, id], hasItems) => {
     const entry = state.nodes.get(node);
     const instance = entry?.instances.get(id);

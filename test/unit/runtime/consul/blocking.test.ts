@@ -183,7 +183,12 @@ test.for(["catalog/services", "health/state/any"])(
   async (path) => {
     const { get, put } = await smallConsul();
     const register = (ID: string, Port: number) => () =>
-      put("agent/service/register", { Name: "web", ID, Port, Check: ID === "a" ? null : { TTL: "1h" } });
+      put("agent/service/register", {
+        Name: "web",
+        ID,
+        Port,
+        Check: ID === "a" ? null : { TTL: "1h" },
+      });
     const rises = [];
     for (const change of [
       register("a", 1),
