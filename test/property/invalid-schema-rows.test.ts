@@ -82,7 +82,7 @@ function receive(rows: readonly Record<string, Value>[]): string {
   }
 }
 
-test("a node keeps its rows, and takes writes and schema changes, after any rows in patina_schema", () => {
+test("SC22: a node keeps its rows, and takes writes and schema changes, after any rows in patina_schema", () => {
   const rows = fc.array(anyRow, { maxLength: 20, size: "max" });
   fc.assert(
     fc.property(rows, (all) => void receive(all)),
@@ -90,7 +90,7 @@ test("a node keeps its rows, and takes writes and schema changes, after any rows
   );
 });
 
-test("invalid schema rows are skipped and named", () => {
+test("SC22: invalid schema rows are skipped and named", () => {
   const row = { id: "x", name: "x", sql: "'", place: 99 };
   const reported = receive([
     { ...row, kind: "index" },
