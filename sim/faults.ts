@@ -202,6 +202,17 @@ export class Faults {
       case "hostile":
         if (!up) return false;
         return this.#beginHostile(fault, node);
+      case "forget": {
+        const { address } = node.identity;
+        const told = this.#world.nodes.find(
+          ({ life, replica }) =>
+            life === "running" && replica?.membership.stateOf(address) !== "alive",
+        );
+        if (up || told === undefined) return false;
+        this.#recordInstant(fault);
+        told.signal({ type: "retire", address });
+        return true;
+      }
       case "bitrot":
         if (node.store === null || !rot(node)) return false;
         this.#world.lookedOver(node);

@@ -275,6 +275,9 @@ export class Collector {
       case "refused":
         this.#leader.answered(now, from, message, out);
         return;
+      case "retired":
+        this.#options.retired.learn(now, message.members, out);
+        return;
       case "wish":
         if (message.round === this.era) this.#wished(now, from, out);
         return;

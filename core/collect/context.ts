@@ -1,7 +1,7 @@
 /** State and interfaces shared by the parts of a collector. */
 import type { Address } from "../base/ids.ts";
 import type { Rng } from "../base/rng.ts";
-import type { Effect, Now, StoreResponse } from "../node/event.ts";
+import type { Effect, Now, RetiredMember, StoreResponse } from "../node/event.ts";
 import type { CollectConfig } from "../node/config.ts";
 import type { IdSource } from "../node/ids.ts";
 import { type Collection, withRegion } from "../node/collection.ts";
@@ -32,6 +32,11 @@ export interface OwnRegion {
 export interface CollectorOptions extends CollectConfig {
   readonly self: Address;
   readonly members: Cluster;
+  /** See `retired.ts`. */
+  readonly retired: {
+    has(address: Address): boolean;
+    learn(now: Now, heard: readonly RetiredMember[], out: Effect[]): void;
+  };
   readonly ledger: Ledger;
   readonly state: StateView;
   /** Returns the node's regional state, or null if there are no regional tables. */

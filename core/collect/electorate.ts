@@ -6,9 +6,9 @@
 import { type Address, compareIds } from "../base/ids.ts";
 import type { AbsentMember, MemberNotice, Now } from "../node/event.ts";
 import type { Collection, Participant, RegionRound } from "../node/collection.ts";
-import type { CollectConfig } from "../node/config.ts";
 import { markOf, type RegionMark } from "../node/region.ts";
 import type { Member } from "../swim/roster.ts";
+import type { CollectorOptions } from "./context.ts";
 
 export type Participants =
   | { readonly ok: true; readonly members: readonly Participant[] }
@@ -27,6 +27,7 @@ export class Electorate {
   readonly #forgetAfterMs: number;
   readonly #forgetStoppedAfterMs: number;
   readonly #witnesses: number;
+  readonly #retired: CollectorOptions["retired"];
   /** Absent members, in order of departure. Kept here because membership forgets them after a while. */
   readonly #absent = new Map<Address, Absence>();
   /** The largest number of other members that have been alive at the same time. */
@@ -38,7 +39,13 @@ export class Electorate {
   /** Other members that this node has ever known. At most `#witnesses` are recorded. */
   readonly #met = new Set<Address>();
 
-  constructor({ forgetAfterMs, forgetStoppedAfterMs = restartMs, witnesses }: CollectConfig) {
+  constructor({
+    forgetAfterMs,
+    forgetStoppedAfterMs = restartMs,
+    witnesses,
+    retired,
+  }: CollectorOptions) {
+    this.#retired = retired;
     this.#forgetStoppedAfterMs = Math.min(forgetAfterMs, forgetStoppedAfterMs);
     this.#forgetAfterMs = forgetAfterMs;
     this.#witnesses = witnesses;
@@ -70,7 +77,7 @@ export class Electorate {
   memberChanged(
     now: Now,
     { about: address, state, nodeId }: MemberNotice,
-    { region, era }: Pick<Absence, "region" | "era">,
+    { region, name, era }: Pick<Absence, "region" | "name" | "era">,
     aliveCount: number,
   ): void {
     this.#meet(address);
@@ -80,7 +87,7 @@ export class Electorate {
       return;
     }
     const absence = this.#absent.get(address) ?? { sinceMs: now.monoMs, region, era };
-    this.#absent.set(address, { ...absence, state, nodeId });
+    this.#absent.set(address, { ...absence, state, nodeId, name });
     // Bounds the map if nodes keep joining and leaving under new addresses.
     for (const oldest of this.#absent.keys()) {
       if (this.#mayVote(now, oldest)) break;
@@ -118,7 +125,7 @@ export class Electorate {
     for (const [address, absence] of this.#absent) {
       const isDown = absence.state === "down";
       const waitMs = isDown ? this.#forgetAfterMs : this.#forgetStoppedAfterMs;
-      if (now.monoMs - absence.sinceMs >= waitMs) continue;
+      if (now.monoMs - absence.sinceMs >= waitMs || this.#retired.has(address)) continue;
       // The absent member may be back under another address.
       const isIt = (one: Participant): boolean =>
         one.address === address || one.nodeId === absence.nodeId;
@@ -190,16 +197,20 @@ export class Electorate {
     const [known] = this.#unmetKnown(members);
     if (known !== undefined) return known;
     const seeds = this.#seeds.filter(
-      (address) => !listed.has(address) && !this.#absent.has(address),
+      (address) => !listed.has(address) && !this.#isAccountedFor(address),
     );
     // Members that are not seeds may be these seeds under other names.
     const others = [...listed].filter((address) => !this.#seeds.includes(address));
     return seeds.length > others.length ? seeds[0] : undefined;
   }
 
+  #isAccountedFor(address: Address): boolean {
+    return this.#absent.has(address) || this.#retired.has(address);
+  }
+
   #unmetKnown(members: readonly Member[]): Address[] {
     const listed = new Set(members.map(({ address }) => address));
-    return this.#known.filter((address) => !listed.has(address) && !this.#absent.has(address));
+    return this.#known.filter((address) => !listed.has(address) && !this.#isAccountedFor(address));
   }
 
   /**
@@ -249,6 +260,7 @@ export class Electorate {
    * started.
    */
   #mayVote(now: Now, address: Address): boolean {
+    if (this.#retired.has(address)) return false;
     const sinceMs = this.#absent.get(address)?.sinceMs ?? this.#startedMs;
     return now.monoMs - sinceMs < votesForTimes * this.#forgetAfterMs;
   }

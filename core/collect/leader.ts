@@ -81,12 +81,12 @@ export class Leader {
   memberChanged(now: Now, notice: MemberNotice, out: Effect[]): void {
     const { about, state } = notice;
     const { self, members } = this.#options;
-    const region = members.identityOf(about)?.region ?? "";
+    const { region = "", name } = members.identityOf(about) ?? {};
     if (about !== self)
       this.#electorate.memberChanged(
         now,
         notice,
-        { region, era: this.#kept.value.era },
+        { region, name, era: this.#kept.value.era },
         members.aliveCount,
       );
     const round = this.#round;

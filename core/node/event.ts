@@ -39,6 +39,7 @@ export type Event =
       readonly known?: readonly Address[];
       /** What `Replica.absentMembers` returned before the node was stopped. */
       readonly absent?: readonly AbsentMember[];
+      readonly retired?: readonly RetiredMember[];
     }
   /** The seeds' addresses have changed. This list replaces the earlier one. */
   | { readonly type: "seeds"; readonly seeds: readonly Address[] }
@@ -88,6 +89,8 @@ export type Event =
     }
   /** Somebody waits for a version, or the host is about to stop: versions that wait for their batch leave now. */
   | { readonly type: "hurry" }
+  /** The operator says that an absent member is gone for good. */
+  | { readonly type: "retire"; readonly address: Address }
   /** The operator asks for a graceful leave; `{notice: left}` follows once it has been announced. */
   | { readonly type: "leave" };
 
@@ -196,7 +199,6 @@ export type StoreResponse =
 
 export type MemberState = "alive" | "suspect" | "down" | "left";
 
-/** This node's current view of a member. */
 /** A member that rounds of collection wait for, or that still counts for their majority. */
 export interface AbsentMember {
   readonly address: Address;
@@ -204,12 +206,23 @@ export interface AbsentMember {
   readonly nodeId: NodeId | null;
   readonly state: "down" | "left";
   readonly region: string;
+  readonly name?: string | undefined;
   /** This node's era when the member departed. */
   readonly era: number;
   /** How long this node has been running without the member. */
   readonly awayMs: number;
 }
 
+/** A member that is gone for good, up to this epoch and incarnation. */
+export interface RetiredMember {
+  readonly address: Address;
+  readonly epoch: number;
+  readonly incarnation: number;
+  /** When the operator said so, by the wall clock. */
+  readonly atMs: number;
+}
+
+/** This node's current view of a member. */
 export interface MemberNotice {
   readonly type: "member";
   readonly about: Address;

@@ -7,6 +7,7 @@ import type { ActorId, Address } from "../base/ids.ts";
 import type { Rng } from "../base/rng.ts";
 import { emptySummary } from "../crdt/state-summary.ts";
 import { Collector } from "../collect/collector.ts";
+import { RetiredMembers } from "../collect/retired.ts";
 import type { BroadcastStats } from "../gossip/broadcast.ts";
 import type { Directory } from "../swim/directory.ts";
 import type { Identity } from "../swim/identity.ts";
@@ -71,6 +72,7 @@ export class Replica {
   #actor: ActorId;
   readonly membership: Membership;
   readonly ledger: Ledger;
+  readonly retired: RetiredMembers;
   /** The group for the tables that all members share. */
   readonly #all: ReplicationGroup;
   readonly #authorWatch: AuthorWatch;
@@ -114,7 +116,9 @@ export class Replica {
       chunks,
       authorWatch: this.#authorWatch,
     });
+    this.retired = new RetiredMembers(this.membership, rng.fork("retired"), ids);
     this.#collector = new Collector({
+      retired: this.retired,
       self: self.address,
       members: this.membership,
       ledger: this.ledger,
@@ -216,6 +220,7 @@ export class Replica {
         this.#all.sync.start(now, out);
         this.#region?.start(now, out);
         this.#collector.start(now, event.seeds, event.known ?? [], event.absent ?? []);
+        this.retired.learn(now, event.retired ?? [], out);
         this.#authorWatch.start(now, event.seeds.length + (event.known?.length ?? 0) === 0, out);
         this.#passOnMembers(now, before, out);
         break;
@@ -260,6 +265,9 @@ export class Replica {
         if (event.regional === true) this.#collector.collectRegion(now, out);
         else this.#collector.collect(now, out);
         break;
+      case "retire":
+        this.retired.retire(now, event.address, out);
+        break;
       case "hurry":
         this.#hurry(now, out);
         break;
@@ -270,6 +278,11 @@ export class Replica {
         break;
       default:
         unreachable(event);
+    }
+    if (this.retired.isUnsettled) {
+      const from = out.length;
+      this.retired.settle(now, out);
+      this.#passOnMembers(now, from, out);
     }
     this.#authorWatch.settle(out);
     if (this.#collector.waits) this.#collector.settle(now, out);
@@ -325,6 +338,7 @@ export class Replica {
       this.#all.timer(now, token, out);
     } else {
       this.#collector.timer(now, token, out);
+      this.retired.timer(now, token, out);
       this.#authorWatch.timer(now, token, out);
     }
   }
@@ -438,6 +452,7 @@ export class Replica {
       if (effect.type !== "notify") continue;
       const { notice } = effect;
       if (notice.type === "member") {
+        this.retired.memberChanged(now, notice, out);
         this.#collector.memberChanged(now, notice, out);
         this.#all.memberChanged(now, notice.about, notice.state, out);
         this.#region?.memberChanged(now, notice.about, notice.state, out);

@@ -9,7 +9,7 @@ import { Broadcast } from "../gossip/broadcast.ts";
 import type { Peers } from "../gossip/overlay.ts";
 import type { ChunkPool } from "../sync/chunk-pool.ts";
 import type { Members } from "../sync/contacts.ts";
-import { Inbox, maxInboxBytes, maxInboxChunks, type Received } from "../sync/inbox.ts";
+import { Inbox, maxInboxChunks, type Received } from "../sync/inbox.ts";
 import { type Ledger, maxActors, maxPartials } from "../sync/ledger.ts";
 import type { StateView } from "../sync/state-view.ts";
 import { Sync, type SyncOptions } from "../sync/sync.ts";
@@ -152,7 +152,7 @@ export class ReplicationGroup {
       { name: "partials", size: this.ledger.partialCount, max: maxPartials },
       { name: "inbox", size: this.#inbox.size, max: maxInboxChunks },
       // A single chunk may exceed this bound.
-      { name: "inboxBytes", size: this.#inbox.bytes, max: maxInboxBytes },
+      { name: "inboxBytes", size: this.#inbox.bytes, max: this.#inbox.maxBytes },
       ...queueSizes(this.broadcast.stats(), this.sync.stats()),
     ];
   }

@@ -86,6 +86,13 @@ export class Claims {
     this.#addAccuser(now, slot, selfTag, out);
   }
 
+  /** Announces for a member that is down that it has left. If it lives, it refutes that. */
+  dismiss(now: Now, slot: number, out: Effect[]): void {
+    const { roster } = this.#context;
+    this.#become(now, slot, roster.entryAt(slot), "left", roster.incarnationAt(slot), 0, out);
+    this.#tell(slot, false);
+  }
+
   /** Starts the final pings of suspects whose time is up, and declares them down if none answers. */
   expire(now: Now, out: Effect[]): void {
     const { questions } = this.#context;

@@ -198,6 +198,13 @@ export class Membership {
     this.#own.region = region;
   }
 
+  /** Treats a member as left if it is down, and tells the others. */
+  dismiss(now: Now, address: Address, out: Effect[]): void {
+    if (this.#phase !== "running" || this.stateOf(address) !== "down") return;
+    this.#claims.dismiss(now, this.#context.directory.slotOf(address), out);
+    this.#settle(now, out);
+  }
+
   /** Announces that this node is leaving. The notice `left` follows once the others have had time to receive it. */
   leave(now: Now, out: Effect[]): void {
     if (this.#phase !== "running") return;

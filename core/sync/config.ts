@@ -31,6 +31,8 @@ export interface SyncConfig {
   readonly windowBytes: number;
   /** The payload bytes in one message of an answer: few enough that a stream is not blocked for long. */
   readonly frameBytes: number;
+  /** The most payload bytes that wait for the store. Default: 16 MiB. */
+  readonly inboxBytes?: number;
   /** How many members get a hint when a pull brought new versions. */
   readonly hintFanout: number;
   /** The minimum time between two rounds of hints. */

@@ -75,6 +75,10 @@ export class Inbox {
     return this.#bytes;
   }
 
+  get maxBytes(): number {
+    return this.#config.inboxBytes ?? maxInboxBytes;
+  }
+
   /** Whether the store failed recently. Nothing is accepted until `retryAtMs`. */
   get failing(): boolean {
     return this.#failing;
@@ -97,7 +101,7 @@ export class Inbox {
     if (this.#failing) return false;
     assert(chunk.index < chunk.count, "a chunk's index is less than its version's chunk count");
     const bytes = chunk.payload.length;
-    const full = this.#bytes + bytes > maxInboxBytes && this.size > 0;
+    const full = this.#bytes + bytes > this.maxBytes && this.size > 0;
     if (full || this.size >= maxInboxChunks || !this.#mark(chunk)) {
       this.#dropped++;
       return false;

@@ -14,7 +14,7 @@ import { encodeAsk, encodeRequest, type SyncMessage } from "../wire/sync-message
 import { equalHashes, type WireHash } from "../wire/wire-hash.ts";
 import { CatchUp } from "./catch-up.ts";
 import type { SyncConfig } from "./config.ts";
-import { type Inbox, maxInboxBytes } from "./inbox.ts";
+import type { Inbox } from "./inbox.ts";
 import { bucketBits, type Ledger } from "./ledger.ts";
 import type { MarkerPool } from "./marker-pool.ts";
 import { type OpenRequest, Pull } from "./pull.ts";
@@ -267,7 +267,7 @@ export class Pulls {
 
   /** Whether to stop requesting because the store cannot keep up: the inbox would only drop more chunks. */
   get #blocked(): boolean {
-    return this.#inbox.failing || this.#inbox.bytes > maxInboxBytes / 2;
+    return this.#inbox.failing || this.#inbox.bytes > this.#inbox.maxBytes / 2;
   }
 
   /** Judges an answer without an open request: null if it is merely late, an error if this node never asked. */

@@ -3,6 +3,7 @@
  * them a node that restarts in a partition would mistake its side for the whole cluster.
  */
 import type { Address, NodeId } from "../base/ids.ts";
+import type { Replica } from "../node/replica.ts";
 import type { Membership } from "../swim/membership.ts";
 
 export interface FormerMember {
@@ -18,13 +19,15 @@ const maxSaved = 128;
 export class FormerMembers {
   readonly #membership: Membership;
   readonly #former: readonly FormerMember[];
+  readonly #retired: Replica["retired"];
   readonly #untilMs: number;
   #unmet: readonly FormerMember[];
 
   /** @param untilMs when the former members are forgotten, like members that are down */
-  constructor(membership: Membership, former: readonly FormerMember[], untilMs: number) {
+  constructor({ membership, retired }: Replica, former: readonly FormerMember[], untilMs: number) {
     this.#membership = membership;
     this.#former = this.#unmet = former;
+    this.#retired = retired;
     this.#untilMs = untilMs;
   }
 
@@ -33,7 +36,10 @@ export class FormerMembers {
     if (nowMs >= this.#untilMs || this.#hasWitness()) return (this.#unmet = []);
     const members = this.#membership.members();
     const listed = new Set<string>(members.flatMap(({ address, nodeId }) => [address, nodeId]));
-    this.#unmet = this.#unmet.filter((one) => !listed.has(one.address) && !listed.has(one.nodeId));
+    this.#unmet = this.#unmet.filter(
+      (one) =>
+        !listed.has(one.address) && !listed.has(one.nodeId) && !this.#retired.has(one.address),
+    );
     return this.#unmet;
   }
 

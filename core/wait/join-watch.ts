@@ -39,7 +39,7 @@ export class JoinWatch {
     this.#options = options;
     this.#beganMs = nowMs;
     this.readiness = new Readiness(nowMs);
-    this.#former = new FormerMembers(replica.membership, former, nowMs + downRetentionMs);
+    this.#former = new FormerMembers(replica, former, nowMs + downRetentionMs);
   }
 
   /** Whether the node is permanently ready and current. Until then the host calls `look` often. */

@@ -75,6 +75,8 @@ export function encodeChunks(rows: readonly RowChange[], targetBytes: number): U
 
 /** `encodeChunks` for rows that come one by one. */
 export class ChunkEncoder {
+  /** How many rows of which table were added, in order. */
+  readonly runs: { readonly table: string; rows: number }[] = [];
   readonly #targetBytes: number;
   #payloads: Uint8Array[] = [];
   #table: string | null = null;
@@ -134,6 +136,9 @@ export class ChunkEncoder {
       this.#table = null;
     }
     assert(begun === this.#begun, "one encoder at a time");
+    const run = this.runs.at(-1);
+    if (run?.table === table) run.rows++;
+    else this.runs.push({ table, rows: 1 });
     this.#rowsInChunk++;
     this.#valuesInChunk += values;
     if (table === this.#table) {

@@ -5,6 +5,7 @@
 import type { ActorId, Address, NodeId } from "../base/ids.ts";
 import type { Interval } from "../base/interval-set.ts";
 import type { Participant, RegionRound } from "../node/collection.ts";
+import type { RetiredMember } from "../node/event.ts";
 import type { RegionMark } from "../node/region.ts";
 import type { VersionRange } from "../node/store.ts";
 import { beginMessage, decoderTable, type DecoderTable, envelopeBytes } from "./envelope.ts";
@@ -111,7 +112,15 @@ export interface Wish {
   readonly round: number;
 }
 
-export type CollectMessage = Standing | CollectOrder | CollectAnswer | Wish;
+/** The members that are gone for good, as far as the sender knows. */
+interface Retired {
+  readonly type: "retired";
+  readonly members: readonly RetiredMember[];
+}
+
+export const maxRetired = 256;
+
+export type CollectMessage = Standing | Retired | CollectOrder | CollectAnswer | Wish;
 
 const maxParticipants = 65_536;
 const maxMarkBytes = 12;
@@ -138,7 +147,7 @@ const writer = new Writer(4096);
 const body = new Writer(4096);
 
 export function kindOfCollect({ type }: CollectMessage): MessageKind {
-  if (type === "standing") return "standing";
+  if (type === "standing" || type === "retired") return type;
   return types.indexOf(type) < types.indexOf("held") ? "collectOrder" : "collectAnswer";
 }
 
@@ -146,6 +155,12 @@ export function encodeCollect(message: CollectMessage): Uint8Array {
   body.reset();
   if (message.type === "standing") {
     writeStanding(message);
+  } else if (message.type === "retired") {
+    body.varint(message.members.length);
+    for (const { address, epoch, incarnation, atMs } of message.members) {
+      body.string(address);
+      for (const number of [epoch, incarnation, atMs]) body.varint(number);
+    }
   } else {
     body.u8(types.indexOf(message.type));
     body.varint(message.round);
@@ -342,12 +357,21 @@ export const collectDecoders: DecoderTable<CollectMessage> = decoderTable<Collec
   }),
   collectOrder: behindChecksum(readStep),
   collectAnswer: behindChecksum(readStep),
+  retired: behindChecksum((r) => ({
+    type: "retired",
+    members: Array.from({ length: r.count(4, maxRetired) }, () => ({
+      address: r.string(maxAddressBytes) as Address,
+      epoch: r.varint(),
+      incarnation: r.varint(),
+      atMs: r.varint(),
+    })),
+  })),
 });
 
 /** Whether the message's kind belongs to tombstone collection. */
 export function isCollect(bytes: Uint8Array): boolean {
   const kind = bytes[1] ?? 0;
-  return kind >= messageKinds.standing && kind <= messageKinds.collectAnswer;
+  return kind >= messageKinds.standing && kind <= messageKinds.retired;
 }
 
 export function isIntact(bytes: Uint8Array): boolean {

@@ -28,6 +28,7 @@ export const messageKinds = {
   standing: 72,
   collectOrder: 73,
   collectAnswer: 74,
+  retired: 75,
   // wraps a broadcast or anti-entropy message within a region
   regional: 96,
 } as const;

@@ -20,6 +20,7 @@ import { add as jsonSchema } from "./commands/json-schema.ts";
 import { add as init } from "./commands/init.ts";
 import { add as leftOut } from "./commands/left-out.ts";
 import { add as members } from "./commands/members.ts";
+import { add as quarantine } from "./commands/quarantine.ts";
 import { add as query } from "./commands/query.ts";
 import { backup, reload } from "./commands/operator.ts";
 import { add as record } from "./commands/record.ts";
@@ -60,6 +61,7 @@ const commands: readonly AddCommand[] = [
   restore,
   reseed,
   leftOut,
+  quarantine,
   tls,
   sim,
   record,

@@ -375,6 +375,18 @@ export class PatinaClient {
     return changes;
   }
 
+  /** Tells the cluster that the absent member with this name or gossip address is gone for good. @returns its addresses. */
+  async forgetMember(name: string): Promise<readonly string[]> {
+    return ((await this.#order("/v1/members/forget", { name })) as { forgotten: string[] })
+      .forgotten;
+  }
+
+  /** Merges again the versions whose merge failed on the node. @returns what was done. */
+  async retryVersions(): Promise<readonly string[]> {
+    const { changes } = (await this.#order("/v1/quarantine/retry", {})) as { changes: string[] };
+    return changes;
+  }
+
   /**
    * Controls canary tables.
    * - `start`: some nodes apply new writes to these tables, and all others hold them back.

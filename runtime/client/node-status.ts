@@ -79,6 +79,13 @@ export interface Status {
     readonly quarantined: number;
     /** What the schema lacks to apply the quarantined versions. Absent on older nodes. */
     readonly quarantined_for?: readonly string[];
+    /** How many of the quarantined versions failed to merge, and the first 20. Absent on older nodes. */
+    readonly failed?: number;
+    readonly failed_versions?: readonly {
+      readonly actor: string;
+      readonly version: number;
+      readonly why: string;
+    }[];
     readonly state_hash: string;
   };
   readonly counters: Readonly<Record<string, number>>;

@@ -94,6 +94,15 @@ export function fitPages(memoryBytes: number): number {
   return Math.max(pagesKiB.least, Math.min(pagesKiB.most, share));
 }
 
+/**
+ * The size of each buffer for the versions of peers: those that wait for the writer, those kept for other peers, and the
+ * garbage of each thread. Infinity if the usual sizes fit.
+ */
+export function fitPeerBuffers(memoryBytes: number): number {
+  if (memoryBytes >= usualBytes) return Infinity;
+  return Math.max(6 * mib, Math.floor((memoryBytes - idleBytes) / 20));
+}
+
 export interface ReaderRoom {
   /** The maximum number of reader processes. */
   readonly maxReaders: number;

@@ -150,4 +150,7 @@ export interface TokenConfig {
   readonly read: readonly string[];
   readonly write: readonly string[];
   readonly admin: boolean;
+  /** The most bytes of changes in one transaction, and per second. Default: no limit. */
+  readonly max_write?: number;
+  readonly write_rate?: number;
 }

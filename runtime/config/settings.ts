@@ -79,6 +79,27 @@ const urlForm = "must be a URL, such as http://127.0.0.1:4318/v1/traces";
 const hashForm = "must be sha256: and 64 hex digits, as printed by `patina token create`";
 const scramForm = "must be the verifier that `patina token create` prints";
 const scram = /^scram-sha-256:[0-9a-f]{8}:[\w-]{43}:[\w-]{43}$/;
+const units: Readonly<Record<string, number>> = { k: 2 ** 10, m: 2 ** 20, g: 2 ** 30, t: 2 ** 40 };
+/** "512MB", "512M" and "512MiB" are the same. */
+function bytesOf(text: string): number {
+  const unit = /[a-z]/i.exec(text)?.[0].toLowerCase() ?? "";
+  return Math.floor(Number.parseFloat(text) * (units[unit] ?? 1));
+}
+/** The two forms of a size. A plain number means bytes. */
+function sizes(least: number, form: string) {
+  return [
+    v.pipe(v.number(), v.safeInteger(form), v.minValue(least, form)),
+    v.pipe(
+      v.string(),
+      v.regex(/^\s*\d+(\.\d+)?\s*[kmgtKMGT]([iI]?[bB])?\s*$/, form),
+      v.check((text) => bytesOf(text) >= least, form),
+      v.transform(bytesOf),
+    ),
+  ] as const;
+}
+const writeForm = 'must be a positive size, such as "100kB" or "10MB"';
+const writeSize = v.optional(v.union(sizes(1, writeForm), writeForm));
+
 const token = v.strictObject({
   name: v.pipe(v.string("must be a string"), v.minLength(1, "must not be empty")),
   hash: v.pipe(v.string(hashForm), v.regex(/^sha256:[0-9a-f]{64}$/, hashForm)),
@@ -86,6 +107,8 @@ const token = v.strictObject({
   read: v.optional(names, []),
   write: v.optional(names, []),
   admin: v.optional(flag, false),
+  max_write: writeSize,
+  write_rate: writeSize,
 });
 
 const pgTls = v.pipe(
@@ -115,26 +138,7 @@ const pgListener = v.strictObject(
 export type PgSetting = v.InferOutput<typeof pgListener>;
 
 const sizeForm = `must be "auto" or a size of at least ${minMemoryBytes / 2 ** 20} MB, such as "512MB" or "2GB"`;
-const units: Readonly<Record<string, number>> = { k: 2 ** 10, m: 2 ** 20, g: 2 ** 30, t: 2 ** 40 };
-/** "512MB", "512M" and "512MiB" are the same. */
-function bytesOf(text: string): number {
-  const unit = /[a-z]/i.exec(text)?.[0].toLowerCase() ?? "";
-  return Math.floor(Number.parseFloat(text) * (units[unit] ?? 1));
-}
-/** A plain number means bytes. */
-const memorySize = v.union(
-  [
-    v.literal("auto"),
-    v.pipe(v.number(), v.safeInteger(sizeForm), v.minValue(minMemoryBytes, sizeForm)),
-    v.pipe(
-      v.string(),
-      v.regex(/^\s*\d+(\.\d+)?\s*[kmgtKMGT]([iI]?[bB])?\s*$/, sizeForm),
-      v.check((text) => bytesOf(text) >= minMemoryBytes, sizeForm),
-      v.transform(bytesOf),
-    ),
-  ],
-  sizeForm,
-);
+const memorySize = v.union([v.literal("auto"), ...sizes(minMemoryBytes, sizeForm)], sizeForm);
 
 const dnsForm = "must be a DNS name of letters, digits and hyphens";
 const dnsLabel = v.pipe(v.string(dnsForm), v.regex(/^[\w-]{1,63}$/, dnsForm), v.toLowerCase());
@@ -342,7 +346,8 @@ export const settings: Readonly<Record<string, Setting>> = {
     form: "tables",
     schema: v.array(token, "must be a list of [[api.tokens]]"),
     initial: [],
-    about: "API tokens and their rights: name, hash (or hash_file), scram, read, write, admin",
+    about:
+      "API tokens and their rights: name, hash (or hash_file), scram, read, write, admin, max_write, write_rate",
   },
   "api.pg": {
     form: "tables",

@@ -14,7 +14,13 @@ import { type BoundAddresses, FrontEnds } from "../front/front-ends.ts";
 import { ClientService } from "../service/client-service.ts";
 import { completeConfig, type GivenConfig, type LoadedConfig } from "../config/load-config.ts";
 import type { NodeConfig } from "../config/node-config.ts";
-import { fitLive, fitPages, fitReaders, whyTooLittleMemory } from "../config/memory.ts";
+import {
+  fitLive,
+  fitPages,
+  fitPeerBuffers,
+  fitReaders,
+  whyTooLittleMemory,
+} from "../config/memory.ts";
 import { configuredSchema } from "../catalog/schema.ts";
 import { checkedTls } from "../config/tls-files.ts";
 import type { Logger, NodeLog } from "../observe/logger.ts";
@@ -276,6 +282,7 @@ function netOptions(
       path: db.path,
       synchronous: db.synchronous,
       pagesKiB: fitPages(memoryBytes),
+      bufferBytes: fitPeerBuffers(memoryBytes),
       scrubHours: db.scrubHours,
       idempotencyHours: db.idempotencyHours,
       forgetAfterMinutes: db.forgetAfterMinutes,

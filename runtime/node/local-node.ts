@@ -273,6 +273,13 @@ export class LocalNode implements NodeService, ReleasedService {
     return (await this.catalog?.change(...request)) ?? null;
   }
 
+  async forgetMember(name: string): Promise<readonly string[]> {
+    const addresses = await this.#net.call("forgetMember", name);
+    if (addresses !== null) return addresses;
+    const hint = "stop it, or wait until patina members shows it as down";
+    throw new ServiceError("refused", `member ${name} is not down`, { hint });
+  }
+
   readonly origins: NonNullable<NodeService["origins"]> = async (table, key) => {
     if (this.#stopping) throw stopping();
     const origins = await this.#net.call("origins", table, key);

@@ -49,6 +49,7 @@ export class NodeMetrics {
   readonly #refused: Counter<"why">;
   readonly #rows: Counter;
   readonly #expiry: Gauge<"file">;
+  readonly #written: Counter<"table" | "source">;
   readonly #inFlight: Gauge;
   readonly #streams: Gauge;
   readonly #queued: Gauge;
@@ -64,6 +65,12 @@ export class NodeMetrics {
       name: "patina_http_refused_total",
       help: "Requests that were refused: no token or a wrong one, a missing right, too many at once.",
       labelNames: ["why"],
+      registers,
+    });
+    this.#written = new Counter({
+      name: "patina_table_writes_total",
+      help: "Rows inserted, updated or deleted in each replicated table, by this node or by peers.",
+      labelNames: ["table", "source"],
       registers,
     });
     this.#rows = new Counter({
@@ -187,9 +194,18 @@ export class NodeMetrics {
     );
     this.#set(
       "patina_db_quarantined_versions",
-      "Versions that wait for a table or column that this node lacks.",
+      "Versions that wait for a table or column that this node lacks, or whose merge failed.",
       db.quarantined,
     );
+    this.#set(
+      "patina_db_failed_versions",
+      "Quarantined versions whose merge failed.",
+      db.failed ?? 0,
+    );
+    this.#written.reset();
+    for (const { table, ...rows } of db.writes ?? [])
+      for (const [source, count] of Object.entries(rows))
+        this.#written.inc({ table, source }, count);
     const states = this.#labelled("patina_members", "Members by state.", ["state"]);
     for (const [state, count] of Object.entries(members)) states.set({ state }, count);
     const heads = this.#labelled("patina_head_version", "Highest version held of each author.", [

@@ -25,6 +25,7 @@ export const storeMarks = [
   "rows: deleted as a range",
   "merge: decoded twice",
   "merge: capture off",
+  "merge: batch halved",
   "merge: stable tombstone ignored",
   "changes: shortened",
   "collection: span dropped",

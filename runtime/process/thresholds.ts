@@ -73,6 +73,8 @@ const values = {
   backfillRows: [2048, 2, 5],
   /** Changes gathered before rows are read and written. More would outlive V8's young generation. */
   mergeChanges: [1000, 1, 3, 8],
+  /** The same for the bytes of those changes, and for the bytes of the rows that they change. */
+  mergeBytes: [2 * MiB, 1, 200],
   /** From this many changes in a merge on, capture is switched off for the merged tables. */
   silenceAtChanges: [4096, 1, 6],
   /** A version with more payload is decoded once to check it and once more to merge it. */

@@ -20,6 +20,8 @@ export interface NetOptions {
     readonly synchronous: "full" | "normal";
     /** The size of the writer's page cache. */
     readonly pagesKiB: number;
+    /** See `fitPeerBuffers`. Default: Infinity. */
+    readonly bufferBytes?: number | undefined;
     readonly scrubHours: number;
     readonly idempotencyHours: number;
     readonly forgetAfterMinutes: number;
@@ -75,6 +77,7 @@ export type NetCalls = Pick<
   | "planSchema"
   | "operate"
   | "origins"
+  | "forgetMember"
   | "check"
   | "rotate"
   | "askSchema"

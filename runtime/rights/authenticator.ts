@@ -14,6 +14,14 @@ export interface Principal {
   readonly write: TableSet;
   /** Whether the token may do everything, including access to internal tables. */
   readonly admin: boolean;
+  readonly limit?: WriteLimit | undefined;
+}
+
+/** Limits on the versions that a token writes through one node; Infinity where there is none. */
+export interface WriteLimit {
+  readonly token: string;
+  readonly maxBytes: number;
+  readonly bytesPerSec: number;
 }
 
 export const everything: TableSet = new Set(["*"]);
@@ -58,7 +66,7 @@ export class Authenticator {
       Array.from(
         Map.groupBy(tokens, ({ hash }) => hash),
         ([hash, same]) => {
-          const principal = same.map(principalOf).reduce(commonRights);
+          const principal = { ...same.map(principalOf).reduce(commonRights), limit: limitOf(same) };
           return [hash, { hash: Buffer.from(hash), principal }] as const;
         },
       ),
@@ -92,6 +100,14 @@ export class Authenticator {
 
 function principalOf({ name, read, write, admin }: TokenConfig): Principal {
   return { name, read: tableSet(read), write: tableSet(write), admin };
+}
+
+/** The strictest limits among the entries of one token. */
+function limitOf(same: readonly TokenConfig[]): WriteLimit | undefined {
+  const maxBytes = Math.min(...same.map((one) => one.max_write ?? Infinity));
+  const bytesPerSec = Math.min(...same.map((one) => one.write_rate ?? Infinity));
+  if (maxBytes === Infinity && bytesPerSec === Infinity) return undefined;
+  return { token: (same[0] as TokenConfig).name, maxBytes, bytesPerSec };
 }
 
 /** The rights that both principals have. A token whose hash is listed twice gets only those. */

@@ -263,6 +263,7 @@ export class ClientService {
           idempotencyKey,
           mustChange,
           withdrawal,
+          limit: this.permissions.principalOf(caller).limit,
           schemaVersion,
         };
         const result = await this.node.transact(asked);
@@ -536,6 +537,16 @@ export class ClientService {
     } finally {
       this.running.leave();
     }
+  }
+
+  /** See `NodeService.forgetMember`. */
+  async forgetMember(caller: Caller, name: string): Promise<readonly string[]> {
+    this.permissions.access(caller, "admin");
+    const addresses = await this.node.forgetMember?.(name);
+    if (addresses?.length) return addresses;
+    throw new ServiceError("not_found", `no such member: ${name}`, {
+      hint: "give its name or its gossip address",
+    });
   }
 
   /** Reloads the configuration, including the schema files. @returns one line per change */

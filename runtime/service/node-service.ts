@@ -3,6 +3,7 @@
  * limits. Front ends are tested against a small stand-in node.
  */
 import type { Value } from "../../core/crdt/value.ts";
+import type { WriteLimit } from "../rights/authenticator.ts";
 import type { CellOrigin } from "../store/merge/row-origins.ts";
 import type { RowEffect } from "../store/plan/row-effects.ts";
 import type { SchemaSource } from "../sqlite/text/schema-source.ts";
@@ -115,6 +116,7 @@ export interface TransactRequest {
   readonly idempotencyKey: string | null;
   /** If a statement changes no row, the transaction is rolled back. */
   readonly mustChange?: boolean;
+  readonly limit?: WriteLimit | undefined;
   readonly withdrawal?: Withdrawal;
   readonly schemaVersion?: SchemaInfo["version"];
   readonly replay?: Replay;
@@ -292,9 +294,22 @@ export interface NodeStatus {
     readonly conflicts: number;
     /** The number of rows in `patina_left_out`. */
     readonly leftOut?: number;
+    /** The rows written to each replicated table since the writer process started. */
+    readonly writes?: readonly {
+      readonly table: string;
+      readonly local: number;
+      readonly peer: number;
+    }[];
     readonly quarantined: number;
     /** The tables and columns that the quarantined versions need. */
     readonly quarantinedFor: readonly string[];
+    /** How many of the quarantined versions failed to merge, and the first 20. */
+    readonly failed?: number;
+    readonly failedVersions?: readonly {
+      readonly actor: string;
+      readonly version: number;
+      readonly why: string;
+    }[];
     readonly stateHash: string;
     readonly rows: number;
   };
@@ -443,6 +458,8 @@ export interface NodeService {
   ): Promise<{ readonly wanted: number; readonly applied: number }>;
   /** Which versions wrote a row's values; null if the replicated table has no such row. @throws ServiceError */
   origins?(table: string, key: readonly Value[]): Promise<readonly CellOrigin[] | null>;
+  /** Tells the cluster that an absent member is gone for good. @returns its addresses @throws ServiceError */
+  forgetMember?(nameOrAddress: string): Promise<readonly string[]>;
   status(): Promise<NodeStatus>;
   members(): readonly MemberInfo[];
   /** Listens for changes of members. Returns a function that unsubscribes. */

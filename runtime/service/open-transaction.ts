@@ -243,7 +243,8 @@ export class OpenTransaction {
     const log = this.#log.entries.map(({ logged }) => logged);
     const replay = { log, commits, onlyReads, timeMs: this.#timeMs, seed: randomUUID() };
     const request = { statements, timeoutMs, idempotencyKey: null, withdrawal, schemaVersion };
-    const result = await this.#host.node.transact({ ...request, replay });
+    const limit = commits ? this.#host.permissions.principalOf(this.#caller).limit : undefined;
+    const result = await this.#host.node.transact({ ...request, replay, limit });
     if (result.type === "committed") return { results: result.results, error: null };
     const { replay: report } = result;
     if (withdrawal.why !== null) throw withdrawal.why;

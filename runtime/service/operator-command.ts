@@ -15,6 +15,8 @@ export type OperatorCommand =
   | { readonly type: "undoSchema"; readonly options: SchemaUndoOptions }
   /** Takes over rows that wait for a node that rebuilt their table and is gone. */
   | { readonly type: "adoptRows" }
+  /** Merges again, on this node only, the versions whose merge failed. */
+  | { readonly type: "retryVersions" }
   /** Starts, releases or stops a canary rollout for tables. */
   | { readonly type: "orderCanary"; readonly order: CanaryOrder };
 
@@ -29,5 +31,6 @@ export const handlingOf: Readonly<Record<OperatorCommand["type"], Handling>> = {
   changeSchema: { isRepeatable: false, awaitsPeers: false },
   undoSchema: { isRepeatable: false, awaitsPeers: false },
   adoptRows: { isRepeatable: true, awaitsPeers: false },
+  retryVersions: { isRepeatable: false, awaitsPeers: false },
   orderCanary: { isRepeatable: true, awaitsPeers: true },
 };

@@ -9,6 +9,9 @@ const searchHint =
 
 const nothingChanged = "NOTHING_CHANGED";
 
+/** The codes of a write beyond its token's limits. */
+export const limitCodes = { size: "MAX_WRITE", rate: "WRITE_RATE" } as const;
+
 /** For a transaction in which each statement has to change a row. */
 export function changedNothing(): OpError {
   const hint = "no row matched; read the current rows before trying again";
@@ -32,7 +35,8 @@ export function sqlFailure(error: {
     return { code, message, sqlite, hint: error.hint ?? hint };
   };
   if (error.code === nothingChanged) return plain("nothing_changed", null);
-  if (sqlite === "SQLITE_AUTH") return plain("refused", null);
+  if (error.code === limitCodes.rate) return plain("overloaded", null);
+  if (error.code === limitCodes.size || sqlite === "SQLITE_AUTH") return plain("refused", null);
   if (sqlite === "SQLITE_CORRUPT_VTAB") return plain("sql", searchHint);
   switch (classOfCode(sqlite)) {
     case "full":

@@ -44,9 +44,10 @@ import { noNode, readBootId, type Renewal } from "./engine/renewal.ts";
 import { hasRestoredMark, setRestoredMark } from "./engine/restored-mark.ts";
 import { readState } from "./engine/stored-state.ts";
 import { asideCounts, countStore, type StoreCounts } from "./engine/counts.ts";
-import { receiveVersions } from "./merge/receive.ts";
+import { exitReason, Isolation } from "./engine/isolation.ts";
+import { receiveIsolated } from "./merge/receive.ts";
 import { DeadRows } from "./merge/forget-dead.ts";
-import { releaseQuarantined } from "./merge/quarantine.ts";
+import { releaseQuarantined, retryFailed } from "./merge/quarantine.ts";
 import { normaliseStored } from "./merge/legacy-values.ts";
 import { describeAsideChange, describeSchemaChange } from "./schema/change-summary.ts";
 import { SchemaChanges } from "./migration/schema-changes.ts";
@@ -138,6 +139,8 @@ export class SqliteStore implements Store {
       this.#work = new GuardedWork(this.#path, this.#engine, this.#capture, (change) =>
         this.#tables.reshape(change),
       );
+      if (options.journal !== undefined)
+        this.#engine.isolation = new Isolation(options.journal, (work) => this.#work.merge(work));
       this.file = new StoreFile(this.#path, db, this.#work);
       this.schemaChanges = new SchemaChanges(
         {
@@ -203,6 +206,7 @@ export class SqliteStore implements Store {
     }
     this.#work.merge(() => normaliseStored(engine));
     installCapture(engine, this.#capture);
+    if (options.retriesFailed === true) retryFailed(engine, exitReason);
     this.#work.merge(() => releaseQuarantined(engine, null));
     if (this.#cluster.isAwaitedByAny || this.#cluster.isBehind) this.schemaChanges.follow(null);
     const { region = this.region } = options;
@@ -345,7 +349,13 @@ export class SqliteStore implements Store {
   ): ReceiveOutcome {
     if (overwritten.length > 0) this.schemaChanges.beforeMarkers(wallMs, overwritten);
     const outcome = this.#work.merge(() =>
-      receiveVersions(this.#engine, wallMs, chunks, overwritten),
+      receiveIsolated(
+        this.#engine,
+        wallMs,
+        chunks,
+        overwritten,
+        () => this.schemaChanges.followed++,
+      ),
     );
     return this.schemaChanges.followAfter(wallMs, outcome);
   }

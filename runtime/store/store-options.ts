@@ -6,6 +6,7 @@ import type { Renewal } from "./engine/renewal.ts";
 import type { UpgradeCopy } from "./engine/upgrade-copy.ts";
 import type { Db } from "../sqlite/db.ts";
 import type { SchemaSource } from "../sqlite/text/schema-source.ts";
+import type { MergeJournal } from "./engine/isolation.ts";
 import type { Thresholds } from "../process/thresholds.ts";
 
 export interface SqliteStoreOptions {
@@ -64,6 +65,10 @@ export interface SqliteStoreOptions {
   readonly place?: string;
   /** The node's region. A file with rows of another region stays in that region. Default: the file's region, or "". */
   readonly region?: string;
+  /** If given, a version whose merge throws or ends the process is quarantined. Otherwise the error is thrown. */
+  readonly journal?: MergeJournal;
+  /** Tries such versions again, except those that ended a process of this release. */
+  readonly retriesFailed?: boolean;
   /** Called with the connection before the store uses it. */
   readonly prepare?: (db: Db) => void;
 }

@@ -159,6 +159,7 @@ export class RemoteNode implements NodeService {
   readonly metrics = this.#calls.method("metrics");
   readonly planSchema = this.#calls.method("planSchema");
   readonly origins = this.#calls.method("origins");
+  readonly forgetMember = this.#calls.method("forgetMember");
   readonly operate = this.#calls.method("operate");
   readonly changeCatalog = this.#calls.method("changeCatalog");
   readonly backup = this.#calls.method("backup");

@@ -10,7 +10,9 @@ import type { ActorHoldings, Chunk, StoreSummary } from "../../core/node/store.t
 import type { SocketKey } from "../process/private-socket.ts";
 import type { Value } from "../../core/crdt/value.ts";
 import type { CellOrigin } from "../store/merge/row-origins.ts";
-import type { HeldVersion } from "../store/merge/quarantine.ts";
+import type { WriteLimit } from "../rights/authenticator.ts";
+import type { RowsWritten } from "../store/engine/table-writes.ts";
+import type { FailedVersion, HeldVersion } from "../store/merge/quarantine.ts";
 import type { ListenOrder, TableChanges, Versions } from "./change-listeners.ts";
 import type { UpgradeCopy } from "../store/engine/upgrade-copy.ts";
 import type { SchemaSource } from "../sqlite/text/schema-source.ts";
@@ -29,6 +31,8 @@ export interface OpenStore {
   readonly name: string;
   readonly synchronous: "full" | "normal";
   readonly pagesKiB: number;
+  /** See `fitPeerBuffers`. Default: Infinity. */
+  readonly bufferBytes?: number | undefined;
   /** Time between scans of the log for damage; 0 disables them. */
   readonly scrubHours: number;
   /** How long answers are kept under their idempotency keys. */
@@ -46,6 +50,8 @@ export interface OpenStore {
   readonly progressPath: string;
   /** How long to wait for an exiting process to release the file lock. */
   readonly lockWaitMs: number;
+  /** See `SqliteStoreOptions`. */
+  readonly retriesFailed?: boolean;
 }
 
 export interface StoredSchema {
@@ -66,6 +72,7 @@ export interface GroupTransaction {
   readonly schemaVersion?: number | undefined;
   /** If a statement changes no row, the transaction is rolled back. */
   readonly mustChange?: boolean | undefined;
+  readonly limit?: WriteLimit | undefined;
   readonly replay?: Replay | undefined;
 }
 
@@ -159,9 +166,13 @@ export interface StoreInfo {
   /** The number of rows in `patina_left_out`. */
   readonly leftOut: number;
   readonly tombstones: number;
+  readonly writes: readonly RowsWritten[];
   readonly quarantined: number;
   /** What the schema lacks for the quarantined versions. */
   readonly quarantinedFor: readonly string[];
+  /** How many of them failed to merge, and the first few. */
+  readonly failed: number;
+  readonly failedVersions: readonly FailedVersion[];
   /** How the node's schema files differ from the cluster's schema, and which parts this node cannot apply. */
   readonly schemaTrouble: readonly string[];
   readonly canaries: readonly CanaryInfo[];

@@ -1,11 +1,12 @@
 /**
  * A small file that records what the writer process is running. It is read when a transaction is overdue, because a
  * process inside a SQLite statement cannot answer messages. The file also holds the pid, so that a process that
- * outlived its parent can be found and killed.
+ * outlived its parent can be found and killed. After that comes the merge in progress, for the next process to read.
  */
 import {
   closeSync,
-  ftruncateSync,
+  constants,
+  existsSync,
   openSync,
   readdirSync,
   readFileSync,
@@ -13,6 +14,7 @@ import {
   statSync,
   writeSync,
 } from "node:fs";
+import type { MergeJournal, Merging } from "../store/engine/isolation.ts";
 import { machineMs } from "../process/clock.ts";
 
 export interface Progress {
@@ -29,13 +31,15 @@ export interface Progress {
 const fieldCount = 5;
 const bytes = fieldCount * 8;
 
-export class ProgressWriter {
+export class ProgressWriter implements MergeJournal {
+  readonly interrupted: Merging | null;
   readonly #file: number;
   readonly #fields = new Float64Array(fieldCount);
   readonly #bytes = new Uint8Array(this.#fields.buffer);
 
   constructor(path: string) {
     this.#file = openSync(path, "r+");
+    this.interrupted = readMerging(path);
     this.#fields[4] = process.pid;
     this.at(0, 0);
   }
@@ -54,17 +58,33 @@ export class ProgressWriter {
     this.#write();
   }
 
+  merging(merging: Merging | null): void {
+    const line = merging === null ? "" : [merging.exits, ...merging.versions].join(" ");
+    try {
+      writeSync(this.#file, `${line}\n`, bytes, "latin1");
+    } catch {
+      // The disk is full, which the merge reports.
+    }
+  }
+
   #write(): void {
     this.#fields[3] = machineMs();
     writeSync(this.#file, this.#bytes, 0, bytes, 0);
   }
 }
 
-/** Resets the file before a writer process is started. @throws file system errors */
+/** The merge that the writer process is running, or was running when it ended. */
+export function readMerging(path: string): Merging | null {
+  const text = existsSync(path) ? readFileSync(path).toString("latin1", bytes) : "";
+  const [exits, ...versions] = /^\d+( .*)?(?=\n)/.exec(text)?.[0].split(" ") ?? [];
+  return exits === undefined ? null : { versions, exits: Number(exits) };
+}
+
+/** Resets the file, except for an interrupted merge, when a node starts. @throws file system errors */
 export function beginProgress(path: string): void {
   killOrphan(path);
-  const file = openSync(path, "w");
-  ftruncateSync(file, bytes);
+  const file = openSync(path, constants.O_WRONLY | constants.O_CREAT);
+  writeSync(file, new Uint8Array(bytes), 0, bytes, 0);
   closeSync(file);
 }
 

@@ -3,7 +3,14 @@ import { ScenarioError } from "../scenario/json-reader.ts";
 import { defaultSchema, type Fault, type Scenario } from "../scenario/scenario.ts";
 
 /** The faults that act on Patina's messages or database. */
-const patinasKinds: readonly string[] = ["hostile", "schema", "alter", "canary", "bitrot"];
+const patinasKinds: readonly string[] = [
+  "hostile",
+  "schema",
+  "alter",
+  "canary",
+  "bitrot",
+  "forget",
+];
 const notForOwn = "applies only to Patina's protocol, and the module has its own";
 
 /**

@@ -46,6 +46,7 @@ export const faultKeys: Readonly<Record<Fault["kind"], readonly string[]>> = {
   schema: ["atMs", "node", "schema"],
   alter: ["atMs", "node", "change"],
   canary: ["atMs", "node", "seconds"],
+  forget: ["atMs", "node"],
   bitrot: ["atMs", "node"],
   random: ["fromMs", "toMs", "everyMs", "kinds", "disks"],
 };
@@ -184,6 +185,7 @@ function readOfKind(
     case "block":
     case "unblock":
     case "leave":
+    case "forget":
     case "bitrot":
       return { kind, atMs, node: node() };
     case "schema":

@@ -343,6 +343,8 @@ type FaultOfKind =
     }
   /** One stored cell on the node changes its value, without the ledger knowing. */
   | { readonly kind: "bitrot"; readonly atMs: number; readonly node: number }
+  /** An operator tells another node that this one is gone for good. */
+  | { readonly kind: "forget"; readonly atMs: number; readonly node: number }
   | {
       readonly kind: "random";
       readonly fromMs: number;

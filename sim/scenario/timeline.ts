@@ -198,6 +198,9 @@ function stepNode(fault: NodeFault, path: string, index: number, node: NodeLife)
     case "alter":
     case "canary":
       return;
+    case "forget":
+      if (life === "running" || life === "paused") refuse("is running; crash it first");
+      return;
     case "bitrot":
       if (life === "crashed" || life === "left")
         refuse(`is ${life}; corruption would go unnoticed`);

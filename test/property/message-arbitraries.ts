@@ -525,6 +525,19 @@ export const kindCases: Readonly<Record<MessageKind, KindCase>> = {
       fc.record({ type: fc.constantFrom("begin", "free", "cancel"), round: anyRound }),
     ),
   ),
+  retired: collect(
+    fc.record({
+      type: typed("retired"),
+      members: fc.array(
+        fc.record({
+          address: name.map((text) => text as Address),
+          epoch: anyRound,
+          incarnation: anyRound,
+          atMs: anyRound,
+        }),
+      ),
+    }),
+  ),
   collectAnswer: collect(
     fc.oneof(
       fc.record({

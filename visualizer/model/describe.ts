@@ -24,6 +24,7 @@ export interface Field {
 /** Descriptions for message kinds whose names are not self-explanatory. */
 const messageWords = new Map([
   ["collectOrder", "a step of a tombstone collection"],
+  ["retired", "the members that are gone for good"],
   ["collectAnswer", "an answer in a tombstone collection"],
 ]);
 

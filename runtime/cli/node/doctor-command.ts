@@ -16,6 +16,7 @@ import {
 import { checkBackups } from "./doctor-backup.ts";
 import { checkCatalog } from "./doctor-catalog.ts";
 import { checkClock, checkLoad, checkReady, checkSchemas } from "./doctor-node.ts";
+import { checkMerges } from "./doctor-merges.ts";
 import { checkPeers } from "./doctor-peers.ts";
 import { type ExitCode, exitCodes } from "../exit-codes.ts";
 import { shownLine } from "../../observe/terminal-escape.ts";
@@ -68,5 +69,6 @@ async function* findingsOf(loaded: LoadedConfig, deep: boolean): AsyncGenerator<
   yield* await checkLoad(config);
   yield* checkSchemaFiles(config);
   yield* await checkSchemas(config);
+  yield* checkMerges(config);
   yield* checkCatalog(config);
 }

@@ -103,6 +103,7 @@ function statusLines(status: Status): string[] {
     ],
     ["conflicts", `${db.conflicts}, quarantined versions ${db.quarantined}`],
     ...(db.quarantined_for ?? []).map((lack) => ["  wait for", lack]),
+    ...(db.failed ? [["  failed to merge", `${db.failed}: see patina quarantine`]] : []),
     ...(leftOut === 0
       ? []
       : [["left out", `${plural(leftOut, "write")} at a rebuild: see patina left-out`]]),
@@ -158,4 +159,16 @@ export async function syncStateCommand(flags: StatusFlags, terminal: Terminal): 
     terminal.print(`gaps: ${gaps}, state: ${db.state_hash}`);
     return exitCodes.ok;
   });
+}
+
+/** @throws CliError */
+export async function forgetCommand(
+  name: string,
+  flags: MembersFlags,
+  terminal: Terminal,
+): Promise<ExitCode> {
+  const forgotten = await withNode(flags, (client) => client.forgetMember(name));
+  if (flags.json === true) terminal.print(JSON.stringify({ forgotten }));
+  else terminal.print(`forgot ${name} at ${forgotten.join(", ")}`);
+  return exitCodes.ok;
 }

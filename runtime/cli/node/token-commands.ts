@@ -55,7 +55,14 @@ function tablesOf(list: string | undefined): string[] {
     .filter((name) => name !== "");
 }
 
-function tomlLines({ name, hash, scram, read, write, admin }: Required<TokenConfig>): string[] {
+function tomlLines({
+  name,
+  hash,
+  scram,
+  read,
+  write,
+  admin,
+}: TokenConfig & { readonly scram: string }): string[] {
   return [
     "[[api.tokens]]",
     `name = ${JSON.stringify(name)}`,

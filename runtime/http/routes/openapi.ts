@@ -517,6 +517,27 @@ export const schemas = {
       ...failed,
     },
   }),
+  membersForget: described({
+    summary: "Tells the cluster that an absent member is gone for good",
+    body: { type: "object", required: ["name"], properties: { name: text } },
+    response: {
+      200: json("Its addresses", {
+        type: "object",
+        properties: { forgotten: { type: "array", items: text } },
+      }),
+      ...failed,
+    },
+  }),
+  quarantineRetry: described({
+    summary: "Merges again the versions whose merge failed on this node",
+    response: {
+      200: json("The result", {
+        type: "object",
+        properties: { changes: { type: "array", items: text } },
+      }),
+      ...failed,
+    },
+  }),
   schemaAdopt: described({
     summary: "Adopts rows that are waiting for a lost node that changed their table's primary key",
     response: {

@@ -172,6 +172,8 @@ const canaryBody = v.object({
   after: v.nullish(v.pipe(v.number(), v.minValue(1), v.maxValue(30 * 86_400))),
 });
 
+const forgetBody = v.object({ name: v.pipe(v.string(), v.minLength(1), v.maxLength(255)) });
+
 const backupBody = v.object({ path: v.pipe(v.string(), v.minLength(1)) });
 
 function addAdminRoutes(app: FastifyInstance, ctx: ApiContext): void {
@@ -227,6 +229,15 @@ function addAdminRoutes(app: FastifyInstance, ctx: ApiContext): void {
     const { order, tables, first = null, after = null } = jsonBody(request, canaryBody);
     return await operate(request, { type: "orderCanary", order: { order, tables, first, after } });
   };
+  const forget: Handler = async (request) => ({
+    forgotten: await ctx.service.forgetMember(
+      callerOf(request),
+      jsonBody(request, forgetBody).name,
+    ),
+  });
+  post(app, "/v1/members/forget", schemas.membersForget, forget, "admin");
+  const retry: Handler = (request) => operate(request, { type: "retryVersions" });
+  post(app, "/v1/quarantine/retry", schemas.quarantineRetry, retry, "admin");
   post(app, "/v1/canary", schemas.canary, canary, "admin");
   post(app, "/v1/schema/undo", schemas.schemaUndo, undo, "admin");
   post(app, "/v1/schema/adopt", schemas.schemaAdopt, adopt, "admin");

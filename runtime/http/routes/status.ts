@@ -39,6 +39,8 @@ export function statusBody(status: NodeStatus): object {
       left_out: db.leftOut ?? 0,
       quarantined: db.quarantined,
       quarantined_for: db.quarantinedFor,
+      failed: db.failed,
+      failed_versions: db.failedVersions,
       state_hash: db.stateHash,
     },
     counters: status.counters,

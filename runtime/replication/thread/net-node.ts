@@ -27,6 +27,8 @@ import { makeSigning, rotateSigning } from "./signatures/net-signing.ts";
 import { logNotice } from "./monitoring/notice-log.ts";
 import { freshAuthorReason, logOpened } from "./monitoring/opened-log.ts";
 import { randomHexId } from "../../process/random.ts";
+import { failedPrefix } from "../../store/engine/isolation.ts";
+import { limitDeadBuffers, noteBuffers } from "../../process/dead-buffers.ts";
 import { realProfile } from "./real-profile.ts";
 import { ReplicaHost } from "./replica-host.ts";
 import { Reports } from "./reports.ts";
@@ -210,6 +212,7 @@ export class NetNode {
 
   async #openStore(): Promise<Opened | null> {
     const { db, clientSocket, schema } = this.#options;
+    limitDeadBuffers(db.bufferBytes ?? Infinity);
     const result = await StoreClient.open({
       path: db.path,
       clientSocket,
@@ -218,6 +221,7 @@ export class NetNode {
         name: this.#options.name,
         synchronous: db.synchronous,
         pagesKiB: db.pagesKiB,
+        bufferBytes: db.bufferBytes,
         scrubHours: db.scrubHours,
         idempotencyHours: db.idempotencyHours,
         schema,
@@ -302,6 +306,7 @@ export class NetNode {
     return {
       message: (from, channel, bytes) => {
         const { sealing } = parts;
+        noteBuffers(bytes.length);
         if (channel === "host") {
           if (sealing?.hostMessage(from, bytes) !== true) {
             this.#requests.hostMessage(from.address, bytes);
@@ -376,6 +381,15 @@ export class NetNode {
       quarantined: (version, why) => {
         this.#requests.quarantined.add(version);
         if (why === null) return;
+        if (why.startsWith(failedPrefix)) {
+          const message = "a version could not be merged and is kept aside: see patina quarantine";
+          this.#reports.rareLog("error", message, {
+            why,
+            author: version.actor,
+            version: version.version,
+          });
+          return;
+        }
         const description =
           "versions from a peer are not applied yet: this node's schema lacks a table or column that they need";
         this.#reports.rareLog("warn", description, { why, author: version.actor });

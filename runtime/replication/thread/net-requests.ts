@@ -203,6 +203,23 @@ export class NetRequests {
     return answer?.type === "origins" ? answer.origins : undefined;
   }
 
+  /** @returns the addresses of the absent members with this name or address; null if it names only one that is up */
+  forgetMember(wanted: string): readonly string[] | null {
+    const { host, reports } = this.#parts;
+    if (host === null) return [];
+    const named = [...host.replica.membership.members(), ...host.absentMembers()].filter(
+      ({ name, address }) => name === wanted || address === wanted,
+    );
+    const absent = new Set(
+      named.flatMap(({ state, address }) => (isReachable(state) ? [] : address)),
+    );
+    for (const address of absent) {
+      reports.log("info", "an operator has declared a member gone for good", { address });
+      host.handle({ type: "retire", address });
+    }
+    return absent.size === 0 && named.length > 0 ? null : [...absent];
+  }
+
   async operate(command: OperatorCommand): Promise<MigrateReply> {
     const { host } = this.#parts;
     const answer = await this.#operateInSlices(command);

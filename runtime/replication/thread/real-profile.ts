@@ -1,5 +1,6 @@
 /** The protocol's settings for real machines: a profile, adjusted for costs that the simulator does not model. */
 import { profileConfig, type ReplicaConfig } from "../../../core/node/config.ts";
+import { maxInboxBytes } from "../../../core/sync/inbox.ts";
 import type { NetOptions } from "../net-messages.ts";
 
 /**
@@ -20,17 +21,29 @@ const nearLinks = 0;
 /** @param signed whether versions are signed, in which case members are not trusted */
 export function realProfile(
   { profile, broadcast, batchMs }: Pick<NetOptions["gossip"], "profile" | "broadcast" | "batchMs">,
-  { forgetAfterMinutes, forgetStoppedAfterMinutes }: NetOptions["db"],
+  { forgetAfterMinutes, forgetStoppedAfterMinutes, bufferBytes = Infinity }: NetOptions["db"],
   signed: boolean,
 ): ReplicaConfig {
   const config = profileConfig(profile);
   const ihaveDelayMs = Math.max(config.gossip.ihaveDelayMs, announceDelayMs);
   const shortcutMs = Math.max(config.gossip.shortcutMs, noticeableMs);
-  const gossip = { ...config.gossip, mode: broadcast, ihaveDelayMs, shortcutMs, nearLinks };
+  const recentBytes = Math.min(config.gossip.recentBytes, bufferBytes / 2);
+  const gossip = {
+    ...config.gossip,
+    recentBytes,
+    mode: broadcast,
+    ihaveDelayMs,
+    shortcutMs,
+    nearLinks,
+  };
   return {
     ...config,
     gossip: batchMs === undefined ? gossip : { ...gossip, batchMs },
-    sync: { ...config.sync, exchangesRows: !signed },
+    sync: {
+      ...config.sync,
+      exchangesRows: !signed,
+      inboxBytes: Math.min(maxInboxBytes, bufferBytes),
+    },
     collect: {
       forgetAfterMs: forgetAfterMinutes * 60_000,
       forgetStoppedAfterMs: (forgetStoppedAfterMinutes ?? forgetAfterMinutes) * 60_000,

@@ -29,11 +29,13 @@ import { RareEvents } from "../../../core/trace/rare-events.ts";
 import { kindOf } from "../../../core/wire/envelope.ts";
 import { Contention } from "../../transport/contention.ts";
 import type { LiveEvent, LiveState } from "../../observe/live-trace.ts";
+import { failedPrefix } from "../../store/engine/isolation.ts";
 import type { HeldVersion } from "../../store/merge/quarantine.ts";
 import type { Opened } from "../../writer/client/store-client.ts";
 import { ClockWatch } from "./monitoring/clock-watch.ts";
 import { DueTimers } from "./due-timers.ts";
 import { LagWindow } from "./monitoring/lag-window.ts";
+import { noteBuffers } from "../../process/dead-buffers.ts";
 import { SystemRng } from "../../process/random.ts";
 import { RefusedVersions } from "./refused-versions.ts";
 import { assert } from "../../../core/base/assert.ts";
@@ -300,6 +302,7 @@ export class ReplicaHost {
 
   #send({ to, plane, reliable, kind: msg, bytes }: Extract<Effect, { type: "send" }>): void {
     if (this.tracing) this.#options.trace({ k: "send", to, plane, msg, bytes: bytes.length });
+    noteBuffers(bytes.length);
     this.#options.send(to, plane, reliable, bytes);
   }
 
@@ -358,9 +361,12 @@ export class ReplicaHost {
         case "quarantined": {
           const stamp = stamps.get(`${actor}/${version}`);
           const isCopy = stamp !== undefined && isCopyStamp(stamp, wallMs);
+          const hasFailed = outcome.why.startsWith(failedPrefix);
           const isPlanned =
-            isCopy || outcome.why === missingCopiesReason || heldFor(outcome.why) !== null;
-          if (!isPlanned) counters.quarantinedVersions++;
+            (isCopy && !hasFailed) ||
+            outcome.why === missingCopiesReason ||
+            heldFor(outcome.why) !== null;
+          if (!isPlanned && !hasFailed) counters.quarantinedVersions++;
           this.#options.quarantined({ actor, version }, isPlanned ? null : outcome.why);
           moved.add(actor);
           break;

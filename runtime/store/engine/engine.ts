@@ -27,11 +27,13 @@ import { InsertLog } from "../log/insert-log.ts";
 import { PackedLog } from "../log/packed-log.ts";
 import { RowStore } from "../tables/row-store.ts";
 import { readDigests, readState, readUnfolded, writeState } from "./stored-state.ts";
+import { TableWrites } from "./table-writes.ts";
 import { summaryOf } from "./summary.ts";
 import type { TablePlan } from "../tables/table-plan.ts";
 import { VersionLog } from "../log/version-log.ts";
 import { ClockBuffer } from "./clock-buffer.ts";
 import { Collected } from "./collected.ts";
+import type { Isolation } from "./isolation.ts";
 import type { Roots } from "./roots.ts";
 import { StoredRegion } from "./stored-region.ts";
 import type { Thresholds } from "../../process/thresholds.ts";
@@ -69,6 +71,7 @@ export class Engine {
   readonly statements: StatementCache;
   readonly driftMs: number | undefined;
   readonly actors = new ActorTable();
+  readonly writes = new TableWrites();
   readonly origins: Origins;
   readonly packs: PackedLog;
   readonly live: RefCounts;
@@ -83,9 +86,13 @@ export class Engine {
   readonly region: StoredRegion;
   /** While this store is rebuilt from another store's versions: the origins of that store's rows. Otherwise null. */
   roots: Roots | null = null;
+  /** Quarantines versions whose merge fails. If null, such a failure is thrown, so that tests see it. */
+  isolation: Isolation | null = null;
   identity: StoreIdentity;
   /** Signs this node's versions; null if they are not signed. */
   sealer: Sealer | null = null;
+  /** Gets the bytes of the current local transaction's version, and may refuse it by throwing `OpError`. */
+  checkSize: ((bytes: number) => void) | null = null;
   clock: HybridClock;
   /** Replicated tables, sorted by name. */
   plans: ReadonlyMap<string, TablePlan> = new Map();
@@ -249,6 +256,7 @@ export class Engine {
     if (this.constrained) this.hold(mode);
     // SQLite refuses a nested BEGIN.
     this.statements.get("BEGIN IMMEDIATE").run();
+    this.writes.begin();
     this.changes.clear();
     this.#beginChanges();
   }
@@ -263,6 +271,7 @@ export class Engine {
 
   #beginChanges(): void {
     this.waiting.begin();
+    this.checkSize = null;
     this.#idBefore = this.lastId;
     for (const plan of this.#planList) plan.markDigest();
   }
@@ -298,9 +307,7 @@ export class Engine {
 
   /** Commits a group of transactions. All of them must have ended. */
   commitGroup(): void {
-    this.changes.committing();
-    this.statements.get("COMMIT").run();
-    this.changes.committed(this.lastId);
+    this.#commit();
   }
 
   /** Call if the transaction will change too many clocks to buffer. They are then written directly. */
@@ -378,8 +385,13 @@ export class Engine {
    */
   commit(mustFold = false): void {
     this.#prepareCommit(mustFold);
+    this.#commit();
+  }
+
+  #commit(): void {
     this.changes.committing();
     this.statements.get("COMMIT").run();
+    this.writes.committed();
     this.changes.committed(this.lastId);
   }
 
@@ -442,9 +454,7 @@ export class Engine {
     this.begin();
     try {
       work();
-      this.changes.committing();
-      this.statements.get("COMMIT").run();
-      this.changes.committed(this.lastId);
+      this.#commit();
     } catch (error) {
       this.rollback();
       throw error;

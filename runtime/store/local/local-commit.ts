@@ -483,6 +483,7 @@ class LocalCommit {
         "a row can be at most 64 MB; split the row or the transaction",
       );
     }
+    engine.checkSize?.(payloads.reduce((sum, { length }) => sum + length, 0));
     const { actor, version, hlc } = origin;
     const chunks = payloads.map((payload, index) => {
       const chunk = { actor, version, index, count, hlc, payload };
@@ -493,6 +494,7 @@ class LocalCommit {
     engine.log.append(origin, log, chunks, piecesOf(live, origin.id), effects);
     log.hold(version, version);
     engine.inserts.add(log.n, version, this.#inserted);
+    for (const { table, rows } of this.#encoder.runs) engine.writes.add(table, "local", rows);
     return chunks;
   }
 }

@@ -4,6 +4,7 @@
  */
 import { CorruptionError } from "../../sqlite/store-error.ts";
 import { constants, crc32, inflateRawSync, zstdCompressSync, zstdDecompressSync } from "node:zlib";
+import { noteBuffers } from "../../process/dead-buffers.ts";
 import { inHeapBytes } from "../../../core/base/slab.ts";
 
 /** The fastest level that still cuts typical rows to a fifth. */
@@ -46,6 +47,7 @@ export function storePayload(
   head: ChunkHead | null,
 ): StoredPayload {
   if (payload.length >= fromBytes) {
+    noteBuffers(payload.length);
     const packed = zstdCompressSync(payload, zstdOptions);
     if (packed.length < payload.length) return stored(packed, zstd, head);
   }
@@ -75,9 +77,11 @@ export function loadPayload(
     throw new CorruptionError(`the content of ${what} is damaged`);
   }
   const how = compressionOf(sum);
+  noteBuffers(bytes.length);
   if (how === plain) return new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.byteLength);
   const { buffer, byteOffset, byteLength } =
     how === deflate ? inflateRawSync(bytes) : zstdDecompressSync(bytes);
+  noteBuffers(byteLength);
   return new Uint8Array(buffer, byteOffset, byteLength);
 }
 

@@ -5,6 +5,7 @@ import type { Hlc } from "../../../core/clock/hlc.ts";
 import type { Chunk } from "../../../core/node/store.ts";
 import type { ActorLog } from "./actor-table.ts";
 import type { Statement, StatementCache } from "../../sqlite/db.ts";
+import type { ChunkList } from "./chunk-list.ts";
 import type { RefCounts } from "./ref-counts.ts";
 import type { LogOrigin } from "./log-origin.ts";
 import { type PackedLog } from "./packed-log.ts";
@@ -61,13 +62,14 @@ export class VersionLog {
   append(
     origin: LogOrigin,
     log: ActorLog,
-    chunks: readonly Chunk[],
+    chunks: ChunkList,
     live: number | null,
     effects: Uint8Array | null,
   ): void {
     assert(chunks.length >= 1, "a version has a chunk");
     const { id, version, hlc } = origin;
-    const { payload, seal = null } = chunks[0] as Chunk;
+    const first = chunks.at(0) as Chunk;
+    const { payload, seal = null } = first;
     const { thresholds } = this.#statements;
     // A quarantined version may wait a long time, and is not packed.
     const small =
@@ -77,7 +79,7 @@ export class VersionLog {
         ? storePayload(
             payload,
             small ? thresholds.packBelowBytes : thresholds.compressFromBytes,
-            headOf(log.n, chunks[0] as Chunk),
+            headOf(log.n, first),
           )
         : null;
     const most = small ? thresholds.redoUntilPackedBytes : thresholds.redoInRowBytes;
@@ -126,7 +128,7 @@ export class VersionLog {
     this.#preparedAuthor = author;
   }
 
-  #appendChunks(id: number, author: number, chunks: readonly Chunk[]): void {
+  #appendChunks(id: number, author: number, chunks: ChunkList): void {
     const { thresholds } = this.#statements;
     const insert = this.#statements.get("INSERT INTO patina_chunk VALUES (?, ?, ?, ?)");
     for (const chunk of chunks) {

@@ -13,6 +13,7 @@ import type { Chunk } from "../../../core/node/store.ts";
 import { decodeChanges } from "../../../core/wire/changes.ts";
 import { WireError } from "../../../core/wire/wire-error.ts";
 import type { Engine } from "../engine/engine.ts";
+import type { ChunkList } from "../log/chunk-list.ts";
 import type { LogOrigin } from "../log/log-origin.ts";
 import type { RowKeys, RowRoots } from "../engine/roots.ts";
 import { RowBatch } from "./row-batch.ts";
@@ -22,23 +23,32 @@ import { mark } from "../../process/marks.ts";
 
 export type PreparedVersion =
   /** `changes` is null if the version is too large to keep them in memory. */
-  | { readonly type: "applicable"; readonly changes: readonly PreparedChange[] | null }
+  | {
+      readonly type: "applicable";
+      readonly changes: readonly PreparedChange[] | null;
+      readonly bytes: number;
+    }
   | { readonly type: "quarantined"; readonly why: string }
   | { readonly type: "rejected"; readonly why: string };
 
+/** A deletion takes a few bytes of payload, but hundreds once it is decoded. */
+const maxDecodedChanges = 10_000;
+
 /** Decides whether a complete version is applied, quarantined or rejected, always as a whole. */
-export function prepareVersion(engine: Engine, chunks: readonly Chunk[]): PreparedVersion {
+export function prepareVersion(engine: Engine, chunks: ChunkList): PreparedVersion {
   const { rules, gone, region, held, nowMs } = engine;
-  const first = chunks[0] as Chunk;
+  const first = chunks.at(0) as Chunk;
   const isRegional = region.isKept && region.has(first.actor);
   // A store built from a snapshot holds back nothing that the snapshot's source has applied: later it could not tell
   // which of those rows were deleted.
   const mayBeHeld = held.size > 0 && engine.roots === null && !engine.isOwn(first);
   let bytes = 0;
-  for (const { payload } of chunks) bytes += payload.length;
-  const kept: PreparedChange[] | null = bytes <= engine.thresholds.decodedBytes ? [] : null;
+  let kept: PreparedChange[] | null = [];
   try {
     for (const { payload } of chunks) {
+      bytes += payload.length;
+      if (bytes > engine.thresholds.decodedBytes || (kept?.length ?? 0) > maxDecodedChanges)
+        kept = null;
       for (const sent of decodeChanges(payload)) {
         const change = prepareChange(rules, sent, gone);
         if (typeof change === "string") return { type: "quarantined", why: change };
@@ -57,7 +67,7 @@ export function prepareVersion(engine: Engine, chunks: readonly Chunk[]): Prepar
     if (!(error instanceof WireError)) throw error;
     return { type: "rejected", why: error.message };
   }
-  return { type: "applicable", changes: kept };
+  return { type: "applicable", changes: kept, bytes };
 }
 
 /** Whether the store holds every earlier version of this one's author. */
@@ -84,6 +94,7 @@ export class VersionMerge {
   readonly #engine: Engine;
   #gathered: Gathered[] = [];
   #count = 0;
+  #bytes = 0;
   /** The number of changes merged in earlier batches. */
   #merged = 0;
   readonly #tallies: Tally[] = [];
@@ -97,14 +108,14 @@ export class VersionMerge {
   /** @param done receives how many pieces won and lost, at the latest when `flush` returns. */
   add(
     origin: LogOrigin,
-    prepared: { readonly changes: readonly PreparedChange[] | null },
-    chunks: readonly Chunk[],
+    prepared: Extract<PreparedVersion, { type: "applicable" }>,
+    chunks: ChunkList,
     done: (won: number, lost: number) => void,
   ): void {
     const tally = { won: 0, pieces: 0, done };
     this.#tallies.push(tally);
     if (prepared.changes !== null) {
-      this.#gather({ origin, changes: prepared.changes, tally });
+      this.#gather({ origin, changes: prepared.changes, tally }, prepared.bytes);
       return;
     }
     mark("merge: decoded twice");
@@ -115,14 +126,22 @@ export class VersionMerge {
         assert(typeof change !== "string", "a version that was found applicable still is");
         return change ?? [];
       });
-      this.#gather({ origin, changes, tally });
+      this.#gather({ origin, changes, tally }, payload.length);
     }
   }
 
-  #gather(gathered: Gathered): void {
+  #gather(gathered: Gathered, bytes: number): void {
+    const { mergeChanges, mergeBytes } = this.#engine.thresholds;
+    const { changes } = gathered;
+    if (changes.length > 2 * mergeChanges) {
+      for (let at = 0; at < changes.length; at += mergeChanges)
+        this.#gather({ ...gathered, changes: changes.slice(at, at + mergeChanges) }, 0);
+      return;
+    }
     this.#gathered.push(gathered);
     this.#count += gathered.changes.length;
-    if (this.#count >= this.#engine.thresholds.mergeChanges) this.#mergeGathered();
+    this.#bytes += bytes;
+    if (this.#count >= mergeChanges || this.#bytes >= mergeBytes) this.#mergeGathered();
   }
 
   flush(): void {
@@ -132,12 +151,30 @@ export class VersionMerge {
   }
 
   #mergeGathered(): void {
-    const sets = this.#loadRows();
+    this.#mergeBatch(this.#gathered, this.#count);
+    this.#gathered = [];
+    this.#merged += this.#count;
+    this.#count = 0;
+    this.#bytes = 0;
+  }
+
+  #mergeBatch(batch: readonly Gathered[], count: number): void {
+    const sets = this.#loadRows(batch);
+    if (sets === null) {
+      // Small changes, such as deletions, to wide rows.
+      mark("merge: batch halved");
+      const singles = batch.flatMap((all) =>
+        all.changes.map((one) => ({ ...all, changes: [one] })),
+      );
+      for (const half of [singles.slice(0, count >> 1), singles.slice(count >> 1)])
+        this.#mergeBatch(half, half.length);
+      return;
+    }
     if (this.#merged + this.#count >= this.#engine.thresholds.silenceAtChanges) {
       mark("merge: capture off");
       for (const { plan } of sets.values()) this.#engine.capture?.silence(plan);
     }
-    for (const { origin, changes, tally } of this.#gathered) {
+    for (const { origin, changes, tally } of batch) {
       for (const change of changes) {
         const rows = sets.get(change.rules);
         assert(rows !== undefined, "the rows of each change were read");
@@ -148,9 +185,6 @@ export class VersionMerge {
     for (const rows of sets.values()) {
       rows.flush();
     }
-    this.#gathered = [];
-    this.#merged += this.#count;
-    this.#count = 0;
   }
 
   #shouldMerge({ rules }: PreparedChange, origin: LogOrigin): boolean {
@@ -160,9 +194,10 @@ export class VersionMerge {
     return roots.has(roots.at++, origin);
   }
 
-  #loadRows(): Map<TableRules, RowBatch> {
+  /** Null if the rows are too large to hold together. */
+  #loadRows(batch: readonly Gathered[]): Map<TableRules, RowBatch> | null {
     const wanted = new Map<TableRules, RowKeys>();
-    for (const { changes } of this.#gathered) {
+    for (const { changes } of batch) {
       for (const { rules, key, keyText } of changes) {
         let list = wanted.get(rules);
         if (list === undefined) {
@@ -182,9 +217,10 @@ export class VersionMerge {
     const sets = new Map<TableRules, RowBatch>();
     for (const [rules, { keys, texts }] of wanted) {
       const rows = new RowBatch(this.#engine, this.#engine.byId.get(rules.id) as TablePlan);
-      rows.load(keys, texts);
+      if (!rows.load(keys, texts, false, this.#engine.thresholds.mergeBytes)) return null;
       sets.set(rules, rows);
     }
+    for (const [{ id }, { keys }] of wanted) this.#engine.writes.add(id, "peer", keys.length);
     return sets;
   }
 }

@@ -1,11 +1,17 @@
-/** Quarantined versions. They wait for a schema with their tables and columns, or for the release of a canary table. */
+/**
+ * Quarantined versions. They wait for a schema with their tables and columns, for the release of a canary table, or, if
+ * their merge failed, for a retry.
+ */
 import { type ActorId, compareIds } from "../../../core/base/ids.ts";
 import { heldFor, heldPattern, isHeld, whyHeld } from "../../../core/crdt/canary.ts";
 import { isCopyStamp } from "../../../core/crdt/copy-stamp.ts";
 import { missingCopiesReason } from "../../../core/crdt/schema-history.ts";
-import type { Chunk, ReceiveOutcome, VersionOutcome } from "../../../core/node/store.ts";
+import type { ReceiveOutcome, VersionOutcome } from "../../../core/node/store.ts";
+import type { Db } from "../../sqlite/db.ts";
 import type { Engine } from "../engine/engine.ts";
+import { failedPrefix, versionKey } from "../engine/isolation.ts";
 import { VersionMerge, prepareVersion } from "./merge-versions.ts";
+import { type ChunkList, chunksOnDemand } from "../log/chunk-list.ts";
 import type { LogOrigin } from "../log/log-origin.ts";
 
 export interface HeldVersion {
@@ -14,7 +20,8 @@ export interface HeldVersion {
 }
 
 export function quarantinedVersions(engine: Engine): HeldVersion[] {
-  return waitingIds(engine).map((id) => {
+  const ids = engine.statements.pluck("SELECT id FROM patina_quarantine").all() as number[];
+  return ids.map((id) => {
     const { actor, version } = engine.origins.get(id);
     return { actor, version };
   });
@@ -23,8 +30,8 @@ export function quarantinedVersions(engine: Engine): HeldVersion[] {
 /** What quarantined versions need from the schema, most frequent first: "no column c in table t here". */
 export function missingInSchema(engine: Engine): string[] {
   const most =
-    "SELECT why FROM patina_quarantine WHERE why NOT GLOB ? GROUP BY why ORDER BY count(*) DESC, why LIMIT 8";
-  return engine.statements.get(most).pluck().all(heldPattern) as string[];
+    "SELECT why FROM patina_quarantine WHERE why NOT GLOB ? AND why NOT GLOB ? GROUP BY why ORDER BY count(*) DESC, why LIMIT 8";
+  return engine.statements.get(most).pluck().all(heldPattern, failedPattern) as string[];
 }
 
 /** How many versions each canary table holds back. */
@@ -34,8 +41,37 @@ export function heldVersions(engine: Engine): ReadonlyMap<string, number> {
   return new Map(counts.map(([why, count]) => [heldFor(why) ?? why, count]));
 }
 
+const failedPattern = `${failedPrefix}*`;
+
+export interface FailedVersion extends HeldVersion {
+  readonly why: string;
+}
+
+/** The versions whose merge failed, oldest first. @param limit −1 for all */
+export function failedVersions(engine: Engine, limit: number): FailedVersion[] {
+  const failed = "SELECT id, why FROM patina_quarantine WHERE why GLOB ? ORDER BY id LIMIT ?";
+  const rows = engine.statements.get(failed).raw().all(failedPattern, limit) as [number, string][];
+  return rows.map(([id, why]) => {
+    const { actor, version } = engine.origins.get(id);
+    return { actor, version, why };
+  });
+}
+
+export function countFailed(db: Db): number {
+  const count = db.prepare("SELECT count(*) FROM patina_quarantine WHERE why GLOB ?").pluck();
+  return count.get(failedPattern) as number;
+}
+
+/** Lets the next release try the failed versions again, except those with this reason. @returns how many */
+export function retryFailed(engine: Engine, except = ""): number {
+  const retry = "UPDATE patina_quarantine SET why = 'a retry' WHERE why GLOB ? AND why <> ?";
+  return engine.statements.get(retry).run(failedPattern, except).changes;
+}
+
+/** The log ids of the versions that a release may try. */
 function waitingIds(engine: Engine): number[] {
-  return engine.statements.get("SELECT id FROM patina_quarantine").pluck().all() as number[];
+  const waiting = engine.statements.pluck("SELECT id FROM patina_quarantine WHERE why NOT GLOB ?");
+  return waiting.all(failedPattern) as number[];
 }
 
 /** How many versions per canary table `isSomeDue` checks. */
@@ -68,15 +104,36 @@ export function releaseQuarantined(
     return tables.some((table) => !isHeld(engine.held, table, hlc, engine.nowMs));
   });
   if (ids.length === 0) return { versions: [], farFuture: 0, summary: engine.summary() };
-  engine.begin();
-  try {
-    const versions = releaseSome(engine, wallMs, ids);
-    engine.commit(true);
-    return { versions, farFuture: 0, summary: engine.summary() };
-  } catch (error) {
-    engine.rollback();
-    throw error;
-  }
+  const waiting = new Map(originsOf(engine, ids).map((origin) => [versionKey(origin), origin.id]));
+  const isWaiting = engine.statements.pluck("SELECT 1 FROM patina_quarantine WHERE id = ?");
+  const outcomes: VersionOutcome[][] = [];
+  const merge = (keys: readonly string[], failure: string | null): void => {
+    // An attempt may have failed after its commit.
+    const some = keys
+      .map((key) => waiting.get(key) as number)
+      .filter((id) => isWaiting.get(id) === 1);
+    engine.begin();
+    try {
+      if (failure !== null) for (const id of some) setReason(engine, id, failure);
+      const versions = failure === null ? releaseSome(engine, wallMs, some) : [];
+      engine.commit(true);
+      outcomes.push(versions);
+    } catch (error) {
+      engine.rollback();
+      throw error;
+    }
+  };
+  if (engine.isolation === null) merge([...waiting.keys()], null);
+  else engine.isolation.run([...waiting.keys()], merge);
+  return { versions: outcomes.flat(), farFuture: 0, summary: engine.summary() };
+}
+
+function setReason(engine: Engine, id: number, why: string): void {
+  engine.statements.get("UPDATE patina_quarantine SET why = ? WHERE id = ?").run(why, id);
+}
+
+function originsOf(engine: Engine, ids: readonly number[]): LogOrigin[] {
+  return ids.map((id) => engine.origins.get(id)).sort(compareVersions);
 }
 
 /** Applies the rows copied for a schema change, inside the transaction that creates their tables. */
@@ -98,7 +155,7 @@ function releaseSome(
   ids: readonly number[],
 ): VersionOutcome[] {
   const versions: VersionOutcome[] = [];
-  const waiting = ids.map((id) => engine.origins.get(id)).sort(compareVersions);
+  const waiting = originsOf(engine, ids);
   const merging = new VersionMerge(engine);
   const released = waiting.filter((origin) => release(engine, wallMs, origin, merging, versions));
   merging.flush();
@@ -123,9 +180,7 @@ function release(
   const chunks = contentOf(engine, origin);
   const prepared = prepareVersion(engine, chunks);
   if (prepared.type !== "applicable") {
-    engine.statements
-      .get("UPDATE patina_quarantine SET why = ? WHERE id = ?")
-      .run(prepared.why, origin.id);
+    setReason(engine, origin.id, prepared.why);
     return false;
   }
   merging.add(origin, prepared, chunks, (won, lost) => {
@@ -136,11 +191,11 @@ function release(
   return true;
 }
 
-function contentOf(engine: Engine, { id, actor, version, hlc }: LogOrigin): Chunk[] {
+function contentOf(engine: Engine, { id, actor, version, hlc }: LogOrigin): ChunkList {
   const count = engine.log.countOf(id);
   const logged = { id, version, hlc, count };
   const log = engine.actors.findOrAdd(actor);
-  return Array.from({ length: count }, (_, index) => engine.log.chunk(log, logged, index));
+  return chunksOnDemand(count, (index) => engine.log.chunk(log, logged, index));
 }
 
 function compareVersions(a: LogOrigin, b: LogOrigin): number {

@@ -3,7 +3,6 @@
  * reading and writing each row once. The outcome of each version is decided from memory before any row is read, so
  * duplicates cost no reads.
  */
-import { assert } from "../../../core/base/assert.ts";
 import type { ActorId } from "../../../core/base/ids.ts";
 import { compareHlc } from "../../../core/clock/hlc.ts";
 import type {
@@ -16,26 +15,61 @@ import { maxChunksPerVersion } from "../../../core/wire/limits.ts";
 import type { ActorLog, PartialVersion } from "../log/actor-table.ts";
 import type { Engine } from "../engine/engine.ts";
 import { livePieces, type LogOrigin } from "../log/log-origin.ts";
-import { headOf, withSeal } from "../log/version-log.ts";
-import { loadPayload, storePayload } from "../log/payload.ts";
+import { type ChunkList, chunksOnDemand } from "../log/chunk-list.ts";
+import { versionKey } from "../engine/isolation.ts";
+import { deleteParts, readPart, writeParts } from "./parts.ts";
 import { VersionMerge, type PreparedVersion, prepareVersion } from "./merge-versions.ts";
 
 /** A version that this call applied or quarantined. */
 interface Accepted {
   readonly log: ActorLog;
   readonly origin: LogOrigin;
-  readonly chunks: readonly Chunk[];
+  readonly chunks: ChunkList;
   readonly type: Exclude<PreparedVersion["type"], "rejected">;
 }
 
+/**
+ * Like `receiveVersions`, but a version whose merge fails is quarantined.
+ * @param partly called if an error of the disk ends the work after some versions were stored
+ */
+export function receiveIsolated(
+  engine: Engine,
+  wallMs: number,
+  chunks: readonly Chunk[],
+  overwritten: readonly VersionRange[],
+  partly: () => void,
+): ReceiveOutcome {
+  if (engine.isolation === null) return receiveVersions(engine, wallMs, chunks, overwritten);
+  const byVersion = Map.groupBy(chunks, versionKey);
+  if (overwritten.length > 0) byVersion.set("markers", []);
+  const outcomes: ReceiveOutcome[] = [];
+  try {
+    engine.isolation.run([...byVersion.keys()], (keys, failure) => {
+      const some = keys.flatMap((key) => byVersion.get(key) ?? []);
+      const markers = keys.at(-1) === "markers" ? overwritten : [];
+      outcomes.push(receiveVersions(engine, wallMs, some, markers, failure));
+    });
+  } catch (error) {
+    if (outcomes.length > 0) partly();
+    throw error;
+  }
+  return outcomes.reduce((all, { versions, farFuture, summary }) => ({
+    versions: [...all.versions, ...versions],
+    farFuture: all.farFuture + farFuture,
+    summary,
+  }));
+}
+
+/** @param failure if given, the versions are quarantined for this reason, unread */
 export function receiveVersions(
   engine: Engine,
   wallMs: number,
   chunks: readonly Chunk[],
   overwritten: readonly VersionRange[],
+  failure: string | null = null,
 ): ReceiveOutcome {
   engine.nowMs = wallMs;
-  const receiving = new Receiving(engine, wallMs);
+  const receiving = new Receiving(engine, wallMs, failure);
   if (overwritten.length === 0 && receiving.allKnown(chunks)) return receiving.outcome();
   engine.begin("merge");
   try {
@@ -54,6 +88,7 @@ class Receiving {
   readonly #engine: Engine;
   readonly #merging: VersionMerge;
   readonly #wallMs: number;
+  readonly #failure: string | null;
   readonly #outcomes: (VersionOutcome | null)[] = [];
   readonly #accepted: Accepted[] = [];
   /** Partial versions that this call started or extended, in order of their first chunk. */
@@ -63,7 +98,8 @@ class Receiving {
   #farFuture = 0;
   #marked = false;
 
-  constructor(engine: Engine, wallMs: number) {
+  constructor(engine: Engine, wallMs: number, failure: string | null) {
+    this.#failure = failure;
     this.#engine = engine;
     this.#merging = new VersionMerge(engine);
     this.#wallMs = wallMs;
@@ -104,7 +140,7 @@ class Receiving {
     const partial = this.#buffer(log, chunk);
     if (partial === null || partial.have.count < count) return;
     const whole = this.#assemble(log, partial);
-    this.#dropPart(log, partial);
+    this.#forgetPartial(log, partial);
     this.#complete(log, whole);
   }
 
@@ -143,41 +179,36 @@ class Receiving {
     return partial;
   }
 
-  #assemble(log: ActorLog, partial: PartialVersion): Chunk[] {
-    const { version, count, hlc } = partial;
-    const { actor } = log;
-    const chunks: Chunk[] = [...(this.#fresh.get(partial) ?? [])];
-    const stored = this.#engine.statements
-      .get(
-        "SELECT idx, sum, payload, seal FROM patina_part WHERE actor = ? AND version = ? ORDER BY idx",
-      )
-      .raw()
-      .all(log.n, version) as [number, number, Uint8Array, Uint8Array | null][];
-    for (const [index, sum, bytes, seal] of stored) {
-      const head = { author: log.n, version, index, count, ...hlc, seal };
-      const what = `part ${index} of version ${version} of ${actor}`;
-      const payload = loadPayload(sum, bytes, head, what);
-      chunks.push(withSeal({ actor, version, index, count, hlc, payload }, seal));
-    }
-    assert(chunks.length === count, "a version is complete when all its chunks are here");
-    return chunks.sort((a, b) => a.index - b.index);
+  /** The chunks of a version that has become complete. Stored parts stay in their table until it is logged. */
+  #assemble(log: ActorLog, partial: PartialVersion): ChunkList {
+    const fresh = new Map(this.#fresh.get(partial)?.map((chunk) => [chunk.index, chunk]));
+    return chunksOnDemand(
+      partial.count,
+      (index) => fresh.get(index) ?? readPart(this.#engine, log, partial, index),
+    );
   }
 
-  #dropPart(log: ActorLog, partial: PartialVersion): void {
+  #forgetPartial(log: ActorLog, partial: PartialVersion): void {
     log.partials.delete(partial.version);
     this.#touched.delete(partial);
     this.#fresh.delete(partial);
-    this.#engine.statements
-      .get("DELETE FROM patina_part WHERE actor = ? AND version = ?")
-      .run(log.n, partial.version);
   }
 
-  #complete(log: ActorLog, chunks: readonly Chunk[]): void {
+  #dropPart(log: ActorLog, partial: PartialVersion): void {
+    this.#forgetPartial(log, partial);
+    deleteParts(this.#engine, log, partial.version, partial.count);
+  }
+
+  #complete(log: ActorLog, chunks: ChunkList): void {
     const engine = this.#engine;
-    const first = chunks[0] as Chunk;
+    const first = chunks.at(0) as Chunk;
     const { actor, version, hlc } = first;
-    const prepared = prepareVersion(engine, chunks);
+    const prepared: PreparedVersion =
+      this.#failure === null
+        ? prepareVersion(engine, chunks)
+        : { type: "quarantined", why: this.#failure };
     if (prepared.type === "rejected") {
+      deleteParts(engine, log, version, chunks.length);
       this.#reject(first, prepared.why);
       return;
     }
@@ -222,6 +253,14 @@ class Receiving {
     }
   }
 
+  /** Deletes each part once the next is read, so that the log reuses its pages and the file needs no room for both. */
+  #moving({ log, origin, chunks }: Accepted): ChunkList {
+    return chunksOnDemand(chunks.length, (index) => {
+      deleteParts(this.#engine, log, origin.version, index);
+      return chunks.at(index) as Chunk;
+    });
+  }
+
   finish(): void {
     const engine = this.#engine;
     const { effects, live: changes } = engine.settle();
@@ -230,29 +269,16 @@ class Receiving {
     for (const accepted of this.#accepted) {
       const { origin, log, chunks, type } = accepted;
       const pieces = type === "quarantined" ? null : (live.get(origin.id) ?? 0);
-      engine.log.append(origin, log, chunks, pieces, accepted === last ? effects : null);
+      const moved = chunks.length === 1 ? chunks : this.#moving(accepted);
+      engine.log.append(origin, log, moved, pieces, accepted === last ? effects : null);
+      if (chunks.length > 1) deleteParts(engine, log, origin.version, chunks.length);
     }
     for (const [partial, log] of this.#touched) {
-      this.#writeParts(log, this.#fresh.get(partial) ?? []);
+      writeParts(engine, log, this.#fresh.get(partial) ?? []);
       const { actor } = log;
       const { version, have, count: of } = partial;
       this.#outcomes.push({ type: "buffered", actor, version, have: have.count, of });
     }
     engine.commit(this.#marked);
-  }
-
-  #writeParts(log: ActorLog, chunks: readonly Chunk[]): void {
-    const insert = this.#engine.statements.get(
-      "INSERT INTO patina_part VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?)",
-    );
-    for (const chunk of chunks) {
-      const { version, index, count, hlc, payload, seal } = chunk;
-      const { sum, bytes } = storePayload(
-        payload,
-        this.#engine.thresholds.compressFromBytes,
-        headOf(log.n, chunk),
-      );
-      insert.run(log.n, version, index, count, hlc.ms, hlc.counter, sum, bytes, seal ?? null);
-    }
   }
 }

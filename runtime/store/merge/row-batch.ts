@@ -31,6 +31,7 @@ import type { NewRow } from "../tables/row-table.ts";
 import { RowPlaces } from "./row-places.ts";
 import { isAboutRow } from "../../sqlite/store-error.ts";
 import type { TablePlan } from "../tables/table-plan.ts";
+import { noteBuffers } from "../../process/dead-buffers.ts";
 import { mark } from "../../process/marks.ts";
 
 /** A row's state within the transaction. */
@@ -82,8 +83,17 @@ export class RowBatch {
     this.#stored = engine.rows(plan);
   }
 
-  /** Reads the rows of these keys that are not loaded yet. @param areNew the table is known to have none of them */
-  load(keys: readonly (readonly Value[])[], keyTexts: readonly string[], areNew = false): void {
+  /**
+   * Reads the rows of these keys that are not loaded yet.
+   * @param areNew the table is known to have none of them
+   * @returns false if it gave up after `maxBytes`; the batch must then be discarded
+   */
+  load(
+    keys: readonly (readonly Value[])[],
+    keyTexts: readonly string[],
+    areNew = false,
+    maxBytes = Infinity,
+  ): boolean {
     const { plan } = this;
     const newKeys: (readonly Value[])[] = [];
     const rowKeys: RowKey[] = [];
@@ -98,7 +108,7 @@ export class RowBatch {
       newKeys.push(key);
       rowKeys.push(rowKey);
     }
-    if (areNew) return;
+    if (areNew) return true;
     const { statements } = this.#engine;
     const rowids = plan.rowids === null ? null : readRowids(statements, plan, newKeys);
     const cells = readClocks(statements, plan, rowKeys, newKeys, rowids);
@@ -112,15 +122,32 @@ export class RowBatch {
       if (rowids !== null) held.rowid = rowids[i] as number;
       if (held.alive) living.push(held);
     }
-    if (living.length === 0) return;
+    // The size of a row is unknown until it is read, so the first reads are short.
+    let bytes = 0;
+    for (let at = 0, step = 2; at < living.length; ) {
+      if (bytes > maxBytes) return false;
+      bytes += this.#readValues(living.slice(at, at + step));
+      at += step;
+      step = Math.min(step * 8, Math.ceil((maxBytes * at) / (bytes + 1)));
+    }
+    return true;
+  }
+
+  /** @returns the approximate size of the rows' texts and blobs */
+  #readValues(living: readonly HeldRow[]): number {
     const found = this.#stored.table.read(living.map(({ key }) => key));
+    let bytes = 0;
     for (let i = 0; i < living.length; i++) {
       const held = living[i] as HeldRow;
       const shown = found[i] ?? null;
       held.aside = shown === null;
       held.shown = shown;
       held.values = shown ?? this.#stored.readAside(held.key);
+      for (const value of held.values)
+        if (typeof value === "string" || value instanceof Uint8Array) bytes += value.length;
     }
+    noteBuffers(bytes);
+    return bytes;
   }
 
   /**

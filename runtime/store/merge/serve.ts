@@ -8,8 +8,8 @@ import type { Chunk, Served, VersionRange, Want } from "../../../core/node/store
 import { chunkSize } from "../../../core/wire/chunk.ts";
 import type { ActorLog, PartialVersion } from "../log/actor-table.ts";
 import type { Engine } from "../engine/engine.ts";
-import { loadPayload } from "../log/payload.ts";
-import { type LoggedVersion, withSeal } from "../log/version-log.ts";
+import { readPart } from "./parts.ts";
+import type { LoggedVersion } from "../log/version-log.ts";
 
 /** The size that a marker counts for against the byte limit. */
 const markerBytes = 32;
@@ -97,20 +97,11 @@ class Answer {
   }
 
   #addPartial(log: ActorLog, partial: PartialVersion, ranges: ChunkRanges): ChunkRanges | null {
-    const { version, count, hlc } = partial;
-    const payloads = this.#engine.statements
-      .get("SELECT sum, payload, seal FROM patina_part WHERE actor = ? AND version = ? AND idx = ?")
-      .raw();
+    const { count } = partial;
     for (const [low, high] of mergedRanges(ranges, count)) {
       for (const [first, last] of partial.have.within(low, high)) {
         for (let index = first; index <= last; index++) {
-          const row = payloads.get(log.n, version, index);
-          const [sum, bytes, seal] = row as [number, Uint8Array, Uint8Array | null];
-          const what = `part ${index} of version ${version} of ${log.actor}`;
-          const head = { author: log.n, version, index, count, ...hlc, seal };
-          const payload = loadPayload(sum, bytes, head, what);
-          const plain = { actor: log.actor, version, index, count, hlc, payload };
-          const chunk = withSeal(plain, seal);
+          const chunk = readPart(this.#engine, log, partial, index);
           if (!this.#take(chunk)) return rangesFrom(ranges, chunk);
         }
       }

@@ -17,7 +17,8 @@ import {
   type StoreCommand,
 } from "../messages.ts";
 import { afterBug, changes, type Job, JobQueue, type Lane, mayRepeat } from "./job-queue.ts";
-import { beginProgress, readProgress } from "../progress.ts";
+import { beginProgress, readMerging, readProgress } from "../progress.ts";
+import { maxExits } from "../../store/engine/isolation.ts";
 
 /** A fatal failure of the store. Reported once. */
 export interface StoreEnd {
@@ -54,8 +55,10 @@ const restartWindowMs = 60_000;
 const lockWaitMs = 10_000;
 /** The same for a restart of the writer process: another program may be running a long VACUUM. */
 const lockWaitAgainMs = 600_000;
-const uncertain =
-  "the writer process exited during this change, which was applied completely or not at all: run patina schema plan FILE… to see which";
+const uncertain = (sent: StoreCommand): string =>
+  sent.type === "operate" && sent.command.type === "retryVersions"
+    ? "the writer process exited during the retry: run patina quarantine to see which versions still fail"
+    : "the writer process exited during this change, which was applied completely or not at all: run patina schema plan FILE… to see which";
 
 export class StoreClient {
   readonly #options: StoreClientOptions;
@@ -78,6 +81,8 @@ export class StoreClient {
   #lastJob: Job | null = null;
   readonly #restarts: number[] = [];
   restarts = 0;
+  /** The merge during which the last process ended. */
+  #interrupted = "";
   #dirty = false;
 
   private constructor(options: StoreClientOptions) {
@@ -97,7 +102,8 @@ export class StoreClient {
       return { type: "failed", why: unusable(options.path, error), code: "open" };
     }
     client.#spawn();
-    const answer = await client.#sendDuringStart({ type: "open", options: client.#openOptions() });
+    const first = { ...client.#openOptions(), retriesFailed: true };
+    const answer = await client.#sendDuringStart({ type: "open", options: first });
     if (answer.type === "opened") {
       client.#ready = true;
       client.#wasReady = true;
@@ -307,7 +313,13 @@ export class StoreClient {
     }
     const starting = this.#starting;
     this.#starting = null;
+    const isIsolating = this.#isIsolating();
     if (starting !== null && !this.#wasReady) {
+      if (isIsolating) {
+        this.#spawn();
+        void this.#sendDuringStart({ type: "open", options: this.#openOptions() }).then(starting);
+        return;
+      }
       const why =
         failed === null
           ? `the writer process exited while opening the database (${code ?? signal})`
@@ -323,10 +335,11 @@ export class StoreClient {
       this.#options.log("error", "the writer process exited unexpectedly and is being restarted", {
         code,
         signal,
+        ...(isIsolating && { merging: readMerging(this.#progressPath)?.versions.slice(0, 3) }),
       });
     }
     const nowMs = machineMs();
-    this.#restarts.push(nowMs);
+    if (!isIsolating) this.#restarts.push(nowMs);
     if (this.#restarts.length > maxRestarts) {
       const first = this.#restarts.shift() as number;
       if (!this.#killed && nowMs - first < restartWindowMs) {
@@ -337,6 +350,15 @@ export class StoreClient {
     void this.#reopen();
   }
 
+  /** Whether the process ended in a merge, so that the next one comes closer to the version at fault. */
+  #isIsolating(): boolean {
+    const merging = readMerging(this.#progressPath);
+    const before = this.#interrupted;
+    this.#interrupted = JSON.stringify(merging);
+    // A process that ends before its first merge leaves the record of the one before.
+    return merging !== null && merging.exits < maxExits && this.#interrupted !== before;
+  }
+
   /** If the new process dies too, this call never resolves and `#gone` starts another one. */
   async #reopen(): Promise<void> {
     this.restarts++;
@@ -345,7 +367,8 @@ export class StoreClient {
     // Protocol requests are safe to resend: the store knows what it already holds.
     this.#queue.putBack(lost.filter(({ command }) => mayRepeat(command)));
     for (const job of lost)
-      if (!mayRepeat(job.command)) job.done({ type: "failed", why: uncertain, code: "schema" });
+      if (!mayRepeat(job.command))
+        job.done({ type: "failed", why: uncertain(job.command), code: "schema" });
     this.#spawn();
     // Keep the file's schema: a reload may have changed it since the node started.
     const options = { ...this.#openOptions(), schema: null, lockWaitMs: lockWaitAgainMs };

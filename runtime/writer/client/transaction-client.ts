@@ -112,13 +112,13 @@ export class TransactionClient {
 
   /** Transactions that are queued together share a commit. */
   transact(request: TransactRequest): Promise<TransactResult> {
-    const { timeoutMs, idempotencyKey: key, schemaVersion, mustChange } = request;
+    const { timeoutMs, idempotencyKey: key, schemaVersion, mustChange, limit } = request;
     const { withdrawal = null, replay } = request;
     const statements = request.statements.map(({ sql, parameters }) => [sql, parameters] as const);
     const deadlineMs = timeoutMs === null ? null : machineMs() + timeoutMs;
     return new Promise((resolve) => {
       const waiting: Waiting = {
-        transaction: { statements, deadlineMs, key, schemaVersion, mustChange, replay },
+        transaction: { statements, deadlineMs, key, schemaVersion, mustChange, limit, replay },
         bytes: sizeOfStatements(request.statements) + (replay ? sizeOfStatements(replay.log) : 0),
         withdrawal,
         done: (result) => resolve(resultOf(result)),

@@ -3,6 +3,7 @@
  * commit, so a transaction that was running when the process was killed is neither lost nor run twice.
  */
 import { OpError } from "../../../core/crdt/op-values.ts";
+import { WriteLimits } from "./write-limits.ts";
 import { machineMs } from "../../process/clock.ts";
 import type { Parameters, Statement, StatementResult } from "../../service/node-service.ts";
 import { failedResult, type PlainResult, withoutSigns } from "../../service/result.ts";
@@ -49,6 +50,7 @@ export class GroupRunner {
   readonly #store: SqliteStore;
   readonly #outcomes: OutcomeTable;
   readonly #begins: (group: number, member: number) => void;
+  readonly #limits = new WriteLimits();
   #lastGroup = 0;
   /** Null until a statement has to repeat. */
   #functions: RepeatableFunctions | null = null;
@@ -134,6 +136,11 @@ export class GroupRunner {
       attempt.idle = true;
       attempt.result = known;
       return;
+    }
+    const { limit } = member;
+    if (limit !== undefined) {
+      this.#limits.admit(now, limit);
+      this.#store.engine.checkSize = (bytes) => this.#limits.charge(now, limit, bytes);
     }
     const heads = this.#heads;
     if (statements.some(asksCounts) || member.replay?.log.some(asksCounts) === true)

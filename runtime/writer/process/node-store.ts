@@ -15,6 +15,9 @@ import {
   splitSchema,
 } from "../../sqlite/text/schema-source.ts";
 import {
+  countFailed,
+  failedVersions,
+  retryFailed,
   type HeldVersion,
   missingInSchema,
   quarantinedVersions,
@@ -58,6 +61,8 @@ import { clusterDecides, destructiveChange, nothingToUndo, stalePlan } from "./c
 /** The result of a command: the new schema, and the versions that carry the change to other nodes. */
 type Operated = Omit<Extract<StoreAnswer, { type: "schemaChanged" }>, "type">;
 
+const maxFailedShown = 20;
+
 /** Refuses an index that would hide rows. */
 const unfit = (why: Error): never => {
   throw why;
@@ -94,7 +99,7 @@ export class NodeStore {
   }
 
   info(): StoreInfo {
-    const { db } = this.sqlite.engine;
+    const { db, plans, writes } = this.sqlite.engine;
     const pragma = (name: string): number => db.pragma(name, { simple: true }) as number;
     const pageSize = pragma("page_size");
     const { tombstones, aside, quarantined } = this.sqlite.counts();
@@ -105,8 +110,11 @@ export class NodeStore {
       conflicts: this.sqlite.engine.constrained ? this.sqlite.conflictCount() : aside,
       leftOut: countLeftOut(this.sqlite.engine.statements),
       tombstones,
+      writes: [...plans].map(([table, { id }]) => ({ table, ...writes.of(id) })),
       quarantined,
       quarantinedFor: quarantined === 0 ? [] : missingInSchema(this.sqlite.engine),
+      failed: countFailed(db),
+      failedVersions: failedVersions(this.sqlite.engine, maxFailedShown),
       schemaTrouble: this.schemaTrouble(),
       canaries: canariesOf(this.sqlite),
       answers: this.#outcomes.answers,
@@ -178,6 +186,8 @@ export class NodeStore {
         return this.undoSchema(command.options);
       case "adoptRows":
         return this.adoptRows();
+      case "retryVersions":
+        return this.retryVersions();
       case "orderCanary":
         return this.orderCanary(command.order);
     }
@@ -294,6 +304,15 @@ export class NodeStore {
     });
     const report = [...schemaChanges.late.takeTold(), ...news, ...failures];
     return { ...rest, news: [...report, ...schemaChanges.late.waiting()], versions };
+  }
+
+  /** Merges again the versions whose merge failed on this node. */
+  retryVersions(): Operated {
+    const { engine, schemaChanges } = this.sqlite;
+    const tried = retryFailed(engine);
+    const { news, ...rest } = this.#runAndReport(() => schemaChanges.follow(Date.now()));
+    const report = `versions retried: ${tried}, failed again: ${countFailed(engine.db)}`;
+    return { ...rest, news: [report, ...news], versions: [] };
   }
 
   /** Starts, releases or stops a canary rollout for tables. */

@@ -7,6 +7,7 @@ import type { Chunk, Served } from "../../../core/node/store.ts";
 import { writeAgain } from "../../../core/node/write-again.ts";
 import { assert } from "../../../core/base/assert.ts";
 import { machineMs } from "../../process/clock.ts";
+import { limitDeadBuffers } from "../../process/dead-buffers.ts";
 import { readBeganMs, writeBeganMs } from "../../store/engine/began.ts";
 import { storedSchema } from "../../store/file/stored-statements.ts";
 import { SchemaRefusedError } from "../../store/schema/schema-refusal.ts";
@@ -237,6 +238,7 @@ export class StoreServer {
     const progress = new ProgressWriter(options.progressPath);
     this.#progress = progress;
     this.#path = options.path;
+    limitDeadBuffers(options.bufferBytes ?? Infinity);
     const begins = (group: number, member: number): void => progress.at(group, member);
     let lacking: readonly string[] = [];
     let postponed: string | null = null;
@@ -244,6 +246,8 @@ export class StoreServer {
     // A set, because the store may be opened twice.
     const unfit = new Set<string>();
     const { node, why } = openSigning(options, begins, {
+      journal: progress,
+      retriesFailed: options.retriesFailed === true,
       lacking: (what) => {
         lacking = what;
       },
@@ -300,7 +304,10 @@ export class StoreServer {
 function openSigning(
   options: OpenStore,
   begins: (group: number, member: number) => void,
-  callbacks: Pick<SqliteStoreOptions, "lacking" | "postponed" | "unfit" | "upgraded">,
+  callbacks: Pick<
+    SqliteStoreOptions,
+    "lacking" | "postponed" | "unfit" | "upgraded" | "journal" | "retriesFailed"
+  >,
 ): { readonly node: NodeStore; readonly why: string | null } {
   const { path, freshActor, freshNode: node, synchronous, schema, signing, lockWaitMs } = options;
   // Check before anything is written: a mismatched key must leave the database unchanged.

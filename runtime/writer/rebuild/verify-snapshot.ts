@@ -13,7 +13,13 @@ import { readBeganMs, writeBeganMs } from "../../store/engine/began.ts";
 import { createLike } from "../../store/engine/backup-access.ts";
 import { reseedIdOf, writeReseedId } from "../../store/engine/reseed-id.ts";
 import { syncFile } from "../../store/file/sync.ts";
-import { missingInSchema, quarantinedVersions } from "../../store/merge/quarantine.ts";
+import { versionKey } from "../../store/engine/isolation.ts";
+import { receiveVersions } from "../../store/merge/receive.ts";
+import {
+  failedVersions,
+  missingInSchema,
+  quarantinedVersions,
+} from "../../store/merge/quarantine.ts";
 import { Roots } from "../../store/engine/roots.ts";
 import type { SchemaSource } from "../../sqlite/text/schema-source.ts";
 import { openStoreFile } from "../../store/open-file.ts";
@@ -116,20 +122,25 @@ function checkOf(from: SqliteStore, into: SqliteStore, { signing, ca }: Trust): 
 /** Fills the empty store `into` from the versions of `from` alone. */
 export async function rebuild(from: SqliteStore, into: SqliteStore, check: Check): Promise<Proof> {
   const waiting = quarantinedVersions(from.engine);
-  const isWaiting = new Set(waiting.map(({ actor, version }) => `${actor}/${version}`));
-  const take = async (wants: readonly Want[], isTaken: (chunk: Chunk) => boolean) => {
+  const isWaiting = new Set(waiting.map(versionKey));
+  const take = async (
+    wants: readonly Want[],
+    isTaken: (chunk: Chunk) => boolean,
+    failure?: string,
+  ) => {
     for (let left = wants; left.length > 0; ) {
       const { chunks, overwritten, rest } = from.serve(left, thresholds.snapshotVerifyBytes);
       const why = await check(chunks);
       if (why !== null) return why;
-      into.receive(Date.now(), chunks.filter(isTaken), overwritten);
+      if (failure !== undefined) receiveVersions(into.engine, Date.now(), chunks, [], failure);
+      else into.receive(Date.now(), chunks.filter(isTaken), overwritten);
       left = rest;
     }
     return null;
   };
   const all = from.holdings().map(({ actor, head }) => ({ actor, from: 1, to: head }));
   const isRegional = ({ actor }: Want): boolean => from.engine.region.has(actor);
-  const isApplied = ({ actor, version }: Chunk): boolean => !isWaiting.has(`${actor}/${version}`);
+  const isApplied = (chunk: Chunk): boolean => !isWaiting.has(versionKey(chunk));
   into.enterRegion(from.region);
   into.engine.roots = new Roots(from.engine);
   let why = await take(
@@ -142,6 +153,9 @@ export async function rebuild(from: SqliteStore, into: SqliteStore, check: Check
   const lacking = missingInSchema(into.engine);
   // Versions that the sender had in quarantine come last: it never applied their rows.
   const late = waiting.map(({ actor, version }) => ({ actor, from: version, to: version }));
+  // Those that it failed to merge are left to the writer process, which survives that.
+  for (const { actor, version, why: failure } of failedVersions(from.engine, -1))
+    why ??= await take([{ actor, from: version, to: version }], () => true, failure);
   why ??= await take(late, () => true);
   if (why !== null) return { type: "refused", why };
   if (lacking.length > 0) return { type: "unfit", why: lacking.join("; ") };

@@ -117,3 +117,27 @@ test("SI35: says what is wrong with a scenario's `collect`", () => {
     error: expect.stringContaining("collect.everyMs"),
   });
 });
+
+test("CT15: members collect without one that an operator has forgotten, and rebuild it if it returns", () => {
+  const rebuilt = (...more: object[]): boolean => {
+    const faults = [
+      { kind: "crash", atMs: 2000, node: 3 },
+      ...more,
+      { kind: "restart", atMs: 24_000, node: 3 },
+    ];
+    const collect = { everyMs: 500, forgetAfterMs: 600_000 };
+    const parsed = parseScenario(
+      { ...json, durationMs: 26_000, workload: early, faults, collect },
+      "forget",
+    );
+    if (!parsed.ok) throw new Error(parsed.error);
+    let isRebuilt = false;
+    const check: Check = { dying: (_node, _fate, isRebuild) => (isRebuilt ||= isRebuild === true) };
+    const run = createRun(parsed.scenario, { seed: "1" });
+    run.world.checks = [...run.world.checks, check];
+    run.step(Infinity);
+    expect(run.result()).toMatchObject({ ok: true, violations: [] });
+    return isRebuilt;
+  };
+  expect([rebuilt(), rebuilt({ kind: "forget", atMs: 20_000, node: 3 })]).toEqual([false, true]);
+});

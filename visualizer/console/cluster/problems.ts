@@ -78,9 +78,15 @@ export function problemsOf({ status, members, tables, subscriptions }: NodeState
       `On ${name}, ${line}.`,
       "Its schema files and the cluster's schema differ. patina schema plan compares them.",
     );
-  if (db.quarantined > 0)
+  const { failed = 0 } = db;
+  if (failed > 0)
     warn(
-      `${count(db.quarantined, "version waits", "versions wait")} for a schema that ${name} lacks.`,
+      `${name} could not merge ${count(failed, "version", "versions")}.`,
+      "patina quarantine shows why.",
+    );
+  if (db.quarantined > failed)
+    warn(
+      `${count(db.quarantined - failed, "version waits", "versions wait")} for a schema that ${name} lacks.`,
       `Missing: ${list(db.quarantined_for ?? [])}.`,
     );
   const withAside = tables.filter(({ aside }) => aside > 0);

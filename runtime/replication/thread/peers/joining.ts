@@ -48,6 +48,7 @@ export class Joining {
       clusterId: net.gossip.reseedId ?? net.gossip.clusterId,
       alive: () => membership.aliveAddresses(),
       absent: () => (begun ? host.absentMembers() : null),
+      retired: () => (begun ? host.replica.retired.list() : null),
       members: () => this.watch.toSave(performance.now()),
       failed: (why) =>
         reports.rareLog("warn", "could not save the list of known peers for the next start", {
@@ -55,7 +56,7 @@ export class Joining {
         }),
     });
     const known = this.#known.addresses.filter((address) => address !== self);
-    const { absent } = this.#known;
+    const { absent, retired } = this.#known;
     this.watch = new JoinWatch(this.#beganMs, {
       replica: host.replica,
       former: this.#known.members,
@@ -73,7 +74,9 @@ export class Joining {
       alone: () => membership.size === 1,
       onSeeds: (seeds) => {
         this.watch.seeds = [...new Set([...seeds, ...known])];
-        host.handle(begun ? { type: "seeds", seeds } : { type: "start", seeds, known, absent });
+        host.handle(
+          begun ? { type: "seeds", seeds } : { type: "start", seeds, known, absent, retired },
+        );
         if (begun) reports.log("info", "the seeds have changed", { seeds });
         begun = true;
       },

@@ -7,7 +7,7 @@ import { open, rename } from "node:fs/promises";
 import { readFileSync } from "node:fs";
 import * as v from "valibot";
 import type { Address } from "../../../../core/base/ids.ts";
-import type { AbsentMember } from "../../../../core/node/event.ts";
+import type { AbsentMember, RetiredMember } from "../../../../core/node/event.ts";
 import type { FormerMember } from "../../../../core/wait/former-members.ts";
 import { maxRemembered, sampleMembers } from "../../../../core/swim/remembered-members.ts";
 import { parseHostPort } from "../../../transport/address.ts";
@@ -30,6 +30,7 @@ const absentMembers = v.array(
     nodeId: v.nullable(v.string()),
     state: v.picklist(["down", "left"]),
     region: v.string(),
+    name: v.optional(v.string()),
     era: v.number(),
     awayMs: v.pipe(v.number(), v.minValue(0)),
   }),
@@ -37,6 +38,11 @@ const absentMembers = v.array(
 
 const formerMembers = v.array(
   v.object({ address: v.string(), nodeId: v.string(), epoch: v.number() }),
+);
+
+const count = v.pipe(v.number(), v.safeInteger(), v.minValue(0));
+const retiredMembers = v.array(
+  v.object({ address: v.string(), epoch: count, incarnation: count, atMs: count }),
 );
 
 export interface KnownPeersOptions {
@@ -48,6 +54,8 @@ export interface KnownPeersOptions {
   absent(): readonly AbsentMember[] | null;
   /** The members that `wait=decided` must still wait for after a restart. */
   members(): readonly FormerMember[];
+  /** The members that are gone for good; null until the replica has started. */
+  retired?(): readonly RetiredMember[] | null;
   failed(why: string): void;
 }
 
@@ -58,6 +66,7 @@ export function knownPeersPath(dbPath: string): string {
 export class KnownPeers {
   /** The members that the previous run saved. */
   readonly members: readonly FormerMember[];
+  readonly retired: readonly RetiredMember[];
   readonly #options: KnownPeersOptions;
   readonly #path: string;
   /** When each peer was last seen, in ms since 1970. */
@@ -71,10 +80,11 @@ export class KnownPeers {
   constructor(options: KnownPeersOptions) {
     this.#options = options;
     this.#path = knownPeersPath(options.dbPath);
-    const { seen, absent, members } = read(this.#path, options.clusterId);
+    const { seen, absent, members, retired } = read(this.#path, options.clusterId);
     this.#seen = seen;
     this.#absent = absent;
     this.members = members;
+    this.retired = retired;
   }
 
   get absent(): readonly AbsentMember[] {
@@ -113,10 +123,11 @@ export class KnownPeers {
     const members = this.#options.members();
     if (all.size + this.#absent.length + members.length + this.members.length === 0) return;
     const { clusterId } = this.#options;
-    const content = JSON.stringify([[...this.#seen.keys()].sort(), this.#absent, members]);
+    const retired = this.#options.retired?.() ?? this.retired;
+    const content = JSON.stringify([[...this.#seen.keys()].sort(), this.#absent, members, retired]);
     if (content === this.#written) return;
     this.#written = content;
-    const text = `${JSON.stringify({ cluster_id: clusterId, seen: Object.fromEntries(this.#seen), absent: this.#absent, members })}\n`;
+    const text = `${JSON.stringify({ cluster_id: clusterId, seen: Object.fromEntries(this.#seen), absent: this.#absent, members, retired })}\n`;
     this.#writing = this.#writing
       .then(() => replace(this.#path, text))
       .catch((error: unknown) => this.#options.failed((error as Error).message));
@@ -137,19 +148,21 @@ function read(
   readonly seen: Map<Address, number>;
   readonly absent: readonly AbsentMember[];
   readonly members: readonly FormerMember[];
+  readonly retired: readonly RetiredMember[];
 } {
   const seen = new Map<Address, number>();
   try {
     const text = readFileSync(path, "utf8");
-    if (text.length > maxBytes) return { seen, absent: [], members: [] };
+    if (text.length > maxBytes) return { seen, absent: [], members: [], retired: [] };
     const file = JSON.parse(text) as {
       cluster_id?: unknown;
       seen?: unknown;
       absent?: unknown;
       members?: unknown;
+      retired?: unknown;
     };
     // The node was moved to another cluster, so these peers are irrelevant.
-    if (file.cluster_id !== clusterId) return { seen, absent: [], members: [] };
+    if (file.cluster_id !== clusterId) return { seen, absent: [], members: [], retired: [] };
     for (const [address, ms] of Object.entries(file.seen as object)) {
       if (typeof ms === "number" && parseHostPort(address) !== null) {
         seen.set(address as Address, ms);
@@ -159,10 +172,11 @@ function read(
       seen: latest(seen),
       absent: v.parse(absentMembers, file.absent ?? []) as AbsentMember[],
       members: v.parse(formerMembers, file.members ?? []) as FormerMember[],
+      retired: v.parse(retiredMembers, file.retired ?? []) as RetiredMember[],
     };
   } catch {
     // The file does not exist yet, or is damaged.
-    return { seen: latest(seen), absent: [], members: [] };
+    return { seen: latest(seen), absent: [], members: [], retired: [] };
   }
 }
 

@@ -3,6 +3,7 @@ import { address } from "../../../../core/base/ids.ts";
 import type { AbsentMember } from "../../../../core/node/event.ts";
 import type { ReplicaConfig } from "../../../../core/node/config.ts";
 import type { Collection } from "../../../../core/node/collection.ts";
+import { audienceOf } from "../../../../core/wait/audience.ts";
 import { type CollectMessage, encodeCollect } from "../../../../core/wire/collect-messages.ts";
 import { Cluster, type ClusterOptions, startMs } from "../node/cluster.ts";
 
@@ -446,5 +447,68 @@ describe("who missed a round", () => {
     cluster.run(25_000);
     // It is a member, and answers nothing before it is rebuilt.
     expect(whys(cluster).at(-1)).toBe("not all members have answered");
+  });
+});
+
+describe("a retired member", () => {
+  const patient =
+    (downRetentionMs: number) =>
+    (config: ReplicaConfig): ReplicaConfig => ({
+      ...remembersFor(downRetentionMs)(config),
+      collect: { forgetAfterMs: 86_400_000, witnesses: 1 },
+    });
+  const retire = (cluster: Cluster, at: number, n: number): void => {
+    cluster.handle(at, { type: "retire", address: cluster.node(n).identity.address });
+    cluster.run(3000);
+  };
+  const tryRound = (cluster: Cluster): string | null | undefined => {
+    cluster.handle(0, { type: "collect" });
+    cluster.run(500);
+    return whys(cluster).at(-1);
+  };
+
+  test.each([
+    ["is listed as down", 3_600_000],
+    ["has dropped out of the member list", 10_000],
+  ])("CT15: holds up no round and no decision, if it %s", (_, retentionMs) => {
+    const cluster = withTombstone({ nodes: 5, config: patient(retentionMs) });
+    for (const n of [2, 3, 4]) cluster.node(n).down = true;
+    cluster.run(60_000);
+    expect(tryRound(cluster)).toMatch(/is down/);
+    for (const n of [2, 3, 4]) retire(cluster, 1, n);
+    expect(tryRound(cluster)).toBeNull();
+    const { replica } = cluster.node(0);
+    expect(audienceOf(replica, replica.actor, "decided")).toHaveLength(2);
+  });
+
+  test("CT15: is not awaited by a node that was away when the operator said so", () => {
+    const cluster = withTombstone({ nodes: 4, config: patient(10_000) });
+    for (const n of [0, 3]) cluster.node(n).down = true;
+    cluster.run(60_000);
+    retire(cluster, 1, 3);
+    cluster.run(300_000);
+    cluster.restart(
+      0,
+      [1, 2, 3].map((n) => cluster.node(n).identity.address),
+    );
+    cluster.run(5000);
+    expect(tryRound(cluster)).toBeNull();
+  });
+
+  test("CT15: is awaited again once it has come back, and cannot be retired while it is alive", () => {
+    const cluster = withTombstone({ nodes: 3, config: patient(3_600_000) });
+    const state = () =>
+      cluster.node(0).replica.membership.stateOf(cluster.node(2).identity.address);
+    cluster.cut([0, 1], [2]);
+    cluster.run(60_000);
+    retire(cluster, 1, 2);
+    expect(state()).toBe("left");
+    cluster.heal();
+    cluster.run(60_000);
+    retire(cluster, 1, 2);
+    expect(state()).toBe("alive");
+    cluster.node(2).down = true;
+    cluster.run(60_000);
+    expect(tryRound(cluster)).toMatch(/is down/);
   });
 });

@@ -81,7 +81,11 @@ test("BK38: a merge that meets a missing row fails, and other merges go on", () 
     return server.carryOut({ type: "protocol", request });
   };
   expect(receive("UPDATE kv SET v = 0 WHERE k = 'k1'")).toMatchObject({
-    response: { type: "failed", why: expect.stringMatching(/is missing the row.*doctor --deep/) },
+    response: {
+      versions: [
+        { type: "quarantined", why: expect.stringMatching(/is missing the row.*doctor --deep/) },
+      ],
+    },
   });
   expect(receive("DELETE FROM kv WHERE k = 'k2'")).toMatchObject({ response: { type: "receive" } });
   server.carryOut({ type: "close" });

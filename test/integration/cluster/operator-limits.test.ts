@@ -1,0 +1,62 @@
+/** What an operator can do about a lost host and a greedy writer, on real nodes. */
+import { appendFileSync, readFileSync } from "node:fs";
+import { expect, test } from "vitest";
+import { hashToken } from "../../../runtime/rights/token.ts";
+import { plannedCluster, startedCluster } from "../../support/node-process.ts";
+import { patina } from "../../support/patina-process.ts";
+
+test("CT15: once a lost member is forgotten, wait=decided is met on every node, also after a restart", async () => {
+  const cluster = await startedCluster({ nodes: 3 });
+  const forget = (name: string) =>
+    patina(["members", "forget", name, "--api-addr", cluster.node(0).api]);
+  expect((await forget("n0")).stderr).toContain("member n0 is not down");
+  expect(await forget("n9")).toMatchObject({ status: 6 });
+  await cluster.node(2).end("SIGKILL");
+  let n = 0;
+  const decide = () =>
+    cluster
+      .node(1)
+      .transact([["INSERT INTO kv VALUES (?, '')", [`k${n++}`]]], "?wait=decided&wait_timeout=2");
+  expect(await decide()).toMatchObject({ peers: { wanted: 2 } });
+  const slowly = { timeout: 60_000, interval: 2000 };
+  await expect.poll(() => forget("n2"), slowly).toMatchObject({ status: 0 });
+  await expect.poll(decide, slowly).toMatchObject({ peers: { wanted: 1, applied: 1 } });
+  await cluster.node(1).end("SIGTERM");
+  expect(JSON.parse(readFileSync(`${cluster.plans[1]?.dbPath}-peers`, "utf8"))).toMatchObject({
+    absent: [],
+    retired: [{ address: cluster.plans[2]?.gossip }],
+  });
+  await cluster.start(1);
+  await expect.poll(decide, slowly).toMatchObject({ peers: { wanted: 1, applied: 1 } });
+}, 300_000);
+
+test("a token's writes are limited in size and rate, and counted by table on each node", async () => {
+  const cluster = await plannedCluster({ nodes: 2 });
+  const entry = (name: string, more: string) =>
+    `\n[[api.tokens]]\nname = "${name}"\nhash = "${hashToken(name)}"\nadmin = true\n${more}\n`;
+  appendFileSync(
+    cluster.plans[0]?.configFile as string,
+    entry("app", 'max_write = "10kB"\nwrite_rate = 10') + entry("free", ""),
+  );
+  await Promise.all([cluster.start(0), cluster.start(1)]);
+  const ask = async (node: number, path: string, token: string, more: RequestInit = {}) => {
+    const headers = { authorization: `Bearer ${token}`, "content-type": "application/json" };
+    const answer = await fetch(cluster.node(node).api + path, { headers, ...more });
+    return `${answer.status} ${await answer.text()}`;
+  };
+  const write = (token: string, bytes: number) => {
+    const body = JSON.stringify([
+      `INSERT INTO kv VALUES ('k${bytes}', hex(zeroblob(${bytes / 2})))`,
+    ]);
+    return ask(0, "/v1/transactions", token, { method: "POST", body });
+  };
+  expect(await write("app", 20_000)).toMatch(/^400 .*max_write of token app is 10240/);
+  expect(await write("app", 9000)).toMatch(/^200/);
+  expect(await write("app", 2)).toMatch(/^503 .*write_rate/);
+  expect(await write("free", 20_000)).toMatch(/^200/);
+  for (const [node, source] of ["local", "peer"].entries()) {
+    await expect
+      .poll(() => ask(node, "/metrics", "free"), { interval: 500 })
+      .toContain(`patina_table_writes_total{table="kv",source="${source}"} 2\n`);
+  }
+}, 200_000);
