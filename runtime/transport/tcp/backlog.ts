@@ -8,7 +8,7 @@ interface Part {
 }
 
 export class Backlog {
-  #parts: Part[] = [];
+  #parts: (Part | null)[] = [];
   #head = 0;
   bytes = 0;
 
@@ -41,7 +41,8 @@ export class Backlog {
   }
 
   #next(): void {
-    this.#head++;
+    // A thousand delivered parts would hold tens of megabytes.
+    this.#parts[this.#head++] = null;
     if (this.#head === this.#parts.length) {
       this.#parts.length = 0;
       this.#head = 0;
