@@ -10,6 +10,8 @@ export interface Weather {
   readonly loss: number;
   /** Added to each packet, uniformly between the two, so that packets overtake one another. */
   readonly delayMs: readonly [least: number, most: number];
+  /** The bandwidth from one node to another; in namespaces, to all others. Default: unlimited. */
+  readonly bytesPerSec?: number;
 }
 
 export const fair: Weather = { loss: 0, delayMs: [0, 0] };

@@ -10,6 +10,9 @@ import { type BadNetwork, fair, type Weather } from "./bad-network.ts";
 
 const host = "127.0.0.1";
 
+/** A slow link drops the packets that would wait longer than this. */
+const queueMs = 200;
+
 interface Door {
   readonly socket: Socket;
   readonly port: number;
@@ -28,6 +31,8 @@ export class UdpNetwork implements BadNetwork {
   /** The group of each node; empty: all in one. */
   #groups = new Map<number, number>();
   #weather = fair;
+  /** When each slow link will have sent its queue. */
+  readonly #freeAtMs = new Map<string, number>();
   #closed = false;
 
   private constructor(doors: readonly Door[], seed: string) {
@@ -37,7 +42,7 @@ export class UdpNetwork implements BadNetwork {
     doors.forEach(({ socket }, to) => {
       socket.on("message", (packet, { port }) => {
         const from = this.#ports.indexOf(port);
-        if (from >= 0) this.#pass(from, to, () => this.#towards(from, to, packet));
+        if (from >= 0) this.#pass(from, to, packet.length, () => this.#towards(from, to, packet));
       });
     });
   }
@@ -86,16 +91,20 @@ export class UdpNetwork implements BadNetwork {
   }
 
   /** Drops, forwards or delays each packet independently. */
-  #pass(from: number, to: number, send: () => void): void {
-    const { loss, delayMs } = this.#weather;
+  #pass(from: number, to: number, bytes: number, send: () => void): void {
+    const { loss, delayMs, bytesPerSec = Infinity } = this.#weather;
     const apart = this.#groups.get(from) !== this.#groups.get(to);
-    if (apart || (loss > 0 && this.#random() < loss)) {
+    const [link, nowMs] = [`${from} ${to}`, performance.now()];
+    const queuedMs = Math.max(0, (this.#freeAtMs.get(link) ?? 0) - nowMs);
+    if (apart || queuedMs > queueMs || (loss > 0 && this.#random() < loss)) {
       this.dropped++;
       return;
     }
     const [least, most] = delayMs;
-    if (most === 0) send();
-    else setTimeout(() => this.#closed || send(), least + (most - least) * this.#random());
+    const sentMs = queuedMs + (1000 * bytes) / bytesPerSec;
+    this.#freeAtMs.set(link, nowMs + sentMs);
+    if (most + sentMs === 0) send();
+    else setTimeout(() => this.#closed || send(), sentMs + least + (most - least) * this.#random());
   }
 
   #towards(from: number, to: number, packet: Buffer): void {
@@ -113,7 +122,9 @@ export class UdpNetwork implements BadNetwork {
     ways.set(from, way);
     // Replies go back to the sender, from the port by which it knows the node.
     way.on("message", (packet) => {
-      this.#pass(to, from, () => socket.send(packet, this.#ports[from] as number, host));
+      this.#pass(to, from, packet.length, () =>
+        socket.send(packet, this.#ports[from] as number, host),
+      );
     });
     await bind(way);
     return way;

@@ -188,10 +188,12 @@ export class Namespaces implements BadNetwork {
     });
   }
 
-  weather({ loss, delayMs: [least, most] }: Weather): void {
+  weather({ loss, delayMs: [least, most], bytesPerSec = 0 }: Weather): void {
     if (!this.hasWeather) return;
     const middle = (least + most) / 2;
     const how = ["loss", `${loss * 100}%`, "delay", `${middle}ms`, `${(most - least) / 2}ms`];
+    // Netem keeps its former rate unless it is given another; 0 is unlimited.
+    how.push("rate", `${bytesPerSec * 8}bit`);
     for (let i = 0; i < this.#nodes; i++) {
       inside(
         this.#namespace(i),

@@ -1,7 +1,7 @@
 /**
  * A cluster of real nodes under writes and random faults from a seed: kills, stops of the process,
- * restart storms, orderly stops, new certificates, clients that do not read, a full disk; and side by
- * side with them cuts and bad weather of the network, and schema files with random tables that reach the
+ * restart storms, orderly stops, new certificates, clients that do not read, a full disk, an overloaded machine; and side by
+ * side with them cuts, slow links and bad weather of the network, and schema files with random tables that reach the
  * nodes at different times, over which random SQL is run. No node may end by itself. At the end all run and
  * reach each other again, and every write that was acknowledged must be on every node, with equal state
  * hashes; each database must pass the check of every row, and the files must show equal tables. Services
@@ -19,6 +19,7 @@ import { Load, loadSchema } from "../chaos/load.ts";
 import { Namespaces } from "../chaos/namespaces.ts";
 import type { BadNetwork } from "../../experiments/framework/bad-network.ts";
 import { stateOf } from "../chaos/node-state.ts";
+import { overload } from "../chaos/overload.ts";
 import { SlowReader } from "../chaos/slow-reader.ts";
 import { SmallDisk, whyNoSmallDisk } from "../chaos/small-disk.ts";
 import { UdpNetwork } from "../../experiments/framework/udp-network.ts";
@@ -58,8 +59,17 @@ export interface SoakResult {
   readonly wrong: string | null;
 }
 
-const nodeFaults = ["kill", "pause", "storm", "stop", "rotate", "slow", "full"] as const;
-const networkFaults = ["cut", "weather"] as const;
+const nodeFaults = [
+  "kill",
+  "pause",
+  "storm",
+  "stop",
+  "rotate",
+  "slow",
+  "full",
+  "overload",
+] as const;
+const networkFaults = ["cut", "weather", "slow link"] as const;
 /** Other schema files for some of the nodes. */
 const schemaFault = "schema";
 type NodeFault = (typeof nodeFaults)[number];
@@ -239,7 +249,19 @@ class Soak {
     const draw = (n: number): number => Math.floor(this.#networkRandom() * n);
     while (performance.now() < untilMs) {
       await sleep(500 + draw(4000));
-      if (network.hasWeather && draw(2) === 0) {
+      const kind = network.hasWeather ? networkFaults[draw(networkFaults.length)] : "cut";
+      if (kind === "slow link") {
+        const bytesPerSec = 1000 * (20 + draw(180));
+        this.#note(kind, `${bytesPerSec / 1000} kB/s`);
+        network.weather({ loss: 0, delayMs: [0, 0], bytesPerSec });
+        // A write that fills the links for some seconds. Its node may be down or paused.
+        const large = [
+          "REPLACE INTO fought (k, v) VALUES (-1, hex(randomblob(?)))",
+          [2 * bytesPerSec],
+        ] as const;
+        this.#nodes[draw(this.#plans.length)]?.transact([large]).catch(() => {});
+        await sleep(draw(8000));
+      } else if (kind === "weather") {
         const loss = 0.02 + this.#networkRandom() * 0.3;
         this.#note("weather", `${(loss * 100).toFixed(0)} % of packets lost`);
         network.weather({ loss, delayMs: [draw(10), 10 + draw(100)] });
@@ -269,6 +291,12 @@ class Soak {
     }
     for (const node of this.#running) {
       this.#plan.tell(`${node.name}: ${memoryOf(node)}`);
+      // No fault here may make a peer look like a forger, or a version like one that cannot be merged.
+      const log = readFileSync(join(this.#plan.dir, `${node.name}.log`), "utf8");
+      const blamed = log
+        .split("\n")
+        .find((line) => /without a valid signature|could not be merged/.test(line));
+      if (blamed !== undefined) return blamed;
       const missing = await load.missingOn(node);
       if (missing !== null) return missing;
     }
@@ -392,6 +420,14 @@ class Soak {
         reader.drop();
         break;
       }
+      case "overload":
+        // A start under load is what sets off a storm.
+        await this.#end(node, "SIGKILL");
+        await Promise.all([
+          overload(2000 + this.#below(10_000), 1 + this.#below(4)),
+          this.#start(i),
+        ]);
+        break;
       case "full":
         if (this.#disk === null) break;
         this.#disk.fill();
