@@ -117,7 +117,8 @@ export class SqliteStore implements Store {
         },
       });
       options.prepare?.(db);
-      const { actor, driftMs, thresholds = ofProcess } = options;
+      const { actor, driftMs } = options;
+      const thresholds = { ...ofProcess, ...options.thresholds };
       const packVersions = options.versionsPerPack ?? thresholds.packVersions;
       this.#engine = new Engine(db, { actor, node: noNode, epoch: 0 }, driftMs, {
         ...thresholds,

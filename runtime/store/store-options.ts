@@ -48,7 +48,7 @@ export interface SqliteStoreOptions {
   /** How many small versions are stored in one row. Default 512. */
   readonly versionsPerPack?: number;
   /** For tests: the sizes at which the store switches to another code path. */
-  readonly thresholds?: Thresholds;
+  readonly thresholds?: Partial<Thresholds>;
   /** Signs each chunk of a local version; null or absent: none is signed. */
   readonly sealer?: Sealer | null;
   /** False skips the lock that keeps other processes from opening the file. */

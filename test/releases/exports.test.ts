@@ -20,10 +20,11 @@ import {
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import * as second from "./programs/0de9324.ts";
 import * as first from "./programs/3340753.ts";
+import * as third from "./programs/3bc6da54.ts";
 import { recorded, recordedSurface, root, type Surface, surfaceOf } from "./surface.ts";
 import { type Exports, typeBreaks } from "./type-breaks.ts";
 
-const programs = { "3340753": first, "0de9324": second };
+const programs = { "3340753": first, "0de9324": second, "3bc6da54": third };
 const releases = Object.keys(programs);
 
 /**

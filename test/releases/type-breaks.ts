@@ -141,7 +141,9 @@ class Comparison {
     const likeness = (is: Type): number => {
       const properties = this.#propertiesOf(is);
       const common = names.filter((name) => properties.has(name)).length;
-      return 2 * common - properties.size / 2;
+      // All arrays have the same properties.
+      const isSameArray = isOfLibrary(was) && this.#text(was) === this.#text(is);
+      return 2 * common - properties.size / 2 + Number(isSameArray);
     };
     const isOfKind = (is: Type): boolean =>
       this.#kinds(was).every(([name, value]) => {
