@@ -93,8 +93,8 @@ export function request(line: string, body = "", headers = ""): Buffer {
 const post = (route: string, body: unknown): Buffer =>
   request(`POST /v1/${route}`, JSON.stringify(body));
 const synced = (...messages: Buffer[]): Buffer => Buffer.concat([...messages, sync]);
-const question = (name: string): Buffer =>
-  encode({ type: "query", questions: [{ type: "SRV", name }] });
+const question = (name: string, type: "A" | "SRV" = "SRV"): Buffer =>
+  encode({ type: "query", questions: [{ type, name }] });
 const sized = (bytes: Buffer): Buffer =>
   Buffer.concat([Buffer.of(bytes.length >> 8, bytes.length), bytes]);
 /** Thousands of questions, whose names may point at each other. */
@@ -264,7 +264,7 @@ export const ordinary: readonly (readonly [ListenerName, Buffer, string])[] = [
   ["http", request("GET /livez"), "200 OK"],
   ["postgres", Buffer.concat([startup(), query("SELECT 1")]), "SELECT 1"],
   ["consul", request("GET /v1/catalog/datacenters"), "200 OK"],
-  ["dns", sized(question("web.service.consul")), "node"],
+  ["dns", sized(question("n.node.consul", "A")), "\x7f\0\0\x01"],
   ["metrics", request("GET /metrics"), "200 OK"],
   ["admin", framed('"Ping"'), "Success"],
 ];

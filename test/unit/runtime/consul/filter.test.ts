@@ -123,3 +123,9 @@ test("a pattern that would backtrack for ever is matched", () => {
   expect(holds({ Name: `${"a".repeat(4000)}!` })).toBe(false);
   expect(holds({ Name: "a".repeat(4000) })).toBe(true);
 });
+
+test("a large pattern is refused for an item with a long text, and still tests short ones", () => {
+  const passes = compileFilter('Notes matches "a[ab]{900}"', { Notes: "string" });
+  expect(() => passes({ Notes: "a".repeat(100_000) })).toThrow("too large for the length of Notes");
+  expect(passes({ Notes: "a".repeat(1000) })).toBe(true);
+});
