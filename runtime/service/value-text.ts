@@ -64,3 +64,15 @@ export function rowText(row: readonly Value[]): string {
   }
   return `${text}]`;
 }
+
+/** Whether a REAL gives these digits back. Any 15 fit, and so do more if they were printed from a double. */
+export function isExact(digits: string): boolean {
+  if ((digits.length < 16 && !/e/i.test(digits)) || /^-?1e999$/.test(digits)) return true;
+  const [real, wanted] = [Number(digits), significant(digits)];
+  if (significant(String(real)) === wanted) return true;
+  return wanted.length <= 100 && significant(real.toPrecision(wanted.length)) === wanted;
+}
+
+export function significant(digits: string): string {
+  return /[1-9](?:\d*[1-9])?/.exec(digits.replace(/e.*|\D/gi, ""))?.[0] ?? "";
+}

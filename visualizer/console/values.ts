@@ -1,4 +1,5 @@
 /** SQLite's values as text to show and edit, and back. Nothing is rounded on the way. */
+import { affinityOf, normalise } from "../../core/crdt/affinity.ts";
 import {
   integerValue,
   isInt64,
@@ -9,7 +10,7 @@ import {
   type Value,
 } from "../../core/crdt/value.ts";
 import { hexText } from "../../runtime/client/wire/row-writer.ts";
-import { realText } from "../../runtime/service/value-text.ts";
+import { isExact, realText } from "../../runtime/service/value-text.ts";
 
 /** The complete value: a BLOB in hexadecimal, NULL as nothing. */
 export function textOf(value: Value): string {
@@ -117,8 +118,24 @@ function valueOfKind(text: string, kind: Kind, old: Value): Value {
     : refuse(`a date, such as 2024-01-31${kind === "date" ? "" : " 14:30:00"}`);
 }
 
+/** Returns the value, unless the column would round it or turn its text into other digits. @throws RangeError */
+export function unaltered(value: Value, text: string, declared: string): Value {
+  const word = text.trim();
+  // In a STRICT table, ANY converts nothing.
+  const stored = /^ANY$/i.test(declared) ? value : normalise(value, affinityOf(declared));
+  const shown = textOf(stored);
+  if (!realForm.test(word) || stored instanceof Uint8Array || shown.trim() === word) return value;
+  const isRounded = [value, stored].some((one) => storageClassOf(one) === "real") && !isExact(word);
+  if (typeof value !== "string" && !isRounded) return value;
+  throw new RangeError(`This would be stored as ${shown}. Enter that, or use a TEXT column.`);
+}
+
 /** What text typed into a cell means, given the column's type and the value that it replaces. @throws RangeError */
 export function typedValue(text: string, declared: string, old: Value): Value {
+  return unaltered(meantValue(text, declared, old), text, declared);
+}
+
+function meantValue(text: string, declared: string, old: Value): Value {
   const kind = kindOf(declared);
   if (kind !== undefined) return valueOfKind(text, kind, old);
   const meant = declaredClass(declared);

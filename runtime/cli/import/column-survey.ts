@@ -1,8 +1,9 @@
 /** What the cells of a column have in common: the type that holds them all, and how numbers and dates are written. */
 import { storageClassOf } from "../../../core/crdt/value.ts";
+import { isExact } from "../../service/value-text.ts";
 import { isIsoDate, isoDate, type Order } from "./dates.ts";
 import { Lookalikes } from "./lookalikes.ts";
-import { isExact, isSmallInteger, type Mark, plainDigits, plainNumber } from "./numbers.ts";
+import { isSmallInteger, type Mark, plainDigits, plainNumber } from "./numbers.ts";
 import type { Cell, Line } from "./records.ts";
 import type { ImportFlags } from "./source.ts";
 

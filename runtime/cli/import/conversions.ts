@@ -5,8 +5,8 @@
 import { affinityOf, normalise } from "../../../core/crdt/affinity.ts";
 import type { Affinity } from "../../../core/crdt/schema.ts";
 import { isReal, type Value } from "../../../core/crdt/value.ts";
-import { valueText } from "../../service/value-text.ts";
-import { isExact, plainDigits } from "./numbers.ts";
+import { isExact, valueText } from "../../service/value-text.ts";
+import { plainDigits } from "./numbers.ts";
 import { shownText, type Typed } from "./records.ts";
 
 export class Conversions {
@@ -54,7 +54,10 @@ function kindOfConversion(cell: string, stored: Value): string {
   if (/^[a-z]/i.test(text)) return "booleans are converted to 1 and 0";
   if (/^[-+]?0\d/.test(text)) return "leading zeros are dropped";
   const digits = plainDigits(text, "point") ?? plainDigits(text, "comma") ?? "";
-  if (typeof stored !== "bigint" && !isExact(digits)) return "numbers are rounded";
+  if (typeof stored !== "bigint" && !isExact(digits)) {
+    if (!Number.isFinite(Number(digits))) return "numbers too large for a REAL become infinite";
+    return Number(digits) === 0 ? "numbers too small for a REAL become 0" : "numbers are rounded";
+  }
   if (Number(text) === Number(isReal(stored) ? stored.real : stored))
     return "numbers lose their formatting";
   return Number(plainDigits(text, "point") ?? NaN) === Number(isReal(stored) ? stored.real : stored)

@@ -181,7 +181,7 @@ function checkGuess(file: string, lines: readonly Line[], header: Line, delimite
   const [above, rows] = [lines.slice(0, at), lines.slice(at + 1)];
   const [top] = above;
   if (top === undefined) {
-    if (!looksLikeData(header)) return;
+    if (!header.cells.some(isData)) return;
     const advice = `use --header-line 0 if there are none, or --header-line ${header.number} if these are the names`;
     throw wrongAt(file, header.number, `this looks like data, not column names; ${advice}`);
   }
@@ -191,9 +191,15 @@ function checkGuess(file: string, lines: readonly Line[], header: Line, delimite
     (header.filled <= 2 || delimiter === "|") && !/\S\s+\S/.test(top.cells.join(""));
   const isBelowNames = !header.isAfterGap && (recurs || mayBeName);
   const isBelowTable = above.filter(({ filled }) => filled > 1).length > Math.max(1, rows.length);
+  // A year or a fourth word marks a title.
+  const mayBeOneColumn =
+    top.cells.length === 1 &&
+    !/\s\d{4}|(?:\S\s+\S.*){3}/.test(shownText(top.cells.join())) &&
+    !lines.slice(1, at + 1).some(({ isAfterGap }) => isAfterGap);
   // Figures below a line of names show where a table begins.
   if (
-    !looksLikeData(header) &&
+    !header.cells.some(isData) &&
+    (!mayBeOneColumn || standsOut(header, rows)) &&
     !(rows.every(isNames) && (isBelowNames || isBelowTable || rows.length === 0))
   )
     return;
@@ -203,7 +209,19 @@ function checkGuess(file: string, lines: readonly Line[], header: Line, delimite
   throw wrongAt(file, top.number, `the header is ambiguous: ${first}, or ${second}`);
 }
 
+/** Whether a line has a usual name of a column, or lacks something that most cells of a column below it have. */
+function standsOut({ cells }: Line, rows: readonly Line[]): boolean {
+  if (cells.some((cell) => /(?:^|[ _])(?:id|name)$/i.test(cell))) return true;
+  // A space after the delimiter suggests prose, whose parts vary by chance.
+  const signs = cells[1]?.startsWith(" ") === true ? [] : [/\d/, /@/, /^\p{Lu}/u, /^\p{Ll}/u];
+  const traits = [isData, ...signs.map((sign) => (cell: string) => sign.test(cell))];
+  const columns = cells.map((_, i) => rows.flatMap((row) => row.cells[i] || []));
+  return traits.some(
+    (has) => !cells.some(has) && columns.some((all) => all.filter(has).length > all.length / 2),
+  );
+}
+
 /** Years are usual names of columns; other numbers are not. */
-function looksLikeData({ cells }: Line): boolean {
-  return cells.some((cell) => isFigure(cell) && !/^\s*(?:19|20)\d\d(?:-\d\d)?\s*$/.test(cell));
+function isData(cell: string): boolean {
+  return isFigure(cell) && !/^\s*(?:19|20)\d\d(?:-\d\d)?\s*$/.test(cell);
 }

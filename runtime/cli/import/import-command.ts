@@ -13,7 +13,8 @@ import { Input } from "./input.ts";
 import { Journal } from "./journal.ts";
 import { Loader, type Tally } from "./loader.ts";
 import { formatOf, openSource } from "./open-source.ts";
-import type { Format, ImportFlags, Item, Row, SchemaObject, Source } from "./source.ts";
+import { RepeatedKeys } from "./repeated-keys.ts";
+import type { Format, Group, ImportFlags, Item, Row, SchemaObject, Source } from "./source.ts";
 import { tableOf } from "./statements.ts";
 import { describeTable } from "./table-shape.ts";
 
@@ -130,7 +131,9 @@ async function load(
   const written = (): number => tally.tables.values().reduce((sum, n) => sum + n, 0);
   const placeOf = (item: Item): string =>
     source.placeOf?.(item) ?? `${input.name}, line ${item.at}`;
-  const onBatch = (): void => {
+  const repeated = new RepeatedKeys(flags.key);
+  const onBatch = (groups: readonly Group[]): void => {
+    if (flags.onConflict === "update") for (const item of groups.flat()) repeated.add(item);
     const rows = plural(written() + tally.existing + tally.earlier, "row");
     terminal.progress(`importing: ${rows}${percent(source.progress?.() ?? input.progress)}`);
   };
@@ -172,6 +175,7 @@ async function load(
   const into = tables.length > 1 ? plural(tables.length, "table") : tables[0]?.[0];
   const summary = [
     `imported ${plural(written(), "row")}${into === undefined ? "" : ` into ${into}`} in ${formatDuration(ms)}`,
+    ...repeated.summary,
     ...(existing === 0 ? [] : [`${formatCount(existing)} already there`]),
     ...(earlier === 0 ? [] : [`${formatCount(earlier)} imported by an earlier run`]),
   ];

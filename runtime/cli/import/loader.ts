@@ -30,7 +30,7 @@ export interface Loading {
   readonly onConflict: OnConflict;
   readonly tally: Tally;
   readonly placeOf: (item: Item) => string;
-  readonly onBatch: () => void;
+  readonly onBatch: (written: readonly Group[]) => void;
   readonly note: (text: string) => void;
   readonly signal: AbortSignal | undefined;
 }
@@ -106,7 +106,7 @@ export class Loader {
     } else if (earlier.isWritten === true) {
       for (const group of groups) tally.earlier += group.length;
       tally.last = groups.at(-1)?.at(-1) ?? null;
-      this.#job.onBatch();
+      this.#job.onBatch([]);
     } else {
       journal.checkCanResend(earlier, place);
       await this.#write(groups, earlier.key);
@@ -162,7 +162,7 @@ export class Loader {
       tally.existing += items.length - written;
     }
     tally.last = groups.at(-1)?.at(-1) ?? null;
-    this.#job.onBatch();
+    this.#job.onBatch(groups);
     return null;
   }
 

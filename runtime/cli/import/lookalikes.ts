@@ -23,12 +23,29 @@ export class Lookalikes {
   #areCodes = true;
   /** Those that are two integers with a point or a comma between them. Null once another is seen, such as 4.05. */
   #pairs: Set<string> | null = new Set();
+  /** The first spelling of each fraction, by its digits without the zeros at the end. */
+  readonly #spellings = new Map<string, string>();
+  /** Two cells that would become equal. */
+  #twins: string | null = null;
+  /** The numbers that are like 2024.11, and one of them that would lose its zero. */
+  #months = 0;
+  #october: string | null = null;
   #dottedDate: string | null = null;
   #shortDate: string | null = null;
 
   addNumber(text: string): void {
     if (this.#marked++ === 0) this.#first = text;
     this.#areCodes &&= isIPv4(text) || /^(?:\d{1,3} )?\d{3}([ .])\d{3}\1\d{3}$/.test(text);
+    if (/^(?:19|20)\d\d\.(?:0?[1-9]|1[0-2])$/.test(text)) {
+      this.#months++;
+      if (text.endsWith("0")) this.#october ??= text;
+    }
+    const short = /^(\d{1,20}[.,]\d{1,20}?)0*$/.exec(text)?.[1];
+    if (short !== undefined) {
+      const known = this.#spellings.get(short) ?? text;
+      if (known !== text) this.#twins ??= `"${known}" and "${text}"`;
+      else if (this.#spellings.size < maxRemembered) this.#spellings.set(short, text);
+    }
     if (this.#pairs === null) return;
     if (!/^(?:0\.|[1-9]\d*[.,])(?:0|[1-9]\d*)$/.test(text)) this.#pairs = null;
     else if (this.#pairs.size < maxRemembered) this.#pairs.add(text);
@@ -46,14 +63,15 @@ export class Lookalikes {
     const isStray = /\..*\.\d+$/.test(first) && hasPoints && delimiter !== ";";
     if (this.#marked > 0 && (this.#areCodes || isStray))
       return `"${first}" may be an address, a version or a telephone number`;
+    if (this.#twins !== null) return `${this.#twins} would become the same number`;
+    if (this.#october !== null && this.#months === cells)
+      return `"${this.#october}" may be a month or a version`;
     const pairs = this.#pairs;
     if (pairs === null) return null;
     // A program writes either all the zeros at the end of a fraction, or none.
     for (const text of pairs) {
-      if (!/[.,]\d+0$/.test(text)) continue;
-      const rivals = [text.slice(0, -1), text.replace(/\.10$/, ".9")];
-      const rival = rivals.find((one) => one !== text && pairs.has(one));
-      if (rival !== undefined) return `"${rival}" and "${text}" may be versions or lists`;
+      const rival = text.replace(/\.10$/, ".9");
+      if (rival !== text && pairs.has(rival)) return `"${rival}" and "${text}" may be versions`;
     }
     // 1,234 may have a thousands separator, which is for the reader of cells to decide.
     const list = pairs.values().find((text) => /,/.test(text) && !/^\d{1,3},\d{3}$/.test(text));

@@ -1,5 +1,6 @@
 /** Numbers as people write them. */
 import { integerValue, isInt64, realValue, type Value } from "../../../core/crdt/value.ts";
+import { isExact, significant } from "../../service/value-text.ts";
 
 export type Mark = "point" | "comma";
 
@@ -31,18 +32,6 @@ export function plainNumber(digits: string): Exclude<Value, null> | null {
   // Seventeen digits tell all doubles apart; more would be lost.
   if (digits.length > 18 && significant(digits).length > 17 && !isExact(digits)) return null;
   return realValue(Number(digits));
-}
-
-/** Whether a REAL gives these digits back. Any 15 fit, and so do more if they were printed from a double. */
-export function isExact(digits: string): boolean {
-  if ((digits.length < 16 && !/e/i.test(digits)) || /^-?1e999$/.test(digits)) return true;
-  const [real, wanted] = [Number(digits), significant(digits)];
-  if (significant(String(real)) === wanted) return true;
-  return wanted.length <= 100 && significant(real.toPrecision(wanted.length)) === wanted;
-}
-
-function significant(digits: string): string {
-  return /[1-9](?:\d*[1-9])?/.exec(digits.replace(/e.*|\D/gi, ""))?.[0] ?? "";
 }
 
 /** A number that reads the same everywhere, and is written back the same. */

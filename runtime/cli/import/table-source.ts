@@ -163,7 +163,7 @@ function remarks(
     const kind = kindOf(column.type);
     if (undated !== null && kind === "date" && flags.dates !== "text")
       notes.push(
-        `${file}, line ${undated.line}: ${shownText(undated.text)} is no ISO date, and is stored as written although ${column.name} is ${column.type} (--dates dmy or mdy converts dates)`,
+        `${file}, line ${undated.line}: ${shownText(undated.text)} is no ISO date, and is not converted to one although ${column.name} is ${column.type} (--dates dmy or mdy converts dates)`,
       );
     if (literal !== null && ["integer", "real", "number", "boolean"].includes(kind))
       notes.push(

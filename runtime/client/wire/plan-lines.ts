@@ -18,7 +18,8 @@ export function planLines(plan: SchemaPlan): string[] {
     ...plan.nodes,
     ...plan.subscriptions.map(({ id, sql, node }) => {
       const where = node === undefined ? "" : ` on ${node}`;
-      return `subscription ${id}${where} is affected by the change: ${sql.replace(/\s+/g, " ")}`;
+      const short = sql.replace(/\s+/g, " ").replace(/^(.{60}).{4,}(.{60})$/u, "$1 … $2");
+      return `subscription ${id}${where} is affected by the change: ${short}`;
     }),
   ];
 }

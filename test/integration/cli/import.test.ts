@@ -62,7 +62,9 @@ test("columns match by name, and rows that exist are handled as asked", async ()
     /line 2, column id: UNIQUE .*--on-conflict.*\n.*line 1 is written: 1 row/,
   );
   expect(await run("people.json", changed, { onConflict: "skip" })).toContain("2 already there");
-  await run("people.json", changed, { onConflict: "update" });
+  expect(await run("people.json", changed + changed, { onConflict: "update" })).toMatch(
+    /imported 4 rows .*; 2 of them overwrote an earlier one with the same key/,
+  );
   expect(await rows("SELECT * FROM people")).toEqual([
     [1, "Anna", 30, 1.5, "new", 60],
     [2, "", null, null, "new", null],

@@ -73,9 +73,14 @@ export function problemsOf({ status, members, tables, subscriptions }: NodeState
       `Schemas differ (${line}).`,
       "That is normal during a change. If it lasts, give all nodes the same schema files.",
     );
-  for (const line of status.schema_trouble ?? [])
+  // Differences from the files come one for each object, and share a banner.
+  const troubles = Map.groupBy(
+    status.schema_trouble ?? [],
+    (line) => /the files|in the cluster/.test(line) || line,
+  );
+  for (const [line, ...more] of troubles.values())
     warn(
-      `On ${name}, ${line}.`,
+      `On ${name}, ${line}${more.length === 0 ? "" : ` (and ${count(more.length, "more difference")})`}.`,
       "Its schema files and the cluster's schema differ. patina schema plan compares them.",
     );
   const { failed = 0 } = db;

@@ -17,6 +17,7 @@ import {
   parseValue,
   textOf,
   typedValue,
+  unaltered,
 } from "../values.ts";
 import { button, download, messageOf, symbol } from "../widgets.ts";
 import { type Picker, pickerFor } from "./picker.ts";
@@ -147,7 +148,7 @@ export class ValueField {
         this.#file ??
         (this.#isChecked
           ? typedValue(text, column.type ?? "", cell?.value ?? null)
-          : parseValue(text, choice));
+          : unaltered(parseValue(text, choice), text, column.type ?? ""));
       return cell !== null && cell.size === undefined && valuesEqual(cell.value, value)
         ? undefined
         : value;

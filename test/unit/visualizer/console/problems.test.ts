@@ -37,3 +37,11 @@ test("failures come before warnings, and name the members", () => {
     "n0 is 1,200 versions behind.",
   ]);
 });
+
+test("differences from the schema files are one problem, which hides no other", () => {
+  const lacking = ["a", "b", "c"].map((table) => `the files lack table ${table}`);
+  expect(sentences({ schema_trouble: [...lacking, "the disk is full"] })).toEqual([
+    "On n0, the files lack table a (and 2 more differences).",
+    "On n0, the disk is full.",
+  ]);
+});

@@ -19,6 +19,9 @@ test.each<[string, string, Value, Value]>([
   ["true", "BOOLEAN", 0, 1],
   [" No", "bool", "true", 0],
   ["", "DATE", "2026-01-02", null],
+  ["12.50", "DECIMAL(5,2)", 12, 12.5],
+  ["9007199254740993", "DECIMAL", 1, 9007199254740993n],
+  ["1.1", "JSON", null, "1.1"],
   ["12.5", "DECIMAL(5,2)", 12, 12.5],
   ["1700000001", "TIMESTAMP", 1700000000, 1700000001],
   ["2024-02-29T10:00:00.000Z", "DATETIME", null, "2024-02-29T10:00:00.000Z"],
@@ -37,6 +40,11 @@ test.each([
   ["2024-01-31 25:00", "DATETIME"],
   ["9.30", "TIME"],
   ["{a: 1}", "JSON"],
+  ["1.10", "JSON"],
+  ["007", "UUID"],
+  ["12345678901234567.89", "DECIMAL(20,2)"],
+  ["9007199254740993", "REAL"],
+  ["1e400", "REAL"],
 ])("%s is refused for a %s", (text, type) => {
   for (const old of [null, "text"]) expect(() => typedValue(text, type, old)).toThrow(RangeError);
 });

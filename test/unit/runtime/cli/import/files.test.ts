@@ -150,6 +150,8 @@ test.each<[string[], string, string?]>([
   [["2", "2,2", "0"], "x"],
   [["80,443", "8080,443"], "x"],
   [["3.1", "3.10"], "x"],
+  [["10.1", "10.05", "10.100"], "x"],
+  [["2024.09", "2024.10", "2024.11"], "x"],
   [["3.9", "3.10", "3.11"], "x"],
   [["2024.1.2", "2024.10.12"], "x"],
   [["1.5", "2.5", "99999999999999.99"], "x"],
@@ -212,6 +214,24 @@ test("a header whose first name is empty is the header", async () => {
   expect((await read(",city\nAda,London\nBob,7\n")).columns).toBe("column1 TEXT, city TEXT");
 });
 
+test.each([
+  "address\n1 Main St, Springfield, IL\n2 Oak Ave, Salem, OR",
+  "Street address\nOak House, Springfield, IL\n2 Oak Ave, Salem, OR",
+  "tags\na;b;c\nd;e;f\ng;h;i",
+  "all tags\na;b;c\nd;1;f\ng;h;i",
+])("the first row of the single column %j is not taken for a header", async (text) => {
+  await expect(read(text)).rejects.toThrow(/ambiguous: .* with --header-line 1, or/);
+  expect((await read(text, { headerLine: 1 })).rows.flat()).toEqual(text.split("\n").slice(1));
+});
+
+test("digits that a DATE column converts are not said to be stored as written", async () => {
+  const db = new Database(":memory:").exec("CREATE TABLE t (d DATE)");
+  const { notes } = await read('{"d":"01022024"}', {}, db);
+  expect(notes).toMatch(/is no ISO date.*\n.*is stored as 1022024/);
+  expect(notes).not.toContain("as written");
+  db.close();
+});
+
 test("options read what is otherwise refused", async () => {
   expect((await read('a\tb\n"x\t1\n', { quotes: false })).rows).toEqual([['"x', 1]]);
   expect((await read("c\na|b\nd|e\n", { headerLine: 1 })).rows).toEqual([["a|b"], ["d|e"]]);
@@ -221,6 +241,10 @@ test("options read what is otherwise refused", async () => {
 test.each<[string | Buffer, string]>([
   [Buffer.from("a\n\xa3\xf3d\x9f\n", "latin1"), 'windows-1252, which gives "£ódŸ" on line 2'],
   ["People\nname,city,job\nAda,London,none\n", "line 1 is skipped"],
+  ["Staff list\nName,City,Job\nAda,London,Poet\n", "line 1 is skipped"],
+  ["Towns\ntown,county,land\nLeeds,Yorkshire,England\n", "line 1 is skipped"],
+  ["Sales\nRegion,2023,2024\nNorth,5,6\n", "line 1 is skipped"],
+  ['{"a":1e-400}\n{"a":1e400}', '"1e400" is stored as 1e999 (numbers too large'],
   [utf16(clean), "read as utf-16le"],
   [`People\n\n${clean}`, "lines 1 to 2 are skipped"],
   ["a,b\n1,2\n\n,\n3,4\n", "skipped 2 empty lines: 3, 4"],
