@@ -66,7 +66,9 @@ function freePath(): string {
 }
 
 function checkSecret(socket: Socket, secret: Buffer, entered: (socket: Socket) => void): void {
-  socket.setTimeout(secretMs, () => socket.destroy());
+  // After a stall of this thread, timers run before the secret is read.
+  const closeIfSilent = (): unknown => socket.bytesRead < secretBytes && socket.destroy();
+  socket.setTimeout(secretMs, () => setImmediate(closeIfSilent));
   const onReadable = (): void => {
     const shown = socket.read(secretBytes) as Buffer | null;
     if (shown === null) return;

@@ -1,7 +1,7 @@
 /** The way into the main thread for the writer process alone. */
 import { once } from "node:events";
-import { connect } from "node:net";
-import { expect, onTestFinished, test } from "vitest";
+import { connect, Socket } from "node:net";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { FramePipe } from "../../../../runtime/process/frame-pipe.ts";
 import { connectPrivateSocket, PrivateSocket } from "../../../../runtime/process/private-socket.ts";
 
@@ -38,4 +38,24 @@ test("a client with the wrong secret is disconnected unread", async () => {
     await once(socket, "close");
   }
   expect(entered).toBe(0);
+});
+
+test("a secret that arrived while this thread was stalled counts, although its time is up", async () => {
+  const timeouts = vi.spyOn(Socket.prototype, "setTimeout").mockImplementationOnce(function (
+    this: Socket,
+    _ms,
+    due,
+  ) {
+    setImmediate(() => due?.());
+    return this;
+  });
+  onTestFinished(() => timeouts.mockRestore());
+  const entered = Promise.withResolvers<boolean>();
+  const door = new PrivateSocket(() => entered.resolve(true), entered.reject);
+  onTestFinished(() => door.close());
+  connectPrivateSocket(door.key)
+    .on("error", () => {})
+    .on("close", () => entered.resolve(false))
+    .resume();
+  expect(await entered.promise).toBe(true);
 });
