@@ -109,6 +109,7 @@ export class NetNode {
   );
 
   readonly #clocks: ClockReports;
+  readonly #loggedMembers = new Set<string>();
   readonly #load = new LoadReports();
   /** Whether a request to change region is pending in the store. */
   #moving = false;
@@ -500,7 +501,7 @@ export class NetNode {
   // Notices
 
   #onNotice(notice: Notice): void {
-    logNotice(notice, this.#reports);
+    logNotice(notice, this.#reports, this.#loggedMembers);
     switch (notice.type) {
       case "member":
         this.#memberChanged(notice.about);

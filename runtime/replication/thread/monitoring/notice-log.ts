@@ -2,7 +2,8 @@
 import type { Notice } from "../../../../core/node/event.ts";
 import type { Reports } from "../reports.ts";
 
-export function logNotice(notice: Notice, reports: Reports): void {
+/** @param listed the members that were logged before; kept up to date here */
+export function logNotice(notice: Notice, reports: Reports, listed: Set<string>): void {
   switch (notice.type) {
     case "renewed":
       reports.log("info", "the node renewed its identity", { why: notice.why });
@@ -45,15 +46,20 @@ export function logNotice(notice: Notice, reports: Reports): void {
       break;
     case "member": {
       const { about, state, incarnation } = notice;
+      const fields = { addr: about, incarnation };
       const level = state === "down" ? "warn" : state === "suspect" ? "debug" : "info";
-      reports.log(level, state === "left" ? "a member has left" : `a member is ${state}`, {
-        addr: about,
-        incarnation,
-      });
+      // A node that starts is told of all deaths of the last day, which the others have reported.
+      if (state === "down" && !listed.has(about))
+        reports.log("info", "a member was already down", fields);
+      else
+        reports.log(level, state === "left" ? "a member has left" : `a member is ${state}`, fields);
+      listed.add(about);
       break;
     }
-    case "schema":
     case "forgotten":
+      listed.delete(notice.about);
+      break;
+    case "schema":
     case "need":
     case "left":
     case "unknown":
