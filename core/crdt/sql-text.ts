@@ -60,6 +60,25 @@ export function eachPart(
   return true;
 }
 
+/** Text without variables. The bound on repeats keeps the matcher's stack small. */
+const noVariables =
+  /(?:[^-/'"`[?:@$#A-Za-z_\u0080-\ufefe\uff00-\uffff]+|[#A-Za-z_\u0080-\uffff][\w$\u0080-\uffff]*|'[^']*'|"[^"]*"|`[^`]*`|\[[^\]]*\]|--[^\n]*|\/\*.*?(?:\*\/|$)|[-/]|[:@$](?![\w$\u0080-\uffff])){1,1000}/sy;
+const variable = /\?\d*|[:@$][\w$\u0080-\uffff]+/y;
+
+/** Like `eachPart` for variables alone. It allocates nothing for other parts, so it suits statements of many megabytes. */
+export function eachVariable(sql: string, take: (text: string, at: number) => void): boolean {
+  for (let at = 0; at < sql.length; ) {
+    noVariables.lastIndex = variable.lastIndex = at;
+    if (noVariables.test(sql)) at = noVariables.lastIndex;
+    else if (variable.test(sql)) {
+      const text = sql.slice(at, variable.lastIndex);
+      take(text, at);
+      at += text.length;
+    } else return false;
+  }
+  return true;
+}
+
 /** A token or a comment, as it is written. */
 export interface Lexeme {
   readonly text: string;

@@ -5,7 +5,7 @@
  * variable by name.
  */
 import type { Value } from "../../core/crdt/value.ts";
-import { eachPart, maxVariables } from "../../core/crdt/sql-text.ts";
+import { eachVariable, maxVariables } from "../../core/crdt/sql-text.ts";
 import { ServiceError, type Statement } from "./node-service.ts";
 import { sizeOf } from "./query-rules.ts";
 
@@ -18,9 +18,8 @@ const mayHaveNames = /\?\d|[:@$][A-Za-z0-9_\u0080-\uffff]/;
 const manyNames = 1_000;
 /** What those copies may add to a statement. Beyond it, the variables keep their names. */
 const maxCopiedBytes = 1024 * 1024;
-/** Finding the variables of a longer statement would stall the thread, so it must already have one of the two forms. */
-const maxScannedLength = 2 * 1024 * 1024;
-const maxUses = 4 * maxVariables;
+/** Each use takes time on the thread that serves everyone. */
+const maxUses = 1_000_000;
 const maxCached = 1_024;
 const maxCachedLength = 16_384;
 
@@ -52,7 +51,6 @@ export class ParameterBinder {
   /** @throws ServiceError when parameters and variables do not match. */
   bind(statement: Statement): Statement {
     const { sql, parameters } = statement;
-    if (sql.length > maxScannedLength) return statement;
     if (Array.isArray(parameters)) {
       return mayHaveNames.test(sql)
         ? this.#bindList(statement, parameters as readonly Value[])
@@ -119,21 +117,14 @@ function filled(
   return { ...text, parameters };
 }
 
-interface Place {
-  readonly at: number;
-  readonly text: string;
-  readonly n: number;
-}
-
 /** @throws ServiceError if, for example, a literal is never closed */
 function findVariables(sql: string, mayCopy = true): Variables {
-  const places: Place[] = [];
+  const order: number[] = [];
   /** Each number's spelling at its first occurrence, and each name's number. */
   const written = new Map<number, string>();
   const numbers = new Map<string, number>();
   let highest = 0;
-  const whole = eachPart(sql, (text, at) => {
-    if (!/^[?:@$]/.test(text)) return;
+  const whole = eachVariable(sql, (text, at) => {
     if (text.startsWith(":") && sql.charAt(at - 1) === ":") throw postgresCastError(text.slice(1));
     const n = numberOf(text, numbers, highest + 1);
     if (n < 1 || n > maxVariables) {
@@ -142,23 +133,22 @@ function findVariables(sql: string, mayCopy = true): Variables {
     highest = Math.max(highest, n);
     if (!written.has(n)) written.set(n, text);
     if (text !== "?") numbers.set(text, n);
-    if (places.push({ at, text, n }) > maxUses)
+    if (order.push(n) > maxUses)
       throw rangeError(`a statement can use parameters at most ${maxUses} times`);
   });
   if (!whole) throw new ServiceError("sql", "unterminated quoted string or identifier");
   const common = { highest, named: namesOf(written), order: null };
-  if (places.every(({ text }) => text === "?")) {
+  if (numbers.size === 0) {
     return { ...common, sql, slots: slotsOf(written, originalSlot), plain: true, renamed: false };
   }
   const slots = slotsOf(written, generatedSlot);
-  if (mayCopy && places.length > manyNames && places.length <= maxVariables) {
-    const order = places.map(({ n }) => n);
-    const text = rewritten(sql, places, () => "?");
+  if (mayCopy && order.length > manyNames && order.length <= maxVariables) {
+    const text = rewritten(sql, order, () => "?");
     return { ...common, sql: text, slots, plain: false, renamed: true, order };
   }
   return canBindByName(written, highest)
     ? { ...common, sql, slots: slotsOf(written, originalSlot), plain: false, renamed: false }
-    : { ...common, sql: rewritten(sql, places, bindName), slots, plain: false, renamed: true };
+    : { ...common, sql: rewritten(sql, order, bindName), slots, plain: false, renamed: true };
 }
 
 /** @param next the highest variable number so far, plus one. */
@@ -203,13 +193,13 @@ function bindName(n: number): string {
   return `:p${n}`;
 }
 
-function rewritten(sql: string, places: readonly Place[], name: (n: number) => string): string {
+function rewritten(sql: string, order: readonly number[], name: (n: number) => string): string {
   const pieces: string[] = [];
   let from = 0;
-  for (const place of places) {
-    pieces.push(sql.slice(from, place.at), name(place.n));
-    from = place.at + place.text.length;
-  }
+  eachVariable(sql, (text, at) => {
+    pieces.push(sql.slice(from, at) + name(order[pieces.length] as number));
+    from = at + text.length;
+  });
   return pieces.join("") + sql.slice(from);
 }
 

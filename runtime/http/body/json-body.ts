@@ -14,11 +14,7 @@ export function jsonBody<T>(request: FastifyRequest, schema: GenericSchema<unkno
 
 /** @throws JsonSyntaxError, JsonShapeError */
 export function jsonOf<T>(text: string, schema: GenericSchema<unknown, T>): T {
-  const starts = /[,[{]/g;
-  for (let count = 0; text.length > maxValues && starts.test(text); count++) {
-    if (count === maxValues)
-      throw new JsonShapeError(`the body has more than ${maxValues} commas and brackets`);
-  }
+  if (text.length > maxValues) checkValueCount(text);
   let parsed: unknown;
   try {
     parsed = JSON.parse(text);
@@ -30,4 +26,23 @@ export function jsonOf<T>(text: string, schema: GenericSchema<unknown, T>): T {
   if (result.success) return result.output;
   const [issue] = result.issues;
   throw new JsonShapeError(`${getDotPath(issue) ?? "the body"}: ${issue.message}`);
+}
+
+/** The bound on repeats keeps the matcher's stack small. */
+const insideString = /(?:[^"\\]+|\\.){1,1000}/sy;
+
+/** Counts the commas and opening brackets outside strings. @throws JsonShapeError */
+function checkValueCount(text: string): void {
+  const marks = /[",[{]/g;
+  // Only a key and its value can come between two of them. JSON.parse stops at a third string.
+  for (let [values, strings] = [0, 0]; strings <= 2 && marks.test(text); ) {
+    let at = marks.lastIndex;
+    if (text[at - 1] === '"') {
+      strings++;
+      insideString.lastIndex = at;
+      while (insideString.test(text)) at = insideString.lastIndex;
+      marks.lastIndex = at + 1;
+    } else if (++values <= maxValues) strings = 0;
+    else throw new JsonShapeError(`the body has more than ${maxValues} values`);
+  }
 }

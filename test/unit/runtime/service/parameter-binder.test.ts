@@ -2,6 +2,7 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import Database from "better-sqlite3";
+import { eachPart, eachVariable } from "../../../../core/crdt/sql-text.ts";
 import type { Value } from "../../../../core/crdt/value.ts";
 import { ServiceError } from "../../../../runtime/service/node-service.ts";
 import { ParameterBinder } from "../../../../runtime/service/parameter-binder.ts";
@@ -137,4 +138,28 @@ test("a long value that is used thousands of times is bound once", () => {
     sql,
     parameters: { ":a": value },
   });
+});
+
+test.each(["?1", "$1", ":name"])("a list fills %s in a statement of many megabytes", (name) => {
+  const long = "é ?2 €".repeat(2e6);
+  expect(read(`SELECT length('${long}') /* ${long} */, ${name}`, ["a"])).toEqual([12e6, "a"]);
+});
+
+test("each of 200,000 rows can use a parameter, but uses are limited", () => {
+  const bind = (rows: number) =>
+    new ParameterBinder().bind({ sql: `VALUES ${"(:a),".repeat(rows)}(0)`, parameters: [1] });
+  expect(bind(200_000).parameters).toEqual({ ":a": 1 });
+  expect(() => bind(1_000_001)).toThrow("at most 1000000 times");
+});
+
+test("the scan for variables agrees with the scan of all parts", () => {
+  const unit = fc.constantFrom(..."?:@$#a1é\ufeff'\"`[]-/*\n ,".split(""), "/*", "*/", "--");
+  const found = (scan: typeof eachVariable, sql: string): unknown[] => {
+    const all: unknown[] = [];
+    return [scan(sql, (text, at) => /^[?:@$]/.test(text) && all.push([text, at])), all];
+  };
+  const agrees = (sql: string): void => {
+    expect(found(eachVariable, sql)).toEqual(found(eachPart, sql));
+  };
+  fc.assert(fc.property(fc.string({ unit }), agrees), { numRuns: 5000 });
 });
