@@ -2,7 +2,7 @@
  * Node.js hands over all pipelined requests of an HTTP/1.1 connection at once, and keeps their answers until the client
  * reads them. Here a request waits until the answer before it is sent, so a connection holds one answer at most.
  */
-import type { RequestListener } from "node:http";
+import type { RequestListener, Server } from "node:http";
 import type { Socket } from "node:net";
 import { TaskQueue } from "../process/time-slice.ts";
 import { Backlogs } from "./client-memory.ts";
@@ -14,7 +14,39 @@ const aheadBytes = 64 * 1024;
 /** For the waiting requests of all connections. */
 const maxBytes = 24 * 1024 * 1024;
 
-export function oneAtATime(handler: RequestListener): RequestListener {
+/** After this many pipelined requests in one turn of the event loop, the other connections are read in later turns. */
+const maxPerTurn = 4096;
+const resumedPerTurn = 8;
+
+/** Node.js takes the parser away from a connection that is closed or upgraded. */
+const isHttp = (socket: Socket): boolean => "parser" in socket && socket.parser !== null;
+
+/**
+ * Node.js parses what all connections have sent in one turn, and only pausing them beforehand prevents that.
+ * @returns a function to call for each pipelined request
+ */
+function paceReading(server: Server): () => void {
+  const sockets = new Set<Socket>();
+  const resuming = new TaskQueue({ onePerTurn: true });
+  let parsed = 0;
+  function forget(this: Socket): void {
+    sockets.delete(this);
+  }
+  server.on("connection", (socket: Socket) => sockets.add(socket.on("close", forget)));
+  return () => {
+    if (parsed++ === 0) setImmediate(() => (parsed = 0));
+    if (parsed !== maxPerTurn) return;
+    const reading = [...sockets].filter((socket) => isHttp(socket) && !socket.isPaused());
+    for (const socket of reading) socket.pause();
+    while (reading.length > 0) {
+      const some = reading.splice(-resumedPerTurn);
+      resuming.defer(() => some.filter(isHttp).forEach((socket) => socket.resume()));
+    }
+  };
+}
+
+export function oneAtATime(server: Server, handler: RequestListener): RequestListener {
+  const noteRequest = paceReading(server);
   const tasks = new TaskQueue();
   const backlogs = new Backlogs(maxBytes);
   const queues = new WeakMap<Socket, { bytes: number; read: number }>();
@@ -28,6 +60,7 @@ export function oneAtATime(handler: RequestListener): RequestListener {
   };
   return (request, response) => {
     if (response.socket !== null) return handler(request, response);
+    noteRequest();
     const { socket } = request;
     if (socket.destroyed) return;
     const queue = queues.get(socket) ?? newQueue(socket);

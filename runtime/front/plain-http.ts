@@ -24,12 +24,12 @@ export function createHttp1(
     noDelay: true,
     ...more,
   };
-  const inTurn = oneAtATime(handler);
   const server = createServer(options, (request, response) => {
     // Without this listener, a held request or an idle stream would time out too.
     response.on("timeout", closeIfStalled);
     inTurn(request, response);
   });
+  const inTurn = oneAtATime(server, handler);
   server.timeout = timeouts.stalledMs;
   // The event starts the server's check for slow requests.
   server.emit("listening");

@@ -24,11 +24,15 @@ import { createHttp1 } from "../../front/plain-http.ts";
 import { minTlsVersion, type TlsPem } from "../../front/server-tls.ts";
 import type { StreamAdmission } from "../../front/stream-admission.ts";
 import { ignore } from "../../front/tcp-listener.ts";
+import { turn } from "../../process/time-slice.ts";
 import { StreamRequests } from "../streams/stream-requests.ts";
 import { isUpgrade, takeUpgrades } from "../streams/websockets.ts";
 
 /** The start of the HTTP/2 preface. No HTTP/1.1 request begins with these letters. */
 const prefaceStart = Buffer.from("PRI");
+
+/** A longer first read may hold hundreds of pipelined requests, so it waits for its turn to be parsed. */
+const promptBytes = 4096;
 
 const http2Options = {
   // Live streams stay open: at this limit, a client's next request would wait forever.
@@ -124,9 +128,11 @@ export class ProtocolSniffer {
       socket.setTimeout(0);
       socket.off("timeout", stop);
       socket.off("end", stop);
-      if (alike) this.#http2.emit("connection", socket);
-      else
+      const serve = (): void =>
         this.#streamRequests.connection(socket, held, () => this.http1.emit("connection", socket));
+      if (alike) this.#http2.emit("connection", socket);
+      else if (held.length <= promptBytes) serve();
+      else void turn().then(() => socket.destroyed || serve());
     };
     socket.once("readable", onReadable);
   }

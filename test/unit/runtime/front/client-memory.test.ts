@@ -1,7 +1,7 @@
 /** What clients leave unread is bounded. */
 import { once } from "node:events";
 import type { ServerResponse } from "node:http";
-import { type AddressInfo, connect } from "node:net";
+import { type AddressInfo, connect, type Socket } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
 import { Backlogs } from "../../../../runtime/front/client-memory.ts";
 import { defaultTimeouts } from "../../../../runtime/front/client-timeouts.ts";
@@ -28,6 +28,28 @@ test("a pipeline longer than the limit on waiting requests is answered in order,
   const text = (await socket.toArray()).join("");
   expect(Array.from(text.matchAll(/<\/(\d+)>/g), ([, path]) => Number(path))).toEqual(paths);
   expect(mostOpen).toBe(1);
+});
+
+test("the pipelines of many connections are parsed over several turns, and another client is served", async () => {
+  const server = createHttp1(defaultTimeouts, ({ url }, response) => url === "/" && response.end());
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  onTestFinished(() => server.close().closeAllConnections());
+  let [all, inTurn, most] = [0, 0, 0];
+  server.on("request", () => {
+    all++;
+    if (inTurn++ === 0) setImmediate(() => (inTurn = 0));
+    most = Math.max(most, inTurn);
+  });
+  const { port } = server.address() as AddressInfo;
+  const sockets = Array.from({ length: 61 }, () =>
+    connect(port, "127.0.0.1").on("error", () => {}),
+  );
+  const ask = (socket: Socket) => (socket.write(get("")), once(socket, "data"));
+  await Promise.all(sockets.map(ask));
+  for (const socket of sockets.slice(1)) socket.write(get("held").repeat(400));
+  await ask(sockets[0]!);
+  await expect.poll(() => all).toBe(62 + 60 * 400);
+  expect(most).toBeLessThan(5000);
 });
 
 test("a shared body counts once, and beyond the limit its readers are dropped before later ones", async () => {
