@@ -27,7 +27,7 @@ import type { Logger, NodeLog } from "../observe/logger.ts";
 import { NodeMetrics } from "../observe/metrics.ts";
 import { noSpans, type SpanOptions, startSpans } from "../observe/spans.ts";
 import { expiryWarningMs, readCertificate } from "../security/certificate-info.ts";
-import { signal } from "../process/child.ts";
+import { releaseChild, signal } from "../process/child.ts";
 import { collectSparingly, giveBackSignal } from "../process/idle-gc.ts";
 import { measureMemory } from "../process/memory-use.ts";
 import { removeLeftovers } from "../store/engine/backup-leftovers.ts";
@@ -258,6 +258,7 @@ function guardMemory(
       workers?.readerTooLarge(pid);
       signal(pid, "SIGKILL");
     },
+    release: releaseChild,
     giveBack: (pid) => {
       node.readers.endIdle();
       if (pid === process.pid) void collectSparingly();

@@ -1,8 +1,8 @@
 /**
  * Keeps a node within its memory limit. Sizes known in advance are bounded where they arise (`config/memory.ts`). The
  * needs of a query, live query or transaction cannot be predicted, so the guard polls the memory of all processes. Near
- * the limit it refuses new requests. Nearer still, it kills the largest process that can be killed without losing data.
- * Clients that were waiting for that process get an error with the reason.
+ * the limit it ends idle processes, and then refuses new requests. Nearer still, it kills the largest process that can be
+ * killed without losing data. Clients that were waiting for that process get an error with the reason.
  */
 import type { Shortage } from "../config/memory.ts";
 import { growthWatchers, type NodeMemory, type PartMemory } from "../process/memory-use.ts";
@@ -65,6 +65,8 @@ export interface MemoryGuardOptions {
   /** Aborts the writer's current client transaction. @returns false if none is running */
   readonly endTransaction: () => boolean;
   readonly endProcess: (pid: number) => void;
+  /** Ends a process if it is idle. @returns whether it is ending, for this or any other reason */
+  readonly release?: (pid: number) => boolean;
   /** Asks a process to release caches and garbage. */
   readonly giveBack: (pid: number) => void;
   readonly log: (message: string, fields: object) => void;
@@ -124,7 +126,13 @@ export class MemoryGuard {
     const before = this.#bytes;
     this.#bytes = bytes;
     // A killed process is gone in a moment, so its memory must not cause requests to be refused.
-    if (this.#isPast(over)) this.#bytes -= this.#killLargest(memory);
+    const wanted = this.#shortage === "requests" ? enough : short;
+    const kept: PartMemory[] = [];
+    for (const one of parts) {
+      if (this.#isPast(wanted) && this.#options.release?.(one.pid)) this.#bytes -= one.ownBytes;
+      else kept.push(one);
+    }
+    if (this.#isPast(over)) this.#bytes -= this.#killLargest({ bytes, parts: kept });
     const isShort = this.#judge(nowMs) === "requests";
     this.#minBytes = Math.min(this.#minBytes, bytes);
     const hasGrown = bytes - this.#minBytes > grown.bytes;

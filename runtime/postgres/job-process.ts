@@ -10,6 +10,7 @@ export interface JobProcessOptions {
   readonly name: string;
   readonly jobs: string;
   readonly idleMs: number;
+  readonly v8Options?: readonly string[];
 }
 
 const maxWaiting = 256;
@@ -100,10 +101,15 @@ export class JobProcess<Api> {
   }
 
   #start(): CalledChild<Api> {
-    const started = callChild<Api>(this.#options.script, () => {
+    const { script, v8Options = [] } = this.#options;
+    const ended = (): void => {
       if (this.#process !== started) return;
       const hint = "it may have run out of memory: try again, or raise limits.memory";
       this.stop(new PgError("53200", `${this.#options.name} ended`, { hint }));
+    };
+    const started = callChild<Api>(script, ended, {
+      v8Options,
+      stopIfIdle: () => this.stopIfIdle(),
     });
     return started;
   }

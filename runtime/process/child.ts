@@ -19,6 +19,13 @@ export function signal(pid: number, name: NodeJS.Signals): void {
   }
 }
 
+const running = new Map<number, () => boolean>();
+
+/** Ends a child that is idle and is started again on demand. @returns whether its memory is about to be free */
+export function releaseChild(pid: number): boolean {
+  return running.get(pid)?.() ?? false;
+}
+
 export interface ChildOptions<Out> {
   /** The file that the child runs. */
   readonly script: URL;
@@ -26,6 +33,10 @@ export interface ChildOptions<Out> {
   readonly takesSockets?: boolean;
   /** Whether the child shares its parent's work and so keeps the same priority. Other children get a lower one. */
   readonly isPeer?: boolean;
+  /** Overrides of `childOptions`. */
+  readonly v8Options?: readonly string[];
+  /** Called when the node is short of memory. */
+  readonly stopIfIdle?: () => void;
   frame(value: Out): void;
   /**
    * Called when the child has exited and all its frames have been delivered.
@@ -56,9 +67,16 @@ export class Child<In, Out> {
   readonly #process: ChildProcess;
   readonly #pipe: FramePipe<Out>;
   #ended = false;
+  #isKilled = false;
 
   constructor(options: ChildOptions<Out>) {
-    const words = [...launcher(), process.execPath, ...childOptions, fileURLToPath(options.script)];
+    const words = [
+      ...launcher(),
+      process.execPath,
+      ...childOptions,
+      ...(options.v8Options ?? []),
+      fileURLToPath(options.script),
+    ];
     const sockets = options.takesSockets === true ? (["ipc"] as const) : [];
     this.#process = spawn(words[0] as string, words.slice(1), {
       stdio: ["ignore", "inherit", "inherit", "pipe", ...sockets],
@@ -69,9 +87,14 @@ export class Child<In, Out> {
     const pipe = this.#process.stdio[parentDescriptor] as Socket | undefined;
     assert(pipe !== undefined, "the child was started with a pipe");
     this.#pipe = new FramePipe<Out>(pipe, (value) => options.frame(value));
+    running.set(this.pid, () => {
+      if (!this.#isKilled) options.stopIfIdle?.();
+      return this.#isKilled;
+    });
     const over = (code: number | null, signal: string | null, failed: string | null): void => {
       if (this.#ended) return;
       this.#ended = true;
+      running.delete(this.pid);
       options.ended(code, signal, failed);
     };
     this.#process.on("close", (code, signal) => over(code, signal, null));
@@ -116,6 +139,7 @@ export class Child<In, Out> {
   }
 
   kill(): void {
+    this.#isKilled = true;
     this.#process.kill("SIGKILL");
   }
 }
@@ -126,9 +150,14 @@ export interface CalledChild<Api> {
 }
 
 /** Starts a child that runs `serveParent`. @param ended called on its exit; unanswered calls never settle */
-export function callChild<Api>(script: URL, ended: () => void): CalledChild<Api> {
+export function callChild<Api>(
+  script: URL,
+  ended: () => void,
+  more: Pick<ChildOptions<never>, "v8Options" | "stopIfIdle"> = {},
+): CalledChild<Api> {
   const calls: Calls<Api> = new Calls((call) => child.send(call));
   const child = new Child<Call<Api>, Reply<never>>({
+    ...more,
     script,
     frame: (reply) => calls.take(reply),
     ended,

@@ -175,12 +175,15 @@ export class Inspections {
 
   #start(): Process {
     this.#hasSchema = false;
-    const process: Process = callChild(new URL("./inspector-main.ts", import.meta.url), () => {
+    const ended = (): void => {
       if (this.#process !== process) return;
       this.#process = null;
       if (this.#head?.isBegun === false) this.#startAgain(this.#head);
       // The process ran out of memory, or was killed over this statement.
       else this.#finish(tooHard);
+    };
+    const process: Process = callChild(new URL("./inspector-main.ts", import.meta.url), ended, {
+      stopIfIdle: () => this.#head === null && this.#stopProcess(),
     });
     return process;
   }

@@ -15,6 +15,8 @@ export class Offload {
     name: "the process for long statements and values",
     jobs: "long statements and values",
     idleMs: 30_000,
+    // It must fit beside the other processes under the lowest memory limit.
+    v8Options: ["--max-semi-space-size=1"],
   });
   readonly #maxBytes: number;
   #waitingBytes = 0;

@@ -52,6 +52,8 @@ function translated(origin: Origin, principal: Principal): Translated {
 
 /** The statements of a text, and where each starts, in bytes. */
 export function split(text: string): { texts: string[]; starts: number[] } {
+  // Two trees need not be in memory at once.
+  last = undefined;
   const all = translator.parse(text);
   [last] = all;
   return { texts: all.map((one) => one.text), starts: all.map((one) => one.start) };

@@ -1,8 +1,11 @@
 /** A node stays within `limits.memory`: what would go past it is refused with the reason, and nothing else is lost. */
+import { appendFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
+import pg from "pg";
 import { expect, test } from "vitest";
+import { freePorts } from "../../../runtime/cluster/free-ports.ts";
 import { measureMemory } from "../../../runtime/process/memory-use.ts";
-import { startedCluster } from "../../support/node-process.ts";
+import { plannedCluster, startedCluster } from "../../support/node-process.ts";
 import { needsLinux } from "../../support/needs.ts";
 
 const megabyte = 2 ** 20;
@@ -63,5 +66,28 @@ test(
     await expect
       .poll(async () => (await post("queries", "SELECT count(*) FROM t"))[1], { timeout: 30_000 })
       .toContain(`[${taken}]`);
+  },
+);
+
+test(
+  "INSERTs of some hundred KB over PostgreSQL fit into the lowest limit",
+  needsLinux,
+  async () => {
+    const cluster = await plannedCluster({ nodes: 1, settings: { "limits.memory": "256MB" } });
+    const [port = 0] = await freePorts(1);
+    appendFileSync(cluster.plans[0]!.configFile, `\n[[api.pg]]\naddr = "127.0.0.1:${port}"\n`);
+    await cluster.start(0);
+    const client = new pg.Client({ host: "127.0.0.1", port, user: "app" }).on("error", () => {});
+    await client.connect();
+    let key = 100_000;
+    for (const kilobytes of [100, 100, 300, 300, 400]) {
+      const rows = Array.from(
+        { length: 20 * kilobytes },
+        () => `('${key++}', '${"v".repeat(35)}')`,
+      );
+      const { rowCount } = await client.query(`INSERT INTO kv VALUES ${rows.join()}`);
+      expect(rowCount).toBe(rows.length);
+    }
+    await client.end();
   },
 );

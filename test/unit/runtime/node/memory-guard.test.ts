@@ -25,6 +25,7 @@ class GuardedNode {
   shortage = "none";
   isShort = false;
   writes = false;
+  idlePid = 0;
   readonly ended: string[] = [];
   readonly guard: MemoryGuard;
 
@@ -42,6 +43,7 @@ class GuardedNode {
         return this.writes;
       },
       endProcess: (pid) => this.#end(pid, 0),
+      release: (pid) => pid === this.idlePid && this.own.delete(pid),
       giveBack: () => {},
       log: () => {},
     });
@@ -185,4 +187,16 @@ test("LQ05: a small process of live queries is killed only at the very limit", (
     return [...node.ended];
   });
   expect(ended).toEqual([[], ["live"]]);
+});
+
+test("an idle process is ended when memory is short, which spares a busy one and new requests", () => {
+  const node = new GuardedNode(256 * mib);
+  node.idlePid = 3;
+  node.own.set(3, { part: "rights", bytes: 25 * mib });
+  node.guard.poll(0);
+  expect(node.own.has(3)).toBe(true);
+  node.own.set(4, { part: "postgres", bytes: 55 * mib });
+  node.guard.poll(20);
+  expect([...node.own.keys()]).toEqual([1, 2, 4]);
+  expect(node.isShort).toBe(false);
 });
