@@ -30,7 +30,7 @@ export function startLog({ format, level, name, destination }: LogOptions): Node
       level,
       base: { node: name },
       timestamp: pino.stdTimeFunctions.isoTime,
-      formatters: { level: (label) => ({ level: label }) },
+      formatters: { level: (label) => ({ level: label }), log: withoutOwnKeys },
       // Never log credentials, whatever else is logged of a request.
       redact: { paths: ["authorization", "*.authorization", "token", "*.token"], remove: true },
     },
@@ -44,6 +44,15 @@ export function startLog({ format, level, name, destination }: LogOptions): Node
       log.level = next;
     },
   };
+}
+
+const ownKeys = new Set(["time", "level", "node", "msg"]);
+
+/** A field such as `node` becomes `about_node`: of two equal keys, readers of JSON keep only one. */
+function withoutOwnKeys(fields: object): Record<string, unknown> {
+  return Object.fromEntries(
+    Object.entries(fields).map(([key, value]) => [ownKeys.has(key) ? `about_${key}` : key, value]),
+  );
 }
 
 interface LogLine {

@@ -41,6 +41,19 @@ describe("the log", () => {
     expect(lines.map((line) => (JSON.parse(line) as { msg: string }).msg)).toEqual(["seen"]);
   });
 
+  test.each(["node", "time", "level", "msg"])(
+    "keeps its own %s apart from a field of that name",
+    (key) => {
+      const { lines, node } = logged("json");
+      node.log.warn({ [key]: "other" }, "skipped");
+      expect(lines[0]?.split(`"${key}":`)).toHaveLength(2);
+      expect(JSON.parse(lines[0] ?? "")).toMatchObject({
+        node: "edge-7",
+        [`about_${key}`]: "other",
+      });
+    },
+  );
+
   test("never holds a token", () => {
     const { lines, node } = logged("json");
     node.log.info(
