@@ -41,6 +41,7 @@ export async function startConsulApi(
 ): Promise<FrontEnd> {
   const { catalog, service, config } = context;
   const answerBytes = Math.min(maxAnswerBytes, config.memoryBytes / 8);
+  const maxJsonLength = Math.min(maxAnswerBytes / 8, answerBytes / 4);
   const queries = new Queries(catalog.state, service, answerBytes);
   const stopping = new ServiceError("shutting_down", "the node is being stopped");
   let isStopping = false;
@@ -83,7 +84,7 @@ export async function startConsulApi(
       refuseWebPages(request, context);
       if (isStopping) throw stopping;
       const { route, name } = findRoute(request.method ?? "", exchange.path);
-      const asked = { catalog, name, parameters: exchange.parameters };
+      const asked = { catalog, name, parameters: exchange.parameters, maxJsonLength };
       exchange.endpoint = `consul ${route.method} ${route.path}`;
       if ("query" in route || route.isOpen !== true) exchange.principal();
       checkParameters(route, asked.parameters, catalog.config.datacenter);

@@ -50,7 +50,7 @@ export class Queries {
     const key = JSON.stringify([route.path, name, canRead, parameters.has("pretty"), values]);
     const kept = this.answers.find(key, () => queryOf(request, canRead));
     const { answer } = kept;
-    if (answer.isCurrent && answer.index > blocking.index) exchange.send(answer.reply());
+    if (answer.isCurrent && answer.index > blocking.index) exchange.send(this.answers.reply(kept));
     else this.#hold(request, canRead, kept, blocking);
   }
 

@@ -39,6 +39,30 @@ export function jsonReply(json: string, status = 200): Reply {
   return reply(status, "application/json", Buffer.from(json));
 }
 
+export function answerTooLarge(): ServiceError {
+  return new ServiceError("overloaded", "the answer is too large", {
+    hint: "ask for less, register fewer tags (each check repeats its service's), or raise limits.memory",
+  });
+}
+
+/**
+ * Serialises values up to a total length. Checks are counted one by one, since each repeats its service's tags.
+ * The returned function throws a ServiceError beyond that length.
+ */
+export function jsonWithin(maxLength: number): (value: object) => string {
+  let length = 0;
+  const write = (value: object): string => {
+    if ("Checks" in value && Array.isArray(value.Checks)) {
+      const rest = write({ ...value, Checks: undefined });
+      return `${rest.slice(0, -1)},"Checks":[${value.Checks.map(write).join(",")}]}`;
+    }
+    const json = JSON.stringify(value);
+    if ((length += json.length) > maxLength) throw answerTooLarge();
+    return json;
+  };
+  return write;
+}
+
 export const done = textReply("");
 export const succeeded = jsonReply("true");
 
@@ -53,10 +77,15 @@ function exactly(_: string, value: unknown, parsed?: { source: string }): unknow
   return typeof value === "number" && parsed !== undefined ? rawJSON(parsed.source) : value;
 }
 
-/** For `?pretty`. */
+/** Indenting cannot be interrupted, and may make a text seven times as long. */
+const maxIndentedBytes = 2 * 1024 * 1024;
+
+/** For `?pretty`. A long reply stays as it is. */
 export function indented(plain: Reply): Reply {
-  if (plain.headers[1] !== "application/json") return plain;
-  const value: unknown = JSON.parse(plain.body.toString(), exactly);
+  if (plain.headers[1] !== "application/json" || plain.body.length > maxIndentedBytes) return plain;
+  const text = plain.body.toString();
+  // A reviver makes parsing many times slower.
+  const value: unknown = JSON.parse(text, /"Flags":\d{16}/.test(text) ? exactly : undefined);
   return jsonReply(`${JSON.stringify(value, null, 4)}\n`, plain.status);
 }
 

@@ -10,6 +10,8 @@ export interface Asked {
   /** The rest of the path, decoded: a name, an id or a key. */
   readonly name: string;
   readonly parameters: URLSearchParams;
+  /** The limit on JSON that is written without a pause: an instance with its checks, or an answer under `agent/`. */
+  readonly maxJsonLength: number;
 }
 
 export interface Call extends Asked {

@@ -96,7 +96,10 @@ export class Answer {
 
   /** An estimate of its memory. */
   get bytes(): number {
-    return this.#itemBytes + (this.#byRow.size + this.#marked.size) * rowBytes;
+    const indentation = Math.max(0, (this.#reply?.body.length ?? 0) - this.#itemBytes / 2);
+    return (
+      this.#itemBytes + Math.ceil(indentation) + (this.#byRow.size + this.#marked.size) * rowBytes
+    );
   }
 
   mark(row: Row): void {

@@ -2,7 +2,7 @@
 import type { CatalogChange, CatalogState } from "../../catalog/state/catalog-state.ts";
 import { TaskQueue } from "../../process/time-slice.ts";
 import { ServiceError } from "../../service/node-service.ts";
-import type { Reply } from "../reply.ts";
+import { answerTooLarge, type Reply } from "../reply.ts";
 import { Answer, type Query, type Row, type Topic } from "./answer.ts";
 
 /** Longer than clients pause between two blocking queries: an answer that was forgotten wakes its client once. */
@@ -10,6 +10,8 @@ const keptMs = 15 * 60_000;
 /** What an answer takes without any item. A pattern also has its program. */
 const baseBytes = 2048;
 const patternBytes = 256 * 1024;
+/** An answer up to this size may grow even if all answers together are over their limit. */
+const smallBytes = 1024 * 1024;
 
 export interface Waiter {
   /** The catalogue's index when the request arrived. Its reply has all changes up to there. */
@@ -64,6 +66,13 @@ export class Answers {
     this.#used(kept);
     if (!kept.answer.isCurrent && !kept.isQueued) this.#advance(kept);
     return kept;
+  }
+
+  /** Call only when the answer has completed a round. */
+  reply(kept: Kept): Reply {
+    const reply = kept.answer.reply();
+    this.#weigh(kept);
+    return reply;
   }
 
   /** Follow with `leave`, whether or not the waiter was answered. */
@@ -152,6 +161,17 @@ export class Answers {
     kept.bytes = bytes;
   }
 
+  /** Forgets other answers if this one has grown. @throws ServiceError if that is not enough */
+  #makeRoom(kept: Kept): void {
+    const before = kept.bytes;
+    this.#weigh(kept);
+    if (kept.bytes <= Math.max(before, smallBytes)) return;
+    this.#idle.delete(kept);
+    if (kept.bytes <= this.#maxBytes) this.trim();
+    if (this.#bytes > this.#maxBytes) throw answerTooLarge();
+    this.#used(kept);
+  }
+
   #changed({ listings, nodes, keys }: CatalogChange): void {
     if (this.#kept.size === 0) return;
     for (const [service, instances] of listings) {
@@ -193,15 +213,15 @@ export class Answers {
     let isComplete: boolean;
     try {
       isComplete = answer.advance(this.#state.index);
+      this.#makeRoom(kept);
     } catch (error) {
-      // A filter refused a row. Without waiters, the caller is `find`.
+      // A filter refused a row, or the answer is too large. Without waiters, the caller is `find`.
       const failed = [...waiters];
       waiters.clear();
       this.#forget(kept);
       if (failed.length === 0) throw error;
       return failed.forEach((waiter) => waiter.fail(error));
     }
-    this.#weigh(kept);
     for (const waiter of isComplete ? waiters : []) {
       const isFresh = answer.isCurrent || answer.completeTo >= waiter.arrivedAt;
       if (isFresh && answer.index > waiter.above) this.#wake(kept, waiter);
@@ -212,7 +232,7 @@ export class Answers {
   #wake(kept: Kept, waiter: Waiter): void {
     this.leave(kept, waiter);
     try {
-      const reply = kept.answer.reply();
+      const reply = this.reply(kept);
       this.#tasks.run(() => waiter.send(reply), "replies");
     } catch (error) {
       waiter.fail(error);

@@ -56,7 +56,14 @@ function select(match: Match, depth: number, shape: Shape, patterns: Patterns): 
   const name = match.selector[depth];
   if (name === undefined) {
     const test = compare(match, shape, patterns);
-    return (value) => test(value) !== match.isNegated;
+    // All checks of an instance have the same list of tags, which is searched once.
+    let last: unknown;
+    let passes = false;
+    return (value) => {
+      if (!Array.isArray(value) || value !== last) passes = test(value) !== match.isNegated;
+      last = value;
+      return passes;
+    };
   }
   if (isList(shape)) {
     const test = select(match, depth, shape[0], patterns);

@@ -9,7 +9,7 @@ import { portOf } from "../../front/listener.ts";
 import { TimeSlice } from "../../process/time-slice.ts";
 import type { MemberInfo } from "../../service/node-service.ts";
 import { compileFilter, type Fields } from "../filter/compile-filter.ts";
-import { jsonReply, Refusal, type Reply, textReply } from "../reply.ts";
+import { jsonReply, jsonWithin, Refusal, type Reply, textReply } from "../reply.ts";
 import type { Call, CallRoute } from "../route.ts";
 import { agentServiceJson, checkFields, checkJson, serviceFields } from "../shapes.ts";
 
@@ -85,20 +85,22 @@ function ownCheckJson({ registry }: Catalog, own: OwnCheck) {
 }
 
 async function byId<Own>(
-  { parameters }: Call,
+  { parameters, maxJsonLength }: Call,
   all: Iterable<readonly [string, Own]>,
   fields: Fields,
-  show: (own: Own) => unknown,
+  show: (own: Own) => object,
 ): Promise<Reply> {
   const matches = compileFilter(parameters.get("filter") ?? "", fields);
   const slice = new TimeSlice();
-  const found: [string, unknown][] = [];
+  const found: [string, object][] = [];
   for (const [id, own] of Array.from(all)) {
     const shown = show(own);
     if (matches(shown)) found.push([id, shown]);
     if (slice.isOver) await slice.next();
   }
-  return json(Object.fromEntries(found));
+  const write = jsonWithin(maxJsonLength);
+  const members = found.map(([id, shown]) => `${JSON.stringify(id)}:${write(shown)}`);
+  return jsonReply(`{${members.join(",")}}`);
 }
 
 export function ownInstance({ catalog, name }: Call): OwnInstance {
@@ -107,27 +109,31 @@ export function ownInstance({ catalog, name }: Call): OwnInstance {
   return own;
 }
 
-const worst = (all: readonly Status[]): Status => all.reduce(worse, "passing");
+const worst = (checks: readonly OwnCheck[]): Status =>
+  checks.map(({ status }) => status).reduce(worse, "passing");
 
 /** For load balancers: the HTTP status gives the health of the instances, and of the node's own checks. */
 function probe(call: Call, instances: readonly OwnInstance[], form: "one" | "list"): Reply {
   const { catalog, principal, parameters, headers, name } = call;
   requireRead(principal, "catalog_instances", "catalog_checks");
   const checksOf = Map.groupBy(catalog.registry.checks.values(), (one) => one.definition.instance);
+  const checksFor = (some: readonly OwnInstance[]): OwnCheck[] =>
+    ["", ...some.map(({ definition }) => definition.id)].flatMap((id) => checksOf.get(id) ?? []);
+  const health = worst(checksFor(instances));
+  const status = instances.length === 0 ? 404 : probeStatus[health];
+  if (parameters.get("format") === "text" || String(headers["accept"]).startsWith("text/plain"))
+    return textReply(status === 404 ? `no such service on this node: ${name}` : health, status);
+  const write = jsonWithin(call.maxJsonLength);
   const all = instances.map((own) => {
-    const checks = [...(checksOf.get("") ?? []), ...(checksOf.get(own.definition.id) ?? [])];
-    return {
-      AggregatedStatus: worst(checks.map(({ status }) => status)),
+    const checks = checksFor([own]);
+    return write({
+      AggregatedStatus: worst(checks),
       Service: ownServiceJson(catalog, own),
       Checks: checks.map((check) => ownCheckJson(catalog, check)),
-    };
+    });
   });
-  const health = worst(all.map(({ AggregatedStatus }) => AggregatedStatus));
-  const status = all.length === 0 ? 404 : probeStatus[health];
-  if (parameters.get("format") === "text" || String(headers["accept"]).startsWith("text/plain"))
-    return textReply(all.length === 0 ? `no such service on this node: ${name}` : health, status);
   const none = { AggregatedStatus: "critical", Service: null, Checks: null };
-  return json(form === "list" ? all : (all[0] ?? none), status);
+  return jsonReply(form === "list" ? `[${all.join(",")}]` : (all[0] ?? write(none)), status);
 }
 
 const routes: readonly Omit<CallRoute, "method">[] = [

@@ -5,14 +5,19 @@ import type { CatalogState, Listed } from "../../catalog/state/catalog-state.ts"
 import type { Item, Query, Row } from "../answers/answer.ts";
 import { compileFilter, type Fields, type Test } from "../filter/compile-filter.ts";
 import { flag } from "../parameters.ts";
-import { jsonReply } from "../reply.ts";
+import { jsonReply, jsonWithin } from "../reply.ts";
 import type { Asked, QueryRoute } from "../route.ts";
 import * as shapes from "../shapes.ts";
 
 const joined = (items: readonly Item[]): string => items.map(({ json }) => json).join(",");
 
-function item(node: string, id: string, value: unknown): Item {
-  return { order: `${node}\0${id}`, json: JSON.stringify(value), owner: node };
+function item<T>(
+  node: string,
+  id: string,
+  value: T,
+  write: (value: T) => string = JSON.stringify,
+): Item {
+  return { order: `${node}\0${id}`, json: write(value), owner: node };
 }
 
 function filterOf({ parameters }: Asked, fields: Fields): Test {
@@ -34,8 +39,9 @@ function listingOf(asked: Asked): (row: Row) => Listed | null {
     const instance = state.nodes.get(node)?.instances.get(id);
     const listed = instance === undefined ? null : state.listing(instance);
     if (listed === null || !hasMeta(listed.node)) return null;
-    const { tags } = listed.instance;
-    return wanted.every((tag) => tags.some((own) => own.toLowerCase() === tag)) ? listed : null;
+    if (wanted.length === 0) return listed;
+    const tags = new Set(listed.instance.tags.map((tag) => tag.toLowerCase()));
+    return wanted.every((tag) => tags.has(tag)) ? listed : null;
   };
 }
 
@@ -104,7 +110,7 @@ function changedAt(
 function instances(
   asked: Asked,
   fields: Fields,
-  show: (listed: Listed, datacenter: string) => unknown,
+  show: (listed: Listed, datacenter: string) => object,
 ): Query {
   const [find, matches] = [listingOf(asked), filterOf(asked, fields)];
   const service = asked.name.toLowerCase();
@@ -117,7 +123,7 @@ function instances(
       if (listed?.instance.service.toLowerCase() !== service) return [];
       if (onlyPassing && listed.status !== "passing") return [];
       const shown = show(listed, asked.catalog.config.datacenter);
-      return matches(shown) ? [item(...row, shown)] : [];
+      return matches(shown) ? [item(...row, shown, jsonWithin(asked.maxJsonLength))] : [];
     },
   };
 }
@@ -135,10 +141,11 @@ function checks(asked: Asked, scope: Scope, isWanted: (check: CheckJson) => bool
       const instance = entry?.instances.get(id);
       if (!entry?.record || !hasMeta(entry.record) || (id !== "" && !instance)) return [];
       const alive = id === "" ? shapes.serfHealth(entry.record, entry.isUp) : [];
+      const write = jsonWithin(asked.maxJsonLength);
       return [...alive, ...(entry.checksOf.get(id) ?? [])]
         .map((check) => shapes.checkJson(check, instance))
         .filter((check) => isWanted(check) && matches(check))
-        .map((check) => item(node, `${check.CheckID}\0${id}`, check));
+        .map((check) => item(node, `${check.CheckID}\0${id}`, check, write));
     },
   };
 }

@@ -297,3 +297,33 @@ test("a token without rights learns nothing from agent/self or from the errors o
     ]);
   }
 });
+
+test("answers in which checks repeat long tags are not indented, and beyond the limit are refused", async () => {
+  const { get, put } = await smallConsul(["limits.memory=256MB"]);
+  const register = async (ID: string, length: number) => {
+    const Checks = Array.from({ length }, () => ({ TTL: "1h" }));
+    const service = { Name: "fat", ID, Tags: ["t".repeat(50_000)], Checks };
+    expect((await put("agent/service/register", service)).status).toBe(200);
+  };
+  const paths = [
+    "health/service/fat",
+    "health/checks/fat",
+    "health/state/any",
+    "agent/checks",
+    "agent/health/service/name/fat",
+  ];
+  await register("a", 50);
+  for (const path of paths) {
+    const { text } = await get(`${path}?pretty`);
+    expect([text.length > 2.5e6, text.includes("\n")]).toEqual([true, false]);
+  }
+  for (const id of "bcd") await register(id, 120);
+  for (const path of paths) {
+    const { status, text } = await get(path);
+    expect([status, text.slice(0, 23)]).toEqual([503, "the answer is too large"]);
+  }
+  expect(idsOf(await get("health/service/fat?filter=Service.ID==a"))).toEqual(["a"]);
+  expect((await get("agent/health/service/name/fat?format=text")).text).toBe("critical");
+  await register("e", 200);
+  expect((await get("health/service/fat?filter=Service.ID==e")).status).toBe(503);
+});
