@@ -38,8 +38,10 @@ const liveWorthEnding = 48 * mib;
 const bytesPerMs = mib;
 const soonestMs = 20;
 const latestMs = 10_000;
+/** Their work is redone or refused if they are killed. "rights" is the process that inspects statements. */
+const restartable: ReadonlySet<string> = new Set(["readers", "live", "postgres", "rights"]);
 /** These processes may be serving clients at any time. API workers get requests without this process knowing. */
-const neverCalm: ReadonlySet<string> = new Set(["readers", "live", "workers", "postgres"]);
+const neverCalm: ReadonlySet<string> = new Set([...restartable, "workers"]);
 /** These processes are asked to release memory even if they are small, because they can stop their idle readers. */
 const ownsReaders: ReadonlySet<string> = new Set(["live", "workers"]);
 /** An idle node's memory changes by less than this between polls. */
@@ -208,11 +210,11 @@ export class MemoryGuard {
   }
 }
 
-/** Only restartable processes whose work is redone or refused can be killed. Infinity for all others. */
+/** Infinity for a process that must not be killed. */
 function minBytesToKill(part: PartMemory["part"], isCritical: boolean): number {
   if (part === "writer") return writerWorthEnding;
   if (part === "live" && !isCritical) return liveWorthEnding;
-  return part === "readers" || part === "live" || part === "postgres" ? worthEnding : Infinity;
+  return restartable.has(part) ? worthEnding : Infinity;
 }
 
 function inMegabytes(bytes: number): number {

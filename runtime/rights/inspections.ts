@@ -6,6 +6,7 @@
 import { type CalledChild, callChild } from "../process/child.ts";
 import { machineMs } from "../process/clock.ts";
 import { FairQueue } from "../process/fair-queue.ts";
+import { expectGrowth } from "../process/memory-use.ts";
 import type { Draft } from "../sqlite/schema-draft.ts";
 import { PrepareCost } from "./prepare-cost.ts";
 import type { Inspected, InspectorCalls } from "./inspector-messages.ts";
@@ -41,6 +42,7 @@ interface Head extends Waiting {
   sinceMs: number;
   /** Whether the process has confirmed that it started on this statement. */
   isBegun: boolean;
+  isOverdue?: true;
   /** The process's CPU time when it started on the statement; null before that, or if unknown. */
   workedMs: number | null;
 }
@@ -52,6 +54,16 @@ const tooHard: Inspected = {
     type: "refused",
     why: "the statement takes too long to prepare",
     hint: "split it into statements with fewer joins, windows or subqueries",
+  },
+  prompt: false,
+};
+
+/** Not cached, since other work may have taken the memory. */
+const tooLarge: Inspected = {
+  inspection: {
+    type: "refused",
+    why: "the node has too little memory to prepare the statement",
+    hint: "use fewer nested subqueries, or raise limits.memory",
   },
   prompt: false,
 };
@@ -158,6 +170,7 @@ export class Inspections {
     this.#stale = false;
     const head: Head = { ...waiting, sinceMs: machineMs(), isBegun: false, workedMs: null };
     this.#head = head;
+    expectGrowth();
     void process.calls.call("prepare", schema).then(() => {
       this.#failedStarts = 0;
       head.isBegun = true;
@@ -179,8 +192,7 @@ export class Inspections {
       if (this.#process !== process) return;
       this.#process = null;
       if (this.#head?.isBegun === false) this.#startAgain(this.#head);
-      // The process ran out of memory, or was killed over this statement.
-      else this.#finish(tooHard);
+      else this.#finish(this.#head?.isOverdue ? tooHard : tooLarge);
     };
     const process: Process = callChild(new URL("./inspector-main.ts", import.meta.url), ended, {
       stopIfIdle: () => this.#head === null && this.#stopProcess(),
@@ -202,9 +214,10 @@ export class Inspections {
     const head = this.#head;
     if (head === null) return;
     this.#head = null;
-    if (this.#stale && found !== tooHard) this.#begin(head);
+    if (this.#stale && found !== tooHard && found !== tooLarge) this.#begin(head);
     else {
-      if (found !== noProcess && !head.isDraft) this.#addToCache(head.sql, found as Inspected);
+      if (found !== noProcess && found !== tooLarge && !head.isDraft)
+        this.#addToCache(head.sql, found as Inspected);
       head.done(found);
     }
     // Other tokens' statements that arrived meanwhile run before this token's next one.
@@ -239,8 +252,10 @@ export class Inspections {
         this.#workMs * (head.isDraft ? draftFactor : 1),
       ];
     }
-    if (spentMs > maxMs + maxWorkMsOfCharacter * head.sql.length) this.#process?.child.kill();
-    else this.#watch(checkEveryMs);
+    if (spentMs > maxMs + maxWorkMsOfCharacter * head.sql.length) {
+      head.isOverdue = true;
+      this.#process?.child.kill();
+    } else this.#watch(checkEveryMs);
   }
 
   #stopProcess(): void {

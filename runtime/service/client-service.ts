@@ -122,6 +122,8 @@ export interface ReadRequest {
   readonly maxRowBytes?: number;
   /** Called only if the answer is not immediate. The signal aborts when the client stops waiting. */
   readonly abandoned: () => AbortSignal;
+  /** Called if the statement waits to be inspected. The signal ends that wait with its reason. */
+  readonly interrupted?: () => AbortSignal;
 }
 
 /** Rows that come in batches. The caller must always close it, even after an error. */
@@ -321,6 +323,7 @@ export class ClientService {
     const statement = this.#binder.bind(request.statement);
     const check = (): Permitted | Promise<Permitted> => this.permissions.read(caller, statement);
     let held: HeldRight | null = null;
+    let inspecting: Promise<Permitted> | null = null;
     this.running.enter();
     const close = (): void => {
       held?.release();
@@ -335,6 +338,8 @@ export class ClientService {
       // A short query finishes without yielding, so the queries of one batch do not count against the limit together.
       const knownVersion = this.node.schema().version;
       const permitted = check();
+      if (permitted instanceof Promise && request.interrupted !== undefined)
+        await whileHeld({ signal: request.interrupted() }, (inspecting = permitted));
       const { prompt } = permitted instanceof Promise ? await permitted : permitted;
       const whole = prompt ? this.node.queryNow(statement, knownVersion) : null;
       if (whole !== null) {
@@ -356,7 +361,9 @@ export class ClientService {
         return { type: "open", columns, batches, right, close } as const;
       });
     } catch (error) {
-      close();
+      // An interrupted statement stays in the inspector's queue, so it counts until its turn.
+      if (inspecting === null) close();
+      else void inspecting.then(close, close);
       throw error;
     }
   }

@@ -66,6 +66,9 @@ const sql = [
   "SELECT 1 IN (‹$1,›1)",
   "SELECT ‹(›1‹)›",
   "SELECT ‹1+›1",
+  "SELECT ‹(SELECT ›id‹ ORDER BY 1)› FROM t",
+  `SELECT ${"(SELECT ".repeat(5)}id${" ORDER BY ‹1,›1)".repeat(5)} FROM t`,
+  `${"SELECT ‹id+›id AS id FROM (".repeat(5)}t)))))`,
   "SELECT ‹nullif(›id‹,1)› FROM t",
   "SELECT ‹(›true‹ BETWEEN true AND true)›",
   "SELECT 1 FROM ‹t t#,› t",
@@ -222,6 +225,12 @@ const rows: Readonly<Record<ListenerName, readonly Row[]>> = {
     ...["agent/service/register", "agent/check/register", "catalog/register"].map((route) =>
       put(route, definitions),
     ),
+    ...[
+      "health/service/tagged",
+      "health/checks/tagged",
+      "agent/checks",
+      "agent/health/service/name/tagged",
+    ].flatMap((path) => [get(`/v1/${path}`), get(`/v1/${path}?pretty`)]),
     put("kv/key", ["‹a›"]),
     [
       "filter",

@@ -148,13 +148,19 @@ export class LoadedNode {
       .join("")
       .replaceAll("0", "a")
       .replaceAll("1", "b");
-    for (let i = 0; i < 20; i++) {
+    for (let i = 0; i < 21; i++) {
       const service = {
         ID: `web${i}`,
         Name: "web",
         Port: 80 + i,
         Tags: ["t".repeat(6000)],
         Check: { TTL: "24h", Status: "passing", Notes },
+        // Each check repeats the tags.
+        ...(i === 20 && {
+          Name: "tagged",
+          Tags: textOf("‹t#,›t", 63_000).split(","),
+          Checks: Array.from({ length: 200 }, () => ({ TTL: "24h" })),
+        }),
       };
       if (
         !(await this.#answers(

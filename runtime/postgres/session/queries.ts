@@ -41,6 +41,7 @@ export async function runQuery(
     version: null,
     // The limit counts a blob as JSON, in which it is four times as long.
     maxRowBytes: 2 * session.shared.maxExpandedBytes,
+    interrupted: () => interrupt.arm(session.timeoutMs, portal.controller),
     abandoned: () => {
       connection.flush();
       const signal = interrupt.arm(session.timeoutMs, portal.controller);

@@ -24,6 +24,20 @@ const hard: readonly (readonly [what: string, sql: string])[] = [
   ["windows", `SELECT ${times(900, (i) => `sum(c1) OVER (PARTITION BY c2 + ${i})`)} FROM a`],
 ];
 
+test.each([
+  `(SELECT @ ORDER BY ${times(30, () => "1")})`,
+  `(SELECT @ GROUP BY ${times(30, (i) => `${"0".repeat(i)}1`, ",")})`,
+  `(SELECT @ AS x WHERE ${times(30, () => '"x"', "+")})`,
+  `(SELECT ${times(30, () => "a", "+")} AS a FROM @)`,
+])("nested queries that multiply an expression are not prepared on a shared thread: %#", (form) => {
+  const nested = (depth: number): string =>
+    depth === 0 ? "a" : form.replace("@", nested(depth - 1));
+  expect([1, 4].map((depth) => new PrepareCost([]).isCheap(`SELECT ${nested(depth)}`))).toEqual([
+    true,
+    false,
+  ]);
+});
+
 describe("inspections", () => {
   let open: Inspections | null = null;
   afterEach(() => open?.close());

@@ -18,6 +18,13 @@ describe.runIf(process.platform === "linux")(
       ["consul /v1/agent/services", 10, 1200],
       ["consul agent/check/register", 10, 1],
       ["consul filter", 40, 1, 'Notes matches "[ab]*a[ab]{900}[cd]"'],
+      ["consul /v1/agent/checks?pretty", 10, 1],
+      [
+        "http query",
+        1,
+        1,
+        `SELECT ${"(SELECT ".repeat(5)}id${` ORDER BY ${"1,".repeat(40)}1)`.repeat(5)} FROM t`,
+      ],
       ["http 1500 uses", 1, 1],
       ["http wide row", 1, 1],
       ["http /v1/openapi.json", 100, 1],

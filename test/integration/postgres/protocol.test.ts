@@ -169,6 +169,15 @@ describe("settings and interrupts", () => {
     );
   });
 
+  test("statement_timeout ends a query that is slow to prepare", async () => {
+    const client = await open(ports.plain, "statement_timeout", "1ms");
+    const windows = Array.from({ length: 900 }, (_, i) => `count(*) OVER (ORDER BY k || '${i}')`);
+    await client.ask("SET statement_timeout = 0");
+    await client.send(parse(`SELECT ${windows.join()} FROM kv`, "slow"), sync);
+    await client.ask("RESET statement_timeout");
+    expect(await client.send(bind([], "slow"), execute(), sync)).toContain("ERROR 57014");
+  });
+
   test("a cancel request with the session's key ends its query", async () => {
     const client = await open(ports.sqlite);
     await client.until(/^T/, query(endless));

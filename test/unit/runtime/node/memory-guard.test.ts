@@ -90,7 +90,7 @@ test("queries and transactions that grow without end never take a node past its 
   }
 });
 
-test.each(["writer", "readers", "live"])(
+test.each(["writer", "readers", "live", "postgres", "rights"])(
   "what was asked once, and grows only after a while, is ended within the limit: %s",
   (part) => {
     const limit = 256 * mib;
