@@ -95,7 +95,7 @@ export function parseRow(row: StoredRow): Stored {
   const invalid = (why: string): Stored => ({ kind: "invalid", why });
   const { kind } = row;
   if (kind !== "instance" && kind !== "check") return invalid("kind must be instance or check");
-  if (!/^\w{1,64}$/.test(row.registration)) return invalid("invalid registration");
+  if (!/^[\w-]{1,64}$/.test(row.registration)) return invalid("invalid registration");
   if (kind === "instance" && row.definition.length > maxInstanceBytes)
     return invalid(`the definition is larger than ${maxInstanceBytes} bytes`);
   try {
