@@ -32,13 +32,13 @@ export const fleetScenarios: readonly BuiltIn[] = [
   },
   {
     name: "region-restart",
-    summary: "One of twenty regions restarts; each node has a twentieth of a core.",
+    summary: "One of twenty regions restarts; each node has a quarter of a core.",
     nodes: 100,
     minNodes: 20,
     build: (nodes) => ({
       ...restartOf(nodes, Math.floor(nodes / 20)),
       nodes: range(0, nodes).map((n) => ({ region: `r${Math.floor((n * 20) / nodes)}` })),
-      cpu: { cores: 0.05 },
+      cpu: { cores: 0.25 },
       network: { latencyMs: { min: 1, max: 20 } },
     }),
   },
