@@ -99,7 +99,12 @@ test(
       const crowd = Array.from({ length: 48 }, async (_, client) => {
         const node = nodes[client % 8 === 0 ? 0 : 1] as NodeProcess;
         for (let i = 0; i < 25; i++) {
-          await node.transact([["INSERT INTO note VALUES (?, 'crowd', NULL)", [client * 100 + i]]]);
+          const answer = await node.transact([
+            ["INSERT INTO note VALUES (?, 'crowd', NULL)", [client * 100 + i]],
+          ]);
+          expect(answer.results?.[0], `client ${client}: ${JSON.stringify(answer)}`).toMatchObject({
+            rows_affected: 1,
+          });
         }
       });
       await Promise.all(crowd);

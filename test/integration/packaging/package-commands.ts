@@ -60,6 +60,8 @@ export function triedCommands(at: Place, api: string): Readonly<Record<string, T
     "backup verify": { args: [at("copy.db")], says: "intact" },
     restore: { args: [at("copy.db"), "--set", `db.path=${at("new.db")}`], says: "new ids" },
     reseed: { args: [at("copy.db"), "--set", `db.path=${at("seeded.db")}`], says: "reseed id is" },
+    quarantine: { args: [...node, "--json"], says: '"failed":0' },
+    "members forget": { args: ["edge-7", ...node], says: "no such member" },
     "left-out list": { args: [...node, "--json"], says: "[]" },
     "left-out apply": { args: ["7", ...node], says: "7" },
     "left-out discard": { args: ["7", ...node], says: "7" },
