@@ -9,7 +9,7 @@ import type { Kernel } from "../kernel.ts";
 import type { Packet } from "../network/packet.ts";
 import type { CpuCosts, CpuSpec, Scenario } from "../scenario/scenario.ts";
 
-/** CPU time of real nodes with TLS. `docs/simulator.md` says how it was measured. */
+/** Round figures, fitted to the CPU time of real nodes with TLS: idle, for a lone write, and to start. */
 export const measuredCosts: CpuCosts = {
   timerUs: 300,
   sendUs: 900,
