@@ -66,16 +66,14 @@ class Fleet {
 
   /** Starts the nodes that are not running. */
   async start(): Promise<void> {
-    const starts = this.#plans
-      .slice(this.nodes.length)
-      .map(({ name, configFile }) =>
-        NodeProcess.start({
-          name,
-          configFile,
-          logFile: `${configFile}.log`,
-          program: this.#program,
-        }),
-      );
+    const starts = this.#plans.slice(this.nodes.length).map(({ name, configFile }) =>
+      NodeProcess.start({
+        name,
+        configFile,
+        logFile: `${configFile}.log`,
+        program: this.#program,
+      }),
+    );
     this.nodes.push(...(await Promise.all(starts)));
   }
 
