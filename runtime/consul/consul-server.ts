@@ -1,5 +1,6 @@
 /** Consul's HTTP API on `catalog.http_addr`. `docs/consul-api.md` lists its routes. */
 import type { IncomingMessage, RequestListener } from "node:http";
+import { setTimeout as sleep } from "node:timers/promises";
 import type { Catalog } from "../catalog/catalog.ts";
 import { isOwnName } from "../config/listen-guard.ts";
 import type { NodeConfig } from "../config/node-config.ts";
@@ -18,6 +19,9 @@ import { Queries } from "./queries.ts";
 import { indented, Refusal } from "./reply.ts";
 import type { Asked, CallRoute } from "./route.ts";
 import { findRoute } from "./router.ts";
+
+/** Longer than a restarted node waits for silent peers. */
+const holdMs = 7000;
 
 /** Consul's limit for a value. */
 const maxBodyBytes = 512 * 1024;
@@ -77,6 +81,20 @@ export async function startConsulApi(
     }
   };
 
+  /**
+   * Clients would take an empty list for the truth, and a removal would miss what has not arrived. An agent of Consul
+   * without servers answers 500 too. Removals wait a little first, since scripts seldom repeat them.
+   */
+  const caughtUp = async (method: string): Promise<void> => {
+    const deadline = performance.now() + (method === "GET" ? 0 : holdMs);
+    while (catalog.unready !== null) {
+      if (performance.now() >= deadline) throw new Refusal(500, `not ready: ${catalog.unready}`);
+      await sleep(200);
+      if (isStopping) throw stopping;
+    }
+    await catalog.completing();
+  };
+
   const handle: RequestListener = (request, response) => {
     const exchange = new Exchange(context, backlogs, request, response);
     const fail = (error: unknown): void => exchange.fail(error);
@@ -94,9 +112,8 @@ export async function startConsulApi(
         else call(exchange, route, meant, request).catch(fail);
       };
       if (route.path.startsWith("agent/")) return answer();
-      // Clients would take an empty list for the truth. An agent of Consul without servers answers 500 too.
-      if (catalog.unready !== null) throw new Refusal(500, `not ready: ${catalog.unready}`);
-      const completing = catalog.completing();
+      if (catalog.unready !== null && "call" in route && route.isPut === true) return answer();
+      const completing = catalog.unready === null ? catalog.completing() : caughtUp(route.method);
       if (completing === null) answer();
       else completing.then(answer).catch(fail);
     } catch (error) {

@@ -103,6 +103,7 @@ export const kvRoutes: readonly Route[] = [
     path: "kv/",
     resolve: cleanKey,
     parameters: ["flags"],
+    isPut: true,
     call: async ({ catalog, principal, name: key, parameters, body: value }) => {
       requireWrite(principal, "catalog_keys");
       requireKey(key);

@@ -240,12 +240,7 @@ test("with EnableTagOverride, others' tags stay until the owner registers again"
 test("a node that has not caught up answers only for its own agent", async () => {
   const { get, put, send, node } = await smallConsul();
   node.unready = "joining";
-  for (const line of [
-    "GET health/service/web?stale",
-    "GET kv/k",
-    "DELETE kv/k",
-    "GET status/leader",
-  ])
+  for (const line of ["GET health/service/web?stale", "GET kv/k", "GET status/leader"])
     expect(await send(...(line.split(" ") as [string, string]))).toMatchObject({
       status: 500,
       text: "not ready: joining",
@@ -253,6 +248,18 @@ test("a node that has not caught up answers only for its own agent", async () =>
   expect((await put("agent/service/register", { Name: "web" })).status).toBe(200);
   Object.assign(node, { unready: "the disk is full", hasCaughtUp: true });
   expect(idsOf(await get("health/service/web"))).toEqual(["web"]);
+});
+
+test("a node that has not caught up takes puts at once, and holds removals until it has", async () => {
+  const { get, put, send, node, sql } = await smallConsul();
+  node.unready = "joining";
+  const removal = send("DELETE", "kv/late");
+  expect((await put("kv/k", "v")).status).toBe(200);
+  expect((await put("catalog/register", { Node: "db", Address: "10.0.0.9" })).status).toBe(200);
+  await sql("INSERT INTO catalog_keys (key, value) VALUES ('late', 'v')");
+  node.unready = null;
+  expect((await removal).status).toBe(200);
+  expect((await get("kv/?keys")).text.trim()).toBe('["k"]');
 });
 
 test("a slash too many names the same key, unless a key is stored with it", async () => {
