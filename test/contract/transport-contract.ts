@@ -174,7 +174,9 @@ export function transportContract(kind: TransportKind): void {
     test("queued bytes are reported, and bounded", async () => {
       const [a, b] = [await nodes.node(), await nodes.node()];
       const mebibyte = 1 << 20;
-      for (let i = 0; i < 60; i++) a.transport.send(b.address, "sync", true, numbered(i, mebibyte));
+      // On a busy machine, building these can take longer than the dial that the first send begins.
+      const messages = Array.from({ length: 60 }, (_, i) => numbered(i, mebibyte));
+      for (const message of messages) a.transport.send(b.address, "sync", true, message);
       expect(a.transport.queuedBytes(b.address)).toBeGreaterThan(30 * mebibyte);
       expect(a.transport.queuedBytes(b.address)).toBeLessThan(34 * mebibyte);
       expect(a.transport.stats().queuedBytes).toBeGreaterThan(30 * mebibyte);
