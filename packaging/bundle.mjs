@@ -5,8 +5,9 @@
  * FOLDER`.
  */
 import { readFileSync, writeFileSync } from "node:fs";
-import { basename, dirname, join, relative, resolve } from "node:path";
+import { dirname, join, relative, resolve } from "node:path";
 import { rolldown } from "rolldown";
+import { bundledName, scriptUrl } from "./script-names.ts";
 
 const root = join(import.meta.dirname, "..");
 const { exports, version } = JSON.parse(readFileSync(join(root, "package.json"), "utf8"));
@@ -38,7 +39,7 @@ export async function bundle(folder) {
     dir: folder,
     format: "esm",
     entryFileNames: "[name].js",
-    // All files are two folders deep, like the sources that find other files by relative path.
+    // All files are two folders deep, as `runtime/base/program-folder.ts` assumes.
     chunkFileNames: "runtime/shared/[name]-[hash].js",
     // Without the banner, React would treat it as a server component.
     banner: ({ name }) => (name === "packaging/exports/react" ? '"use client";' : ""),
@@ -55,16 +56,13 @@ function nameOf(file) {
 
 /** Scripts of workers and child processes are named by URL: each is a program of its own. */
 function scripts() {
-  const scriptUrl = /new URL\("(\.{1,2}\/[^"]+\.ts)", import\.meta\.url\)/g;
   return {
     name: "scripts",
     transform(code, id) {
       if (!scriptUrl.test(code)) return null;
       return code.replace(scriptUrl, (_, path) => {
         const script = resolve(dirname(id), path);
-        const [folder, part] = relative(root, script).split("/");
-        const fileName = `${folder}/${part}/${basename(script, ".ts")}.js`;
-        const file = this.emitFile({ type: "chunk", id: script, fileName });
+        const file = this.emitFile({ type: "chunk", id: script, fileName: bundledName(script) });
         return `new URL(import.meta.ROLLUP_FILE_URL_${file})`;
       });
     },

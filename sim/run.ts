@@ -115,6 +115,7 @@ export class Run {
   readonly faults: Faults;
   readonly #options: RunOptions;
   readonly #seed: string;
+  readonly #meter: WindowMeter | null;
   readonly #module: ModuleRun | null;
   readonly #kernel = new Kernel();
   readonly #drivers: Drivers;
@@ -161,13 +162,14 @@ export class Run {
         : new ModuleRun(module, this.world, this.faults, rng.fork("module"));
     const whole = options.measure === true ? { fromMs: 0, toMs: scenario.durationMs } : undefined;
     const span = scenario.window ?? whole;
-    if (span !== undefined) this.world.meter = new WindowMeter(this.world, span);
+    this.#meter = span === undefined ? null : new WindowMeter(this.world, span);
+    this.world.meter = this.#meter;
     const isChecked = checks?.includes("catalog") ?? true;
     const catalog =
       scenario.catalog === undefined
         ? null
         : new CatalogRun(this.world, scenario.catalog, rng.fork("catalog"), isChecked);
-    const others = [this.#module, this.world.meter, catalog].filter((check) => check !== null);
+    const others = [this.#module, this.#meter, catalog].filter((check) => check !== null);
     this.world.checks = [...this.#suite.checks, ...others];
     this.#guarded(() => this.#begin());
   }
@@ -532,7 +534,7 @@ export class Run {
     const expected = scenario.expect.violations;
     const errors = world.errors.reports;
     const ofModule = this.#module?.result();
-    const window = world.meter?.report(ofModule?.calls === undefined ? null : this.history);
+    const window = this.#meter?.report(ofModule?.calls === undefined ? null : this.history);
     const sides = world.sides?.length ?? 1;
     return {
       scenario: scenario.name,

@@ -39,7 +39,6 @@ import type { GivenDisk, GivenStoreFactory } from "./store-factory.ts";
 import { SqlErrors } from "./sql-errors.ts";
 import type { SimTrace } from "./trace.ts";
 import { Traffic } from "./traffic.ts";
-import type { WindowMeter } from "./window.ts";
 
 /** A node's `state` line is written to the trace at most this often. */
 const stateEveryUs = 100_000;
@@ -98,7 +97,7 @@ export class SimWorld implements World, NetworkPort, CheckContext {
   disturbedUs = 0;
   /** Set when the first phase ends, if permanent faults block messages. */
   sides: readonly (readonly SimNode[])[] | null = null;
-  meter: WindowMeter | null = null;
+  meter: { sent(packet: Packet): void } | null = null;
   /** Whether a handler threw, which ends the run. */
   broken = false;
   rotted = false;

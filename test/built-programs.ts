@@ -6,10 +6,11 @@
 import { execFile } from "node:child_process";
 import { existsSync, mkdirSync, rmSync, symlinkSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { basename, dirname, join, relative, resolve } from "node:path";
+import { dirname, join, relative, resolve } from "node:path";
 import { pathToFileURL } from "node:url";
 import { promisify } from "node:util";
 import type { Plugin } from "vitest/config";
+import { bundledName, scriptUrl } from "../packaging/script-names.ts";
 import { bundleFolder, ensureBundle } from "../runtime/replay/bundle.ts";
 
 const root = join(import.meta.dirname, "..");
@@ -17,7 +18,6 @@ const folder = join(tmpdir(), `patina-built-${process.pid}`);
 /** Where the processes of this run keep compiled code: it goes with what it was compiled from. */
 export const compileCache = join(folder, "compiled");
 const bundler = join(root, "packaging/bundle.mjs");
-const scriptUrl = /new URL\("(\.{1,2}\/[^"]+\.ts)", import\.meta\.url\)/g;
 
 let building: Promise<string> | undefined;
 
@@ -58,9 +58,7 @@ export function builtPrograms(): Plugin {
       if (!isBuilt || !namesPrograms(code, id)) return null;
       const dist = await (building ??= build());
       return code.replace(scriptUrl, (written, path: string) => {
-        const [room = "", part = ""] = relative(root, resolve(dirname(id), path)).split("/");
-        // The bundle keeps every program two folders deep.
-        const built = join(dist, room, part, `${basename(path, ".ts")}.js`);
+        const built = join(dist, bundledName(resolve(dirname(id), path)));
         return existsSync(built) ? `new URL("${pathToFileURL(built).href}")` : written;
       });
     },

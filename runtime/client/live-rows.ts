@@ -3,7 +3,7 @@
  * gets a diff instead of every change, so it blocks nothing and loses nothing.
  */
 import { ResultList } from "../live/process/results/result-list.ts";
-import type { LiveRow } from "../service/live.ts";
+import type { LiveRow } from "./wire/live-row.ts";
 import type { ChangeLine } from "./live-lines.ts";
 
 /** `at` is the row's 0-based index after the change. For a delete, it is the index the row had. */

@@ -9,7 +9,8 @@
 import { rmSync } from "node:fs";
 import { deserialize, serialize } from "node:v8";
 import Database from "better-sqlite3";
-import type { LiveChange, LiveRequest, LiveRow } from "../service/live.ts";
+import type { LiveRequest } from "../service/live.ts";
+import type { LiveChange, LiveRow } from "../client/wire/live-row.ts";
 import type { Db, Statement } from "../sqlite/db.ts";
 import { createLike } from "../store/engine/backup-access.ts";
 import { readBootId } from "../store/engine/renewal.ts";

@@ -3,7 +3,8 @@
  * `joined` misses no later broadcast.
  */
 import type { LiveRoom } from "../config/memory.ts";
-import type { LiveChange, LiveEvent, LiveInfo, LiveRequest, LiveStart } from "../service/live.ts";
+import type { LiveEvent, LiveInfo, LiveRequest, LiveStart } from "../service/live.ts";
+import type { LiveChange } from "../client/wire/live-row.ts";
 import type { TableChange } from "../service/node-service.ts";
 import type { PlainError } from "../service/result.ts";
 import type { Begun } from "./host/stuck-query.ts";

@@ -16,16 +16,16 @@ import {
 import { createHash } from "node:crypto";
 import { tmpdir } from "node:os";
 import { extname, join } from "node:path";
+import { programFolder } from "../base/program-folder.ts";
 
-const root = join(import.meta.dirname, "../..");
 const sources = ["visualizer", "core", "sim", "runtime/client"];
-const config = join(root, "visualizer/vite.config.ts");
+const config = join(programFolder, "visualizer/vite.config.ts");
 /** Files of earlier builds are kept this long, for pages that are still open. */
 const keptMs = 3_600_000;
 const sourceKinds = new Set([".ts", ".css", ".html", ".svg"]);
 
 /** Where `npm run build:ui` puts the page. */
-export const bundleFolder: string = join(root, "visualizer/dist");
+export const bundleFolder: string = join(programFolder, "visualizer/dist");
 
 export interface Asset {
   readonly body: Buffer;
@@ -104,7 +104,10 @@ function publish(folder: string): void {
 
 function isFresh(): boolean {
   const built = statSync(join(bundleFolder, "index.html"), { throwIfNoEntry: false });
-  return built !== undefined && sources.every((room) => newest(join(root, room)) <= built.mtimeMs);
+  return (
+    built !== undefined &&
+    sources.every((room) => newest(join(programFolder, room)) <= built.mtimeMs)
+  );
 }
 
 /** The latest modification time of any source file below `folder`. */

@@ -9,18 +9,6 @@ import type { Kernel } from "../kernel.ts";
 import type { Packet } from "../network/packet.ts";
 import type { CpuCosts, CpuSpec, Scenario } from "../scenario/scenario.ts";
 
-/** Round figures, fitted to the CPU time of real nodes with TLS: idle, for a lone write, and to start. */
-export const measuredCosts: CpuCosts = {
-  timerUs: 300,
-  sendUs: 900,
-  receiveUs: 1300,
-  handshakeUs: 8000,
-  signatureUs: 110,
-  transactionUs: 900,
-  mergeUs: 130,
-  startUs: 2_500_000,
-};
-
 /** Real nodes close a connection that was idle for this long. */
 const connectionIdleUs = 300_000_000;
 /** A start is done in slices, so that its speed follows the load. */

@@ -11,7 +11,6 @@ import type { Host } from "./host.ts";
 import type { SimNode } from "./node.ts";
 import type { SendEffect } from "./sender.ts";
 import type { Task, TaskFailure } from "./task.ts";
-import type { Transfers } from "./transfers.ts";
 
 /** The part of the simulated world that every kind of host uses. */
 export interface HostWorld {
@@ -33,7 +32,8 @@ export interface HostWorld {
 }
 
 export interface World extends HostWorld {
-  readonly transfers: Transfers | null;
+  /** Takes the packets of snapshots, if the scenario gives these a size. */
+  readonly transfers: { takes(node: SimNode, packet: Packet): boolean } | null;
   readonly checks: readonly Check[];
   /** Whether there may be clients, who can wait for peers and ask whether a node is ready. */
   readonly hasClients: boolean;

@@ -5,12 +5,8 @@
 import type { Plane } from "../../core/node/event.ts";
 import type { TraceEvent } from "../../core/trace/trace-event.ts";
 import type { MessageKind } from "../../core/wire/kinds.ts";
-import type { Protocol, ProtocolNode } from "../protocol/api.ts";
+import type { Any, Protocol, ProtocolNode, Random } from "../protocol/api.ts";
 import type { Fault, OfFile, Scenario, Settings } from "../scenario/scenario.ts";
-
-/** The defaults for code that declares no types of its own. */
-// oxlint-disable-next-line typescript/no-explicit-any -- any module must be assignable to `SimModule`
-export type Any = any;
 
 export interface SimModule<Params = Any, State = Any, Local = Any> {
   /** `CREATE` statements that are added to the scenario's schema. */
@@ -111,20 +107,6 @@ export interface NodeView<Local = Any> {
   query<R = SqlRow>(sql: string, params?: SqlParams): R[];
   /** The rows of a table in key order; also on the memory store. @throws if the node is down */
   rows<R = SqlRow>(table: string): R[];
-}
-
-/** Random numbers that depend on the seed alone. */
-export interface Random {
-  /** A number that is at least 0 and less than 1. */
-  unit(): number;
-  /** A whole number from 0 to `bound` − 1. */
-  below(bound: number): number;
-  /** A whole number from `least` to `most`, both included. */
-  between(least: number, most: number): number;
-  chance(probability: number): boolean;
-  pick<T>(items: readonly T[]): T;
-  /** `count` different items in random order, or all if there are fewer. */
-  sample<T>(items: readonly T[], count: number): T[];
 }
 
 /** What a script can do. Clients and fault scripts use the same interface. */

@@ -1,7 +1,7 @@
 /** The stream of random numbers that modules get. */
 import type { Rng } from "../../core/base/rng.ts";
 import { readArray, readInteger, readNumber, ScenarioError } from "../scenario/json-reader.ts";
-import type { Random } from "./api.ts";
+import type { Random } from "../protocol/api.ts";
 
 const largest = Number.MAX_SAFE_INTEGER;
 

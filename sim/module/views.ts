@@ -7,7 +7,8 @@ import { readNodeNumber } from "../scenario/parse-workload.ts";
 import type { Scenario } from "../scenario/scenario.ts";
 import { type ClientStore, type SimStore, takesClients } from "../store-factory.ts";
 import type { SimWorld } from "../world.ts";
-import type { Call, NodeRef, NodeView, Random, Sim, SqlParams } from "./api.ts";
+import type { Call, NodeRef, NodeView, Sim, SqlParams } from "./api.ts";
+import type { Random } from "../protocol/api.ts";
 import { randomOf } from "./random.ts";
 import { objectsOf, readStatement, storeForm } from "./statements.ts";
 

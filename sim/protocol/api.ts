@@ -1,7 +1,24 @@
 /**
  * The API for a custom protocol that replaces Patina's. `docs/own-protocol.md` is the reference.
  */
-import type { Any, Random } from "../module/api.ts";
+
+/** The defaults for code that declares no types of its own. */
+// oxlint-disable-next-line typescript/no-explicit-any -- any module must be assignable to `SimModule`
+export type Any = any;
+
+/** Random numbers that depend on the seed alone. */
+export interface Random {
+  /** A number that is at least 0 and less than 1. */
+  unit(): number;
+  /** A whole number from 0 to `bound` − 1. */
+  below(bound: number): number;
+  /** A whole number from `least` to `most`, both included. */
+  between(least: number, most: number): number;
+  chance(probability: number): boolean;
+  pick<T>(items: readonly T[]): T;
+  /** `count` different items in random order, or all if there are fewer. */
+  sample<T>(items: readonly T[], count: number): T[];
+}
 
 /** A message travels as JSON. Its `kind` names it in traces and filters. */
 export interface ProtocolMessage {

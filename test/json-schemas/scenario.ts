@@ -2,7 +2,7 @@
  * The JSON Schema of a scenario file. It has the keys, types and fixed ranges; only the parser in `sim/scenario` checks
  * values against each other, such as a time against `durationMs`.
  */
-import { measuredCosts } from "../../sim/host/processor.ts";
+import { measuredCosts } from "../../sim/scenario/cpu-costs.ts";
 import { maxDurationMs } from "../../sim/scenario/parse.ts";
 import { diskFates, faultKeys } from "../../sim/scenario/parse-faults.ts";
 import { maxLatencyMs, maxNameLength } from "../../sim/scenario/parse-network.ts";

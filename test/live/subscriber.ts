@@ -1,5 +1,6 @@
 /** What a client makes of what it is told, as strictly as the strictest of them. */
-import type { LiveEvent, LiveRow, LiveSink } from "../../runtime/service/live.ts";
+import type { LiveEvent, LiveSink } from "../../runtime/service/live.ts";
+import type { LiveRow } from "../../runtime/client/wire/live-row.ts";
 import type { ServiceError } from "../../runtime/service/node-service.ts";
 
 export class Subscriber implements LiveSink {

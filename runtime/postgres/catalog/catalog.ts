@@ -4,6 +4,7 @@
  */
 import { existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
+import { programFolder } from "../../base/program-folder.ts";
 import type { Calls } from "../../process/rpc.ts";
 import type { SchemaInfo } from "../../service/node-service.ts";
 import { PgError } from "../errors.ts";
@@ -23,7 +24,7 @@ export const catalogVersion = "19.0";
 /** Changes with the version of PGlite, and with what `create` puts into the database. */
 export const imageName = "empty-0.6.4-1.tar.gz";
 /** The package comes with the empty database (packaging/build.mjs), which a small node lacks the memory to create. */
-const packagedImage = join(import.meta.dirname, "../../pg-catalog", imageName);
+const packagedImage = join(programFolder, "pg-catalog", imageName);
 
 export interface CatalogOptions {
   readonly schema: () => Pick<SchemaInfo, "statements" | "version">;

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { measuredCosts } from "../../../sim/host/processor.ts";
+import { measuredCosts } from "../../../sim/scenario/cpu-costs.ts";
 import { createRun, runScenario } from "../../../sim/run.ts";
 import { defineScenario } from "../../../sim/scenario/parse.ts";
 import type { ScenarioFile } from "../../../sim/scenario/scenario.ts";

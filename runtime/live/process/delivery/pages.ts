@@ -1,5 +1,6 @@
 /** Builds the pages that a listener reads before it can receive broadcasts: first rows, then past changes. */
-import type { LiveEvent, LiveRow } from "../../../service/live.ts";
+import type { LiveEvent } from "../../../service/live.ts";
+import type { LiveRow } from "../../../client/wire/live-row.ts";
 import { ServiceError } from "../../../service/node-service.ts";
 import type { LiveLog } from "../../live-log.ts";
 import type { Snapshot } from "../results/snapshots.ts";

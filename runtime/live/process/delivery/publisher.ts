@@ -1,6 +1,6 @@
 /** Numbers the changes of a subscription, writes them to the log, and then sends them. */
 import { assert } from "../../../../core/base/assert.ts";
-import type { LiveChange } from "../../../service/live.ts";
+import type { LiveChange } from "../../../client/wire/live-row.ts";
 import { minKept, type LiveLog } from "../../live-log.ts";
 import type { LiveAnswer, ActorVersions } from "../../messages.ts";
 import type { ResultChange } from "../results/result-list.ts";

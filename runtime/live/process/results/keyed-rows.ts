@@ -3,7 +3,7 @@
  * the query's order. Among rows that sort equal, existing rows keep their position and new ones come last.
  */
 import { assert } from "../../../../core/base/assert.ts";
-import type { LiveRow } from "../../../service/live.ts";
+import type { LiveRow } from "../../../client/wire/live-row.ts";
 import { placedChanges } from "./list-diff.ts";
 import { matchRows, plainChanges, type ResultChange } from "./result-list.ts";
 import { bytesOfRow } from "./row-bytes.ts";

@@ -2,7 +2,7 @@
  * Diffs two ordered lists into changes, each with the position that its row has at that point. The longest subsequence
  * of rows that keep their relative order stays in place, so that as few rows as possible move.
  */
-import type { LiveRow } from "../../../service/live.ts";
+import type { LiveRow } from "../../../client/wire/live-row.ts";
 import type { ResultChange } from "./result-list.ts";
 import type { Steps } from "../../steps.ts";
 

@@ -1,7 +1,7 @@
 /** The rows of a live query, in the form that suits how it is re-run: a plain list, or indexed by keys. */
 import { encodeKeyText } from "../../../../core/crdt/key.ts";
 import type { Value } from "../../../../core/crdt/value.ts";
-import type { LiveRow } from "../../../service/live.ts";
+import type { LiveRow } from "../../../client/wire/live-row.ts";
 import { rowText } from "../../../service/value-text.ts";
 import type { KeyedQuery } from "../queries/keyed-query.ts";
 import { type FreshRow, KeyedRows } from "./keyed-rows.ts";

@@ -2,7 +2,7 @@
  * A query's result as ordered, numbered rows, and its diff against the next run. Rows are compared only by their text.
  * A removed row and an added row that are clearly the same row are reported as an update.
  */
-import type { LiveChange, LiveRow } from "../../../service/live.ts";
+import type { LiveChange, LiveRow } from "../../../client/wire/live-row.ts";
 import { placedChanges } from "./list-diff.ts";
 import { bytesOfRow, bytesOfRows } from "./row-bytes.ts";
 import { finish, type Steps } from "../../steps.ts";

@@ -2,7 +2,7 @@
  * Snapshots of a result, from which new clients read their first rows. Once the result has changed, a snapshot takes
  * memory of its own, which a stalled client would hold for a minute.
  */
-import type { LiveRow } from "../../../service/live.ts";
+import type { LiveRow } from "../../../client/wire/live-row.ts";
 import type { Subscription } from "../subscription.ts";
 
 export interface Snapshot {

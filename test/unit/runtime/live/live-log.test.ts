@@ -6,7 +6,8 @@ import Database from "better-sqlite3";
 import { expect, onTestFinished, test } from "vitest";
 import { minKept, LiveLog } from "../../../../runtime/live/live-log.ts";
 import { finish } from "../../../../runtime/live/steps.ts";
-import type { LiveChange, LiveRequest } from "../../../../runtime/service/live.ts";
+import type { LiveRequest } from "../../../../runtime/service/live.ts";
+import type { LiveChange } from "../../../../runtime/client/wire/live-row.ts";
 
 const request: LiveRequest = {
   statement: { sql: "SELECT a", parameters: [1n << 60n, new Uint8Array([1]), { real: 1 }, "ä"] },

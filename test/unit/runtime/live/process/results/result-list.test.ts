@@ -5,7 +5,7 @@ import {
   ResultList,
   type ResultChange,
 } from "../../../../../../runtime/live/process/results/result-list.ts";
-import type { LiveRow } from "../../../../../../runtime/service/live.ts";
+import type { LiveRow } from "../../../../../../runtime/client/wire/live-row.ts";
 import { deep } from "../../../../../depth.ts";
 
 /** What somebody has who follows. */
