@@ -1,5 +1,5 @@
 /** Which store a run needs. */
-import { parseSchema } from "../core/crdt/parse-schema.ts";
+import { parseSchema } from "../core/schema/parse-schema.ts";
 import type { SimModule } from "./module/api.ts";
 import { isForSql } from "./scenario/parse-schemas.ts";
 import type { Scenario } from "./scenario/scenario.ts";

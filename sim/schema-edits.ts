@@ -2,7 +2,7 @@
  * Schema changes that simulated operators make on a running cluster, each starting from the schema of the operator's
  * node. They leave the workload's columns alone and use their own columns and tables, whose names begin with x.
  */
-import { putTogether, type TableText, takeApart } from "../core/crdt/schema-text.ts";
+import { putTogether, type TableText, takeApart } from "../core/schema/schema-text.ts";
 import type { ColumnSchema, TableSchema } from "../core/crdt/schema.ts";
 import type { Value } from "../core/crdt/value.ts";
 import type { Op } from "../core/node/store.ts";

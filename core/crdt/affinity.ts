@@ -2,10 +2,10 @@
  * How a column's affinity converts a value (sqlite.org/datatype3.html, sections 3 and 4.2), exactly as SQLite does. A
  * value is normalised before it is stamped, compared or sent, so that it has the same form on every node.
  */
-import { upperCase } from "./sql-tokens.ts";
+import { upperCase } from "../sql/sql-tokens.ts";
 import { unreachable } from "../base/assert.ts";
 import type { Affinity } from "./schema.ts";
-import { realToText, textToNumber } from "./sqlite-number.ts";
+import { realToText, textToNumber } from "../sql/sqlite-number.ts";
 import {
   integerValue,
   isInt64,

@@ -6,7 +6,7 @@
  */
 import { unreachable } from "../base/assert.ts";
 import { idOf } from "../crdt/schema.ts";
-import { schemaTable } from "../crdt/schema-rows.ts";
+import { schemaTable } from "../schema/schema-rows.ts";
 import type { StoreRequest, StoreResponse } from "./event.ts";
 import type { GivenStore } from "./store.ts";
 

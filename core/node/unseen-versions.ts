@@ -2,7 +2,7 @@
 import { type ActorId, compareIds } from "../base/ids.ts";
 import { compareHlc, formatHlc, type Hlc } from "../clock/hlc.ts";
 import { decodeKey, encodeKey } from "../crdt/key.ts";
-import { schemaTable } from "../crdt/schema-rows.ts";
+import { schemaTable } from "../schema/schema-rows.ts";
 import { idOf, type TableSchema } from "../crdt/schema.ts";
 import type { Value } from "../crdt/value.ts";
 import { VersionSet } from "../sync/version-set.ts";

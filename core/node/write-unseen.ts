@@ -7,8 +7,8 @@
 import type { ActorId } from "../base/ids.ts";
 import { compareHlc, type Hlc } from "../clock/hlc.ts";
 import { isCopyStamp } from "../crdt/copy-stamp.ts";
-import { recreatesTables } from "../crdt/schema-history.ts";
-import { schemaTable } from "../crdt/schema-rows.ts";
+import { recreatesTables } from "../schema/schema-history.ts";
+import { schemaTable } from "../schema/schema-rows.ts";
 import { idOf } from "../crdt/schema.ts";
 import { VersionSet } from "../sync/version-set.ts";
 import { encodeChunks, type RowChange } from "../wire/changes.ts";

@@ -1,7 +1,7 @@
 /** The catalogue's tables. A node with `[catalog]` adds them to whatever schema it is given. */
 import type { NodeConfig } from "../config/node-config.ts";
 import { readSchemaFiles } from "../config/schema-files.ts";
-import type { SchemaSource } from "../sqlite/text/schema-source.ts";
+import type { SchemaSource } from "../../core/schema/schema-source.ts";
 
 /** A node's schema files, and the catalogue's tables if it has them. @throws ConfigError */
 export function configuredSchema({

@@ -1,5 +1,5 @@
 /** What the adapters for query builders share. A builder hands over SQL text, and does not say whether it writes. */
-import { firstWord } from "../../core/crdt/sql-text.ts";
+import { firstWord } from "../../core/sql/sql-text.ts";
 import type { Parameter, PatinaClient, QueryOptions, Value } from "./client.ts";
 import { PatinaError } from "./patina-error.ts";
 

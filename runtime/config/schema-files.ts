@@ -1,7 +1,7 @@
 /** The schema files of a configuration. */
 import { readdirSync, statSync } from "node:fs";
 import { basename, join } from "node:path";
-import type { SchemaSource } from "../sqlite/text/schema-source.ts";
+import type { SchemaSource } from "../../core/schema/schema-source.ts";
 import { ConfigError } from "./config-error.ts";
 import { NotTextError, readText } from "./read-text.ts";
 

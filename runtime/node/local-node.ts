@@ -16,7 +16,7 @@ import { KnownSchema } from "../readers/known-schema.ts";
 import { ReaderPool } from "../readers/reader-pool.ts";
 import { readCertificate } from "../security/certificate-info.ts";
 import type { BackupOrigin } from "../store/engine/backup-origin.ts";
-import type { SchemaSource } from "../sqlite/text/schema-source.ts";
+import type { SchemaSource } from "../../core/schema/schema-source.ts";
 import { refusals } from "../writer/recovery.ts";
 import { progressPathOf } from "../writer/client/store-client.ts";
 import { TransactionClient } from "../writer/client/transaction-client.ts";

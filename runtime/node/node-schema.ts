@@ -12,7 +12,7 @@ import { sharedStatements } from "../replication/unique-differences.ts";
 import type { LiveInfo } from "../service/live.ts";
 import { type SchemaPlan, ServiceError } from "../service/node-service.ts";
 import { namesAny } from "../service/schema-service.ts";
-import type { SchemaSource } from "../sqlite/text/schema-source.ts";
+import type { SchemaSource } from "../../core/schema/schema-source.ts";
 import type { MemberList } from "./member-list.ts";
 import type { NetThread } from "./net-thread.ts";
 import type { OperatorCommand } from "../service/operator-command.ts";

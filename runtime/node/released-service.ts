@@ -8,7 +8,7 @@ import type {
   SchemaChangeOptions,
   SchemaUndoOptions,
 } from "../service/node-service.ts";
-import type { SchemaSource } from "../sqlite/text/schema-source.ts";
+import type { SchemaSource } from "../../core/schema/schema-source.ts";
 
 /** The methods do what the `OperatorCommand` of the same name does, and return one line per change made. */
 export interface NodeService extends Omit<Service, "operate"> {

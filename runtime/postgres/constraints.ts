@@ -2,10 +2,10 @@
  * The constraints and indexes of a schema under the names that PostgreSQL would give them. SQLite's pragmas tell neither
  * names nor expressions, so they are read from the statements.
  */
-import { foldCase } from "../../core/crdt/parse-schema.ts";
-import type { Token } from "../../core/crdt/sql-tokens.ts";
-import { isPunctuation, isWord } from "../sqlite/text/quoting.ts";
-import { type SchemaObject, storedObjects } from "../sqlite/text/schema-source.ts";
+import { foldCase } from "../../core/schema/parse-schema.ts";
+import type { Token } from "../../core/sql/sql-tokens.ts";
+import { isPunctuation, isWord } from "../../core/sql/quoting.ts";
+import { type SchemaObject, storedObjects } from "../../core/schema/schema-source.ts";
 
 export type Constraint = {
   readonly table: string;

@@ -1,5 +1,5 @@
 /** Gives every error the SQLSTATE, wording and fields that PostgreSQL has for it: programs branch on them. */
-import { foldCase } from "../../core/crdt/parse-schema.ts";
+import { foldCase } from "../../core/schema/parse-schema.ts";
 import { PgError } from "../sqlite/pg-values/pg-error.ts";
 import { ServiceError, type ServiceErrorCode } from "../service/node-service.ts";
 import { TransactionError } from "../service/transaction-error.ts";

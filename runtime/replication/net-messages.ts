@@ -6,7 +6,7 @@ import type { Address } from "../../core/base/ids.ts";
 import type { TransportStats, TransportTls } from "../transport/transport.ts";
 import type { SocketKey } from "../process/private-socket.ts";
 import type { LiveEvent } from "../observe/live-trace.ts";
-import type { SchemaSource } from "../sqlite/text/schema-source.ts";
+import type { SchemaSource } from "../../core/schema/schema-source.ts";
 import type { LiveQuery } from "../../core/wire/host-messages.ts";
 import type { Call } from "../process/rpc.ts";
 import type { NetRequests } from "./thread/net-requests.ts";

@@ -2,11 +2,11 @@
  * Finds differences in UNIQUE indexes, which make nodes put different rows aside. The schema hash cannot cover indexes,
  * because existing releases compare it, so indexes are compared by their statements.
  */
-import { foldCase } from "../../core/crdt/parse-schema.ts";
-import type { SchemaDifference } from "../../core/crdt/schema-difference.ts";
-import type { Token } from "../../core/crdt/sql-tokens.ts";
-import { type SchemaObject, splitSchema } from "../sqlite/text/schema-source.ts";
-import { isPunctuation } from "../sqlite/text/quoting.ts";
+import { foldCase } from "../../core/schema/parse-schema.ts";
+import type { SchemaDifference } from "../../core/schema/schema-difference.ts";
+import type { Token } from "../../core/sql/sql-tokens.ts";
+import { type SchemaObject, splitSchema } from "../../core/schema/schema-source.ts";
+import { isPunctuation } from "../../core/sql/quoting.ts";
 
 /** The value of `what` for a difference in a UNIQUE index. */
 export const uniqueIndex = "UNIQUE index";

@@ -1,6 +1,6 @@
 /** Identifies a caller by its token. */
 import { timingSafeEqual } from "node:crypto";
-import { foldCase } from "../../core/crdt/parse-schema.ts";
+import { foldCase } from "../../core/schema/parse-schema.ts";
 import type { TokenConfig } from "../config/node-config.ts";
 import { hashToken } from "./token.ts";
 

@@ -4,10 +4,10 @@
  * 900 windows in 35 kB took 5.9 s, and nothing can interrupt it. So only statements with few of these may be prepared
  * on a shared thread. Overcounting, such as commas in function arguments, only costs a round trip to another process.
  */
-import { upperCase } from "../../core/crdt/sql-tokens.ts";
-import { foldCase } from "../../core/crdt/parse-schema.ts";
+import { upperCase } from "../../core/sql/sql-tokens.ts";
+import { foldCase } from "../../core/schema/parse-schema.ts";
 import type { Definition } from "../sqlite/analysis/opened-tables.ts";
-import { eachPart } from "../../core/crdt/sql-text.ts";
+import { eachPart } from "../../core/sql/sql-text.ts";
 
 /** Names, terms and values are not counted; only the length limits them. */
 const maxLength = 4096;

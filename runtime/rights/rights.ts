@@ -2,7 +2,7 @@
 import { holds, type Principal } from "./authenticator.ts";
 import { rightToOwn } from "./own-tables.ts";
 import type { Inspection } from "./sql-inspector.ts";
-import { ownPrefix } from "../sqlite/text/schema-source.ts";
+import { ownPrefix } from "../../core/schema/schema-source.ts";
 
 export interface Denial {
   readonly why: string;

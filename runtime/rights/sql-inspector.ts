@@ -6,8 +6,8 @@
  * SQL that only it accepts (such as UPDATE … LIMIT) from invalid SQL.
  */
 import { constants, DatabaseSync } from "node:sqlite";
-import { upperCase } from "../../core/crdt/sql-tokens.ts";
-import { foldCase } from "../../core/crdt/parse-schema.ts";
+import { upperCase } from "../../core/sql/sql-tokens.ts";
+import { foldCase } from "../../core/schema/parse-schema.ts";
 import BetterSqlite from "better-sqlite3";
 import { assert } from "../../core/base/assert.ts";
 import { explain } from "../sqlite/analysis/bytecode.ts";
@@ -15,10 +15,10 @@ import { type Definition, OpenedTables, withoutExplain } from "../sqlite/analysi
 import { addStandIns, createSchema, isOwn, namesAside } from "../sqlite/schema-copy.ts";
 import { allColumnsOf, virtualColumn } from "../sqlite/table-info.ts";
 import { addCorrosionViews, namesOwn } from "./own-tables.ts";
-import { quoteName } from "../sqlite/text/quoting.ts";
+import { quoteName } from "../../core/sql/quoting.ts";
 import { leftOutTable, removesLeftOut } from "../sqlite/text/left-out-columns.ts";
-import { ownPrefix, storedObjects } from "../sqlite/text/schema-source.ts";
-import { eachPart, firstWord } from "../../core/crdt/sql-text.ts";
+import { ownPrefix, storedObjects } from "../../core/schema/schema-source.ts";
+import { eachPart, firstWord } from "../../core/sql/sql-text.ts";
 import { pragmaTells, pragmaTellsOfRows } from "../sqlite/text/read-only-pragmas.ts";
 import { refusalOf, schemaHint, type StatementRefusal } from "../sqlite/text/refused-statements.ts";
 import { VirtualTriggers } from "../sqlite/text/virtual-triggers.ts";

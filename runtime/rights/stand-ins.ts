@@ -4,7 +4,7 @@
  */
 import type { DatabaseSync } from "node:sqlite";
 import BetterSqlite from "better-sqlite3";
-import type { SchemaObject } from "../sqlite/text/schema-source.ts";
+import type { SchemaObject } from "../../core/schema/schema-source.ts";
 
 interface SqlFunction {
   readonly name: string;

@@ -2,8 +2,8 @@
  * SQLite reports the conflict target in `ON CONFLICT (id) DO NOTHING` as a read of that column, although nothing of the
  * existing row is revealed. So an upsert's real reads are found by inspecting it without its targets.
  */
-import { upperCase } from "../../core/crdt/sql-tokens.ts";
-import { eachPart } from "../../core/crdt/sql-text.ts";
+import { upperCase } from "../../core/sql/sql-tokens.ts";
+import { eachPart } from "../../core/sql/sql-text.ts";
 
 interface Clause {
   /** The offsets of `ON CONFLICT` and of its `DO`. */

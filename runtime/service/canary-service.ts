@@ -1,5 +1,5 @@
 /** Validates canary commands, and chooses the nodes that apply writes first. */
-import { foldCase } from "../../core/crdt/parse-schema.ts";
+import { foldCase } from "../../core/schema/parse-schema.ts";
 import {
   type CanaryOrder,
   type MemberInfo,

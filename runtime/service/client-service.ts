@@ -9,7 +9,7 @@ import { Authenticator } from "../rights/authenticator.ts";
 import { Inspections } from "../rights/inspections.ts";
 import { isForQueries } from "../rights/own-tables.ts";
 import type { ResultColumn } from "../rights/sql-inspector.ts";
-import type { SchemaSource } from "../sqlite/text/schema-source.ts";
+import type { SchemaSource } from "../../core/schema/schema-source.ts";
 import type { OperatorCommand } from "./operator-command.ts";
 import {
   reportOf,
@@ -46,7 +46,7 @@ import {
   Permissions,
 } from "./permissions.ts";
 import { type ListedTable, listTables } from "./table-list.ts";
-import { foldCase } from "../../core/crdt/parse-schema.ts";
+import { foldCase } from "../../core/schema/parse-schema.ts";
 import type { Value } from "../../core/crdt/value.ts";
 import type { CellOrigin } from "../store/merge/row-origins.ts";
 import { TableTurns } from "./table-turns.ts";

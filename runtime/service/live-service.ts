@@ -2,10 +2,10 @@
  * Clients' requests for live queries and updates of tables. Thousands may come at once, so they count as streams and not
  * as running requests. A sink is also ended if its caller loses permission.
  */
-import { foldCase } from "../../core/crdt/parse-schema.ts";
+import { foldCase } from "../../core/schema/parse-schema.ts";
 import { everything } from "../rights/authenticator.ts";
-import { quoteName } from "../sqlite/text/quoting.ts";
-import { ownPrefix } from "../sqlite/text/schema-source.ts";
+import { quoteName } from "../../core/sql/quoting.ts";
+import { ownPrefix } from "../../core/schema/schema-source.ts";
 import { type HeldRights, withCurrentSchema } from "./held-rights.ts";
 import { holdStream } from "./held-stream.ts";
 import { GuardedSink } from "./guarded-sink.ts";

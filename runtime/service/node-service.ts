@@ -6,7 +6,7 @@ import type { Value } from "../../core/crdt/value.ts";
 import type { WriteLimit } from "../rights/authenticator.ts";
 import type { CellOrigin } from "../store/merge/row-origins.ts";
 import type { RowEffect } from "../store/plan/row-effects.ts";
-import type { SchemaSource } from "../sqlite/text/schema-source.ts";
+import type { SchemaSource } from "../../core/schema/schema-source.ts";
 import type { GeneratedKeys } from "../store/tables/key-runs.ts";
 import type { Principal } from "../rights/authenticator.ts";
 import type { CatalogCommand, CatalogStatus } from "./catalog-service.ts";

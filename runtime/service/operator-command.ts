@@ -2,7 +2,7 @@
  * The operator's commands that change the whole cluster. A front end builds one, and `NodeStore.operate` in the writer
  * process runs it. The processes and threads in between pass it on without knowing the individual commands.
  */
-import type { SchemaSource } from "../sqlite/text/schema-source.ts";
+import type { SchemaSource } from "../../core/schema/schema-source.ts";
 import type { CanaryOrder, SchemaChangeOptions, SchemaUndoOptions } from "./node-service.ts";
 
 export type OperatorCommand =

@@ -5,7 +5,7 @@
  * variable by name.
  */
 import type { Value } from "../../core/crdt/value.ts";
-import { eachVariable, maxVariables } from "../../core/crdt/sql-text.ts";
+import { eachVariable, maxVariables } from "../../core/sql/sql-text.ts";
 import { ServiceError, type Statement } from "./node-service.ts";
 import { sizeOf } from "./query-rules.ts";
 

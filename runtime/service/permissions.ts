@@ -1,5 +1,5 @@
 /** Decides what a caller may do, by the current tokens and schema rather than those at the time of authentication. */
-import { foldCase } from "../../core/crdt/parse-schema.ts";
+import { foldCase } from "../../core/schema/parse-schema.ts";
 import {
   type Authenticator,
   operator as operatorPrincipal,

@@ -3,7 +3,7 @@ import type { Value } from "../../core/crdt/value.ts";
 import type { Parameters, Statement } from "./node-service.ts";
 import { checkRead } from "../store/local/reader.ts";
 import { isWriteVerb } from "../sqlite/text/refused-statements.ts";
-import { firstWord } from "../../core/crdt/sql-text.ts";
+import { firstWord } from "../../core/sql/sql-text.ts";
 import { type SqlValue, toSqlExact } from "../sqlite/sql-value.ts";
 import { withoutPrefixes } from "./result.ts";
 

@@ -1,9 +1,9 @@
 /** Reports to an operator how a change of the cluster's schema would affect rows, nodes and live queries. */
-import { foldCase } from "../../core/crdt/parse-schema.ts";
-import { SchemaError, tokenize } from "../../core/crdt/sql-tokens.ts";
+import { foldCase } from "../../core/schema/parse-schema.ts";
+import { SchemaError, tokenize } from "../../core/sql/sql-tokens.ts";
 import type { Inspections } from "../rights/inspections.ts";
 import { type Draft, withoutPlace } from "../sqlite/schema-draft.ts";
-import type { SchemaSource } from "../sqlite/text/schema-source.ts";
+import type { SchemaSource } from "../../core/schema/schema-source.ts";
 import type { LiveInfo } from "./live.ts";
 import { type NodeService, type SchemaPlan, ServiceError } from "./node-service.ts";
 

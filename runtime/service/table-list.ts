@@ -1,11 +1,11 @@
 /** The tables and views that a token may read, with their columns. It shows nothing of the others. */
-import { foldCase } from "../../core/crdt/parse-schema.ts";
+import { foldCase } from "../../core/schema/parse-schema.ts";
 import type { Value } from "../../core/crdt/value.ts";
 import { holds, type Principal } from "../rights/authenticator.ts";
 import type { Inspections } from "../rights/inspections.ts";
 import { whyDenied } from "../rights/rights.ts";
-import { quoteName } from "../sqlite/text/quoting.ts";
-import { ownPrefix } from "../sqlite/text/schema-source.ts";
+import { quoteName } from "../../core/sql/quoting.ts";
+import { ownPrefix } from "../../core/schema/schema-source.ts";
 import type { NodeService } from "./node-service.ts";
 
 export interface ListedTable {

@@ -27,7 +27,7 @@ import { defineScenario } from "../../sim/scenario/parse.ts";
 import { readSchema } from "../../sim/scenario/parse-schemas.ts";
 import type { Scenario, ScenarioFile } from "../../sim/scenario/scenario.ts";
 import { isMistake } from "../../sim/sql-errors.ts";
-import { formatRefusal, splitSchema } from "../sqlite/text/schema-source.ts";
+import { formatRefusal, splitSchema } from "../../core/schema/schema-source.ts";
 import { sqliteStores } from "../store/simulated/sqlite-disk.ts";
 import { arbitraryOf, clusters, isArbitrary, steps } from "./arbitraries.ts";
 import { runScenario } from "./run.ts";

@@ -5,7 +5,7 @@ import { addPgFunctions } from "./pg-values/functions.ts";
 import { allColumnsOf, type Column, type Readable } from "./table-info.ts";
 import { conflictColumns } from "./text/conflict-columns.ts";
 import { leftOutColumns, leftOutTable } from "./text/left-out-columns.ts";
-import { quoteName } from "./text/quoting.ts";
+import { quoteName } from "../../core/sql/quoting.ts";
 
 type Connection = Readable & Parameters<typeof addPgFunctions>[0] & { exec(sql: string): unknown };
 

@@ -4,14 +4,18 @@
  */
 import { DatabaseSync } from "node:sqlite";
 import { OpError } from "../../core/crdt/op-values.ts";
-import { foldCase } from "../../core/crdt/parse-schema.ts";
-import { withIds } from "../../core/crdt/schema-text.ts";
-import { splitStatements } from "../../core/crdt/sql-splitter.ts";
-import { SchemaError, tokenize } from "../../core/crdt/sql-tokens.ts";
+import { foldCase } from "../../core/schema/parse-schema.ts";
+import { withIds } from "../../core/schema/schema-text.ts";
+import { splitStatements } from "../../core/sql/sql-splitter.ts";
+import { SchemaError, tokenize } from "../../core/sql/sql-tokens.ts";
 import { addStandIns, createSchema, knownColumns } from "./schema-copy.ts";
-import { isPunctuation, isWord } from "./text/quoting.ts";
-import { type SchemaObject, type SchemaSource, splitSchema } from "./text/schema-source.ts";
-import { firstWord } from "../../core/crdt/sql-text.ts";
+import { isPunctuation, isWord } from "../../core/sql/quoting.ts";
+import {
+  type SchemaObject,
+  type SchemaSource,
+  splitSchema,
+} from "../../core/schema/schema-source.ts";
+import { firstWord } from "../../core/sql/sql-text.ts";
 
 interface Drafted extends Pick<SchemaObject, "kind" | "name" | "local" | "sql"> {
   /** The names in the cluster of the table (key null) and its columns, by their names in the draft. */

@@ -1,5 +1,5 @@
 /** What SQLite reports about one table or view. One that does not exist has no columns. */
-import { foldCase } from "../../core/crdt/parse-schema.ts";
+import { foldCase } from "../../core/schema/parse-schema.ts";
 
 /** A connection of either binding. */
 export interface Readable {

@@ -6,8 +6,8 @@
 import { createHash, randomFillSync } from "node:crypto";
 import Database from "better-sqlite3";
 import type { Db, Statement } from "../sqlite/db.ts";
-import { tokenize } from "../../core/crdt/sql-tokens.ts";
-import { isPunctuation, isWord } from "../sqlite/text/quoting.ts";
+import { tokenize } from "../../core/sql/sql-tokens.ts";
+import { isPunctuation, isWord } from "../../core/sql/quoting.ts";
 import { timeFunctions, timeKeywords, withNow } from "../sqlite/time-functions.ts";
 
 /** What the functions return during one statement. */

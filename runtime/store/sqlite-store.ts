@@ -3,7 +3,7 @@ import { assert } from "../../core/base/assert.ts";
 import type { ActorId, NodeId } from "../../core/base/ids.ts";
 import { OpError } from "../../core/crdt/op-values.ts";
 import type { TableSchema } from "../../core/crdt/schema.ts";
-import { schemaTable } from "../../core/crdt/schema-rows.ts";
+import { schemaTable } from "../../core/schema/schema-rows.ts";
 import type { Value } from "../../core/crdt/value.ts";
 import { allStable, type Collection, differInEra } from "../../core/node/collection.ts";
 import type {
@@ -57,7 +57,7 @@ import { quarantinedVersions } from "./merge/quarantine.ts";
 import { runOp } from "./local/run-op.ts";
 import { fileIdentity } from "./file/file-identity.ts";
 import { storedSchema, storedStatements } from "./file/stored-statements.ts";
-import type { SchemaSource } from "../sqlite/text/schema-source.ts";
+import type { SchemaSource } from "../../core/schema/schema-source.ts";
 import { serveVersions } from "./merge/serve.ts";
 import { parseStatement } from "./local/statement-form.ts";
 import { afterDamage, InconsistencyError, storeError } from "../sqlite/store-error.ts";

@@ -5,7 +5,7 @@ import type { Synchronous } from "./engine/open-database.ts";
 import type { Renewal } from "./engine/renewal.ts";
 import type { UpgradeCopy } from "./engine/upgrade-copy.ts";
 import type { Db } from "../sqlite/db.ts";
-import type { SchemaSource } from "../sqlite/text/schema-source.ts";
+import type { SchemaSource } from "../../core/schema/schema-source.ts";
 import type { MergeJournal } from "./engine/isolation.ts";
 import type { Thresholds } from "../process/thresholds.ts";
 

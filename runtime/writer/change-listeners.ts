@@ -3,7 +3,7 @@
  * cost it nothing. A listener is called with null once the store covers its tables, and whenever something may have
  * been missed.
  */
-import { foldCase } from "../../core/crdt/parse-schema.ts";
+import { foldCase } from "../../core/schema/parse-schema.ts";
 import type { SqliteStore } from "../store/sqlite-store.ts";
 import type { ChangeFilter } from "../service/node-service.ts";
 import type { TableChange } from "../store/tables/change-feed.ts";

@@ -15,7 +15,7 @@ import type { RowsWritten } from "../store/engine/table-writes.ts";
 import type { FailedVersion, HeldVersion } from "../store/merge/quarantine.ts";
 import type { ListenOrder, TableChanges, Versions } from "./change-listeners.ts";
 import type { UpgradeCopy } from "../store/engine/upgrade-copy.ts";
-import type { SchemaSource } from "../sqlite/text/schema-source.ts";
+import type { SchemaSource } from "../../core/schema/schema-source.ts";
 import type { SigningKey } from "./signing-key.ts";
 import type { CanaryInfo, Replay, SchemaPlan } from "../service/node-service.ts";
 import type { Backfill } from "../store/migration/backfill.ts";

@@ -1,7 +1,7 @@
 /**
  * A hash of a store's replicated tables, as 16 hex digits. Nodes compare rows only if their schema hashes are equal.
  */
-import { oneLine } from "../../core/crdt/sql-tokens.ts";
+import { oneLine } from "../../core/sql/sql-tokens.ts";
 import { Hasher, hexOfLanes } from "../../core/crdt/state-hash.ts";
 import type { TableSchema } from "../../core/crdt/schema.ts";
 import type { Value } from "../../core/crdt/value.ts";

@@ -1,6 +1,6 @@
 /** Converts SQL statements and rows between a module's forms and those of stores and traces. */
 import { nearest } from "../../core/base/nearest.ts";
-import { eachPart } from "../../core/crdt/sql-text.ts";
+import { eachPart } from "../../core/sql/sql-text.ts";
 import { isReal, type Value } from "../../core/crdt/value.ts";
 import { tagValue, type TaggedValue } from "../../core/trace/tagged-value.ts";
 import { readArray, ScenarioError, show } from "../scenario/json-reader.ts";

@@ -1,8 +1,8 @@
 /**
  * Parses a scenario's schema, a list of `CREATE` statements. The simulator itself only understands replicated tables.
  */
-import { misspeltPolicies } from "../../core/crdt/misspelt-policy.ts";
-import { parseSchema } from "../../core/crdt/parse-schema.ts";
+import { misspeltPolicies } from "../../core/schema/misspelt-policy.ts";
+import { parseSchema } from "../../core/schema/parse-schema.ts";
 import type { TableSchema } from "../../core/crdt/schema.ts";
 import { readArray, readString, ScenarioError } from "./json-reader.ts";
 

@@ -1,4 +1,4 @@
-/** Decides which versions a memory store holds back for canary tables (`core/crdt/canary.ts`). */
+/** Decides which versions a memory store holds back for canary tables (`core/schema/canary.ts`). */
 import type { Hlc } from "../../core/clock/hlc.ts";
 import {
   type Canary,
@@ -9,9 +9,9 @@ import {
   isHeld,
   orderFor,
   whyHeld,
-} from "../../core/crdt/canary.ts";
+} from "../../core/schema/canary.ts";
 import type { PreparedChange } from "../../core/crdt/merge.ts";
-import { schemaTable } from "../../core/crdt/schema-rows.ts";
+import { schemaTable } from "../../core/schema/schema-rows.ts";
 import { isReal } from "../../core/crdt/value.ts";
 import type { Op } from "../../core/node/store.ts";
 import type { MemoryState } from "./memory-state.ts";

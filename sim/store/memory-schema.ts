@@ -1,7 +1,7 @@
-/** The cluster's schema (`core/crdt/schema-rows.ts`) in a memory store, which supports only tables. */
+/** The cluster's schema (`core/schema/schema-rows.ts`) in a memory store, which supports only tables. */
 import { compareHlc, type Hlc } from "../../core/clock/hlc.ts";
-import { canaryKind } from "../../core/crdt/canary.ts";
-import { parseSchema } from "../../core/crdt/parse-schema.ts";
+import { canaryKind } from "../../core/schema/canary.ts";
+import { parseSchema } from "../../core/schema/parse-schema.ts";
 import { releaseRow, type SentValue, transferRow } from "../../core/crdt/row-transfer.ts";
 import { encodeKeyText, normaliseKey } from "../../core/crdt/key.ts";
 import {
@@ -11,8 +11,8 @@ import {
   type SchemaStep,
   stepsIn,
   tablesDigest,
-} from "../../core/crdt/schema-history.ts";
-import { withIdentities } from "../../core/crdt/schema-names.ts";
+} from "../../core/schema/schema-history.ts";
+import { withIdentities } from "../../core/schema/schema-names.ts";
 import {
   type Declared,
   goneIn,
@@ -21,9 +21,9 @@ import {
   type SchemaRow,
   schemaTable,
   schemaTableSql,
-} from "../../core/crdt/schema-rows.ts";
-import { opOf, rowsToRecord, rowsToWrite } from "../../core/crdt/schema-to-rows.ts";
-import { droppedBy } from "../../core/crdt/schema-undo.ts";
+} from "../../core/schema/schema-rows.ts";
+import { opOf, rowsToRecord, rowsToWrite } from "../../core/schema/schema-to-rows.ts";
+import { droppedBy } from "../../core/schema/schema-undo.ts";
 import type { Affinity, TableSchema } from "../../core/crdt/schema.ts";
 import { TableRules } from "../../core/crdt/table-rules.ts";
 import { isReal, type Value } from "../../core/crdt/value.ts";

@@ -5,7 +5,7 @@
  */
 import { assert } from "../../core/base/assert.ts";
 import type { ActorId } from "../../core/base/ids.ts";
-import { heldFor } from "../../core/crdt/canary.ts";
+import { heldFor } from "../../core/schema/canary.ts";
 import { copyStamp } from "../../core/crdt/copy-stamp.ts";
 import { IntervalSet } from "../../core/base/interval-set.ts";
 import { HybridClock } from "../../core/clock/hybrid-clock.ts";
@@ -14,9 +14,9 @@ import type { PreparedChange } from "../../core/crdt/merge.ts";
 import type { NetChange } from "../../core/crdt/net-change.ts";
 import { OpError } from "../../core/crdt/op-values.ts";
 import { Origin } from "../../core/crdt/origin.ts";
-import { missingCopiesReason } from "../../core/crdt/schema-history.ts";
-import { schemaTable } from "../../core/crdt/schema-rows.ts";
-import { changeOfOp } from "../../core/crdt/schema-to-rows.ts";
+import { missingCopiesReason } from "../../core/schema/schema-history.ts";
+import { schemaTable } from "../../core/schema/schema-rows.ts";
+import { changeOfOp } from "../../core/schema/schema-to-rows.ts";
 import type { TableSchema } from "../../core/crdt/schema.ts";
 import type { Value } from "../../core/crdt/value.ts";
 import {

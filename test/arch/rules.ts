@@ -34,8 +34,8 @@ const forConsole: ReadonlySet<string> = new Set([
   "runtime/client/wire/plan-lines.ts",
   "runtime/client/wire/row-writer.ts",
   "runtime/service/value-text.ts",
-  "runtime/sqlite/text/quoting.ts",
-  "runtime/sqlite/text/schema-source.ts",
+  "core/sql/quoting.ts",
+  "core/schema/schema-source.ts",
 ]);
 
 /** Packages of the rooms that run in browsers as well as in Node.js. */

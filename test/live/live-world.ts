@@ -8,7 +8,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type Database from "better-sqlite3";
 import { actorId } from "../../core/base/ids.ts";
-import { foldCase } from "../../core/crdt/parse-schema.ts";
+import { foldCase } from "../../core/schema/parse-schema.ts";
 import { inThread } from "../support/live-in-thread.ts";
 import { LiveProcess } from "../../runtime/live/host/live-process.ts";
 import { type RunLimits, defaultLimits } from "../../runtime/live/process/limits.ts";

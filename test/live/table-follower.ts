@@ -3,7 +3,7 @@ import type Database from "better-sqlite3";
 import { cellsOf } from "../../runtime/live/process/scheduling/query-runner.ts";
 import type { RowUpdate, UpdateSink } from "../../runtime/service/live.ts";
 import type { ServiceError } from "../../runtime/service/node-service.ts";
-import { quoteName } from "../../runtime/sqlite/text/quoting.ts";
+import { quoteName } from "../../core/sql/quoting.ts";
 
 export class TableFollower implements UpdateSink {
   readonly table: string;

@@ -18,7 +18,7 @@ export const schemaMutants: readonly Mutant[] = [
   },
   {
     name: "schema-by-arrival",
-    file: "core/crdt/schema-rows.ts",
+    file: "core/schema/schema-rows.ts",
     find: "const sorted = rows.toSorted(byPlace);",
     replace: "const sorted = rows.toSorted((a, b) => a.sql.length - b.sql.length);",
     fault:
@@ -37,7 +37,7 @@ export const schemaMutants: readonly Mutant[] = [
   },
   {
     name: "schema-dropped-comes-back",
-    file: "core/crdt/schema-to-rows.ts",
+    file: "core/schema/schema-to-rows.ts",
     find: 'const end = holdsData(kind) ? "dropped" : "gone";',
     replace: 'const end = "gone";',
     fault:

@@ -2,7 +2,7 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { actorId } from "../../core/base/ids.ts";
-import { schemaTable } from "../../core/crdt/schema-rows.ts";
+import { schemaTable } from "../../core/schema/schema-rows.ts";
 import type { Value } from "../../core/crdt/value.ts";
 import { NodeStore } from "../../runtime/writer/process/node-store.ts";
 import { deep } from "../depth.ts";

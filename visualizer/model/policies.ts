@@ -1,4 +1,4 @@
-import { parseSchema } from "../../core/crdt/parse-schema.ts";
+import { parseSchema } from "../../core/schema/parse-schema.ts";
 import type { MergePolicy, TableSchema } from "../../core/crdt/schema.ts";
 import type { Trace } from "./trace.ts";
 

@@ -1,6 +1,6 @@
-/** What a commit does to the cluster's schema, in words, read from its rows (`core/crdt/schema-rows.ts`). */
-import { canaryKind } from "../../core/crdt/canary.ts";
-import { objectKinds, schemaTable } from "../../core/crdt/schema-rows.ts";
+/** What a commit does to the cluster's schema, in words, read from its rows (`core/schema/schema-rows.ts`). */
+import { canaryKind } from "../../core/schema/canary.ts";
+import { objectKinds, schemaTable } from "../../core/schema/schema-rows.ts";
 import { Policies } from "./policies.ts";
 import { sideObject, type Trace } from "./trace.ts";
 

@@ -18,7 +18,7 @@ import type { PatinaClient } from "../../client/client.ts";
 import { PatinaError } from "../../client/patina-error.ts";
 import { escapeForTerminal } from "../../observe/terminal-escape.ts";
 import { toSqlExact } from "../../sqlite/sql-value.ts";
-import { quoteName } from "../../sqlite/text/quoting.ts";
+import { quoteName } from "../../../core/sql/quoting.ts";
 import { CliError, type ExitCode, exitCodes, systemReason, usageError } from "../exit-codes.ts";
 import { plural } from "../format.ts";
 import { type NodeFlags, withNode } from "../node/find-node.ts";

@@ -1,11 +1,11 @@
 /** Decides what an export contains: its tables, and the statements that come before and after their rows. */
-import { foldCase } from "../../../core/crdt/parse-schema.ts";
-import { SchemaError, tokenize } from "../../../core/crdt/sql-tokens.ts";
+import { foldCase } from "../../../core/schema/parse-schema.ts";
+import { SchemaError, tokenize } from "../../../core/sql/sql-tokens.ts";
 import type { PatinaClient } from "../../client/client.ts";
 import { schemaCopy } from "../../sqlite/schema-copy.ts";
 import { columnNames } from "../../sqlite/table-info.ts";
-import { isPunctuation, quoteName } from "../../sqlite/text/quoting.ts";
-import type { SchemaObject } from "../../sqlite/text/schema-source.ts";
+import { isPunctuation, quoteName } from "../../../core/sql/quoting.ts";
+import type { SchemaObject } from "../../../core/schema/schema-source.ts";
 import { readTrigger } from "../../sqlite/text/trigger-text.ts";
 import { readVirtual } from "../../sqlite/text/virtual-table.ts";
 import { VirtualTriggers } from "../../sqlite/text/virtual-triggers.ts";

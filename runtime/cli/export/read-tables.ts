@@ -2,7 +2,7 @@
 import { randomUUID } from "node:crypto";
 import type { Value } from "../../../core/crdt/value.ts";
 import type { PatinaClient } from "../../client/client.ts";
-import { quoteName } from "../../sqlite/text/quoting.ts";
+import { quoteName } from "../../../core/sql/quoting.ts";
 import type { ExportedTable } from "./export-plan.ts";
 
 export type TableRow = readonly [table: ExportedTable, values: readonly Value[]];

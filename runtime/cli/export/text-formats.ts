@@ -1,7 +1,7 @@
 /** The text formats of an export. Each writes a value so that `patina import` reads the same value of the same type. */
 import { type Value } from "../../../core/crdt/value.ts";
 import { literalText, type RowWriter, textWriter } from "../../client/wire/row-writer.ts";
-import { quoteName, quoteText } from "../../sqlite/text/quoting.ts";
+import { quoteName, quoteText } from "../../../core/sql/quoting.ts";
 import type { ExportPlan } from "./export-plan.ts";
 import type { TableRow } from "./read-tables.ts";
 

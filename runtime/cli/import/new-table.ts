@@ -1,6 +1,6 @@
 /** Designs a table for a file, from a survey of all its rows. */
 import { valueText } from "../../service/value-text.ts";
-import { quoteName } from "../../sqlite/text/quoting.ts";
+import { quoteName } from "../../../core/sql/quoting.ts";
 import { usageError } from "../exit-codes.ts";
 import { isSmallInteger } from "./numbers.ts";
 import { type Cell, type Line, looseName } from "./records.ts";

@@ -1,7 +1,7 @@
 /** Turns groups of rows into the statements of a transaction. */
 import type { Value } from "../../../core/crdt/value.ts";
-import { quoteName } from "../../sqlite/text/quoting.ts";
-import { maxVariables } from "../../../core/crdt/sql-text.ts";
+import { quoteName } from "../../../core/sql/quoting.ts";
+import { maxVariables } from "../../../core/sql/sql-text.ts";
 import type { Group, Item, OnConflict, Target } from "./source.ts";
 
 /** `insert` refuses every existing key. It is tried before `fail`, which must read the table. */

@@ -1,6 +1,6 @@
 /** The columns of a table, as a node has them. */
 import { type PatinaClient, PatinaError } from "../../client/client.ts";
-import { quoteName, quoteText } from "../../sqlite/text/quoting.ts";
+import { quoteName, quoteText } from "../../../core/sql/quoting.ts";
 import { usageError } from "../exit-codes.ts";
 import { looseName } from "./records.ts";
 

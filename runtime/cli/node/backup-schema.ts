@@ -4,9 +4,9 @@
  */
 import { writeFileSync } from "node:fs";
 import Database from "better-sqlite3";
-import { schemaChange } from "../../../core/crdt/schema-change.ts";
-import { describeDifference, schemaDifferences } from "../../../core/crdt/schema-difference.ts";
-import type { SchemaRow } from "../../../core/crdt/schema-rows.ts";
+import { schemaChange } from "../../../core/schema/schema-change.ts";
+import { describeDifference, schemaDifferences } from "../../../core/schema/schema-difference.ts";
+import type { SchemaRow } from "../../../core/schema/schema-rows.ts";
 import { ConfigError } from "../../config/config-error.ts";
 import type { NodeConfig } from "../../config/node-config.ts";
 import { configuredSchema } from "../../catalog/schema.ts";
@@ -14,7 +14,7 @@ import { storedSchema, storedStatements } from "../../store/file/stored-statemen
 import { openStoreFile } from "../../store/open-file.ts";
 import { describeSchemaChange } from "../../store/schema/change-summary.ts";
 import { SchemaRefusedError } from "../../store/schema/schema-refusal.ts";
-import type { SchemaSource } from "../../sqlite/text/schema-source.ts";
+import type { SchemaSource } from "../../../core/schema/schema-source.ts";
 import type { SqliteStore } from "../../store/sqlite-store.ts";
 import { CliError, exitCodes } from "../exit-codes.ts";
 import { clusterRowsOf, followClusterRows } from "./stored-schema.ts";

@@ -1,7 +1,7 @@
 /** Finds every reason why a node would refuse to start with a configuration: settings, schema, certificates. */
 import { readFileSync, statSync } from "node:fs";
 import type { ActorId } from "../../../core/base/ids.ts";
-import type { SchemaRow } from "../../../core/crdt/schema-rows.ts";
+import type { SchemaRow } from "../../../core/schema/schema-rows.ts";
 import { randomHexId } from "../../process/random.ts";
 import { whyExposed } from "../../front/listener.ts";
 import { frontEndKinds } from "../../node/front-ends.ts";
@@ -19,7 +19,11 @@ import { hasRestoredMark } from "../../store/engine/restored-mark.ts";
 import { openReader } from "../../store/local/reader.ts";
 import { deadReferences } from "../../store/schema/dead-references.ts";
 import { misspeltIn } from "../../store/schema/misspelt-policies.ts";
-import { formatRefusal, type SchemaSource, splitSchema } from "../../sqlite/text/schema-source.ts";
+import {
+  formatRefusal,
+  type SchemaSource,
+  splitSchema,
+} from "../../../core/schema/schema-source.ts";
 import { SqliteStore } from "../../store/sqlite-store.ts";
 import type { ConfigFlags } from "../commands/shared.ts";
 import { sourcesOf } from "./config-source.ts";

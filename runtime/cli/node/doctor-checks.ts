@@ -23,7 +23,7 @@ import {
 import { configuredSchema } from "../../catalog/schema.ts";
 import { StoreOpenError } from "../../store/engine/open-database.ts";
 import { type SchemaDifference, unlikeCluster } from "../../store/schema/cluster-sources.ts";
-import { splitSchema } from "../../sqlite/text/schema-source.ts";
+import { splitSchema } from "../../../core/schema/schema-source.ts";
 import { SqliteStore } from "../../store/sqlite-store.ts";
 import { quickCheck } from "../../store/file/quick-check.ts";
 import { afterDamage } from "../../sqlite/store-error.ts";

@@ -1,7 +1,7 @@
 /** Turns an entry of `patina_left_out` into the SQL that writes it again. */
 import type { PatinaClient } from "../../client/client.ts";
 import type { Value } from "../../client/values.ts";
-import { quoteName } from "../../sqlite/text/quoting.ts";
+import { quoteName } from "../../../core/sql/quoting.ts";
 import { CliError, exitCodes } from "../exit-codes.ts";
 
 /** A row of `patina_left_out`. `key`, `values` and `row` are JSON objects. */

@@ -1,7 +1,7 @@
 import { planLines } from "../../client/wire/plan-lines.ts";
 import { readSchemaFiles } from "../../config/schema-files.ts";
 import { ConfigError } from "../../config/config-error.ts";
-import type { SchemaSource } from "../../sqlite/text/schema-source.ts";
+import type { SchemaSource } from "../../../core/schema/schema-source.ts";
 import { CliError, type ExitCode, exitCodes } from "../exit-codes.ts";
 import type { Terminal } from "../terminal.ts";
 import { type NodeFlags, withNode } from "./find-node.ts";

@@ -1,6 +1,6 @@
-import { foldCase } from "../../../core/crdt/parse-schema.ts";
+import { foldCase } from "../../../core/schema/parse-schema.ts";
 import { catalogSchema } from "../../catalog/schema.ts";
-import { type SchemaObject, splitSchema } from "../../sqlite/text/schema-source.ts";
+import { type SchemaObject, splitSchema } from "../../../core/schema/schema-source.ts";
 import { CliError, exitCodes } from "../exit-codes.ts";
 
 /** They come from no file, so their `source` is empty. @throws CliError */

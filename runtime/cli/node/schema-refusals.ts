@@ -2,7 +2,7 @@
  * Finds every refused statement in schema files. The store stops at the first refusal, so this removes that statement
  * and retries until the rest is accepted.
  */
-import { foldCase } from "../../../core/crdt/parse-schema.ts";
+import { foldCase } from "../../../core/schema/parse-schema.ts";
 import { SchemaRefusedError } from "../../store/schema/schema-refusal.ts";
 import {
   formatRefusal,
@@ -10,7 +10,7 @@ import {
   type SchemaSource,
   splitSchema,
   statementAt,
-} from "../../sqlite/text/schema-source.ts";
+} from "../../../core/schema/schema-source.ts";
 
 /** Further refusals would only be repetitive. */
 const maxReported = 50;

@@ -1,6 +1,6 @@
 /** Reads the schema stored in a node's database, to try schema files against it. */
-import { objectKinds, type SchemaRow } from "../../../core/crdt/schema-rows.ts";
-import { opOf } from "../../../core/crdt/schema-to-rows.ts";
+import { objectKinds, type SchemaRow } from "../../../core/schema/schema-rows.ts";
+import { opOf } from "../../../core/schema/schema-to-rows.ts";
 import type { Db } from "../../sqlite/db.ts";
 import { openReader } from "../../store/local/reader.ts";
 import { readSchemaRows } from "../../store/schema/cluster-sources.ts";

@@ -4,7 +4,7 @@ import type { Value } from "../../client/client.ts";
 import { ConfigError } from "../../config/config-error.ts";
 import { readSchemaFiles } from "../../config/schema-files.ts";
 import { SchemaRefusedError } from "../../store/schema/schema-refusal.ts";
-import { formatRefusal, type SchemaSource } from "../../sqlite/text/schema-source.ts";
+import { formatRefusal, type SchemaSource } from "../../../core/schema/schema-source.ts";
 import { SqliteStore } from "../../store/sqlite-store.ts";
 import { CliError, type ExitCode, exitCodes } from "../exit-codes.ts";
 import type { Terminal } from "../terminal.ts";

@@ -7,7 +7,7 @@ import { readText } from "../../config/read-text.ts";
 import { createToken } from "../../rights/token.ts";
 import { CertificateError } from "../../security/certificate-info.ts";
 import { makeAuthority, makeNodeCertificate } from "../../security/certificates.ts";
-import { formatRefusal, splitSchema } from "../../sqlite/text/schema-source.ts";
+import { formatRefusal, splitSchema } from "../../../core/schema/schema-source.ts";
 import { formatHostPort, isUnspecified } from "../../transport/address.ts";
 import { CliError, type ExitCode, exitCodes, systemReason, usageError } from "../exit-codes.ts";
 import { ignoreInGit } from "../git-ignore.ts";

@@ -3,7 +3,7 @@
  * as the cluster has it, so a save neither drops nor undoes what the shell or an import has changed.
  */
 import { DatabaseSync } from "node:sqlite";
-import { foldCase } from "../../../core/crdt/parse-schema.ts";
+import { foldCase } from "../../../core/schema/parse-schema.ts";
 import {
   constraintKey,
   putTogether,
@@ -11,15 +11,15 @@ import {
   type TablePart,
   tableNames,
   takeApart,
-} from "../../../core/crdt/schema-text.ts";
-import { oneLine } from "../../../core/crdt/sql-tokens.ts";
+} from "../../../core/schema/schema-text.ts";
+import { oneLine } from "../../../core/sql/sql-tokens.ts";
 import type { SchemaFile } from "../../client/client.ts";
 import {
   formatRefusal,
   type SchemaObject,
   splitSchema,
   targetOf,
-} from "../../sqlite/text/schema-source.ts";
+} from "../../../core/schema/schema-source.ts";
 import { CliError, exitCodes } from "../exit-codes.ts";
 import { objectsOf } from "../node/schema-model.ts";
 import { errorAt } from "../shell/error-place.ts";

@@ -1,8 +1,8 @@
 /** Completes dot commands, keywords, tables and columns at the prompt. */
 import { readdirSync } from "node:fs";
-import { foldCase } from "../../../core/crdt/parse-schema.ts";
-import { keywords, nameInSql } from "../../../core/crdt/schema-text.ts";
-import { lexemes } from "../../../core/crdt/sql-text.ts";
+import { foldCase } from "../../../core/schema/parse-schema.ts";
+import { keywords, nameInSql } from "../../../core/schema/schema-text.ts";
+import { lexemes } from "../../../core/sql/sql-text.ts";
 import { modes } from "../commands/sql.ts";
 import { dotCommands } from "./dot-commands.ts";
 import type { SchemaDraft } from "../../sqlite/schema-draft.ts";

@@ -1,8 +1,8 @@
 /** Points at the place of an error in a statement. The API reports only SQLite's message, which quotes a token. */
 import { DatabaseSync } from "node:sqlite";
 import stringWidth from "string-width";
-import { foldCase } from "../../../core/crdt/parse-schema.ts";
-import { SchemaError, type Token, tokenize } from "../../../core/crdt/sql-tokens.ts";
+import { foldCase } from "../../../core/schema/parse-schema.ts";
+import { SchemaError, type Token, tokenize } from "../../../core/sql/sql-tokens.ts";
 import { shownLine } from "../../observe/terminal-escape.ts";
 import { CliError, type ExitCode } from "../exit-codes.ts";
 import type { Statement } from "./statements.ts";

@@ -2,7 +2,7 @@
 import { appendFileSync, chmodSync, statSync, readFileSync, writeFileSync } from "node:fs";
 import { homedir } from "node:os";
 import { join } from "node:path";
-import { lexemes } from "../../../core/crdt/sql-text.ts";
+import { lexemes } from "../../../core/sql/sql-text.ts";
 import { systemReason } from "../exit-codes.ts";
 import type { Terminal } from "../terminal.ts";
 

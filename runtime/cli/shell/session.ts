@@ -3,7 +3,7 @@
  * collected here and sent together at COMMIT.
  */
 import { OpError } from "../../../core/crdt/op-values.ts";
-import { SchemaError } from "../../../core/crdt/sql-tokens.ts";
+import { SchemaError } from "../../../core/sql/sql-tokens.ts";
 import {
   type PatinaClient,
   PatinaError,
@@ -12,7 +12,7 @@ import {
 } from "../../client/client.ts";
 import { LastWrite, namesAsWritten } from "../../client/last-write.ts";
 import { isWriteVerb } from "../../sqlite/text/refused-statements.ts";
-import { firstWord, lexemes } from "../../../core/crdt/sql-text.ts";
+import { firstWord, lexemes } from "../../../core/sql/sql-text.ts";
 import { CliError, exitCodes } from "../exit-codes.ts";
 import { formatDuration, plural } from "../format.ts";
 import { exitCodeOf, hintOf } from "../node/find-node.ts";

@@ -1,5 +1,5 @@
 /** Splits lines of input into SQL statements and dot commands. */
-import { StatementSplitter } from "../../../core/crdt/sql-splitter.ts";
+import { StatementSplitter } from "../../../core/sql/sql-splitter.ts";
 import { CliError, exitCodes } from "../exit-codes.ts";
 
 export interface Statement {

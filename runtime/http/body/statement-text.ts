@@ -4,7 +4,7 @@
  */
 import type { Value } from "../../../core/crdt/value.ts";
 import { type Parameters, type Statement, ServiceError } from "../../service/node-service.ts";
-import { maxVariables } from "../../../core/crdt/sql-text.ts";
+import { maxVariables } from "../../../core/sql/sql-text.ts";
 import { compactJson, JsonShapeError, JsonText } from "./json-text.ts";
 import { statementForms } from "./statement-forms.ts";
 import { TimeSlice } from "../../process/time-slice.ts";

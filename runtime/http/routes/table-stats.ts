@@ -1,7 +1,7 @@
 /** `POST /v1/table_stats`: how many rows the named tables hold together. */
 import type { FastifyRequest } from "fastify";
 import { array, maxLength, object, pipe, string } from "valibot";
-import { quoteName } from "../../sqlite/text/quoting.ts";
+import { quoteName } from "../../../core/sql/quoting.ts";
 import type { ApiContext } from "../api-context.ts";
 import { callerOf } from "../exchange.ts";
 import { jsonBody } from "../body/json-body.ts";

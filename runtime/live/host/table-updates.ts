@@ -3,11 +3,11 @@
  * for a while after, so a returning client gets what it missed and a slow one blocks nothing.
  */
 import { randomUUID } from "node:crypto";
-import { foldCase } from "../../../core/crdt/parse-schema.ts";
+import { foldCase } from "../../../core/schema/parse-schema.ts";
 import type { LiveSubscription, RowUpdate, UpdateSink } from "../../service/live.ts";
 import { type NodeService, ServiceError, type TableChange } from "../../service/node-service.ts";
 import { rowText } from "../../service/value-text.ts";
-import { storedObjects } from "../../sqlite/text/schema-source.ts";
+import { storedObjects } from "../../../core/schema/schema-source.ts";
 import { hints } from "../../service/hints.ts";
 
 /** The updates kept per table: at least this many, at most twice as many. */

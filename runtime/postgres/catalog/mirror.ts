@@ -1,9 +1,9 @@
-import { foldCase } from "../../../core/crdt/parse-schema.ts";
+import { foldCase } from "../../../core/schema/parse-schema.ts";
 import type { Db } from "../../sqlite/db.ts";
 import { knownColumns, schemaCopy } from "../../sqlite/schema-copy.ts";
 import { constantOf } from "../../store/schema/expression-defaults.ts";
-import { isWord, quoteName, quoteText } from "../../sqlite/text/quoting.ts";
-import type { SchemaObject } from "../../sqlite/text/schema-source.ts";
+import { isWord, quoteName, quoteText } from "../../../core/sql/quoting.ts";
+import type { SchemaObject } from "../../../core/schema/schema-source.ts";
 import { type Constraint, constraintsOf, objectsOf } from "../constraints.ts";
 import { modifierOfDeclared, type PgType, typeOfDeclared } from "../types/types.ts";
 

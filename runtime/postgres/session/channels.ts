@@ -1,10 +1,10 @@
 /** LISTEN and NOTIFY. Notifications stay on this node. A channel with a table's name also carries the table's updates. */
-import { foldCase } from "../../../core/crdt/parse-schema.ts";
+import { foldCase } from "../../../core/schema/parse-schema.ts";
 import type { ClientService } from "../../service/client-service.ts";
 import type { RowUpdate } from "../../service/live.ts";
 import { ServiceError } from "../../service/node-service.ts";
 import type { Caller } from "../../service/permissions.ts";
-import { quoteName } from "../../sqlite/text/quoting.ts";
+import { quoteName } from "../../../core/sql/quoting.ts";
 import { PgError, toPgError } from "../errors.ts";
 import type { Connection } from "../wire/connection.ts";
 import { Outbox } from "../wire/outbox.ts";

@@ -3,7 +3,7 @@ import type { PgConfig } from "../../config/node-config.ts";
 import { allowedBytes } from "../../front/allowance.ts";
 import { TimeSlice, turn } from "../../process/time-slice.ts";
 import { ServiceError } from "../../service/node-service.ts";
-import { firstWord } from "../../../core/crdt/sql-text.ts";
+import { firstWord } from "../../../core/sql/sql-text.ts";
 import { scan, statementsOf } from "../sql/sqlite-text.ts";
 import type { Translated } from "../sql/statement.ts";
 import { type PgType, typeOfDeclared, typeOfOid, types } from "../types/types.ts";

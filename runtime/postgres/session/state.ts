@@ -1,5 +1,5 @@
 /** The state of one client's session. `session.ts` drives it by the client's messages. */
-import { foldCase } from "../../../core/crdt/parse-schema.ts";
+import { foldCase } from "../../../core/schema/parse-schema.ts";
 import { holds } from "../../rights/authenticator.ts";
 import type { Caller } from "../../service/permissions.ts";
 import { PgError } from "../errors.ts";

@@ -1,6 +1,6 @@
 /** Recognizes queries of the system catalogs, and answers those that drivers send on connecting. */
 import type { Node, RangeVar, TypeName } from "libpg-query";
-import { quoteText } from "../../sqlite/text/quoting.ts";
+import { quoteText } from "../../../core/sql/quoting.ts";
 import { type PgType, types } from "../types/types.ts";
 import type { Relations } from "./relations.ts";
 import type { Query } from "./statement.ts";

@@ -1,6 +1,6 @@
 /** Reads the options of COPY, and translates its table or query. */
 import type { CopyStmt, Node, SelectStmt } from "libpg-query";
-import { quoteName } from "../../sqlite/text/quoting.ts";
+import { quoteName } from "../../../core/sql/quoting.ts";
 import { PgError } from "../errors.ts";
 import { fitting } from "../types/types.ts";
 import type { Context } from "./context.ts";

@@ -1,7 +1,7 @@
 /** Translates FROM: tables, subqueries, functions and joins. */
 import type { Alias, JoinExpr, Node, RangeFunction, RangeSubselect, RangeVar } from "libpg-query";
-import { foldCase } from "../../../core/crdt/parse-schema.ts";
-import { quoteName } from "../../sqlite/text/quoting.ts";
+import { foldCase } from "../../../core/schema/parse-schema.ts";
+import { quoteName } from "../../../core/sql/quoting.ts";
 import { PgError } from "../errors.ts";
 import { applyBest, commonType, convert, isImplicit, overload, settled, unified } from "./casts.ts";
 import type { Context } from "./context.ts";

@@ -1,5 +1,5 @@
 /** Builds JSON by joining texts. SQLite's own functions lose track of what is JSON in subqueries, and know no booleans. */
-import { quoteText } from "../../sqlite/text/quoting.ts";
+import { quoteText } from "../../../core/sql/quoting.ts";
 import { PgError } from "../errors.ts";
 import { convert, settled } from "./casts.ts";
 import type { Context } from "./context.ts";

@@ -1,4 +1,4 @@
-import { foldCase } from "../../../core/crdt/parse-schema.ts";
+import { foldCase } from "../../../core/schema/parse-schema.ts";
 import type { Db } from "../../sqlite/db.ts";
 import type { Modifier } from "../../sqlite/pg-values/modifiers.ts";
 import type { Principal } from "../../rights/authenticator.ts";
@@ -6,8 +6,8 @@ import { whyDenied } from "../../rights/rights.ts";
 import { SqlInspector } from "../../rights/sql-inspector.ts";
 import { knownColumns, schemaCopy } from "../../sqlite/schema-copy.ts";
 import type { Column } from "../../sqlite/table-info.ts";
-import { quoteName } from "../../sqlite/text/quoting.ts";
-import { ownPrefix } from "../../sqlite/text/schema-source.ts";
+import { quoteName } from "../../../core/sql/quoting.ts";
+import { ownPrefix } from "../../../core/schema/schema-source.ts";
 import { PgError } from "../errors.ts";
 import { modifierOfDeclared, typeOfDeclared } from "../types/types.ts";
 import type { Type } from "./typed.ts";

@@ -1,6 +1,6 @@
 /** The names that an expression can see, resolved by PostgreSQL's rules. */
 import type { Node, SelectStmt, WindowDef } from "libpg-query";
-import { foldCase } from "../../../core/crdt/parse-schema.ts";
+import { foldCase } from "../../../core/schema/parse-schema.ts";
 import { PgError } from "../errors.ts";
 import type { Context } from "./context.ts";
 import { Grouping } from "./grouping.ts";

@@ -1,6 +1,6 @@
 /** Reads a client's text in SQLite's dialect, as far as a session needs to. */
-import { splitStatements } from "../../../core/crdt/sql-splitter.ts";
-import { eachPart } from "../../../core/crdt/sql-text.ts";
+import { splitStatements } from "../../../core/sql/sql-splitter.ts";
+import { eachPart } from "../../../core/sql/sql-text.ts";
 import { PgError } from "../../sqlite/pg-values/pg-error.ts";
 import type { Query } from "./statement.ts";
 

@@ -8,7 +8,7 @@ import type {
   ReturningClause,
   UpdateStmt,
 } from "libpg-query";
-import { quoteName } from "../../sqlite/text/quoting.ts";
+import { quoteName } from "../../../core/sql/quoting.ts";
 import { PgError } from "../errors.ts";
 import { assigned, settled } from "./casts.ts";
 import { condition } from "./expressions.ts";

@@ -3,12 +3,12 @@
  * or column that only some nodes have is logged as info while nodes keep changing, and as a warning once they stop. Any
  * other difference, such as a column's type, is a warning at once: a reload neither causes nor fixes it.
  */
-import { parseSchema } from "../../../core/crdt/parse-schema.ts";
+import { parseSchema } from "../../../core/schema/parse-schema.ts";
 import {
   describeDifference,
   type SchemaDifference,
   schemaDifferences,
-} from "../../../core/crdt/schema-difference.ts";
+} from "../../../core/schema/schema-difference.ts";
 import type { TableSchema } from "../../../core/crdt/schema.ts";
 import { uniqueDifferences, uniqueIndex } from "../unique-differences.ts";
 

@@ -4,7 +4,7 @@ import type { ActorId, Address } from "../../../core/base/ids.ts";
 import { WireError } from "../../../core/wire/wire-error.ts";
 import type { Transport, TransportTls } from "../../transport/transport.ts";
 import type { Signing } from "./signatures/signing.ts";
-import type { SchemaSource } from "../../sqlite/text/schema-source.ts";
+import type { SchemaSource } from "../../../core/schema/schema-source.ts";
 import type {
   CommittedVersion,
   SchemaNews,

@@ -5,9 +5,9 @@
  */
 import type { ActorId, Address } from "../../../core/base/ids.ts";
 import { formatHlc, type Hlc } from "../../../core/clock/hlc.ts";
-import { heldFor } from "../../../core/crdt/canary.ts";
+import { heldFor } from "../../../core/schema/canary.ts";
 import { isCopyStamp } from "../../../core/crdt/copy-stamp.ts";
-import { missingCopiesReason } from "../../../core/crdt/schema-history.ts";
+import { missingCopiesReason } from "../../../core/schema/schema-history.ts";
 import type { AuthorDoubt } from "../../../core/node/author-watch.ts";
 import type { ReplicaConfig } from "../../../core/node/config.ts";
 import type {

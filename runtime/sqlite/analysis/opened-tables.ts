@@ -4,9 +4,9 @@
  * mentioned otherwise. The bytecode is reliable, because it opens what it reads (sqlite.org/opcode.html).
  */
 import type { DatabaseSync } from "node:sqlite";
-import { foldCase } from "../../../core/crdt/parse-schema.ts";
-import { quoteName } from "../text/quoting.ts";
-import { eachPart } from "../../../core/crdt/sql-text.ts";
+import { foldCase } from "../../../core/schema/parse-schema.ts";
+import { quoteName } from "../../../core/sql/quoting.ts";
+import { eachPart } from "../../../core/sql/sql-text.ts";
 import { explain, type Program } from "./bytecode.ts";
 
 /** A view or a trigger. */

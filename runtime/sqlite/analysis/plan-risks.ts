@@ -4,7 +4,7 @@
  * such a program is known only for the current values. A false positive costs time; a false negative could block a
  * thread.
  */
-import { foldCase } from "../../../core/crdt/parse-schema.ts";
+import { foldCase } from "../../../core/schema/parse-schema.ts";
 import type { Preparer } from "./bytecode.ts";
 
 const parameter = /[?:@$]/;

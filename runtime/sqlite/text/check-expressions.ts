@@ -1,6 +1,6 @@
 /** The conditions of a table's CHECK constraints, from its CREATE TABLE statement. */
-import { isPunctuation, isWord } from "./quoting.ts";
-import { type Token, tokenize, upperCase } from "../../../core/crdt/sql-tokens.ts";
+import { isPunctuation, isWord } from "../../../core/sql/quoting.ts";
+import { type Token, tokenize, upperCase } from "../../../core/sql/sql-tokens.ts";
 
 export interface CheckExpression {
   /** The text in the parentheses after CHECK, without comments. */

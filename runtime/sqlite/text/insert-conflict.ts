@@ -1,7 +1,7 @@
 /** Reads from an INSERT's tokens what it does with a row whose key or unique values are already taken. */
-import { foldCase } from "../../../core/crdt/parse-schema.ts";
-import type { Token } from "../../../core/crdt/sql-tokens.ts";
-import { isPunctuation, isWord } from "./quoting.ts";
+import { foldCase } from "../../../core/schema/parse-schema.ts";
+import type { Token } from "../../../core/sql/sql-tokens.ts";
+import { isPunctuation, isWord } from "../../../core/sql/quoting.ts";
 
 /** What the OR clause says to do with a row that breaks a constraint. */
 export type OnConflict = "abort" | "ignore" | "replace";

@@ -1,8 +1,8 @@
 /** Parses a trigger from the schema files: when it fires, for which rows, and what each statement writes. */
-import { isPunctuation, isWord } from "./quoting.ts";
-import { foldCase } from "../../../core/crdt/parse-schema.ts";
-import type { Token } from "../../../core/crdt/sql-tokens.ts";
-import { type SchemaObject } from "./schema-source.ts";
+import { isPunctuation, isWord } from "../../../core/sql/quoting.ts";
+import { foldCase } from "../../../core/schema/parse-schema.ts";
+import type { Token } from "../../../core/sql/sql-tokens.ts";
+import { type SchemaObject } from "../../../core/schema/schema-source.ts";
 
 export interface TriggerStatement {
   /** The statement's text, without the semicolon. */

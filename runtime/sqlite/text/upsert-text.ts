@@ -1,7 +1,7 @@
 /** Reads what the DO UPDATE clauses of an INSERT assign (sqlite.org/lang_upsert.html). */
-import { foldCase } from "../../../core/crdt/parse-schema.ts";
-import type { Token } from "../../../core/crdt/sql-tokens.ts";
-import { isPunctuation, isWord } from "./quoting.ts";
+import { foldCase } from "../../../core/schema/parse-schema.ts";
+import type { Token } from "../../../core/sql/sql-tokens.ts";
+import { isPunctuation, isWord } from "../../../core/sql/quoting.ts";
 
 export interface Assignment {
   /** The folded name of the column. */

@@ -2,11 +2,11 @@
  * Rewrites the user's triggers to fire only for local changes. A trigger's effects on the writing node travel with that
  * change's version, and must not be repeated when it is merged.
  */
-import { isPunctuation, isWord, quoteText } from "./quoting.ts";
-import { foldCase } from "../../../core/crdt/parse-schema.ts";
-import { SchemaError, type Token, tokenize } from "../../../core/crdt/sql-tokens.ts";
-import { type SchemaObject } from "./schema-source.ts";
-import { type Edit, edited } from "./sql-edits.ts";
+import { isPunctuation, isWord, quoteText } from "../../../core/sql/quoting.ts";
+import { foldCase } from "../../../core/schema/parse-schema.ts";
+import { SchemaError, type Token, tokenize } from "../../../core/sql/sql-tokens.ts";
+import { type SchemaObject } from "../../../core/schema/schema-source.ts";
+import { type Edit, edited } from "../../../core/sql/sql-edits.ts";
 import { changedBy, readTrigger } from "./trigger-text.ts";
 import { triggerValues, upsertAssignments } from "./upsert-text.ts";
 

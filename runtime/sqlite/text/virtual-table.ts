@@ -2,10 +2,10 @@
  * Virtual tables as declared in the schema files: full-text search and spatial indexes. Each is an index that a node
  * keeps locally over replicated rows, so it must be fed those rows, by triggers or by FTS5's own `content=`.
  */
-import { isPunctuation, isWord } from "./quoting.ts";
-import type { Token } from "../../../core/crdt/sql-tokens.ts";
-import type { SchemaObject } from "./schema-source.ts";
-import { moduleOf } from "./shadow-tables.ts";
+import { isPunctuation, isWord } from "../../../core/sql/quoting.ts";
+import type { Token } from "../../../core/sql/sql-tokens.ts";
+import type { SchemaObject } from "../../../core/schema/schema-source.ts";
+import { moduleOf } from "../../../core/schema/shadow-tables.ts";
 
 /** Modules that only expose the contents of another virtual table. */
 const showing: ReadonlySet<string> = new Set(["fts5vocab", "fts4aux"]);

@@ -3,9 +3,9 @@
  * keeps its own virtual tables. A trigger's other effects travel with the writer's version (`user-trigger.ts`), so a
  * trigger that does both is split in two.
  */
-import { quoteName } from "./quoting.ts";
-import { foldCase } from "../../../core/crdt/parse-schema.ts";
-import { type SchemaObject, splitSchema } from "./schema-source.ts";
+import { quoteName } from "../../../core/sql/quoting.ts";
+import { foldCase } from "../../../core/schema/parse-schema.ts";
+import { type SchemaObject, splitSchema } from "../../../core/schema/schema-source.ts";
 import { readTrigger, type TriggerText } from "./trigger-text.ts";
 import { localTrigger } from "./user-trigger.ts";
 

@@ -3,14 +3,14 @@
  * trigger's UPDATE or DELETE also applies to the target's aside rows. This is done by TEMP triggers, which exist only
  * while rows stand aside.
  */
-import { foldCase, parseSchema } from "../../../core/crdt/parse-schema.ts";
-import { tokenize } from "../../../core/crdt/sql-tokens.ts";
+import { foldCase, parseSchema } from "../../../core/schema/parse-schema.ts";
+import { tokenize } from "../../../core/sql/sql-tokens.ts";
 import type { Db } from "../../sqlite/db.ts";
 import { columnNames } from "../../sqlite/table-info.ts";
 import { storedSchema } from "../file/stored-statements.ts";
-import { isPunctuation, isWord, quoteName } from "../../sqlite/text/quoting.ts";
-import type { SchemaObject } from "../../sqlite/text/schema-source.ts";
-import { type Edit, edited } from "../../sqlite/text/sql-edits.ts";
+import { isPunctuation, isWord, quoteName } from "../../../core/sql/quoting.ts";
+import type { SchemaObject } from "../../../core/schema/schema-source.ts";
+import { type Edit, edited } from "../../../core/sql/sql-edits.ts";
 import {
   readTrigger,
   type TriggerStatement,

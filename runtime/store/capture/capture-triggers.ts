@@ -3,7 +3,7 @@
  * connections.
  */
 import { rowidNames } from "../../sqlite/table-info.ts";
-import { quoteName, quoteText } from "../../sqlite/text/quoting.ts";
+import { quoteName, quoteText } from "../../../core/sql/quoting.ts";
 import type { Affinity } from "../../../core/crdt/schema.ts";
 import type { CapturedKind } from "./capture.ts";
 import { rowidName } from "../tables/rowid-clocks.ts";

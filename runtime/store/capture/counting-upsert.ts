@@ -3,13 +3,13 @@
  * value that it inserts into a counter, the amount that its DO UPDATE would add is an increment, and only the rest is
  * the initial value. Nodes that insert the row at once then get the sum that they would get one after the other.
  */
-import { foldCase } from "../../../core/crdt/parse-schema.ts";
+import { foldCase } from "../../../core/schema/parse-schema.ts";
 import { isCount } from "../../../core/crdt/policies.ts";
-import type { Token } from "../../../core/crdt/sql-tokens.ts";
+import type { Token } from "../../../core/sql/sql-tokens.ts";
 import { integerValue, isInt64, type Value } from "../../../core/crdt/value.ts";
 import type { Db, Statement } from "../../sqlite/db.ts";
 import { toSqlExact } from "../../sqlite/sql-value.ts";
-import { isPunctuation } from "../../sqlite/text/quoting.ts";
+import { isPunctuation } from "../../../core/sql/quoting.ts";
 import { type Assignment, hasSubquery, triggerValues } from "../../sqlite/text/upsert-text.ts";
 import type { TablePlan } from "../tables/table-plan.ts";
 

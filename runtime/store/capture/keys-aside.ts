@@ -5,8 +5,8 @@
  */
 import { encodeKeyText } from "../../../core/crdt/key.ts";
 import { OpError } from "../../../core/crdt/op-values.ts";
-import { foldCase } from "../../../core/crdt/parse-schema.ts";
-import { tokenize } from "../../../core/crdt/sql-tokens.ts";
+import { foldCase } from "../../../core/schema/parse-schema.ts";
+import { tokenize } from "../../../core/sql/sql-tokens.ts";
 import type { Db } from "../../sqlite/db.ts";
 import { storedSchema } from "../file/stored-statements.ts";
 import {
@@ -14,7 +14,7 @@ import {
   insertConflict,
   type OnConflict,
 } from "../../sqlite/text/insert-conflict.ts";
-import { isWord, quoteName } from "../../sqlite/text/quoting.ts";
+import { isWord, quoteName } from "../../../core/sql/quoting.ts";
 import { readTrigger } from "../../sqlite/text/trigger-text.ts";
 import { isRefusedSql } from "../tables/reasons.ts";
 import { asideNameOf, type TablePlan } from "../tables/table-plan.ts";

@@ -3,8 +3,8 @@
  * REPLACE removes. This connection has `recursive_triggers` on so that those rows are captured; this class cancels the
  * setting's other effects. Each trigger reports when it runs, and which of its statements (`user-trigger.ts`).
  */
-import { foldCase } from "../../../core/crdt/parse-schema.ts";
-import { tokenize } from "../../../core/crdt/sql-tokens.ts";
+import { foldCase } from "../../../core/schema/parse-schema.ts";
+import { tokenize } from "../../../core/sql/sql-tokens.ts";
 import type { Db } from "../../sqlite/db.ts";
 import { fromSqlExact } from "../../sqlite/sql-value.ts";
 import { upsertAssignments } from "../../sqlite/text/upsert-text.ts";

@@ -1,7 +1,7 @@
 /** A backup's metadata: one row in a table that only backups have. Releases that do not know the table ignore it. */
-import { takeApart } from "../../../core/crdt/schema-text.ts";
+import { takeApart } from "../../../core/schema/schema-text.ts";
 import type { Db } from "../../sqlite/db.ts";
-import { quoteName } from "../../sqlite/text/quoting.ts";
+import { quoteName } from "../../../core/sql/quoting.ts";
 
 export interface BackupOrigin {
   /** When the backup was made, as ISO 8601 in UTC. */

@@ -1,5 +1,5 @@
 /** Store metrics for dashboards, cheap enough to poll every few seconds. */
-import { heldPattern } from "../../../core/crdt/canary.ts";
+import { heldPattern } from "../../../core/schema/canary.ts";
 import type { Engine } from "./engine.ts";
 
 export interface StoreCounts {

@@ -7,7 +7,7 @@ import { type RowKey } from "../clocks/clock-index.ts";
 import { assert } from "../../../core/base/assert.ts";
 import type { ActorId, NodeId } from "../../../core/base/ids.ts";
 import type { Hlc } from "../../../core/clock/hlc.ts";
-import type { HeldTables } from "../../../core/crdt/canary.ts";
+import type { HeldTables } from "../../../core/schema/canary.ts";
 import { type ClockState, HybridClock } from "../../../core/clock/hybrid-clock.ts";
 import type { TableRules } from "../../../core/crdt/table-rules.ts";
 import type { Value } from "../../../core/crdt/value.ts";

@@ -36,7 +36,7 @@
  * - `patina_span`: clocks of many consecutive rows as one row (`clock-ranges.ts`). `n`: their table.
  */
 
-import { quoteName } from "../../sqlite/text/quoting.ts";
+import { quoteName } from "../../../core/sql/quoting.ts";
 import { guardsOf } from "../capture/capture-triggers.ts";
 import { type Db, StatementCache } from "../../sqlite/db.ts";
 import { arrivalLogTable } from "../log/arrival-log.ts";

@@ -5,7 +5,7 @@
  * statements use keys, and their plans must not change.
  */
 import { hasRowid } from "../../sqlite/table-info.ts";
-import { quoteName } from "../../sqlite/text/quoting.ts";
+import { quoteName } from "../../../core/sql/quoting.ts";
 import type { Db } from "../../sqlite/db.ts";
 import type { Engine } from "./engine.ts";
 import { rowidName } from "../tables/rowid-clocks.ts";

@@ -1,5 +1,5 @@
 /** Combines the digests of all tables. */
-import { schemaTable } from "../../../core/crdt/schema-rows.ts";
+import { schemaTable } from "../../../core/schema/schema-rows.ts";
 import { StateSum } from "../../../core/crdt/state-hash.ts";
 import type { StoreSummary } from "../../../core/node/store.ts";
 import type { TablePlan } from "../tables/table-plan.ts";

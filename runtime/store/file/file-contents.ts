@@ -1,6 +1,6 @@
 /** Reads a node's file as any SQLite tool would, so that simulated or real nodes can be compared with each other. */
 import { allColumnNames } from "../../sqlite/table-info.ts";
-import { quoteName, quoteText } from "../../sqlite/text/quoting.ts";
+import { quoteName, quoteText } from "../../../core/sql/quoting.ts";
 import Database from "better-sqlite3";
 import type { Db } from "../../sqlite/db.ts";
 import { classOfCode } from "../../sqlite/error-class.ts";

@@ -1,7 +1,7 @@
 /** A database's schema, as the statements that recreate it. */
-import { takeApart } from "../../../core/crdt/schema-text.ts";
+import { takeApart } from "../../../core/schema/schema-text.ts";
 import type { Statement } from "../../sqlite/db.ts";
-import { type SchemaObject, storedObjects } from "../../sqlite/text/schema-source.ts";
+import { type SchemaObject, storedObjects } from "../../../core/schema/schema-source.ts";
 
 const order = ["table", "index", "virtual", "view", "trigger"];
 

@@ -1,7 +1,7 @@
 /** Rewrites an UPDATE, DELETE or upsert of a table to run on that table's aside rows. */
-import { isPunctuation, isWord, quoteName } from "../../sqlite/text/quoting.ts";
-import { foldCase } from "../../../core/crdt/parse-schema.ts";
-import type { Token } from "../../../core/crdt/sql-tokens.ts";
+import { isPunctuation, isWord, quoteName } from "../../../core/sql/quoting.ts";
+import { foldCase } from "../../../core/schema/parse-schema.ts";
+import type { Token } from "../../../core/sql/sql-tokens.ts";
 import { mainVerb } from "../tables/keyless-insert.ts";
 import {
   conflictAt,
@@ -9,7 +9,7 @@ import {
   insertConflict,
   type OnConflict,
 } from "../../sqlite/text/insert-conflict.ts";
-import { type Edit, edited } from "../../sqlite/text/sql-edits.ts";
+import { type Edit, edited } from "../../../core/sql/sql-edits.ts";
 import { asideNameOf, type TablePlan } from "../tables/table-plan.ts";
 
 export interface AsideStatement {

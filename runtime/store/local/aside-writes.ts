@@ -6,8 +6,8 @@
  * An aside row that a statement changes must meet all constraints, except the UNIQUE constraint that it has already
  * lost and anything that it violated before.
  */
-import { quoteName } from "../../sqlite/text/quoting.ts";
-import { foldCase } from "../../../core/crdt/parse-schema.ts";
+import { quoteName } from "../../../core/sql/quoting.ts";
+import { foldCase } from "../../../core/schema/parse-schema.ts";
 import { encodeKeyText } from "../../../core/crdt/key.ts";
 import { OpError } from "../../../core/crdt/op-values.ts";
 import type { AsideStatement } from "./aside-statement.ts";

@@ -5,7 +5,7 @@
  */
 import type { Db } from "../../sqlite/db.ts";
 import type { SqlValue } from "../../sqlite/sql-value.ts";
-import { quoteName } from "../../sqlite/text/quoting.ts";
+import { quoteName } from "../../../core/sql/quoting.ts";
 import { asideNameOf, type TablePlan } from "../tables/table-plan.ts";
 import { textOf } from "./aside-moves.ts";
 

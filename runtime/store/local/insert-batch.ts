@@ -5,7 +5,7 @@
  * in the table before any other statement runs.
  */
 import { assert } from "../../../core/base/assert.ts";
-import { foldCase } from "../../../core/crdt/parse-schema.ts";
+import { foldCase } from "../../../core/schema/parse-schema.ts";
 import type { Value } from "../../../core/crdt/value.ts";
 import type { Capture } from "../capture/capture.ts";
 import {

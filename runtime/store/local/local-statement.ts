@@ -2,15 +2,15 @@
  * Classifies a local transaction's statement from its tokens, before it runs. Only the store may begin and end
  * transactions or write its own tables, and only schema files may create tables.
  */
-import { isPunctuation, isWord } from "../../sqlite/text/quoting.ts";
+import { isPunctuation, isWord } from "../../../core/sql/quoting.ts";
 import { OpError } from "../../../core/crdt/op-values.ts";
-import { SchemaError, type Token, tokenize, upperCase } from "../../../core/crdt/sql-tokens.ts";
-import { foldCase } from "../../../core/crdt/parse-schema.ts";
+import { SchemaError, type Token, tokenize, upperCase } from "../../../core/sql/sql-tokens.ts";
+import { foldCase } from "../../../core/schema/parse-schema.ts";
 import { type InsertForm, insertFormOf } from "./plain-insert.ts";
 import { removesLeftOut } from "../../sqlite/text/left-out-columns.ts";
 import { pragmaTells } from "../../sqlite/text/read-only-pragmas.ts";
 import { pragmaInTransaction, refusalOf } from "../../sqlite/text/refused-statements.ts";
-import { ownName, ownPrefix } from "../../sqlite/text/schema-source.ts";
+import { ownName, ownPrefix } from "../../../core/schema/schema-source.ts";
 
 export type StatementKind =
   /**

@@ -15,7 +15,7 @@ import type { KeyRuns } from "../tables/key-runs.ts";
 import type { StatementKind } from "./local-statement.ts";
 import { fromSqlExact, type SqlValue, toSqlExact } from "../../sqlite/sql-value.ts";
 import { transactionPragma } from "../../sqlite/text/refused-statements.ts";
-import { firstWord } from "../../../core/crdt/sql-text.ts";
+import { firstWord } from "../../../core/sql/sql-text.ts";
 import type { TablePlan } from "../tables/table-plan.ts";
 import { type Prepared, UserStatements } from "./user-statements.ts";
 import { InsertBatch } from "./insert-batch.ts";

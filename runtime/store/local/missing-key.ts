@@ -2,8 +2,8 @@
  * Inserts whose parameters give the whole row except its key: `INSERT INTO t (a) VALUES (?)`, or with NULL as the key.
  * Once a key is supplied, they are plain inserts (`plain-insert.ts`).
  */
-import { quoteName } from "../../sqlite/text/quoting.ts";
-import { foldCase } from "../../../core/crdt/parse-schema.ts";
+import { quoteName } from "../../../core/sql/quoting.ts";
+import { foldCase } from "../../../core/schema/parse-schema.ts";
 import type { Value } from "../../../core/crdt/value.ts";
 import type { KeyedTable } from "../tables/keyless-insert.ts";
 import type { InsertForm } from "./plain-insert.ts";

@@ -3,10 +3,10 @@
  * SQLite need not pass such a row back to the store, which is most of the cost of capturing it; it only confirms the
  * insert.
  */
-import { isPunctuation, isWord } from "../../sqlite/text/quoting.ts";
-import { foldCase } from "../../../core/crdt/parse-schema.ts";
+import { isPunctuation, isWord } from "../../../core/sql/quoting.ts";
+import { foldCase } from "../../../core/schema/parse-schema.ts";
 import type { Affinity } from "../../../core/crdt/schema.ts";
-import type { Token } from "../../../core/crdt/sql-tokens.ts";
+import type { Token } from "../../../core/sql/sql-tokens.ts";
 import type { Value } from "../../../core/crdt/value.ts";
 import type { Statement } from "../../sqlite/db.ts";
 import type { SqlValue } from "../../sqlite/sql-value.ts";

@@ -1,8 +1,8 @@
 /** Adds a hint to a foreign-key error if rows that stand aside are involved. */
-import { foldCase } from "../../../core/crdt/parse-schema.ts";
+import { foldCase } from "../../../core/schema/parse-schema.ts";
 import type { Capture } from "../capture/capture.ts";
 import type { Engine } from "../engine/engine.ts";
-import { quoteName } from "../../sqlite/text/quoting.ts";
+import { quoteName } from "../../../core/sql/quoting.ts";
 import { asideNameOf, type TablePlan } from "../tables/table-plan.ts";
 import type { Reference, References } from "./references.ts";
 import type { SqlValue } from "../../sqlite/sql-value.ts";

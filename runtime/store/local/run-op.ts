@@ -1,5 +1,5 @@
 /** Carries out the operations of the Store port as SQL statements, which the capture then sees like any other. */
-import { quoteName } from "../../sqlite/text/quoting.ts";
+import { quoteName } from "../../../core/sql/quoting.ts";
 import {
   checkNames,
   dataValue,

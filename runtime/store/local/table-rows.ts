@@ -1,5 +1,5 @@
 /** Reads a table's live rows: all columns, in primary-key order, with exact values. */
-import { quoteName } from "../../sqlite/text/quoting.ts";
+import { quoteName } from "../../../core/sql/quoting.ts";
 import type { Value } from "../../../core/crdt/value.ts";
 import type { Engine } from "../engine/engine.ts";
 import { fromSqlExact } from "../../sqlite/sql-value.ts";

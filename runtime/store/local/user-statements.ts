@@ -1,10 +1,10 @@
 /** Prepares and caches user statements, each with what the store must know before running it. */
 import { OpError } from "../../../core/crdt/op-values.ts";
-import { foldCase } from "../../../core/crdt/parse-schema.ts";
+import { foldCase } from "../../../core/schema/parse-schema.ts";
 import { columnNames } from "../../sqlite/table-info.ts";
-import { wholeRowsWords } from "../../../core/crdt/parse-table.ts";
-import { says } from "../../../core/crdt/schema-text.ts";
-import { type Token, tokenize } from "../../../core/crdt/sql-tokens.ts";
+import { wholeRowsWords } from "../../../core/schema/parse-table.ts";
+import { says } from "../../../core/schema/schema-text.ts";
+import { type Token, tokenize } from "../../../core/sql/sql-tokens.ts";
 import { CountingUpsert } from "../capture/counting-upsert.ts";
 import { upsertAssignments } from "../../sqlite/text/upsert-text.ts";
 import { type AsideStatement, asideStatement } from "./aside-statement.ts";

@@ -3,10 +3,10 @@
  * versions are merged in order, and each row is written once. Memory stays bounded: when enough
  * rows are gathered they are written, and a large version is decoded chunk by chunk.
  */
-import { isHeld, whyHeld } from "../../../core/crdt/canary.ts";
+import { isHeld, whyHeld } from "../../../core/schema/canary.ts";
 import { piecesOf, type PreparedChange } from "../../../core/crdt/merge.ts";
 import { prepareChange } from "../../../core/crdt/prepare.ts";
-import { needsCopies, missingCopiesReason } from "../../../core/crdt/schema-history.ts";
+import { needsCopies, missingCopiesReason } from "../../../core/schema/schema-history.ts";
 import type { TableRules } from "../../../core/crdt/table-rules.ts";
 import { whyNotWritten } from "../../../core/node/region.ts";
 import type { Chunk } from "../../../core/node/store.ts";

@@ -3,9 +3,9 @@
  * their merge failed, for a retry.
  */
 import { type ActorId, compareIds } from "../../../core/base/ids.ts";
-import { heldFor, heldPattern, isHeld, whyHeld } from "../../../core/crdt/canary.ts";
+import { heldFor, heldPattern, isHeld, whyHeld } from "../../../core/schema/canary.ts";
 import { isCopyStamp } from "../../../core/crdt/copy-stamp.ts";
-import { missingCopiesReason } from "../../../core/crdt/schema-history.ts";
+import { missingCopiesReason } from "../../../core/schema/schema-history.ts";
 import type { ReceiveOutcome, VersionOutcome } from "../../../core/node/store.ts";
 import type { Db } from "../../sqlite/db.ts";
 import type { Engine } from "../engine/engine.ts";

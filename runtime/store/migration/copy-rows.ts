@@ -1,7 +1,7 @@
 /** Selects the rows that a schema change must copy so that each keeps its values. Runs before the change takes effect. */
 import type { Row } from "../../../core/crdt/row.ts";
-import type { Successor } from "../../../core/crdt/schema-history.ts";
-import { isGenerated, takeApart } from "../../../core/crdt/schema-text.ts";
+import type { Successor } from "../../../core/schema/schema-history.ts";
+import { isGenerated, takeApart } from "../../../core/schema/schema-text.ts";
 import { type ColumnSchema, idOf, type TableSchema } from "../../../core/crdt/schema.ts";
 import type { Value } from "../../../core/crdt/value.ts";
 import type { RowChange } from "../../../core/wire/changes.ts";
@@ -11,7 +11,7 @@ import { KeyRange } from "../merge/key-range.ts";
 import { withConstants } from "../schema/expression-defaults.ts";
 import { fromSqlExact, toSqlExact } from "../../sqlite/sql-value.ts";
 import { statementOf } from "../schema/constraints.ts";
-import { quoteName } from "../../sqlite/text/quoting.ts";
+import { quoteName } from "../../../core/sql/quoting.ts";
 import { asideNameOf, type TablePlan } from "../tables/table-plan.ts";
 import { changeOf, type CopyWriter, renamed, storedIn, valuesOf } from "./copy-writer.ts";
 import type { MadeUp } from "./local-tables.ts";

@@ -4,19 +4,19 @@
  */
 import { decodeKey, keyText } from "../../../core/crdt/key.ts";
 import { Origin } from "../../../core/crdt/origin.ts";
-import { parseSchema } from "../../../core/crdt/parse-schema.ts";
+import { parseSchema } from "../../../core/schema/parse-schema.ts";
 import { exportRow, mergeRowState } from "../../../core/crdt/row-exchange.ts";
 import { Row } from "../../../core/crdt/row.ts";
-import type { SchemaStep, Successor } from "../../../core/crdt/schema-history.ts";
-import type { SchemaRow } from "../../../core/crdt/schema-rows.ts";
+import type { SchemaStep, Successor } from "../../../core/schema/schema-history.ts";
+import type { SchemaRow } from "../../../core/schema/schema-rows.ts";
 import {
   putTogether,
   type TablePart,
   type TableText,
   takeApart,
-} from "../../../core/crdt/schema-text.ts";
-import { SchemaError } from "../../../core/crdt/sql-tokens.ts";
-import { opOf } from "../../../core/crdt/schema-to-rows.ts";
+} from "../../../core/schema/schema-text.ts";
+import { SchemaError } from "../../../core/sql/sql-tokens.ts";
+import { opOf } from "../../../core/schema/schema-to-rows.ts";
 import { idOf, type TableSchema } from "../../../core/crdt/schema.ts";
 import { StateSum } from "../../../core/crdt/state-hash.ts";
 import { TableRules } from "../../../core/crdt/table-rules.ts";

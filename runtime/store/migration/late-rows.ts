@@ -8,8 +8,8 @@
 import * as v from "valibot";
 import type { ActorId } from "../../../core/base/ids.ts";
 import type { Row } from "../../../core/crdt/row.ts";
-import { type SchemaStep, stepsIn } from "../../../core/crdt/schema-history.ts";
-import { lateKind, type SchemaRow, schemaTable } from "../../../core/crdt/schema-rows.ts";
+import { type SchemaStep, stepsIn } from "../../../core/schema/schema-history.ts";
+import { lateKind, type SchemaRow, schemaTable } from "../../../core/schema/schema-rows.ts";
 import { realValue } from "../../../core/crdt/value.ts";
 import type { Chunk, CommitOutcome, Op, RowState } from "../../../core/node/store.ts";
 import { WireError } from "../../../core/wire/wire-error.ts";

@@ -4,7 +4,7 @@
  */
 import type { Row } from "../../../core/crdt/row.ts";
 import { idOf } from "../../../core/crdt/schema.ts";
-import type { Restored, Versions } from "../../../core/crdt/schema-undo.ts";
+import type { Restored, Versions } from "../../../core/schema/schema-undo.ts";
 import type { Value } from "../../../core/crdt/value.ts";
 import { decodeChanges, encodeChunks, type RowChange } from "../../../core/wire/changes.ts";
 import { targetChunkBytes } from "../../../core/wire/limits.ts";

@@ -2,11 +2,11 @@
  * Drops local tables and their columns when the cluster's schema has dropped them. Every node has rows of its own, so
  * each saves them, and restores them itself after an undo.
  */
-import { foldCase } from "../../../core/crdt/parse-schema.ts";
-import { type Declared, localKey } from "../../../core/crdt/schema-rows.ts";
-import { takeApart } from "../../../core/crdt/schema-text.ts";
+import { foldCase } from "../../../core/schema/parse-schema.ts";
+import { type Declared, localKey } from "../../../core/schema/schema-rows.ts";
+import { takeApart } from "../../../core/schema/schema-text.ts";
 import { affinityOf, zeroOf } from "../../../core/crdt/affinity.ts";
-import { oneLine } from "../../../core/crdt/sql-tokens.ts";
+import { oneLine } from "../../../core/sql/sql-tokens.ts";
 import type { Db } from "../../sqlite/db.ts";
 import { columnsOf, rowidOf } from "../../sqlite/table-info.ts";
 import { storedSchema } from "../file/stored-statements.ts";
@@ -16,12 +16,12 @@ import { constantOf, defaultClause } from "../schema/expression-defaults.ts";
 import type { LocalUndo, SavedLocal } from "../schema/apply-schema.ts";
 import { dropReaders } from "../schema/rename-stored.ts";
 import { attempt } from "../schema/schema-refusal.ts";
-import { quoteName, quoteText } from "../../sqlite/text/quoting.ts";
+import { quoteName, quoteText } from "../../../core/sql/quoting.ts";
 import {
   type SchemaObject,
   type SchemaSource,
   splitSchema,
-} from "../../sqlite/text/schema-source.ts";
+} from "../../../core/schema/schema-source.ts";
 import { isTable } from "../tables/rowid-clocks.ts";
 
 /** Rows that have no saved value for a restored column, which has no constant default either. */

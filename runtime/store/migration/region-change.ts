@@ -5,7 +5,7 @@
 import { withRegion } from "../../../core/node/collection.ts";
 import { leavingMs } from "../../../core/node/region.ts";
 import type { Engine } from "../engine/engine.ts";
-import type { SchemaSource } from "../../sqlite/text/schema-source.ts";
+import type { SchemaSource } from "../../../core/schema/schema-source.ts";
 import type { TableChanges } from "./table-changes.ts";
 
 /** Implements `Store.mayLeaveRegion` (`core/node/store.ts`). */

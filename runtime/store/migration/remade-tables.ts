@@ -3,12 +3,12 @@
  * out of the way, recreated from the schema, and refilled with its rows and their merge state. References from dropped
  * columns and tables are released, so that the log need not keep their versions.
  */
-import { parseSchema } from "../../../core/crdt/parse-schema.ts";
+import { parseSchema } from "../../../core/schema/parse-schema.ts";
 import type { Row } from "../../../core/crdt/row.ts";
 import { releaseRow, type SentValue, transferRow } from "../../../core/crdt/row-transfer.ts";
-import { schemaChange } from "../../../core/crdt/schema-change.ts";
+import { schemaChange } from "../../../core/schema/schema-change.ts";
 import { type ColumnSchema, idOf, type TableSchema } from "../../../core/crdt/schema.ts";
-import { putTogether, takeApart } from "../../../core/crdt/schema-text.ts";
+import { putTogether, takeApart } from "../../../core/schema/schema-text.ts";
 import type { TableRules } from "../../../core/crdt/table-rules.ts";
 import type { Engine } from "../engine/engine.ts";
 import type { Db } from "../../sqlite/db.ts";
@@ -24,12 +24,12 @@ import { haveSameKey } from "../schema/rebuilt.ts";
 import { dropReaders, renameTable } from "../schema/rename-stored.ts";
 import { tableDiff } from "../schema/schema-diff.ts";
 import { formatBirths, parseBirths } from "../schema/stored-objects.ts";
-import { quoteName } from "../../sqlite/text/quoting.ts";
+import { quoteName } from "../../../core/sql/quoting.ts";
 import {
   type SchemaObject,
   type SchemaSource,
   splitSchema,
-} from "../../sqlite/text/schema-source.ts";
+} from "../../../core/schema/schema-source.ts";
 import { rowidClockNameOf } from "../tables/rowid-clocks.ts";
 import { asideNameOf, birthsAfter, clockNameOf, type TablePlan } from "../tables/table-plan.ts";
 

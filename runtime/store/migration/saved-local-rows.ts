@@ -2,13 +2,13 @@
  * Ties the saved values of a local table's dropped column to the rows they came from. SQLite reuses keys and rowids, and
  * a local table has no tombstones. So triggers delete the saved row with its row, and give it the row's new key.
  */
-import type { SchemaStep } from "../../../core/crdt/schema-history.ts";
-import type { Declared } from "../../../core/crdt/schema-rows.ts";
-import { restoredBy } from "../../../core/crdt/schema-undo.ts";
+import type { SchemaStep } from "../../../core/schema/schema-history.ts";
+import type { Declared } from "../../../core/schema/schema-rows.ts";
+import { restoredBy } from "../../../core/schema/schema-undo.ts";
 import type { Db } from "../../sqlite/db.ts";
 import { columnsOf, rowidOf } from "../../sqlite/table-info.ts";
 import { storedSchema } from "../file/stored-statements.ts";
-import { quoteName } from "../../sqlite/text/quoting.ts";
+import { quoteName } from "../../../core/sql/quoting.ts";
 import { isTable } from "../tables/rowid-clocks.ts";
 import { counterOf, declaredColumns, idOfTable, type Pair, sameRow } from "./local-tables.ts";
 

@@ -2,7 +2,7 @@
  * Changes the schema of an open store, from the node's files or from the cluster's schema rows. Versions that waited
  * for a table or column are applied as soon as it exists.
  */
-import type { Canary } from "../../../core/crdt/canary.ts";
+import type { Canary } from "../../../core/schema/canary.ts";
 import {
   nextStep,
   opOfStep,
@@ -13,10 +13,10 @@ import {
   stepsIn,
   tablesDigest,
   missingCopiesReason,
-} from "../../../core/crdt/schema-history.ts";
-import { restoredIds } from "../../../core/crdt/schema-names.ts";
-import { droppedBy, restoredBy } from "../../../core/crdt/schema-undo.ts";
-import { goneIn } from "../../../core/crdt/schema-rows.ts";
+} from "../../../core/schema/schema-history.ts";
+import { restoredIds } from "../../../core/schema/schema-names.ts";
+import { droppedBy, restoredBy } from "../../../core/schema/schema-undo.ts";
+import { goneIn } from "../../../core/schema/schema-rows.ts";
 import { idOf, type TableSchema } from "../../../core/crdt/schema.ts";
 import type {
   Chunk,
@@ -66,7 +66,7 @@ import {
   type SchemaSource,
   splitSchema,
   type SplitSchema,
-} from "../../sqlite/text/schema-source.ts";
+} from "../../../core/schema/schema-source.ts";
 import type { TableChanges } from "./table-changes.ts";
 
 /** What `SchemaChanges` needs from the store. */

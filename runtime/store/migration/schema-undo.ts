@@ -3,11 +3,11 @@
  * the dropped tables and columns. With it, any node can undo the last change for a while.
  */
 import type { Row } from "../../../core/crdt/row.ts";
-import type { Dropped, SchemaStep } from "../../../core/crdt/schema-history.ts";
-import { droppedBy, type Had, overlap, restoredBy } from "../../../core/crdt/schema-undo.ts";
+import type { Dropped, SchemaStep } from "../../../core/schema/schema-history.ts";
+import { droppedBy, type Had, overlap, restoredBy } from "../../../core/schema/schema-undo.ts";
 import type { VersionRange } from "../../../core/node/store.ts";
 import type { LocalUndo } from "../schema/apply-schema.ts";
-import { type SchemaSource, splitSchema } from "../../sqlite/text/schema-source.ts";
+import { type SchemaSource, splitSchema } from "../../../core/schema/schema-source.ts";
 import { keepConverted, restoreConverted } from "./converted-values.ts";
 import { keepLateRows } from "./late-undone.ts";
 import {
@@ -20,14 +20,14 @@ import {
 import { followLocalRows, forgetLocalRows } from "./saved-local-rows.ts";
 import { fillRestored } from "./copy-rows.ts";
 import { encodeKeyText } from "../../../core/crdt/key.ts";
-import type { Declared } from "../../../core/crdt/schema-rows.ts";
+import type { Declared } from "../../../core/schema/schema-rows.ts";
 import { idOf, type TableSchema } from "../../../core/crdt/schema.ts";
 import type { Value } from "../../../core/crdt/value.ts";
 import type { RowChange } from "../../../core/wire/changes.ts";
 import type { Engine } from "../engine/engine.ts";
 import type { Db } from "../../sqlite/db.ts";
 import { replicatedIn } from "../schema/rebuilt.ts";
-import { quoteName } from "../../sqlite/text/quoting.ts";
+import { quoteName } from "../../../core/sql/quoting.ts";
 import { isTable } from "../tables/rowid-clocks.ts";
 import { asideNameOf, type TablePlan } from "../tables/table-plan.ts";
 import { changeOf, type CopyWriter, readRows } from "./copy-writer.ts";

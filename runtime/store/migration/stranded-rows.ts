@@ -5,14 +5,14 @@
  * sender wrote.
  */
 import type { Row } from "../../../core/crdt/row.ts";
-import { schemaFromRows, type SchemaRow } from "../../../core/crdt/schema-rows.ts";
+import { schemaFromRows, type SchemaRow } from "../../../core/schema/schema-rows.ts";
 import { type ColumnSchema, idOf } from "../../../core/crdt/schema.ts";
 import type { TableRules } from "../../../core/crdt/table-rules.ts";
 import { encodeKeyText } from "../../../core/crdt/key.ts";
 import type { Value } from "../../../core/crdt/value.ts";
 import type { Engine } from "../engine/engine.ts";
 import { fromSqlExact, toSqlExact } from "../../sqlite/sql-value.ts";
-import { quoteName } from "../../sqlite/text/quoting.ts";
+import { quoteName } from "../../../core/sql/quoting.ts";
 import { isTable } from "../tables/rowid-clocks.ts";
 import { asideNameOf } from "../tables/table-plan.ts";
 import { keyOf, readRows, renamed, storedIn, type Values, valuesOf } from "./copy-writer.ts";

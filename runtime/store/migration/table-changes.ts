@@ -1,5 +1,5 @@
 /** Changes the tables of an open store atomically, together with the in-memory state that describes them. */
-import { goneIn, schemaTable } from "../../../core/crdt/schema-rows.ts";
+import { goneIn, schemaTable } from "../../../core/schema/schema-rows.ts";
 import { type ApplyOptions, applySchema, installCapture } from "../schema/apply-schema.ts";
 import { SchemaRefusedError } from "../schema/schema-refusal.ts";
 import type { ClusterSchema } from "../schema/cluster-schema.ts";
@@ -13,7 +13,7 @@ import { changeLocalTables } from "./local-tables.ts";
 import { RemadeTables } from "./remade-tables.ts";
 import { renameStored } from "../schema/rename-stored.ts";
 import { renewTriggers } from "../schema/renew-triggers.ts";
-import type { SchemaSource } from "../../sqlite/text/schema-source.ts";
+import type { SchemaSource } from "../../../core/schema/schema-source.ts";
 import type { TablePlan } from "../tables/table-plan.ts";
 
 export interface ChangedStore {

@@ -6,11 +6,11 @@ import {
   revertChange,
   type SchemaStep,
   takenBackByRegion,
-} from "../../../core/crdt/schema-history.ts";
-import { restoredBy } from "../../../core/crdt/schema-undo.ts";
+} from "../../../core/schema/schema-history.ts";
+import { restoredBy } from "../../../core/schema/schema-undo.ts";
 import type { Engine } from "../engine/engine.ts";
 import { storedSchema } from "../file/stored-statements.ts";
-import type { SchemaSource } from "../../sqlite/text/schema-source.ts";
+import type { SchemaSource } from "../../../core/schema/schema-source.ts";
 import {
   droppedIn,
   type Lost,

@@ -8,7 +8,7 @@ import { hasClock } from "../schema/column-contents.ts";
 import type { Engine } from "../engine/engine.ts";
 import type { Db } from "../../sqlite/db.ts";
 import { fromSqlExact } from "../../sqlite/sql-value.ts";
-import { quoteName } from "../../sqlite/text/quoting.ts";
+import { quoteName } from "../../../core/sql/quoting.ts";
 import { isTable } from "../tables/rowid-clocks.ts";
 import { asideNameOf, type TablePlan } from "../tables/table-plan.ts";
 import { readRows } from "./copy-writer.ts";

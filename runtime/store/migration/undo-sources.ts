@@ -3,7 +3,7 @@
  * completely.
  */
 import type { ActorId } from "../../../core/base/ids.ts";
-import type { Dropped, SchemaStep } from "../../../core/crdt/schema-history.ts";
+import type { Dropped, SchemaStep } from "../../../core/schema/schema-history.ts";
 import {
   type Had,
   hadAll,
@@ -11,7 +11,7 @@ import {
   overlap,
   restoredBy,
   type Versions,
-} from "../../../core/crdt/schema-undo.ts";
+} from "../../../core/schema/schema-undo.ts";
 import type { VersionRange } from "../../../core/node/store.ts";
 import type { Engine } from "../engine/engine.ts";
 import { heldWhole } from "./late-rows.ts";

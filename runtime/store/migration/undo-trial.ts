@@ -1,6 +1,6 @@
 /** Tries an undo before it is committed, to count the values it must fill in and to refuse what it cannot finish. */
 import { encodeKeyText } from "../../../core/crdt/key.ts";
-import { foldCase } from "../../../core/crdt/parse-schema.ts";
+import { foldCase } from "../../../core/schema/parse-schema.ts";
 import { idOf, type TableSchema } from "../../../core/crdt/schema.ts";
 import type { Value } from "../../../core/crdt/value.ts";
 import type { RowChange } from "../../../core/wire/changes.ts";
@@ -12,8 +12,8 @@ import type { LocalUndo } from "../schema/apply-schema.ts";
 import { renameStored } from "../schema/rename-stored.ts";
 import { SchemaRefusedError } from "../schema/schema-refusal.ts";
 import { checkExpressions } from "../../sqlite/text/check-expressions.ts";
-import { quoteName } from "../../sqlite/text/quoting.ts";
-import type { SchemaObject, SchemaSource } from "../../sqlite/text/schema-source.ts";
+import { quoteName } from "../../../core/sql/quoting.ts";
+import type { SchemaObject, SchemaSource } from "../../../core/schema/schema-source.ts";
 import { droppedColumns, localTablesIn, type MadeUp, recreate } from "./local-tables.ts";
 
 export interface UndoTrial {

@@ -2,10 +2,10 @@
  * Finds the tables in which a schema change may alter or hide rows, so that only those are tried row by row. What SQLite
  * can change in place is tried on the table itself, in a transaction that is rolled back.
  */
-import { foldCase } from "../../../core/crdt/parse-schema.ts";
-import { putTogether, takeApart } from "../../../core/crdt/schema-text.ts";
+import { foldCase } from "../../../core/schema/parse-schema.ts";
+import { putTogether, takeApart } from "../../../core/schema/schema-text.ts";
 import { type ColumnSchema, idOf, type TableSchema } from "../../../core/crdt/schema.ts";
-import { oneLine } from "../../../core/crdt/sql-tokens.ts";
+import { oneLine } from "../../../core/sql/sql-tokens.ts";
 import { valuesEqual } from "../../../core/crdt/value.ts";
 import type { Engine } from "../engine/engine.ts";
 import type { Db } from "../../sqlite/db.ts";
@@ -20,12 +20,12 @@ import { haveSameKey, replicatedIn } from "../schema/rebuilt.ts";
 import { renameStored } from "../schema/rename-stored.ts";
 import { tableDiff } from "../schema/schema-diff.ts";
 import { checkExpressions } from "../../sqlite/text/check-expressions.ts";
-import { isPunctuation, isWord, quoteName } from "../../sqlite/text/quoting.ts";
+import { isPunctuation, isWord, quoteName } from "../../../core/sql/quoting.ts";
 import {
   type SchemaObject,
   type SchemaSource,
   splitSchema,
-} from "../../sqlite/text/schema-source.ts";
+} from "../../../core/schema/schema-source.ts";
 import type { TablePlan } from "../tables/table-plan.ts";
 
 /** A replicated table that has rows, with its definition after a change. */

@@ -1,5 +1,5 @@
 /** What a schema change does to this node's rows, as counts and as text. */
-import { takeApart } from "../../../core/crdt/schema-text.ts";
+import { takeApart } from "../../../core/schema/schema-text.ts";
 import { idOf } from "../../../core/crdt/schema.ts";
 import type { Value } from "../../../core/crdt/value.ts";
 import { allColumnNames } from "../../sqlite/table-info.ts";
@@ -9,8 +9,8 @@ import { generatedColumns } from "../migration/copy-rows.ts";
 import { declaredColumns, idOfTable, type MadeUp } from "../migration/local-tables.ts";
 import { literal } from "../schema/aside-schema.ts";
 import { statementOf } from "../schema/constraints.ts";
-import { quoteName } from "../../sqlite/text/quoting.ts";
-import type { SchemaObject } from "../../sqlite/text/schema-source.ts";
+import { quoteName } from "../../../core/sql/quoting.ts";
+import type { SchemaObject } from "../../../core/schema/schema-source.ts";
 import { asideNameOf } from "../tables/table-plan.ts";
 import type { NextTable } from "./affected-tables.ts";
 import { tryRows } from "./row-trial.ts";

@@ -25,7 +25,7 @@ import { statementOf } from "../schema/constraints.ts";
 import { haveSameKey } from "../schema/rebuilt.ts";
 import { attempt } from "../schema/schema-refusal.ts";
 import { checkExpressions } from "../../sqlite/text/check-expressions.ts";
-import { quoteName } from "../../sqlite/text/quoting.ts";
+import { quoteName } from "../../../core/sql/quoting.ts";
 import { uniqueIndexesOf } from "../tables/unique-index.ts";
 import type { NextTable } from "./affected-tables.ts";
 

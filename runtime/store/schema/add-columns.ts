@@ -1,8 +1,8 @@
 /** Adds columns to an existing table. */
 import { allColumnsOf, virtualColumn } from "../../sqlite/table-info.ts";
-import { quoteName } from "../../sqlite/text/quoting.ts";
-import { foldCase } from "../../../core/crdt/parse-schema.ts";
-import { tokenize } from "../../../core/crdt/sql-tokens.ts";
+import { quoteName } from "../../../core/sql/quoting.ts";
+import { foldCase } from "../../../core/schema/parse-schema.ts";
+import { tokenize } from "../../../core/sql/sql-tokens.ts";
 import { literal } from "./aside-schema.ts";
 import type { Db } from "../../sqlite/db.ts";
 import { constantOf, defaultClause } from "./expression-defaults.ts";

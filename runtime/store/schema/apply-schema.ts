@@ -3,13 +3,13 @@
  * triggers, and recreates changed views and triggers. Never drops anything that holds data.
  */
 import { allColumnNames } from "../../sqlite/table-info.ts";
-import { quoteName } from "../../sqlite/text/quoting.ts";
-import { foldCase, parseSchema } from "../../../core/crdt/parse-schema.ts";
+import { quoteName } from "../../../core/sql/quoting.ts";
+import { foldCase, parseSchema } from "../../../core/schema/parse-schema.ts";
 import { type TableSchema } from "../../../core/crdt/schema.ts";
-import { tokenize } from "../../../core/crdt/sql-tokens.ts";
-import { schemaTable, schemaTableSql } from "../../../core/crdt/schema-rows.ts";
+import { tokenize } from "../../../core/sql/sql-tokens.ts";
+import { schemaTable, schemaTableSql } from "../../../core/schema/schema-rows.ts";
 import type { Row } from "../../../core/crdt/row.ts";
-import { schemaChange } from "../../../core/crdt/schema-change.ts";
+import { schemaChange } from "../../../core/schema/schema-change.ts";
 import { tableStatements, keepAside } from "./aside-schema.ts";
 import { TableAlterer } from "./alter-table.ts";
 import { attempt, refuseObject, SchemaRefusedError, withObjectName } from "./schema-refusal.ts";
@@ -35,7 +35,7 @@ import {
   type SchemaObject,
   type SchemaSource,
   splitSchema,
-} from "../../sqlite/text/schema-source.ts";
+} from "../../../core/schema/schema-source.ts";
 import {
   hasAside,
   leaveReentrantRowids,

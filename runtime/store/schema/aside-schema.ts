@@ -4,11 +4,11 @@
  * the same foreign-key actions.
  */
 import { allColumnNames } from "../../sqlite/table-info.ts";
-import { isPunctuation, isWord, quoteName } from "../../sqlite/text/quoting.ts";
-import { foldCase } from "../../../core/crdt/parse-schema.ts";
-import { type ColumnSyntax, TableParser } from "../../../core/crdt/parse-table.ts";
+import { isPunctuation, isWord, quoteName } from "../../../core/sql/quoting.ts";
+import { foldCase } from "../../../core/schema/parse-schema.ts";
+import { type ColumnSyntax, TableParser } from "../../../core/schema/parse-table.ts";
 import type { ColumnSchema, TableSchema } from "../../../core/crdt/schema.ts";
-import { tokenize } from "../../../core/crdt/sql-tokens.ts";
+import { tokenize } from "../../../core/sql/sql-tokens.ts";
 import type { Value } from "../../../core/crdt/value.ts";
 import { mayFail } from "../../sqlite/text/check-expressions.ts";
 import type { Db } from "../../sqlite/db.ts";

@@ -2,9 +2,9 @@
  * Manages the aside tables, for rows that cannot be in their own table (`row-places.ts`), and the view that lists them.
  * They are created when first needed.
  */
-import { quoteName } from "../../sqlite/text/quoting.ts";
+import { quoteName } from "../../../core/sql/quoting.ts";
 import { assert } from "../../../core/base/assert.ts";
-import { foldCase } from "../../../core/crdt/parse-schema.ts";
+import { foldCase } from "../../../core/schema/parse-schema.ts";
 import type { TableSchema } from "../../../core/crdt/schema.ts";
 import { tableStatements, isOldAside, keepAside, literal } from "./aside-schema.ts";
 import { brokenQueries, conflictsView, localForeignKeys } from "./constraints.ts";

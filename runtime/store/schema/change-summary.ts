@@ -1,9 +1,9 @@
 /** Describes a schema change in human-readable lines. */
 import { isDeepStrictEqual } from "node:util";
-import { foldCase } from "../../../core/crdt/parse-schema.ts";
-import { putTogether, takeApart } from "../../../core/crdt/schema-text.ts";
-import { oneLine, tokenize } from "../../../core/crdt/sql-tokens.ts";
-import type { ObjectKind, SchemaObject } from "../../sqlite/text/schema-source.ts";
+import { foldCase } from "../../../core/schema/parse-schema.ts";
+import { putTogether, takeApart } from "../../../core/schema/schema-text.ts";
+import { oneLine, tokenize } from "../../../core/sql/sql-tokens.ts";
+import type { ObjectKind, SchemaObject } from "../../../core/schema/schema-source.ts";
 
 /** The singular and plural of each kind of object, for messages. */
 const words: Readonly<Record<ObjectKind | "column" | "row", readonly [string, string]>> = {

@@ -1,11 +1,11 @@
 /**
- * Keeps a database on the cluster's schema, which is itself replicated data (`core/crdt/schema-rows.ts`). Its rows
+ * Keeps a database on the cluster's schema, which is itself replicated data (`core/schema/schema-rows.ts`). Its rows
  * arrive by merge like any others, and are applied right after that merge, before anything else.
  */
-import { type Canary, heldBy, type HeldTables } from "../../../core/crdt/canary.ts";
-import { goneIn, type SchemaRow, schemaTable } from "../../../core/crdt/schema-rows.ts";
-import { opOf, rowsToRecord, rowsToWrite } from "../../../core/crdt/schema-to-rows.ts";
-import { withIdentities } from "../../../core/crdt/schema-names.ts";
+import { type Canary, heldBy, type HeldTables } from "../../../core/schema/canary.ts";
+import { goneIn, type SchemaRow, schemaTable } from "../../../core/schema/schema-rows.ts";
+import { opOf, rowsToRecord, rowsToWrite } from "../../../core/schema/schema-to-rows.ts";
+import { withIdentities } from "../../../core/schema/schema-names.ts";
 import type { Op, ReceiveOutcome } from "../../../core/node/store.ts";
 import type { Engine } from "../engine/engine.ts";
 import { storedSchema, storedStatements } from "../file/stored-statements.ts";
@@ -13,7 +13,7 @@ import {
   type SchemaObject,
   type SchemaSource,
   splitSchema,
-} from "../../sqlite/text/schema-source.ts";
+} from "../../../core/schema/schema-source.ts";
 import { type ApplyOptions } from "./apply-schema.ts";
 import { SchemaRefusedError } from "./schema-refusal.ts";
 import {

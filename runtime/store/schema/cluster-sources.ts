@@ -2,8 +2,8 @@
  * Computes the schema that a node should have when the cluster's schema is replicated data: the cluster's objects, plus
  * those from the node's own files that the cluster has never mentioned.
  */
-import { type Canary, canaryKind, canaryOf, type CanaryRow } from "../../../core/crdt/canary.ts";
-import { foldCase } from "../../../core/crdt/parse-schema.ts";
+import { type Canary, canaryKind, canaryOf, type CanaryRow } from "../../../core/schema/canary.ts";
+import { foldCase } from "../../../core/schema/parse-schema.ts";
 import {
   type ClusterSchema,
   type Declared,
@@ -14,18 +14,18 @@ import {
   schemaFromRows,
   type SchemaRow,
   schemaTable,
-} from "../../../core/crdt/schema-rows.ts";
+} from "../../../core/schema/schema-rows.ts";
 import {
   constraintKey,
   putTogether,
   type TablePart,
   takeApart,
   withOneKey,
-} from "../../../core/crdt/schema-text.ts";
-import { oneLine } from "../../../core/crdt/sql-tokens.ts";
+} from "../../../core/schema/schema-text.ts";
+import { oneLine } from "../../../core/sql/sql-tokens.ts";
 import type { Db } from "../../sqlite/db.ts";
 import { hasSchemaTable } from "./stored-objects.ts";
-import type { SchemaObject, SchemaSource } from "../../sqlite/text/schema-source.ts";
+import type { SchemaObject, SchemaSource } from "../../../core/schema/schema-source.ts";
 
 /** The table with the types that its readers expect, since a peer can write any. A key that is not text names nothing. */
 export const typedSchemaTable = `(SELECT kind, owner, id, CAST(name AS TEXT) AS name, CAST(sql AS TEXT) AS sql,

@@ -2,7 +2,7 @@
 import type { ColumnSchema } from "../../../core/crdt/schema.ts";
 import type { Db } from "../../sqlite/db.ts";
 import { toSqlExact } from "../../sqlite/sql-value.ts";
-import { quoteName } from "../../sqlite/text/quoting.ts";
+import { quoteName } from "../../../core/sql/quoting.ts";
 import { type ClockCell, isUnwritten } from "../clocks/clock-cell.ts";
 import type { ClockTable } from "../clocks/clock-ranges.ts";
 import { hasNoKeyedClockSql, hasRowids, rowidName } from "../tables/rowid-clocks.ts";

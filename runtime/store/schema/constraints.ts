@@ -4,8 +4,8 @@
  * lists them for any SQLite tool, along with the rows that stand aside.
  */
 import { allColumnNames, foreignKeysOf, keyOf, rowidOf } from "../../sqlite/table-info.ts";
-import { quoteName, quoteText } from "../../sqlite/text/quoting.ts";
-import { foldCase } from "../../../core/crdt/parse-schema.ts";
+import { quoteName, quoteText } from "../../../core/sql/quoting.ts";
+import { foldCase } from "../../../core/schema/parse-schema.ts";
 import type { TableSchema } from "../../../core/crdt/schema.ts";
 import type { Value } from "../../../core/crdt/value.ts";
 import { checkExpressions } from "../../sqlite/text/check-expressions.ts";

@@ -3,8 +3,8 @@
  * table. Programs that never turn foreign keys on do not notice; here they are always on.
  */
 import Database from "better-sqlite3";
-import { isWord, quoteName } from "../../sqlite/text/quoting.ts";
-import type { SchemaObject, SchemaRefusal } from "../../sqlite/text/schema-source.ts";
+import { isWord, quoteName } from "../../../core/sql/quoting.ts";
+import type { SchemaObject, SchemaRefusal } from "../../../core/schema/schema-source.ts";
 
 /** @returns the problem with each table that cannot accept any row. */
 export function deadReferences(objects: readonly SchemaObject[]): SchemaRefusal[] {

@@ -3,12 +3,12 @@
  * replicates like any other value. Some rows never got a value for the column, such as rows older than it. So that all
  * nodes agree, these show the expression's result if it is constant, as for `json_array()`, and otherwise NULL.
  */
-import { isPunctuation, isWord, quoteText } from "../../sqlite/text/quoting.ts";
+import { isPunctuation, isWord, quoteText } from "../../../core/sql/quoting.ts";
 import Database from "better-sqlite3";
 import { normalise } from "../../../core/crdt/affinity.ts";
-import { whyNoDefault, withDefault } from "../../../core/crdt/parse-schema.ts";
+import { whyNoDefault, withDefault } from "../../../core/schema/parse-schema.ts";
 import type { ColumnSchema, TableSchema } from "../../../core/crdt/schema.ts";
-import { type Token, tokenize } from "../../../core/crdt/sql-tokens.ts";
+import { type Token, tokenize } from "../../../core/sql/sql-tokens.ts";
 import type { Value } from "../../../core/crdt/value.ts";
 import type { Db } from "../../sqlite/db.ts";
 import { fromSqlExact } from "../../sqlite/sql-value.ts";

@@ -1,6 +1,6 @@
 /** Suggests alternatives to expressions that SQLite refuses, or accepts and then fails on for every row. */
-import { isPunctuation, isWord } from "../../sqlite/text/quoting.ts";
-import type { Token } from "../../../core/crdt/sql-tokens.ts";
+import { isPunctuation, isWord } from "../../../core/sql/quoting.ts";
+import type { Token } from "../../../core/sql/sql-tokens.ts";
 
 const hints: readonly (readonly [RegExp, string])[] = [
   [

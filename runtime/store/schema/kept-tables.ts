@@ -3,9 +3,9 @@
  * and the node keeps running. Weeks later it must still be able to start. So if the files ask for no new table or
  * column, startup keeps all existing ones.
  */
-import { foldCase } from "../../../core/crdt/parse-schema.ts";
+import { foldCase } from "../../../core/schema/parse-schema.ts";
 import { type TableDiff, tableDiff } from "./schema-diff.ts";
-import type { SchemaObject } from "../../sqlite/text/schema-source.ts";
+import type { SchemaObject } from "../../../core/schema/schema-source.ts";
 
 export interface KeptTables {
   /** The objects in the files, with the tables as the database has them. */

@@ -2,12 +2,12 @@
  * A primary key column with a default is never NULL (`parse-schema.ts`). SQLite allows NULL there unless the statement
  * says NOT NULL, so the database's statement adds it if the schema file's does not.
  */
-import { foldCase } from "../../../core/crdt/parse-schema.ts";
+import { foldCase } from "../../../core/schema/parse-schema.ts";
 import type { TableSchema } from "../../../core/crdt/schema.ts";
-import { tokenize } from "../../../core/crdt/sql-tokens.ts";
-import { edited } from "../../sqlite/text/sql-edits.ts";
-import { isPunctuation, isWord } from "../../sqlite/text/quoting.ts";
-import type { SchemaObject } from "../../sqlite/text/schema-source.ts";
+import { tokenize } from "../../../core/sql/sql-tokens.ts";
+import { edited } from "../../../core/sql/sql-edits.ts";
+import { isPunctuation, isWord } from "../../../core/sql/quoting.ts";
+import type { SchemaObject } from "../../../core/schema/schema-source.ts";
 import { definitionsOf } from "./schema-diff.ts";
 
 /** The table's statement, with NOT NULL added to its key columns. */

@@ -2,9 +2,9 @@
  * The parts of a table's definition that can change in place, because they do not affect how rows are stored: CHECK
  * constraints, NOT NULL, the default, foreign keys, and a type with the same affinity.
  */
-import { isPunctuation, isWord } from "../../sqlite/text/quoting.ts";
-import { isGenerated, spellingOf } from "../../../core/crdt/schema-text.ts";
-import { type Token, tokenize } from "../../../core/crdt/sql-tokens.ts";
+import { isPunctuation, isWord } from "../../../core/sql/quoting.ts";
+import { isGenerated, spellingOf } from "../../../core/schema/schema-text.ts";
+import { type Token, tokenize } from "../../../core/sql/sql-tokens.ts";
 import { defaultClause } from "./expression-defaults.ts";
 
 /** Which parts of a column's definition must not change. */

@@ -1,6 +1,6 @@
 /** Finds misspelt merge policies in a user's schema files. Those already in the database remain allowed. */
-import { misspeltPolicies } from "../../../core/crdt/misspelt-policy.ts";
-import type { SchemaObject, SchemaRefusal } from "../../sqlite/text/schema-source.ts";
+import { misspeltPolicies } from "../../../core/schema/misspelt-policy.ts";
+import type { SchemaObject, SchemaRefusal } from "../../../core/schema/schema-source.ts";
 import { SchemaRefusedError } from "./schema-refusal.ts";
 
 export class MisspeltPolicyError extends SchemaRefusedError {}

@@ -3,21 +3,21 @@
  * Such a table or column is rebuilt under a new identity, and the node that made the change fills it from its own rows.
  */
 import { hashText } from "../../../core/base/hash.ts";
-import { parseSchema } from "../../../core/crdt/parse-schema.ts";
-import type { Successor } from "../../../core/crdt/schema-history.ts";
-import { recreatedKey } from "../../../core/crdt/schema-names.ts";
-import type { Declared } from "../../../core/crdt/schema-rows.ts";
+import { parseSchema } from "../../../core/schema/parse-schema.ts";
+import type { Successor } from "../../../core/schema/schema-history.ts";
+import { recreatedKey } from "../../../core/schema/schema-names.ts";
+import type { Declared } from "../../../core/schema/schema-rows.ts";
 import {
   type Affinity,
   type ColumnSchema,
   idOf,
   type TableSchema,
 } from "../../../core/crdt/schema.ts";
-import { nameInSql } from "../../../core/crdt/schema-text.ts";
+import { nameInSql } from "../../../core/schema/schema-text.ts";
 import type { Engine } from "../engine/engine.ts";
 import { isAboutRow } from "../../sqlite/store-error.ts";
-import { quoteName } from "../../sqlite/text/quoting.ts";
-import type { SchemaObject } from "../../sqlite/text/schema-source.ts";
+import { quoteName } from "../../../core/sql/quoting.ts";
+import type { SchemaObject } from "../../../core/schema/schema-source.ts";
 import { isTable } from "../tables/rowid-clocks.ts";
 import { asideNameOf } from "../tables/table-plan.ts";
 import { SchemaRefusedError } from "./schema-refusal.ts";

@@ -2,7 +2,7 @@
  * Checks foreign keys between regional tables and tables that all nodes share. A shared row cannot refer to a row that
  * only one region has. And a foreign-key action from a shared row would reach the rows of only one region.
  */
-import { foldCase } from "../../../core/crdt/parse-schema.ts";
+import { foldCase } from "../../../core/schema/parse-schema.ts";
 import type { TableSchema } from "../../../core/crdt/schema.ts";
 import type { Db } from "../../sqlite/db.ts";
 import { foreignKeysOf } from "../../sqlite/table-info.ts";

@@ -3,25 +3,25 @@
  * and triggers are recreated with the schema; indexes stay.
  */
 import Database from "better-sqlite3";
-import { foldCase } from "../../../core/crdt/parse-schema.ts";
+import { foldCase } from "../../../core/schema/parse-schema.ts";
 import {
   putTogether,
   type TablePart,
   type TableText,
   takeApart,
-} from "../../../core/crdt/schema-text.ts";
-import { tokenize } from "../../../core/crdt/sql-tokens.ts";
+} from "../../../core/schema/schema-text.ts";
+import { tokenize } from "../../../core/sql/sql-tokens.ts";
 import { allColumnNames } from "../../sqlite/table-info.ts";
 import { guardsOf } from "../capture/capture-triggers.ts";
 import type { Engine } from "../engine/engine.ts";
 import type { Db } from "../../sqlite/db.ts";
 import { storedSchema } from "../file/stored-statements.ts";
-import { quoteName } from "../../sqlite/text/quoting.ts";
+import { quoteName } from "../../../core/sql/quoting.ts";
 import {
   type SchemaObject,
   type SchemaSource,
   splitSchema,
-} from "../../sqlite/text/schema-source.ts";
+} from "../../../core/schema/schema-source.ts";
 import { halfOf } from "../../sqlite/text/virtual-triggers.ts";
 import { isTable, rowidClockNameOf } from "../tables/rowid-clocks.ts";
 import { SearchTables } from "../tables/search-tables.ts";

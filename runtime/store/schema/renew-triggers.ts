@@ -2,13 +2,13 @@
  * Recreates triggers whose generated SQL is out of date: because an earlier release generated it differently, or
  * because another trigger or table has changed.
  */
-import { isWord, quoteName } from "../../sqlite/text/quoting.ts";
-import { foldCase, parseSchema } from "../../../core/crdt/parse-schema.ts";
-import { type Token, tokenize } from "../../../core/crdt/sql-tokens.ts";
+import { isWord, quoteName } from "../../../core/sql/quoting.ts";
+import { foldCase, parseSchema } from "../../../core/schema/parse-schema.ts";
+import { type Token, tokenize } from "../../../core/sql/sql-tokens.ts";
 import type { Db } from "../../sqlite/db.ts";
 import { tablesFiringTriggers } from "../tables/reentrant-tables.ts";
 import { askInTrigger, keyedTables } from "../tables/keyless-insert.ts";
-import { type SchemaObject } from "../../sqlite/text/schema-source.ts";
+import { type SchemaObject } from "../../../core/schema/schema-source.ts";
 import { storedSchema } from "../file/stored-statements.ts";
 import { guardedTrigger } from "../../sqlite/text/user-trigger.ts";
 import { VirtualTriggers } from "../../sqlite/text/virtual-triggers.ts";

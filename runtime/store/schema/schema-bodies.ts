@@ -3,9 +3,9 @@
  * when the view is read or the trigger fires.
  */
 import { columnNames } from "../../sqlite/table-info.ts";
-import { isPunctuation, isWord, quoteName } from "../../sqlite/text/quoting.ts";
+import { isPunctuation, isWord, quoteName } from "../../../core/sql/quoting.ts";
 import type { Db } from "../../sqlite/db.ts";
-import { type SchemaObject } from "../../sqlite/text/schema-source.ts";
+import { type SchemaObject } from "../../../core/schema/schema-source.ts";
 
 export interface BrokenBody {
   readonly object: SchemaObject;

@@ -2,10 +2,10 @@
  * Compares an existing table with its new definition. Columns can be added in place, and anything that does not affect
  * stored rows can change. Everything else would mean rewriting rows, which schema files never do.
  */
-import { isPunctuation, isWord, quoteName } from "../../sqlite/text/quoting.ts";
-import { type Token, tokenize } from "../../../core/crdt/sql-tokens.ts";
+import { isPunctuation, isWord, quoteName } from "../../../core/sql/quoting.ts";
+import { type Token, tokenize } from "../../../core/sql/sql-tokens.ts";
 import { essenceOf, essenceOfConstraint, isCheck, isForeignKey } from "./loose-definitions.ts";
-import { type SchemaObject } from "../../sqlite/text/schema-source.ts";
+import { type SchemaObject } from "../../../core/schema/schema-source.ts";
 
 export type TableDiff =
   | {

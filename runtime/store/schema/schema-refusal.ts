@@ -3,7 +3,7 @@ import {
   formatRefusal,
   type SchemaObject,
   type SchemaRefusal,
-} from "../../sqlite/text/schema-source.ts";
+} from "../../../core/schema/schema-source.ts";
 import { withHint } from "./index-hints.ts";
 
 /** The schema files cannot be applied; nothing changed. */

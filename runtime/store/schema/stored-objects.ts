@@ -1,12 +1,12 @@
 /** The applied schema as stored in the database, and the plans of its replicated tables. */
-import { foldCase, parseSchema } from "../../../core/crdt/parse-schema.ts";
+import { foldCase, parseSchema } from "../../../core/schema/parse-schema.ts";
 import type { TableSchema } from "../../../core/crdt/schema.ts";
-import { schemaTable, schemaTableSql } from "../../../core/crdt/schema-rows.ts";
-import { tokenize } from "../../../core/crdt/sql-tokens.ts";
+import { schemaTable, schemaTableSql } from "../../../core/schema/schema-rows.ts";
+import { tokenize } from "../../../core/sql/sql-tokens.ts";
 import type { Db } from "../../sqlite/db.ts";
 import { checkExpressions } from "../../sqlite/text/check-expressions.ts";
-import { isWord } from "../../sqlite/text/quoting.ts";
-import { conflictClause, type ObjectKind } from "../../sqlite/text/schema-source.ts";
+import { isWord } from "../../../core/sql/quoting.ts";
+import { conflictClause, type ObjectKind } from "../../../core/schema/schema-source.ts";
 import { reentrantTables } from "../tables/reentrant-tables.ts";
 import { indexTriggersOf } from "../tables/index-keeping.ts";
 import { hasRowids } from "../tables/rowid-clocks.ts";

@@ -1,10 +1,10 @@
 /** Finds rows for which SQLite cannot compute an index entry, such as rows with malformed JSON. */
-import { isPunctuation, isWord, quoteName } from "../../sqlite/text/quoting.ts";
+import { isPunctuation, isWord, quoteName } from "../../../core/sql/quoting.ts";
 import type { TableSchema } from "../../../core/crdt/schema.ts";
-import type { Token } from "../../../core/crdt/sql-tokens.ts";
+import type { Token } from "../../../core/sql/sql-tokens.ts";
 import type { Db } from "../../sqlite/db.ts";
 import { isAboutRow } from "../../sqlite/store-error.ts";
-import type { SchemaObject } from "../../sqlite/text/schema-source.ts";
+import type { SchemaObject } from "../../../core/schema/schema-source.ts";
 
 const longestKey = 100;
 

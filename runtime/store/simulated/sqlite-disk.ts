@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { assert } from "../../../core/base/assert.ts";
 import type { ActorId, NodeId } from "../../../core/base/ids.ts";
 import { IntervalSet } from "../../../core/base/interval-set.ts";
-import { orderFor } from "../../../core/crdt/canary.ts";
+import { orderFor } from "../../../core/schema/canary.ts";
 import { idOf } from "../../../core/crdt/schema.ts";
 import type { Value } from "../../../core/crdt/value.ts";
 import type { Collection } from "../../../core/node/collection.ts";

@@ -4,11 +4,11 @@
  * reported.
  */
 import { encodeKeyText } from "../../../core/crdt/key.ts";
-import { foldCase } from "../../../core/crdt/parse-schema.ts";
+import { foldCase } from "../../../core/schema/parse-schema.ts";
 import type { Value } from "../../../core/crdt/value.ts";
 import type { RowKey } from "../clocks/clock-index.ts";
 import type { Db } from "../../sqlite/db.ts";
-import { quoteName, quoteText } from "../../sqlite/text/quoting.ts";
+import { quoteName, quoteText } from "../../../core/sql/quoting.ts";
 import { ExactRows, type RowFate } from "./exact-rows.ts";
 import { reshapedTables, type TableShapes, tableShapes } from "./tables-to-recheck.ts";
 import type { TablePlan } from "./table-plan.ts";

@@ -2,7 +2,7 @@
 import type { Value } from "../../../core/crdt/value.ts";
 import type { StatementCache } from "../../sqlite/db.ts";
 import { fromSqlExact, type SqlValue, toSql } from "../../sqlite/sql-value.ts";
-import { quoteName } from "../../sqlite/text/quoting.ts";
+import { quoteName } from "../../../core/sql/quoting.ts";
 import type { TablePlan } from "./table-plan.ts";
 import type { UniqueIndex } from "./unique-index.ts";
 

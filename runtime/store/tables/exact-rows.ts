@@ -8,7 +8,7 @@ import type { Value } from "../../../core/crdt/value.ts";
 import type { Db, Statement } from "../../sqlite/db.ts";
 import { fromSqlExact, type SqlValue, toSqlExact } from "../../sqlite/sql-value.ts";
 import { keyOf } from "../../sqlite/table-info.ts";
-import { quoteName, quoteText } from "../../sqlite/text/quoting.ts";
+import { quoteName, quoteText } from "../../../core/sql/quoting.ts";
 
 export type RowFate = "insert" | "update" | "delete";
 

@@ -4,8 +4,8 @@
  * feed virtual tables, they are dropped. Before the transaction ends they are restored, and their virtual tables are
  * rebuilt from the current rows.
  */
-import { quoteName } from "../../sqlite/text/quoting.ts";
-import { foldCase } from "../../../core/crdt/parse-schema.ts";
+import { quoteName } from "../../../core/sql/quoting.ts";
+import { foldCase } from "../../../core/schema/parse-schema.ts";
 import type { Db } from "../../sqlite/db.ts";
 import { type NewRow, RowTable } from "./row-table.ts";
 import type { Value } from "../../../core/crdt/value.ts";

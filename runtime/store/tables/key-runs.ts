@@ -7,10 +7,10 @@
  *
  * A copy of the file would continue at the same key, so each open skips ahead by a random distance.
  */
-import { quoteText } from "../../sqlite/text/quoting.ts";
+import { quoteText } from "../../../core/sql/quoting.ts";
 import { createHash } from "node:crypto";
 import { assert } from "../../../core/base/assert.ts";
-import { foldCase } from "../../../core/crdt/parse-schema.ts";
+import { foldCase } from "../../../core/schema/parse-schema.ts";
 import { maxRangeKey } from "../clocks/clock-ranges.ts";
 import type { Db, StatementCache } from "../../sqlite/db.ts";
 import type { TablePlan } from "./table-plan.ts";

@@ -4,13 +4,13 @@
  * SELECT. Everything else is left as written.
  */
 import { columnNames, rowidNames } from "../../sqlite/table-info.ts";
-import { isPunctuation, isWord, quoteName } from "../../sqlite/text/quoting.ts";
-import { foldCase } from "../../../core/crdt/parse-schema.ts";
+import { isPunctuation, isWord, quoteName } from "../../../core/sql/quoting.ts";
+import { foldCase } from "../../../core/schema/parse-schema.ts";
 import type { ColumnSchema, TableSchema } from "../../../core/crdt/schema.ts";
-import { type Token, tokenize } from "../../../core/crdt/sql-tokens.ts";
+import { type Token, tokenize } from "../../../core/sql/sql-tokens.ts";
 import type { Db } from "../../sqlite/db.ts";
 import { nextKeySql } from "./key-runs.ts";
-import { type Edit, edited } from "../../sqlite/text/sql-edits.ts";
+import { type Edit, edited } from "../../../core/sql/sql-edits.ts";
 
 /** A table whose keys are generated. */
 export interface KeyedTable {

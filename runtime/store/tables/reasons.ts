@@ -2,7 +2,7 @@
  * `patina_reason` records why SQLite rejected a row that stands aside. A row that stands aside without an entry there
  * lost a UNIQUE conflict.
  */
-import { quoteText } from "../../sqlite/text/quoting.ts";
+import { quoteText } from "../../../core/sql/quoting.ts";
 import type { SqlValue } from "../../sqlite/sql-value.ts";
 import type { StatementCache } from "../../sqlite/db.ts";
 import type { TablePlan } from "./table-plan.ts";

@@ -3,9 +3,9 @@
  * actions and BEFORE triggers inside the change of a row, and reports that change only afterwards. So the last change
  * to a row may be reported first. For these tables the row itself is read after the transaction (`row-changes.ts`).
  */
-import { isWord } from "../../sqlite/text/quoting.ts";
-import { foldCase } from "../../../core/crdt/parse-schema.ts";
-import { tokenize } from "../../../core/crdt/sql-tokens.ts";
+import { isWord } from "../../../core/sql/quoting.ts";
+import { foldCase } from "../../../core/schema/parse-schema.ts";
+import { tokenize } from "../../../core/sql/sql-tokens.ts";
 import type { Db } from "../../sqlite/db.ts";
 
 /** For each table, the tables that a change to it may change in turn; by folded name. */

@@ -1,6 +1,6 @@
 /** The live rows of one replicated table, stored either in the table itself or aside (`row-places.ts`). */
 import { InconsistencyError } from "../../sqlite/store-error.ts";
-import { quoteName } from "../../sqlite/text/quoting.ts";
+import { quoteName } from "../../../core/sql/quoting.ts";
 import { assert } from "../../../core/base/assert.ts";
 import type { Value } from "../../../core/crdt/value.ts";
 import type { StatementCache } from "../../sqlite/db.ts";

@@ -10,8 +10,8 @@
  * not the rowid always has an index.
  */
 import { rowidNames } from "../../sqlite/table-info.ts";
-import { quoteName } from "../../sqlite/text/quoting.ts";
-import { foldCase } from "../../../core/crdt/parse-schema.ts";
+import { quoteName } from "../../../core/sql/quoting.ts";
+import { foldCase } from "../../../core/schema/parse-schema.ts";
 import type { Affinity, TableSchema } from "../../../core/crdt/schema.ts";
 import { rangeClockSql, type ClockTable } from "../clocks/clock-ranges.ts";
 import type { Db } from "../../sqlite/db.ts";

@@ -3,10 +3,10 @@
  * table that is new, or has a new trigger, is filled by replaying every existing row through its triggers as an insert.
  */
 import { allColumnNames, columnNames, hasRowid, rowidNames } from "../../sqlite/table-info.ts";
-import { quoteName } from "../../sqlite/text/quoting.ts";
-import { foldCase } from "../../../core/crdt/parse-schema.ts";
+import { quoteName } from "../../../core/sql/quoting.ts";
+import { foldCase } from "../../../core/schema/parse-schema.ts";
 import type { Db } from "../../sqlite/db.ts";
-import { type SchemaObject } from "../../sqlite/text/schema-source.ts";
+import { type SchemaObject } from "../../../core/schema/schema-source.ts";
 import type { TriggerText } from "../../sqlite/text/trigger-text.ts";
 import { readVirtual } from "../../sqlite/text/virtual-table.ts";
 import { keeperPrefix, VirtualTriggers } from "../../sqlite/text/virtual-triggers.ts";

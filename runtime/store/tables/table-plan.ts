@@ -1,7 +1,7 @@
 /** What the store needs to know about one replicated table, computed once from its schema. */
 import { hashText } from "../../../core/base/hash.ts";
 import { type ClockTable } from "../clocks/clock-ranges.ts";
-import { quoteName } from "../../sqlite/text/quoting.ts";
+import { quoteName } from "../../../core/sql/quoting.ts";
 import { assert } from "../../../core/base/assert.ts";
 import {
   type Affinity,

@@ -1,9 +1,9 @@
 /** The UNIQUE constraints and indexes of a replicated table, other than its primary key. */
-import { isPunctuation, isWord } from "../../sqlite/text/quoting.ts";
-import { foldCase } from "../../../core/crdt/parse-schema.ts";
-import { TableParser } from "../../../core/crdt/parse-table.ts";
+import { isPunctuation, isWord } from "../../../core/sql/quoting.ts";
+import { foldCase } from "../../../core/schema/parse-schema.ts";
+import { TableParser } from "../../../core/schema/parse-table.ts";
 import type { TableSchema } from "../../../core/crdt/schema.ts";
-import { type Token, tokenize } from "../../../core/crdt/sql-tokens.ts";
+import { type Token, tokenize } from "../../../core/sql/sql-tokens.ts";
 import type { Db } from "../../sqlite/db.ts";
 
 export interface UniqueIndex {

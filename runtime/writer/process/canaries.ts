@@ -1,6 +1,6 @@
-/** Carries out operators' orders about canary tables (`core/crdt/canary.ts`), and reports what this node holds back. */
-import { type Canary, opOfCanary } from "../../../core/crdt/canary.ts";
-import { foldCase } from "../../../core/crdt/parse-schema.ts";
+/** Carries out operators' orders about canary tables (`core/schema/canary.ts`), and reports what this node holds back. */
+import { type Canary, opOfCanary } from "../../../core/schema/canary.ts";
+import { foldCase } from "../../../core/schema/parse-schema.ts";
 import { formatHlc } from "../../../core/clock/hlc.ts";
 import type { Op } from "../../../core/node/store.ts";
 import type { CanaryInfo, CanaryOrder } from "../../service/node-service.ts";

@@ -13,7 +13,7 @@ import {
   type SchemaObject,
   type SchemaSource,
   splitSchema,
-} from "../../sqlite/text/schema-source.ts";
+} from "../../../core/schema/schema-source.ts";
 import {
   countFailed,
   failedVersions,

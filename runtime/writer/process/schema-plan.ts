@@ -1,13 +1,13 @@
 /** Plans a change of the cluster's schema by trying it on an empty copy of the schema, and counts its effects. No row is changed. */
 import { createHash } from "node:crypto";
 import type { ActorId } from "../../../core/base/ids.ts";
-import { schemaTable } from "../../../core/crdt/schema-rows.ts";
-import { takeApart } from "../../../core/crdt/schema-text.ts";
+import { schemaTable } from "../../../core/schema/schema-rows.ts";
+import { takeApart } from "../../../core/schema/schema-text.ts";
 import { idOf } from "../../../core/crdt/schema.ts";
-import { foldCase, parseSchema } from "../../../core/crdt/parse-schema.ts";
+import { foldCase, parseSchema } from "../../../core/schema/parse-schema.ts";
 import type { SchemaPlan } from "../../service/node-service.ts";
 import { storedSchema, storedStatements } from "../../store/file/stored-statements.ts";
-import { isWord } from "../../sqlite/text/quoting.ts";
+import { isWord } from "../../../core/sql/quoting.ts";
 import { refuseMisspelt } from "../../store/schema/misspelt-policies.ts";
 import { SchemaRefusedError } from "../../store/schema/schema-refusal.ts";
 import { deadReferences } from "../../store/schema/dead-references.ts";
@@ -17,7 +17,7 @@ import {
   type SchemaObject,
   type SchemaSource,
   splitSchema,
-} from "../../sqlite/text/schema-source.ts";
+} from "../../../core/schema/schema-source.ts";
 import { SqliteStore } from "../../store/sqlite-store.ts";
 import { type Backfill, backfillFor } from "../../store/migration/backfill.ts";
 import { rewritePauseMs } from "../../store/plan/rewrite-pause.ts";

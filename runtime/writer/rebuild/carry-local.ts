@@ -6,7 +6,7 @@ import { rowidOf } from "../../sqlite/table-info.ts";
 import { storedSchema } from "../../store/file/stored-statements.ts";
 import { counterOf, restoreCounter, saveCounter } from "../../store/migration/local-tables.ts";
 import { savedLocalTables } from "../../store/migration/schema-undo.ts";
-import { quoteName } from "../../sqlite/text/quoting.ts";
+import { quoteName } from "../../../core/sql/quoting.ts";
 import { SearchTables } from "../../store/tables/search-tables.ts";
 
 /** @param db the snapshot, which is about to be closed. Its local tables hold another node's rows. */

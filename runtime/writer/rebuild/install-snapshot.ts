@@ -11,7 +11,7 @@ import { readSchemaRows } from "../../store/schema/cluster-sources.ts";
 import { hasSchemaTable } from "../../store/schema/stored-objects.ts";
 import { keepLeftOut } from "../../store/engine/left-out-table.ts";
 import { SchemaRefusedError } from "../../store/schema/schema-refusal.ts";
-import type { SchemaSource } from "../../sqlite/text/schema-source.ts";
+import type { SchemaSource } from "../../../core/schema/schema-source.ts";
 import { openStoreFile } from "../../store/open-file.ts";
 import type { SqliteStore } from "../../store/sqlite-store.ts";
 import { takeFreshActor } from "../process/author-key.ts";

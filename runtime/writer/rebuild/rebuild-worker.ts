@@ -3,7 +3,7 @@ import { parentPort, workerData } from "node:worker_threads";
 import { StoreOpenError } from "../../store/engine/open-database.ts";
 import { InconsistencyError, storeError } from "../../sqlite/store-error.ts";
 import { digestOf } from "../../store/file/digest.ts";
-import type { SchemaSource } from "../../sqlite/text/schema-source.ts";
+import type { SchemaSource } from "../../../core/schema/schema-source.ts";
 import type { SigningKey } from "../signing-key.ts";
 import { readDownloadNote, writeDownloadNote } from "./download-note.ts";
 import { installSnapshot, fitSnapshot, schemaForSnapshot } from "./install-snapshot.ts";

@@ -21,7 +21,7 @@ import {
   quarantinedVersions,
 } from "../../store/merge/quarantine.ts";
 import { Roots } from "../../store/engine/roots.ts";
-import type { SchemaSource } from "../../sqlite/text/schema-source.ts";
+import type { SchemaSource } from "../../../core/schema/schema-source.ts";
 import { openStoreFile } from "../../store/open-file.ts";
 import type { SqliteStore } from "../../store/sqlite-store.ts";
 import type { SigningKey } from "../signing-key.ts";

@@ -30,7 +30,7 @@ import { fromSqlExact, toSqlExact } from "../../../runtime/sqlite/sql-value.ts";
 import { withoutPrefixes } from "../../../runtime/service/result.ts";
 import { storedStatements } from "../../../runtime/store/file/stored-statements.ts";
 import type { SchemaPlan } from "../../../runtime/service/node-service.ts";
-import type { SchemaSource } from "../../../runtime/sqlite/text/schema-source.ts";
+import type { SchemaSource } from "../../../core/schema/schema-source.ts";
 import { planSchema } from "../../../runtime/writer/process/schema-plan.ts";
 import { SqliteStore } from "../../../runtime/store/sqlite-store.ts";
 import type { OperatorCommand } from "../../../runtime/service/operator-command.ts";

@@ -1,6 +1,6 @@
 /** Nodes and histories made up for the checks: each says something wrong on purpose. */
 import type { ActorId, Address, NodeId } from "../../../core/base/ids.ts";
-import { parseSchema } from "../../../core/crdt/parse-schema.ts";
+import { parseSchema } from "../../../core/schema/parse-schema.ts";
 import type { Value } from "../../../core/crdt/value.ts";
 import { nothingCollected } from "../../../core/node/collection.ts";
 import type { ActorHoldings, Chunk } from "../../../core/node/store.ts";

@@ -18,7 +18,7 @@ import {
   placeholder,
 } from "@codemirror/view";
 import { tags } from "@lezer/highlight";
-import { quoteName } from "../../../runtime/sqlite/text/quoting.ts";
+import { quoteName } from "../../../core/sql/quoting.ts";
 import { h } from "../../ui/dom.ts";
 import type { Table } from "../session.ts";
 import type { Span } from "./script.ts";

@@ -1,6 +1,6 @@
 /** SQL: an editor above the results of its last run. */
 import { LastWrite } from "../../../runtime/client/last-write.ts";
-import { quoteName } from "../../../runtime/sqlite/text/quoting.ts";
+import { quoteName } from "../../../core/sql/quoting.ts";
 import { h, replace } from "../../ui/dom.ts";
 import { exportButtons, type RowSource } from "../export.ts";
 import { count, duration } from "../format.ts";

@@ -1,6 +1,6 @@
 /** Splits SQL text into statements, and finds the place that an error message names. It accepts any text. */
-import { splitStatements, type SqlStatement } from "../../../core/crdt/sql-splitter.ts";
-import { type Lexeme, lexemes, verbOf } from "../../../core/crdt/sql-text.ts";
+import { splitStatements, type SqlStatement } from "../../../core/sql/sql-splitter.ts";
+import { type Lexeme, lexemes, verbOf } from "../../../core/sql/sql-text.ts";
 
 export interface Span {
   readonly from: number;

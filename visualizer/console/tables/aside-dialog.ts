@@ -1,5 +1,5 @@
 /** The rows that a merge has put aside: why, and what to do about each. */
-import { quoteName } from "../../../runtime/sqlite/text/quoting.ts";
+import { quoteName } from "../../../core/sql/quoting.ts";
 import { h, replace } from "../../ui/dom.ts";
 import { previewOf } from "../grid.ts";
 import type { Session } from "../session.ts";

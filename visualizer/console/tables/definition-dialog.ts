@@ -1,6 +1,6 @@
 /** How a table is defined: its columns, its foreign keys in both directions, and its statements. */
-import { foldCase } from "../../../core/crdt/parse-schema.ts";
-import { storedObjects, targetOf } from "../../../runtime/sqlite/text/schema-source.ts";
+import { foldCase } from "../../../core/schema/parse-schema.ts";
+import { storedObjects, targetOf } from "../../../core/schema/schema-source.ts";
 import { type Child, h } from "../../ui/dom.ts";
 import type { Session, Table } from "../session.ts";
 import { card, failure, openDialog, plainTable } from "../widgets.ts";

@@ -1,7 +1,7 @@
 /** Foreign keys: the row that a value refers to, and the rows that a delete reaches. */
 import type { Value } from "../../../core/crdt/value.ts";
 import { literalText } from "../../../runtime/client/wire/row-writer.ts";
-import { quoteName } from "../../../runtime/sqlite/text/quoting.ts";
+import { quoteName } from "../../../core/sql/quoting.ts";
 import type { Rows, Statement } from "../follow.ts";
 import { count } from "../format.ts";
 import type { Table } from "../session.ts";

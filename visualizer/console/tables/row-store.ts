@@ -5,7 +5,7 @@ import {
   type Value,
   type ValueOrigin,
 } from "../../../runtime/client/client.ts";
-import { quoteName } from "../../../runtime/sqlite/text/quoting.ts";
+import { quoteName } from "../../../core/sql/quoting.ts";
 import type { Statement } from "../follow.ts";
 import { ago } from "../format.ts";
 import { previewOf } from "../grid.ts";

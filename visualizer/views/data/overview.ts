@@ -1,5 +1,5 @@
 /** Tables × nodes: how many rows of each table are missing or differ on each node. */
-import { schemaTable } from "../../../core/crdt/schema-rows.ts";
+import { schemaTable } from "../../../core/schema/schema-rows.ts";
 import type { TableDiff } from "../../model/diff.ts";
 import { formatCount } from "../../model/format.ts";
 import { nodeName } from "../../model/trace.ts";

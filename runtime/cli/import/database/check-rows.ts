@@ -5,7 +5,7 @@ import type { Db } from "../../../sqlite/db.ts";
 import { fromSqlExact } from "../../../sqlite/sql-value.ts";
 import { keyOf } from "../../../sqlite/table-info.ts";
 import { checkExpressions } from "../../../sqlite/text/check-expressions.ts";
-import { quoteName } from "../../../sqlite/text/quoting.ts";
+import { quoteName } from "../../../../core/sql/quoting.ts";
 import { plural } from "../../format.ts";
 import { tableCell } from "../../node/row-format.ts";
 import { parentOf, refersTo, type TableCopy } from "./table-copy.ts";

@@ -2,12 +2,12 @@
 import { statSync } from "node:fs";
 import { join } from "node:path";
 import Database from "better-sqlite3";
-import { foldCase } from "../../../../core/crdt/parse-schema.ts";
+import { foldCase } from "../../../../core/schema/parse-schema.ts";
 import { type PatinaClient, PatinaError } from "../../../client/client.ts";
 import type { Db } from "../../../sqlite/db.ts";
 import { schemaCopy } from "../../../sqlite/schema-copy.ts";
-import { quoteName } from "../../../sqlite/text/quoting.ts";
-import type { SchemaObject } from "../../../sqlite/text/schema-source.ts";
+import { quoteName } from "../../../../core/sql/quoting.ts";
+import type { SchemaObject } from "../../../../core/schema/schema-source.ts";
 import { readTrigger } from "../../../sqlite/text/trigger-text.ts";
 import { CliError, exitCodes, usageError } from "../../exit-codes.ts";
 import { objectsOf, sameName } from "../../node/schema-model.ts";

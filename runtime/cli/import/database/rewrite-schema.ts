@@ -3,7 +3,7 @@
  * cluster's schema, and SQLite's errors show what else has to change.
  */
 import Database from "better-sqlite3";
-import { foldCase } from "../../../../core/crdt/parse-schema.ts";
+import { foldCase } from "../../../../core/schema/parse-schema.ts";
 import type { Db } from "../../../sqlite/db.ts";
 import {
   allColumnsOf,
@@ -12,8 +12,8 @@ import {
   foreignKeysOf,
   keyOf,
 } from "../../../sqlite/table-info.ts";
-import { quoteName, quoteText } from "../../../sqlite/text/quoting.ts";
-import { conflictClause, splitSchema } from "../../../sqlite/text/schema-source.ts";
+import { quoteName, quoteText } from "../../../../core/sql/quoting.ts";
+import { conflictClause, splitSchema } from "../../../../core/schema/schema-source.ts";
 import { readTrigger } from "../../../sqlite/text/trigger-text.ts";
 import { readVirtual } from "../../../sqlite/text/virtual-table.ts";
 import { VirtualTriggers } from "../../../sqlite/text/virtual-triggers.ts";

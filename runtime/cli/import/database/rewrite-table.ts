@@ -1,9 +1,9 @@
 /** Rewrites a table of a SQLite database so that it meets the rules for replicated tables (docs/schema.md). */
-import { misspeltPolicies } from "../../../../core/crdt/misspelt-policy.ts";
+import { misspeltPolicies } from "../../../../core/schema/misspelt-policy.ts";
 import type { Db } from "../../../sqlite/db.ts";
 import { allColumnsOf, type Column, columnsOf, keyOf } from "../../../sqlite/table-info.ts";
 import { definitionsOf } from "../../../store/schema/schema-diff.ts";
-import { quoteName } from "../../../sqlite/text/quoting.ts";
+import { quoteName } from "../../../../core/sql/quoting.ts";
 import { sameName } from "../../node/schema-model.ts";
 import { hasRow } from "./source-file.ts";
 import type { StatementEdit } from "./statement-edit.ts";

@@ -2,13 +2,13 @@
  * Reads rows in an order that their foreign keys allow. Tables come after those that they refer to. Where tables refer
  * to themselves or to each other, the same holds for their rows, and rows in a cycle share a transaction.
  */
-import { tokenize } from "../../../../core/crdt/sql-tokens.ts";
+import { tokenize } from "../../../../core/sql/sql-tokens.ts";
 import type { Value } from "../../../../core/crdt/value.ts";
 import type { Db } from "../../../sqlite/db.ts";
 import { fromSqlExact } from "../../../sqlite/sql-value.ts";
 import { columnsOf, type ForeignKey } from "../../../sqlite/table-info.ts";
 import { definitionsOf } from "../../../store/schema/schema-diff.ts";
-import { quoteName } from "../../../sqlite/text/quoting.ts";
+import { quoteName } from "../../../../core/sql/quoting.ts";
 import { sameName } from "../../node/schema-model.ts";
 import type { Group, Row } from "../source.ts";
 import { type Components, componentsOf } from "./components.ts";

@@ -3,13 +3,13 @@
  * in any order, and nothing reaches the cluster unless all of it runs. It can reach no other file.
  */
 import { constants, DatabaseSync } from "node:sqlite";
-import { foldCase } from "../../../../core/crdt/parse-schema.ts";
+import { foldCase } from "../../../../core/schema/parse-schema.ts";
 import type { Db } from "../../../sqlite/db.ts";
 import { columnsOf } from "../../../sqlite/table-info.ts";
-import { quoteName } from "../../../sqlite/text/quoting.ts";
-import { firstWord } from "../../../../core/crdt/sql-text.ts";
+import { quoteName } from "../../../../core/sql/quoting.ts";
+import { firstWord } from "../../../../core/sql/sql-text.ts";
 import { type Input, wrongAt } from "../input.ts";
-import { type SqlStatement, StatementSplitter } from "../../../../core/crdt/sql-splitter.ts";
+import { type SqlStatement, StatementSplitter } from "../../../../core/sql/sql-splitter.ts";
 
 /** `.dump` creates virtual tables with `writable_schema`, and those read the last two. Other pragmas do nothing. */
 const allowedPragmas = new Set(

@@ -2,9 +2,9 @@
 import { copyFileSync, existsSync, realpathSync } from "node:fs";
 import { join } from "node:path";
 import Database from "better-sqlite3";
-import { foldCase } from "../../../../core/crdt/parse-schema.ts";
+import { foldCase } from "../../../../core/schema/parse-schema.ts";
 import type { Db } from "../../../sqlite/db.ts";
-import { type ObjectKind, ownPrefix } from "../../../sqlite/text/schema-source.ts";
+import { type ObjectKind, ownPrefix } from "../../../../core/schema/schema-source.ts";
 import { withoutCatalog } from "../../node/schema-model.ts";
 import type { Input } from "../input.ts";
 

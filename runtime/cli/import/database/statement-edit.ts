@@ -1,6 +1,6 @@
 /** A CREATE statement that is being rewritten, with a note for each change. */
-import { type Token, tokenize } from "../../../../core/crdt/sql-tokens.ts";
-import { isPunctuation, isWord } from "../../../sqlite/text/quoting.ts";
+import { type Token, tokenize } from "../../../../core/sql/sql-tokens.ts";
+import { isPunctuation, isWord } from "../../../../core/sql/quoting.ts";
 
 export class StatementEdit {
   readonly name: string;

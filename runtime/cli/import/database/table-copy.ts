@@ -8,7 +8,7 @@ import {
   keyOf,
   rowidOf,
 } from "../../../sqlite/table-info.ts";
-import { quoteName } from "../../../sqlite/text/quoting.ts";
+import { quoteName } from "../../../../core/sql/quoting.ts";
 import { usageError } from "../../exit-codes.ts";
 import { sameName } from "../../node/schema-model.ts";
 import type { Target } from "../source.ts";

@@ -9,11 +9,11 @@
  */
 import { encodeKeyText } from "../../../../core/crdt/key.ts";
 import { affinityOf, normalise } from "../../../../core/crdt/affinity.ts";
-import { foldCase } from "../../../../core/crdt/parse-schema.ts";
-import { SchemaError, type Token, tokenize, upperCase } from "../../../../core/crdt/sql-tokens.ts";
+import { foldCase } from "../../../../core/schema/parse-schema.ts";
+import { SchemaError, type Token, tokenize, upperCase } from "../../../../core/sql/sql-tokens.ts";
 import type { Value } from "../../../../core/crdt/value.ts";
 import type { Parameters, Statement } from "../../../service/node-service.ts";
-import { isPunctuation, isWord, quoteName } from "../../../sqlite/text/quoting.ts";
+import { isPunctuation, isWord, quoteName } from "../../../../core/sql/quoting.ts";
 import type { LiveSchema, LiveTable } from "./live-schema.ts";
 import { callsFunctions, hasAggregates, type Program } from "../../../sqlite/analysis/bytecode.ts";
 

@@ -1,11 +1,11 @@
 /** The schema of a snapshot, as far as live queries need it. */
-import { foldCase } from "../../../../core/crdt/parse-schema.ts";
+import { foldCase } from "../../../../core/schema/parse-schema.ts";
 import { SqlInspector } from "../../../rights/sql-inspector.ts";
 import { schemaDigest } from "../../../service/schema-digest.ts";
 import type { Statement } from "../../../sqlite/db.ts";
 import { allColumnsOf, hasRowid, keyOf, virtualColumn } from "../../../sqlite/table-info.ts";
 import { storedStatements } from "../../../store/file/stored-statements.ts";
-import { type SchemaObject, storedObjects } from "../../../sqlite/text/schema-source.ts";
+import { type SchemaObject, storedObjects } from "../../../../core/schema/schema-source.ts";
 import { readTrigger } from "../../../sqlite/text/trigger-text.ts";
 import { readVirtual } from "../../../sqlite/text/virtual-table.ts";
 

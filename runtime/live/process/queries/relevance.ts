@@ -2,12 +2,12 @@
  * Finds the queries that a written row may affect. Most queries can be affected by any row of a table. Those that fix a
  * column to one value, such as `WHERE id = 7`, are indexed by that value.
  */
-import { foldCase } from "../../../../core/crdt/parse-schema.ts";
+import { foldCase } from "../../../../core/schema/parse-schema.ts";
 import { encodeKeyText } from "../../../../core/crdt/key.ts";
 import type { Value } from "../../../../core/crdt/value.ts";
 import type { TableChange } from "../../../service/node-service.ts";
 import { fromSqlExact } from "../../../sqlite/sql-value.ts";
-import { quoteName } from "../../../sqlite/text/quoting.ts";
+import { quoteName } from "../../../../core/sql/quoting.ts";
 import type { KeyedQuery } from "./keyed-query.ts";
 import { keyValues, type QueryRunner, type PreparedQuery } from "../scheduling/query-runner.ts";
 

@@ -1,9 +1,9 @@
 /** Refuses queries whose result can change without any report of changed rows or of a new schema. */
-import { foldCase } from "../../../../core/crdt/parse-schema.ts";
+import { foldCase } from "../../../../core/schema/parse-schema.ts";
 import { ServiceError } from "../../../service/node-service.ts";
 import { pragmaTells, pragmaTellsOfRows } from "../../../sqlite/text/read-only-pragmas.ts";
-import { ownPrefix } from "../../../sqlite/text/schema-source.ts";
-import { eachPart, firstWord } from "../../../../core/crdt/sql-text.ts";
+import { ownPrefix } from "../../../../core/schema/schema-source.ts";
+import { eachPart, firstWord } from "../../../../core/sql/sql-text.ts";
 import type { LiveSchema } from "./live-schema.ts";
 import { hints } from "../../../service/hints.ts";
 

@@ -4,7 +4,7 @@ import { actorId } from "../../../../core/base/ids.ts";
 import { encodeKeyText } from "../../../../core/crdt/key.ts";
 import { decideLife, mergeChange, type PreparedChange } from "../../../../core/crdt/merge.ts";
 import { compareOrigins, Origin } from "../../../../core/crdt/origin.ts";
-import { parseSchema } from "../../../../core/crdt/parse-schema.ts";
+import { parseSchema } from "../../../../core/schema/parse-schema.ts";
 import { counterValue, wins } from "../../../../core/crdt/policies.ts";
 import { Row } from "../../../../core/crdt/row.ts";
 import type { MergePolicy } from "../../../../core/crdt/schema.ts";

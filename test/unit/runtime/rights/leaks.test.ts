@@ -5,7 +5,7 @@ import { join } from "node:path";
 import fc from "fast-check";
 import { afterAll, expect, test } from "vitest";
 import { actorId } from "../../../../core/base/ids.ts";
-import { foldCase } from "../../../../core/crdt/parse-schema.ts";
+import { foldCase } from "../../../../core/schema/parse-schema.ts";
 import { LiveSchema } from "../../../../runtime/live/process/queries/live-schema.ts";
 import { Authenticator, type Principal } from "../../../../runtime/rights/authenticator.ts";
 import { whyDenied } from "../../../../runtime/rights/rights.ts";

@@ -3,7 +3,7 @@
  * of them can be joined with any other. Names are chosen to be mistaken for something else.
  */
 import fc from "fast-check";
-import { quoteName } from "../../../../runtime/sqlite/text/quoting.ts";
+import { quoteName } from "../../../../core/sql/quoting.ts";
 
 type Draw = <T>(list: readonly T[]) => T;
 

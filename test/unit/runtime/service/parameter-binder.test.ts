@@ -2,7 +2,7 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import Database from "better-sqlite3";
-import { eachPart, eachVariable } from "../../../../core/crdt/sql-text.ts";
+import { eachPart, eachVariable } from "../../../../core/sql/sql-text.ts";
 import type { Value } from "../../../../core/crdt/value.ts";
 import { ServiceError } from "../../../../runtime/service/node-service.ts";
 import { ParameterBinder } from "../../../../runtime/service/parameter-binder.ts";

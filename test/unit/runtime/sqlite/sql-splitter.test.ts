@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { StatementSplitter } from "../../../../core/crdt/sql-splitter.ts";
+import { StatementSplitter } from "../../../../core/sql/sql-splitter.ts";
 
 const statements = [
   "INSERT INTO t VALUES ('a;''b', \"c;\", `d;`, [e;], 1 - -2, 4 / 2);",

@@ -5,15 +5,15 @@
  */
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { textToNumber } from "../../../../../core/crdt/sqlite-number.ts";
-import { tokenize } from "../../../../../core/crdt/sql-tokens.ts";
+import { textToNumber } from "../../../../../core/sql/sqlite-number.ts";
+import { tokenize } from "../../../../../core/sql/sql-tokens.ts";
 import { ParameterBinder } from "../../../../../runtime/service/parameter-binder.ts";
 import { parseStatement } from "../../../../../runtime/http/body/statement-text.ts";
 import { PrepareCost } from "../../../../../runtime/rights/prepare-cost.ts";
 import { withoutTargets } from "../../../../../runtime/rights/upsert-targets.ts";
 import { shownLine } from "../../../../../runtime/observe/terminal-escape.ts";
 import { classify } from "../../../../../runtime/store/local/local-statement.ts";
-import { eachPart, firstWord } from "../../../../../core/crdt/sql-text.ts";
+import { eachPart, firstWord } from "../../../../../core/sql/sql-text.ts";
 import { types } from "../../../../../runtime/postgres/types/types.ts";
 import { beginWork } from "../../../../../runtime/process/clock.ts";
 import { deep } from "../../../../depth.ts";

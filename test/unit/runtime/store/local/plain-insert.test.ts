@@ -1,7 +1,7 @@
 /** Rows that a statement's parameters tell are taken as SQLite stores them, not as they were given. */
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { tokenize } from "../../../../../core/crdt/sql-tokens.ts";
+import { tokenize } from "../../../../../core/sql/sql-tokens.ts";
 import type { Value } from "../../../../../core/crdt/value.ts";
 import { insertFormOf } from "../../../../../runtime/store/local/plain-insert.ts";
 import { deep } from "../../../../depth.ts";

@@ -1,9 +1,9 @@
 /** Changes of the cluster's schema, where each region has rows of its own. */
 import { afterEach, describe, expect, test } from "vitest";
 import { actorId } from "../../../../../core/base/ids.ts";
-import { activeChanges, nameOfStep, stepsIn } from "../../../../../core/crdt/schema-history.ts";
+import { activeChanges, nameOfStep, stepsIn } from "../../../../../core/schema/schema-history.ts";
 import type { Chunk } from "../../../../../core/node/store.ts";
-import type { SchemaSource } from "../../../../../runtime/sqlite/text/schema-source.ts";
+import type { SchemaSource } from "../../../../../core/schema/schema-source.ts";
 import { NodeStore } from "../../../../../runtime/writer/process/node-store.ts";
 import { ask, sql, t0 } from "../stores.ts";
 

@@ -1,7 +1,7 @@
 /** Foreign keys to what is not there: SQLite takes them, and then no row. */
 import { expect, test } from "vitest";
 import { deadReferences } from "../../../../../runtime/store/schema/dead-references.ts";
-import { splitSchema } from "../../../../../runtime/sqlite/text/schema-source.ts";
+import { splitSchema } from "../../../../../core/schema/schema-source.ts";
 
 function told(text: string): string[] {
   const split = splitSchema([{ name: "schema.sql", text }]);

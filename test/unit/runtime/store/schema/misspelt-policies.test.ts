@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, expect, test } from "vitest";
 import { actorId } from "../../../../../core/base/ids.ts";
-import { misspeltPolicies } from "../../../../../core/crdt/misspelt-policy.ts";
+import { misspeltPolicies } from "../../../../../core/schema/misspelt-policy.ts";
 import { SqliteStore } from "../../../../../runtime/store/sqlite-store.ts";
 import { refuseChange } from "../../../../../runtime/writer/process/schema-plan.ts";
 

@@ -2,7 +2,7 @@
 import Database from "better-sqlite3";
 import { describe, expect, test } from "vitest";
 import type { ActorId } from "../../../../../core/base/ids.ts";
-import { splitSchema } from "../../../../../runtime/sqlite/text/schema-source.ts";
+import { splitSchema } from "../../../../../core/schema/schema-source.ts";
 import { SqliteStore } from "../../../../../runtime/store/sqlite-store.ts";
 
 const docs = "CREATE TABLE docs (id INTEGER PRIMARY KEY, title TEXT, body TEXT)";

@@ -20,8 +20,8 @@ import {
   type TableText,
   wholeRowsMark,
 } from "./schema-text.ts";
-import { oneLine } from "./sql-tokens.ts";
-import { realValue, type Value } from "./value.ts";
+import { oneLine } from "../sql/sql-tokens.ts";
+import { realValue, type Value } from "../crdt/value.ts";
 
 type RowsByKey = ReadonlyMap<string, SchemaRow>;
 

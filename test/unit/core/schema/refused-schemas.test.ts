@@ -1,7 +1,7 @@
 /** Merge policies, constraints that are recorded, and schemas that are refused with a mend. */
 import { describe, expect, test } from "vitest";
 import { affinityOf } from "../../../../core/crdt/affinity.ts";
-import { parseSchema } from "../../../../core/crdt/parse-schema.ts";
+import { parseSchema } from "../../../../core/schema/parse-schema.ts";
 import { column, errorOf, only } from "./parsed.ts";
 
 describe("merge policies", () => {

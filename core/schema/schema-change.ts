@@ -1,6 +1,6 @@
 /** Checks that a schema change loses nothing: it may add tables, and columns after or between the old ones. */
-import { oneLine } from "./sql-tokens.ts";
-import { type ColumnSchema, idOf, type MergePolicy, type TableSchema } from "./schema.ts";
+import { oneLine } from "../sql/sql-tokens.ts";
+import { type ColumnSchema, idOf, type MergePolicy, type TableSchema } from "../crdt/schema.ts";
 
 const otherwise =
   "restore the definition, or add a column with another name and copy the values with an UPDATE";

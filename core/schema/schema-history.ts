@@ -13,10 +13,10 @@ import {
   type SchemaRow,
   schemaTable,
 } from "./schema-rows.ts";
-import { idOf, type TableSchema } from "./schema.ts";
+import { idOf, type TableSchema } from "../crdt/schema.ts";
 import { rowsOf } from "./schema-to-rows.ts";
-import { oneLine } from "./sql-tokens.ts";
-import { realValue } from "./value.ts";
+import { oneLine } from "../sql/sql-tokens.ts";
+import { realValue } from "../crdt/value.ts";
 
 /** The `kind` of these rows in the schema table. */
 const stepKind = "change";

@@ -2,9 +2,9 @@
  * Finds the differences between two schemas. Nodes whose schemas differ can hold the same writes and show different
  * rows.
  */
-import type { ColumnSchema, ConstraintSchema, TableSchema } from "./schema.ts";
-import { oneLine } from "./sql-tokens.ts";
-import { isReal, type Value, valuesEqual } from "./value.ts";
+import type { ColumnSchema, ConstraintSchema, TableSchema } from "../crdt/schema.ts";
+import { oneLine } from "../sql/sql-tokens.ts";
+import { isReal, type Value, valuesEqual } from "../crdt/value.ts";
 
 export interface SchemaDifference {
   readonly table: string;

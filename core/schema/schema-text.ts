@@ -2,7 +2,7 @@
 import { foldCase } from "./parse-schema.ts";
 import { formerName, regionalWord, wholeRowsWords } from "./parse-table.ts";
 import type { Declared } from "./schema-rows.ts";
-import { SchemaError, type Token, tokenize, upperCase } from "./sql-tokens.ts";
+import { SchemaError, type Token, tokenize, upperCase } from "../sql/sql-tokens.ts";
 
 export interface TablePart {
   /** The column's name; null for a table constraint. */

@@ -1,6 +1,9 @@
 import { expect, test } from "vitest";
-import { parseSchema } from "../../../../core/crdt/parse-schema.ts";
-import { describeDifference, schemaDifferences } from "../../../../core/crdt/schema-difference.ts";
+import { parseSchema } from "../../../../core/schema/parse-schema.ts";
+import {
+  describeDifference,
+  schemaDifferences,
+} from "../../../../core/schema/schema-difference.ts";
 import type { TableSchema } from "../../../../core/crdt/schema.ts";
 import { schemaHash } from "../../../../sim/host/schema-hash.ts";
 

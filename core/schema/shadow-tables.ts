@@ -2,10 +2,10 @@
  * Tables that SQLite creates itself: the shadow tables of virtual tables, and its internal ones. `.schema` in the
  * sqlite3 shell lists them with the others, so they appear in schema files made that way.
  */
-import { ownValue } from "../../../core/base/own-value.ts";
-import { foldCase } from "../../../core/crdt/parse-schema.ts";
-import type { Token } from "../../../core/crdt/sql-tokens.ts";
-import { isPunctuation, isWord } from "./quoting.ts";
+import { ownValue } from "../base/own-value.ts";
+import { foldCase } from "./parse-schema.ts";
+import type { Token } from "../sql/sql-tokens.ts";
+import { isPunctuation, isWord } from "../sql/quoting.ts";
 
 interface Made {
   readonly kind: string;

@@ -1,6 +1,6 @@
 /** Schemas for tests: parsed, or the error that they give. */
 import { expect } from "vitest";
-import { parseSchema } from "../../../../core/crdt/parse-schema.ts";
+import { parseSchema } from "../../../../core/schema/parse-schema.ts";
 import type { ColumnSchema, TableSchema } from "../../../../core/crdt/schema.ts";
 
 export function parsed(...sql: string[]): readonly TableSchema[] {

@@ -5,7 +5,7 @@
  */
 import { utf8Length } from "../base/utf8.ts";
 import { maxKeyColumns, maxNameBytes } from "../wire/limits.ts";
-import { affinityOf, normalise, zeroOf } from "./affinity.ts";
+import { affinityOf, normalise, zeroOf } from "../crdt/affinity.ts";
 import { type ColumnSyntax, type KeyPart, TableParser, type TableSyntax } from "./parse-table.ts";
 import type {
   Affinity,
@@ -13,11 +13,11 @@ import type {
   ConstraintSchema,
   MergePolicy,
   TableSchema,
-} from "./schema.ts";
-import { SchemaError, tokenize, upperCase } from "./sql-tokens.ts";
-import { whyNotStored } from "./store-class.ts";
-import { isCount } from "./policies.ts";
-import type { Value } from "./value.ts";
+} from "../crdt/schema.ts";
+import { SchemaError, tokenize, upperCase } from "../sql/sql-tokens.ts";
+import { whyNotStored } from "../crdt/store-class.ts";
+import { isCount } from "../crdt/policies.ts";
+import type { Value } from "../crdt/value.ts";
 
 export type ParsedSchema =
   /** The tables are sorted by name, in code unit order. */

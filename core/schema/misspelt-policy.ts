@@ -4,7 +4,7 @@
  */
 import { nearest } from "../base/nearest.ts";
 import { type ColumnSyntax, TableParser } from "./parse-table.ts";
-import { SchemaError, tokenize } from "./sql-tokens.ts";
+import { SchemaError, tokenize } from "../sql/sql-tokens.ts";
 
 export interface MisspeltPolicy {
   /** The declared type or the `patina:` comment that contains the misspelling. */

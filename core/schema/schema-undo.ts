@@ -3,7 +3,7 @@
  * rows when the change arrives, but a node that was behind saves too few.
  */
 import type { Dropped, SchemaStep } from "./schema-history.ts";
-import { idOf, type TableSchema } from "./schema.ts";
+import { idOf, type TableSchema } from "../crdt/schema.ts";
 
 /** A version number for each author. */
 export type Versions = Readonly<Record<string, number>>;

@@ -2,9 +2,9 @@
  * Parses the grammar of CREATE TABLE (sqlite.org/lang_createtable.html). Whether a table can be replicated is checked
  * in `parse-schema.ts`.
  */
-import { SchemaError, type Token, upperCase } from "./sql-tokens.ts";
-import { textToNumber } from "./sqlite-number.ts";
-import { integerValue, realValue, type Value } from "./value.ts";
+import { SchemaError, type Token, upperCase } from "../sql/sql-tokens.ts";
+import { textToNumber } from "../sql/sqlite-number.ts";
+import { integerValue, realValue, type Value } from "../crdt/value.ts";
 
 export interface ColumnSyntax {
   readonly name: string;

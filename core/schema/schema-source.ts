@@ -6,15 +6,15 @@
  * A table stays on its node if its statement has the comment `patina: local` before the column list: `CREATE TABLE
  * cache /* patina: local *\/ (…)`. The comment is kept in sqlite_schema, so it is visible there too.
  */
-import { ownValue } from "../../../core/base/own-value.ts";
-import { splitStatements } from "../../../core/crdt/sql-splitter.ts";
-import { isWord, isPunctuation } from "./quoting.ts";
-import { edited } from "./sql-edits.ts";
+import { ownValue } from "../base/own-value.ts";
+import { splitStatements } from "../sql/sql-splitter.ts";
+import { isWord, isPunctuation } from "../sql/quoting.ts";
+import { edited } from "../sql/sql-edits.ts";
 import { moduleOf, withoutShadows } from "./shadow-tables.ts";
-import { oddSignIn } from "../../../core/base/confusables.ts";
-import { foldCase, nullableKeys } from "../../../core/crdt/parse-schema.ts";
-import { regionalWord, TableParser, wholeRowsWords } from "../../../core/crdt/parse-table.ts";
-import { SchemaError, type Token, tokenize, upperCase } from "../../../core/crdt/sql-tokens.ts";
+import { oddSignIn } from "../base/confusables.ts";
+import { foldCase, nullableKeys } from "./parse-schema.ts";
+import { regionalWord, TableParser, wholeRowsWords } from "./parse-table.ts";
+import { SchemaError, type Token, tokenize, upperCase } from "../sql/sql-tokens.ts";
 
 export interface SchemaSource {
   /** File name, for messages. */

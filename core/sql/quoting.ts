@@ -1,5 +1,5 @@
 /** Quotes names and strings for SQL, and tests single tokens. */
-import { type Token, upperCase } from "../../../core/crdt/sql-tokens.ts";
+import { type Token, upperCase } from "./sql-tokens.ts";
 
 export function isWord(token: Token | undefined, word: string): boolean {
   return token?.kind === "name" && token.quote === "" && upperCase(token.name) === word;

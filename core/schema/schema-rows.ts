@@ -16,7 +16,7 @@ import {
   wholeRowsMark,
   withOneKey,
 } from "./schema-text.ts";
-import { SchemaError, tokenize } from "./sql-tokens.ts";
+import { SchemaError, tokenize } from "../sql/sql-tokens.ts";
 
 /** No schema file may use this name. */
 export const schemaTable = "patina_schema";

@@ -1,12 +1,12 @@
 import { describe, expect, test } from "vitest";
-import { opOfCanary } from "../../../../core/crdt/canary.ts";
+import { opOfCanary } from "../../../../core/schema/canary.ts";
 import {
   type Declared,
   schemaFromRows,
   type SchemaRow,
-} from "../../../../core/crdt/schema-rows.ts";
-import { stepsIn } from "../../../../core/crdt/schema-history.ts";
-import { rowsOf, rowsToWrite } from "../../../../core/crdt/schema-to-rows.ts";
+} from "../../../../core/schema/schema-rows.ts";
+import { stepsIn } from "../../../../core/schema/schema-history.ts";
+import { rowsOf, rowsToWrite } from "../../../../core/schema/schema-to-rows.ts";
 import type { Value } from "../../../../core/crdt/value.ts";
 
 const table = (name: string, columns: string): Declared => ({

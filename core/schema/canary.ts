@@ -6,7 +6,7 @@
 import { formatHlc, type Hlc } from "../clock/hlc.ts";
 import type { Op } from "../node/store.ts";
 import { schemaTable } from "./schema-rows.ts";
-import { realValue } from "./value.ts";
+import { realValue } from "../crdt/value.ts";
 
 export interface Canary {
   /** The table's id in versions. */
