@@ -5,8 +5,8 @@
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
-import { formatBytes, formatCount } from "../runtime/cli/format.ts";
-import { formatTable } from "../runtime/cli/table.ts";
+import { formatBytes, formatCount } from "../runtime/cli/common/format.ts";
+import { formatTable } from "../runtime/cli/common/table.ts";
 import {
   benchSchema,
   type Figure,

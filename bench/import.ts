@@ -5,7 +5,7 @@ import { appendFileSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
-import { formatBytes, formatCount } from "../runtime/cli/format.ts";
+import { formatBytes, formatCount } from "../runtime/cli/common/format.ts";
 import { OwnCluster, untilStatus } from "./cluster-own.ts";
 import { buildProgram } from "./idle.ts";
 

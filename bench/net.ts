@@ -6,8 +6,8 @@
 import { parseArgs } from "node:util";
 import { setTimeout as pause } from "node:timers/promises";
 import type { Address } from "../core/base/ids.ts";
-import { median } from "../runtime/cli/format.ts";
-import { formatTable } from "../runtime/cli/table.ts";
+import { median } from "../runtime/cli/common/format.ts";
+import { formatTable } from "../runtime/cli/common/table.ts";
 import { createTransport } from "../runtime/transport/create-transport.ts";
 import type { Channel, Peer, Transport, TransportTls } from "../runtime/transport/transport.ts";
 import { makeAuthority, makeNodeCertificate } from "../runtime/security/certificates.ts";

@@ -4,9 +4,9 @@
  */
 import { tmpdir } from "node:os";
 import { parseArgs } from "node:util";
-import { formatTable } from "../runtime/cli/table.ts";
+import { formatTable } from "../runtime/cli/common/table.ts";
 import { PatinaClient, PatinaError, type TransactOptions } from "../runtime/client/client.ts";
-import { median } from "../runtime/cli/format.ts";
+import { median } from "../runtime/cli/common/format.ts";
 import { OwnCluster } from "./cluster-own.ts";
 
 const schema = `

@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs, promisify } from "node:util";
 import pg from "pg";
-import { formatTable } from "../runtime/cli/table.ts";
+import { formatTable } from "../runtime/cli/common/table.ts";
 import { writeCluster } from "../runtime/cluster/cluster-files.ts";
 import { freePorts } from "../runtime/cluster/free-ports.ts";
 import { NodeProcess } from "../runtime/cluster/node-process.ts";

@@ -1,7 +1,7 @@
 /** `npm run bench regions`: how much of a regional table a node holds and receives, with two nodes in each region. */
 import { tmpdir } from "node:os";
 import { parseArgs } from "node:util";
-import { formatBytes, formatCount } from "../runtime/cli/format.ts";
+import { formatBytes, formatCount } from "../runtime/cli/common/format.ts";
 import { benchSchema } from "./cluster-driver.ts";
 import { countersOf, fill, OwnCluster, untilStatus } from "./cluster-own.ts";
 import { buildProgram } from "./idle.ts";

@@ -2,8 +2,8 @@
 import { tmpdir } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
-import { formatCount } from "../runtime/cli/format.ts";
-import { formatTable } from "../runtime/cli/table.ts";
+import { formatCount } from "../runtime/cli/common/format.ts";
+import { formatTable } from "../runtime/cli/common/table.ts";
 import { PatinaClient } from "../runtime/client/client.ts";
 import { benchSchema } from "./cluster-driver.ts";
 import { countersOf, fill, OwnCluster, untilStatus } from "./cluster-own.ts";

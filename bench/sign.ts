@@ -7,8 +7,8 @@ import { generateKeyPairSync } from "node:crypto";
 import { parseArgs } from "node:util";
 import { actorId } from "../core/base/ids.ts";
 import type { Chunk } from "../core/node/store.ts";
-import { median } from "../runtime/cli/format.ts";
-import { formatTable } from "../runtime/cli/table.ts";
+import { median } from "../runtime/cli/common/format.ts";
+import { formatTable } from "../runtime/cli/common/table.ts";
 import { SealCheck } from "../runtime/security/seal-check.ts";
 import { keyIdOf, Signer } from "../runtime/security/signing.ts";
 

@@ -6,10 +6,10 @@
 import { spawnSync } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
-import { formatTable } from "../runtime/cli/table.ts";
+import { formatTable } from "../runtime/cli/common/table.ts";
 import { runScenario } from "../sim/run.ts";
 import type { CheckName } from "../sim/check/check.ts";
-import { formatBytes, formatCount, formatDuration, median } from "../runtime/cli/format.ts";
+import { formatBytes, formatCount, formatDuration, median } from "../runtime/cli/common/format.ts";
 import { simEngineOptions, collectYoungGeneration } from "../runtime/cli/sim/sim-engine.ts";
 import { profiled } from "./profile.ts";
 import type { ProfileResult } from "./profile.ts";

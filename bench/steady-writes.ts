@@ -1,6 +1,6 @@
 /** How long writes at a steady rate take while something else goes on. Latency counts from when a write was due. */
 import { setTimeout as sleep } from "node:timers/promises";
-import { percentile } from "../runtime/cli/format.ts";
+import { percentile } from "../runtime/cli/common/format.ts";
 
 /**
  * Starts a write whenever one is due, without waiting for earlier ones, until `work` is done.

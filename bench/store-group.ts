@@ -1,6 +1,6 @@
 /** Group commit: transactions of one row, committed alone or many together, with and without waiting for the disk. */
 import { actorId } from "../core/base/ids.ts";
-import { formatTable } from "../runtime/cli/table.ts";
+import { formatTable } from "../runtime/cli/common/table.ts";
 import type { LocalTransaction } from "../runtime/store/local/local-transaction.ts";
 import { SqliteStore } from "../runtime/store/sqlite-store.ts";
 import { cpuOf, integerTable, rowOf } from "./store-local.ts";

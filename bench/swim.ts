@@ -3,8 +3,8 @@
  * a simulated network.
  */
 import { parseArgs } from "node:util";
-import { formatCount, formatDuration, median, plural } from "../runtime/cli/format.ts";
-import { formatTable } from "../runtime/cli/table.ts";
+import { formatCount, formatDuration, median, plural } from "../runtime/cli/common/format.ts";
+import { formatTable } from "../runtime/cli/common/table.ts";
 import type { Row, Size } from "./swim-row.ts";
 import { broadcastRows } from "./gossip-rows.ts";
 import { membershipRows } from "./swim-rows.ts";

@@ -3,7 +3,7 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
-import { formatBytes, formatCount, median, percentile } from "../../runtime/cli/format.ts";
+import { formatBytes, formatCount, median, percentile } from "../../runtime/cli/common/format.ts";
 import { PatinaClient } from "../../runtime/client/client.ts";
 import { cpuOf, cpuOfTree, memoryOf, useOf } from "../process-use.ts";
 import { type Figure, ms, type Plan } from "./compared.ts";

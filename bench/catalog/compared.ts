@@ -4,7 +4,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
-import { formatCount, median, percentile } from "../../runtime/cli/format.ts";
+import { formatCount, median, percentile } from "../../runtime/cli/common/format.ts";
 import { cpuOfTree } from "../process-use.ts";
 import { type Fleet, serviceCount, until } from "./fleets.ts";
 

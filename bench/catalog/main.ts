@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
-import { formatTable } from "../../runtime/cli/table.ts";
+import { formatTable } from "../../runtime/cli/common/table.ts";
 import { blocking, checks, killed, scale } from "./alone.ts";
 import { dns, type Figure, health, type Plan, twoDown, watch } from "./compared.ts";
 import { ConsulFleet, type Fleet, PatinaFleet } from "./fleets.ts";

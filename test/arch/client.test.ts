@@ -37,7 +37,7 @@ describe("what programs load", () => {
   });
 
   test("what Node.js alone has is found", () => {
-    expect(reachOf("runtime/cli/node/find-node.ts").others).toContainEqual(
+    expect(reachOf("runtime/cli/common/find-node.ts").others).toContainEqual(
       expect.stringContaining("node:tls"),
     );
   });

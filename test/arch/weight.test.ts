@@ -7,16 +7,11 @@ const files = codeFiles();
 
 describe("weight", () => {
   test.each([
+    ["the main process", "runtime/cli/agent/agent.ts", "writes", "runtime/store/sqlite-store.ts"],
+    ["the main process", "runtime/cli/agent/agent.ts", "replicates", "core/node/replica.ts"],
     [
       "the main process",
-      "runtime/cli/node/agent-command.ts",
-      "writes",
-      "runtime/store/sqlite-store.ts",
-    ],
-    ["the main process", "runtime/cli/node/agent-command.ts", "replicates", "core/node/replica.ts"],
-    [
-      "the main process",
-      "runtime/cli/node/agent-command.ts",
+      "runtime/cli/agent/agent.ts",
       "checks seals",
       "runtime/replication/thread/signatures/signing.ts",
     ],
@@ -28,7 +23,7 @@ describe("weight", () => {
     ],
     [
       "the main process",
-      "runtime/cli/node/agent-command.ts",
+      "runtime/cli/agent/agent.ts",
       "serves PostgreSQL clients",
       "runtime/postgres/errors.ts",
     ],

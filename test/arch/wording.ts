@@ -5,7 +5,7 @@ import type { Rule } from "./rules.ts";
 const matchForeignMessages = [
   "runtime/cli/import/database/rewrite-schema.ts",
   "runtime/cli/import/database/run-sql-text.ts",
-  "runtime/cli/node/schema-refusals.ts",
+  "runtime/cli/schema/schema-refusals.ts",
   "runtime/cli/shell/error-place.ts",
   "runtime/client/unreachable.ts",
   "runtime/postgres/errors.ts",

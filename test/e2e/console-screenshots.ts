@@ -9,7 +9,7 @@ import type { BrowserContextOptions, Page } from "playwright-core";
 import { PatinaClient } from "../../runtime/client/client.ts";
 import { writeCluster } from "../../runtime/cluster/cluster-files.ts";
 import { NodeProcess } from "../../runtime/cluster/node-process.ts";
-import { ensureBundle } from "../../runtime/replay/bundle.ts";
+import { ensureBundle } from "../../runtime/http/pages/bundle.ts";
 import { launch } from "./browser.ts";
 
 const schema = `

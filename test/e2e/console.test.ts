@@ -8,7 +8,7 @@ import type { BrowserContextOptions, Locator, Page } from "playwright-core";
 import { afterAll, describe, expect, onTestFinished, test } from "vitest";
 import { PatinaClient } from "../../runtime/client/client.ts";
 import { type NodePlan, writeCluster } from "../../runtime/cluster/cluster-files.ts";
-import { ensureBundle } from "../../runtime/replay/bundle.ts";
+import { ensureBundle } from "../../runtime/http/pages/bundle.ts";
 import { createToken } from "../../runtime/rights/token.ts";
 import { TestCluster } from "../support/node-process.ts";
 import { patina } from "../support/patina-process.ts";

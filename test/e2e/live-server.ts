@@ -2,7 +2,7 @@
 import { createServer, type ServerResponse } from "node:http";
 import { address } from "../../core/base/ids.ts";
 import { type LiveEvent, type LiveNode, LiveTrace } from "../../runtime/observe/live-trace.ts";
-import { openUi } from "../../runtime/replay/ui.ts";
+import { openUi } from "../../runtime/http/pages/ui.ts";
 
 export interface LiveServer {
   /** Of the page. */

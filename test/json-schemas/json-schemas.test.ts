@@ -7,7 +7,7 @@ import { parse } from "smol-toml";
 import { afterAll, describe, expect, test } from "vitest";
 import { configSchema } from "./config.ts";
 import { scenarioSchema } from "./scenario.ts";
-import { configSchemaLine, jsonSchemaPath } from "../../runtime/cli/json-schemas.ts";
+import { configSchemaLine, jsonSchemaPath } from "../../runtime/cli/config/json-schemas.ts";
 import { loadConfig } from "../../runtime/config/load-config.ts";
 import { settings } from "../../runtime/config/settings.ts";
 import { drawScenario } from "../../sim/random-schema/scenario.ts";

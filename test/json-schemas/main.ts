@@ -1,6 +1,6 @@
 /** Writes the JSON Schemas to `docs/schemas`: `npm run docs:schemas`. */
 import { writeFileSync } from "node:fs";
-import { jsonSchemaPath } from "../../runtime/cli/json-schemas.ts";
+import { jsonSchemaPath } from "../../runtime/cli/config/json-schemas.ts";
 import { configSchema } from "./config.ts";
 import { scenarioSchema } from "./scenario.ts";
 

@@ -4,7 +4,7 @@
  */
 import { hostname } from "node:os";
 import type { Parameter, PatinaClient, Status } from "../../client/client.ts";
-import { CliError, exitCodes } from "../exit-codes.ts";
+import { CliError, exitCodes } from "../common/exit-codes.ts";
 import type { ConsulAgent } from "./consul-agent.ts";
 import { catalogChanges, type Changes, corrosionChanges } from "./mirrors.ts";
 

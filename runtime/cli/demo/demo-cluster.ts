@@ -8,9 +8,9 @@ import { join } from "node:path";
 import { runningPid } from "../../node/pid-file.ts";
 import { type NodePlan, writeCluster } from "../../cluster/cluster-files.ts";
 import { NodeProcess, NodeStartError } from "../../cluster/node-process.ts";
-import { CliError, exitCodes, usageError } from "../exit-codes.ts";
-import { formatCount, formatDuration, median, plural } from "../format.ts";
-import type { Terminal } from "../terminal.ts";
+import { CliError, exitCodes, usageError } from "../common/exit-codes.ts";
+import { formatCount, formatDuration, median, plural } from "../common/format.ts";
+import type { Terminal } from "../common/terminal.ts";
 
 /** More processes than this would only be slow on one machine. */
 const maxProcesses = 10;

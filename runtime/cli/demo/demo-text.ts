@@ -2,11 +2,11 @@
 import type { RunResult } from "../../../sim/result.ts";
 import type { Scenario } from "../../../sim/scenario/scenario.ts";
 import { disagreement } from "../../../sim/verdict.ts";
-import { formatTable } from "../table.ts";
-import type { DemoStory } from "./demo-command.ts";
-import { formatBytes, formatCount, formatDuration, plural } from "../format.ts";
+import { formatTable } from "../common/table.ts";
+import type { DemoStory } from "./demo.ts";
+import { formatBytes, formatCount, formatDuration, plural } from "../common/format.ts";
 import { shadeMissing, sparkline, timeScale } from "./picture.ts";
-import type { Paint } from "../terminal.ts";
+import type { Paint } from "../common/terminal.ts";
 import { outcomeOf } from "../sim/sim-text.ts";
 import { slots } from "../sim/timeline.ts";
 import type { Moment } from "../sim/timeline.ts";

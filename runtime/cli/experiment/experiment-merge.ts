@@ -1,8 +1,8 @@
 /** Merges the shards of one experiment into its results. */
 import type { Experiment, Flat } from "../../../experiments/framework/experiment.ts";
 import { type Results, resultsOf, type Shard } from "../../../experiments/framework/results.ts";
-import { usageError } from "../exit-codes.ts";
-import { readJsonFile } from "../json-file.ts";
+import { usageError } from "../common/exit-codes.ts";
+import { readJsonFile } from "../common/json-file.ts";
 
 /** @throws CliError (exit 2): a file that cannot be read or is not a shard. */
 export function readShard(file: string): Shard {

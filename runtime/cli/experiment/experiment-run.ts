@@ -3,9 +3,9 @@ import { availableParallelism } from "node:os";
 import type { Experiment, Flat } from "../../../experiments/framework/experiment.ts";
 import type { Done, Plan } from "../../../experiments/framework/results.ts";
 import { type CellAnswer, type CellTask, runCell } from "./experiment-cell.ts";
-import { formatCount, formatDuration } from "../format.ts";
-import type { Terminal } from "../terminal.ts";
-import { runOnThreads } from "../sim/thread-pool.ts";
+import { formatCount, formatDuration } from "../common/format.ts";
+import type { Terminal } from "../common/terminal.ts";
+import { runOnThreads } from "../common/thread-pool.ts";
 
 export interface CellsOptions {
   readonly experiment: Experiment;

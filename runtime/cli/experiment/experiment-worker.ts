@@ -2,7 +2,7 @@
 import { parentPort } from "node:worker_threads";
 import { type CellTask, runCell } from "./experiment-cell.ts";
 import type { CellAnswer } from "./experiment-cell.ts";
-import type { AnswerMessage, TaskMessage } from "../sim/thread-pool.ts";
+import type { AnswerMessage, TaskMessage } from "../common/thread-pool.ts";
 
 parentPort?.on("message", async ({ index, task }: TaskMessage<CellTask>) => {
   let message: AnswerMessage<CellAnswer>;

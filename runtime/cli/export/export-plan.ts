@@ -9,8 +9,8 @@ import type { SchemaObject } from "../../../core/schema/schema-source.ts";
 import { readTrigger } from "../../sqlite/text/trigger-text.ts";
 import { readVirtual } from "../../sqlite/text/virtual-table.ts";
 import { VirtualTriggers } from "../../sqlite/text/virtual-triggers.ts";
-import { CliError, exitCodes, usageError } from "../exit-codes.ts";
-import { objectsOf, sameName, withoutCatalog } from "../node/schema-model.ts";
+import { CliError, exitCodes, usageError } from "../common/exit-codes.ts";
+import { objectsOf, sameName, withoutCatalog } from "../schema/schema-model.ts";
 
 export interface ExportedTable {
   readonly name: string;

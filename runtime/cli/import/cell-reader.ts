@@ -3,7 +3,7 @@ import { affinityOf } from "../../../core/crdt/affinity.ts";
 import { isReal, type Value } from "../../../core/crdt/value.ts";
 import { isIsoDate, isoDate, type Order } from "./dates.ts";
 import { isSmallInteger, type Mark, plainDigits, plainNumber } from "./numbers.ts";
-import { shownText, type Typed, typeOption } from "./records.ts";
+import { shownText, type Typed, typeOption } from "./formats/records.ts";
 import type { ImportFlags } from "./source.ts";
 import { type Column, unknownType } from "./table-shape.ts";
 

@@ -4,7 +4,7 @@ import { isExact } from "../../service/value-text.ts";
 import { isIsoDate, isoDate, type Order } from "./dates.ts";
 import { Lookalikes } from "./lookalikes.ts";
 import { isSmallInteger, type Mark, plainDigits, plainNumber } from "./numbers.ts";
-import type { Cell, Line } from "./records.ts";
+import type { Cell, Line } from "./formats/records.ts";
 import type { ImportFlags } from "./source.ts";
 
 type Kind = "integer" | "long" | "real" | "boolean" | "date" | "datetime" | "blob" | "text";

@@ -7,7 +7,7 @@ import type { Affinity } from "../../../core/crdt/schema.ts";
 import { isReal, type Value } from "../../../core/crdt/value.ts";
 import { isExact, valueText } from "../../service/value-text.ts";
 import { plainDigits } from "./numbers.ts";
-import { shownText, type Typed } from "./records.ts";
+import { shownText, type Typed } from "./formats/records.ts";
 
 export class Conversions {
   readonly #affinity: Affinity;

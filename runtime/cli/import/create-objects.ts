@@ -1,7 +1,7 @@
 /** `--create`: adds tables and other objects to the cluster's schema, and keeps all that is there. */
 import { type PatinaClient, PatinaError } from "../../client/client.ts";
-import { CliError, exitCodes } from "../exit-codes.ts";
-import { planChange } from "../shell/schema-change.ts";
+import { CliError, exitCodes } from "../common/exit-codes.ts";
+import { planChange } from "../schema/schema-change.ts";
 import type { SchemaObject } from "./source.ts";
 
 /** Those that the node lacks. @throws PatinaError */

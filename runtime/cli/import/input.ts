@@ -6,9 +6,9 @@ import { join } from "node:path";
 import type { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { createGunzip } from "node:zlib";
-import { CliError, exitCodes, systemReason, usageError } from "../exit-codes.ts";
-import { Decoder } from "./decoder.ts";
-import type { Line } from "./records.ts";
+import { CliError, exitCodes, systemReason, usageError } from "../common/exit-codes.ts";
+import { Decoder } from "./formats/decoder.ts";
+import type { Line } from "./formats/records.ts";
 
 export const headBytes = 65_536;
 

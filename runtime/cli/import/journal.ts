@@ -23,7 +23,7 @@ import Database from "better-sqlite3";
 import { type PatinaClient, PatinaError } from "../../client/client.ts";
 import { parameterText } from "../../client/parameter-text.ts";
 import { quoteName } from "../../../core/sql/quoting.ts";
-import { CliError, exitCodes, systemReason, usageError } from "../exit-codes.ts";
+import { CliError, exitCodes, systemReason, usageError } from "../common/exit-codes.ts";
 import { headBytes, type Input } from "./input.ts";
 import type { Group, ImportFlags } from "./source.ts";
 import { tableOf } from "./statements.ts";

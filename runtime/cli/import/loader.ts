@@ -4,7 +4,7 @@
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { type PatinaClient, PatinaError, type Transacted } from "../../client/client.ts";
-import { CliError, exitCodes } from "../exit-codes.ts";
+import { CliError, exitCodes } from "../common/exit-codes.ts";
 import { type Batch, hashOf, type Journal } from "./journal.ts";
 import type { Group, Item, OnConflict, Source } from "./source.ts";
 import { bytesOf, type Manner, type Part, partsOf, tableOf } from "./statements.ts";

@@ -1,9 +1,9 @@
 /** Designs a table for a file, from a survey of all its rows. */
 import { valueText } from "../../service/value-text.ts";
 import { quoteName } from "../../../core/sql/quoting.ts";
-import { usageError } from "../exit-codes.ts";
+import { usageError } from "../common/exit-codes.ts";
 import { isSmallInteger } from "./numbers.ts";
-import { type Cell, type Line, looseName } from "./records.ts";
+import { type Cell, type Line, looseName } from "./formats/records.ts";
 import type { SchemaObject } from "./source.ts";
 import type { Column, TableShape } from "./table-shape.ts";
 

@@ -1,5 +1,5 @@
 /** Finds the format of a file, by its content and its name, and opens it as a source. */
-import { usageError } from "../exit-codes.ts";
+import { usageError } from "../common/exit-codes.ts";
 import type { Input } from "./input.ts";
 import type { Format, Opening, Source } from "./source.ts";
 

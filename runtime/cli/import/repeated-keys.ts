@@ -1,7 +1,7 @@
 /** Counts the rows that overwrite an earlier row of the same import. The node reports them like any other. */
 import { rowText } from "../../service/value-text.ts";
-import { formatCount } from "../format.ts";
-import { looseName } from "./records.ts";
+import { formatCount } from "../common/format.ts";
+import { looseName } from "./formats/records.ts";
 import type { Item } from "./source.ts";
 
 export class RepeatedKeys {

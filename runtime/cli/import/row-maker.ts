@@ -1,10 +1,10 @@
 /** Matches the columns of a file with those of a table, and makes its rows. */
 import type { Value } from "../../../core/crdt/value.ts";
-import { CliError, exitCodes } from "../exit-codes.ts";
+import { CliError, exitCodes } from "../common/exit-codes.ts";
 import { CellReader, type Habits, WrongCell } from "./cell-reader.ts";
 import { Conversions } from "./conversions.ts";
 import { type Input, wrongAt } from "./input.ts";
-import { type Cell, type FileRow, type Line, looseName, nameAt } from "./records.ts";
+import { type Cell, type FileRow, type Line, looseName, nameAt } from "./formats/records.ts";
 import type { ImportFlags, Row, Target } from "./source.ts";
 import { asStated } from "./stated-types.ts";
 import type { Column, TableShape } from "./table-shape.ts";

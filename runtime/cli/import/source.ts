@@ -1,9 +1,9 @@
 /** What the loader needs from a file, whatever its format. */
 import type { Value } from "../../../core/crdt/value.ts";
 import type { PatinaClient } from "../../client/client.ts";
-import type { NodeFlags } from "../node/find-node.ts";
+import type { NodeFlags } from "../common/find-node.ts";
 import type { Input } from "./input.ts";
-import type { Line } from "./records.ts";
+import type { Line } from "./formats/records.ts";
 
 export type Format = "csv" | "tsv" | "json" | "ndjson" | "sql" | "sqlite";
 

@@ -1,7 +1,7 @@
 /** `--type` and `--all-text`. */
-import { usageError } from "../exit-codes.ts";
+import { usageError } from "../common/exit-codes.ts";
 import { kindOf } from "./cell-reader.ts";
-import { type Cell, looseName, nameAt, type Records } from "./records.ts";
+import { type Cell, looseName, nameAt, type Records } from "./formats/records.ts";
 import type { ImportFlags } from "./source.ts";
 import { type Column, unknownType } from "./table-shape.ts";
 

@@ -1,9 +1,9 @@
 /** Looks at the rows of a file before any is written. */
-import { CliError } from "../exit-codes.ts";
+import { CliError } from "../common/exit-codes.ts";
 import type { Habits } from "./cell-reader.ts";
 import { ColumnSurvey } from "./column-survey.ts";
 import { KeyCheck } from "./new-table.ts";
-import { type FileRow, looseName, nameAt, type Records } from "./records.ts";
+import { type FileRow, looseName, nameAt, type Records } from "./formats/records.ts";
 import type { ImportFlags, Opening } from "./source.ts";
 import { statedType } from "./stated-types.ts";
 

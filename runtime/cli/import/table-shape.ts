@@ -1,8 +1,8 @@
 /** The columns of a table, as a node has them. */
 import { type PatinaClient, PatinaError } from "../../client/client.ts";
 import { quoteName, quoteText } from "../../../core/sql/quoting.ts";
-import { usageError } from "../exit-codes.ts";
-import { looseName } from "./records.ts";
+import { usageError } from "../common/exit-codes.ts";
+import { looseName } from "./formats/records.ts";
 
 export interface Column {
   readonly name: string;

@@ -1,12 +1,12 @@
 /** A CSV or JSON file as the rows of one table. */
 import { basename } from "node:path";
-import { CliError, exitCodes, usageError } from "../exit-codes.ts";
+import { CliError, exitCodes, usageError } from "../common/exit-codes.ts";
 import { type Habits, kindOf } from "./cell-reader.ts";
-import { csvRecords } from "./csv-records.ts";
-import { jsonRecords } from "./json-records.ts";
+import { csvRecords } from "./formats/csv-records.ts";
+import { jsonRecords } from "./formats/json-records.ts";
 import { newTable } from "./new-table.ts";
 import { ownReferences, parentsFirst } from "./parents-first.ts";
-import { looseName, nameAt, type Records, shownText, typeOption } from "./records.ts";
+import { looseName, nameAt, type Records, shownText, typeOption } from "./formats/records.ts";
 import { isIgnored, RowMaker } from "./row-maker.ts";
 import type { Format, ImportFlags, Opening, Row, Source } from "./source.ts";
 import { checkStatedNames, statedType, withStatedTypes } from "./stated-types.ts";

@@ -6,8 +6,8 @@ import { writeCluster } from "../../cluster/cluster-files.ts";
 import { freePorts, isFree } from "../../cluster/free-ports.ts";
 import { NodeProcess, NodeStartError } from "../../cluster/node-process.ts";
 import { runningPid } from "../../node/pid-file.ts";
-import { CliError, exitCodes, systemReason, usageError } from "../exit-codes.ts";
-import { devFolder } from "./files.ts";
+import { CliError, exitCodes, systemReason, usageError } from "../common/exit-codes.ts";
+import { devFolder } from "../common/project-files.ts";
 
 interface Saved {
   readonly nodes: number;

@@ -20,8 +20,8 @@ import {
   splitSchema,
   targetOf,
 } from "../../../core/schema/schema-source.ts";
-import { CliError, exitCodes } from "../exit-codes.ts";
-import { objectsOf } from "../node/schema-model.ts";
+import { CliError, exitCodes } from "../common/exit-codes.ts";
+import { objectsOf } from "../schema/schema-model.ts";
 import { errorAt } from "../shell/error-place.ts";
 
 /** An object of the schema, or a column or constraint of a table. */

@@ -3,7 +3,7 @@ import { readdirSync } from "node:fs";
 import { foldCase } from "../../../core/schema/parse-schema.ts";
 import { keywords, nameInSql } from "../../../core/schema/schema-text.ts";
 import { lexemes } from "../../../core/sql/sql-text.ts";
-import { modes } from "../commands/sql.ts";
+import { modes } from "./command.ts";
 import { dotCommands } from "./dot-commands.ts";
 import type { SchemaDraft } from "../../sqlite/schema-draft.ts";
 

@@ -10,17 +10,17 @@ import { type PatinaClient, PatinaError } from "../../client/client.ts";
 import { objectText } from "../../client/wire/row-writer.ts";
 import { shownLine } from "../../observe/terminal-escape.ts";
 import { ownPrefix, type SchemaObject, targetOf } from "../../../core/schema/schema-source.ts";
-import { add as addImport } from "../commands/import.ts";
-import { modes } from "../commands/sql.ts";
-import { CliError, exitCodes, usageError } from "../exit-codes.ts";
+import { add as addImport } from "../import/command.ts";
+import { modes } from "./command.ts";
+import { CliError, exitCodes, usageError } from "../common/exit-codes.ts";
 import { planOfSchema } from "../export/export-plan.ts";
 import { readTables } from "../export/read-tables.ts";
 import { exportWriter } from "../export/text-formats.ts";
 import type { ImportFlags } from "../import/source.ts";
-import { objectsOf } from "../node/schema-model.ts";
-import { followQuery } from "../node/subscribe-command.ts";
-import { formatTable } from "../table.ts";
-import { processTerminal } from "../terminal.ts";
+import { objectsOf } from "../schema/schema-model.ts";
+import { followQuery } from "../query/subscribe.ts";
+import { formatTable } from "../common/table.ts";
+import { processTerminal } from "../common/terminal.ts";
 import { linesOf } from "./input-lines.ts";
 import type { Session } from "./session.ts";
 import { type Statement, StatementReader } from "./statements.ts";
@@ -109,7 +109,7 @@ export const dotCommands: Readonly<Record<string, DotCommand>> = {
     async run(session, words) {
       refuseInTransaction(session, ".import");
       const [path, flags] = importArguments(words);
-      const { importFile } = await import("../import/import-command.ts");
+      const { importFile } = await import("../import/import.ts");
       await importFile(session.client, path, flags, session.terminal, session.signal);
     },
   },

@@ -4,7 +4,7 @@ import stringWidth from "string-width";
 import { foldCase } from "../../../core/schema/parse-schema.ts";
 import { SchemaError, type Token, tokenize } from "../../../core/sql/sql-tokens.ts";
 import { shownLine } from "../../observe/terminal-escape.ts";
-import { CliError, type ExitCode } from "../exit-codes.ts";
+import { CliError, type ExitCode } from "../common/exit-codes.ts";
 import type { Statement } from "./statements.ts";
 
 /** An error whose message already says where it is. */

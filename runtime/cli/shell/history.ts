@@ -3,8 +3,8 @@ import { appendFileSync, chmodSync, statSync, readFileSync, writeFileSync } from
 import { homedir } from "node:os";
 import { join } from "node:path";
 import { lexemes } from "../../../core/sql/sql-text.ts";
-import { systemReason } from "../exit-codes.ts";
-import type { Terminal } from "../terminal.ts";
+import { systemReason } from "../common/exit-codes.ts";
+import type { Terminal } from "../common/terminal.ts";
 
 export const historySize = 2000;
 

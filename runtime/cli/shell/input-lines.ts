@@ -1,6 +1,6 @@
 /** Streams the lines of a script. Only line feeds end a line, so a carriage return in a string keeps its value. */
 import { encodingOf, NotTextError, textOf } from "../../config/read-text.ts";
-import { systemReason, usageError } from "../exit-codes.ts";
+import { systemReason, usageError } from "../common/exit-codes.ts";
 import { maxRequestChars } from "./statements.ts";
 
 /** @throws CliError if the input cannot be read, or is neither UTF-8 nor UTF-16 */

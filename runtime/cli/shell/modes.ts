@@ -3,10 +3,10 @@ import { writeFileSync } from "node:fs";
 import stringWidth from "string-width";
 import type { RowWriter } from "../../client/wire/row-writer.ts";
 import { shownLine } from "../../observe/terminal-escape.ts";
-import type { modes } from "../commands/sql.ts";
-import { systemReason, usageError } from "../exit-codes.ts";
-import { dimNulls, rowWriter, tableCell, tableWriter } from "../node/row-format.ts";
-import type { Terminal } from "../terminal.ts";
+import type { modes } from "./command.ts";
+import { systemReason, usageError } from "../common/exit-codes.ts";
+import { dimNulls, rowWriter, tableCell, tableWriter } from "../common/row-format.ts";
+import type { Terminal } from "../common/terminal.ts";
 import type { Session } from "./session.ts";
 
 export type Mode = (typeof modes)[number];

@@ -1,8 +1,8 @@
 /** The interactive shell: line editing, history, completion and Ctrl-C. */
 import { createInterface, type Interface } from "node:readline/promises";
 import { setTimeout as sleep } from "node:timers/promises";
-import { CliError } from "../exit-codes.ts";
-import type { Terminal } from "../terminal.ts";
+import { CliError } from "../common/exit-codes.ts";
+import type { Terminal } from "../common/terminal.ts";
 import { complete, type Completion } from "./completion.ts";
 import { runStatement } from "./dot-commands.ts";
 import { History, historySize } from "./history.ts";

@@ -13,13 +13,13 @@ import {
 import { LastWrite, namesAsWritten } from "../../client/last-write.ts";
 import { isWriteVerb } from "../../sqlite/text/refused-statements.ts";
 import { firstWord, lexemes } from "../../../core/sql/sql-text.ts";
-import { CliError, exitCodes } from "../exit-codes.ts";
-import { formatDuration, plural } from "../format.ts";
-import { exitCodeOf, hintOf } from "../node/find-node.ts";
-import type { Terminal } from "../terminal.ts";
+import { CliError, exitCodes } from "../common/exit-codes.ts";
+import { formatDuration, plural } from "../common/format.ts";
+import { exitCodeOf, hintOf } from "../common/find-node.ts";
+import type { Terminal } from "../common/terminal.ts";
 import { errorAt, PlacedError } from "./error-place.ts";
 import { type Mode, modeWriter, printingTo } from "./modes.ts";
-import { changeSchema, type Consent } from "./schema-change.ts";
+import { changeSchema, type Consent } from "../schema/schema-change.ts";
 import { SchemaDraft, withoutPlace } from "../../sqlite/schema-draft.ts";
 import { maxRequestChars, type Statement } from "./statements.ts";
 

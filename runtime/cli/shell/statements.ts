@@ -1,6 +1,6 @@
 /** Splits lines of input into SQL statements and dot commands. */
 import { StatementSplitter } from "../../../core/sql/sql-splitter.ts";
-import { CliError, exitCodes } from "../exit-codes.ts";
+import { CliError, exitCodes } from "../common/exit-codes.ts";
 
 export interface Statement {
   /** Without the final semicolon. */

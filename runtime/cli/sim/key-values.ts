@@ -2,7 +2,7 @@
 import { ScenarioError } from "../../../sim/scenario/json-reader.ts";
 import { checkApart } from "../../simulation/study/design.ts";
 import type { Changes } from "../../simulation/study/change.ts";
-import { usageError } from "../exit-codes.ts";
+import { usageError } from "../common/exit-codes.ts";
 
 /** @throws CliError (exit 2) */
 export function readChanges(flags: {

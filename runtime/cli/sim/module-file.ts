@@ -9,7 +9,7 @@ import { describeError } from "../../../sim/module/user-code.ts";
 import { ScenarioError } from "../../../sim/scenario/json-reader.ts";
 import { ownEntry } from "../../simulation/own-entry.ts";
 import { watchOutsideCalls } from "../../simulation/outside-calls.ts";
-import { CliError, exitCodes, systemReason, usageError } from "../exit-codes.ts";
+import { CliError, exitCodes, systemReason, usageError } from "../common/exit-codes.ts";
 
 const loaded = new Map<string, Promise<SimModule>>();
 

@@ -1,6 +1,6 @@
 /** The part of a sweep's report about SQL errors and a module. It does not depend on the order of the runs. */
 import type { RunResult } from "../../../sim/result.ts";
-import { median } from "../format.ts";
+import { median } from "../common/format.ts";
 
 export interface ModuleTotals {
   readonly ownProtocol?: true;

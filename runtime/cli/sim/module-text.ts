@@ -2,8 +2,8 @@
 import type { RunResult } from "../../../sim/result.ts";
 import { isMistake } from "../../../sim/sql-errors.ts";
 import { escapeForTerminal } from "../../observe/terminal-escape.ts";
-import { formatCount, formatDuration, plural } from "../format.ts";
-import type { Paint } from "../terminal.ts";
+import { formatCount, formatDuration, plural } from "../common/format.ts";
+import type { Paint } from "../common/terminal.ts";
 import type { ModuleTotals } from "./module-tally.ts";
 
 type Fact = readonly [name: string, text: string];

@@ -13,7 +13,7 @@ import { buildScenario, findBuiltIn, suggestScenario } from "../../../sim/scenar
 import { readText } from "../../config/read-text.ts";
 import { type Changes, ScenarioBase } from "../../simulation/study/change.ts";
 import { cellText } from "../../simulation/study/design.ts";
-import { CliError, exitCodes, systemReason, usageError } from "../exit-codes.ts";
+import { CliError, exitCodes, systemReason, usageError } from "../common/exit-codes.ts";
 
 /** `set` has the values that replace the scenario's. */
 export type ScenarioSource = Origin & { readonly set?: Changes };

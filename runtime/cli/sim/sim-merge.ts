@@ -1,14 +1,14 @@
 /** `patina sim merge`: combines the shards of one sweep into a single report. */
-import { exitCodes, usageError } from "../exit-codes.ts";
-import type { ExitCode } from "../exit-codes.ts";
-import { readJsonFile } from "../json-file.ts";
+import { exitCodes, usageError } from "../common/exit-codes.ts";
+import type { ExitCode } from "../common/exit-codes.ts";
+import { readJsonFile } from "../common/json-file.ts";
 import { asUsage } from "./key-values.ts";
 import { checkStudyFiles, type SimFlags } from "./sim-options.ts";
 import { sweepText } from "./sim-text.ts";
 import { mergeStudies, printStudy } from "./study.ts";
 import { mergeReports } from "./sweep-report.ts";
 import type { SweepReport } from "./sweep-report.ts";
-import type { Terminal } from "../terminal.ts";
+import type { Terminal } from "../common/terminal.ts";
 
 /**
  * @throws CliError (exit 2) if a file is missing or not a shard, or the shards are from different

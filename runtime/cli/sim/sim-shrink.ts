@@ -3,13 +3,13 @@ import { writeFileSync } from "node:fs";
 import { shrink } from "../../../sim/shrink/shrink.ts";
 import type { ScenarioSize, ShrinkProgress } from "../../../sim/shrink/shrink.ts";
 import { guardFor } from "../../simulation/guard.ts";
-import { formatCount, plural } from "../format.ts";
+import { formatCount, plural } from "../common/format.ts";
 import { moduleOf } from "./module-file.ts";
 import { ownWords, shellWord } from "./run-task.ts";
 import type { RunPlan } from "./run-task.ts";
 import { nodesOfSeed, resolveScenario } from "./scenario-source.ts";
 import { withStores } from "./stores.ts";
-import type { Terminal } from "../terminal.ts";
+import type { Terminal } from "../common/terminal.ts";
 
 /** Writes `file` if the run with this seed breaks a check. Reports what it did on standard error. */
 export async function shrinkRun(

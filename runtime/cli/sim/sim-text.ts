@@ -1,13 +1,13 @@
 /** What `patina sim` prints for people. */
 import type { RunResult, Times } from "../../../sim/result.ts";
 import { disagreement, type Outcome } from "../../../sim/verdict.ts";
-import { formatBytes, formatCount, formatDuration, plural } from "../format.ts";
-import { formatTable } from "../table.ts";
+import { formatBytes, formatCount, formatDuration, plural } from "../common/format.ts";
+import { formatTable } from "../common/table.ts";
 import { neverHappened } from "./module-tally.ts";
 import { ownFacts, ownVerdict, runFacts, sweepFacts } from "./module-text.ts";
 import type { TaskResult } from "./run-task.ts";
 import type { SweepReport } from "./sweep-report.ts";
-import type { Paint } from "../terminal.ts";
+import type { Paint } from "../common/terminal.ts";
 
 /** Maximum violations and failed runs listed; `--json` has them all. */
 const maxListed = 10;

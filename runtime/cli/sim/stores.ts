@@ -2,7 +2,7 @@
 import { nearest } from "../../../core/base/nearest.ts";
 import type { StoreFactory } from "../../../sim/store-factory.ts";
 import { memoryStores } from "../../../sim/store/memory-disk.ts";
-import { usageError } from "../exit-codes.ts";
+import { usageError } from "../common/exit-codes.ts";
 
 interface OpenStores {
   readonly factory: StoreFactory;

@@ -1,9 +1,9 @@
 /** What `patina sim --vary` prints for people. */
 import { cellText, valueText } from "../../simulation/study/design.ts";
 import { captionOf, shownMeasures, type StudyEstimate } from "../../simulation/study/summary.ts";
-import { formatCount, formatDuration } from "../format.ts";
-import { formatTable } from "../table.ts";
-import type { Paint } from "../terminal.ts";
+import { formatCount, formatDuration } from "../common/format.ts";
+import { formatTable } from "../common/table.ts";
+import type { Paint } from "../common/terminal.ts";
 import { sweepFacts } from "./module-text.ts";
 import { failedLines, sweepVerdict } from "./sim-text.ts";
 import type { StudyReport } from "./study.ts";

@@ -3,8 +3,8 @@
  * depend on threads or shards.
  */
 import type { RunResult } from "../../../sim/result.ts";
-import { usageError } from "../exit-codes.ts";
-import { median, percentile } from "../format.ts";
+import { usageError } from "../common/exit-codes.ts";
+import { median, percentile } from "../common/format.ts";
 import { ModuleTally, type ModuleTotals, neverHappened } from "./module-tally.ts";
 import type { TaskResult } from "./run-task.ts";
 

@@ -1,10 +1,10 @@
 /** A thread of a sweep: runs the seeds that it is handed. */
 import { parentPort, workerData } from "node:worker_threads";
-import { CliError } from "../exit-codes.ts";
+import { CliError } from "../common/exit-codes.ts";
 import { runOfSweep } from "./run-task.ts";
 import type { RunPlan, TaskResult } from "./run-task.ts";
 import { collectYoungGeneration } from "./sim-engine.ts";
-import type { AnswerMessage, TaskMessage } from "./thread-pool.ts";
+import type { AnswerMessage, TaskMessage } from "../common/thread-pool.ts";
 
 export interface SweepTask {
   readonly run: number;

@@ -1,14 +1,14 @@
 /** A sweep: many seeds of one scenario on all cores. */
 import { availableParallelism } from "node:os";
-import { formatCount, formatDuration } from "../format.ts";
+import { formatCount, formatDuration } from "../common/format.ts";
 import { resolveScenario } from "./scenario-source.ts";
 import type { RunPlan, TaskResult } from "./run-task.ts";
 import { runOfSweep } from "./run-task.ts";
 import type { SweepTask } from "./sweep-worker.ts";
 import type { SweepReport } from "./sweep-report.ts";
 import { SweepTally } from "./sweep-report.ts";
-import type { Terminal } from "../terminal.ts";
-import { runOnThreads } from "./thread-pool.ts";
+import type { Terminal } from "../common/terminal.ts";
+import { runOnThreads } from "../common/thread-pool.ts";
 
 export interface SweepOptions {
   readonly name: string;

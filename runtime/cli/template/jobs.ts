@@ -1,7 +1,7 @@
 /** Reads the arguments of `patina template`. */
 import { realpathSync, statSync } from "node:fs";
 import { dirname, resolve } from "node:path";
-import { systemReason, usageError } from "../exit-codes.ts";
+import { systemReason, usageError } from "../common/exit-codes.ts";
 
 /** `SRC:DST[:COMMAND]`. */
 interface Spec {

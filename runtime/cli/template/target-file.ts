@@ -2,7 +2,7 @@
 import { randomBytes } from "node:crypto";
 import { open, readFile, rename, rm, stat } from "node:fs/promises";
 import { basename, dirname, resolve } from "node:path";
-import { keepOwner, linkTarget } from "../replaced-file.ts";
+import { keepOwner, linkTarget } from "../common/replaced-file.ts";
 
 /** The file's content, or null if it does not exist. */
 export async function textOfFile(path: string): Promise<string | null> {

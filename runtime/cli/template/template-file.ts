@@ -7,8 +7,8 @@ import { hostname } from "node:os";
 import { dirname, relative, resolve, sep } from "node:path";
 import { type Parameters, PatinaError, type RowObject, type Value } from "../../client/client.ts";
 import { readText } from "../../config/read-text.ts";
-import { systemReason } from "../exit-codes.ts";
-import { hintOf } from "../node/find-node.ts";
+import { systemReason } from "../common/exit-codes.ts";
+import { hintOf } from "../common/find-node.ts";
 import { useLiquidFilters } from "./filters.ts";
 import {
   type Context,

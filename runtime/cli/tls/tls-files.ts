@@ -10,8 +10,8 @@ import {
 } from "node:fs";
 import { dirname } from "node:path";
 import { makeFolder, syncFile, syncFolder } from "../../store/file/sync.ts";
-import { systemReason, usageError } from "../exit-codes.ts";
-import { keepOwner, linkTarget } from "../replaced-file.ts";
+import { systemReason, usageError } from "../common/exit-codes.ts";
+import { keepOwner, linkTarget } from "../common/replaced-file.ts";
 
 const keyMode = 0o600;
 const certificateMode = 0o644;

@@ -34,7 +34,7 @@ import { tableStats } from "./table-stats.ts";
 import { origins, tables } from "./tables.ts";
 import { textParameters } from "../body/text-parameters.ts";
 import { transactions } from "./transactions.ts";
-import { addPage } from "../server/page.ts";
+import { addPage } from "../pages/page.ts";
 
 /** The busiest routes. The fast path serves them too. */
 export const shortRoutes: ReadonlyMap<string, ExchangeHandler> = new Map([

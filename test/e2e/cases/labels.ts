@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { describe, expect } from "vitest";
 import type { Page } from "playwright-core";
 import { readFileSync } from "node:fs";
-import { startReplayServer } from "../../../runtime/replay/server.ts";
+import { startReplayServer } from "../../../runtime/cli/replay/server.ts";
 import { record, settle, splitScenario, whenOpen } from "../browser.ts";
 import { type Here, pageTest } from "../case.ts";
 

@@ -2,7 +2,7 @@
 import type { Page } from "playwright-core";
 import { describe, expect, test } from "vitest";
 import { address } from "../../../core/base/ids.ts";
-import { startReplayServer } from "../../../runtime/replay/server.ts";
+import { startReplayServer } from "../../../runtime/cli/replay/server.ts";
 import { linkOf, openPage, settle, whenOpen } from "../browser.ts";
 import { eventually, type Here } from "../case.ts";
 import { applyOf, commitOf, startLiveServer } from "../live-server.ts";

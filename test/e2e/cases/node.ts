@@ -1,6 +1,6 @@
 /** Live mode against a real cluster: nodes as processes, each serving the page and its live trace. */
 import { describe, expect, test } from "vitest";
-import { startReplayServer } from "../../../runtime/replay/server.ts";
+import { startReplayServer } from "../../../runtime/cli/replay/server.ts";
 import { startedCluster } from "../../support/node-process.ts";
 import { coloursOf, linkOf, openPage, settle, whenOpen } from "../browser.ts";
 import { eventually, type Here } from "../case.ts";

@@ -3,7 +3,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Page } from "playwright-core";
 import { describe, expect, test } from "vitest";
-import { startReplayServer } from "../../../runtime/replay/server.ts";
+import { startReplayServer } from "../../../runtime/cli/replay/server.ts";
 import { linkOf, openPage, settle, splitUrl, whenOpen } from "../browser.ts";
 import { eventually, type Here, pageTest } from "../case.ts";
 

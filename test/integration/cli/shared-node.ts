@@ -2,10 +2,10 @@
 import { writeFileSync } from "node:fs";
 import { DatabaseSync } from "node:sqlite";
 import { afterAll, beforeAll, vi } from "vitest";
-import { type ExportFlags, exportCommand } from "../../../runtime/cli/export/export-command.ts";
-import { importCommand } from "../../../runtime/cli/import/import-command.ts";
+import { type ExportFlags, exportCommand } from "../../../runtime/cli/export/export.ts";
+import { importCommand } from "../../../runtime/cli/import/import.ts";
 import type { ImportFlags } from "../../../runtime/cli/import/source.ts";
-import { processTerminal } from "../../../runtime/cli/terminal.ts";
+import { processTerminal } from "../../../runtime/cli/common/terminal.ts";
 import { PatinaClient } from "../../../runtime/client/client.ts";
 import { writeCluster } from "../../../runtime/cluster/cluster-files.ts";
 import { TestCluster } from "../../support/node-process.ts";

@@ -2,8 +2,8 @@
 import { expect, test } from "vitest";
 import type { NodeProcess } from "../../../runtime/cluster/node-process.ts";
 import { plannedCluster } from "../../support/node-process.ts";
-import { runningConfigOf } from "../../../runtime/cli/node/config-source.ts";
-import { checkReady } from "../../../runtime/cli/node/doctor-node.ts";
+import { runningConfigOf } from "../../../runtime/cli/common/config-source.ts";
+import { checkReady } from "../../../runtime/cli/doctor/node.ts";
 
 async function readyz(node: NodeProcess): Promise<{ status: number; why: string | undefined }> {
   const answer = await fetch(`${node.api}/readyz`);

@@ -1,7 +1,7 @@
 /** What the API has beyond Corrosion's: waiting, keys, limits, health. */
 import { connect as connectTcp } from "node:net";
 import { describe, expect, test } from "vitest";
-import { checkClock, checkSchemas } from "../../../runtime/cli/node/doctor-node.ts";
+import { checkClock, checkSchemas } from "../../../runtime/cli/doctor/node.ts";
 import type { NodeConfig } from "../../../runtime/config/node-config.ts";
 import { json, lines, overHttp1, overHttp2, posted, server } from "./served.ts";
 import { open, until } from "./open-stream.ts";

@@ -1,7 +1,7 @@
 /** Parameters as people type them on the command line. */
 import { describe, expect, test } from "vitest";
-import { execCommand, queryCommand } from "../../../runtime/cli/node/sql-commands.ts";
-import type { Terminal } from "../../../runtime/cli/terminal.ts";
+import { execCommand, queryCommand } from "../../../runtime/cli/query/query.ts";
+import type { Terminal } from "../../../runtime/cli/common/terminal.ts";
 import { server } from "./served.ts";
 
 const table = "CREATE TABLE t (k INTEGER PRIMARY KEY, v TEXT, n INTEGER, x)";

@@ -6,8 +6,8 @@ import { fromSqlExact } from "../../../sqlite/sql-value.ts";
 import { keyOf } from "../../../sqlite/table-info.ts";
 import { checkExpressions } from "../../../sqlite/text/check-expressions.ts";
 import { quoteName } from "../../../../core/sql/quoting.ts";
-import { plural } from "../../format.ts";
-import { tableCell } from "../../node/row-format.ts";
+import { plural } from "../../common/format.ts";
+import { tableCell } from "../../common/row-format.ts";
 import { parentOf, refersTo, type TableCopy } from "./table-copy.ts";
 
 const shownRows = 3;

@@ -17,8 +17,8 @@ import { conflictClause, splitSchema } from "../../../../core/schema/schema-sour
 import { readTrigger } from "../../../sqlite/text/trigger-text.ts";
 import { readVirtual } from "../../../sqlite/text/virtual-table.ts";
 import { VirtualTriggers } from "../../../sqlite/text/virtual-triggers.ts";
-import { CliError, exitCodes } from "../../exit-codes.ts";
-import { sameName } from "../../node/schema-model.ts";
+import { CliError, exitCodes } from "../../common/exit-codes.ts";
+import { sameName } from "../../schema/schema-model.ts";
 import type { SchemaObject } from "../source.ts";
 import { addedKeyOf, nameParentColumns, removeForeignKey, rewriteTable } from "./rewrite-table.ts";
 import type { FoundObject } from "./source-file.ts";

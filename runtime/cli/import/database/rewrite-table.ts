@@ -4,7 +4,7 @@ import type { Db } from "../../../sqlite/db.ts";
 import { allColumnsOf, type Column, columnsOf, keyOf } from "../../../sqlite/table-info.ts";
 import { definitionsOf } from "../../../store/schema/schema-diff.ts";
 import { quoteName } from "../../../../core/sql/quoting.ts";
-import { sameName } from "../../node/schema-model.ts";
+import { sameName } from "../../schema/schema-model.ts";
 import { hasRow } from "./source-file.ts";
 import type { StatementEdit } from "./statement-edit.ts";
 

@@ -9,7 +9,7 @@ import { fromSqlExact } from "../../../sqlite/sql-value.ts";
 import { columnsOf, type ForeignKey } from "../../../sqlite/table-info.ts";
 import { definitionsOf } from "../../../store/schema/schema-diff.ts";
 import { quoteName } from "../../../../core/sql/quoting.ts";
-import { sameName } from "../../node/schema-model.ts";
+import { sameName } from "../../schema/schema-model.ts";
 import type { Group, Row } from "../source.ts";
 import { type Components, componentsOf } from "./components.ts";
 import { numberOf, numbersOf, parentOf, refersTo, type TableCopy } from "./table-copy.ts";

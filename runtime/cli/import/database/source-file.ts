@@ -5,7 +5,7 @@ import Database from "better-sqlite3";
 import { foldCase } from "../../../../core/schema/parse-schema.ts";
 import type { Db } from "../../../sqlite/db.ts";
 import { type ObjectKind, ownPrefix } from "../../../../core/schema/schema-source.ts";
-import { withoutCatalog } from "../../node/schema-model.ts";
+import { withoutCatalog } from "../../schema/schema-model.ts";
 import type { Input } from "../input.ts";
 
 export interface FoundObject {

@@ -9,8 +9,8 @@ import {
   rowidOf,
 } from "../../../sqlite/table-info.ts";
 import { quoteName } from "../../../../core/sql/quoting.ts";
-import { usageError } from "../../exit-codes.ts";
-import { sameName } from "../../node/schema-model.ts";
+import { usageError } from "../../common/exit-codes.ts";
+import { sameName } from "../../schema/schema-model.ts";
 import type { Target } from "../source.ts";
 import type { Copy } from "./rewrite-schema.ts";
 import { addedKeyOf } from "./rewrite-table.ts";

@@ -1,6 +1,6 @@
 /** Runs the backup commands in this process, on stores in files. */
-import { backupCommand } from "../../../../runtime/cli/backup-command.ts";
-import { processTerminal, type Terminal } from "../../../../runtime/cli/terminal.ts";
+import { backupCommand } from "../../../../runtime/cli/backup/backup.ts";
+import { processTerminal, type Terminal } from "../../../../runtime/cli/common/terminal.ts";
 import { afterEach, beforeEach, vi } from "vitest";
 import type { StoreFiles } from "../store/files.ts";
 

@@ -1,9 +1,9 @@
 /** A backup meets schema files that are missing, older or newer than it is. */
 import { globSync, readFileSync, writeFileSync } from "node:fs";
 import { describe, expect, test } from "vitest";
-import { checkConfig } from "../../../../runtime/cli/node/config-refusals.ts";
-import { reseedCommand } from "../../../../runtime/cli/node/reseed-command.ts";
-import { restoreCommand } from "../../../../runtime/cli/node/restore-command.ts";
+import { checkConfig } from "../../../../runtime/cli/config/config-refusals.ts";
+import { reseedCommand } from "../../../../runtime/cli/backup/reseed.ts";
+import { restoreCommand } from "../../../../runtime/cli/backup/restore.ts";
 import { backupDatabase } from "../../../../runtime/store/engine/backup.ts";
 import { storedStatements } from "../../../../runtime/store/file/stored-statements.ts";
 import type { SqliteStore } from "../../../../runtime/store/sqlite-store.ts";

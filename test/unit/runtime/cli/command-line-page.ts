@@ -1,8 +1,8 @@
 /** `docs/command-line.md`, made from the program itself, so that it always matches the help. */
 import { Command } from "commander";
-import { nodeOptions } from "../../../../runtime/cli/commands/node-options.ts";
-import { common, configOptions } from "../../../../runtime/cli/commands/shared.ts";
-import { exitCodes } from "../../../../runtime/cli/exit-codes.ts";
+import { nodeOptions } from "../../../../runtime/cli/common/node-options.ts";
+import { common, configOptions } from "../../../../runtime/cli/common/options.ts";
+import { exitCodes } from "../../../../runtime/cli/common/exit-codes.ts";
 import { buildProgram } from "../../../../runtime/cli/program.ts";
 
 const codeMeaning: Readonly<Record<keyof typeof exitCodes, string>> = {

@@ -2,9 +2,9 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import type { Value } from "../../../../core/crdt/value.ts";
-import { type RowFormat, rowWriter } from "../../../../runtime/cli/node/row-format.ts";
-import { formatTable } from "../../../../runtime/cli/table.ts";
-import type { Terminal } from "../../../../runtime/cli/terminal.ts";
+import { type RowFormat, rowWriter } from "../../../../runtime/cli/common/row-format.ts";
+import { formatTable } from "../../../../runtime/cli/common/table.ts";
+import type { Terminal } from "../../../../runtime/cli/common/terminal.ts";
 import { startLog } from "../../../../runtime/observe/logger.ts";
 import { shownLine, escapeForTerminal } from "../../../../runtime/observe/terminal-escape.ts";
 

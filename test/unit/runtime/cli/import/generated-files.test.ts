@@ -3,7 +3,7 @@ import Database from "better-sqlite3";
 import fc from "fast-check";
 import { afterAll, expect, test } from "vitest";
 import { isReal, type Value } from "../../../../../core/crdt/value.ts";
-import { CliError } from "../../../../../runtime/cli/exit-codes.ts";
+import { CliError } from "../../../../../runtime/cli/common/exit-codes.ts";
 import type { ImportFlags } from "../../../../../runtime/cli/import/source.ts";
 import { deep } from "../../../../depth.ts";
 import { readImport } from "../../../../support/import-file.ts";

@@ -8,7 +8,7 @@ import { History } from "../../../../../runtime/cli/shell/history.ts";
 import { linesOf } from "../../../../../runtime/cli/shell/input-lines.ts";
 import { SchemaDraft } from "../../../../../runtime/sqlite/schema-draft.ts";
 import { StatementReader } from "../../../../../runtime/cli/shell/statements.ts";
-import { processTerminal } from "../../../../../runtime/cli/terminal.ts";
+import { processTerminal } from "../../../../../runtime/cli/common/terminal.ts";
 import { temporaryFolder } from "../../../../support/patina-process.ts";
 
 describe("statements", () => {

@@ -1,0 +1,139 @@
+/**
+ * Regional tables in a reseed. The first node's backup has the rows of its own region only, so one
+ * node of each other region restores that region's versions from a backup made there.
+ */
+import { existsSync, renameSync } from "node:fs";
+import Database from "better-sqlite3";
+import { reseededEra } from "../../../core/node/collection.ts";
+import { regionalVersions } from "../../../core/node/copy-region.ts";
+import { VersionSet } from "../../../core/sync/version-set.ts";
+import type { NodeConfig } from "../../config/node-config.ts";
+import { type Regional, regionalOf, regionText } from "../../store/engine/backup-origin.ts";
+import { holdsNoRegion } from "../../store/migration/region-change.ts";
+import { openStoreFile } from "../../store/open-file.ts";
+import type { SqliteStore } from "../../store/sqlite-store.ts";
+import { removeDatabase } from "../../writer/rebuild/database-files.ts";
+import {
+  hasRegionalTables,
+  takeRegionBackup,
+  waitingRegionOf,
+} from "../../writer/rebuild/region-backup.ts";
+import { CliError, exitCodes } from "../common/exit-codes.ts";
+import { giveToNode } from "./restore.ts";
+
+export type RegionBrought = "taken" | "held" | "waits";
+
+/** The database's regional tables and its region. Null if it has no such tables, or cannot be read. */
+export function regionalIn(path: string): Regional | null {
+  let db: Database.Database | null = null;
+  try {
+    // Not read-only, which would leave -wal and -shm files behind.
+    db = new Database(path, { fileMustExist: true });
+    return regionalOf(db);
+  } catch (error) {
+    if (error instanceof Database.SqliteError) return null;
+    throw error;
+  } finally {
+    db?.close();
+  }
+}
+
+/** @throws CliError unless the backup has regional tables of this region */
+export function regionalOfBackup(backup: string, region: string): Regional {
+  const regional = regionalIn(backup);
+  if (regional?.region === region) return regional;
+  const why =
+    regional === null
+      ? "this backup has no regional tables, and --join restores nothing else; omit the backup"
+      : `this backup has the regional rows of ${regionText(regional.region)}; name a backup of ${regionText(region)}, or correct gossip.region`;
+  throw new CliError(exitCodes.failure, why);
+}
+
+/**
+ * Merges the backup's regional versions into the node's database. The schema is not copied: in an
+ * empty database the versions wait for the cluster's schema (SC02). Repeating this changes nothing.
+ * @param backup a private copy, which is written to and may be moved.
+ * @returns `held` if the node has all of it already; `waits` if it needs the cluster's regional
+ * tables first.
+ * @throws CliError, StoreOpenError
+ */
+export function bringRegion(backup: string, { db: { path }, name }: NodeConfig): RegionBrought {
+  const from = openStoreFile(backup, { name });
+  const waiting = waitingRegionOf(path);
+  let into: SqliteStore | null = null;
+  let outcome: RegionBrought | "refused";
+  try {
+    into = openStoreFile(path, { name });
+    const { engine } = into;
+    if (into.region !== from.region && !holdsNoRegion(engine)) {
+      const why = `${path} still has the rows of ${regionText(into.region)}; start the node, and run this again once it has moved`;
+      throw new CliError(exitCodes.failure, why);
+    }
+    engine.inTransaction(() => engine.region.keep(from.region));
+    if (existsSync(waiting)) outcome = besideWaiting(waiting, from, into);
+    else if (from.collection.region === undefined || hasRegionalTables(into))
+      outcome = takeRegionBackup(from, into);
+    else outcome = regionalVersions(into).length === 0 ? "waits" : "refused";
+    if (outcome === "refused") {
+      const why =
+        `${regionText(into.region)} already has rows from another backup, or has purged ` +
+        "deleted rows since the reseed; restore this backup to another file, and copy its " +
+        "rows with SQL";
+      throw new CliError(exitCodes.failure, why);
+    }
+  } finally {
+    from.close();
+    into?.close();
+  }
+  if (outcome !== "waits") removeDatabase(waiting);
+  else if (!existsSync(waiting)) {
+    renameSync(backup, waiting);
+    giveToNode(waiting);
+  }
+  return outcome;
+}
+
+/**
+ * While one backup is waiting for the cluster's tables, a second is accepted only if it adds
+ * nothing. The waiting one is merged now if the tables have arrived by other means than a snapshot.
+ */
+function besideWaiting(
+  waiting: string,
+  second: SqliteStore,
+  into: SqliteStore,
+): RegionBrought | "refused" {
+  const first = openStoreFile(waiting);
+  try {
+    const added = VersionSet.of(regionalVersions(second)).without(
+      VersionSet.heldIn(first.holdings()),
+    );
+    if (added.ranges().length > 0 || first.region !== into.region) return "refused";
+    return hasRegionalTables(into) ? takeRegionBackup(first, into) : "waits";
+  } finally {
+    first.close();
+  }
+}
+
+/**
+ * Clears the record of other regions' collection rounds in the first node's backup: those regions
+ * are restored from backups of other times, so it is invalid. Also forces every joining node to
+ * take a snapshot, which is when a waiting backup is merged.
+ */
+export function forgetRegionRounds(backup: string, { name }: NodeConfig): void {
+  const store = openStoreFile(backup, { name });
+  try {
+    const { era, stable, members, free, agreed, region: own } = store.collection;
+    const region = own && { ...own, era: reseededEra };
+    const next = agreed && { round: agreed.round, stable: agreed.stable, members: agreed.members };
+    store.keepCollection({
+      era: Math.max(era, reseededEra),
+      stable,
+      members,
+      free,
+      agreed: next,
+      region,
+    });
+  } finally {
+    store.close();
+  }
+}

@@ -1,0 +1,125 @@
+/** `patina restore FILE|PLACE`: creates a new node's database from a backup. The node takes fresh ids. */
+import { chownSync, existsSync, realpathSync, statSync } from "node:fs";
+import { dirname } from "node:path";
+import { runningPid } from "../../node/pid-file.ts";
+import type { LoadedConfig } from "../../config/load-config.ts";
+import { acceptOwnCluster, type ClusterFlags } from "./backup-cluster.ts";
+import type { BackupContents } from "../../store/engine/backup-origin.ts";
+import type { ConfigFlags } from "../common/options.ts";
+import { schemaOutlook } from "./backup-schema.ts";
+import { bringBackup, type SourceFlags } from "./backup-source.ts";
+import { configOf, runningConfigOf } from "../common/config-source.ts";
+import { CliError, type ExitCode, exitCodes } from "../common/exit-codes.ts";
+import { formerSignatures } from "../tls/former-signatures.ts";
+import { formatBytes } from "../common/format.ts";
+import type { Terminal } from "../common/terminal.ts";
+
+export interface RestoreFlags extends ConfigFlags, SourceFlags, ClusterFlags {
+  readonly json?: true;
+}
+
+/** @param from a backup file, folder or bucket. @throws CliError */
+export async function restoreCommand(
+  from: string,
+  flags: RestoreFlags,
+  terminal: Terminal,
+): Promise<ExitCode> {
+  const loaded = stoppedConfigOf(flags);
+  const { config } = loaded;
+  const path = placeFor(loaded);
+  const { credentialsFile } = config.backup;
+  const source = { ...flags, from, credentialsFile, forRegion: configuredRegion(loaded) };
+  const accept = acceptOwnCluster(loaded, flags, terminal);
+  const { bytes, contents } = await bringBackup(source, path, accept, terminal);
+  const { remarks } = schemaOutlook(path, config);
+  giveToNode(path);
+  if (flags.json === true)
+    terminal.print(JSON.stringify({ path, bytes, ...backupContentsJson(contents) }));
+  else terminal.print(`${path}: ${formatBytes(bytes)}; a node that opens it gets new ids`);
+  for (const text of remarks) terminal.talk(text);
+  warnOfRegion(contents, loaded, terminal);
+  if (config.catalog) {
+    terminal.talk(
+      "this node will have only the services that the backup registers under its name; have this host's programs register again, and deregister those that are gone",
+    );
+  }
+  const remark = formerSignatures(path, config);
+  if (remark !== null) terminal.talk(remark);
+  return exitCodes.ok;
+}
+
+/** The configured region; null if the configuration names none, as on a new machine. */
+export function configuredRegion({ config, settings }: LoadedConfig): string | null {
+  const isSet = settings.some(({ key, origin }) => key === "gossip.region" && origin !== "default");
+  return isSet ? config.gossip.region : null;
+}
+
+/** A node that starts in another region than its backup's moves there, and drops the regional rows. */
+export function warnOfRegion(
+  { regional }: BackupContents,
+  { config }: LoadedConfig,
+  terminal: Terminal,
+): void {
+  if (regional === null || regional.region === config.gossip.region) return;
+  const { region, tables } = regional;
+  terminal.complain(
+    `to keep the regional rows (${tables.join(", ")}), start the node with gossip.region = "${region}"`,
+  );
+}
+
+/** The backup's origin and row counts, for `--json`. */
+export function backupContentsJson({ origin, tables }: BackupContents): Record<string, unknown> {
+  const rows = Object.fromEntries(tables.map((table) => [table.name, table.rows]));
+  return { made: origin?.made, node: origin?.node.name, cluster_id: origin?.cluster.id, rows };
+}
+
+/** The database path to restore to. @throws CliError if the node is running, or the path is uncertain */
+export function placeFor(loaded: LoadedConfig): string {
+  const { path } = loaded.config.db;
+  const pid = runningPid(path);
+  if (pid !== null) {
+    const why = `the node of ${path} is running (process ${pid}); stop it first, or name another database with --set db.path=FILE`;
+    throw new CliError(exitCodes.failure, why);
+  }
+  const file = fileLackingDbPath(loaded);
+  if (file === null) return path;
+  const why =
+    `${file} does not set db.path; use --set db.path=FILE with the path that the node's ` +
+    "service uses (in packaging/patina.service: /var/lib/patina/state.db)";
+  throw new CliError(exitCodes.configuration, why);
+}
+
+/**
+ * The configuration of the stopped node. A running node that shares the file may be a different one, so its settings
+ * are used only if the database cannot be located otherwise. @throws CliError
+ */
+export function stoppedConfigOf(flags: ConfigFlags): LoadedConfig {
+  try {
+    const own = configOf(flags);
+    if (fileLackingDbPath(own) === null) return own;
+  } catch (error) {
+    // The file may be incomplete without the environment of its service.
+    if (!(error instanceof CliError)) throw error;
+  }
+  return runningConfigOf(flags);
+}
+
+/**
+ * Returns the configuration file if the database path is uncertain, otherwise null. It is uncertain if `db.path` is not
+ * set, the file is in another folder, and no node has run in this one: the node would look for it elsewhere.
+ */
+function fileLackingDbPath({ config, settings, files }: LoadedConfig): string | null {
+  const { path } = config.db;
+  const said = settings.some(({ key, origin }) => key === "db.path" && origin !== "default");
+  const [first] = files;
+  if (said || first === undefined) return null;
+  if (realpathSync(dirname(first)) === realpathSync(dirname(path))) return null;
+  return existsSync(`${path}-lock`) ? null : first;
+}
+
+/** When run as root, gives the file to the folder's owner, which is the user that the node runs as. */
+export function giveToNode(path: string): void {
+  if (process.getuid?.() !== 0) return;
+  const { uid, gid } = statSync(dirname(path));
+  chownSync(path, uid, gid);
+}

@@ -1,0 +1,45 @@
+/** Loads the configuration that a command line names, and converts its errors to CliError. */
+import { ConfigError } from "../../config/config-error.ts";
+import { type ConfigSources, type LoadedConfig, loadConfig } from "../../config/load-config.ts";
+import type { ConfigFlags } from "./options.ts";
+import { CliError, exitCodes } from "./exit-codes.ts";
+import { orOfRunningNode } from "./running-settings.ts";
+
+/** @throws CliError (exit 3) */
+export function configOf(flags: ConfigFlags): LoadedConfig {
+  try {
+    return readConfig(flags);
+  } catch (error) {
+    throw asCliError(error);
+  }
+}
+
+/**
+ * The full configuration of the node running with this file, including its environment and flags. Falls back to that of
+ * `configOf`.
+ * @throws CliError (exit 3)
+ */
+export function runningConfigOf(flags: ConfigFlags): LoadedConfig {
+  try {
+    return loadConfig(orOfRunningNode(sourcesOf(flags)));
+  } catch (error) {
+    throw asCliError(error);
+  }
+}
+
+/** @throws ConfigError */
+export function readConfig(flags: ConfigFlags): LoadedConfig {
+  return loadConfig(sourcesOf(flags));
+}
+
+export function sourcesOf({ config, set }: ConfigFlags): ConfigSources {
+  return { file: config ?? null, set: set ?? [], env: process.env, cwd: process.cwd() };
+}
+
+/** Converts a ConfigError to a CliError with exit code 3 and the first problem. Other errors pass through. */
+export function asCliError(error: unknown): unknown {
+  if (!(error instanceof ConfigError)) return error;
+  const more = error.all.length - 1;
+  const rest = more === 0 ? "" : ` (and ${more} more; patina config check lists all)`;
+  return new CliError(exitCodes.configuration, error.message + rest);
+}

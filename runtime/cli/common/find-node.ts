@@ -1,0 +1,178 @@
+/**
+ * Finds the node and the token that a client command uses: from a flag, the environment or the
+ * configuration.
+ */
+import { dirname, join } from "node:path";
+import { rootCertificates } from "node:tls";
+import { PatinaClient } from "../../client/client.ts";
+import { type ConnectionOptions, PatinaError } from "../../client/connection.ts";
+import { ConfigError } from "../../config/config-error.ts";
+import { type LoadedConfig, loadConfig } from "../../config/load-config.ts";
+import type { NodeConfig } from "../../config/node-config.ts";
+import { readText } from "../../config/read-text.ts";
+import { CliError, type ExitCode, exitCodes, systemReason, usageError } from "./exit-codes.ts";
+import { devConfigFile, tokenFileName } from "./project-files.ts";
+import { orOfRunningNode } from "./running-settings.ts";
+
+export interface NodeFlags {
+  readonly apiAddr?: string;
+  readonly apiCa?: string;
+  readonly token?: string;
+  readonly tokenFile?: string;
+  readonly config?: string;
+}
+
+/** @throws CliError */
+function findNode(flags: NodeFlags, retries?: number): PatinaClient {
+  return connectorTo(flags, retries)();
+}
+
+/** Finds the node once. The result makes clients for it, which the caller closes. @throws CliError */
+export function connectorTo(flags: NodeFlags, retries?: number): () => PatinaClient {
+  const given = givenAddress(flags);
+  const loaded = given === undefined ? configurationOf(flags.config) : null;
+  const { address, ca } =
+    loaded === null ? { address: given?.split(",") ?? [] } : configuredNode(loaded.config);
+  const token = tokenOf(flags) ?? tokenBeside(loaded?.files[0]);
+  const authorities = givenAuthority(flags) ?? ca;
+  return () => {
+    try {
+      return new PatinaClient({
+        address,
+        ...(token === undefined ? {} : { token }),
+        ...(authorities === undefined ? {} : { ca: authorities }),
+        ...(retries === undefined ? {} : { retries }),
+      });
+    } catch (error) {
+      if (error instanceof PatinaError) throw usageError(`--api-addr: ${error.message}`);
+      throw error;
+    }
+  };
+}
+
+/** A client for each address, for a command that chooses the node itself. The caller closes them. @throws CliError */
+export function clientPerNode(flags: NodeFlags): PatinaClient[] {
+  const addresses = givenAddress(flags)?.split(",");
+  return addresses?.map((apiAddr) => findNode({ ...flags, apiAddr })) ?? [findNode(flags)];
+}
+
+/** How to reach the node of this configuration, for a command that has no options for that. @throws CliError */
+export function wayToNode(config: NodeConfig): ConnectionOptions {
+  const ca = givenAuthority({});
+  return { ...configuredNode(config), ...(ca === undefined ? {} : { ca }) };
+}
+
+function givenAuthority({ apiCa }: NodeFlags): string | undefined {
+  const file = apiCa ?? fromEnvironment("PATINA_API_CA");
+  return file === undefined ? undefined : readOption("--api-ca", file);
+}
+
+function givenAddress({ apiAddr }: NodeFlags): string | undefined {
+  return apiAddr ?? fromEnvironment("PATINA_API_ADDR");
+}
+
+/** Whether a flag or the environment gives the node's address. If so, the node may be on another machine. */
+export function isAddressGiven(flags: NodeFlags): boolean {
+  return givenAddress(flags) !== undefined;
+}
+
+function fromEnvironment(name: string): string | undefined {
+  const value = process.env[name];
+  return value === "" ? undefined : value;
+}
+
+/** @throws CliError */
+function configuredNode({ api, gossip }: NodeConfig): {
+  readonly address: string;
+  readonly ca?: readonly string[];
+} {
+  const [first = "127.0.0.1:8080"] = api.addrs;
+  // Reach a node that listens on all addresses through loopback.
+  const address = first.replace(/^(0\.0\.0\.0|\[::\]):/, "127.0.0.1:");
+  if (api.tls === null) return { address: `http://${address}` };
+  const own = gossip.tls === null ? [] : [readOption("ca_file", gossip.tls.caFile)];
+  // The API's certificate may come from the cluster's authority or from a public one.
+  return { address: `https://${address}`, ca: [...rootCertificates, ...own] };
+}
+
+/** @throws CliError */
+function configurationOf(file: string | undefined): LoadedConfig {
+  try {
+    const sources = {
+      file: file ?? devConfigFile(),
+      set: [],
+      env: process.env,
+      cwd: process.cwd(),
+    };
+    return loadConfig(orOfRunningNode(sources));
+  } catch (error) {
+    if (error instanceof ConfigError) throw new CliError(exitCodes.configuration, error.message);
+    throw error;
+  }
+}
+
+function tokenOf({ token, tokenFile }: NodeFlags): string | undefined {
+  if (token !== undefined) return token;
+  if (tokenFile !== undefined) return readOption("--token-file", tokenFile).trim();
+  return fromEnvironment("PATINA_TOKEN");
+}
+
+/** The token that `patina init` wrote. It is sent only to the node of that configuration, never to a given address. */
+function tokenBeside(configFile: string | undefined): string | undefined {
+  if (configFile === undefined) return undefined;
+  try {
+    return readText(join(dirname(configFile), tokenFileName)).trim() || undefined;
+  } catch {
+    // It is missing or belongs to another user. The node says so if it needs a token.
+    return undefined;
+  }
+}
+
+function readOption(option: string, path: string): string {
+  try {
+    return readText(path);
+  } catch (error) {
+    throw usageError(`${option}: cannot read ${path}: ${systemReason(error)}`);
+  }
+}
+
+/** Runs `work` with a client, and converts a PatinaError to a one-line message and an exit code. @throws CliError */
+export async function withNode<T>(
+  flags: NodeFlags,
+  work: (client: PatinaClient) => Promise<T>,
+  retries?: number,
+): Promise<T> {
+  const client = findNode(flags, retries);
+  try {
+    return await work(client);
+  } catch (error) {
+    if (!(error instanceof PatinaError)) throw error;
+    const hint = hintOf(error);
+    throw new CliError(exitCodeOf(error), `${error.message}${hint === null ? "" : ` (${hint})`}`);
+  } finally {
+    client.close();
+  }
+}
+
+/** Replaces the node's hints, written for HTTP clients, with ones that name options and commands. */
+export function hintOf({ code, hint }: PatinaError): string | null {
+  if (code === "unauthorized") return "give one with --token, --token-file or PATINA_TOKEN";
+  return code === "not_readonly" ? "use patina exec for statements that write" : hint;
+}
+
+export function exitCodeOf({ code, status }: PatinaError): ExitCode {
+  if (code === "unreachable") return exitCodes.unreachable;
+  if (code === "timeout" || code === "version_timeout") return exitCodes.timeout;
+  if (code === "schema_refused") return exitCodes.schemaRefused;
+  switch (status) {
+    case 401:
+    case 403:
+      return exitCodes.unauthorized;
+    case 404:
+      return exitCodes.notFound;
+    case 504:
+      return exitCodes.timeout;
+    default:
+      return exitCodes.failure;
+  }
+}

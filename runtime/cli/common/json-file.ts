@@ -1,0 +1,21 @@
+/** Reads a JSON file given to a command. */
+import { readText } from "../../config/read-text.ts";
+import { systemReason, usageError } from "./exit-codes.ts";
+
+/**
+ * @param hint shown if the file is not JSON; says how to create a valid one
+ * @throws CliError (exit 2) if the file cannot be read or is not JSON
+ */
+export function readJsonFile(file: string, hint: string): unknown {
+  let text: string;
+  try {
+    text = readText(file);
+  } catch (error) {
+    throw usageError(`cannot read ${file}: ${systemReason(error)}`);
+  }
+  try {
+    return JSON.parse(text);
+  } catch {
+    throw usageError(`${file}: ${hint}`);
+  }
+}

@@ -1,0 +1,97 @@
+/**
+ * Spreads independent tasks over worker threads. A thread gets its next task when it finishes one, so a slow task does
+ * not hold up the other threads. Answers carry their task's number, so results do not depend on the order in which
+ * threads finish. The threads are tuned for simulations, their only use.
+ */
+import { Worker } from "node:worker_threads";
+import { CliError, type ExitCode } from "./exit-codes.ts";
+import { tuneThreads } from "../sim/sim-engine.ts";
+
+export interface TaskMessage<Task> {
+  readonly index: number;
+  readonly task: Task;
+}
+
+export type AnswerMessage<Answer> =
+  | { readonly index: number; readonly answer: Answer }
+  /**
+   * The task threw, which is a bug unless there is an exit code. `story` names the task and has the
+   * stack trace.
+   */
+  | {
+      readonly index: number;
+      readonly thrown: {
+        readonly name: string;
+        readonly story: string;
+        readonly exitCode?: ExitCode;
+      };
+    };
+
+export interface PoolOptions<Task, Answer> {
+  /** A module that answers each TaskMessage on its parent port. */
+  readonly worker: URL;
+  /** Given to every thread as its worker data; must survive structured cloning. */
+  readonly shared: unknown;
+  readonly taskCount: number;
+  readonly task: (index: number) => Task;
+  readonly threads: number;
+  /** The size of the largest cluster that a task simulates; Infinity if unknown. */
+  readonly nodes: number;
+  /** Called in no particular order. */
+  readonly onAnswer: (index: number, answer: Answer) => void;
+}
+
+/**
+ * Resolves when every task is answered; rejects at the first one that threw. All threads have
+ * exited by then.
+ */
+export async function runOnThreads<Task, Answer>(
+  options: PoolOptions<Task, Answer>,
+): Promise<void> {
+  const workers: Worker[] = [];
+  let next = 0;
+  let answered = 0;
+  try {
+    await new Promise<void>((resolve, reject) => {
+      if (options.taskCount === 0) resolve();
+      tuneThreads(options.nodes);
+      const feed = (worker: Worker): void => {
+        if (next >= options.taskCount) return;
+        const index = next++;
+        const message: TaskMessage<Task> = { index, task: options.task(index) };
+        worker.postMessage(message);
+      };
+      for (let i = 0; i < Math.min(options.threads, options.taskCount); i++) {
+        const worker = new Worker(options.worker, { workerData: options.shared });
+        workers.push(worker);
+        worker.on("error", reject);
+        worker.on("exit", (code) => {
+          if (answered < options.taskCount)
+            reject(new Error(`a worker thread ended early, exit code ${code}`));
+        });
+        worker.on("message", (message: AnswerMessage<Answer>) => {
+          if ("thrown" in message) {
+            const { name, story, exitCode } = message.thrown;
+            if (exitCode !== undefined) reject(new CliError(exitCode, story));
+            else reject(Object.assign(new Error(story), { name, stack: story }));
+            return;
+          }
+          try {
+            options.onAnswer(message.index, message.answer);
+          } catch (error) {
+            reject(error as Error);
+            return;
+          }
+          answered++;
+          if (answered === options.taskCount) resolve();
+          else feed(worker);
+        });
+        // Queue two tasks, so that a thread never waits for the main thread between tasks.
+        feed(worker);
+        feed(worker);
+      }
+    });
+  } finally {
+    await Promise.all(workers.map((worker) => worker.terminate()));
+  }
+}

@@ -1,0 +1,264 @@
+/** The checks of `patina doctor`. Each reports what it found and, for a problem, what to do. */
+import { createSocket } from "node:dgram";
+import { accessSync, constants, readFileSync, statfsSync, statSync } from "node:fs";
+import { createServer } from "node:net";
+import { dirname } from "node:path";
+import Database from "better-sqlite3";
+import type { ActorId } from "../../../core/base/ids.ts";
+import { frontEndKinds } from "../../node/front-ends.ts";
+import { runningPid } from "../../node/pid-file.ts";
+import { randomHexId } from "../../process/random.ts";
+import { ConfigError } from "../../config/config-error.ts";
+import type { NodeConfig, TlsFiles } from "../../config/node-config.ts";
+import { type LoadedConfig, usualFiles } from "../../config/load-config.ts";
+import { checkedTls } from "../../config/tls-files.ts";
+import { parseHostPort } from "../../transport/address.ts";
+import {
+  expiryWarningMs,
+  parseCertificates,
+  readCertificate,
+  refusalOf,
+  parseCertificate,
+} from "../../security/certificate-info.ts";
+import { configuredSchema } from "../../catalog/schema.ts";
+import { StoreOpenError } from "../../store/engine/open-database.ts";
+import { type SchemaDifference, unlikeCluster } from "../../store/schema/cluster-sources.ts";
+import { splitSchema } from "../../../core/schema/schema-source.ts";
+import { SqliteStore } from "../../store/sqlite-store.ts";
+import { quickCheck } from "../../store/file/quick-check.ts";
+import { afterDamage } from "../../sqlite/store-error.ts";
+import { openReader } from "../../store/local/reader.ts";
+import type { Finding, Verdict } from "./doctor.ts";
+import { formerSignatures } from "../tls/former-signatures.ts";
+import { formatBytes } from "../common/format.ts";
+import { storedSchema } from "../schema/stored-schema.ts";
+
+const dayMs = 86_400_000;
+/** With less free space than this, the next large transaction may not fit. */
+const lowDiskBytes = 1_000_000_000;
+
+export function finding(check: string, verdict: Verdict, what: string): Finding {
+  return { check, verdict, what };
+}
+
+export function* checkRuntime(): Generator<Finding> {
+  const db = new Database(":memory:");
+  const sqlite = db.prepare("SELECT sqlite_version()").pluck().get() as string;
+  db.close();
+  yield finding(
+    "runtime",
+    "ok",
+    `Node.js ${process.versions.node}, SQLite ${sqlite}, ${process.platform}-${process.arch}`,
+  );
+}
+
+/**
+ * Says where the settings come from, so that a user in the wrong folder does not mistake the defaults for their node's.
+ */
+export function checkSources({ files, settings }: LoadedConfig): Finding {
+  if (files.length > 0) return finding("settings", "ok", `read from ${files.join(", ")}`);
+  const isGiven = settings.some(({ origin }) => origin !== "default");
+  if (isGiven) return finding("settings", "ok", "from the command line and the environment only");
+  const what =
+    `using defaults because no ${usualFiles.join(" or ")} was found: specify the node's file ` +
+    "with -c";
+  return finding("settings", "warning", what);
+}
+
+export function* checkDisk({ db }: NodeConfig): Generator<Finding> {
+  const folder = dirname(db.path);
+  try {
+    accessSync(folder, constants.W_OK);
+    const { bavail, bsize } = statfsSync(folder);
+    const free = bavail * bsize;
+    const what = `${formatBytes(free)} free in ${folder}`;
+    if (free < lowDiskBytes) yield finding("disk", "warning", `${what}: free some disk space`);
+    else yield finding("disk", "ok", what);
+  } catch (error) {
+    const { code } = error as NodeJS.ErrnoException;
+    if (code === "ENOENT") {
+      const what =
+        `${folder} does not exist: create it, unless the node's service does (StateDirectory= ` +
+        "in systemd)";
+      yield finding("disk", "warning", what);
+      return;
+    }
+    yield finding("disk", "problem", `${folder}: ${code}: give the node's user write permission`);
+  }
+}
+
+export function* checkDatabase(config: NodeConfig, deep: boolean): Generator<Finding> {
+  const { path } = config.db;
+  const size = statSync(path, { throwIfNoEntry: false })?.size ?? null;
+  if (size === null || size === 0) {
+    const what =
+      size === null
+        ? "does not exist yet; it is created at the first start"
+        : "empty; it is initialized at the first start";
+    yield finding("database", "ok", `${path} is ${what}`);
+    return;
+  }
+  const pid = runningPid(path);
+  try {
+    if (deep && pid === null) {
+      yield* checkEveryRow(path);
+      return;
+    }
+    const db = openReader(path);
+    const problems = quickCheck(db, 1).filter((line) => !line.startsWith("***"));
+    db.close();
+    const who = pid === null ? "not in use by a node" : `in use by process ${pid}`;
+    if (problems.length > 0) {
+      const what = problems.join("; ");
+      yield finding("database", "problem", `${path} is damaged: ${what}; ${afterDamage}`);
+    } else if (deep)
+      yield finding("database", "warning", `${path}: ${who}; --deep needs the node stopped`);
+    else yield finding("database", "ok", `${path}: SQLite's quick check passed; ${who}`);
+    const former = problems.length === 0 ? formerSignatures(path, config) : null;
+    if (former !== null) yield finding("signatures", "ok", former);
+  } catch (error) {
+    yield finding("database", "problem", (error as Error).message);
+  }
+}
+
+/** Checks every row: clocks, digests and bookkeeping. */
+function* checkEveryRow(path: string): Generator<Finding> {
+  const schema = storedSchema(path);
+  const store = new SqliteStore({ path, actor: randomHexId() as ActorId, schema });
+  try {
+    const problems = store.check();
+    if (problems.length === 0) {
+      const { rows } = store.summary();
+      yield finding("database", "ok", `${path}: all ${rows} rows are consistent`);
+    }
+    for (const { where, what } of problems)
+      yield finding("database", "problem", `${where}: ${what}`);
+    if (problems.length > 0) yield finding("database", "problem", `${path}: ${afterDamage}`);
+  } finally {
+    store.close();
+  }
+}
+
+/** Checks that the ports are free, unless the node is running and holds them itself. */
+export async function checkPorts(config: NodeConfig): Promise<Finding[]> {
+  const { gossip, db } = config;
+  const pid = runningPid(db.path);
+  if (pid !== null) return [finding("ports", "ok", `in use by the running node (process ${pid})`)];
+  const findings: Finding[] = [];
+  for (const [check, addr, bind] of [
+    ["gossip.addr", gossip.addr, bindUdp] as const,
+    ...frontEndKinds(config)
+      .flatMap((kind) => kind.listener(config) ?? [])
+      .flatMap(({ setting, addresses, protocols }) =>
+        addresses.flatMap((one) =>
+          protocols.map((by) => [setting, one, by === "udp" ? bindUdp : bindTcp] as const),
+        ),
+      ),
+  ]) {
+    const why = await bind(addr);
+    if (why === null) findings.push(finding(check, "ok", `${addr} is free`));
+    else findings.push(finding(check, "problem", `${addr}: ${why}`));
+  }
+  return findings;
+}
+
+function bindUdp(addr: string): Promise<string | null> {
+  const parsed = parseHostPort(addr);
+  if (parsed === null) return Promise.resolve("invalid address");
+  return new Promise((resolve) => {
+    const socket = createSocket(parsed.host.includes(":") ? "udp6" : "udp4");
+    socket.once("error", (error) => resolve(bindReason(error)));
+    socket.bind(parsed.port, parsed.host, () => socket.close(() => resolve(null)));
+  });
+}
+
+function bindTcp(addr: string): Promise<string | null> {
+  const parsed = parseHostPort(addr);
+  if (parsed === null) return Promise.resolve("invalid address");
+  return new Promise((resolve) => {
+    const server = createServer();
+    server.once("error", (error) => resolve(bindReason(error)));
+    server.listen(parsed.port, parsed.host, () => server.close(() => resolve(null)));
+  });
+}
+
+function bindReason(error: Error): string {
+  const { code } = error as NodeJS.ErrnoException;
+  if (code === "EADDRINUSE") return "in use by another process; stop it or choose another port";
+  if (code === "EADDRNOTAVAIL") return "this machine has no such address";
+  return code === "EACCES" ? "permission denied; choose a port above 1023" : error.message;
+}
+
+export function* checkCertificates({ gossip, api }: NodeConfig): Generator<Finding> {
+  if (gossip.tls === null) {
+    yield finding(
+      "certificates",
+      gossip.plaintext === "force" ? "warning" : "ok",
+      "none: the node uses plaintext",
+    );
+  } else {
+    const { caFile, certFile } = gossip.tls;
+    yield keyFinding(gossip.tls) ?? expiry("certificates", certFile, caFile);
+    yield expiry("authority", caFile, null);
+  }
+  if (api.tls !== null) yield expiry("api.tls", api.tls.certFile, null);
+}
+
+/** A problem that would stop the node from starting, such as the key of another certificate; null if there is none. */
+function keyFinding(files: TlsFiles): Finding | null {
+  try {
+    checkedTls(files);
+    return null;
+  } catch (error) {
+    if (error instanceof ConfigError) return finding("certificates", "problem", error.message);
+    throw error;
+  }
+}
+
+function expiry(check: string, file: string, caFile: string | null): Finding {
+  try {
+    const pem = readFileSync(file, "utf8");
+    const { expiresMs, name } = readCertificate(pem);
+    const days = Math.floor((expiresMs - Date.now()) / dayMs);
+    if (caFile !== null) {
+      const authorities = parseCertificates(readFileSync(caFile, "utf8"));
+      const why = refusalOf(parseCertificate(pem), authorities, Date.now());
+      if (why !== null) return finding(check, "problem", `${file}: ${why}`);
+    }
+    const what = `${file} (${name}) is valid for ${days} more days`;
+    if (days < 0)
+      return finding(check, "problem", `${file} has expired: renew it with patina tls rotate`);
+    if (days * dayMs < expiryWarningMs)
+      return finding(check, "warning", `${what}: renew it with patina tls rotate`);
+    return finding(check, "ok", what);
+  } catch (error) {
+    return finding(check, "problem", `${file}: ${(error as Error).message}`);
+  }
+}
+
+/** Checks that the schema files match the cluster's schema, if the cluster has one of its own. */
+export function* checkSchemaFiles(config: NodeConfig): Generator<Finding> {
+  const { path, schemaPaths } = config.db;
+  if (schemaPaths.length === 0 || statSync(path, { throwIfNoEntry: false })?.size === undefined)
+    return;
+  let unlike: readonly SchemaDifference[];
+  try {
+    const files = splitSchema(configuredSchema(config));
+    const db = openReader(path);
+    unlike = files.ok ? unlikeCluster(db, files.objects) : [];
+    db.close();
+  } catch (error) {
+    // Other checks report these errors.
+    if (error instanceof ConfigError || error instanceof StoreOpenError) return;
+    throw error;
+  }
+  if (unlike.length === 0) return;
+  const what = unlike.map((one) => one.what).join("; ");
+  const remedy =
+    "apply the files to all nodes with patina schema apply FILE…, or remove db.schema_paths";
+  yield finding(
+    "schema",
+    "warning",
+    `the cluster's schema differs from the files: ${what}; ${remedy}`,
+  );
+}

@@ -1,0 +1,74 @@
+/** `patina doctor`: prints one line per check as it completes, and exits with 1 if any finds a problem. */
+import type { LoadedConfig } from "../../config/load-config.ts";
+import { whyTooLittleMemory } from "../../config/memory.ts";
+import type { ConfigFlags } from "../common/options.ts";
+import { orOfDev } from "../common/project-files.ts";
+import { runningConfigOf } from "../common/config-source.ts";
+import {
+  checkCertificates,
+  checkDatabase,
+  checkDisk,
+  checkPorts,
+  checkRuntime,
+  checkSchemaFiles,
+  checkSources,
+} from "./checks.ts";
+import { checkBackups } from "./backup.ts";
+import { checkCatalog } from "./catalog.ts";
+import { checkClock, checkLoad, checkReady, checkSchemas } from "./node.ts";
+import { checkMerges } from "./merges.ts";
+import { checkPeers } from "./peers.ts";
+import { type ExitCode, exitCodes } from "../common/exit-codes.ts";
+import { shownLine } from "../../observe/terminal-escape.ts";
+import type { Style, Terminal } from "../common/terminal.ts";
+
+export interface DoctorFlags extends ConfigFlags {
+  readonly deep?: true;
+  readonly json?: true;
+}
+
+export type Verdict = "ok" | "warning" | "problem";
+
+export interface Finding {
+  readonly check: string;
+  readonly verdict: Verdict;
+  readonly what: string;
+}
+
+const styles: Readonly<Record<Verdict, Style>> = { ok: "green", warning: "yellow", problem: "red" };
+
+/** @throws CliError (exit 3) for a configuration that cannot be read */
+export async function doctorCommand(flags: DoctorFlags, terminal: Terminal): Promise<ExitCode> {
+  const loaded = runningConfigOf(orOfDev(flags));
+  const findings: Finding[] = [];
+  for await (const finding of findingsOf(loaded, flags.deep === true)) {
+    findings.push(finding);
+    if (flags.json === true) continue;
+    const mark = terminal.paint(styles[finding.verdict], finding.verdict.padEnd(7));
+    terminal.print(`${mark}  ${finding.check.padEnd(12)}  ${shownLine(finding.what)}`);
+  }
+  const ok = findings.every(({ verdict }) => verdict !== "problem");
+  if (flags.json === true) terminal.print(JSON.stringify({ ok, findings }));
+  return ok ? exitCodes.ok : exitCodes.failure;
+}
+
+async function* findingsOf(loaded: LoadedConfig, deep: boolean): AsyncGenerator<Finding> {
+  const { config } = loaded;
+  yield* checkRuntime();
+  yield checkSources(loaded);
+  const tooLittle = whyTooLittleMemory(config.memoryBytes);
+  if (tooLittle !== null) yield { check: "memory", verdict: "warning", what: tooLittle };
+  yield* checkDisk(config);
+  yield* checkDatabase(config, deep);
+  yield* await checkPorts(config);
+  yield* await checkPeers(config);
+  yield* await checkReady(config);
+  yield* checkCertificates(config);
+  yield* await checkBackups(config);
+  yield* await checkClock(config);
+  yield* await checkLoad(config);
+  yield* checkSchemaFiles(config);
+  yield* await checkSchemas(config);
+  yield* checkMerges(config);
+  yield* checkCatalog(config);
+}

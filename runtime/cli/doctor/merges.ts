@@ -1,0 +1,21 @@
+/** The check of `patina doctor` for versions whose merge failed. */
+import { openReader } from "../../store/local/reader.ts";
+import type { NodeConfig } from "../../config/node-config.ts";
+import { countFailed } from "../../store/merge/quarantine.ts";
+import { finding } from "./checks.ts";
+import type { Finding } from "./doctor.ts";
+
+export function checkMerges(config: NodeConfig): Finding[] {
+  let db: ReturnType<typeof openReader> | undefined;
+  try {
+    db = openReader(config.db.path);
+    const failed = countFailed(db);
+    const what = `versions that could not be merged: ${failed}; their rows are missing here: see patina quarantine`;
+    return failed === 0 ? [] : [finding("merges", "problem", what)];
+  } catch {
+    // Another check reports a file that cannot be read.
+    return [];
+  } finally {
+    db?.close();
+  }
+}

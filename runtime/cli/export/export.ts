@@ -1,0 +1,222 @@
+/** `patina export`. A file is written in a scratch folder beside its place, and renamed when it is complete. */
+import {
+  chmodSync,
+  createReadStream,
+  createWriteStream,
+  existsSync,
+  renameSync,
+  statSync,
+} from "node:fs";
+import { tmpdir } from "node:os";
+import { dirname, join } from "node:path";
+import type { Writable } from "node:stream";
+import { pipeline } from "node:stream/promises";
+import { createGzip } from "node:zlib";
+import Database from "better-sqlite3";
+import { ownValue } from "../../../core/base/own-value.ts";
+import type { PatinaClient } from "../../client/client.ts";
+import { PatinaError } from "../../client/patina-error.ts";
+import { escapeForTerminal } from "../../observe/terminal-escape.ts";
+import { toSqlExact } from "../../sqlite/sql-value.ts";
+import { quoteName } from "../../../core/sql/quoting.ts";
+import {
+  CliError,
+  type ExitCode,
+  exitCodes,
+  systemReason,
+  usageError,
+} from "../common/exit-codes.ts";
+import { plural } from "../common/format.ts";
+import { type NodeFlags, withNode } from "../common/find-node.ts";
+import { linkTarget } from "../common/replaced-file.ts";
+import { withScratchFolder } from "../common/scratch-folder.ts";
+import type { Terminal } from "../common/terminal.ts";
+import { type ExportPlan, planOfQuery, planOfSchema } from "./export-plan.ts";
+import { readTables, type TableRow, tablesByQuery } from "./read-tables.ts";
+import { type ExportFormat, exportWriter } from "./text-formats.ts";
+
+type Format = "sqlite" | ExportFormat;
+
+export interface ExportFlags extends NodeFlags {
+  readonly format?: Format;
+  readonly table?: readonly string[];
+  readonly query?: string;
+  readonly gzip?: true;
+  readonly force?: true;
+  readonly json?: true;
+}
+
+const extensions: Readonly<Record<string, Format>> = {
+  db: "sqlite",
+  sqlite: "sqlite",
+  sqlite3: "sqlite",
+  sql: "sql",
+  csv: "csv",
+  tsv: "tsv",
+  json: "json",
+  ndjson: "ndjson",
+  jsonl: "ndjson",
+};
+
+/** @throws CliError */
+export async function exportCommand(
+  file: string,
+  flags: ExportFlags,
+  terminal: Terminal,
+): Promise<ExitCode> {
+  const [, extension = ""] = /\.(\w+?)(?:\.gz)?$/.exec(file.toLowerCase()) ?? [];
+  const format = flags.format ?? (file === "-" ? "sql" : ownValue(extensions, extension));
+  if (format === undefined) {
+    throw usageError(`cannot tell the format from the name ${file}; give --format`);
+  }
+  const gzip = flags.gzip === true || /\.gz$/i.test(file);
+  if (file === "-" && flags.json === true) {
+    throw usageError(
+      "--json prints a summary and needs a file; for rows as JSON use --format json",
+    );
+  }
+  if (file === "-" && process.stdout.isTTY && (gzip || format === "sqlite")) {
+    throw usageError("will not write binary data to a terminal; give a file name");
+  }
+  const counts = new Map<string, number>();
+  let total = 0;
+  await withOutput(file, flags.force === true, (folder, open) =>
+    withNode(flags, async (client) => {
+      const plan = await planOf(client, format, flags);
+      if (tablesByQuery(plan.tables).length > 1) {
+        terminal.talk("too many columns for one query: the tables are read at different moments");
+      }
+      for (const { name } of plan.tables) counts.set(name, 0);
+      async function* rows(): AsyncGenerator<TableRow> {
+        for await (const row of readTables(client, plan.tables)) {
+          const { name } = row[0];
+          counts.set(name, (counts.get(name) ?? 0) + 1);
+          if (++total % 10_000 === 0) terminal.progress(`${name}: ${plural(total, "row")}`);
+          yield row;
+        }
+      }
+      const write = (source: AsyncIterable<string | Buffer>): Promise<void> =>
+        gzip ? pipeline(source, createGzip(), open()) : pipeline(source, open());
+      if (format !== "sqlite") {
+        await write(textOf(format, plan, rows(), file === "-" && process.stdout.isTTY));
+        return;
+      }
+      await writeDatabase(join(folder, "database"), plan, rows());
+      await write(createReadStream(join(folder, "database")));
+    }),
+  ).finally(() => terminal.clearProgress());
+  const tables = [...counts].map(([name, rows]) => ({ name, rows }));
+  if (flags.json === true) terminal.print(JSON.stringify({ file, format, rows: total, tables }));
+  else if (file !== "-") {
+    terminal.talk(`wrote ${plural(total, "row")} of ${plural(tables.length, "table")} to ${file}`);
+  }
+  return exitCodes.ok;
+}
+
+async function planOf(
+  client: PatinaClient,
+  format: Format,
+  { query, table: names = [] }: ExportFlags,
+): Promise<ExportPlan> {
+  const holdsMany = format === "sqlite" || format === "sql";
+  const [name] = names;
+  if (names.length > 1 && (query !== undefined || !holdsMany)) {
+    throw usageError(
+      `give --table only once with ${holdsMany ? "--query" : `the format ${format}`}`,
+    );
+  }
+  if (query !== undefined) return await planOfQuery(client, query, name ?? "result");
+  let statements: readonly string[];
+  try {
+    statements = await client.schema();
+  } catch (error) {
+    // A token may read a table without the right to read the schema.
+    const isDenied = error instanceof PatinaError && error.code === "forbidden";
+    if (!isDenied || name === undefined || holdsMany) throw error;
+    return await planOfQuery(client, `SELECT * FROM ${quoteName(name)}`, name);
+  }
+  const plan = await planOfSchema(client, statements, names);
+  if (holdsMany || plan.tables.length === 1) return plan;
+  const list = plan.tables.map((table) => table.name).join(", ") || "the node has none";
+  throw usageError(`a ${format} file holds one table; give --query, or --table (${list})`);
+}
+
+/** @param work gets a scratch folder, and a function that opens the output. @throws CliError */
+async function withOutput(
+  file: string,
+  force: boolean,
+  work: (folder: string, open: () => Writable) => Promise<void>,
+): Promise<void> {
+  try {
+    const old = file === "-" ? undefined : statSync(file, { throwIfNoEntry: false });
+    // A pipe or a device cannot be replaced by renaming.
+    if (file === "-" || old?.isFile() === false) {
+      const open = (): Writable => (file === "-" ? process.stdout : createWriteStream(file));
+      await withScratchFolder(tmpdir(), (folder) => work(folder, open));
+      return;
+    }
+    if (old !== undefined && !force) throw usageError(`${file} exists; --force replaces it`);
+    const path = linkTarget(file);
+    const log = ["-wal", "-journal"].find((ending) => existsSync(path + ending));
+    if (log !== undefined) {
+      throw usageError(`${path}${log} exists, so the database may be in use; give another name`);
+    }
+    await withScratchFolder(dirname(path), async (folder) => {
+      const draft = join(folder, "draft");
+      await work(folder, () => createWriteStream(draft, { flush: true }));
+      if (old !== undefined) chmodSync(draft, old.mode);
+      renameSync(draft, path);
+    });
+  } catch (error) {
+    const { code, syscall } = error as NodeJS.ErrnoException;
+    // The reader has had enough, as `head` does.
+    if (code === "EPIPE") return;
+    if (syscall === undefined && !(error instanceof Database.SqliteError)) throw error;
+    const exitCode = syscall === undefined ? exitCodes.failure : exitCodes.usage;
+    throw new CliError(exitCode, `cannot write ${file}: ${systemReason(error)}`);
+  }
+}
+
+async function* textOf(
+  format: ExportFormat,
+  plan: ExportPlan,
+  rows: AsyncIterable<TableRow>,
+  isTerminal: boolean,
+): AsyncGenerator<string> {
+  const shown = (text: string): string => (isTerminal ? escapeForTerminal(text) : text);
+  let text = "";
+  const writer = exportWriter(format, plan, (line) => (text += `${line}\n`));
+  for await (const row of rows) {
+    writer.row(row);
+    if (text.length < 1 << 16) continue;
+    yield shown(text);
+    text = "";
+  }
+  writer.end();
+  yield shown(text);
+}
+
+async function writeDatabase(
+  path: string,
+  { before, tables, after }: ExportPlan,
+  rows: AsyncIterable<TableRow>,
+): Promise<void> {
+  const db = new Database(path);
+  try {
+    // Merged rows may break constraints (docs/merging.md), and are exported as they are.
+    db.exec("PRAGMA foreign_keys = OFF; PRAGMA ignore_check_constraints = ON");
+    db.exec("PRAGMA synchronous = OFF; BEGIN");
+    for (const sql of before) db.exec(sql);
+    const inserts = new Map(
+      tables.map((table) => {
+        const { name, columns } = table;
+        const into = `${quoteName(name)} (${columns.map(quoteName).join()})`;
+        return [table, db.prepare(`INSERT INTO ${into} VALUES (${columns.map(() => "?").join()})`)];
+      }),
+    );
+    for await (const [table, values] of rows) inserts.get(table)?.run(values.map(toSqlExact));
+    for (const sql of [...after, "COMMIT"]) db.exec(sql);
+  } finally {
+    db.close();
+  }
+}

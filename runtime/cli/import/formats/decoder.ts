@@ -1,0 +1,119 @@
+/** Finds the encoding of a text and decodes it. Invalid bytes are an error, never replaced. */
+import { isAscii } from "node:buffer";
+import { TextDecoder } from "node:util";
+import { CliError, exitCodes, usageError } from "../../common/exit-codes.ts";
+import { shownText } from "./records.ts";
+
+/** Names from Windows and Python that the Encoding Standard lacks. */
+const aliases = new Map([
+  ["cp874", "windows-874"],
+  ["cp932", "shift_jis"],
+  ["cp936", "gbk"],
+  ["cp949", "euc-kr"],
+  ["cp950", "big5"],
+  ["latin-1", "latin1"],
+  ["macroman", "macintosh"],
+  ["utf-8-sig", "utf-8"],
+]);
+const otherScripts = ["windows-1251", "windows-1253", "gbk", "shift_jis", "euc-kr"];
+
+export class Decoder {
+  /** What to tell the user, if the text is not UTF-8 and nothing states its encoding. */
+  guess: string | null = null;
+  readonly #name: string;
+  #decoder: TextDecoder;
+  /** True while all bytes were ASCII, which UTF-8 and Windows-1252 share. */
+  #isOpen: boolean;
+  #line = 1;
+
+  /** @throws CliError if the given encoding is unknown. */
+  constructor(name: string, head: Buffer, given: string | undefined) {
+    this.#name = name;
+    const stated = markedEncoding(head) ?? aliases.get(given?.toLowerCase() ?? "") ?? given;
+    const known = stated ?? wideEncoding(head);
+    if (known !== stated) this.guess = `read as ${known}; --encoding names another encoding`;
+    this.#isOpen = known === undefined;
+    try {
+      this.#decoder = strict(known ?? "utf-8");
+    } catch {
+      throw usageError(`--encoding: unknown encoding ${given}; try utf-8 or windows-1252`);
+    }
+  }
+
+  get encoding(): string {
+    return this.#decoder.encoding;
+  }
+
+  /** @param chunk null at the end. @throws CliError */
+  decode(chunk: Buffer | null): string {
+    if (this.#isOpen && chunk !== null && !isAscii(chunk)) {
+      this.#isOpen = false;
+      // Text in Windows-1252 hardly ever holds a valid UTF-8 sequence; damaged UTF-8 does.
+      const loose = new TextDecoder().decode(chunk, { stream: true });
+      const isUtf8 = !loose.includes("\ufffd") || /[^\p{ASCII}\ufffd]/u.test(loose);
+      if (!isUtf8 && !chunk.includes("\ufffd")) this.#assumeWestern(chunk);
+    }
+    try {
+      const text = this.#decoder.decode(chunk ?? undefined, { stream: chunk !== null });
+      this.#line += lineBreaks(text);
+      return text;
+    } catch {
+      const loose = new TextDecoder(this.encoding).decode(chunk ?? undefined);
+      // The chunk may begin inside a character.
+      const line = this.#line + lineBreaks(loose.slice(0, Math.max(0, loose.indexOf("\ufffd", 3))));
+      throw new CliError(
+        exitCodes.failure,
+        `${this.#name}, line ${line}: not valid ${this.encoding}; correct it, or name the encoding with --encoding`,
+      );
+    }
+  }
+
+  /** @throws CliError if the text is in another script: Western words have few accented letters in a row. */
+  #assumeWestern(chunk: Buffer): void {
+    const bytes = chunk.toString("latin1");
+    const runs = bytes.match(/[\x80-\xff]+/g) ?? [];
+    const words = runs.filter((run) => new Set(run).size >= 4);
+    const isWestern = words.length < 2 || 2 * words.join("").length < runs.join("").length;
+    const sample =
+      (isWestern ? /\w{0,20}[\x80-\xff][\w\x80-\xff]*/.exec(bytes)?.[0] : words[0]) ?? "";
+    const line = this.#line + lineBreaks(bytes.slice(0, bytes.indexOf(sample)));
+    const readAs = (encoding: string): string =>
+      shownText(new TextDecoder(encoding).decode(Buffer.from(sample, "latin1")));
+    if (!isWestern) {
+      const readings = [...otherScripts, "windows-1252"].map((one) => `${readAs(one)} in ${one}`);
+      throw new CliError(
+        exitCodes.failure,
+        `${this.#name}, line ${line}: not UTF-8; name the encoding with --encoding. The line has ${readings.filter((one) => !one.includes("\ufffd")).join(", or ")}`,
+      );
+    }
+    this.#decoder = strict("windows-1252");
+    this.guess = `read as windows-1252, which gives ${readAs("windows-1252")} on line ${line}; --encoding names another encoding`;
+  }
+}
+
+function strict(encoding: string): TextDecoder {
+  return new TextDecoder(encoding, { fatal: true });
+}
+
+function markedEncoding(head: Buffer): string | undefined {
+  const mark = head.toString("hex", 0, 3);
+  if (mark === "efbbbf") return "utf-8";
+  if (mark.startsWith("fffe")) return "utf-16le";
+  return mark.startsWith("feff") ? "utf-16be" : undefined;
+}
+
+/** UTF-16 without a byte-order mark: every other byte of digits, delimiters and Latin letters is zero. */
+function wideEncoding(head: Buffer): string | undefined {
+  const start = head.subarray(0, 1024);
+  const zeros = (side: number): number => start.filter((b, i) => b === 0 && i % 2 === side).length;
+  const [even, odd] = [zeros(0), zeros(1)];
+  if (Math.max(even, odd) < Math.max(2, start.length / 8, 8 * Math.min(even, odd)))
+    return undefined;
+  return odd > even ? "utf-16le" : "utf-16be";
+}
+
+export function lineBreaks(text: string): number {
+  let count = 0;
+  for (let at = text.indexOf("\n"); at >= 0; at = text.indexOf("\n", at + 1)) count++;
+  return count;
+}

@@ -1,0 +1,197 @@
+/** `patina dev`: runs local nodes, and applies a schema file whenever it is saved. */
+import { existsSync, readFileSync, renameSync, statSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { isDeepStrictEqual } from "node:util";
+import { PatinaClient, PatinaError } from "../../client/client.ts";
+import type { NodeProcess } from "../../cluster/node-process.ts";
+import { readText } from "../../config/read-text.ts";
+import {
+  CliError,
+  type ExitCode,
+  exitCodes,
+  systemReason,
+  usageError,
+} from "../common/exit-codes.ts";
+import { plural } from "../common/format.ts";
+import { isAddressGiven } from "../common/find-node.ts";
+import { askOnce } from "../shell/prompt.ts";
+import { changeSchema } from "../schema/schema-change.ts";
+import type { Terminal } from "../common/terminal.ts";
+import { writeFiles } from "../tls/tls-files.ts";
+import { logOf, startNodes, stopNodes } from "./dev-nodes.ts";
+import { devFolder, exampleTable } from "../common/project-files.ts";
+import { mergeSchema } from "./schema-merge.ts";
+
+export interface DevFlags {
+  readonly nodes?: number;
+  readonly port?: number;
+  readonly allowDestructive?: true;
+  readonly json?: true;
+}
+
+/** The schema file's text, or why it cannot be read. */
+type Content = { readonly text: string; readonly savedMs: number } | { readonly error: string };
+
+/** The schema file as it was last applied. */
+const appliedFile = join(devFolder, "applied.sql");
+/** Each difference between the file and the cluster is reported once. */
+const mentioned = new Set<string>();
+const pollMs = 150;
+/** A node that waits for peers of an earlier run answers requests meanwhile, so the wait for it is bounded. */
+const maxReadyPolls = 100;
+const stopSignals = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
+
+/** @throws CliError */
+export async function devCommand(
+  path: string,
+  flags: DevFlags,
+  terminal: Terminal,
+): Promise<ExitCode> {
+  if (!existsSync(path)) {
+    const text = `-- patina dev applies this file whenever you save it. For example:\n--\n${exampleTable.replace(/^(?=.)/gm, "-- ")}`;
+    writeFiles([{ path, text, secret: false }], false, "");
+  }
+  const initial = contentOf(path);
+  if ("error" in initial) throw usageError(initial.error);
+  terminal.progress("starting…");
+  // Until the handlers are set, a signal ends this process, and the nodes follow when their input closes.
+  const nodes = await startNodes(flags);
+  const [first] = nodes as [NodeProcess];
+  const client = new PatinaClient({ address: first.api });
+  const stopping = new AbortController();
+  const { signal } = stopping;
+  const stop = (): void => {
+    for (const name of stopSignals) process.off(name, stop);
+    stopping.abort();
+    client.close();
+  };
+  for (const name of stopSignals) process.on(name, stop);
+  let code: ExitCode = exitCodes.ok;
+  for (const node of nodes) {
+    void node.exited.then(() => {
+      if (signal.aborted) return;
+      terminal.complain(
+        `node ${node.name} has exited${node === first ? "" : "; the others continue"} (see ${logOf(node.name)})`,
+      );
+      if (node !== first) return;
+      code = exitCodes.failure;
+      stop();
+    });
+  }
+  try {
+    for (let i = 0; i < maxReadyPolls && !signal.aborted && !(await areReady(nodes)); i++)
+      await sleep(pollMs);
+    let announce = (): void => {
+      announce = () => {};
+      printAddresses(nodes, path, flags, terminal);
+    };
+    for (let content = contentOf(path); !signal.aborted; ) {
+      // The next save withdraws a question about this one.
+      const outdated = new AbortController();
+      const next = nextSave(path, content, signal).finally(() => outdated.abort());
+      const ask = process.stdin.isTTY
+        ? (question: string) => askOnce(question, outdated.signal)
+        : undefined;
+      await applySave({ client, path, content, flags, ask, terminal }).catch((failure: unknown) => {
+        if (!(failure instanceof CliError || failure instanceof PatinaError)) throw failure;
+        if (!signal.aborted)
+          terminal.complain(`${terminal.paintTalk("red", "error:")} ${failure.message}`);
+      });
+      if (!signal.aborted) announce();
+      content = await next;
+    }
+  } finally {
+    stop();
+    await stopNodes(nodes);
+  }
+  return code;
+}
+
+interface Save {
+  readonly client: PatinaClient;
+  readonly path: string;
+  readonly content: Content;
+  readonly flags: DevFlags;
+  readonly ask: ((question: string) => Promise<string | null>) | undefined;
+  readonly terminal: Terminal;
+}
+
+async function applySave({ client, path, content, flags, ask, terminal }: Save): Promise<void> {
+  if ("error" in content) throw usageError(content.error);
+  const { text } = content;
+  const applied = existsSync(appliedFile) ? readFileSync(appliedFile, "utf8") : "";
+  const base = await client.schema();
+  const { files, kept, dropped } = mergeSchema(applied, { name: path, text }, base);
+  const consent = { yes: true, allowDestructive: flags.allowDestructive === true, ask };
+  const changed = await changeSchema(client, { base, files }, consent, terminal);
+  writeFileSync(`${appliedFile}.new`, text);
+  renameSync(`${appliedFile}.new`, appliedFile);
+  for (const [why, all] of [
+    [`kept, though not in ${path}`, kept],
+    [`dropped earlier, though still in ${path}`, dropped],
+  ] as const) {
+    const news = all.filter((one) => !mentioned.has(why + one));
+    for (const one of news) mentioned.add(why + one);
+    if (news.length > 0) terminal.talk(`${why}: ${news.join(", ")} (see patina schema show)`);
+  }
+  if (changed) terminal.talk(terminal.paintTalk("green", `applied ${path}`));
+  else if (text !== applied && base.length > 0) terminal.talk(`${path}: nothing to change`);
+}
+
+/**
+ * Polls the text, because file events are lost when an editor replaces the file, and on mounted folders. A save counts
+ * once two reads agree, so that a half-written or briefly missing file is not applied.
+ */
+async function nextSave(path: string, known: Content, signal: AbortSignal): Promise<Content> {
+  for (let last = known; !signal.aborted; ) {
+    await sleep(pollMs);
+    const now = contentOf(path);
+    // A redirection such as `patina schema show > schema.sql` leaves the file empty for a while.
+    const isEmpty = "text" in now && now.text === "";
+    if (!isEmpty && isDeepStrictEqual(now, last) && !isDeepStrictEqual(now, known)) return now;
+    last = now;
+  }
+  return known;
+}
+
+function contentOf(path: string): Content {
+  try {
+    return { text: readText(path), savedMs: statSync(path).mtimeMs };
+  } catch (error) {
+    return { error: `cannot read ${path}: ${systemReason(error)}` };
+  }
+}
+
+/** Whether all are ready and know each other, so that `--wait all` means all of them. */
+async function areReady(nodes: readonly NodeProcess[]): Promise<boolean> {
+  const statuses = await Promise.all(
+    nodes.map((node) =>
+      node.get<{ ready: boolean; members: { alive: number } }>("/v1/status").catch(() => null),
+    ),
+  );
+  return statuses.every((status) => status?.ready === true && status.members.alive >= nodes.length);
+}
+
+function printAddresses(
+  nodes: readonly NodeProcess[],
+  path: string,
+  flags: DevFlags,
+  terminal: Terminal,
+): void {
+  const ui = `${nodes[0]?.api}/ui/`;
+  if (isAddressGiven({}))
+    terminal.complain(
+      "warning: PATINA_API_ADDR is set, so other commands will not find these nodes",
+    );
+  if (flags.json === true) {
+    const all = nodes.map(({ name, api, pid }) => ({ name, api, pid }));
+    terminal.print(JSON.stringify({ console: ui, nodes: all }));
+    return;
+  }
+  terminal.print(`console  ${terminal.paint("cyan", ui)}`);
+  terminal.print(`API      ${nodes.map(({ api }) => api).join("  ")}`);
+  terminal.print(
+    `Running ${plural(nodes.length, "node")} with data in ${devFolder}, and watching ${path}. Ctrl-C stops.`,
+  );
+}

@@ -1,0 +1,115 @@
+/** `patina query` and `patina exec`: SQL through a node's API. */
+import { rowText } from "../../service/value-text.ts";
+import type { Transacted } from "../../client/client.ts";
+import { type ExitCode, exitCodes } from "../common/exit-codes.ts";
+import { type NodeFlags, withNode } from "../common/find-node.ts";
+import { type RowFormat, rowWriter } from "../common/row-format.ts";
+import type { Terminal } from "../common/terminal.ts";
+import { typedStatement } from "./typed-statement.ts";
+
+interface SqlFlags extends NodeFlags {
+  /** Passes every parameter as TEXT. */
+  readonly text?: true;
+}
+
+export interface QueryFlags extends SqlFlags {
+  readonly columns?: true;
+  readonly format: RowFormat;
+  readonly timeout?: number;
+  readonly json?: true;
+}
+
+export interface ExecFlags extends SqlFlags {
+  readonly columns?: true;
+  readonly format: RowFormat;
+  readonly timeout?: number;
+  readonly wait?: number | "all" | "decided";
+  readonly mustChange?: true;
+  readonly waitTimeout?: number;
+  readonly json?: true;
+}
+
+/** @throws CliError */
+export async function queryCommand(
+  sql: string,
+  parameters: readonly string[],
+  flags: QueryFlags,
+  terminal: Terminal,
+): Promise<ExitCode> {
+  const { timeout, json, format, columns: header } = flags;
+  return await withNode(flags, async (client) => {
+    const answer = await client.query(await typedStatement(client, sql, parameters, flags), {
+      ...timeoutOption(timeout),
+      exact: true,
+      infinity: true,
+    });
+    const { columns } = answer;
+    if (json === true) {
+      const rows: string[] = [];
+      for await (const row of answer) rows.push(rowText(row));
+      terminal.print(
+        `{"columns":${JSON.stringify(columns)},"rows":[${rows.join(",")}],"time":${answer.seconds}}`,
+      );
+      return exitCodes.ok;
+    }
+    const writer = rowWriter(format, columns, header === true, terminal);
+    for await (const row of answer) writer.row(row);
+    writer.end();
+    return exitCodes.ok;
+  });
+}
+
+/** @throws CliError */
+export async function execCommand(
+  sql: string,
+  parameters: readonly string[],
+  flags: ExecFlags,
+  terminal: Terminal,
+): Promise<ExitCode> {
+  const { timeout, wait, waitTimeout, mustChange, json, format, columns: header } = flags;
+  return await withNode(flags, async (client) => {
+    const answer = await client.transact([await typedStatement(client, sql, parameters, flags)], {
+      ...timeoutOption(timeout),
+      ...(wait === undefined ? {} : { wait }),
+      ...(waitTimeout === undefined ? {} : { waitTimeout }),
+      ...(mustChange === undefined ? {} : { mustChange }),
+      exact: true,
+      infinity: true,
+    });
+    const { peers, results, version } = answer;
+    if (json === true) terminal.print(answerText(answer));
+    else {
+      for (const { columns, rows: found } of results) {
+        if (columns === undefined || found === undefined) continue;
+        const writer = rowWriter(format, columns, header === true, terminal);
+        for (const row of found) writer.row(row);
+        writer.end();
+      }
+      const rows = results.reduce((sum, result) => sum + result.rows_affected, 0);
+      const of = version === null ? "nothing to replicate" : `version ${version}`;
+      const isShort = peers !== undefined && peers.applied < peers.wanted;
+      const undecided = wait === "decided" && isShort ? ": not decided yet" : "";
+      const seen =
+        peers === undefined ? "" : `, on ${peers.applied} of ${peers.wanted} peers${undecided}`;
+      const summary = `${rows} ${rows === 1 ? "row" : "rows"} affected, ${of}${seen}`;
+      // If there are rows, standard output carries only them.
+      if (results.some(({ columns }) => columns !== undefined)) terminal.talk(summary);
+      else terminal.print(summary);
+    }
+    return peers !== undefined && peers.applied < peers.wanted ? exitCodes.timeout : exitCodes.ok;
+  });
+}
+
+/** Re-encodes the node's response as JSON, with exact values. */
+function answerText({ results, ...more }: Transacted): string {
+  const texts = results.map(({ rows, time, ...result }) => {
+    if (rows === undefined) return JSON.stringify({ ...result, time });
+    const all = rows.map(rowText).join(",");
+    return `${JSON.stringify(result).slice(0, -1)},"rows":[${all}],"time":${time}}`;
+  });
+  return `{"results":[${texts.join(",")}],${JSON.stringify(more).slice(1)}`;
+}
+
+function timeoutOption(timeout: number | undefined): { readonly timeout?: number } {
+  return timeout === undefined ? {} : { timeout };
+}

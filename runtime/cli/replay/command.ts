@@ -1,0 +1,42 @@
+/** `patina replay`. */
+import type { ReplayFlags } from "./replay.ts";
+import { common, terminal, wholeNumber, withExamples } from "../common/options.ts";
+import type { AddCommand, CommonFlags } from "../common/options.ts";
+
+export const add: AddCommand = (program, done) => {
+  const replay = program
+    .command("replay")
+    .description(
+      "Shows a trace in the browser: which node had which data when, and why two nodes differ.",
+    )
+    .argument(
+      "[trace]",
+      "a file written by patina sim --trace or patina record; without one, the page opens " +
+        "with no trace",
+    )
+    .option("--out <FILE>", "write page and trace as one HTML file instead of serving them")
+    .option(
+      "--live <ADDRESSES>",
+      "show the live trace of these comma-separated nodes instead of a file",
+    )
+    .option("--token <TOKEN>", "API token for --live (default: PATINA_TOKEN)")
+    .option(
+      "--port <N>",
+      "the port to listen on; 0 picks a free one",
+      wholeNumber("--port", 0, 65_535),
+      0,
+    )
+    .option("--host <ADDRESS>", "the address to listen on", "127.0.0.1")
+    .action(async (trace: string | undefined, options: ReplayFlags & CommonFlags) => {
+      const { replayCommand } = await import("./replay.ts");
+      done(await replayCommand(trace, options, await terminal(options)));
+    });
+  common(
+    withExamples(replay, [
+      "patina sim split-heal --seed 42 --trace run.ndjson.gz && patina replay run.ndjson.gz",
+      "patina replay run.ndjson.gz --out run.html",
+      "patina replay --live 10.0.0.1:8080,10.0.0.2:8080",
+    ]),
+    "print one JSON object with the address",
+  );
+};

@@ -1,0 +1,91 @@
+/** `patina replay`: a trace in the visualizer, served on loopback or written as one HTML file. */
+import { BundleError, ensureBundle, readAssets } from "../../http/pages/bundle.ts";
+import type { LiveSources } from "./live-proxy.ts";
+import { isLoopback, type ReplayServer, startReplayServer } from "./server.ts";
+import { singleFile } from "./single-file.ts";
+import { whyNoTrace } from "./trace-file.ts";
+import { CliError, exitCodes, systemReason, usageError } from "../common/exit-codes.ts";
+import type { ExitCode } from "../common/exit-codes.ts";
+import { liveSources } from "./live-sources.ts";
+import { assertWritable, OutputFile } from "../common/output-file.ts";
+import type { Terminal } from "../common/terminal.ts";
+
+export interface ReplayFlags {
+  readonly out?: string;
+  readonly live?: string;
+  readonly token?: string;
+  readonly port: number;
+  readonly host: string;
+  readonly json?: true;
+}
+
+/** @throws CliError (exit 2) if the trace is missing or invalid, or the output path or port is unavailable. */
+export async function replayCommand(
+  trace: string | undefined,
+  flags: ReplayFlags,
+  terminal: Terminal,
+): Promise<ExitCode> {
+  if (trace !== undefined) checkTrace(trace);
+  if (flags.out !== undefined) {
+    if (trace === undefined) throw usageError("--out requires a trace file");
+    assertWritable("--out", flags.out);
+  }
+  if (flags.live !== undefined && trace !== undefined)
+    throw usageError("--live cannot be combined with a trace file");
+  const live = flags.live === undefined ? null : liveSources("--live", flags.live, flags.token);
+  try {
+    terminal.progress("building the visualizer");
+    await ensureBundle();
+    terminal.clearProgress();
+    if (flags.out === undefined) return await serve(trace ?? null, live, flags, terminal);
+    writePage(flags.out, trace as string);
+    terminal.talk(`wrote ${flags.out}`);
+    if (flags.json === true) terminal.print(JSON.stringify({ out: flags.out }));
+    return exitCodes.ok;
+  } catch (error) {
+    if (error instanceof BundleError) throw new CliError(exitCodes.failure, error.message);
+    throw error;
+  }
+}
+
+function checkTrace(trace: string): void {
+  let why: string | null;
+  try {
+    why = whyNoTrace(trace);
+  } catch (error) {
+    throw usageError(`cannot read ${trace}: ${systemReason(error)}`);
+  }
+  if (why !== null) throw usageError(`${trace} is not a trace: ${why}`);
+}
+
+function writePage(out: string, trace: string): void {
+  const file = new OutputFile(out);
+  for (const piece of singleFile(readAssets(), trace)) file.write(piece);
+  file.close();
+}
+
+/** Serves until the first signal. */
+async function serve(
+  trace: string | null,
+  live: LiveSources | null,
+  { port, host, json }: ReplayFlags,
+  terminal: Terminal,
+): Promise<ExitCode> {
+  let server: ReplayServer;
+  try {
+    server = await startReplayServer({ assets: readAssets(), trace, live, port, host });
+  } catch (error) {
+    const code = (error as NodeJS.ErrnoException).code;
+    const why = code === "EADDRINUSE" ? "address already in use" : systemReason(error);
+    throw usageError(`cannot listen on ${host}, port ${port}: ${why}`);
+  }
+  terminal.print(json === true ? JSON.stringify({ url: server.url }) : server.url);
+  terminal.talk("Open it in a browser; press Ctrl-C to stop.");
+  if (live?.token != null && !isLoopback(host))
+    terminal.talk(`Anyone who can reach ${host} can now watch these nodes using your token.`);
+  await new Promise<void>((resolve) => {
+    for (const signal of ["SIGINT", "SIGTERM"] as const) process.once(signal, () => resolve());
+  });
+  await server.close();
+  return exitCodes.ok;
+}

@@ -1,0 +1,106 @@
+import { planLines } from "../../client/wire/plan-lines.ts";
+import { readSchemaFiles } from "../../config/schema-files.ts";
+import { ConfigError } from "../../config/config-error.ts";
+import type { SchemaSource } from "../../../core/schema/schema-source.ts";
+import { CliError, type ExitCode, exitCodes } from "../common/exit-codes.ts";
+import type { Terminal } from "../common/terminal.ts";
+import { type NodeFlags, withNode } from "../common/find-node.ts";
+
+export interface SchemaFlags extends NodeFlags {
+  readonly json?: true;
+}
+
+export interface ApplyFlags extends SchemaFlags {
+  readonly plan?: string;
+  readonly allowDestructive?: true;
+}
+
+export interface UndoFlags extends SchemaFlags {
+  readonly change?: string;
+  readonly allowIncomplete?: true;
+  readonly allowDestructive?: true;
+}
+
+/** @throws CliError */
+export async function schemaPlanCommand(
+  paths: readonly string[],
+  flags: SchemaFlags,
+  terminal: Terminal,
+): Promise<ExitCode> {
+  const files = filesOf(paths);
+  const plan = await withNode(flags, (client) => client.planSchema(files));
+  if (flags.json === true) {
+    terminal.print(JSON.stringify(plan));
+    return exitCodes.ok;
+  }
+  if (plan.steps.length === 0) {
+    terminal.print("the cluster has this schema");
+    return exitCodes.ok;
+  }
+  for (const line of planLines(plan)) terminal.print(line);
+  const isDestructive = plan.loses.length > 0 || plan.anew.length > 0;
+  const allow = isDestructive ? "--allow-destructive " : "";
+  terminal.print(`to apply: patina schema apply ${allow}--plan ${plan.plan} ${paths.join(" ")}`);
+  return exitCodes.ok;
+}
+
+/** @throws CliError */
+export async function schemaApplyCommand(
+  paths: readonly string[],
+  flags: ApplyFlags,
+  terminal: Terminal,
+): Promise<ExitCode> {
+  const files = filesOf(paths);
+  const { plan = null, allowDestructive = false } = flags;
+  const changes = await withNode(
+    flags,
+    (client) => client.applySchema(files, { plan, allowDestructive }),
+    0,
+  );
+  if (flags.json === true) terminal.print(JSON.stringify({ changes }));
+  else if (changes.length === 0) terminal.print("the cluster has this schema");
+  else for (const change of changes) terminal.print(change);
+  return exitCodes.ok;
+}
+
+/** @throws CliError */
+export async function schemaUndoCommand(flags: UndoFlags, terminal: Terminal): Promise<ExitCode> {
+  const options = {
+    allowDestructive: flags.allowDestructive === true,
+    allowIncomplete: flags.allowIncomplete === true,
+    change: flags.change ?? null,
+  };
+  const changes = await withNode(flags, (client) => client.undoSchema(options), 0);
+  if (flags.json === true) terminal.print(JSON.stringify({ changes }));
+  else for (const change of changes) terminal.print(change);
+  return exitCodes.ok;
+}
+
+/** @throws CliError */
+export async function schemaAdoptCommand(
+  flags: SchemaFlags,
+  terminal: Terminal,
+): Promise<ExitCode> {
+  const changes = await withNode(flags, (client) => client.adoptRows(), 0);
+  if (flags.json === true) terminal.print(JSON.stringify({ changes }));
+  else if (changes.length === 0) terminal.print("no rows are waiting on this node");
+  else for (const change of changes) terminal.print(change);
+  return exitCodes.ok;
+}
+
+/** @throws CliError */
+export async function schemaShowCommand(flags: SchemaFlags, terminal: Terminal): Promise<ExitCode> {
+  const statements = await withNode(flags, (client) => client.schema());
+  if (flags.json === true) terminal.print(JSON.stringify({ statements }));
+  else for (const sql of statements) terminal.print(`${sql};`);
+  return exitCodes.ok;
+}
+
+function filesOf(paths: readonly string[]): readonly SchemaSource[] {
+  try {
+    return readSchemaFiles(paths, "");
+  } catch (error) {
+    if (!(error instanceof ConfigError)) throw error;
+    throw new CliError(exitCodes.usage, error.message);
+  }
+}

@@ -1,0 +1,111 @@
+/** `patina sim` and `patina sim merge`. */
+import { InvalidArgumentError } from "commander";
+import type { SimFlags } from "./sim-options.ts";
+import { common, shardOf, terminal, wholeNumber, withExamples } from "../common/options.ts";
+import type { AddCommand, CommonFlags } from "../common/options.ts";
+
+const listed = (text: string, before: readonly string[] = []): string[] => [...before, text];
+const measureOption = [
+  "--measure <NAME,…>",
+  "the CSV columns to show in the table and the plot",
+  (text: string, before: readonly string[] = []) => [...before, ...text.split(/\s*,\s*/)],
+] as const;
+const csvOption = ["--csv <FILE>", "write one CSV row per run"] as const;
+const plotOption = ["--plot <FILE>", "write a plot of the study, as SVG"] as const;
+
+export const add: AddCommand = (program, done) => {
+  const sim = program
+    .command("sim")
+    .description("Runs scenarios in the deterministic simulator.")
+    .enablePositionalOptions()
+    .argument(
+      "[scenario...]",
+      "built-in names (see --list) or scenario files, run one after another",
+    )
+    .option("--list", "list the built-in scenarios")
+    .option("--use <FILE>", "load a module with your own clients, properties, faults and more")
+    .option("--seed <S>", "any text (default: a random seed, which is printed)")
+    .option("--runs <K>", "run K seeds derived from the seed", wholeNumber("--runs", 1, 1e9))
+    .option(
+      "--nodes <N>",
+      "number of nodes, or a range such as 3-9 from which each seed picks one",
+      nodeRange,
+    )
+    .option(
+      "--set <KEY=VALUE>",
+      "override a value of the scenario, such as network.loss=0.1; may be repeated",
+      listed,
+    )
+    .option(
+      "--vary <KEY=A,B,…>",
+      "run every combination of these values, --runs times each (default: 10); may be repeated",
+      listed,
+    )
+    .option(...measureOption)
+    .option(...csvOption)
+    .option(...plotOption)
+    .option(
+      "--store <KIND>",
+      "the nodes' storage: memory or sqlite (the default for scenarios with SQL)",
+    )
+    .option(
+      "--trace <FILE>",
+      "write the trace (compressed if the name ends in .gz); with several runs, only for " +
+        "failed ones",
+    )
+    .option(
+      "--dump <FILE>",
+      "write the final tables of every node; with several runs, only for failed ones",
+    )
+    .option(
+      "--shrink <FILE>",
+      "if a run fails, find and write a smaller scenario that still fails; in a study, for " +
+        "the first failed run",
+    )
+    .option(
+      "--doublecheck",
+      "run twice and compare, to detect a module that uses the real clock or Math.random",
+    )
+    .option(
+      "--shard <I/N>",
+      "run only every N-th of the --runs, starting with the I-th (1 to N)",
+      shardOf,
+    )
+    .option("--jobs <J>", "number of threads (default: all cores)", wholeNumber("--jobs", 1, 1024))
+    .action(async (scenarios: string[], options: SimFlags & CommonFlags) => {
+      const { simCommand } = await import("./sim.ts");
+      done(await simCommand(scenarios, options, await terminal(options)));
+    });
+  withExamples(sim, [
+    "patina sim split-heal --seed 42",
+    "patina sim random-nemesis --runs 1000 --nodes 3-9",
+    "patina sim my-scenario.json --seed 7 --trace run.ndjson.gz",
+    "patina sim my-scenario.json --use mine.ts --runs 100",
+    "patina sim split-heal --vary network.loss=0,0.1,0.3 --vary nodes=5,10 --runs 30 --csv out.csv --plot out.svg",
+  ]);
+  common(sim, "print one JSON object per scenario; with --list, an array");
+  const merge = sim
+    .command("merge")
+    .description("Merges the --json output of the shards of one sweep or study.")
+    .argument("<file...>", "one file per shard")
+    .option(...measureOption)
+    .option(...csvOption)
+    .option(...plotOption)
+    .action(async (files: string[], options: SimFlags & CommonFlags) => {
+      const { mergeCommand } = await import("./sim-merge.ts");
+      done(mergeCommand(files, options, await terminal(options)));
+    });
+  withExamples(merge, ["patina sim merge shard-1.json shard-2.json shard-3.json"]);
+  common(merge, "print one JSON object, as an unsharded sweep would");
+};
+
+/** Parses a node count or a range of counts, such as "5" or "3-9". */
+function nodeRange(text: string): readonly [least: number, most: number] {
+  const [, from = "", to = from] = /^(\d{1,6})(?:-(\d{1,6}))?$/.exec(text) ?? [];
+  const least = Number(from);
+  const most = Number(to);
+  if (from === "" || least < 1 || most < least) {
+    throw new InvalidArgumentError("--nodes must be a number such as 5, or a range such as 3-9.");
+  }
+  return [least, most];
+}

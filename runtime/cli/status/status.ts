@@ -1,0 +1,174 @@
+/** `patina members`, `status` and `sync-state`: print a node's view of itself and the cluster. */
+import type { Member, Status } from "../../client/client.ts";
+import { sheddingMessage } from "../../replication/thread/monitoring/load-reports.ts";
+import { type ExitCode, exitCodes } from "../common/exit-codes.ts";
+import { formatTable } from "../common/table.ts";
+import { type NodeFlags, withNode } from "../common/find-node.ts";
+import { formatBytes, formatCount, formatDuration, plural } from "../common/format.ts";
+import { shownLine } from "../../observe/terminal-escape.ts";
+import type { Style, Terminal } from "../common/terminal.ts";
+
+export interface MembersFlags extends NodeFlags {
+  readonly watch?: true;
+  readonly json?: true;
+}
+
+export interface StatusFlags extends NodeFlags {
+  readonly json?: true;
+}
+
+/** @throws CliError */
+export async function membersCommand(flags: MembersFlags, terminal: Terminal): Promise<ExitCode> {
+  return await withNode(flags, async (client) => {
+    if (flags.watch === true) {
+      for await (const update of client.watchMembers()) {
+        if (flags.json === true) {
+          terminal.print(JSON.stringify(update === "ready" ? { ready: true } : { member: update }));
+        } else if (update !== "ready") terminal.print(memberLine(update, terminal));
+      }
+      return exitCodes.ok;
+    }
+    const members = await client.members();
+    if (flags.json === true) terminal.print(JSON.stringify({ members }));
+    else if (members.length === 0) terminal.talk("the node knows no other member");
+    else {
+      const head = ["NAME", "ADDR", "STATE", "INCARNATION", "REGION", "RTT", "ACTOR"];
+      const rows = [head, ...members.map(memberCells)];
+      for (const line of formatTable(
+        rows,
+        head.map(() => "left"),
+      ))
+        terminal.print(line);
+    }
+    return exitCodes.ok;
+  });
+}
+
+const stateStyles: Readonly<Record<Member["state"], Style>> = {
+  alive: "green",
+  suspect: "yellow",
+  down: "red",
+  left: "dim",
+};
+
+function memberLine(member: Member, terminal: Terminal): string {
+  const [name, addr, state, incarnation, region, rtt] = memberCells(member).map(shownLine);
+  const shown = terminal.paint(stateStyles[member.state], state as string);
+  return `${name} ${addr} ${shown} (incarnation ${incarnation}, region ${region}, ${rtt})`;
+}
+
+function memberCells(member: Member): string[] {
+  const { name, addr, state, incarnation, region, rtt_ms: rtt, actor_id: actor } = member;
+  const rttText = rtt === null ? "-" : formatDuration(rtt);
+  return [name, addr, state, String(incarnation), region === "" ? "-" : region, rttText, actor];
+}
+
+/** @throws CliError */
+export async function statusCommand(flags: StatusFlags, terminal: Terminal): Promise<ExitCode> {
+  return await withNode(flags, async (client) => {
+    const status = await client.status();
+    if (flags.json === true) terminal.print(JSON.stringify(status));
+    else for (const line of statusLines(status)) terminal.print(line);
+    return exitCodes.ok;
+  });
+}
+
+function statusLines(status: Status): string[] {
+  const { counters, db, members, queues, schema } = status;
+  const states = Object.entries(members).filter(([, count]) => count > 0);
+  // Some are never empty, such as the list of members.
+  const busy = queues.filter(({ size, max }) => size > max / 10);
+  const ready = status.ready ? "ready" : `not ready: ${status.unready ?? "no reason given"}`;
+  const { left_out: leftOut = 0 } = db;
+  const fresh = status.fresh_author ?? null;
+  const rows = [
+    ["node", `${status.name} (${ready}), Patina ${status.version}`],
+    ["actor", `${status.actor_id}${fresh === null ? "" : ` (fresh: ${fresh})`}`],
+    ["address", `${status.addr}, region ${status.region === "" ? "-" : status.region}`],
+    ["cluster", String(status.cluster_id)],
+    ["up", formatDuration(status.uptime_seconds * 1000)],
+    ["members", states.map(([state, count]) => `${count} ${state}`).join(", ") || "none"],
+    ...((counters["swim_pace"] ?? 1) > 1 ? [["load", sheddingMessage]] : []),
+    ["connections", connectionsOf(counters)],
+    ["schema", `${schema.hash} (${schema.tables.join(", ")})`],
+    ...(status.schema_differences ?? []).map((one) => ["  differs", one]),
+    ...(status.schema_trouble ?? []).map((one) => ["  files", one]),
+    ["gaps", String(status.gaps)],
+    ["lag", `${formatDuration(status.p99_lag * 1000)} (99th percentile)`],
+    ["queue", `${status.queue_size} changes to apply`],
+    ...busy.map(({ name, size, max }) => [`  ${name}`, `${size} entries; the limit is ${max}`]),
+    [
+      "database",
+      `${formatCount(db.rows)} rows, ${formatBytes(db.bytes)}, log ${formatBytes(db.wal_bytes)}`,
+    ],
+    ["conflicts", `${db.conflicts}, quarantined versions ${db.quarantined}`],
+    ...(db.quarantined_for ?? []).map((lack) => ["  wait for", lack]),
+    ...(db.failed ? [["  failed to merge", `${db.failed}: see patina quarantine`]] : []),
+    ...(leftOut === 0
+      ? []
+      : [["left out", `${plural(leftOut, "write")} at a rebuild: see patina left-out`]]),
+    ...(status.canaries ?? []).map(({ table, first, held }) => [
+      "canary",
+      `${table}, first on ${first.join(", ")}; ${formatCount(held)} versions held back here`,
+    ]),
+    ...catalogRows(status.catalog),
+    ["state", db.state_hash],
+  ];
+  return formatTable(rows, ["left", "left"]);
+}
+
+function catalogRows(catalog: Status["catalog"]): string[][] {
+  if (!catalog) return [];
+  const counted = (counts: typeof catalog.checks): string =>
+    Object.entries(counts)
+      .flatMap(([state, count]) => (count === 0 ? [] : `${formatCount(count)} ${state}`))
+      .join(", ") || "none";
+  return [
+    [
+      "catalogue",
+      `instances: ${counted(catalog.instances)}; checks of this node: ${counted(catalog.checks)}`,
+    ],
+    ...(catalog.failure === null ? [] : [["  failing", catalog.failure]]),
+  ];
+}
+
+function connectionsOf(counters: Status["counters"]): string {
+  const { transport_connections: all = 0, transport_tcp_connections: overTcp = 0 } = counters;
+  return overTcp === 0 ? String(all) : `${all}, ${overTcp} of them over TCP`;
+}
+
+/** @throws CliError */
+export async function syncStateCommand(flags: StatusFlags, terminal: Terminal): Promise<ExitCode> {
+  return await withNode(flags, async (client) => {
+    const { actor_id, heads, gaps, lag, db } = await client.status();
+    if (flags.json === true) {
+      terminal.print(JSON.stringify({ actor_id, state_hash: db.state_hash, gaps, heads, lag }));
+      return exitCodes.ok;
+    }
+    const lags = new Map(lag.map((one) => [one.actor_id, one]));
+    const rows = Object.entries(heads).map(([actor, head]) => {
+      const known = lags.get(actor);
+      const self = actor === actor_id ? " (this node)" : "";
+      const behind = String(known?.versions_behind ?? 0);
+      const ms = known === undefined ? "-" : formatDuration(known.p99 * 1000);
+      return [`${actor}${self}`, String(head), behind, ms];
+    });
+    const table = [["ACTOR", "HEAD", "BEHIND", "LAG P99"], ...rows];
+    for (const line of formatTable(table, ["left", "right", "right", "right"]))
+      terminal.print(line);
+    terminal.print(`gaps: ${gaps}, state: ${db.state_hash}`);
+    return exitCodes.ok;
+  });
+}
+
+/** @throws CliError */
+export async function forgetCommand(
+  name: string,
+  flags: MembersFlags,
+  terminal: Terminal,
+): Promise<ExitCode> {
+  const forgotten = await withNode(flags, (client) => client.forgetMember(name));
+  if (flags.json === true) terminal.print(JSON.stringify({ forgotten }));
+  else terminal.print(`forgot ${name} at ${forgotten.join(", ")}`);
+  return exitCodes.ok;
+}

@@ -1,0 +1,43 @@
+/** `patina subs`: the live queries of a node, the costliest first. */
+import type { Followed } from "../../client/node-status.ts";
+import { type ExitCode, exitCodes } from "../common/exit-codes.ts";
+import { formatCount, formatDuration } from "../common/format.ts";
+import { formatTable } from "../common/table.ts";
+import type { Terminal } from "../common/terminal.ts";
+import { type NodeFlags, withNode } from "../common/find-node.ts";
+
+export interface SubsFlags extends NodeFlags {
+  readonly json?: true;
+}
+
+const head = ["CLIENTS", "LAG", "COST", "ROWS", "RUNS", "ID", "SQL"];
+
+/** @throws CliError */
+export async function subsCommand(flags: SubsFlags, terminal: Terminal): Promise<ExitCode> {
+  return await withNode(flags, async (client) => {
+    const all = await client.subscriptions();
+    const subscriptions = all.toSorted((a, b) => b.cost - a.cost || b.lag - a.lag);
+    if (flags.json === true) terminal.print(JSON.stringify({ subscriptions }));
+    else if (all.length === 0) terminal.talk("this node has no live queries");
+    else {
+      const rows = [head, ...subscriptions.map(cellsOf)];
+      const aligns = ["right", "right", "right", "right", "left", "left", "left"] as const;
+      for (const line of formatTable(rows, aligns)) terminal.print(line);
+    }
+    return exitCodes.ok;
+  });
+}
+
+function cellsOf({ listeners, lag, cost, rows, asks, runs, id, sql }: Followed): string[] {
+  return [
+    formatCount(listeners),
+    formatDuration(lag * 1000),
+    `${formatDuration(cost * 1000)}/s`,
+    formatCount(rows),
+    { queued: "queued", reader: "in a reader", shared: asks === "keys" ? "by keys" : "in full" }[
+      runs
+    ],
+    id,
+    sql.replace(/\s+/g, " ").trim(),
+  ];
+}

@@ -1,0 +1,250 @@
+/** `patina template`: renders files from templates and rows, and re-renders them when either changes. */
+import { setMaxListeners } from "node:events";
+import { unwatchFile, watchFile } from "node:fs";
+import { setTimeout as sleep } from "node:timers/promises";
+import { type PatinaClient, PatinaError } from "../../client/client.ts";
+import { type ExitCode, exitCodes, systemReason } from "../common/exit-codes.ts";
+import { clientPerNode, exitCodeOf, type NodeFlags } from "../common/find-node.ts";
+import type { Terminal } from "../common/terminal.ts";
+import { FollowUps } from "./follow-up.ts";
+import { type Job, jobsOf, realPath } from "./jobs.ts";
+import { LiveAnswers } from "./live-answers.ts";
+import { isNodeAway, NoSourceError, RowSource } from "./row-source.ts";
+import { type Outcome, runShell, type ShellLimits } from "./shell.ts";
+import { replaceFile, textOfFile } from "./target-file.ts";
+import { shownPath, TemplateError, TemplateFile } from "./template-file.ts";
+
+export interface TemplateFlags extends NodeFlags {
+  readonly once?: true;
+  /** How long to wait for further changes before rendering, in seconds. */
+  readonly gather: number;
+  readonly check?: readonly string[];
+  /** The timeout for commands, in seconds. */
+  readonly commandTimeout: number;
+  readonly allowEmpty?: true;
+  readonly json?: true;
+}
+
+interface Shared {
+  readonly clients: readonly PatinaClient[];
+  readonly terminal: Terminal;
+  readonly followUps: FollowUps;
+  readonly limits: ShellLimits;
+  readonly flags: TemplateFlags;
+}
+
+/** A query that the node rejects may succeed later, for example after a schema change. */
+const firstRetryMs = 1000;
+const longestRetryMs = 30_000;
+const pollEveryMs = 500;
+/** With `--once`: a node that has just started is ready within this time, even if no peer answers. */
+const readyWithinMs = 10_000;
+
+/** @throws CliError */
+export async function templateCommand(
+  specs: readonly string[],
+  flags: TemplateFlags,
+  terminal: Terminal,
+): Promise<ExitCode> {
+  const jobs = jobsOf(specs, flags.check ?? []);
+  const clients = clientPerNode(flags);
+  const stopped = new AbortController();
+  setMaxListeners(0, stopped.signal);
+  for (const signal of ["SIGINT", "SIGTERM"] as const) {
+    process.once(signal, () => stopped.abort(signal));
+  }
+  const close = (): void => clients.forEach((client) => client.close());
+  stopped.signal.addEventListener("abort", close);
+  const limits = { seconds: flags.commandTimeout, stopped: stopped.signal };
+  const shared = { clients, terminal, followUps: new FollowUps(limits), limits, flags };
+  try {
+    if (flags.once !== true) {
+      await Promise.all(jobs.map((job) => new LiveTemplate(job, shared, stopped.signal).run()));
+      await shared.followUps.finished();
+      return exitCodes.ok;
+    }
+    const codes = await Promise.all(jobs.map((job) => renderOnce(job, shared)));
+    if (stopped.signal.aborted)
+      return stopped.signal.reason === "SIGINT" ? exitCodes.interrupted : exitCodes.terminated;
+    return codes.find((code) => code !== exitCodes.ok) ?? exitCodes.ok;
+  } finally {
+    close();
+  }
+}
+
+async function renderOnce(job: Job, shared: Shared): Promise<ExitCode> {
+  const source = new RowSource(shared.clients);
+  const template = new TemplateFile(job.source, async (sql, parameters) => {
+    const client = await source.client();
+    return await client.query(sql, parameters, { exact: true }).objects().all();
+  });
+  const untilMs = performance.now() + readyWithinMs;
+  for (;;) {
+    try {
+      const outcome = await followUp(
+        job,
+        await update(template, source, job, shared),
+        true,
+        shared,
+      );
+      return outcome === null ? exitCodes.ok : exitCodes.failure;
+    } catch (error) {
+      if (shared.limits.stopped.aborted) return exitCodes.failure;
+      const { cause = error } = error as Error;
+      if (!(cause instanceof NoSourceError) || performance.now() > untilMs) {
+        complain(job, error, shared);
+        return cause instanceof PatinaError ? exitCodeOf(cause) : exitCodes.failure;
+      }
+      source.forget();
+      await sleep(pollEveryMs);
+    }
+  }
+}
+
+/**
+ * Renders the template, and replaces the file if all checks pass. @returns whether the file has
+ * changed
+ */
+async function update(
+  template: TemplateFile,
+  source: RowSource,
+  { target, checks }: Job,
+  { flags, limits }: Shared,
+): Promise<boolean> {
+  const text = await template.render();
+  // Partials are known only after rendering.
+  if ([...template.files].map(realPath).includes(realPath(target)))
+    throw new Error("it is part of the template and would be overwritten");
+  const before = await textOfFile(target);
+  await source.confirm(flags.allowEmpty !== true && ![null, "", text].includes(before));
+  limits.stopped.throwIfAborted();
+  if (before === text) return false;
+  await replaceFile(target, text, async (fresh) => {
+    for (const check of checks) {
+      const outcome = await runShell(check, limits, { NEW_FILE: fresh });
+      if (outcome !== null) throw new Error(`the check of the new file ${outcome}: ${check}`);
+    }
+  });
+  return true;
+}
+
+class LiveTemplate {
+  readonly #job: Job;
+  readonly #shared: Shared;
+  readonly #signal: AbortSignal;
+  readonly #source: RowSource;
+  readonly #answers: LiveAnswers;
+  readonly #template: TemplateFile;
+  readonly #onFileChange = (): void => this.#markDue();
+  #watched: ReadonlySet<string> = new Set();
+  #isDue = true;
+  #wake = (): void => {};
+  #lastError: string | null = null;
+  #retryMs = firstRetryMs;
+  #isFirst = true;
+
+  constructor(job: Job, shared: Shared, signal: AbortSignal) {
+    this.#job = job;
+    this.#shared = shared;
+    this.#signal = signal;
+    this.#answers = new LiveAnswers(() => this.#markDue());
+    this.#source = new RowSource(shared.clients);
+    this.#template = new TemplateFile(job.source, async (sql, given) =>
+      this.#answers.rows(await this.#source.client(), sql, given),
+    );
+  }
+
+  async run(): Promise<void> {
+    this.#signal.addEventListener("abort", () => {
+      this.#answers.close();
+      this.#wake();
+    });
+    while (!this.#signal.aborted) {
+      if (this.#isDue) await this.#render();
+      else await new Promise<void>((resolve) => (this.#wake = resolve));
+    }
+    this.#watch(new Set());
+  }
+
+  #markDue(): void {
+    this.#isDue = true;
+    this.#wake();
+  }
+
+  async #render(): Promise<void> {
+    // Wait for further changes, except before the first rendering.
+    if (!this.#isFirst)
+      await sleep(this.#shared.flags.gather * 1000, null, { signal: this.#signal }).catch(() => {});
+    this.#isDue = false;
+    this.#answers.begin();
+    try {
+      const changed = await update(this.#template, this.#source, this.#job, this.#shared);
+      this.#answers.end();
+      // The file keeps being updated while the command runs.
+      void followUp(this.#job, changed, this.#isFirst, this.#shared);
+      this.#isFirst = false;
+      this.#lastError = null;
+      this.#retryMs = firstRetryMs;
+    } catch (error) {
+      if (!this.#signal.aborted) this.#failed(error);
+    } finally {
+      this.#watch(this.#signal.aborted ? new Set() : this.#template.files);
+    }
+  }
+
+  #failed(error: unknown): void {
+    const { cause = error, message } = error as Error;
+    const isAway = isNodeAway(cause);
+    // Report an error only once, however often the rendering is retried. Numbers in a node's
+    // message are ignored, since they change.
+    const what = isAway ? (cause as Error).message.replace(/\b\d+\b/g, "") : message;
+    if (what !== this.#lastError) complain(this.#job, error, this.#shared);
+    this.#lastError = what;
+    if (isAway || cause instanceof PatinaError) {
+      this.#answers.close();
+      this.#source.forget();
+    } else if (error instanceof TemplateError) return;
+    else this.#answers.end();
+    if (isAway) this.#retryMs = pollEveryMs;
+    setTimeout(() => this.#markDue(), this.#retryMs).unref();
+    this.#retryMs = Math.min(2 * this.#retryMs, longestRetryMs);
+  }
+
+  /** Polls, so that it also works for files that are replaced, symlinked or mounted from elsewhere. */
+  #watch(files: ReadonlySet<string>): void {
+    for (const file of this.#watched) if (!files.has(file)) unwatchFile(file, this.#onFileChange);
+    for (const file of files) {
+      if (!this.#watched.has(file)) watchFile(file, { interval: pollEveryMs }, this.#onFileChange);
+    }
+    this.#watched = new Set(files);
+  }
+}
+
+/** Runs the file's command, and reports. @param always runs the command even if the file is unchanged. */
+async function followUp(
+  { target, command }: Job,
+  changed: boolean,
+  always: boolean,
+  { terminal, followUps, flags }: Shared,
+): Promise<Outcome> {
+  const outcome = command === null || !(changed || always) ? null : await followUps.run(command);
+  if (flags.json === true) {
+    terminal.print(
+      JSON.stringify({ file: target, changed, error: outcome && `${command} ${outcome}` }),
+    );
+  } else if (changed) terminal.talk(`${target}: written`);
+  if (outcome !== null && flags.json !== true)
+    terminal.complain(`patina: ${command}: it ${outcome}`);
+  return outcome;
+}
+
+function complain({ target }: Job, error: unknown, { terminal, flags }: Shared): void {
+  const isExpected =
+    error instanceof TemplateError ||
+    error instanceof NoSourceError ||
+    error instanceof PatinaError;
+  const why = isExpected ? error.message : `${shownPath(target)}: ${systemReason(error)}`;
+  if (flags.json === true)
+    terminal.print(JSON.stringify({ file: target, changed: false, error: why }));
+  else terminal.complain(`patina: ${why}; ${target} was not changed`);
+}
