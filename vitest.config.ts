@@ -31,9 +31,14 @@ const together = globSync(
  * import nothing else of the project. Not while files are watched, since Vitest would miss their changes.
  */
 const native = process.argv.includes("run")
-  ? ["core", "sim", "runtime/store", "runtime/sqlite", "runtime/security", "runtime/process"].map(
-      (folder) => join(root, folder, "/"),
-    )
+  ? [
+      "core",
+      "sim",
+      "runtime/engine/store",
+      "runtime/base/sqlite",
+      "runtime/engine/security",
+      "runtime/base/process",
+    ].map((folder) => join(root, folder, "/"))
   : [];
 // The workers keep what they have stripped of types there too.
 process.env["NODE_COMPILE_CACHE"] = compileCache;

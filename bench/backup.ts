@@ -7,10 +7,10 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
-import type { BackupCalls } from "../runtime/backup/messages.ts";
-import { writeCluster } from "../runtime/cluster/cluster-files.ts";
-import { NodeProcess } from "../runtime/cluster/node-process.ts";
-import { callChild } from "../runtime/process/child.ts";
+import type { BackupCalls } from "../runtime/engine/backup/messages.ts";
+import { writeCluster } from "../runtime/lab/cluster/cluster-files.ts";
+import { NodeProcess } from "../runtime/lab/cluster/node-process.ts";
+import { callChild } from "../runtime/base/process/child.ts";
 import { writeDuring } from "./steady-writes.ts";
 
 const schema = "CREATE TABLE item (id INTEGER PRIMARY KEY NOT NULL, body BLOB, n INTEGER);";
@@ -77,7 +77,7 @@ export async function run(args: readonly string[]): Promise<void> {
 
 /** Makes a backup the way a node does. */
 async function keep(path: string, target: string): Promise<void> {
-  const script = new URL("../runtime/backup/main.ts", import.meta.url);
+  const script = new URL("../runtime/engine/backup/main.ts", import.meta.url);
   const exit = Promise.withResolvers<void>();
   const { child, calls } = callChild<BackupCalls>(script, exit.resolve);
   const node = { name: "n0", id: "0", region: "" };

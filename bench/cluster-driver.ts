@@ -2,7 +2,7 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { fileURLToPath } from "node:url";
-import { mainOptions } from "../runtime/process/v8-options.ts";
+import { mainOptions } from "../runtime/base/process/v8-options.ts";
 import { type Load, type Taken, takeLoad } from "./load.ts";
 import { cpuOfTree } from "./process-use.ts";
 

@@ -2,10 +2,10 @@
 import { mkdirSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { type NodePlan, writeCluster } from "../runtime/cluster/cluster-files.ts";
-import { NodeProcess } from "../runtime/cluster/node-process.ts";
-import type { TransportKind, TransportTls } from "../runtime/transport/transport.ts";
-import { removeDatabase } from "../runtime/writer/rebuild/database-files.ts";
+import { type NodePlan, writeCluster } from "../runtime/lab/cluster/cluster-files.ts";
+import { NodeProcess } from "../runtime/lab/cluster/node-process.ts";
+import type { TransportKind, TransportTls } from "../runtime/engine/transport/transport.ts";
+import { removeDatabase } from "../runtime/engine/writer/rebuild/database-files.ts";
 import { benchSchema } from "./cluster-driver.ts";
 import { cpuOfTree, useOf } from "./process-use.ts";
 

@@ -19,7 +19,7 @@ import { measureSwim, type SwimPhase } from "./cluster-swim.ts";
 import { type CorrosionNode, startCorrosion } from "./corrosion.ts";
 import { has } from "./installed.ts";
 import { buildProgram, measureBareProcesses, measureIdle } from "./idle.ts";
-import type { TransportKind } from "../runtime/transport/transport.ts";
+import type { TransportKind } from "../runtime/engine/transport/transport.ts";
 import { quantile } from "./http-load.ts";
 import { measurePropagation } from "./propagation.ts";
 import { cpuOf } from "./process-use.ts";

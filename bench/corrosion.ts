@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { freePorts } from "../runtime/cluster/free-ports.ts";
+import { freePorts } from "../runtime/lab/cluster/free-ports.ts";
 import { benchSchema } from "./cluster-driver.ts";
 
 export interface CorrosionNode {

@@ -9,7 +9,7 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
-import { childOptions, mainOptions } from "../runtime/process/v8-options.ts";
+import { childOptions, mainOptions } from "../runtime/base/process/v8-options.ts";
 import type { OwnCluster } from "./cluster-own.ts";
 import { descendants, memoryOf, type ProcessUse, useOf } from "./process-use.ts";
 

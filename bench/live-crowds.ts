@@ -2,8 +2,8 @@
 import { once } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Worker } from "node:worker_threads";
-import type { NodeProcess } from "../runtime/cluster/node-process.ts";
-import { measureMemory } from "../runtime/process/memory-use.ts";
+import type { NodeProcess } from "../runtime/lab/cluster/node-process.ts";
+import { measureMemory } from "../runtime/base/process/memory-use.ts";
 import { LoadConnection } from "./http-load.ts";
 import type { Crowd, CrowdResult } from "./live-crowd-worker.ts";
 import { LiveStream } from "./live-load.ts";

@@ -1,6 +1,6 @@
 /** How long the clients of cheap live queries wait while one write makes other live queries costly. */
 import { setTimeout as sleep } from "node:timers/promises";
-import type { NodeProcess } from "../runtime/cluster/node-process.ts";
+import type { NodeProcess } from "../runtime/lab/cluster/node-process.ts";
 import { quantile } from "./http-load.ts";
 import { LiveStream } from "./live-load.ts";
 

@@ -11,7 +11,7 @@ import { parseArgs } from "node:util";
 import { actorId } from "../core/base/ids.ts";
 import type { Chunk } from "../core/node/store.ts";
 import { formatBytes } from "../runtime/cli/common/format.ts";
-import { NodeStore } from "../runtime/writer/process/node-store.ts";
+import { NodeStore } from "../runtime/engine/writer/process/node-store.ts";
 
 const usage = `npm run bench month -- [--rows N] [--living N] [--days N] [--nodes N]
   --rows    inserted a day, and deleted (default 30,000)

@@ -8,9 +8,14 @@ import { setTimeout as pause } from "node:timers/promises";
 import type { Address } from "../core/base/ids.ts";
 import { median } from "../runtime/cli/common/format.ts";
 import { formatTable } from "../runtime/cli/common/table.ts";
-import { createTransport } from "../runtime/transport/create-transport.ts";
-import type { Channel, Peer, Transport, TransportTls } from "../runtime/transport/transport.ts";
-import { makeAuthority, makeNodeCertificate } from "../runtime/security/certificates.ts";
+import { createTransport } from "../runtime/engine/transport/create-transport.ts";
+import type {
+  Channel,
+  Peer,
+  Transport,
+  TransportTls,
+} from "../runtime/engine/transport/transport.ts";
+import { makeAuthority, makeNodeCertificate } from "../runtime/engine/security/certificates.ts";
 
 const usage = `usage: npm run bench net -- [--quick]
 

@@ -9,8 +9,8 @@ import { actorId } from "../core/base/ids.ts";
 import type { Chunk } from "../core/node/store.ts";
 import { median } from "../runtime/cli/common/format.ts";
 import { formatTable } from "../runtime/cli/common/table.ts";
-import { SealCheck } from "../runtime/security/seal-check.ts";
-import { keyIdOf, Signer } from "../runtime/security/signing.ts";
+import { SealCheck } from "../runtime/engine/security/seal-check.ts";
+import { keyIdOf, Signer } from "../runtime/engine/security/signing.ts";
 
 const usage = `usage: npm run bench sign -- [--chunks N] [--bytes N] [--reps N]
 

@@ -10,7 +10,7 @@ import { formatTable } from "../runtime/cli/common/table.ts";
 import { runScenario } from "../sim/run.ts";
 import type { CheckName } from "../sim/check/check.ts";
 import { formatBytes, formatCount, formatDuration, median } from "../runtime/cli/common/format.ts";
-import { simEngineOptions, collectYoungGeneration } from "../runtime/cli/sim/sim-engine.ts";
+import { simEngineOptions, collectYoungGeneration } from "../runtime/lab/run/sim-engine.ts";
 import { profiled } from "./profile.ts";
 import type { ProfileResult } from "./profile.ts";
 import { dataCases, membershipCase } from "./sim-cases.ts";

@@ -1,8 +1,8 @@
 /** Group commit: transactions of one row, committed alone or many together, with and without waiting for the disk. */
 import { actorId } from "../core/base/ids.ts";
 import { formatTable } from "../runtime/cli/common/table.ts";
-import type { LocalTransaction } from "../runtime/store/local/local-transaction.ts";
-import { SqliteStore } from "../runtime/store/sqlite-store.ts";
+import type { LocalTransaction } from "../runtime/engine/store/local/local-transaction.ts";
+import { SqliteStore } from "../runtime/engine/store/sqlite-store.ts";
 import { cpuOf, integerTable, rowOf } from "./store-local.ts";
 import { removeDatabase } from "./store-subjects.ts";
 

@@ -7,7 +7,7 @@
 import type { Chunk } from "../core/node/store.ts";
 import { writeChunk } from "../core/wire/chunk.ts";
 import { Writer } from "../core/wire/writer.ts";
-import type { SqliteStore } from "../runtime/store/sqlite-store.ts";
+import type { SqliteStore } from "../runtime/engine/store/sqlite-store.ts";
 import { cpuOf, integerTable, type Measures, rowOf, shuffled } from "./store-local.ts";
 import { closeExtension, openExtension, openPatina, stamper } from "./store-subjects.ts";
 

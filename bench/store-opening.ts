@@ -3,7 +3,7 @@ import { spawnSync } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import { actorId } from "../core/base/ids.ts";
 import { formatBytes, median } from "../runtime/cli/common/format.ts";
-import { SqliteStore } from "../runtime/store/sqlite-store.ts";
+import { SqliteStore } from "../runtime/engine/store/sqlite-store.ts";
 import { integerTable, rowOf } from "./store-local.ts";
 
 interface Opened {

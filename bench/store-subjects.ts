@@ -8,8 +8,8 @@ import { resolve } from "node:path";
 import Database from "better-sqlite3";
 import { actorId } from "../core/base/ids.ts";
 import type { Value } from "../core/crdt/value.ts";
-import { usualCacheKiB, walPages } from "../runtime/store/engine/open-database.ts";
-import { SqliteStore } from "../runtime/store/sqlite-store.ts";
+import { usualCacheKiB, walPages } from "../runtime/engine/store/database/open-database.ts";
+import { SqliteStore } from "../runtime/engine/store/sqlite-store.ts";
 
 export type SubjectName = "plain" | "patina" | "extension";
 

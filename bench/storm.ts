@@ -7,8 +7,8 @@ import { availableParallelism, tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
-import { type NodePlan, writeCluster } from "../runtime/cluster/cluster-files.ts";
-import { NodeProcess } from "../runtime/cluster/node-process.ts";
+import { type NodePlan, writeCluster } from "../runtime/lab/cluster/cluster-files.ts";
+import { NodeProcess } from "../runtime/lab/cluster/node-process.ts";
 import { benchSchema } from "./cluster-driver.ts";
 import { cpuOfTree } from "./process-use.ts";
 

@@ -8,9 +8,9 @@ import { isMainThread, parentPort, Worker, workerData } from "node:worker_thread
 import { type Address, address } from "../core/base/ids.ts";
 import { decodeSwim, encodeSwim } from "../core/wire/swim-messages.ts";
 import { Writer } from "../core/wire/writer.ts";
-import { waitsOfThisThread } from "../runtime/transport/contention.ts";
-import { createTransport } from "../runtime/transport/create-transport.ts";
-import type { TransportKind, TransportTls } from "../runtime/transport/transport.ts";
+import { waitsOfThisThread } from "../runtime/engine/transport/contention.ts";
+import { createTransport } from "../runtime/engine/transport/create-transport.ts";
+import type { TransportKind, TransportTls } from "../runtime/engine/transport/transport.ts";
 
 export interface PingerOptions {
   /** The node's gossip address. */

@@ -14,7 +14,7 @@ import { TraceBuilder } from "../visualizer/model/ingest.ts";
 import { type Trace, traceMemory } from "../visualizer/model/trace.ts";
 import { buildIndex } from "../visualizer/model/trace-index.ts";
 import { formatBytes, formatCount, median, percentile } from "../runtime/cli/common/format.ts";
-import { ensureBundle, readAssets } from "../runtime/http/pages/bundle.ts";
+import { ensureBundle, readAssets } from "../runtime/front/http/pages/bundle.ts";
 import { startReplayServer } from "../runtime/cli/replay/server.ts";
 import { measurePage, type PageFigures } from "./ui-page.ts";
 

@@ -25,7 +25,7 @@ const page = join(dist, "visualizer/dist");
 run("vite", "build", "visualizer", "--outDir", page, "--emptyOutDir", "--logLevel", "error");
 const { bundle } = await import("./bundle.mjs");
 await bundle(dist);
-const { PgCatalog } = await import("../runtime/postgres/catalog/catalog.ts");
+const { PgCatalog } = await import("../runtime/front/postgres/system-catalogs/catalog.ts");
 const schema = () => ({ statements: [], version: 0 });
 const catalog = new PgCatalog({ schema, folder: join(dist, "pg-catalog") });
 // The first query creates the empty database.

@@ -11,7 +11,7 @@ import { pathToFileURL } from "node:url";
 import { promisify } from "node:util";
 import type { Plugin } from "vitest/config";
 import { bundledName, scriptUrl } from "../packaging/script-names.ts";
-import { bundleFolder, ensureBundle } from "../runtime/http/pages/bundle.ts";
+import { bundleFolder, ensureBundle } from "../runtime/front/http/pages/bundle.ts";
 
 const root = join(import.meta.dirname, "..");
 const folder = join(tmpdir(), `patina-built-${process.pid}`);

@@ -6,7 +6,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { Agent, request } from "node:http";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { freePorts } from "../../runtime/cluster/free-ports.ts";
+import { freePorts } from "../../runtime/lab/cluster/free-ports.ts";
 import { OwnCluster } from "../cluster-own.ts";
 import { cpuOfTree } from "../process-use.ts";
 

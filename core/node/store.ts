@@ -1,6 +1,6 @@
 /**
  * The Store port: synchronous and transactional. Two implementations, one contract suite
- * (`test/contract/store-contract.ts`): in memory (`sim/store`) and SQLite (`runtime/store`).
+ * (`test/contract/store-contract.ts`): in memory (`sim/store`) and SQLite (`runtime/engine/store`).
  * The protocol never calls a store: it emits a `store` effect and is handed the answer as a
  * `stored` event, so that a host may run the store on another thread (`core/node/run-store.ts`).
  */

@@ -78,7 +78,7 @@ export const objectKinds: readonly ObjectKind[] = [
   "trigger",
 ];
 
-/** The `kind` of rows that wait for the node that recreated their table (`runtime/store/migration/late-rows.ts`). */
+/** The `kind` of rows that wait for the node that recreated their table (`runtime/engine/store/migration/late-rows.ts`). */
 export const lateKind = "late";
 
 /** @param id a table's id; for anything else, its name in lower case */

@@ -3,7 +3,7 @@
  * with no crash.
  */
 import { lanProfile, type SwimConfig } from "../../core/swim/config.ts";
-import { rounded } from "../framework/statistics.ts";
+import { rounded } from "../../runtime/lab/plot/statistics.ts";
 import { deaf, lossy } from "../../sim/swim-lab/figures.ts";
 import { lanLatencyMs, SwimLab } from "../../sim/swim-lab/lab.ts";
 

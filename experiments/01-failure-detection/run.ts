@@ -1,6 +1,6 @@
 /** How soon a crash is detected, how soon all members know, and what monitoring costs. */
 import { experiment, type Claim, type Size, withSeeds } from "../framework/experiment.ts";
-import { rangeText } from "../framework/figure-text.ts";
+import { rangeText } from "../../runtime/lab/plot/figure-text.ts";
 import { type Cell, limitMs, measure, type Row, type Setup } from "./measure.ts";
 import { plot } from "./plot.ts";
 import {

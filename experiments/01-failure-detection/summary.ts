@@ -1,5 +1,5 @@
 /** Summarizes the rows: one line per set-up and size. */
-import { type Estimate, estimate, groupBy, mean } from "../framework/statistics.ts";
+import { type Estimate, estimate, groupBy, mean } from "../../runtime/lab/plot/statistics.ts";
 import type { Cell, CrashRow, Row, Setup, Trouble, TroubleRow } from "./measure.ts";
 
 export interface Line {

@@ -1,7 +1,7 @@
 /** The tables of the page. */
 import { paper } from "../02-false-positives/published.ts";
 import { markdownTable } from "../framework/page.ts";
-import type { Estimate } from "../framework/statistics.ts";
+import type { Estimate } from "../../runtime/lab/plot/statistics.ts";
 import { lifeguardFirstDetectionSec, paperNodes } from "./published.ts";
 import { lineFor, type Summary, troubleFor } from "./summary.ts";
 

@@ -1,8 +1,8 @@
 import type { Io } from "../../sim/swim-lab/lifeguard.ts";
-import { readable } from "../framework/axes.ts";
-import { drawFigure } from "../framework/draw.ts";
-import type { Panel, Point, Series } from "../framework/figure.ts";
-import { colours } from "../framework/palette.ts";
+import { readable } from "../../runtime/lab/plot/axes.ts";
+import { drawFigure } from "../../runtime/lab/plot/draw.ts";
+import type { Panel, Point, Series } from "../../runtime/lab/plot/figure.ts";
+import { colours } from "../../runtime/lab/plot/palette.ts";
 import type { Summary } from "./summary.ts";
 
 const looks = [

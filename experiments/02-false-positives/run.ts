@@ -1,7 +1,7 @@
 /** Slow members, and how many healthy ones are declared dead because of them. */
 import type { SwimConfig } from "../../core/swim/config.ts";
 import { falsePositives, type Io } from "../../sim/swim-lab/lifeguard.ts";
-import { readable } from "../framework/axes.ts";
+import { readable } from "../../runtime/lab/plot/axes.ts";
 import { type Claim, experiment, type Size } from "../framework/experiment.ts";
 import { type Cell, cells, configs } from "./grid.ts";
 import { plot } from "./plot.ts";

@@ -1,6 +1,6 @@
 /** Sums over the grid, and what each set-up leaves of SWIM's. */
 import type { Io } from "../../sim/swim-lab/lifeguard.ts";
-import { type Estimate, estimate, groupBy } from "../framework/statistics.ts";
+import { type Estimate, estimate, groupBy } from "../../runtime/lab/plot/statistics.ts";
 import { type Cell, configs, isLong } from "./grid.ts";
 
 export type Row = Readonly<{ byHealthy: number; byAny: number }>;

@@ -1,7 +1,7 @@
 /** The tables of the page. */
 import type { Io } from "../../sim/swim-lab/lifeguard.ts";
 import { markdownTable } from "../framework/page.ts";
-import type { Estimate } from "../framework/statistics.ts";
+import type { Estimate } from "../../runtime/lab/plot/statistics.ts";
 import { paper } from "./published.ts";
 import { count, left, lineOf, percent, type Summary } from "./summary.ts";
 

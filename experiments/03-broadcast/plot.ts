@@ -1,7 +1,7 @@
-import { drawFigure } from "../framework/draw.ts";
-import type { Panel, Point, Series } from "../framework/figure.ts";
-import { colours } from "../framework/palette.ts";
-import type { Estimate } from "../framework/statistics.ts";
+import { drawFigure } from "../../runtime/lab/plot/draw.ts";
+import type { Panel, Point, Series } from "../../runtime/lab/plot/figure.ts";
+import { colours } from "../../runtime/lab/plot/palette.ts";
+import type { Estimate } from "../../runtime/lab/plot/statistics.ts";
 import type { Way } from "./measure.ts";
 import { theory } from "./measure.ts";
 import type { Line, Summary } from "./run.ts";

@@ -1,8 +1,8 @@
 /** Three ways of broadcasting: reach, time, copies, and what loss and crashes do to them. */
 import { type Claim, experiment, type Size, withSeeds } from "../framework/experiment.ts";
-import { atLeastText, rangeText } from "../framework/figure-text.ts";
+import { atLeastText, rangeText } from "../../runtime/lab/plot/figure-text.ts";
 import { markdownTable } from "../framework/page.ts";
-import { type Estimate, estimate, groupBy } from "../framework/statistics.ts";
+import { type Estimate, estimate, groupBy } from "../../runtime/lab/plot/statistics.ts";
 import { type Cell, measure, type Row, theory, type Way } from "./measure.ts";
 import { plot } from "./plot.ts";
 

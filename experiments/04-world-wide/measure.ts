@@ -6,7 +6,7 @@ import { createLatencyModel } from "../../sim/network/latency.ts";
 import { regionIndex, regionNames } from "../../sim/network/regions.ts";
 import { createRng } from "../../sim/rng.ts";
 import { Fleet, reachedMs } from "../framework/fleet.ts";
-import { quantile, rounded } from "../framework/statistics.ts";
+import { quantile, rounded } from "../../runtime/lab/plot/statistics.ts";
 import type { Line } from "./run.ts";
 
 export type Cell = Readonly<{

@@ -1,8 +1,8 @@
 /** How long a commit takes to reach all nodes of a world-wide cluster. */
 import { type Claim, experiment, type Size, withSeeds } from "../framework/experiment.ts";
-import { shareText } from "../framework/figure-text.ts";
+import { shareText } from "../../runtime/lab/plot/figure-text.ts";
 import { markdownTable } from "../framework/page.ts";
-import { type Estimate, estimate, groupBy } from "../framework/statistics.ts";
+import { type Estimate, estimate, groupBy } from "../../runtime/lab/plot/statistics.ts";
 import { type Cell, measure, nameOf, type Row } from "./measure.ts";
 import { plot } from "./plot.ts";
 

@@ -2,7 +2,7 @@
 import { createRng } from "../../sim/rng.ts";
 import { halves } from "../../sim/swim-lab/figures.ts";
 import { Fleet } from "../framework/fleet.ts";
-import { rounded } from "../framework/statistics.ts";
+import { rounded } from "../../runtime/lab/plot/statistics.ts";
 
 /**
  * `rows`: full replicas, every write creates a new row. `hot`: every write to one of a hundred

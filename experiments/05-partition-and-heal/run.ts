@@ -1,8 +1,8 @@
 /** How soon, and with how many bytes, two halves of a cluster become one again. */
 import { type Claim, experiment, type Size, withSeeds } from "../framework/experiment.ts";
-import { rangeText } from "../framework/figure-text.ts";
+import { rangeText } from "../../runtime/lab/plot/figure-text.ts";
 import { markdownTable } from "../framework/page.ts";
-import { type Estimate, estimate, groupBy } from "../framework/statistics.ts";
+import { type Estimate, estimate, groupBy } from "../../runtime/lab/plot/statistics.ts";
 import { type Cell, measure, type Row } from "./measure.ts";
 import { plot } from "./plot.ts";
 

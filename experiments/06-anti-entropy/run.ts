@@ -1,8 +1,8 @@
 /** What it costs a node to learn which versions it lacks. */
 import { type Claim, experiment, type Size, withSeeds } from "../framework/experiment.ts";
 import { markdownTable } from "../framework/page.ts";
-import { readable } from "../framework/axes.ts";
-import { type Estimate, estimate, groupBy } from "../framework/statistics.ts";
+import { readable } from "../../runtime/lab/plot/axes.ts";
+import { type Estimate, estimate, groupBy } from "../../runtime/lab/plot/statistics.ts";
 import { allVersions, makeBooks, type Pattern } from "./holdings.ts";
 import { digests, rangeReconciliation, versionRanges } from "./methods.ts";
 import { plot } from "./plot.ts";

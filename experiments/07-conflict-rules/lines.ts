@@ -1,5 +1,5 @@
 /** What is varied, and the results as the lines of a plot. */
-import type { Estimate } from "../framework/statistics.ts";
+import type { Estimate } from "../../runtime/lab/plot/statistics.ts";
 import type { Verdicts } from "./history.ts";
 
 export type Cell = Readonly<{

@@ -1,7 +1,7 @@
 /** Two rules for who wins when transactions collide. */
 import { type Claim, experiment, type Size, withSeeds } from "../framework/experiment.ts";
 import { markdownTable } from "../framework/page.ts";
-import { type Estimate, estimate, groupBy } from "../framework/statistics.ts";
+import { type Estimate, estimate, groupBy } from "../../runtime/lab/plot/statistics.ts";
 import { play, type Verdicts } from "./history.ts";
 import {
   type Cell,

@@ -2,7 +2,7 @@
  * The simulated runs of one cell in a process of their own, so that their memory can be measured
  * separately: reads what to run from its argument, prints what was measured as JSON.
  */
-import { collectYoungGeneration } from "../../runtime/cli/sim/sim-engine.ts";
+import { collectYoungGeneration } from "../../runtime/lab/run/sim-engine.ts";
 import { createRun } from "../../sim/run.ts";
 import { parseScenario } from "../../sim/scenario/parse.ts";
 import { buildScenario, findBuiltIn } from "../../sim/scenarios/built-in.ts";

@@ -1,7 +1,7 @@
-import { drawFigure } from "../framework/draw.ts";
-import type { Panel, Series } from "../framework/figure.ts";
-import { colours } from "../framework/palette.ts";
-import type { Estimate } from "../framework/statistics.ts";
+import { drawFigure } from "../../runtime/lab/plot/draw.ts";
+import type { Panel, Series } from "../../runtime/lab/plot/figure.ts";
+import { colours } from "../../runtime/lab/plot/palette.ts";
+import type { Estimate } from "../../runtime/lab/plot/statistics.ts";
 import type { Line, Summary } from "./run.ts";
 
 export function plot({ lines }: Summary): string {

@@ -1,11 +1,11 @@
 /** How large and how fast simulated clusters can be. */
 import { spawnSync } from "node:child_process";
 import { fileURLToPath } from "node:url";
-import { simEngineOptions, simYoungMiB } from "../../runtime/cli/sim/sim-engine.ts";
+import { simEngineOptions, simYoungMiB } from "../../runtime/lab/run/sim-engine.ts";
 import { type Claim, experiment, type Size, withSeeds } from "../framework/experiment.ts";
 import { markdownTable } from "../framework/page.ts";
-import { readable } from "../framework/axes.ts";
-import { type Estimate, estimate, groupBy } from "../framework/statistics.ts";
+import { readable } from "../../runtime/lab/plot/axes.ts";
+import { type Estimate, estimate, groupBy } from "../../runtime/lab/plot/statistics.ts";
 import { plot } from "./plot.ts";
 
 export type Kind = "membership" | "control" | "split-heal" | "random-nemesis";

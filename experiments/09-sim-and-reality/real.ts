@@ -3,9 +3,9 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import Database from "better-sqlite3";
-import { type NodePlan, writeCluster } from "../../runtime/cluster/cluster-files.ts";
-import { NodeProcess } from "../../runtime/cluster/node-process.ts";
-import { UdpNetwork } from "../framework/udp-network.ts";
+import { type NodePlan, writeCluster } from "../../runtime/lab/cluster/cluster-files.ts";
+import { NodeProcess } from "../../runtime/lab/cluster/node-process.ts";
+import { UdpNetwork } from "../../runtime/lab/cluster/udp-network.ts";
 import { halvesOf, quietMs, writeAfterMs } from "./cut.ts";
 
 const schema = "CREATE TABLE kv (k TEXT PRIMARY KEY NOT NULL, v TEXT);\n";

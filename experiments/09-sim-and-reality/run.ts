@@ -1,9 +1,9 @@
 /** The same scenario in the simulator and with real processes: the distributions laid over each other. */
-import { NodeStartError } from "../../runtime/cluster/node-process.ts";
+import { NodeStartError } from "../../runtime/lab/cluster/node-process.ts";
 import { type Claim, experiment, type Size } from "../framework/experiment.ts";
-import { rangeText } from "../framework/figure-text.ts";
+import { rangeText } from "../../runtime/lab/plot/figure-text.ts";
 import { markdownTable } from "../framework/page.ts";
-import { type Estimate, estimate, rounded } from "../framework/statistics.ts";
+import { type Estimate, estimate, rounded } from "../../runtime/lab/plot/statistics.ts";
 import { plot } from "./plot.ts";
 import { realCrashes, realCuts, realSpread } from "./real.ts";
 import { simulatedCrashes, simulatedCuts, simulatedSpread } from "./simulated.ts";

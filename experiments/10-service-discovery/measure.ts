@@ -7,7 +7,7 @@ import type { SimNode } from "../../sim/host/node.ts";
 import { regionNames } from "../../sim/network/regions.ts";
 import { createRng } from "../../sim/rng.ts";
 import { Fleet } from "../framework/fleet.ts";
-import { quantile, rounded } from "../framework/statistics.ts";
+import { quantile, rounded } from "../../runtime/lab/plot/statistics.ts";
 
 export type Cell = Readonly<{ nodes: number; profile: "lan" | "wan"; seed: string }>;
 

@@ -1,10 +1,10 @@
 /** How soon a failed instance leaves the answers, and what both sides of a cut answer. */
-import { drawFigure } from "../framework/draw.ts";
+import { drawFigure } from "../../runtime/lab/plot/draw.ts";
 import { type Claim, experiment, type Size, withSeeds } from "../framework/experiment.ts";
-import type { Panel } from "../framework/figure.ts";
+import type { Panel } from "../../runtime/lab/plot/figure.ts";
 import { markdownTable } from "../framework/page.ts";
-import { colours } from "../framework/palette.ts";
-import { type Estimate, estimate, groupBy } from "../framework/statistics.ts";
+import { colours } from "../../runtime/lab/plot/palette.ts";
+import { type Estimate, estimate, groupBy } from "../../runtime/lab/plot/statistics.ts";
 import { type Cell, measure, type Row } from "./measure.ts";
 
 const events = {

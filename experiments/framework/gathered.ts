@@ -4,9 +4,9 @@
  */
 import { marked } from "marked";
 import type { Experiment } from "./experiment.ts";
-import { faint, ink, paper, soft } from "./palette.ts";
+import { faint, ink, paper, soft } from "../../runtime/lab/plot/palette.ts";
 import type { Results } from "./results.ts";
-import { escaped } from "./svg.ts";
+import { escaped } from "../../runtime/lab/plot/svg.ts";
 
 export interface Part {
   readonly experiment: Experiment;

@@ -1,2 +1,2 @@
 /** `patina/drizzle`: Drizzle ORM on the client. */
-export * from "../../runtime/client/drizzle.ts";
+export * from "../../runtime/client/adapters/drizzle.ts";

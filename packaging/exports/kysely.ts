@@ -1,2 +1,2 @@
 /** `patina/kysely`: Kysely on the client. */
-export * from "../../runtime/client/kysely.ts";
+export * from "../../runtime/client/adapters/kysely.ts";

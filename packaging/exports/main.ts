@@ -5,11 +5,11 @@ export {
   type AgentOptions,
   startAgent,
 } from "../../runtime/node/agent.ts";
-export type * from "../../runtime/service/node-service.ts";
+export type * from "../../runtime/engine/service/node-service.ts";
 export type { NodeService } from "../../runtime/node/released-service.ts";
-export type { OperatorCommand } from "../../runtime/service/operator-command.ts";
-export { type LoadedConfig, loadConfig } from "../../runtime/config/load-config.ts";
-export type { NodeConfig } from "../../runtime/config/node-config.ts";
-export { startLog, type NodeLog } from "../../runtime/observe/logger.ts";
-export { SqliteStore } from "../../runtime/store/sqlite-store.ts";
-export type { SqliteStoreOptions } from "../../runtime/store/store-options.ts";
+export type { OperatorCommand } from "../../runtime/engine/service/operator-command.ts";
+export { type LoadedConfig, loadConfig } from "../../runtime/engine/config/load-config.ts";
+export type { NodeConfig } from "../../runtime/engine/config/node-config.ts";
+export { startLog, type NodeLog } from "../../runtime/engine/observe/logger.ts";
+export { SqliteStore } from "../../runtime/engine/store/sqlite-store.ts";
+export type { SqliteStoreOptions } from "../../runtime/engine/store/store-options.ts";

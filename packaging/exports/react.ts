@@ -1,2 +1,2 @@
 /** `patina/react`: live queries for components. */
-export * from "../../runtime/client/react.ts";
+export * from "../../runtime/client/adapters/react.ts";

@@ -7,13 +7,13 @@ export {
   runSweep,
   shrink,
   type Sweep,
-} from "../../runtime/simulation/run.ts";
-export { readLatencyMatrix } from "../../runtime/simulation/matrix-file.ts";
+} from "../../runtime/lab/run/run.ts";
+export { readLatencyMatrix } from "../../runtime/lab/run/matrix-file.ts";
 export {
   runStudy,
   type Study,
   type StudyOptions,
-} from "../../runtime/simulation/study/run-study.ts";
-export type { StudyRow } from "../../runtime/simulation/study/design.ts";
-export type { StudyCell, StudyEstimate } from "../../runtime/simulation/study/summary.ts";
-export { type SqliteStores, sqliteStores } from "../../runtime/store/simulated/sqlite-disk.ts";
+} from "../../runtime/lab/study/run-study.ts";
+export type { StudyRow } from "../../runtime/lab/study/design.ts";
+export type { StudyCell, StudyEstimate } from "../../runtime/lab/study/summary.ts";
+export { type SqliteStores, sqliteStores } from "../../runtime/lab/disk/sqlite-disk.ts";

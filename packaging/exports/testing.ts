@@ -7,7 +7,7 @@ export {
   faults,
   type Network,
   networks,
-} from "../../runtime/simulation/arbitraries.ts";
+} from "../../runtime/lab/run/arbitraries.ts";
 export {
   assertCluster,
   type ClusterCase,
@@ -15,5 +15,5 @@ export {
   clusterProperty,
   type ClusterTest,
   type Transaction,
-} from "../../runtime/simulation/cluster-property.ts";
+} from "../../runtime/lab/run/cluster-property.ts";
 export type * from "../../sim/module/api.ts";

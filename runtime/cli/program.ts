@@ -41,7 +41,7 @@ import { add as syncState } from "./status/sync-state-command.ts";
 import { add as template } from "./template/command.ts";
 import { add as token } from "./token/command.ts";
 import { add as types } from "./schema/types-command.ts";
-import { escapeForTerminal } from "../observe/terminal-escape.ts";
+import { escapeForTerminal } from "../engine/observe/terminal-escape.ts";
 import { CliError, exitCodes } from "./common/exit-codes.ts";
 import type { ExitCode } from "./common/exit-codes.ts";
 import { manualFolder, programVersion } from "./common/version.ts";

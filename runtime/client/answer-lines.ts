@@ -1,6 +1,6 @@
 /** Parses the lines of a query response without losing numeric precision. */
 import type { Value } from "../../core/crdt/value.ts";
-import { JsonText } from "../http/body/json-text.ts";
+import { JsonText } from "./wire/json-text.ts";
 
 export type AnswerLine =
   | { readonly type: "columns"; readonly columns: readonly string[] }

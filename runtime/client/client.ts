@@ -15,7 +15,7 @@ import type {
   Status,
   TableList,
   ValueOrigin,
-} from "./node-status.ts";
+} from "./wire/node-status.ts";
 import { type Parameter, parameterText } from "./parameter-text.ts";
 import { errorFrom, ofRead, parseResponse } from "./patina-error.ts";
 import { type AskedRows, type Asking, askedRows, QueryRows } from "./query-rows.ts";
@@ -43,7 +43,7 @@ export type {
   Status,
   TableList,
   ValueOrigin,
-} from "./node-status.ts";
+} from "./wire/node-status.ts";
 export type { Parameter } from "./parameter-text.ts";
 export { type ErrorCode, PatinaError } from "./patina-error.ts";
 export { type AskedRows, QueryRows } from "./query-rows.ts";

@@ -2,7 +2,7 @@
  * Parses the lines of a subscription. A row is kept as raw text: it is compared as text, and parsed only when shown.
  */
 import type { Value } from "../../core/crdt/value.ts";
-import { JsonText } from "../http/body/json-text.ts";
+import { JsonText } from "./wire/json-text.ts";
 import { readList } from "./answer-lines.ts";
 import type { ErrorFields } from "./patina-error.ts";
 import type { ValueOptions } from "./values.ts";

@@ -2,7 +2,7 @@
  * The ordered rows of a live query, and the changes since the caller last took them. A caller that falls too far behind
  * gets a diff instead of every change, so it blocks nothing and loses nothing.
  */
-import { ResultList } from "../live/process/results/result-list.ts";
+import { ResultList } from "./wire/result-list.ts";
 import type { LiveRow } from "./wire/live-row.ts";
 import type { ChangeLine } from "./live-lines.ts";
 

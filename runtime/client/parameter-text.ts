@@ -1,6 +1,6 @@
 /** Encodes statement parameters as JSON. A value that SQLite cannot represent is rejected, never stored as another. */
 import { isInt64, isReal, type Value } from "../../core/crdt/value.ts";
-import { valueText } from "../service/value-text.ts";
+import { valueText } from "./wire/value-text.ts";
 import { PatinaError } from "./connection.ts";
 
 /**

@@ -2,7 +2,7 @@
  * Streams a response over a WebSocket. Over HTTP/1.1, a browser opens at most six connections to a server, across all
  * pages: a seventh live query, and every write, would wait forever. WebSockets do not count toward that limit.
  */
-import { JsonText } from "../http/body/json-text.ts";
+import { JsonText } from "./wire/json-text.ts";
 import { Mailbox } from "./mailbox.ts";
 import { parseResponse } from "./patina-error.ts";
 import type { Answer, SentRequest } from "./transport.ts";

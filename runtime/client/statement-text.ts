@@ -1,5 +1,5 @@
 /** Encodes statements as JSON, from every form that the API accepts. Any other form is rejected before it is sent. */
-import { statementForms } from "../http/body/statement-forms.ts";
+import { statementForms } from "./wire/statement-forms.ts";
 import { PatinaError } from "./connection.ts";
 import { type Parameter, parameterText } from "./parameter-text.ts";
 

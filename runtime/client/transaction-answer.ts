@@ -1,6 +1,6 @@
 /** Parses the response to a transaction, reading its rows without losing numeric precision. */
 import type { Value } from "../../core/crdt/value.ts";
-import { JsonText } from "../http/body/json-text.ts";
+import { JsonText } from "./wire/json-text.ts";
 import { readList } from "./answer-lines.ts";
 
 /** @param read converts each value of a row. @throws JsonSyntaxError */

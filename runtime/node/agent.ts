@@ -6,37 +6,41 @@ import { EventEmitter, on } from "node:events";
 import { readFileSync } from "node:fs";
 import { availableParallelism } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Catalog } from "../catalog/catalog.ts";
+import type { Catalog } from "../engine/catalog/catalog.ts";
 import { openCatalog } from "./node-catalog.ts";
-import { type AdminSocket, startAdminSocket } from "../admin/admin-socket.ts";
-import { ContinuousBackup } from "../backup/continuous.ts";
-import { type BoundAddresses, FrontEnds } from "../front/front-ends.ts";
-import { ClientService } from "../service/client-service.ts";
-import { completeConfig, type GivenConfig, type LoadedConfig } from "../config/load-config.ts";
-import type { NodeConfig } from "../config/node-config.ts";
+import { type AdminSocket, startAdminSocket } from "../front/admin/admin-socket.ts";
+import { ContinuousBackup } from "../engine/backup/continuous.ts";
+import { type BoundAddresses, FrontEnds } from "../front/common/running-front-ends.ts";
+import { ClientService } from "../engine/service/client-service.ts";
+import {
+  completeConfig,
+  type GivenConfig,
+  type LoadedConfig,
+} from "../engine/config/load-config.ts";
+import type { NodeConfig } from "../engine/config/node-config.ts";
 import {
   fitLive,
   fitPages,
   fitPeerBuffers,
   fitReaders,
   whyTooLittleMemory,
-} from "../config/memory.ts";
-import { configuredSchema } from "../catalog/schema.ts";
-import { checkedTls } from "../config/tls-files.ts";
-import type { Logger, NodeLog } from "../observe/logger.ts";
-import { NodeMetrics } from "../observe/metrics.ts";
-import { noSpans, type SpanOptions, startSpans } from "../observe/spans.ts";
-import { expiryWarningMs, readCertificate } from "../security/certificate-info.ts";
-import { releaseChild, signal } from "../process/child.ts";
-import { collectSparingly, giveBackSignal } from "../process/idle-gc.ts";
-import { measureMemory } from "../process/memory-use.ts";
-import { removeLeftovers } from "../store/engine/backup-leftovers.ts";
-import { isLocked } from "../store/engine/open-database.ts";
-import type { ApiWorkers } from "../workers/api-workers.ts";
-import { frontEndKinds, httpApi } from "./front-ends.ts";
+} from "../engine/config/memory.ts";
+import { configuredSchema } from "../engine/catalog/schema.ts";
+import { checkedTls } from "../engine/config/tls-files.ts";
+import type { Logger, NodeLog } from "../engine/observe/logger.ts";
+import { NodeMetrics } from "../engine/observe/metrics.ts";
+import { noSpans, type SpanOptions, startSpans } from "../engine/observe/spans.ts";
+import { expiryWarningMs, readCertificate } from "../engine/security/certificate-info.ts";
+import { releaseChild, signal } from "../base/process/child.ts";
+import { collectSparingly, giveBackSignal } from "../base/process/idle-gc.ts";
+import { measureMemory } from "../base/process/memory-use.ts";
+import { removeLeftovers } from "../engine/store/copies/backup-leftovers.ts";
+import { isLocked } from "../engine/store/database/open-database.ts";
+import type { ApiWorkers } from "../front/workers/api-workers.ts";
+import { frontEndKinds, httpApi } from "./front-end-list.ts";
 import { LocalNode, type LocalNodeOptions, type Started } from "./local-node.ts";
-import type { NetFailure, PeerSnapshot } from "../replication/net-messages.ts";
-import { finishInstall, removeSnapshots } from "../writer/rebuild/database-files.ts";
+import type { NetFailure, PeerSnapshot } from "../engine/replication/net-messages.ts";
+import { finishInstall, removeSnapshots } from "../engine/writer/rebuild/database-files.ts";
 import { MemoryGuard } from "./memory-guard.ts";
 import { noteReload, removePid, runningPid, writePid } from "./pid-file.ts";
 import { RebuildingAgent, type StartedAgent } from "./rebuilding-agent.ts";

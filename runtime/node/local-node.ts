@@ -1,26 +1,26 @@
 /**
  * The node's service on the main thread. Passes each request of the HTTP API to the thread or process that handles it.
  */
-import type { CatalogApi } from "../catalog/catalog-api.ts";
+import type { CatalogApi } from "../engine/catalog/catalog-api.ts";
 import { address } from "../../core/base/ids.ts";
-import { ConfigError } from "../config/config-error.ts";
-import { machineMs } from "../process/clock.ts";
-import type { LiveRoom, ReaderRoom } from "../config/memory.ts";
-import type { NodeConfig } from "../config/node-config.ts";
-import type { Logger } from "../observe/logger.ts";
-import { LiveTrace } from "../observe/live-trace.ts";
-import type { TransportTls } from "../transport/transport.ts";
-import { LiveProcess } from "../live/host/live-process.ts";
-import { InlineReader } from "../readers/inline-reader.ts";
-import { KnownSchema } from "../readers/known-schema.ts";
-import { ReaderPool } from "../readers/reader-pool.ts";
-import { readCertificate } from "../security/certificate-info.ts";
-import type { BackupOrigin } from "../store/engine/backup-origin.ts";
+import { ConfigError } from "../engine/config/config-error.ts";
+import { machineMs } from "../base/process/clock.ts";
+import type { LiveRoom, ReaderRoom } from "../engine/config/memory.ts";
+import type { NodeConfig } from "../engine/config/node-config.ts";
+import type { Logger } from "../engine/observe/logger.ts";
+import { LiveTrace } from "../engine/observe/live-trace.ts";
+import type { TransportTls } from "../engine/transport/transport.ts";
+import { LiveProcess } from "../engine/live/host/live-process.ts";
+import { InlineReader } from "../engine/readers/inline-reader.ts";
+import { KnownSchema } from "../engine/readers/known-schema.ts";
+import { ReaderPool } from "../engine/readers/reader-pool.ts";
+import { readCertificate } from "../engine/security/certificate-info.ts";
+import type { BackupOrigin } from "../engine/store/copies/backup-origin.ts";
 import type { SchemaSource } from "../../core/schema/schema-source.ts";
-import { refusals } from "../writer/recovery.ts";
-import { progressPathOf } from "../writer/client/store-client.ts";
-import { TransactionClient } from "../writer/client/transaction-client.ts";
-import type { ApiWorkers } from "../workers/api-workers.ts";
+import { refusals } from "../engine/writer/recovery.ts";
+import { progressPathOf } from "../engine/writer/client/store-client.ts";
+import { TransactionClient } from "../engine/writer/client/transaction-client.ts";
+import type { ApiWorkers } from "../front/workers/api-workers.ts";
 import { MemberList } from "./member-list.ts";
 import { NodeSchema } from "./node-schema.ts";
 import { statusReport } from "./status-report.ts";
@@ -31,7 +31,7 @@ import type {
   NetOptions,
   NetReport,
   PeerSnapshot,
-} from "../replication/net-messages.ts";
+} from "../engine/replication/net-messages.ts";
 import { NetThread } from "./net-thread.ts";
 import {
   type MemberInfo,
@@ -47,7 +47,7 @@ import {
   type TransactRequest,
   type TransactResult,
   type WholeResult,
-} from "../service/node-service.ts";
+} from "../engine/service/node-service.ts";
 import type { NodeService as ReleasedService } from "./released-service.ts";
 import { transientStates } from "../../core/wait/readiness.ts";
 

@@ -1,7 +1,7 @@
 /** The main thread's copy of the member list, kept current by reports from the network thread. */
 import type { Address } from "../../core/base/ids.ts";
-import type { LiveEvent, LiveNode } from "../observe/live-trace.ts";
-import type { MemberInfo } from "../service/node-service.ts";
+import type { LiveEvent, LiveNode } from "../engine/observe/live-trace.ts";
+import type { MemberInfo } from "../engine/service/node-service.ts";
 
 const newMs = 30_000;
 

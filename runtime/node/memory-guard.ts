@@ -4,8 +4,8 @@
  * the limit it ends idle processes, and then refuses new requests. Nearer still, it kills the largest process that can be
  * killed without losing data. Clients that were waiting for that process get an error with the reason.
  */
-import type { Shortage } from "../config/memory.ts";
-import { growthWatchers, type NodeMemory, type PartMemory } from "../process/memory-use.ts";
+import type { Shortage } from "../engine/config/memory.ts";
+import { growthWatchers, type NodeMemory, type PartMemory } from "../base/process/memory-use.ts";
 
 /** An action starts when the headroom falls below `bytes` or below the fraction `part` of the limit. */
 interface Margin {

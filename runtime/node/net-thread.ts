@@ -1,7 +1,12 @@
 /** The main thread's handle on the network thread: sends commands, receives replies and reports. */
 import { Worker } from "node:worker_threads";
-import { Calls, type Reply } from "../process/rpc.ts";
-import type { NetCalls, NetCommand, NetOptions, NetReport } from "../replication/net-messages.ts";
+import { Calls, type Reply } from "../base/process/rpc.ts";
+import type {
+  NetCalls,
+  NetCommand,
+  NetOptions,
+  NetReport,
+} from "../engine/replication/net-messages.ts";
 
 export class NetThread extends Calls<NetCalls> {
   readonly #worker: Worker;
@@ -18,10 +23,13 @@ export class NetThread extends Calls<NetCalls> {
     crashed: (error: Error) => void,
   ) {
     super((call) => this.send(call));
-    this.#worker = new Worker(new URL("../replication/thread/net-worker.ts", import.meta.url), {
-      workerData: options,
-      resourceLimits: { maxYoungGenerationSizeMb: 3 },
-    });
+    this.#worker = new Worker(
+      new URL("../engine/replication/thread/net-worker.ts", import.meta.url),
+      {
+        workerData: options,
+        resourceLimits: { maxYoungGenerationSizeMb: 3 },
+      },
+    );
     this.#worker.on("message", (message: NetReport | Reply<never>) => {
       heard();
       if (message.type === "reply") this.take(message);

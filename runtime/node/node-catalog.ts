@@ -1,7 +1,7 @@
 /** Starts the service catalogue of a node that has `[catalog]`. Other nodes do not load its code. */
-import type { Catalog } from "../catalog/catalog.ts";
-import type { NodeConfig } from "../config/node-config.ts";
-import type { Logger } from "../observe/logger.ts";
+import type { Catalog } from "../engine/catalog/catalog.ts";
+import type { NodeConfig } from "../engine/config/node-config.ts";
+import type { Logger } from "../engine/observe/logger.ts";
 import type { LocalNode, Started } from "./local-node.ts";
 
 /** @throws ConfigError */
@@ -12,8 +12,8 @@ export async function openCatalog(
   log: Logger,
 ): Promise<Catalog | null> {
   if (!config.catalog) return null;
-  const { Catalog } = await import("../catalog/catalog.ts");
-  const { CatalogApi } = await import("../catalog/catalog-api.ts");
+  const { Catalog } = await import("../engine/catalog/catalog.ts");
+  const { CatalogApi } = await import("../engine/catalog/catalog-api.ts");
   const { address: addr, nodeId, region } = started;
   const self = { name: config.name, addr, nodeId, region };
   const catalog = await Catalog.open({

@@ -3,19 +3,19 @@
  * each running peer.
  */
 import { address } from "../../core/base/ids.ts";
-import type { LiveProcess } from "../live/host/live-process.ts";
-import type { Logger } from "../observe/logger.ts";
-import type { KnownSchema } from "../readers/known-schema.ts";
-import type { MigrateReply, NetReport } from "../replication/net-messages.ts";
-import { SchemaWatch } from "../replication/main-thread/schema-watch.ts";
-import { sharedStatements } from "../replication/unique-differences.ts";
-import type { LiveInfo } from "../service/live.ts";
-import { type SchemaPlan, ServiceError } from "../service/node-service.ts";
-import { namesAny } from "../service/schema-service.ts";
+import type { LiveProcess } from "../engine/live/host/live-process.ts";
+import type { Logger } from "../engine/observe/logger.ts";
+import type { KnownSchema } from "../engine/readers/known-schema.ts";
+import type { MigrateReply, NetReport } from "../engine/replication/net-messages.ts";
+import { SchemaWatch } from "../engine/replication/main-thread/schema-watch.ts";
+import { sharedStatements } from "../engine/replication/unique-differences.ts";
+import type { LiveInfo } from "../engine/service/live.ts";
+import { type SchemaPlan, ServiceError } from "../engine/service/node-service.ts";
+import { namesAny } from "../engine/service/schema-service.ts";
 import type { SchemaSource } from "../../core/schema/schema-source.ts";
 import type { MemberList } from "./member-list.ts";
 import type { NetThread } from "./net-thread.ts";
-import type { OperatorCommand } from "../service/operator-command.ts";
+import type { OperatorCommand } from "../engine/service/operator-command.ts";
 
 export interface NodeSchemaOptions {
   readonly known: KnownSchema;

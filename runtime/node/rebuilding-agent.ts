@@ -5,17 +5,17 @@
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { Worker } from "node:worker_threads";
-import type { LoadedConfig } from "../config/load-config.ts";
-import type { NodeConfig } from "../config/node-config.ts";
-import { configuredSchema } from "../catalog/schema.ts";
-import { checkedTls } from "../config/tls-files.ts";
-import type { Logger } from "../observe/logger.ts";
-import type { PeerSnapshot } from "../replication/net-messages.ts";
-import { removeDatabase } from "../writer/rebuild/database-files.ts";
-import type { Installed } from "../writer/rebuild/install-snapshot.ts";
-import type { RebuildStep } from "../writer/rebuild/rebuild-worker.ts";
-import type { Proof, Trust } from "../writer/rebuild/verify-snapshot.ts";
-import { signingKeyOf } from "../writer/signing-key.ts";
+import type { LoadedConfig } from "../engine/config/load-config.ts";
+import type { NodeConfig } from "../engine/config/node-config.ts";
+import { configuredSchema } from "../engine/catalog/schema.ts";
+import { checkedTls } from "../engine/config/tls-files.ts";
+import type { Logger } from "../engine/observe/logger.ts";
+import type { PeerSnapshot } from "../engine/replication/net-messages.ts";
+import { removeDatabase } from "../engine/writer/rebuild/database-files.ts";
+import type { Installed } from "../engine/writer/rebuild/install-snapshot.ts";
+import type { RebuildStep } from "../engine/writer/rebuild/rebuild-worker.ts";
+import type { Proof, Trust } from "../engine/writer/rebuild/verify-snapshot.ts";
+import { signingKeyOf } from "../engine/writer/signing-key.ts";
 import type { Agent } from "./agent.ts";
 import type { LocalNode, Started } from "./local-node.ts";
 import { writePid } from "./pid-file.ts";
@@ -162,7 +162,7 @@ export class RebuildingAgent implements Agent {
 /** @returns what `rebuild-worker.ts` answers */
 function runStep<Answer>(step: RebuildStep): Promise<Answer> {
   return new Promise((resolve, reject) => {
-    const script = new URL("../writer/rebuild/rebuild-worker.ts", import.meta.url);
+    const script = new URL("../engine/writer/rebuild/rebuild-worker.ts", import.meta.url);
     const worker = new Worker(script, { workerData: step });
     worker.on("message", resolve);
     worker.on("error", reject);

@@ -7,7 +7,7 @@ import type {
   NodeService as Service,
   SchemaChangeOptions,
   SchemaUndoOptions,
-} from "../service/node-service.ts";
+} from "../engine/service/node-service.ts";
 import type { SchemaSource } from "../../core/schema/schema-source.ts";
 
 /** The methods do what the `OperatorCommand` of the same name does, and return one line per change made. */

@@ -1,14 +1,14 @@
 /** Reloads the settings that may change while the node runs: schema, tokens, certificates and log level. */
 import { readFileSync } from "node:fs";
 import { isDeepStrictEqual } from "node:util";
-import type { LoadedConfig } from "../config/load-config.ts";
-import type { CatalogConfig, NodeConfig } from "../config/node-config.ts";
-import type { Catalog } from "../catalog/catalog.ts";
-import { configuredSchema } from "../catalog/schema.ts";
-import { sameHashes, sameNames } from "../config/cross-checks.ts";
-import type { NodeLog } from "../observe/logger.ts";
-import { readTls } from "../config/tls-files.ts";
-import type { FrontEnds } from "../front/front-ends.ts";
+import type { LoadedConfig } from "../engine/config/load-config.ts";
+import type { CatalogConfig, NodeConfig } from "../engine/config/node-config.ts";
+import type { Catalog } from "../engine/catalog/catalog.ts";
+import { configuredSchema } from "../engine/catalog/schema.ts";
+import { sameHashes, sameNames } from "../engine/config/cross-checks.ts";
+import type { NodeLog } from "../engine/observe/logger.ts";
+import { readTls } from "../engine/config/tls-files.ts";
+import type { FrontEnds } from "../front/common/running-front-ends.ts";
 import type { LocalNode } from "./local-node.ts";
 
 /** Settings that take effect at once. All others need a restart. */

@@ -1,10 +1,10 @@
 /**
  * Finds the reseed id: a cluster that was restored from a snapshot uses it between peers in place of its cluster id.
  */
-import { ConfigError } from "../config/config-error.ts";
-import type { NodeConfig } from "../config/node-config.ts";
-import { holdsDatabase, reseedIdOf, writeReseedId } from "../store/engine/reseed-id.ts";
-import { StoreOpenError } from "../store/engine/open-database.ts";
+import { ConfigError } from "../engine/config/config-error.ts";
+import type { NodeConfig } from "../engine/config/node-config.ts";
+import { holdsDatabase, reseedIdOf, writeReseedId } from "../engine/store/database/reseed-id.ts";
+import { StoreOpenError } from "../engine/store/database/open-database.ts";
 
 /**
  * Null if the cluster was never reseeded. If the configuration has a reseed id, a database from before the reseed is
@@ -30,7 +30,7 @@ export async function reseedIdFor({ db: { path }, gossip }: NodeConfig): Promise
 /** Creates an empty database for the peers of the reseeded cluster to fill. @throws StoreOpenError */
 export async function makeEmpty(path: string, reseedId: number): Promise<void> {
   // Imported lazily, or every node would load the store's code into its main process too.
-  const { openStoreFile } = await import("../store/open-file.ts");
+  const { openStoreFile } = await import("../engine/store/open-file.ts");
   openStoreFile(path).close();
   writeReseedId(path, reseedId);
 }

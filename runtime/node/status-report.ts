@@ -1,8 +1,8 @@
 /** Builds a node's status report, for people and for metrics. */
-import type { NetStatus } from "../replication/net-messages.ts";
-import type { NodeStatus } from "../service/node-service.ts";
-import type { TransportStats } from "../transport/transport.ts";
-import { maxWaiting } from "../writer/client/transaction-queue.ts";
+import type { NetStatus } from "../engine/replication/net-messages.ts";
+import type { NodeStatus } from "../engine/service/node-service.ts";
+import type { TransportStats } from "../engine/transport/transport.ts";
+import { maxWaiting } from "../engine/writer/client/transaction-queue.ts";
 
 interface ReaderCounts {
   readonly size: number;

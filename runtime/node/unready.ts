@@ -1,8 +1,12 @@
 /** Tracks why the node is not ready for clients: it has not joined, needs a rebuild, or cannot write to disk. */
-import type { Logger } from "../observe/logger.ts";
-import { ofClients, StoreFailures, LastStoreFailure } from "../replication/store-failures.ts";
-import type { TransactResult } from "../service/node-service.ts";
-import { isFileTrouble } from "../sqlite/error-class.ts";
+import type { Logger } from "../engine/observe/logger.ts";
+import {
+  ofClients,
+  StoreFailures,
+  LastStoreFailure,
+} from "../engine/replication/store-failures.ts";
+import type { TransactResult } from "../engine/service/node-service.ts";
+import { isFileTrouble } from "../base/sqlite/error-class.ts";
 import { transientStates } from "../../core/wait/readiness.ts";
 
 export class Unready {

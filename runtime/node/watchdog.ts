@@ -2,7 +2,7 @@
  * Detects a hung node: pings the network thread and asks how long the store has been running one command. A stuck part
  * is logged. If so configured, the process then exits so that its service manager restarts it.
  */
-import type { Logger } from "../observe/logger.ts";
+import type { Logger } from "../engine/observe/logger.ts";
 
 export interface WatchdogOptions {
   readonly stuckMs: number;

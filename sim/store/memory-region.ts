@@ -1,6 +1,6 @@
 /**
  * The region that a store's regional rows belong to, and whether regional tables accept writes
- * (`runtime/store/engine/stored-region.ts`).
+ * (`runtime/engine/store/database/stored-region.ts`).
  */
 import type { ActorId } from "../../core/base/ids.ts";
 import { OpError } from "../../core/crdt/op-values.ts";

@@ -22,7 +22,7 @@ describe("floors", () => {
 
   test.each([
     ["runtime/http/x.ts", 'import { a } from "../service/a.ts"; import { b } from "./b.ts";'],
-    ["runtime/store/sqlite-store.ts", 'import { a } from "./local/a.ts";'],
+    ["runtime/engine/store/sqlite-store.ts", 'import { a } from "./local/a.ts";'],
     ["runtime/transport/quic/x.ts", 'import { a } from "../tcp/a.ts";'],
     ["runtime/store/file/x.ts", 'import { a } from "../../../core/base/assert.ts";'],
   ])("in %s it passes %s", (path, text) => {
@@ -31,7 +31,7 @@ describe("floors", () => {
 });
 
 describe("bytecode", () => {
-  test("only runtime/sqlite/analysis reads it", () => {
+  test("only runtime/base/sqlite/analysis reads it", () => {
     expect(files.flatMap(bytecodeRule)).toEqual([]);
   });
 

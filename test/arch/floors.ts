@@ -60,12 +60,12 @@ export const floorRule: Rule = (file) => {
 
 /** Bytecode may change with any version of SQLite, so one folder holds all code that asks for it or reads it. */
 export const bytecodeRule: Rule = ({ path, tokens }) => {
-  if (!path.startsWith("runtime/") || path.startsWith("runtime/sqlite/analysis/")) return [];
+  if (!path.startsWith("runtime/") || path.startsWith("runtime/base/sqlite/analysis/")) return [];
   return tokens
     .filter(({ text }) => text === "opcode" || /^EXPLAIN (?!QUERY PLAN)/i.test(text))
     .map(
       ({ line }) =>
-        `${path}:${line} reads SQLite's bytecode; move that to runtime/sqlite/analysis/`,
+        `${path}:${line} reads SQLite's bytecode; move that to runtime/base/sqlite/analysis/`,
     );
 };
 

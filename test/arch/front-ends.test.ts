@@ -1,6 +1,6 @@
 /** What all front ends share knows nothing of the HTTP API. */
 import { describe, expect, test } from "vitest";
-import { httpErrorStatus } from "../../runtime/http/api-error.ts";
+import { httpErrorStatus } from "../../runtime/front/http/api-error.ts";
 import { importsOf, type Rule } from "./rules.ts";
 import { codeFiles, sourceFile } from "./source-tree.ts";
 
@@ -10,7 +10,7 @@ const httpModule = /^(node:http|fastify$|ws$)|\/node-http\.ts$/;
 const routeOrParameter = /\/v1\/|\b(from|timeout)=(?!\w)/;
 
 const noHttpRule: Rule = ({ path, tokens }) => {
-  if (!shared.test(path) || path === "runtime/service/released-codes.ts") return [];
+  if (!shared.test(path) || path === "runtime/engine/service/released-codes.ts") return [];
   const imports = importsOf(tokens).filter(({ from }) => httpModule.test(from));
   const texts = tokens.filter(
     ({ kind, text }) =>

@@ -25,7 +25,7 @@ const mayImport: Readonly<Record<Room, readonly Room[]>> = {
 };
 
 /** Where the parts are put together: these may import every room but the benchmarks and the tests. */
-const compositionRoots = ["runtime/cli/", "runtime/simulation/"];
+const compositionRoots = ["runtime/cli/", "runtime/lab/run/"];
 
 /** The console is a client of a node. It writes names and values as the node does. */
 const forConsole: ReadonlySet<string> = new Set([
@@ -33,7 +33,7 @@ const forConsole: ReadonlySet<string> = new Set([
   "runtime/client/last-write.ts",
   "runtime/client/wire/plan-lines.ts",
   "runtime/client/wire/row-writer.ts",
-  "runtime/service/value-text.ts",
+  "runtime/client/wire/value-text.ts",
   "core/sql/quoting.ts",
   "core/schema/schema-source.ts",
 ]);

@@ -7,27 +7,32 @@ const files = codeFiles();
 
 describe("weight", () => {
   test.each([
-    ["the main process", "runtime/cli/agent/agent.ts", "writes", "runtime/store/sqlite-store.ts"],
+    [
+      "the main process",
+      "runtime/cli/agent/agent.ts",
+      "writes",
+      "runtime/engine/store/sqlite-store.ts",
+    ],
     ["the main process", "runtime/cli/agent/agent.ts", "replicates", "core/node/replica.ts"],
     [
       "the main process",
       "runtime/cli/agent/agent.ts",
       "checks seals",
-      "runtime/replication/thread/signatures/signing.ts",
+      "runtime/engine/replication/thread/signatures/signing.ts",
     ],
     [
       "the network thread",
-      "runtime/replication/thread/net-worker.ts",
+      "runtime/engine/replication/thread/net-worker.ts",
       "opens databases",
-      "runtime/store/engine/open-database.ts",
+      "runtime/engine/store/database/open-database.ts",
     ],
     [
       "the main process",
       "runtime/cli/agent/agent.ts",
       "serves PostgreSQL clients",
-      "runtime/postgres/errors.ts",
+      "runtime/front/postgres/errors.ts",
     ],
-    ["the writer", "runtime/writer/process/main.ts", "replicates", "core/node/replica.ts"],
+    ["the writer", "runtime/engine/writer/process/main.ts", "replicates", "core/node/replica.ts"],
   ])("%s (%s) starts without the code that %s", (_, entry, _what, file) => {
     const loaded = loadedBy(files, entry);
     expect(loaded.size).toBeGreaterThan(100);

@@ -8,14 +8,14 @@ const matchForeignMessages = [
   "runtime/cli/schema/schema-refusals.ts",
   "runtime/cli/shell/error-place.ts",
   "runtime/client/unreachable.ts",
-  "runtime/postgres/errors.ts",
-  "runtime/rights/sql-inspector.ts",
-  "runtime/service/permissions.ts",
-  "runtime/sqlite/db.ts",
-  "runtime/store/local/aside-writes.ts",
-  "runtime/store/schema/add-columns.ts",
-  "runtime/store/schema/apply-schema.ts",
-  "runtime/store/schema/dead-references.ts",
+  "runtime/front/postgres/errors.ts",
+  "runtime/engine/rights/sql-inspector.ts",
+  "runtime/engine/service/permissions.ts",
+  "runtime/base/sqlite/db.ts",
+  "runtime/engine/store/local/aside-writes.ts",
+  "runtime/engine/store/schema/add-columns.ts",
+  "runtime/engine/store/schema/apply-schema.ts",
+  "runtime/engine/store/schema/dead-references.ts",
 ];
 
 const text = "(?:message|why|reason)";

@@ -4,7 +4,7 @@
  * idempotency key: it may run once, and answers as the first time.
  */
 import { setTimeout as sleep } from "node:timers/promises";
-import type { NodeProcess, TransactionAnswer } from "../../runtime/cluster/node-process.ts";
+import type { NodeProcess, TransactionAnswer } from "../../runtime/lab/cluster/node-process.ts";
 
 export const loadSchema =
   "CREATE TABLE kept (k TEXT PRIMARY KEY NOT NULL, n INTEGER);" +

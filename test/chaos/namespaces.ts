@@ -6,8 +6,8 @@
 import { execFileSync } from "node:child_process";
 import { existsSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import type { NodePlace } from "../../runtime/cluster/cluster-files.ts";
-import { type BadNetwork, fair, type Weather } from "../../experiments/framework/bad-network.ts";
+import type { NodePlace } from "../../runtime/lab/cluster/cluster-files.ts";
+import { type BadNetwork, fair, type Weather } from "../../runtime/lab/cluster/bad-network.ts";
 
 const prefix = "patina-chaos-";
 /** On the switch, where nobody else is. */

@@ -1,5 +1,5 @@
 /** What nodes are compared by. */
-import type { NodeProcess } from "../../runtime/cluster/node-process.ts";
+import type { NodeProcess } from "../../runtime/lab/cluster/node-process.ts";
 
 /** Data, rows and highest versions that a node tells of, as one text. */
 export async function stateOf(node: NodeProcess): Promise<string> {

@@ -1,6 +1,6 @@
 /** A client that asks for much and does not read the answer. */
 import { connect, type Socket } from "node:net";
-import type { NodeProcess } from "../../runtime/cluster/node-process.ts";
+import type { NodeProcess } from "../../runtime/lab/cluster/node-process.ts";
 
 export class SlowReader {
   readonly #socket: Socket;

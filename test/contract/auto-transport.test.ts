@@ -6,15 +6,15 @@ import { Worker } from "node:worker_threads";
 import { native } from "@matrixai/quic";
 import { afterEach, describe, expect, onTestFinished, test } from "vitest";
 import type { Address } from "../../core/base/ids.ts";
-import { Credentials } from "../../runtime/transport/credentials.ts";
-import { maxHandshakes, retryFromHandshakes } from "../../runtime/transport/limits.ts";
-import { makeConfig } from "../../runtime/transport/quic/quic-config.ts";
-import { openTransport } from "../../runtime/transport/create-transport.ts";
+import { Credentials } from "../../runtime/engine/transport/credentials.ts";
+import { maxHandshakes, retryFromHandshakes } from "../../runtime/engine/transport/limits.ts";
+import { makeConfig } from "../../runtime/engine/transport/quic/quic-config.ts";
+import { openTransport } from "../../runtime/engine/transport/create-transport.ts";
 import type {
   Transport,
   TransportEvents,
   TransportOptions,
-} from "../../runtime/transport/transport.ts";
+} from "../../runtime/engine/transport/transport.ts";
 import { certificates, numbered, numberOf, pause, TestNodes, until } from "./transport-nodes.ts";
 
 const { quiche } = native;

@@ -6,15 +6,15 @@
 import { assert } from "../../core/base/assert.ts";
 import type { Address } from "../../core/base/ids.ts";
 import type { Plane } from "../../core/node/event.ts";
-import { parseHostPort } from "../../runtime/transport/address.ts";
-import { maxQueuedBytes } from "../../runtime/transport/limits.ts";
+import { parseHostPort } from "../../runtime/engine/transport/address.ts";
+import { maxQueuedBytes } from "../../runtime/engine/transport/limits.ts";
 import type {
   Channel,
   Transport,
   TransportEvents,
   TransportOptions,
   TransportStats,
-} from "../../runtime/transport/transport.ts";
+} from "../../runtime/engine/transport/transport.ts";
 import { evArrive, evRtt, evUnreachable } from "../../sim/event-kinds.ts";
 import { Kernel } from "../../sim/kernel.ts";
 import { createLatencyModel } from "../../sim/network/latency.ts";

@@ -1,6 +1,6 @@
 import { afterAll } from "vitest";
-import { type SqliteStores, sqliteStores } from "../../runtime/store/simulated/sqlite-disk.ts";
-import { SqliteStore } from "../../runtime/store/sqlite-store.ts";
+import { type SqliteStores, sqliteStores } from "../../runtime/lab/disk/sqlite-disk.ts";
+import { SqliteStore } from "../../runtime/engine/store/sqlite-store.ts";
 import { diskContract } from "./disk-contract.ts";
 import { checkedTable, storeContract } from "./store-contract.ts";
 

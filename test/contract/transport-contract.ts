@@ -1,7 +1,7 @@
-/** What every transport promises its host (`runtime/transport/transport.ts`). */
+/** What every transport promises its host (`runtime/engine/transport/transport.ts`). */
 import { afterEach, describe, expect, test } from "vitest";
 import type { Address } from "../../core/base/ids.ts";
-import type { Channel } from "../../runtime/transport/transport.ts";
+import type { Channel } from "../../runtime/engine/transport/transport.ts";
 import { numbered, numberOf, TestNodes, until } from "./transport-nodes.ts";
 import type { TransportKind } from "./transport-nodes.ts";
 

@@ -1,15 +1,15 @@
 /** Nodes with transports on loopback, and what they heard, for tests. */
 import type { Address } from "../../core/base/ids.ts";
-import { createTransport, openTransport } from "../../runtime/transport/create-transport.ts";
-import { Credentials } from "../../runtime/transport/credentials.ts";
+import { createTransport, openTransport } from "../../runtime/engine/transport/create-transport.ts";
+import { Credentials } from "../../runtime/engine/transport/credentials.ts";
 import type {
   Channel,
   Transport,
   TransportOptions,
   TransportTls,
-} from "../../runtime/transport/transport.ts";
-import { makeAuthority, makeNodeCertificate } from "../../runtime/security/certificates.ts";
-import type { KeyAndCertificate } from "../../runtime/security/certificates.ts";
+} from "../../runtime/engine/transport/transport.ts";
+import { makeAuthority, makeNodeCertificate } from "../../runtime/engine/security/certificates.ts";
+import type { KeyAndCertificate } from "../../runtime/engine/security/certificates.ts";
 import { SimWorld } from "./sim-transport.ts";
 
 const dayMs = 86_400_000;

@@ -4,7 +4,7 @@ import { connect } from "node:net";
 import type { Socket } from "node:net";
 import { afterEach, describe, expect, test } from "vitest";
 import type { Address } from "../../core/base/ids.ts";
-import { makeAuthority } from "../../runtime/security/certificates.ts";
+import { makeAuthority } from "../../runtime/engine/security/certificates.ts";
 import {
   authority,
   certificates,

@@ -1,7 +1,7 @@
 /** A node's transport on a thread of its own, which tells what it hears; ended, it says no farewell. */
 import { parentPort, workerData } from "node:worker_threads";
-import { createTransport } from "../../runtime/transport/create-transport.ts";
-import type { TransportOptions } from "../../runtime/transport/transport.ts";
+import { createTransport } from "../../runtime/engine/transport/create-transport.ts";
+import type { TransportOptions } from "../../runtime/engine/transport/transport.ts";
 
 const ignore = (): void => undefined;
 const transport = await createTransport({

@@ -13,7 +13,7 @@ import {
   chromium as playwright,
   type Page,
 } from "playwright-core";
-import { type Assets, ensureBundle, readAssets } from "../../runtime/http/pages/bundle.ts";
+import { type Assets, ensureBundle, readAssets } from "../../runtime/front/http/pages/bundle.ts";
 import { type ReplayServer, startReplayServer } from "../../runtime/cli/replay/server.ts";
 import { createRun } from "../../sim/run.ts";
 import { parseScenario } from "../../sim/scenario/parse.ts";

@@ -7,9 +7,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { BrowserContextOptions, Page } from "playwright-core";
 import { PatinaClient } from "../../runtime/client/client.ts";
-import { writeCluster } from "../../runtime/cluster/cluster-files.ts";
-import { NodeProcess } from "../../runtime/cluster/node-process.ts";
-import { ensureBundle } from "../../runtime/http/pages/bundle.ts";
+import { writeCluster } from "../../runtime/lab/cluster/cluster-files.ts";
+import { NodeProcess } from "../../runtime/lab/cluster/node-process.ts";
+import { ensureBundle } from "../../runtime/front/http/pages/bundle.ts";
 import { launch } from "./browser.ts";
 
 const schema = `

@@ -2,7 +2,7 @@
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { afterAll, describe, expect, test } from "vitest";
-import { createToken } from "../../runtime/rights/token.ts";
+import { createToken } from "../../runtime/engine/rights/token.ts";
 import { overHttp1, posted, type Served, server } from "../integration/http/served.ts";
 import { eventually } from "./case.ts";
 import { launch } from "./browser.ts";

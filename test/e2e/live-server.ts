@@ -1,8 +1,12 @@
 /** A stand-in for a node: serves the page, and below /v1/trace what the test lets happen on the node. */
 import { createServer, type ServerResponse } from "node:http";
 import { address } from "../../core/base/ids.ts";
-import { type LiveEvent, type LiveNode, LiveTrace } from "../../runtime/observe/live-trace.ts";
-import { openUi } from "../../runtime/http/pages/ui.ts";
+import {
+  type LiveEvent,
+  type LiveNode,
+  LiveTrace,
+} from "../../runtime/engine/observe/live-trace.ts";
+import { openUi } from "../../runtime/front/http/pages/ui.ts";
 
 export interface LiveServer {
   /** Of the page. */

@@ -5,7 +5,7 @@
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { BrowserContextOptions, Page } from "playwright-core";
-import { ensureBundle, readAssets } from "../../runtime/http/pages/bundle.ts";
+import { ensureBundle, readAssets } from "../../runtime/front/http/pages/bundle.ts";
 import { startReplayServer } from "../../runtime/cli/replay/server.ts";
 import { launch, settle, whenOpen } from "./browser.ts";
 

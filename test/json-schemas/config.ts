@@ -1,7 +1,7 @@
 /** The JSON Schema of a configuration file, converted from the validators in `settings.ts`. */
 import { type JsonSchema, toJsonSchema } from "@valibot/to-json-schema";
 import type { GenericSchema, LazySchema } from "valibot";
-import { sections, type Setting, settings } from "../../runtime/config/settings.ts";
+import { sections, type Setting, settings } from "../../runtime/engine/config/settings.ts";
 
 function converted(schema: GenericSchema): JsonSchema {
   // A lazy validator accepts one value or a list, and chooses by the value that it is given.

@@ -9,13 +9,13 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import fc from "fast-check";
-import { writeCluster } from "../../runtime/cluster/cluster-files.ts";
-import { freePorts } from "../../runtime/cluster/free-ports.ts";
-import { NodeProcess } from "../../runtime/cluster/node-process.ts";
-import { fitClients } from "../../runtime/config/memory.ts";
-import type { ApiConfig } from "../../runtime/config/node-config.ts";
-import { beginWork } from "../../runtime/process/clock.ts";
-import { measureMemory } from "../../runtime/process/memory-use.ts";
+import { writeCluster } from "../../runtime/lab/cluster/cluster-files.ts";
+import { freePorts } from "../../runtime/lab/cluster/free-ports.ts";
+import { NodeProcess } from "../../runtime/lab/cluster/node-process.ts";
+import { fitClients } from "../../runtime/engine/config/memory.ts";
+import type { ApiConfig } from "../../runtime/engine/config/node-config.ts";
+import { beginWork } from "../../runtime/base/process/clock.ts";
+import { measureMemory } from "../../runtime/base/process/memory-use.ts";
 import {
   type Form,
   type ListenerName,

@@ -2,7 +2,7 @@
  * Looks for live queries whose clients have other rows than the query gives: `npm run search:live -- [HOW MANY
  * STEPS] [SEED]`. With `--readers` queries run in processes of their own, as those do that take long.
  */
-import { defaultLimits } from "../../runtime/live/process/limits.ts";
+import { defaultLimits } from "../../runtime/engine/live/process/limits.ts";
 import { Draw } from "../../sim/random-schema/draw.ts";
 import { createRng } from "../../sim/rng.ts";
 import { scriptOptions, wrongUse } from "../script-options.ts";

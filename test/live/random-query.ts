@@ -2,8 +2,8 @@
 import { anyCondition, anyExpression } from "../../sim/random-schema/expressions.ts";
 import type { Draw } from "../../sim/random-schema/draw.ts";
 import type { Value } from "../../core/crdt/value.ts";
-import type { Statement } from "../../runtime/service/node-service.ts";
-import { ParameterBinder } from "../../runtime/service/parameter-binder.ts";
+import type { Statement } from "../../runtime/engine/service/node-service.ts";
+import { ParameterBinder } from "../../runtime/engine/service/parameter-binder.ts";
 import { keyOf, type SchemaShape, type TableShape } from "../../sim/random-schema/shape.ts";
 import { anyValue, keyValue } from "../../sim/random-schema/values.ts";
 

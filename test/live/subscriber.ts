@@ -1,7 +1,7 @@
 /** What a client makes of what it is told, as strictly as the strictest of them. */
-import type { LiveEvent, LiveSink } from "../../runtime/service/live.ts";
+import type { LiveEvent, LiveSink } from "../../runtime/engine/service/live.ts";
 import type { LiveRow } from "../../runtime/client/wire/live-row.ts";
-import type { ServiceError } from "../../runtime/service/node-service.ts";
+import type { ServiceError } from "../../runtime/engine/service/node-service.ts";
 
 export class Subscriber implements LiveSink {
   readonly ordered: boolean;

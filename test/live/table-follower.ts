@@ -1,8 +1,8 @@
 /** A follower of a table's updates that keeps a copy of the rows, as a cache does. */
 import type Database from "better-sqlite3";
-import { cellsOf } from "../../runtime/live/process/scheduling/query-runner.ts";
-import type { RowUpdate, UpdateSink } from "../../runtime/service/live.ts";
-import type { ServiceError } from "../../runtime/service/node-service.ts";
+import { cellsOf } from "../../runtime/engine/live/process/scheduling/query-runner.ts";
+import type { RowUpdate, UpdateSink } from "../../runtime/engine/service/live.ts";
+import type { ServiceError } from "../../runtime/engine/service/node-service.ts";
 import { quoteName } from "../../core/sql/quoting.ts";
 
 export class TableFollower implements UpdateSink {

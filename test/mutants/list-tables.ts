@@ -2,12 +2,12 @@
 import type { Mutant, SimTry } from "./mutant.ts";
 
 const sim: readonly SimTry[] = [{ scenario: "random-schemas", seeds: 150 }];
-const tests = ["test/unit/runtime/store"];
+const tests = ["test/unit/runtime/engine/store"];
 
 export const tableMutants: readonly Mutant[] = [
   {
     name: "tables-first-come-stays",
-    file: "runtime/store/merge/row-places.ts",
+    file: "runtime/engine/store/merge/row-places.ts",
     find: "if (rivals.some((rival) => compareSeekers(rival, seeker) < 0)) {",
     replace: "if (rivals.length > 0) {",
     fault: "of two rows with one UNIQUE value the one that came first to a node is shown there",
@@ -16,7 +16,7 @@ export const tableMutants: readonly Mutant[] = [
   },
   {
     name: "tables-late-comers-give-way",
-    file: "runtime/store/merge/row-places.ts",
+    file: "runtime/engine/store/merge/row-places.ts",
     find: "const first = rivals.find((rival) => compareSeekers(rival, seeker) < 0);",
     replace: "const first = rivals[0];",
     fault:
@@ -26,7 +26,7 @@ export const tableMutants: readonly Mutant[] = [
   },
   {
     name: "tables-nobody-is-called-back",
-    file: "runtime/store/merge/row-places.ts",
+    file: "runtime/engine/store/merge/row-places.ts",
     find: "    if (this.#plan.worksOut) {\n      for (",
     replace: "    if (this.#plan.worksOut) {\n      if (values.length > 999) for (",
     fault: "a row that lost a UNIQUE expression stands aside for ever on the nodes where it did",
@@ -35,7 +35,7 @@ export const tableMutants: readonly Mutant[] = [
   },
   {
     name: "tables-triggers-fire-again",
-    file: "runtime/store/capture/capture.ts",
+    file: "runtime/engine/store/capture/capture.ts",
     find: 'db.function("patina_is_local", () => (this.on && this.firesTriggers ? 1 : 0));',
     replace: 'db.function("patina_is_local", () => 1);',
     fault: "a trigger fires where a change is made, and again where it is merged",
@@ -44,7 +44,7 @@ export const tableMutants: readonly Mutant[] = [
   },
   {
     name: "tables-order-of-actions-trusted",
-    file: "runtime/store/schema/stored-objects.ts",
+    file: "runtime/engine/store/schema/stored-objects.ts",
     find: "plan.reentrant = reentrant.has(foldCase(schema.name));",
     replace: "plan.reentrant = false;",
     fault:

@@ -4,7 +4,7 @@ import type { Mutant } from "./mutant.ts";
 const sales = { sim: [{ scenario: "seats", seeds: 600 }], tests: ["test/unit/core/wait"] };
 const transfers = {
   sim: [{ scenario: "transfers", seeds: 30 }],
-  tests: ["test/unit/runtime/replication/thread/snapshots"],
+  tests: ["test/unit/runtime/engine/replication/thread/snapshots"],
 };
 
 export const waitMutants: readonly Mutant[] = [

@@ -3,7 +3,7 @@
  * own inside the copy of the source that has the fault. Prints one JSON line per run and one with
  * the verdict.
  */
-import { sqliteStores } from "../../runtime/store/simulated/sqlite-disk.ts";
+import { sqliteStores } from "../../runtime/lab/disk/sqlite-disk.ts";
 import { runScenario } from "../../sim/run.ts";
 import { sellSeats } from "../seats/search.ts";
 import type { SimTry } from "./mutant.ts";

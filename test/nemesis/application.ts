@@ -1,5 +1,5 @@
 /** The application and its schema on the fleet: it writes, changes the schema, and checks nodes against the model. */
-import type { TransactionAnswer } from "../../runtime/cluster/node-process.ts";
+import type { TransactionAnswer } from "../../runtime/lab/cluster/node-process.ts";
 import type { Draw } from "../../sim/random-schema/draw.ts";
 import { type Change, type ChangeKind, Changes } from "./changes.ts";
 import type { Fleet } from "./fleet.ts";

@@ -1,6 +1,6 @@
 /** What the nemesis does to a cluster. Each episode begins and ends with all nodes running and in touch. */
 import { setTimeout as sleep } from "node:timers/promises";
-import { usualThresholds } from "../../runtime/process/thresholds.ts";
+import { usualThresholds } from "../../runtime/base/process/thresholds.ts";
 import type { Draw } from "../../sim/random-schema/draw.ts";
 import type { Application } from "./application.ts";
 import { changeKinds } from "./changes.ts";

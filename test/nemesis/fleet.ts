@@ -2,9 +2,9 @@
 import { randomUUID } from "node:crypto";
 import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { type NodePlan, writeCluster } from "../../runtime/cluster/cluster-files.ts";
-import { NodeProcess } from "../../runtime/cluster/node-process.ts";
-import { UdpNetwork } from "../../experiments/framework/udp-network.ts";
+import { type NodePlan, writeCluster } from "../../runtime/lab/cluster/cluster-files.ts";
+import { NodeProcess } from "../../runtime/lab/cluster/node-process.ts";
+import { UdpNetwork } from "../../runtime/lab/cluster/udp-network.ts";
 import { patienceMs, until } from "../chaos/until.ts";
 import { patina } from "../support/patina-process.ts";
 

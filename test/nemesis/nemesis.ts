@@ -4,12 +4,12 @@
  * episode every node must show exactly what the model has, and list the living service instances.
  */
 import { readFileSync, rmSync } from "node:fs";
-import { marksVariable } from "../../runtime/process/marks.ts";
+import { marksVariable } from "../../runtime/base/process/marks.ts";
 import {
   drawThresholds,
   thresholdsVariable,
   usualThresholds,
-} from "../../runtime/process/thresholds.ts";
+} from "../../runtime/base/process/thresholds.ts";
 import { Draw } from "../../sim/random-schema/draw.ts";
 import { createRng } from "../../sim/rng.ts";
 import { type Release, releases, unpackRelease } from "../releases/sources.ts";

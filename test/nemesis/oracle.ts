@@ -1,6 +1,6 @@
 /** Compares what a node shows with the model. */
 import { isDeepStrictEqual } from "node:util";
-import type { NodeProcess } from "../../runtime/cluster/node-process.ts";
+import type { NodeProcess } from "../../runtime/lab/cluster/node-process.ts";
 import type { Model } from "./model.ts";
 import { keyColumns, keyKinds, objectsOf, type Table } from "./tables.ts";
 

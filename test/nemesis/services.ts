@@ -1,6 +1,6 @@
 /** Programs that register on real nodes, and what the catalogue must list for them. */
-import type { NodeProcess } from "../../runtime/cluster/node-process.ts";
-import type { CatalogStatus } from "../../runtime/service/catalog-service.ts";
+import type { NodeProcess } from "../../runtime/lab/cluster/node-process.ts";
+import type { CatalogStatus } from "../../runtime/engine/service/catalog-service.ts";
 import { Draw } from "../../sim/random-schema/draw.ts";
 import { createRng } from "../../sim/rng.ts";
 

@@ -3,15 +3,15 @@ import { once } from "node:events";
 import { connect } from "node:net";
 import { PGlite, protocol } from "@electric-sql/pglite";
 import Database from "better-sqlite3";
-import { addPgFunctions } from "../../runtime/sqlite/pg-values/functions.ts";
-import { toPgError } from "../../runtime/postgres/errors.ts";
-import type { SessionFacts } from "../../runtime/postgres/sql/statement.ts";
-import { Translator } from "../../runtime/postgres/sql/translator.ts";
-import { typeOfOid } from "../../runtime/postgres/types/types.ts";
-import { operator } from "../../runtime/rights/authenticator.ts";
-import { ServiceError } from "../../runtime/service/node-service.ts";
-import { bound } from "../../runtime/service/query-rules.ts";
-import { fromSqlExact } from "../../runtime/sqlite/sql-value.ts";
+import { addPgFunctions } from "../../runtime/base/sqlite/pg-values/functions.ts";
+import { toPgError } from "../../runtime/front/postgres/errors.ts";
+import type { SessionFacts } from "../../runtime/front/postgres/sql/statement.ts";
+import { Translator } from "../../runtime/front/postgres/sql/translator.ts";
+import { typeOfOid } from "../../runtime/front/postgres/types/types.ts";
+import { operator } from "../../runtime/engine/rights/authenticator.ts";
+import { ServiceError } from "../../runtime/engine/service/node-service.ts";
+import { bound } from "../../runtime/engine/service/query-rules.ts";
+import { fromSqlExact } from "../../runtime/base/sqlite/sql-value.ts";
 
 /** Valid in both. */
 export const schema = [

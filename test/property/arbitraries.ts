@@ -1,7 +1,7 @@
 /** Generators of SQLite values, shared by the tests of the merge. */
 import fc from "fast-check";
 import { integerValue, realValue, type Value } from "../../core/crdt/value.ts";
-import { thresholdsOf } from "../../runtime/process/thresholds.ts";
+import { thresholdsOf } from "../../runtime/base/process/thresholds.ts";
 
 /** Last among a property's arguments, it leaves the other values of a seed as they are. */
 export const anyThresholds = fc.noShrink(fc.nat()).map((n) => thresholdsOf(String(n)));

@@ -3,8 +3,8 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import { actorId } from "../../core/base/ids.ts";
 import type { Chunk, CommitOutcome, Op } from "../../core/node/store.ts";
-import { SqliteStore } from "../../runtime/store/sqlite-store.ts";
-import { canariesOf, carryOut } from "../../runtime/writer/process/canaries.ts";
+import { SqliteStore } from "../../runtime/engine/store/sqlite-store.ts";
+import { canariesOf, carryOut } from "../../runtime/engine/writer/process/canaries.ts";
 import { deep } from "../depth.ts";
 import { anyThresholds } from "./arbitraries.ts";
 

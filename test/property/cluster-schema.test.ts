@@ -3,9 +3,9 @@ import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { actorId } from "../../core/base/ids.ts";
 import type { Chunk, CommitOutcome } from "../../core/node/store.ts";
-import { storedStatements } from "../../runtime/store/file/stored-statements.ts";
-import { SchemaRefusedError } from "../../runtime/store/schema/schema-refusal.ts";
-import { SqliteStore } from "../../runtime/store/sqlite-store.ts";
+import { storedStatements } from "../../runtime/engine/store/file/stored-statements.ts";
+import { SchemaRefusedError } from "../../runtime/engine/store/schema/schema-refusal.ts";
+import { SqliteStore } from "../../runtime/engine/store/sqlite-store.ts";
 import { deep } from "../depth.ts";
 import { anyThresholds } from "./arbitraries.ts";
 

@@ -10,10 +10,10 @@ import { join } from "node:path";
 import fc from "fast-check";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import type { Chunk, Served } from "../../core/node/store.ts";
-import { SchemaRefusedError } from "../../runtime/store/schema/schema-refusal.ts";
-import { StoreOpenError } from "../../runtime/store/engine/open-database.ts";
-import { SqliteStore } from "../../runtime/store/sqlite-store.ts";
-import { InconsistencyError, StoreError } from "../../runtime/sqlite/store-error.ts";
+import { SchemaRefusedError } from "../../runtime/engine/store/schema/schema-refusal.ts";
+import { StoreOpenError } from "../../runtime/engine/store/database/open-database.ts";
+import { SqliteStore } from "../../runtime/engine/store/sqlite-store.ts";
+import { InconsistencyError, StoreError } from "../../runtime/base/sqlite/store-error.ts";
 import { chunkBytes, here, History, schema } from "../integration/store/store-history.ts";
 
 type Damage =

@@ -4,9 +4,9 @@ import { expect, test } from "vitest";
 import { actorId } from "../../core/base/ids.ts";
 import { schemaTable } from "../../core/schema/schema-rows.ts";
 import type { Value } from "../../core/crdt/value.ts";
-import { NodeStore } from "../../runtime/writer/process/node-store.ts";
+import { NodeStore } from "../../runtime/engine/writer/process/node-store.ts";
 import { deep } from "../depth.ts";
-import { ask } from "../unit/runtime/store/stores.ts";
+import { ask } from "../unit/runtime/engine/store/stores.ts";
 
 const table = "CREATE TABLE t (id INTEGER PRIMARY KEY, v TEXT NOT NULL)";
 const rekeyed = "CREATE TABLE t (id INTEGER, v TEXT NOT NULL PRIMARY KEY)";

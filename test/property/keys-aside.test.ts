@@ -8,8 +8,8 @@ import Database from "better-sqlite3";
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { actorId } from "../../core/base/ids.ts";
-import type { LocalTransaction } from "../../runtime/store/local/local-transaction.ts";
-import { SqliteStore } from "../../runtime/store/sqlite-store.ts";
+import type { LocalTransaction } from "../../runtime/engine/store/local/local-transaction.ts";
+import { SqliteStore } from "../../runtime/engine/store/sqlite-store.ts";
 import { deep } from "../depth.ts";
 import { anyThresholds } from "./arbitraries.ts";
 

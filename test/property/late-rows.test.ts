@@ -6,10 +6,10 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import { actorId } from "../../core/base/ids.ts";
 import type { Chunk, Op } from "../../core/node/store.ts";
-import { NodeStore } from "../../runtime/writer/process/node-store.ts";
+import { NodeStore } from "../../runtime/engine/writer/process/node-store.ts";
 import { deep } from "../depth.ts";
-import { ask } from "../unit/runtime/store/stores.ts";
-import { type Thresholds, usualThresholds } from "../../runtime/process/thresholds.ts";
+import { ask } from "../unit/runtime/engine/store/stores.ts";
+import { type Thresholds, usualThresholds } from "../../runtime/base/process/thresholds.ts";
 import { anyThresholds } from "./arbitraries.ts";
 
 const before =

@@ -7,10 +7,10 @@ import { describe, expect, test } from "vitest";
 import { type ActorId, actorId } from "../../core/base/ids.ts";
 import type { Op, Store } from "../../core/node/store.ts";
 import { writeUnseen } from "../../core/node/write-unseen.ts";
-import { SqliteStore } from "../../runtime/store/sqlite-store.ts";
+import { SqliteStore } from "../../runtime/engine/store/sqlite-store.ts";
 import { MemoryStore } from "../../sim/store/memory-store.ts";
 import { deep } from "../depth.ts";
-import { type Thresholds, usualThresholds } from "../../runtime/process/thresholds.ts";
+import { type Thresholds, usualThresholds } from "../../runtime/base/process/thresholds.ts";
 import { anyThresholds } from "./arbitraries.ts";
 
 const schemaWith = (more: string) => [

@@ -1,6 +1,6 @@
 /** Random live queries over random schemas; `npm run search:live` looks for longer. */
 import { expect, onTestFinished, test } from "vitest";
-import { defaultLimits } from "../../runtime/live/process/limits.ts";
+import { defaultLimits } from "../../runtime/engine/live/process/limits.ts";
 import { Draw } from "../../sim/random-schema/draw.ts";
 import { createRng } from "../../sim/rng.ts";
 import { deep } from "../depth.ts";

@@ -1,6 +1,6 @@
 /** Some seeds of `random-schemas`, each with tables, triggers, schema files and SQL of its own. `npm run sim:sweep` runs thousands. */
 import { expect, test } from "vitest";
-import { sqliteStores } from "../../runtime/store/simulated/sqlite-disk.ts";
+import { sqliteStores } from "../../runtime/lab/disk/sqlite-disk.ts";
 import { drawScenario } from "../../sim/random-schema/scenario.ts";
 import { createRun } from "../../sim/run.ts";
 import { deep } from "../depth.ts";

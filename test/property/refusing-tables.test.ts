@@ -7,10 +7,10 @@ import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { actorId } from "../../core/base/ids.ts";
 import type { Chunk } from "../../core/node/store.ts";
-import { SqliteStore } from "../../runtime/store/sqlite-store.ts";
+import { SqliteStore } from "../../runtime/engine/store/sqlite-store.ts";
 import { deep } from "../depth.ts";
 import { anyThresholds } from "./arbitraries.ts";
-import type { Thresholds } from "../../runtime/process/thresholds.ts";
+import type { Thresholds } from "../../runtime/base/process/thresholds.ts";
 
 const t0 = 1_780_000_000_000;
 

@@ -5,11 +5,11 @@ import { describe, expect, test } from "vitest";
 import { actorId } from "../../core/base/ids.ts";
 import type { Value } from "../../core/crdt/value.ts";
 import type { CommitOutcome } from "../../core/node/store.ts";
-import { SqliteStore } from "../../runtime/store/sqlite-store.ts";
+import { SqliteStore } from "../../runtime/engine/store/sqlite-store.ts";
 import { deep } from "../depth.ts";
 import { anyThresholds, anyValue, numberLikeText } from "./arbitraries.ts";
 import { toSqlite } from "./sqlite-values.ts";
-import { type Thresholds, usualThresholds } from "../../runtime/process/thresholds.ts";
+import { type Thresholds, usualThresholds } from "../../runtime/base/process/thresholds.ts";
 
 interface Table {
   readonly name: string;

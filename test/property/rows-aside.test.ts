@@ -8,7 +8,7 @@ import Database from "better-sqlite3";
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { actorId } from "../../core/base/ids.ts";
-import { SqliteStore } from "../../runtime/store/sqlite-store.ts";
+import { SqliteStore } from "../../runtime/engine/store/sqlite-store.ts";
 import { deep } from "../depth.ts";
 import { anyThresholds } from "./arbitraries.ts";
 

@@ -2,11 +2,11 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { actorId } from "../../core/base/ids.ts";
-import type { Db } from "../../runtime/sqlite/db.ts";
-import { SchemaRefusedError } from "../../runtime/store/schema/schema-refusal.ts";
-import { NodeStore } from "../../runtime/writer/process/node-store.ts";
+import type { Db } from "../../runtime/base/sqlite/db.ts";
+import { SchemaRefusedError } from "../../runtime/engine/store/schema/schema-refusal.ts";
+import { NodeStore } from "../../runtime/engine/writer/process/node-store.ts";
 import { deep } from "../depth.ts";
-import { trySql } from "../unit/runtime/store/stores.ts";
+import { trySql } from "../unit/runtime/engine/store/stores.ts";
 
 const names = ["a", "b", "c"] as const;
 const types = ["TEXT", "INTEGER", "REAL", "BLOB"];

@@ -1,7 +1,7 @@
 /** Whatever is written and merged, in whatever order: virtual tables say what their node's rows say. */
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { ask, sql, storeMaker, sync, trySql } from "../unit/runtime/store/stores.ts";
+import { ask, sql, storeMaker, sync, trySql } from "../unit/runtime/engine/store/stores.ts";
 import { deep } from "../depth.ts";
 import { anyThresholds } from "./arbitraries.ts";
 

@@ -2,12 +2,12 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import type { Store, StoreSummary } from "../../core/node/store.ts";
-import { SqliteStore } from "../../runtime/store/sqlite-store.ts";
+import { SqliteStore } from "../../runtime/engine/store/sqlite-store.ts";
 import { MemoryStore } from "../../sim/store/memory-store.ts";
 import { deep } from "../depth.ts";
 import { anyHistory, History, type HistoryStep, type MakeStore, stateOf } from "./histories.ts";
 import { anyThresholds } from "./arbitraries.ts";
-import { type Thresholds, usualThresholds } from "../../runtime/process/thresholds.ts";
+import { type Thresholds, usualThresholds } from "../../runtime/base/process/thresholds.ts";
 
 const withStores = <T>(thresholds: Thresholds, work: (make: MakeStore) => T): T => {
   const stores: SqliteStore[] = [];

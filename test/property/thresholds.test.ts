@@ -4,7 +4,7 @@ import {
   parseThresholds,
   thresholdsOf,
   usualThresholds,
-} from "../../runtime/process/thresholds.ts";
+} from "../../runtime/base/process/thresholds.ts";
 import { deep } from "../depth.ts";
 import { tryHistory } from "../store/store-world.ts";
 

@@ -2,8 +2,8 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { actorId } from "../../core/base/ids.ts";
-import { SqliteStore } from "../../runtime/store/sqlite-store.ts";
-import { rebuild } from "../../runtime/writer/rebuild/verify-snapshot.ts";
+import { SqliteStore } from "../../runtime/engine/store/sqlite-store.ts";
+import { rebuild } from "../../runtime/engine/writer/rebuild/verify-snapshot.ts";
 import { commit, fullState, sync, t0 } from "../contract/authors.ts";
 import { deep } from "../depth.ts";
 import { anyHistory, History, historySchema } from "./histories.ts";

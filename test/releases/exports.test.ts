@@ -113,7 +113,7 @@ beforeAll(async () => {
     for (const name of [release, "today"])
       cpSync(join(root, programOf(release)), join(dir, name, programOf(release)));
   }
-  cpSync(join(root, "runtime/client/react-package.d.ts"), join(dir, "react.d.ts"));
+  cpSync(join(root, "runtime/client/adapters/react-package.d.ts"), join(dir, "react.d.ts"));
   symlinkSync(join(root, "node_modules"), join(dir, "node_modules"), "junction");
   write("package.json", '{"type":"module"}');
   write(

@@ -3,8 +3,8 @@ import { rmSync } from "node:fs";
 import { createRequire } from "node:module";
 import { afterAll, expect, onTestFinished, test } from "vitest";
 import { actorId } from "../../core/base/ids.ts";
-import type { SqliteStore } from "../../runtime/store/sqlite-store.ts";
-import { fullState, rows, sql, storeMaker, sync, t0 } from "../unit/runtime/store/stores.ts";
+import type { SqliteStore } from "../../runtime/engine/store/sqlite-store.ts";
+import { fullState, rows, sql, storeMaker, sync, t0 } from "../unit/runtime/engine/store/stores.ts";
 import { type Release, releases, unpackRelease } from "./sources.ts";
 
 const dir = unpackRelease(releases.at(-1) as Release);

@@ -6,11 +6,11 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { ActorId } from "../../core/base/ids.ts";
-import { ParameterBinder } from "../../runtime/service/parameter-binder.ts";
-import { PrepareCost } from "../../runtime/rights/prepare-cost.ts";
-import { SqlInspector } from "../../runtime/rights/sql-inspector.ts";
-import { InlineReader } from "../../runtime/readers/inline-reader.ts";
-import { SqliteStore } from "../../runtime/store/sqlite-store.ts";
+import { ParameterBinder } from "../../runtime/engine/service/parameter-binder.ts";
+import { PrepareCost } from "../../runtime/engine/rights/prepare-cost.ts";
+import { SqlInspector } from "../../runtime/engine/rights/sql-inspector.ts";
+import { InlineReader } from "../../runtime/engine/readers/inline-reader.ts";
+import { SqliteStore } from "../../runtime/engine/store/sqlite-store.ts";
 import { createRng } from "../../sim/rng.ts";
 import { shapedSchema, SqlShapes } from "./sql-shapes.ts";
 

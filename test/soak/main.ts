@@ -2,7 +2,7 @@
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { nodeMarks } from "../../runtime/process/marks.ts";
+import { nodeMarks } from "../../runtime/base/process/marks.ts";
 import { whyNoNamespaces } from "../chaos/namespaces.ts";
 import { runLife } from "../nemesis/nemesis.ts";
 import { scriptOptions, wrongUse } from "../script-options.ts";

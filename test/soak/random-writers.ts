@@ -1,6 +1,6 @@
 /** Writers on all nodes with random SQL over random tables. What they get wrong is the node's to refuse, and no more. */
 import { setTimeout as sleep } from "node:timers/promises";
-import type { NodeProcess } from "../../runtime/cluster/node-process.ts";
+import type { NodeProcess } from "../../runtime/lab/cluster/node-process.ts";
 import { Draw } from "../../sim/random-schema/draw.ts";
 import type { SchemaShape } from "../../sim/random-schema/shape.ts";
 import { makeTransaction } from "../../sim/random-schema/statements.ts";

@@ -2,7 +2,7 @@
 import { renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { NodeProcess } from "../../runtime/cluster/node-process.ts";
+import type { NodeProcess } from "../../runtime/lab/cluster/node-process.ts";
 import type { SchemaShape } from "../../sim/random-schema/shape.ts";
 import type { GrowingSchema } from "./growing-schema.ts";
 

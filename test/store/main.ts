@@ -2,7 +2,7 @@
  * Looks for histories in which stores with small thresholds go wrong: `npm run search:store -- [HOW MANY HISTORIES]
  * [SEED]`. Fails too if a marked path was never reached.
  */
-import { reached, storeMarks } from "../../runtime/process/marks.ts";
+import { reached, storeMarks } from "../../runtime/base/process/marks.ts";
 import { scriptOptions, wrongUse } from "../script-options.ts";
 import { tryHistory } from "./store-world.ts";
 

@@ -1,8 +1,8 @@
 /** Runs the live query engine on the calling thread: for nodes that are only a database, and for tests. */
-import { LiveEngine } from "../../runtime/live/process/live-engine.ts";
-import type { LiveAnswer } from "../../runtime/live/messages.ts";
-import type { StartLive } from "../../runtime/live/host/live-process.ts";
-import { defaultLimits } from "../../runtime/live/process/limits.ts";
+import { LiveEngine } from "../../runtime/engine/live/process/live-engine.ts";
+import type { LiveAnswer } from "../../runtime/engine/live/messages.ts";
+import type { StartLive } from "../../runtime/engine/live/host/live-process.ts";
+import { defaultLimits } from "../../runtime/engine/live/process/limits.ts";
 
 /** @param readers the number of reader processes for slow queries; with 0, all run on this thread. */
 export function inThread(readers = 0, limits = defaultLimits): StartLive {

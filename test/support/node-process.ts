@@ -8,9 +8,9 @@ import {
   type ClusterPlan,
   type NodePlan,
   writeCluster,
-} from "../../runtime/cluster/cluster-files.ts";
-import { NodeProcess } from "../../runtime/cluster/node-process.ts";
-import type { BadNetwork } from "../../experiments/framework/bad-network.ts";
+} from "../../runtime/lab/cluster/cluster-files.ts";
+import { NodeProcess } from "../../runtime/lab/cluster/node-process.ts";
+import type { BadNetwork } from "../../runtime/lab/cluster/bad-network.ts";
 import { stateOf } from "../chaos/node-state.ts";
 
 export interface TestClusterOptions {

@@ -2,7 +2,7 @@
 import { once } from "node:events";
 import { connect, type Socket } from "node:net";
 import { onTestFinished } from "vitest";
-import { Inbox, type Message } from "../../runtime/postgres/wire/inbox.ts";
+import { Inbox, type Message } from "../../runtime/front/postgres/wire/inbox.ts";
 
 export const int16 = (value: number): Buffer => Buffer.from([value >> 8, value]);
 export const int32 = (value: number): Buffer => Buffer.concat([int16(value >> 16), int16(value)]);

@@ -4,7 +4,7 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { AwsClient } from "aws4fetch";
-import { freePorts } from "../../runtime/cluster/free-ports.ts";
+import { freePorts } from "../../runtime/lab/cluster/free-ports.ts";
 
 const program = "weed";
 

@@ -2,12 +2,15 @@
 import { pino } from "pino";
 import { onTestFinished } from "vitest";
 import type { Value } from "../../core/crdt/value.ts";
-import { Catalog } from "../../runtime/catalog/catalog.ts";
-import { type CheckDefinition, maintenanceCheck } from "../../runtime/catalog/own/definitions.ts";
-import type { InstanceDefinition } from "../../runtime/catalog/records.ts";
-import { catalogSchema } from "../../runtime/catalog/schema.ts";
-import { loadConfig } from "../../runtime/config/load-config.ts";
-import type { MemberInfo } from "../../runtime/service/node-service.ts";
+import { Catalog } from "../../runtime/engine/catalog/catalog.ts";
+import {
+  type CheckDefinition,
+  maintenanceCheck,
+} from "../../runtime/engine/catalog/own/definitions.ts";
+import type { InstanceDefinition } from "../../runtime/engine/catalog/records.ts";
+import { catalogSchema } from "../../runtime/engine/catalog/schema.ts";
+import { loadConfig } from "../../runtime/engine/config/load-config.ts";
+import type { MemberInfo } from "../../runtime/engine/service/node-service.ts";
 import { SmallNode } from "../integration/http/small-node.ts";
 
 export const smallSelf = {

@@ -1,13 +1,13 @@
 /** Consul's API on a catalogue in this process, and a client for it or for a real Consul. */
 import { Agent, type IncomingHttpHeaders, request } from "node:http";
 import { onTestFinished } from "vitest";
-import type { TokenConfig } from "../../runtime/config/node-config.ts";
-import { startConsulApi } from "../../runtime/consul/consul-server.ts";
-import type { Listener } from "../../runtime/front/listener.ts";
-import { consulApi } from "../../runtime/node/front-ends.ts";
-import { NodeMetrics } from "../../runtime/observe/metrics.ts";
-import { hashToken } from "../../runtime/rights/token.ts";
-import { ClientService } from "../../runtime/service/client-service.ts";
+import type { TokenConfig } from "../../runtime/engine/config/node-config.ts";
+import { startConsulApi } from "../../runtime/front/consul/consul-server.ts";
+import type { Listener } from "../../runtime/front/common/listener.ts";
+import { consulApi } from "../../runtime/node/front-end-list.ts";
+import { NodeMetrics } from "../../runtime/engine/observe/metrics.ts";
+import { hashToken } from "../../runtime/engine/rights/token.ts";
+import { ClientService } from "../../runtime/engine/service/client-service.ts";
 import { smallCatalog } from "./small-catalog.ts";
 
 export interface Answered {

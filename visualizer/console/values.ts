@@ -10,7 +10,7 @@ import {
   type Value,
 } from "../../core/crdt/value.ts";
 import { hexText } from "../../runtime/client/wire/row-writer.ts";
-import { isExact, realText } from "../../runtime/service/value-text.ts";
+import { isExact, realText } from "../../runtime/client/wire/value-text.ts";
 
 /** The complete value: a BLOB in hexadecimal, NULL as nothing. */
 export function textOf(value: Value): string {

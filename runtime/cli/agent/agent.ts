@@ -9,13 +9,13 @@ import {
   serviceManager,
   startingEveryMs,
 } from "../../node/service-manager.ts";
-import type { NetFailure } from "../../replication/net-messages.ts";
+import type { NetFailure } from "../../engine/replication/net-messages.ts";
 import { Watchdog } from "../../node/watchdog.ts";
-import { ListenError } from "../../front/listener.ts";
-import type { LoadedConfig } from "../../config/load-config.ts";
-import { tuneOnceStarted } from "../../process/v8-options.ts";
-import { freeWhenIdle } from "../../process/idle-gc.ts";
-import { type NodeLog, startLog } from "../../observe/logger.ts";
+import { ListenError } from "../../front/common/listener.ts";
+import type { LoadedConfig } from "../../engine/config/load-config.ts";
+import { tuneOnceStarted } from "../../base/process/v8-options.ts";
+import { freeWhenIdle } from "../../base/process/idle-gc.ts";
+import { type NodeLog, startLog } from "../../engine/observe/logger.ts";
 import type { ConfigFlags } from "../common/options.ts";
 import { asCliError, configOf, readConfig } from "../common/config-source.ts";
 import { CliError, type ExitCode, exitCodes } from "../common/exit-codes.ts";

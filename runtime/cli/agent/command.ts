@@ -14,7 +14,7 @@ export const add: AddCommand = (program, done) => {
       ),
   ).action(async (options: AgentFlags & CommonFlags) => {
     // First, because it replaces the process: whatever was loaded before is loaded twice.
-    (await import("../../process/v8-options.ts")).limitMemory();
+    (await import("../../base/process/v8-options.ts")).limitMemory();
     const { agentCommand } = await import("./agent.ts");
     done(await agentCommand(options, await terminal(options)));
   });

@@ -1,10 +1,10 @@
 /** Refuses backups of other clusters: their rows would replicate to every node of this one. */
 import { readFileSync } from "node:fs";
-import { clusterText } from "../../backup/find-backup.ts";
-import type { LoadedConfig } from "../../config/load-config.ts";
-import type { TlsFiles } from "../../config/node-config.ts";
-import { readCertificate } from "../../security/certificate-info.ts";
-import { tryParse } from "../../security/credentials.ts";
+import { clusterText } from "../../engine/backup/find-backup.ts";
+import type { LoadedConfig } from "../../engine/config/load-config.ts";
+import type { TlsFiles } from "../../engine/config/node-config.ts";
+import { readCertificate } from "../../engine/security/certificate-info.ts";
+import { tryParse } from "../../engine/security/credentials.ts";
 import { CliError, exitCodes } from "../common/exit-codes.ts";
 import type { Terminal } from "../common/terminal.ts";
 import { signaturesIn } from "../tls/former-signatures.ts";

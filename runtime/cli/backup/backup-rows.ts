@@ -1,10 +1,10 @@
 /** The row-by-row check of `patina doctor --deep`, for a backup. */
 import { constants, copyFileSync, rmSync } from "node:fs";
-import { useAnother } from "../../store/engine/backup.ts";
-import { StoreOpenError } from "../../store/engine/open-database.ts";
-import { openStoreFile } from "../../store/open-file.ts";
-import type { SqliteStore } from "../../store/sqlite-store.ts";
-import { afterDamage } from "../../sqlite/store-error.ts";
+import { useAnother } from "../../engine/store/copies/backup.ts";
+import { StoreOpenError } from "../../engine/store/database/open-database.ts";
+import { openStoreFile } from "../../engine/store/open-file.ts";
+import type { SqliteStore } from "../../engine/store/sqlite-store.ts";
+import { afterDamage } from "../../base/sqlite/store-error.ts";
 
 /**
  * Works on a temporary copy, because opening a store upgrades it and gives it a new actor.

@@ -1,23 +1,23 @@
 /** Fetches the backup that a command line names: a single file, or one from a backup folder or bucket. */
 import { rmSync, statSync } from "node:fs";
-import { download, isWebAddress, shownAddress } from "../../backup/download.ts";
-import { DamagedPackError, fetchBackup } from "../../backup/fetch-backup.ts";
+import { download, isWebAddress, shownAddress } from "../../engine/backup/download.ts";
+import { DamagedPackError, fetchBackup } from "../../engine/backup/fetch-backup.ts";
 import {
   asNodeOf,
   type ChosenBackup,
   clusterAndReseedText,
   findBackup,
-} from "../../backup/find-backup.ts";
-import { readManifest } from "../../backup/manifest.ts";
-import { openTarget } from "../../backup/open-target.ts";
-import { isAddress, isS3 } from "../../config/backup-place.ts";
-import { BackupError } from "../../backup/target.ts";
+} from "../../engine/backup/find-backup.ts";
+import { readManifest } from "../../engine/backup/manifest.ts";
+import { openTarget } from "../../engine/backup/open-target.ts";
+import { isAddress, isS3 } from "../../engine/config/backup-place.ts";
+import { BackupError } from "../../engine/backup/target.ts";
 import {
   type BackupContents,
   type BackupOrigin,
   type Regional,
   regionText,
-} from "../../store/engine/backup-origin.ts";
+} from "../../engine/store/copies/backup-origin.ts";
 import {
   type Candidate,
   type Copied,
@@ -25,8 +25,8 @@ import {
   placeBackup,
   refusePlace,
   restoreBackup,
-} from "../../store/engine/backup.ts";
-import { StoreOpenError } from "../../store/engine/open-database.ts";
+} from "../../engine/store/copies/backup.ts";
+import { StoreOpenError } from "../../engine/store/database/open-database.ts";
 import { CliError, type ExitCode, exitCodes, usageError } from "../common/exit-codes.ts";
 import { formatBytes, formatCount } from "../common/format.ts";
 import { formatTable } from "../common/table.ts";

@@ -4,7 +4,7 @@
  */
 import { accessSync, constants, existsSync, readdirSync, statSync } from "node:fs";
 import { dirname, join, resolve, sep } from "node:path";
-import { isAddress } from "../../config/backup-place.ts";
+import { isAddress } from "../../engine/config/backup-place.ts";
 import { runningPid } from "../../node/pid-file.ts";
 import type { PatinaClient } from "../../client/client.ts";
 import { PatinaError } from "../../client/connection.ts";
@@ -12,9 +12,9 @@ import {
   noteBackupFile,
   removeLeftovers,
   temporaryOf,
-} from "../../store/engine/backup-leftovers.ts";
-import { moveBackup } from "../../store/engine/backup.ts";
-import { StoreOpenError } from "../../store/engine/open-database.ts";
+} from "../../engine/store/copies/backup-leftovers.ts";
+import { moveBackup } from "../../engine/store/copies/backup.ts";
+import { StoreOpenError } from "../../engine/store/database/open-database.ts";
 import { runningConfigOf } from "../common/config-source.ts";
 import { CliError, type ExitCode, exitCodes, systemReason } from "../common/exit-codes.ts";
 import { isAddressGiven, type NodeFlags, withNode } from "../common/find-node.ts";

@@ -2,13 +2,13 @@
 import { randomBytes } from "node:crypto";
 import { existsSync, mkdirSync } from "node:fs";
 import { resolve } from "node:path";
-import { makeBackup } from "../../backup/make-backup.ts";
-import { openTarget } from "../../backup/open-target.ts";
-import { collectUnfinished } from "../../backup/retention.ts";
-import { BackupError } from "../../backup/target.ts";
-import { readTls } from "../../config/tls-files.ts";
-import { readCertificate } from "../../security/certificate-info.ts";
-import { openReader } from "../../store/local/reader.ts";
+import { makeBackup } from "../../engine/backup/make-backup.ts";
+import { openTarget } from "../../engine/backup/open-target.ts";
+import { collectUnfinished } from "../../engine/backup/retention.ts";
+import { BackupError } from "../../engine/backup/target.ts";
+import { readTls } from "../../engine/config/tls-files.ts";
+import { readCertificate } from "../../engine/security/certificate-info.ts";
+import { openReader } from "../../engine/store/local/reader.ts";
 import type { BackupFlags } from "./backup.ts";
 import { CliError, type ExitCode, exitCodes, systemReason } from "../common/exit-codes.ts";
 import { formatBytes } from "../common/format.ts";
@@ -17,10 +17,10 @@ import { programVersion } from "../common/version.ts";
 import { withCliErrors } from "./backup-source.ts";
 import { runningConfigOf } from "../common/config-source.ts";
 import { isAddressGiven } from "../common/find-node.ts";
-import { isAddress } from "../../config/backup-place.ts";
-import { copyOwner } from "../../store/engine/backup-access.ts";
-import { removeLeftovers, temporaryOf } from "../../store/engine/backup-leftovers.ts";
-import { reseedIdOf } from "../../store/engine/reseed-id.ts";
+import { isAddress } from "../../engine/config/backup-place.ts";
+import { copyOwner } from "../../engine/store/copies/backup-access.ts";
+import { removeLeftovers, temporaryOf } from "../../engine/store/copies/backup-leftovers.ts";
+import { reseedIdOf } from "../../engine/store/database/reseed-id.ts";
 
 /** @throws CliError */
 export async function backupToTarget(

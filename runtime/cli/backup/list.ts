@@ -1,6 +1,10 @@
 /** `patina backup list`: lists the backups in a folder or bucket. */
-import { clusterAndReseedText, type FoundBackup, listBackups } from "../../backup/find-backup.ts";
-import { openTarget } from "../../backup/open-target.ts";
+import {
+  clusterAndReseedText,
+  type FoundBackup,
+  listBackups,
+} from "../../engine/backup/find-backup.ts";
+import { openTarget } from "../../engine/backup/open-target.ts";
 import type { ConfigFlags } from "../common/options.ts";
 import { CliError, type ExitCode, exitCodes } from "../common/exit-codes.ts";
 import { formatBytes } from "../common/format.ts";

@@ -7,17 +7,17 @@ import Database from "better-sqlite3";
 import { reseededEra } from "../../../core/node/collection.ts";
 import { regionalVersions } from "../../../core/node/copy-region.ts";
 import { VersionSet } from "../../../core/sync/version-set.ts";
-import type { NodeConfig } from "../../config/node-config.ts";
-import { type Regional, regionalOf, regionText } from "../../store/engine/backup-origin.ts";
-import { holdsNoRegion } from "../../store/migration/region-change.ts";
-import { openStoreFile } from "../../store/open-file.ts";
-import type { SqliteStore } from "../../store/sqlite-store.ts";
-import { removeDatabase } from "../../writer/rebuild/database-files.ts";
+import type { NodeConfig } from "../../engine/config/node-config.ts";
+import { type Regional, regionalOf, regionText } from "../../engine/store/copies/backup-origin.ts";
+import { holdsNoRegion } from "../../engine/store/migration/region-change.ts";
+import { openStoreFile } from "../../engine/store/open-file.ts";
+import type { SqliteStore } from "../../engine/store/sqlite-store.ts";
+import { removeDatabase } from "../../engine/writer/rebuild/database-files.ts";
 import {
   hasRegionalTables,
   takeRegionBackup,
   waitingRegionOf,
-} from "../../writer/rebuild/region-backup.ts";
+} from "../../engine/writer/rebuild/region-backup.ts";
 import { CliError, exitCodes } from "../common/exit-codes.ts";
 import { giveToNode } from "./restore.ts";
 

@@ -6,16 +6,16 @@ import { randomInt } from "node:crypto";
 import { existsSync, mkdirSync, readdirSync, renameSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import Database from "better-sqlite3";
-import { carriedFileOf, carryRegistrations } from "../../catalog/own/carried.ts";
-import type { LoadedConfig } from "../../config/load-config.ts";
+import { carriedFileOf, carryRegistrations } from "../../engine/catalog/own/carried.ts";
+import type { LoadedConfig } from "../../engine/config/load-config.ts";
 import { makeEmpty } from "../../node/reseeded.ts";
-import { restrictTo } from "../../store/engine/backup-access.ts";
-import { type Regional, regionText } from "../../store/engine/backup-origin.ts";
-import { partialOf, refusePlace } from "../../store/engine/backup.ts";
-import { holdsDatabase, reseedIdOf, writeReseedId } from "../../store/engine/reseed-id.ts";
-import { removeDatabase } from "../../writer/rebuild/database-files.ts";
-import { waitingRegionOf } from "../../writer/rebuild/region-backup.ts";
-import { syncFile, syncFolder } from "../../store/file/sync.ts";
+import { restrictTo } from "../../engine/store/copies/backup-access.ts";
+import { type Regional, regionText } from "../../engine/store/copies/backup-origin.ts";
+import { partialOf, refusePlace } from "../../engine/store/copies/backup.ts";
+import { holdsDatabase, reseedIdOf, writeReseedId } from "../../engine/store/database/reseed-id.ts";
+import { removeDatabase } from "../../engine/writer/rebuild/database-files.ts";
+import { waitingRegionOf } from "../../engine/writer/rebuild/region-backup.ts";
+import { syncFile, syncFolder } from "../../engine/store/file/sync.ts";
 import type { ConfigFlags } from "../common/options.ts";
 import { type ExitCode, exitCodes, usageError } from "../common/exit-codes.ts";
 import { formatBytes, formatCount } from "../common/format.ts";
@@ -32,7 +32,7 @@ import {
   backupContentsJson,
 } from "./restore.ts";
 import { bringRegion, forgetRegionRounds, regionalIn, regionalOfBackup } from "./reseed-region.ts";
-import { minReseedId, maxReseedId } from "../../config/reseed-ids.ts";
+import { minReseedId, maxReseedId } from "../../engine/config/reseed-ids.ts";
 
 export interface ReseedFlags extends ConfigFlags, SourceFlags, ClusterFlags {
   /** The reseed id that the first node printed. */

@@ -2,9 +2,9 @@
 import { chownSync, existsSync, realpathSync, statSync } from "node:fs";
 import { dirname } from "node:path";
 import { runningPid } from "../../node/pid-file.ts";
-import type { LoadedConfig } from "../../config/load-config.ts";
+import type { LoadedConfig } from "../../engine/config/load-config.ts";
 import { acceptOwnCluster, type ClusterFlags } from "./backup-cluster.ts";
-import type { BackupContents } from "../../store/engine/backup-origin.ts";
+import type { BackupContents } from "../../engine/store/copies/backup-origin.ts";
 import type { ConfigFlags } from "../common/options.ts";
 import { schemaOutlook } from "./backup-schema.ts";
 import { bringBackup, type SourceFlags } from "./backup-source.ts";

@@ -2,7 +2,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { removeLeftovers, temporaryOf } from "../../store/engine/backup-leftovers.ts";
+import { removeLeftovers, temporaryOf } from "../../engine/store/copies/backup-leftovers.ts";
 import type { ConfigFlags } from "../common/options.ts";
 import { type ExitCode, exitCodes, usageError } from "../common/exit-codes.ts";
 import { formatBytes } from "../common/format.ts";

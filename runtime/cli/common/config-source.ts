@@ -1,6 +1,10 @@
 /** Loads the configuration that a command line names, and converts its errors to CliError. */
-import { ConfigError } from "../../config/config-error.ts";
-import { type ConfigSources, type LoadedConfig, loadConfig } from "../../config/load-config.ts";
+import { ConfigError } from "../../engine/config/config-error.ts";
+import {
+  type ConfigSources,
+  type LoadedConfig,
+  loadConfig,
+} from "../../engine/config/load-config.ts";
 import type { ConfigFlags } from "./options.ts";
 import { CliError, exitCodes } from "./exit-codes.ts";
 import { orOfRunningNode } from "./running-settings.ts";

@@ -1,4 +1,4 @@
-import { NotTextError } from "../../config/read-text.ts";
+import { NotTextError } from "../../engine/config/read-text.ts";
 
 /** What the exit codes of `patina` mean. Scripts depend on the numbers: they never change. */
 export const exitCodes = {

@@ -1,5 +1,5 @@
 /** Reads a JSON file given to a command. */
-import { readText } from "../../config/read-text.ts";
+import { readText } from "../../engine/config/read-text.ts";
 import { systemReason, usageError } from "./exit-codes.ts";
 
 /**

@@ -6,7 +6,7 @@ import {
   type TextFormat,
   textWriter,
 } from "../../client/wire/row-writer.ts";
-import { shownLine } from "../../observe/terminal-escape.ts";
+import { shownLine } from "../../engine/observe/terminal-escape.ts";
 import { padded, widthsOf } from "./table.ts";
 import type { Terminal } from "./terminal.ts";
 

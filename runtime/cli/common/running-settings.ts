@@ -11,7 +11,7 @@ import {
   statSync,
 } from "node:fs";
 import { resolve } from "node:path";
-import { type ConfigSources, usualFiles } from "../../config/load-config.ts";
+import { type ConfigSources, usualFiles } from "../../engine/config/load-config.ts";
 
 /**
  * Returns the sources of the node running with the same configuration file, or else `own`. This works only on Linux,

@@ -1,6 +1,6 @@
 /** Pads cells into columns two spaces apart. It is apart from `format.ts` because measuring text loads a large library. */
 import stringWidth from "string-width";
-import { shownLine } from "../../observe/terminal-escape.ts";
+import { shownLine } from "../../engine/observe/terminal-escape.ts";
 
 export type Align = "left" | "right";
 type Cells = readonly string[];

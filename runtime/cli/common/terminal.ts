@@ -6,7 +6,7 @@
 import { writeSync } from "node:fs";
 import { randomInt } from "node:crypto";
 import { styleText } from "node:util";
-import { escapeForTerminal } from "../../observe/terminal-escape.ts";
+import { escapeForTerminal } from "../../engine/observe/terminal-escape.ts";
 
 export type Style = "bold" | "dim" | "red" | "green" | "yellow" | "cyan" | "magenta" | "blue";
 

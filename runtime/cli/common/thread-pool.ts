@@ -5,7 +5,7 @@
  */
 import { Worker } from "node:worker_threads";
 import { CliError, type ExitCode } from "./exit-codes.ts";
-import { tuneThreads } from "../sim/sim-engine.ts";
+import { tuneThreads } from "../../lab/run/sim-engine.ts";
 
 export interface TaskMessage<Task> {
   readonly index: number;

@@ -2,29 +2,29 @@
 import { readFileSync, statSync } from "node:fs";
 import type { ActorId } from "../../../core/base/ids.ts";
 import type { SchemaRow } from "../../../core/schema/schema-rows.ts";
-import { randomHexId } from "../../process/random.ts";
-import { whyExposed } from "../../front/listener.ts";
-import { frontEndKinds } from "../../node/front-ends.ts";
-import { ConfigErrors, ConfigError } from "../../config/config-error.ts";
-import { gatherConfig, type LoadedConfig } from "../../config/load-config.ts";
-import { readDefinitions } from "../../catalog/definitions/files.ts";
-import { configuredSchema } from "../../catalog/schema.ts";
-import { sameHashes, sameNames } from "../../config/cross-checks.ts";
-import { checkedTls } from "../../config/tls-files.ts";
-import { addressRefusal } from "../../transport/credentials.ts";
-import { CertificateError, parseCertificate } from "../../security/certificate-info.ts";
-import { makeCredential, privateKeyFor, saltBytes } from "../../security/credentials.ts";
-import { StoreOpenError } from "../../store/engine/open-database.ts";
-import { hasRestoredMark } from "../../store/engine/restored-mark.ts";
-import { openReader } from "../../store/local/reader.ts";
-import { deadReferences } from "../../store/schema/dead-references.ts";
-import { misspeltIn } from "../../store/schema/misspelt-policies.ts";
+import { randomHexId } from "../../base/process/random.ts";
+import { whyExposed } from "../../front/common/listener.ts";
+import { frontEndKinds } from "../../node/front-end-list.ts";
+import { ConfigErrors, ConfigError } from "../../engine/config/config-error.ts";
+import { gatherConfig, type LoadedConfig } from "../../engine/config/load-config.ts";
+import { readDefinitions } from "../../engine/catalog/definitions/files.ts";
+import { configuredSchema } from "../../engine/catalog/schema.ts";
+import { sameHashes, sameNames } from "../../engine/config/cross-checks.ts";
+import { checkedTls } from "../../engine/config/tls-files.ts";
+import { addressRefusal } from "../../engine/transport/credentials.ts";
+import { CertificateError, parseCertificate } from "../../engine/security/certificate-info.ts";
+import { makeCredential, privateKeyFor, saltBytes } from "../../engine/security/credentials.ts";
+import { StoreOpenError } from "../../engine/store/database/open-database.ts";
+import { hasRestoredMark } from "../../engine/store/copies/restored-mark.ts";
+import { openReader } from "../../engine/store/local/reader.ts";
+import { deadReferences } from "../../engine/store/schema/dead-references.ts";
+import { misspeltIn } from "../../engine/store/schema/misspelt-policies.ts";
 import {
   formatRefusal,
   type SchemaSource,
   splitSchema,
 } from "../../../core/schema/schema-source.ts";
-import { SqliteStore } from "../../store/sqlite-store.ts";
+import { SqliteStore } from "../../engine/store/sqlite-store.ts";
 import type { ConfigFlags } from "../common/options.ts";
 import { sourcesOf } from "../common/config-source.ts";
 import { type ExitCode, exitCodes } from "../common/exit-codes.ts";

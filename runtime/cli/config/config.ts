@@ -1,5 +1,5 @@
 /** `patina config check` and `patina config show`. */
-import type { LoadedConfig } from "../../config/load-config.ts";
+import type { LoadedConfig } from "../../engine/config/load-config.ts";
 import type { ConfigFlags } from "../common/options.ts";
 import { formatTable } from "../common/table.ts";
 import { checkConfig } from "./config-refusals.ts";

@@ -1,8 +1,8 @@
 /** The statements that make a host's rows equal to what its Consul agent has: in the catalogue, and in Corrosion's tables. */
 import type { Value } from "../../../core/crdt/value.ts";
-import { upsert } from "../../catalog/statements.ts";
+import { upsert } from "../../engine/catalog/statements.ts";
 import type { PatinaClient, RowObject } from "../../client/client.ts";
-import type { Statement } from "../../service/node-service.ts";
+import type { Statement } from "../../engine/service/node-service.ts";
 import type { AgentCheck, AgentState } from "./consul-agent.ts";
 
 export interface Changes {

@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { createSecureContext } from "node:tls";
 import { PatinaError } from "../../client/client.ts";
-import { readText } from "../../config/read-text.ts";
+import { readText } from "../../engine/config/read-text.ts";
 import {
   CliError,
   type ExitCode,

@@ -6,8 +6,8 @@
 import { existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { runningPid } from "../../node/pid-file.ts";
-import { type NodePlan, writeCluster } from "../../cluster/cluster-files.ts";
-import { NodeProcess, NodeStartError } from "../../cluster/node-process.ts";
+import { type NodePlan, writeCluster } from "../../lab/cluster/cluster-files.ts";
+import { NodeProcess, NodeStartError } from "../../lab/cluster/node-process.ts";
 import { CliError, exitCodes, usageError } from "../common/exit-codes.ts";
 import { formatCount, formatDuration, median, plural } from "../common/format.ts";
 import type { Terminal } from "../common/terminal.ts";

@@ -1,8 +1,8 @@
 /** Checks that the backup target is reachable and holds a recent backup of this node. */
-import { listBackups } from "../../backup/find-backup.ts";
-import { openTarget } from "../../backup/open-target.ts";
-import { BackupError } from "../../backup/target.ts";
-import type { NodeConfig } from "../../config/node-config.ts";
+import { listBackups } from "../../engine/backup/find-backup.ts";
+import { openTarget } from "../../engine/backup/open-target.ts";
+import { BackupError } from "../../engine/backup/target.ts";
+import type { NodeConfig } from "../../engine/config/node-config.ts";
 import { formatDuration } from "../common/format.ts";
 import type { Finding } from "./doctor.ts";
 

@@ -5,29 +5,29 @@ import { createServer } from "node:net";
 import { dirname } from "node:path";
 import Database from "better-sqlite3";
 import type { ActorId } from "../../../core/base/ids.ts";
-import { frontEndKinds } from "../../node/front-ends.ts";
+import { frontEndKinds } from "../../node/front-end-list.ts";
 import { runningPid } from "../../node/pid-file.ts";
-import { randomHexId } from "../../process/random.ts";
-import { ConfigError } from "../../config/config-error.ts";
-import type { NodeConfig, TlsFiles } from "../../config/node-config.ts";
-import { type LoadedConfig, usualFiles } from "../../config/load-config.ts";
-import { checkedTls } from "../../config/tls-files.ts";
-import { parseHostPort } from "../../transport/address.ts";
+import { randomHexId } from "../../base/process/random.ts";
+import { ConfigError } from "../../engine/config/config-error.ts";
+import type { NodeConfig, TlsFiles } from "../../engine/config/node-config.ts";
+import { type LoadedConfig, usualFiles } from "../../engine/config/load-config.ts";
+import { checkedTls } from "../../engine/config/tls-files.ts";
+import { parseHostPort } from "../../engine/transport/address.ts";
 import {
   expiryWarningMs,
   parseCertificates,
   readCertificate,
   refusalOf,
   parseCertificate,
-} from "../../security/certificate-info.ts";
-import { configuredSchema } from "../../catalog/schema.ts";
-import { StoreOpenError } from "../../store/engine/open-database.ts";
-import { type SchemaDifference, unlikeCluster } from "../../store/schema/cluster-sources.ts";
+} from "../../engine/security/certificate-info.ts";
+import { configuredSchema } from "../../engine/catalog/schema.ts";
+import { StoreOpenError } from "../../engine/store/database/open-database.ts";
+import { type SchemaDifference, unlikeCluster } from "../../engine/store/schema/cluster-sources.ts";
 import { splitSchema } from "../../../core/schema/schema-source.ts";
-import { SqliteStore } from "../../store/sqlite-store.ts";
-import { quickCheck } from "../../store/file/quick-check.ts";
-import { afterDamage } from "../../sqlite/store-error.ts";
-import { openReader } from "../../store/local/reader.ts";
+import { SqliteStore } from "../../engine/store/sqlite-store.ts";
+import { quickCheck } from "../../engine/store/file/quick-check.ts";
+import { afterDamage } from "../../base/sqlite/store-error.ts";
+import { openReader } from "../../engine/store/local/reader.ts";
 import type { Finding, Verdict } from "./doctor.ts";
 import { formerSignatures } from "../tls/former-signatures.ts";
 import { formatBytes } from "../common/format.ts";

@@ -1,6 +1,6 @@
 /** `patina doctor`: prints one line per check as it completes, and exits with 1 if any finds a problem. */
-import type { LoadedConfig } from "../../config/load-config.ts";
-import { whyTooLittleMemory } from "../../config/memory.ts";
+import type { LoadedConfig } from "../../engine/config/load-config.ts";
+import { whyTooLittleMemory } from "../../engine/config/memory.ts";
 import type { ConfigFlags } from "../common/options.ts";
 import { orOfDev } from "../common/project-files.ts";
 import { runningConfigOf } from "../common/config-source.ts";
@@ -19,7 +19,7 @@ import { checkClock, checkLoad, checkReady, checkSchemas } from "./node.ts";
 import { checkMerges } from "./merges.ts";
 import { checkPeers } from "./peers.ts";
 import { type ExitCode, exitCodes } from "../common/exit-codes.ts";
-import { shownLine } from "../../observe/terminal-escape.ts";
+import { shownLine } from "../../engine/observe/terminal-escape.ts";
 import type { Style, Terminal } from "../common/terminal.ts";
 
 export interface DoctorFlags extends ConfigFlags {

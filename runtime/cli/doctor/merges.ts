@@ -1,7 +1,7 @@
 /** The check of `patina doctor` for versions whose merge failed. */
-import { openReader } from "../../store/local/reader.ts";
-import type { NodeConfig } from "../../config/node-config.ts";
-import { countFailed } from "../../store/merge/quarantine.ts";
+import { openReader } from "../../engine/store/local/reader.ts";
+import type { NodeConfig } from "../../engine/config/node-config.ts";
+import { countFailed } from "../../engine/store/merge/quarantine.ts";
 import { finding } from "./checks.ts";
 import type { Finding } from "./doctor.ts";
 

@@ -1,9 +1,9 @@
 /** The checks of `patina doctor` that ask the running node. */
 import { Connection, PatinaError } from "../../client/connection.ts";
-import type { NodeConfig } from "../../config/node-config.ts";
+import type { NodeConfig } from "../../engine/config/node-config.ts";
 import { runningPid } from "../../node/pid-file.ts";
-import { clockOff } from "../../replication/thread/monitoring/clock-reports.ts";
-import { sheddingMessage } from "../../replication/thread/monitoring/load-reports.ts";
+import { clockOff } from "../../engine/replication/thread/monitoring/clock-reports.ts";
+import { sheddingMessage } from "../../engine/replication/thread/monitoring/load-reports.ts";
 import { CliError } from "../common/exit-codes.ts";
 import { finding } from "./checks.ts";
 import type { Finding } from "./doctor.ts";

@@ -3,10 +3,10 @@ import { randomBytes } from "node:crypto";
 import { createSocket } from "node:dgram";
 import { connect } from "node:net";
 import { address } from "../../../core/base/ids.ts";
-import { resolveSeeds } from "../../replication/thread/peers/seed-watch.ts";
-import type { NodeConfig } from "../../config/node-config.ts";
-import { parseHostPort } from "../../transport/address.ts";
-import { decodeAnswer, encodeProbe } from "../../transport/quic/path-probe.ts";
+import { resolveSeeds } from "../../engine/replication/thread/peers/seed-watch.ts";
+import type { NodeConfig } from "../../engine/config/node-config.ts";
+import { parseHostPort } from "../../engine/transport/address.ts";
+import { decodeAnswer, encodeProbe } from "../../engine/transport/quic/path-probe.ts";
 import { finding } from "./checks.ts";
 import type { Finding } from "./doctor.ts";
 

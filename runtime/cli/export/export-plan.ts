@@ -2,13 +2,13 @@
 import { foldCase } from "../../../core/schema/parse-schema.ts";
 import { SchemaError, tokenize } from "../../../core/sql/sql-tokens.ts";
 import type { PatinaClient } from "../../client/client.ts";
-import { schemaCopy } from "../../sqlite/schema-copy.ts";
-import { columnNames } from "../../sqlite/table-info.ts";
+import { schemaCopy } from "../../base/sqlite/schema-copy.ts";
+import { columnNames } from "../../base/sqlite/table-info.ts";
 import { isPunctuation, quoteName } from "../../../core/sql/quoting.ts";
 import type { SchemaObject } from "../../../core/schema/schema-source.ts";
-import { readTrigger } from "../../sqlite/text/trigger-text.ts";
-import { readVirtual } from "../../sqlite/text/virtual-table.ts";
-import { VirtualTriggers } from "../../sqlite/text/virtual-triggers.ts";
+import { readTrigger } from "../../base/sqlite/text/trigger-text.ts";
+import { readVirtual } from "../../base/sqlite/text/virtual-table.ts";
+import { VirtualTriggers } from "../../base/sqlite/text/virtual-triggers.ts";
 import { CliError, exitCodes, usageError } from "../common/exit-codes.ts";
 import { objectsOf, sameName, withoutCatalog } from "../schema/schema-model.ts";
 

@@ -16,8 +16,8 @@ import Database from "better-sqlite3";
 import { ownValue } from "../../../core/base/own-value.ts";
 import type { PatinaClient } from "../../client/client.ts";
 import { PatinaError } from "../../client/patina-error.ts";
-import { escapeForTerminal } from "../../observe/terminal-escape.ts";
-import { toSqlExact } from "../../sqlite/sql-value.ts";
+import { escapeForTerminal } from "../../engine/observe/terminal-escape.ts";
+import { toSqlExact } from "../../base/sqlite/sql-value.ts";
 import { quoteName } from "../../../core/sql/quoting.ts";
 import {
   CliError,

@@ -1,6 +1,6 @@
 /** What the cells of a column have in common: the type that holds them all, and how numbers and dates are written. */
 import { storageClassOf } from "../../../core/crdt/value.ts";
-import { isExact } from "../../service/value-text.ts";
+import { isExact } from "../../client/wire/value-text.ts";
 import { isIsoDate, isoDate, type Order } from "./dates.ts";
 import { Lookalikes } from "./lookalikes.ts";
 import { isSmallInteger, type Mark, plainDigits, plainNumber } from "./numbers.ts";

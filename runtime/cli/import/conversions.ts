@@ -5,7 +5,7 @@
 import { affinityOf, normalise } from "../../../core/crdt/affinity.ts";
 import type { Affinity } from "../../../core/crdt/schema.ts";
 import { isReal, type Value } from "../../../core/crdt/value.ts";
-import { isExact, valueText } from "../../service/value-text.ts";
+import { isExact, valueText } from "../../client/wire/value-text.ts";
 import { plainDigits } from "./numbers.ts";
 import { shownText, type Typed } from "./formats/records.ts";
 

@@ -1,7 +1,7 @@
 /** `patina import`. */
 import { setFlagsFromString } from "node:v8";
 import { type PatinaClient, PatinaError } from "../../client/client.ts";
-import { rowText } from "../../service/value-text.ts";
+import { rowText } from "../../client/wire/value-text.ts";
 import { CliError, type ExitCode, exitCodes } from "../common/exit-codes.ts";
 import { formatCount, formatDuration, plural } from "../common/format.ts";
 import { exitCodeOf, hintOf, withNode } from "../common/find-node.ts";

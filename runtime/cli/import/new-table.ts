@@ -1,5 +1,5 @@
 /** Designs a table for a file, from a survey of all its rows. */
-import { valueText } from "../../service/value-text.ts";
+import { valueText } from "../../client/wire/value-text.ts";
 import { quoteName } from "../../../core/sql/quoting.ts";
 import { usageError } from "../common/exit-codes.ts";
 import { isSmallInteger } from "./numbers.ts";

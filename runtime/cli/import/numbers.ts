@@ -1,6 +1,6 @@
 /** Numbers as people write them. */
 import { integerValue, isInt64, realValue, type Value } from "../../../core/crdt/value.ts";
-import { isExact, significant } from "../../service/value-text.ts";
+import { isExact, significant } from "../../client/wire/value-text.ts";
 
 export type Mark = "point" | "comma";
 

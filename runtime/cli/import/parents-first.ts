@@ -1,6 +1,6 @@
 /** Orders the rows of a table that refers to itself, so that each comes after the row it refers to. */
 import { type PatinaClient, PatinaError } from "../../client/client.ts";
-import { valueText } from "../../service/value-text.ts";
+import { valueText } from "../../client/wire/value-text.ts";
 import type { Group, Row } from "./source.ts";
 import type { TableShape } from "./table-shape.ts";
 

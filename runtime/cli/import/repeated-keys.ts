@@ -1,5 +1,5 @@
 /** Counts the rows that overwrite an earlier row of the same import. The node reports them like any other. */
-import { rowText } from "../../service/value-text.ts";
+import { rowText } from "../../client/wire/value-text.ts";
 import { formatCount } from "../common/format.ts";
 import { looseName } from "./formats/records.ts";
 import type { Item } from "./source.ts";

@@ -1,7 +1,7 @@
 /** `patina left-out`: the writes that a rebuilt node could not bring into the cluster. */
 import type { PatinaClient } from "../../client/client.ts";
 import { PatinaError } from "../../client/patina-error.ts";
-import { leftOutTable } from "../../sqlite/text/left-out-columns.ts";
+import { leftOutTable } from "../../base/sqlite/text/left-out-columns.ts";
 import { CliError, type ExitCode, exitCodes, usageError } from "../common/exit-codes.ts";
 import { plural } from "../common/format.ts";
 import { formatTable } from "../common/table.ts";

@@ -2,9 +2,9 @@
 import { randomInt } from "node:crypto";
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { writeCluster } from "../../cluster/cluster-files.ts";
-import { freePorts, isFree } from "../../cluster/free-ports.ts";
-import { NodeProcess, NodeStartError } from "../../cluster/node-process.ts";
+import { writeCluster } from "../../lab/cluster/cluster-files.ts";
+import { freePorts, isFree } from "../../lab/cluster/free-ports.ts";
+import { NodeProcess, NodeStartError } from "../../lab/cluster/node-process.ts";
 import { runningPid } from "../../node/pid-file.ts";
 import { CliError, exitCodes, systemReason, usageError } from "../common/exit-codes.ts";
 import { devFolder } from "../common/project-files.ts";

@@ -4,8 +4,8 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { isDeepStrictEqual } from "node:util";
 import { PatinaClient, PatinaError } from "../../client/client.ts";
-import type { NodeProcess } from "../../cluster/node-process.ts";
-import { readText } from "../../config/read-text.ts";
+import type { NodeProcess } from "../../lab/cluster/node-process.ts";
+import { readText } from "../../engine/config/read-text.ts";
 import {
   CliError,
   type ExitCode,

@@ -2,13 +2,13 @@
 import { existsSync } from "node:fs";
 import { isIP } from "node:net";
 import { join } from "node:path";
-import { isLoopback } from "../../config/listen-guard.ts";
-import { readText } from "../../config/read-text.ts";
-import { createToken } from "../../rights/token.ts";
-import { CertificateError } from "../../security/certificate-info.ts";
-import { makeAuthority, makeNodeCertificate } from "../../security/certificates.ts";
+import { isLoopback } from "../../engine/config/listen-guard.ts";
+import { readText } from "../../engine/config/read-text.ts";
+import { createToken } from "../../engine/rights/token.ts";
+import { CertificateError } from "../../engine/security/certificate-info.ts";
+import { makeAuthority, makeNodeCertificate } from "../../engine/security/certificates.ts";
 import { formatRefusal, splitSchema } from "../../../core/schema/schema-source.ts";
-import { formatHostPort, isUnspecified } from "../../transport/address.ts";
+import { formatHostPort, isUnspecified } from "../../engine/transport/address.ts";
 import {
   CliError,
   type ExitCode,

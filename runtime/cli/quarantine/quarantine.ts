@@ -1,5 +1,5 @@
 /** `patina quarantine`: the versions whose merge failed on a node. */
-import { shownLine } from "../../observe/terminal-escape.ts";
+import { shownLine } from "../../engine/observe/terminal-escape.ts";
 import { type ExitCode, exitCodes } from "../common/exit-codes.ts";
 import { formatCount } from "../common/format.ts";
 import { formatTable } from "../common/table.ts";

@@ -1,6 +1,6 @@
 /** Parses SQL parameters given on the command line. */
 import type { Value } from "../../../core/crdt/value.ts";
-import { JsonSyntaxError, JsonText } from "../../http/body/json-text.ts";
+import { JsonSyntaxError, JsonText } from "../../client/wire/json-text.ts";
 import type { Parameter } from "../../client/client.ts";
 
 /**

@@ -1,5 +1,5 @@
 /** `patina query` and `patina exec`: SQL through a node's API. */
-import { rowText } from "../../service/value-text.ts";
+import { rowText } from "../../client/wire/value-text.ts";
 import type { Transacted } from "../../client/client.ts";
 import { type ExitCode, exitCodes } from "../common/exit-codes.ts";
 import { type NodeFlags, withNode } from "../common/find-node.ts";

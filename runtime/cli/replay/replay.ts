@@ -1,5 +1,5 @@
 /** `patina replay`: a trace in the visualizer, served on loopback or written as one HTML file. */
-import { BundleError, ensureBundle, readAssets } from "../../http/pages/bundle.ts";
+import { BundleError, ensureBundle, readAssets } from "../../front/http/pages/bundle.ts";
 import type { LiveSources } from "./live-proxy.ts";
 import { isLoopback, type ReplayServer, startReplayServer } from "./server.ts";
 import { singleFile } from "./single-file.ts";

@@ -5,9 +5,9 @@
 import { createReadStream, statSync } from "node:fs";
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
 import { basename } from "node:path";
-import type { Assets } from "../../http/pages/bundle.ts";
+import type { Assets } from "../../front/http/pages/bundle.ts";
 import { type LiveSources, proxyLiveTrace } from "./live-proxy.ts";
-import { safetyHeaders, type Ui, uiOf } from "../../http/pages/ui.ts";
+import { safetyHeaders, type Ui, uiOf } from "../../front/http/pages/ui.ts";
 
 export interface ReplayOptions {
   readonly assets: Assets;

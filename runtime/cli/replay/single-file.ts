@@ -3,7 +3,7 @@ import { createHash } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { basename } from "node:path";
 import { gzipSync } from "node:zlib";
-import { type Asset, type Assets, BundleError } from "../../http/pages/bundle.ts";
+import { type Asset, type Assets, BundleError } from "../../front/http/pages/bundle.ts";
 
 /** Pieces of the file, in order. `trace` is a path, plain or gzipped. */
 export function singleFile(assets: Assets, trace: string): string[] {

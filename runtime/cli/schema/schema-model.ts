@@ -1,5 +1,5 @@
 import { foldCase } from "../../../core/schema/parse-schema.ts";
-import { catalogSchema } from "../../catalog/schema.ts";
+import { catalogSchema } from "../../engine/catalog/schema.ts";
 import { type SchemaObject, splitSchema } from "../../../core/schema/schema-source.ts";
 import { CliError, exitCodes } from "../common/exit-codes.ts";
 

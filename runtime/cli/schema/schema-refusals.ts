@@ -3,7 +3,7 @@
  * and retries until the rest is accepted.
  */
 import { foldCase } from "../../../core/schema/parse-schema.ts";
-import { SchemaRefusedError } from "../../store/schema/schema-refusal.ts";
+import { SchemaRefusedError } from "../../engine/store/schema/schema-refusal.ts";
 import {
   formatRefusal,
   type SchemaRefusal,

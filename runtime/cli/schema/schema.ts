@@ -1,6 +1,6 @@
 import { planLines } from "../../client/wire/plan-lines.ts";
-import { readSchemaFiles } from "../../config/schema-files.ts";
-import { ConfigError } from "../../config/config-error.ts";
+import { readSchemaFiles } from "../../engine/config/schema-files.ts";
+import { ConfigError } from "../../engine/config/config-error.ts";
 import type { SchemaSource } from "../../../core/schema/schema-source.ts";
 import { CliError, type ExitCode, exitCodes } from "../common/exit-codes.ts";
 import type { Terminal } from "../common/terminal.ts";

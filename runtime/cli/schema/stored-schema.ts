@@ -1,11 +1,11 @@
 /** Reads the schema stored in a node's database, to try schema files against it. */
 import { objectKinds, type SchemaRow } from "../../../core/schema/schema-rows.ts";
 import { opOf } from "../../../core/schema/schema-to-rows.ts";
-import type { Db } from "../../sqlite/db.ts";
-import { openReader } from "../../store/local/reader.ts";
-import { readSchemaRows } from "../../store/schema/cluster-sources.ts";
-import { hasSchemaTable } from "../../store/schema/stored-objects.ts";
-import type { SqliteStore } from "../../store/sqlite-store.ts";
+import type { Db } from "../../base/sqlite/db.ts";
+import { openReader } from "../../engine/store/local/reader.ts";
+import { readSchemaRows } from "../../engine/store/schema/cluster-sources.ts";
+import { hasSchemaTable } from "../../engine/store/schema/stored-objects.ts";
+import type { SqliteStore } from "../../engine/store/sqlite-store.ts";
 
 const schemaKinds: readonly string[] = [...objectKinds, "column", "constraint"];
 

@@ -1,11 +1,11 @@
 /** `patina types`: generates TypeScript types from schema files, or from a node's tables. */
 import { actorId } from "../../../core/base/ids.ts";
 import type { Value } from "../../client/client.ts";
-import { ConfigError } from "../../config/config-error.ts";
-import { readSchemaFiles } from "../../config/schema-files.ts";
-import { SchemaRefusedError } from "../../store/schema/schema-refusal.ts";
+import { ConfigError } from "../../engine/config/config-error.ts";
+import { readSchemaFiles } from "../../engine/config/schema-files.ts";
+import { SchemaRefusedError } from "../../engine/store/schema/schema-refusal.ts";
 import { formatRefusal, type SchemaSource } from "../../../core/schema/schema-source.ts";
-import { SqliteStore } from "../../store/sqlite-store.ts";
+import { SqliteStore } from "../../engine/store/sqlite-store.ts";
 import { CliError, type ExitCode, exitCodes } from "../common/exit-codes.ts";
 import type { Terminal } from "../common/terminal.ts";
 import { type NodeFlags, withNode } from "../common/find-node.ts";

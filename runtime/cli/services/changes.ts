@@ -1,7 +1,7 @@
 /** `patina services register`, `deregister`, `maintenance` and `heartbeat`. */
 import { type PatinaClient, PatinaError } from "../../client/client.ts";
-import { readText } from "../../config/read-text.ts";
-import { shownLine } from "../../observe/terminal-escape.ts";
+import { readText } from "../../engine/config/read-text.ts";
+import { shownLine } from "../../engine/observe/terminal-escape.ts";
 import {
   CliError,
   type ExitCode,

@@ -1,6 +1,6 @@
 /** `patina services list`: queries or follows the view `catalog_health`. */
 import type { Sql, Value } from "../../client/client.ts";
-import { catalogOff } from "../../service/catalog-service.ts";
+import { catalogOff } from "../../engine/service/catalog-service.ts";
 import { CliError, type ExitCode, exitCodes } from "../common/exit-codes.ts";
 import { formatTable } from "../common/table.ts";
 import type { Terminal } from "../common/terminal.ts";

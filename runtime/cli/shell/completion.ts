@@ -5,7 +5,7 @@ import { keywords, nameInSql } from "../../../core/schema/schema-text.ts";
 import { lexemes } from "../../../core/sql/sql-text.ts";
 import { modes } from "./command.ts";
 import { dotCommands } from "./dot-commands.ts";
-import type { SchemaDraft } from "../../sqlite/schema-draft.ts";
+import type { SchemaDraft } from "../../base/sqlite/schema-draft.ts";
 
 type Names = Pick<SchemaDraft, "tables" | "columnsOf">;
 /** The candidates, and the text that they replace. */

@@ -3,7 +3,7 @@ import { DatabaseSync } from "node:sqlite";
 import stringWidth from "string-width";
 import { foldCase } from "../../../core/schema/parse-schema.ts";
 import { SchemaError, type Token, tokenize } from "../../../core/sql/sql-tokens.ts";
-import { shownLine } from "../../observe/terminal-escape.ts";
+import { shownLine } from "../../engine/observe/terminal-escape.ts";
 import { CliError, type ExitCode } from "../common/exit-codes.ts";
 import type { Statement } from "./statements.ts";
 

@@ -1,5 +1,5 @@
 /** Streams the lines of a script. Only line feeds end a line, so a carriage return in a string keeps its value. */
-import { encodingOf, NotTextError, textOf } from "../../config/read-text.ts";
+import { encodingOf, NotTextError, textOf } from "../../engine/config/read-text.ts";
 import { systemReason, usageError } from "../common/exit-codes.ts";
 import { maxRequestChars } from "./statements.ts";
 

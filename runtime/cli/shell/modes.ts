@@ -2,7 +2,7 @@
 import { writeFileSync } from "node:fs";
 import stringWidth from "string-width";
 import type { RowWriter } from "../../client/wire/row-writer.ts";
-import { shownLine } from "../../observe/terminal-escape.ts";
+import { shownLine } from "../../engine/observe/terminal-escape.ts";
 import type { modes } from "./command.ts";
 import { systemReason, usageError } from "../common/exit-codes.ts";
 import { dimNulls, rowWriter, tableCell, tableWriter } from "../common/row-format.ts";

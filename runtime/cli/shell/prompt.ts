@@ -6,7 +6,7 @@ import type { Terminal } from "../common/terminal.ts";
 import { complete, type Completion } from "./completion.ts";
 import { runStatement } from "./dot-commands.ts";
 import { History, historySize } from "./history.ts";
-import { SchemaDraft } from "../../sqlite/schema-draft.ts";
+import { SchemaDraft } from "../../base/sqlite/schema-draft.ts";
 import type { Session } from "./session.ts";
 import { StatementReader } from "./statements.ts";
 

@@ -11,7 +11,7 @@ import {
   type Value,
 } from "../../client/client.ts";
 import { LastWrite, namesAsWritten } from "../../client/last-write.ts";
-import { isWriteVerb } from "../../sqlite/text/refused-statements.ts";
+import { isWriteVerb } from "../../base/sqlite/text/refused-statements.ts";
 import { firstWord, lexemes } from "../../../core/sql/sql-text.ts";
 import { CliError, exitCodes } from "../common/exit-codes.ts";
 import { formatDuration, plural } from "../common/format.ts";
@@ -20,7 +20,7 @@ import type { Terminal } from "../common/terminal.ts";
 import { errorAt, PlacedError } from "./error-place.ts";
 import { type Mode, modeWriter, printingTo } from "./modes.ts";
 import { changeSchema, type Consent } from "../schema/schema-change.ts";
-import { SchemaDraft, withoutPlace } from "../../sqlite/schema-draft.ts";
+import { SchemaDraft, withoutPlace } from "../../base/sqlite/schema-draft.ts";
 import { maxRequestChars, type Statement } from "./statements.ts";
 
 export interface SessionOptions {

@@ -1,7 +1,7 @@
 /** Parses `--set KEY=VALUE` and `--vary KEY=A,B,…`. A value is JSON, or else text. */
 import { ScenarioError } from "../../../sim/scenario/json-reader.ts";
-import { checkApart } from "../../simulation/study/design.ts";
-import type { Changes } from "../../simulation/study/change.ts";
+import { checkApart } from "../../lab/study/design.ts";
+import type { Changes } from "../../lab/study/change.ts";
 import { usageError } from "../common/exit-codes.ts";
 
 /** @throws CliError (exit 2) */

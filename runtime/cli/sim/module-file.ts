@@ -7,8 +7,8 @@ import type { SimModule } from "../../../sim/module/api.ts";
 import { readModule } from "../../../sim/module/read-module.ts";
 import { describeError } from "../../../sim/module/user-code.ts";
 import { ScenarioError } from "../../../sim/scenario/json-reader.ts";
-import { ownEntry } from "../../simulation/own-entry.ts";
-import { watchOutsideCalls } from "../../simulation/outside-calls.ts";
+import { ownEntry } from "../../lab/run/own-entry.ts";
+import { watchOutsideCalls } from "../../lab/run/outside-calls.ts";
 import { CliError, exitCodes, systemReason, usageError } from "../common/exit-codes.ts";
 
 const loaded = new Map<string, Promise<SimModule>>();

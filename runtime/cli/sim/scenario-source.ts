@@ -10,9 +10,9 @@ import { ScenarioError } from "../../../sim/scenario/json-reader.ts";
 import { parseScenarioText } from "../../../sim/scenario/parse.ts";
 import type { Scenario } from "../../../sim/scenario/scenario.ts";
 import { buildScenario, findBuiltIn, suggestScenario } from "../../../sim/scenarios/built-in.ts";
-import { readText } from "../../config/read-text.ts";
-import { type Changes, ScenarioBase } from "../../simulation/study/change.ts";
-import { cellText } from "../../simulation/study/design.ts";
+import { readText } from "../../engine/config/read-text.ts";
+import { type Changes, ScenarioBase } from "../../lab/study/change.ts";
+import { cellText } from "../../lab/study/design.ts";
 import { CliError, exitCodes, systemReason, usageError } from "../common/exit-codes.ts";
 
 /** `set` has the values that replace the scenario's. */

@@ -2,7 +2,7 @@
 import { writeFileSync } from "node:fs";
 import { shrink } from "../../../sim/shrink/shrink.ts";
 import type { ScenarioSize, ShrinkProgress } from "../../../sim/shrink/shrink.ts";
-import { guardFor } from "../../simulation/guard.ts";
+import { guardFor } from "../../lab/run/guard.ts";
 import { formatCount, plural } from "../common/format.ts";
 import { moduleOf } from "./module-file.ts";
 import { ownWords, shellWord } from "./run-task.ts";

@@ -16,7 +16,7 @@ const openers: Readonly<Record<string, () => Promise<OpenStores>>> = {
   memory: () => Promise.resolve({ factory: memoryStores(), clear() {}, dispose() {} }),
   async sqlite() {
     // Imported lazily, because it loads a native library.
-    const { sqliteStores } = await import("../../store/simulated/sqlite-disk.ts");
+    const { sqliteStores } = await import("../../lab/disk/sqlite-disk.ts");
     const factory = sqliteStores();
     return { factory, clear: () => factory.clear(), dispose: () => factory.dispose() };
   },

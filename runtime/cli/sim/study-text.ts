@@ -1,6 +1,6 @@
 /** What `patina sim --vary` prints for people. */
-import { cellText, valueText } from "../../simulation/study/design.ts";
-import { captionOf, shownMeasures, type StudyEstimate } from "../../simulation/study/summary.ts";
+import { cellText, valueText } from "../../lab/study/design.ts";
+import { captionOf, shownMeasures, type StudyEstimate } from "../../lab/study/summary.ts";
 import { formatCount, formatDuration } from "../common/format.ts";
 import { formatTable } from "../common/table.ts";
 import type { Paint } from "../common/terminal.ts";

@@ -2,10 +2,10 @@
 import { createHash } from "node:crypto";
 import { readFileSync, writeFileSync } from "node:fs";
 import { readOneOf } from "../../../sim/scenario/json-reader.ts";
-import type { Changes } from "../../simulation/study/change.ts";
-import { rowOf, type StudyDesign, type StudyRow } from "../../simulation/study/design.ts";
-import { studyPlot } from "../../simulation/study/plot.ts";
-import { type StudyData, studyCsv, summed } from "../../simulation/study/summary.ts";
+import type { Changes } from "../../lab/study/change.ts";
+import { rowOf, type StudyDesign, type StudyRow } from "../../lab/study/design.ts";
+import { studyPlot } from "../../lab/study/plot.ts";
+import { type StudyData, studyCsv, summed } from "../../lab/study/summary.ts";
 import { exitCodes, systemReason, usageError } from "../common/exit-codes.ts";
 import { plural } from "../common/format.ts";
 import type { Terminal } from "../common/terminal.ts";

@@ -1,11 +1,11 @@
 /** `patina members`, `status` and `sync-state`: print a node's view of itself and the cluster. */
 import type { Member, Status } from "../../client/client.ts";
-import { sheddingMessage } from "../../replication/thread/monitoring/load-reports.ts";
+import { sheddingMessage } from "../../engine/replication/thread/monitoring/load-reports.ts";
 import { type ExitCode, exitCodes } from "../common/exit-codes.ts";
 import { formatTable } from "../common/table.ts";
 import { type NodeFlags, withNode } from "../common/find-node.ts";
 import { formatBytes, formatCount, formatDuration, plural } from "../common/format.ts";
-import { shownLine } from "../../observe/terminal-escape.ts";
+import { shownLine } from "../../engine/observe/terminal-escape.ts";
 import type { Style, Terminal } from "../common/terminal.ts";
 
 export interface MembersFlags extends NodeFlags {

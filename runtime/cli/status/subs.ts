@@ -1,5 +1,5 @@
 /** `patina subs`: the live queries of a node, the costliest first. */
-import type { Followed } from "../../client/node-status.ts";
+import type { Followed } from "../../client/wire/node-status.ts";
 import { type ExitCode, exitCodes } from "../common/exit-codes.ts";
 import { formatCount, formatDuration } from "../common/format.ts";
 import { formatTable } from "../common/table.ts";

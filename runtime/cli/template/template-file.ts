@@ -6,7 +6,7 @@ import { existsSync, realpathSync } from "node:fs";
 import { hostname } from "node:os";
 import { dirname, relative, resolve, sep } from "node:path";
 import { type Parameters, PatinaError, type RowObject, type Value } from "../../client/client.ts";
-import { readText } from "../../config/read-text.ts";
+import { readText } from "../../engine/config/read-text.ts";
 import { systemReason } from "../common/exit-codes.ts";
 import { hintOf } from "../common/find-node.ts";
 import { useLiquidFilters } from "./filters.ts";

@@ -1,10 +1,10 @@
 /** Detects signatures in a database that the authorities in this node's configuration do not vouch for. */
-import { ConfigError } from "../../config/config-error.ts";
-import type { NodeConfig } from "../../config/node-config.ts";
-import { readTls } from "../../config/tls-files.ts";
-import { Authors } from "../../security/authors.ts";
-import { CertificateError, readCertificate } from "../../security/certificate-info.ts";
-import { openReader } from "../../store/local/reader.ts";
+import { ConfigError } from "../../engine/config/config-error.ts";
+import type { NodeConfig } from "../../engine/config/node-config.ts";
+import { readTls } from "../../engine/config/tls-files.ts";
+import { Authors } from "../../engine/security/authors.ts";
+import { CertificateError, readCertificate } from "../../engine/security/certificate-info.ts";
+import { openReader } from "../../engine/store/local/reader.ts";
 
 /**
  * Returns a one-line warning, or null if there is nothing to report or no certificate yet. Does not write.

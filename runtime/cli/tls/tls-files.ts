@@ -9,7 +9,7 @@ import {
   writeFileSync,
 } from "node:fs";
 import { dirname } from "node:path";
-import { makeFolder, syncFile, syncFolder } from "../../store/file/sync.ts";
+import { makeFolder, syncFile, syncFolder } from "../../engine/store/file/sync.ts";
 import { systemReason, usageError } from "../common/exit-codes.ts";
 import { keepOwner, linkTarget } from "../common/replaced-file.ts";
 

@@ -4,17 +4,17 @@ import { isIP } from "node:net";
 import { basename, dirname, join, resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { lastReload, type NotedReload, runningPid } from "../../node/pid-file.ts";
-import { addressRefusal } from "../../transport/credentials.ts";
+import { addressRefusal } from "../../engine/transport/credentials.ts";
 import {
   CertificateError,
   parseCertificate,
   parseCertificates,
   readCertificate,
   refusalOf,
-} from "../../security/certificate-info.ts";
-import type { CertificateInfo } from "../../security/certificate-info.ts";
-import { makeAuthority, makeNodeCertificate } from "../../security/certificates.ts";
-import type { KeyAndCertificate } from "../../security/certificates.ts";
+} from "../../engine/security/certificate-info.ts";
+import type { CertificateInfo } from "../../engine/security/certificate-info.ts";
+import { makeAuthority, makeNodeCertificate } from "../../engine/security/certificates.ts";
+import type { KeyAndCertificate } from "../../engine/security/certificates.ts";
 import { runningConfigOf } from "../common/config-source.ts";
 import { CliError, exitCodes, usageError } from "../common/exit-codes.ts";
 import type { ExitCode } from "../common/exit-codes.ts";

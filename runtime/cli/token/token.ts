@@ -1,12 +1,12 @@
 /** `patina token create`, `list` and `revoke`: tokens of the API, and their lines in the configuration. */
 import { chmodSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
-import { createToken, scramVerifier } from "../../rights/token.ts";
-import { ConfigError } from "../../config/config-error.ts";
-import { loadConfig } from "../../config/load-config.ts";
-import type { TokenConfig } from "../../config/node-config.ts";
-import { syncFile, syncFolder } from "../../store/file/sync.ts";
-import { readText } from "../../config/read-text.ts";
+import { createToken, scramVerifier } from "../../engine/rights/token.ts";
+import { ConfigError } from "../../engine/config/config-error.ts";
+import { loadConfig } from "../../engine/config/load-config.ts";
+import type { TokenConfig } from "../../engine/config/node-config.ts";
+import { syncFile, syncFolder } from "../../engine/store/file/sync.ts";
+import { readText } from "../../engine/config/read-text.ts";
 import {
   CliError,
   type ExitCode,

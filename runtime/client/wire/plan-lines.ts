@@ -1,5 +1,5 @@
 /** The plan of a schema change, for people. */
-import type { SchemaPlan } from "../node-status.ts";
+import type { SchemaPlan } from "./node-status.ts";
 
 export function planLines(plan: SchemaPlan): string[] {
   return [

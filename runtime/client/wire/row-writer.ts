@@ -1,7 +1,7 @@
 /** Rows as lines of CSV or JSON, for `patina query`, the shell, `patina export` and the console. */
 import type { Value } from "../../../core/crdt/value.ts";
-import { csvQuoted, csvText, toSheetText } from "../../service/csv.ts";
-import { exactText } from "../../service/value-text.ts";
+import { csvQuoted, csvText, toSheetText } from "./csv.ts";
+import { exactText } from "./value-text.ts";
 
 /**
  * `csv` quotes only what it must (RFC 4180). `spreadsheet` and `tsv` quote all text and nothing else, which tells "7"

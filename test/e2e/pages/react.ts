@@ -2,7 +2,7 @@
 import { act, createElement, StrictMode } from "react";
 import { createRoot } from "react-dom/client";
 import { PatinaClient } from "../../../runtime/client/client.ts";
-import { PatinaProvider, usePatina, useQuery } from "../../../runtime/client/react.ts";
+import { PatinaProvider, usePatina, useQuery } from "../../../runtime/client/adapters/react.ts";
 
 type Item = { readonly k: string; readonly v: number };
 

@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { promisify } from "node:util";
 import { expect, onTestFinished, test } from "vitest";
-import { freePorts } from "../../../runtime/cluster/free-ports.ts";
+import { freePorts } from "../../../runtime/lab/cluster/free-ports.ts";
 import { needs } from "../../support/needs.ts";
 import { plannedCluster } from "../../support/node-process.ts";
 

@@ -3,7 +3,7 @@ import { spawn } from "node:child_process";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { freePorts } from "../../../runtime/cluster/free-ports.ts";
+import { freePorts } from "../../../runtime/lab/cluster/free-ports.ts";
 import { plannedCluster, startedCluster, type TestCluster } from "../../support/node-process.ts";
 import { main, patina, printedJson } from "../../support/patina-process.ts";
 

@@ -2,7 +2,7 @@
 import { writeFileSync } from "node:fs";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import type { ActorId } from "../../../core/base/ids.ts";
-import { SqliteStore } from "../../../runtime/store/sqlite-store.ts";
+import { SqliteStore } from "../../../runtime/engine/store/sqlite-store.ts";
 import { type Finished, patina, temporaryFolder } from "../../support/patina-process.ts";
 
 const folder = temporaryFolder();

@@ -3,7 +3,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import Database from "better-sqlite3";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import type { ActorId } from "../../../core/base/ids.ts";
-import { SqliteStore } from "../../../runtime/store/sqlite-store.ts";
+import { SqliteStore } from "../../../runtime/engine/store/sqlite-store.ts";
 import { type Finished, patina, temporaryFolder } from "../../support/patina-process.ts";
 
 const folder = temporaryFolder();

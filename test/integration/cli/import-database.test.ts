@@ -2,7 +2,7 @@ import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { gzipSync } from "node:zlib";
 import Database from "better-sqlite3";
 import { describe, expect, test } from "vitest";
-import { fromSqlExact } from "../../../runtime/sqlite/sql-value.ts";
+import { fromSqlExact } from "../../../runtime/base/sqlite/sql-value.ts";
 import { sharedNode } from "./shared-node.ts";
 
 const node = sharedNode(`

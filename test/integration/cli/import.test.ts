@@ -7,7 +7,7 @@ import { importFile } from "../../../runtime/cli/import/import.ts";
 import type { ImportFlags } from "../../../runtime/cli/import/source.ts";
 import { processTerminal } from "../../../runtime/cli/common/terminal.ts";
 import { PatinaClient, PatinaError } from "../../../runtime/client/client.ts";
-import { writeCluster } from "../../../runtime/cluster/cluster-files.ts";
+import { writeCluster } from "../../../runtime/lab/cluster/cluster-files.ts";
 import { TestCluster } from "../../support/node-process.ts";
 import { main, patina, temporaryFolder } from "../../support/patina-process.ts";
 

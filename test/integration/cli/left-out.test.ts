@@ -1,6 +1,6 @@
 /** What an operator does with the writes that a rebuild left out. */
 import { expect, test } from "vitest";
-import { FileNode } from "../../unit/runtime/writer/rebuild/returning-nodes.ts";
+import { FileNode } from "../../unit/runtime/engine/writer/rebuild/returning-nodes.ts";
 import { plannedCluster } from "../../support/node-process.ts";
 import { patina } from "../../support/patina-process.ts";
 

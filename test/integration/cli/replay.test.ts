@@ -7,7 +7,7 @@ import type { AddressInfo } from "node:net";
 import { createInterface } from "node:readline";
 import { gzipSync } from "node:zlib";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { ensureBundle } from "../../../runtime/http/pages/bundle.ts";
+import { ensureBundle } from "../../../runtime/front/http/pages/bundle.ts";
 import { type Folder, main, patina, temporaryFolder } from "../../support/patina-process.ts";
 
 const header =

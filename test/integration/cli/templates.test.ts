@@ -16,7 +16,7 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { freePorts } from "../../../runtime/cluster/free-ports.ts";
+import { freePorts } from "../../../runtime/lab/cluster/free-ports.ts";
 import { examplesOf } from "../manual/examples.ts";
 import { startedCluster, type TestCluster } from "../../support/node-process.ts";
 import { main, patina } from "../../support/patina-process.ts";

@@ -8,8 +8,8 @@ import {
   coversHost,
   parseCertificate,
   refusalOf,
-} from "../../../runtime/security/certificate-info.ts";
-import { makeAuthority } from "../../../runtime/security/certificates.ts";
+} from "../../../runtime/engine/security/certificate-info.ts";
+import { makeAuthority } from "../../../runtime/engine/security/certificates.ts";
 import { patina, printedJson, temporaryFolder } from "../../support/patina-process.ts";
 
 const folder = temporaryFolder();

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { stripVTControlCharacters } from "node:util";
 import { afterAll, describe, expect, test } from "vitest";
 import { PatinaClient } from "../../../runtime/client/client.ts";
-import { createToken } from "../../../runtime/rights/token.ts";
+import { createToken } from "../../../runtime/engine/rights/token.ts";
 import { kv, type Served, server } from "../http/served.ts";
 import { main } from "../../support/patina-process.ts";
 import { needsLinux } from "../../support/needs.ts";

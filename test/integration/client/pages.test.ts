@@ -1,7 +1,7 @@
 /** A page's streams share one connection: `/v1/streams`, and the client's side of it. */
 import { describe, expect, onTestFinished, test } from "vitest";
 import type { PatinaClient } from "../../../runtime/client/client.ts";
-import { createToken } from "../../../runtime/rights/token.ts";
+import { createToken } from "../../../runtime/engine/rights/token.ts";
 import { kv, overHttp1, posted, type Served, server } from "../http/served.ts";
 import { wires } from "../http/wire.ts";
 import { clientOf, FaultyProxy } from "./faulty-proxy.ts";

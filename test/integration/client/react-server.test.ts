@@ -3,7 +3,7 @@ import { createElement } from "react";
 import { renderToString } from "react-dom/server";
 import { expect, test } from "vitest";
 import { PatinaClient } from "../../../runtime/client/client.ts";
-import { PatinaProvider, useQuery } from "../../../runtime/client/react.ts";
+import { PatinaProvider, useQuery } from "../../../runtime/client/adapters/react.ts";
 
 function Names({ given }: { readonly given?: readonly { readonly name: string }[] }) {
   const options = given === undefined ? {} : { initialRows: given };

@@ -1,8 +1,8 @@
 /** What components of a page share: `patina/react` is this and a hook. */
 import { describe, expect, test } from "vitest";
 import { PatinaClient } from "../../../runtime/client/client.ts";
-import { loading, queryStore } from "../../../runtime/client/shared-queries.ts";
-import { createToken } from "../../../runtime/rights/token.ts";
+import { loading, queryStore } from "../../../runtime/client/adapters/shared-queries.ts";
+import { createToken } from "../../../runtime/engine/rights/token.ts";
 import { server } from "../http/served.ts";
 import { CutNode } from "./cut-node.ts";
 

@@ -2,7 +2,10 @@
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { makeAuthority, makeNodeCertificate } from "../../../runtime/security/certificates.ts";
+import {
+  makeAuthority,
+  makeNodeCertificate,
+} from "../../../runtime/engine/security/certificates.ts";
 import { plannedCluster, type TestCluster } from "../../support/node-process.ts";
 import { patina } from "../../support/patina-process.ts";
 

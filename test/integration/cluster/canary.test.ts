@@ -1,7 +1,7 @@
 /** Canary tables on real nodes: an operator tells one of them, and all hold back or apply. */
 import { expect, onTestFinished, test } from "vitest";
 import { PatinaClient } from "../../../runtime/client/client.ts";
-import type { NodeProcess } from "../../../runtime/cluster/node-process.ts";
+import type { NodeProcess } from "../../../runtime/lab/cluster/node-process.ts";
 import { startedCluster } from "../../support/node-process.ts";
 import { patina } from "../../support/patina-process.ts";
 

@@ -3,7 +3,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { PatinaClient } from "../../../runtime/client/client.ts";
-import type { NodeProcess } from "../../../runtime/cluster/node-process.ts";
+import type { NodeProcess } from "../../../runtime/lab/cluster/node-process.ts";
 import { kvSchema, plannedCluster } from "../../support/node-process.ts";
 
 const wide = "CREATE TABLE kv (k TEXT PRIMARY KEY NOT NULL, v TEXT, owner TEXT DEFAULT 'nobody');";

@@ -2,9 +2,9 @@
 import { rmSync, writeFileSync } from "node:fs";
 import { setTimeout } from "node:timers/promises";
 import { expect, test } from "vitest";
-import type { NodeProcess } from "../../../runtime/cluster/node-process.ts";
+import type { NodeProcess } from "../../../runtime/lab/cluster/node-process.ts";
 import { actorId } from "../../../core/base/ids.ts";
-import { SqliteStore } from "../../../runtime/store/sqlite-store.ts";
+import { SqliteStore } from "../../../runtime/engine/store/sqlite-store.ts";
 import { kvSchema, plannedCluster } from "../../support/node-process.ts";
 
 async function metric(node: NodeProcess, name: string): Promise<number> {

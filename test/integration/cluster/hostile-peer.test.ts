@@ -7,11 +7,11 @@ import { actorId, address } from "../../../core/base/ids.ts";
 import type { Chunk } from "../../../core/node/store.ts";
 import { encodeChunks } from "../../../core/wire/changes.ts";
 import { encodePush } from "../../../core/wire/gossip-messages.ts";
-import { createTransport } from "../../../runtime/transport/create-transport.ts";
-import type { Channel, Transport } from "../../../runtime/transport/transport.ts";
-import { encodeCredentials } from "../../../runtime/security/credential-messages.ts";
-import { makeCredential } from "../../../runtime/security/credentials.ts";
-import { Signer } from "../../../runtime/security/signing.ts";
+import { createTransport } from "../../../runtime/engine/transport/create-transport.ts";
+import type { Channel, Transport } from "../../../runtime/engine/transport/transport.ts";
+import { encodeCredentials } from "../../../runtime/engine/security/credential-messages.ts";
+import { makeCredential } from "../../../runtime/engine/security/credentials.ts";
+import { Signer } from "../../../runtime/engine/security/signing.ts";
 import { plannedCluster, type TestCluster } from "../../support/node-process.ts";
 import { createRng } from "../../../sim/rng.ts";
 

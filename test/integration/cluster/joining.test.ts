@@ -1,6 +1,6 @@
 /** Nodes that come into a cluster, or come back to it: through whom, and when programs may be sent to them. */
 import { expect, test } from "vitest";
-import type { NodeProcess } from "../../../runtime/cluster/node-process.ts";
+import type { NodeProcess } from "../../../runtime/lab/cluster/node-process.ts";
 import { plannedCluster } from "../../support/node-process.ts";
 import { runningConfigOf } from "../../../runtime/cli/common/config-source.ts";
 import { checkReady } from "../../../runtime/cli/doctor/node.ts";

@@ -6,10 +6,10 @@ import { copyFileSync, existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import Database from "better-sqlite3";
 import { expect, test } from "vitest";
-import type { NodePlan } from "../../../runtime/cluster/cluster-files.ts";
-import type { NodeProcess } from "../../../runtime/cluster/node-process.ts";
-import { fileIdentity } from "../../../runtime/store/file/file-identity.ts";
-import { readBootId } from "../../../runtime/store/engine/renewal.ts";
+import type { NodePlan } from "../../../runtime/lab/cluster/cluster-files.ts";
+import type { NodeProcess } from "../../../runtime/lab/cluster/node-process.ts";
+import { fileIdentity } from "../../../runtime/engine/store/file/file-identity.ts";
+import { readBootId } from "../../../runtime/engine/store/database/renewal.ts";
 import { plannedCluster, type TestCluster } from "../../support/node-process.ts";
 
 const parts = ["", "-wal", "-peers"];

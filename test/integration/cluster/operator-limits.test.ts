@@ -1,7 +1,7 @@
 /** What an operator can do about a lost host and a greedy writer, on real nodes. */
 import { appendFileSync, readFileSync } from "node:fs";
 import { expect, test } from "vitest";
-import { hashToken } from "../../../runtime/rights/token.ts";
+import { hashToken } from "../../../runtime/engine/rights/token.ts";
 import { plannedCluster, startedCluster } from "../../support/node-process.ts";
 import { patina } from "../../support/patina-process.ts";
 

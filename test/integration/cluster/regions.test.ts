@@ -3,7 +3,7 @@ import { join } from "node:path";
 import Database from "better-sqlite3";
 import { expect, onTestFinished, test } from "vitest";
 import { PatinaClient } from "../../../runtime/client/client.ts";
-import type { NodeProcess } from "../../../runtime/cluster/node-process.ts";
+import type { NodeProcess } from "../../../runtime/lab/cluster/node-process.ts";
 import { plannedCluster } from "../../support/node-process.ts";
 
 const schema = `CREATE TABLE kv (k TEXT PRIMARY KEY NOT NULL, v TEXT);

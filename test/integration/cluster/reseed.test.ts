@@ -2,7 +2,7 @@
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { NodeStartError } from "../../../runtime/cluster/node-process.ts";
+import { NodeStartError } from "../../../runtime/lab/cluster/node-process.ts";
 import { startedCluster } from "../../support/node-process.ts";
 import { patina, printedJson } from "../../support/patina-process.ts";
 

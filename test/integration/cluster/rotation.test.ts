@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { setTimeout } from "node:timers/promises";
 import { connect } from "node:tls";
 import { expect, test } from "vitest";
-import { readCertificate } from "../../../runtime/security/certificate-info.ts";
+import { readCertificate } from "../../../runtime/engine/security/certificate-info.ts";
 import { startedCluster } from "../../support/node-process.ts";
 import { patina, printedJson } from "../../support/patina-process.ts";
 

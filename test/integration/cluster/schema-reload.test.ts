@@ -3,9 +3,9 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import Database from "better-sqlite3";
 import { expect, onTestFinished, test } from "vitest";
-import { createToken } from "../../../runtime/rights/token.ts";
-import type { NodePlan } from "../../../runtime/cluster/cluster-files.ts";
-import type { NodeProcess } from "../../../runtime/cluster/node-process.ts";
+import { createToken } from "../../../runtime/engine/rights/token.ts";
+import type { NodePlan } from "../../../runtime/lab/cluster/cluster-files.ts";
+import type { NodeProcess } from "../../../runtime/lab/cluster/node-process.ts";
 import {
   kvSchema,
   plannedCluster,

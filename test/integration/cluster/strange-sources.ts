@@ -4,8 +4,8 @@
  */
 import { execFileSync } from "node:child_process";
 import type { Address } from "../../../core/base/ids.ts";
-import { createTransport } from "../../../runtime/transport/create-transport.ts";
-import type { Transport, TransportKind } from "../../../runtime/transport/transport.ts";
+import { createTransport } from "../../../runtime/engine/transport/create-transport.ts";
+import type { Transport, TransportKind } from "../../../runtime/engine/transport/transport.ts";
 import { certificates, numbered, until } from "../../contract/transport-nodes.ts";
 
 const tls = await certificates({ hosts: ["fe80::1", "fe80::2"] });

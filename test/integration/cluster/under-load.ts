@@ -1,7 +1,7 @@
 /** Writes to every node of a cluster during a fault, and checks afterwards that none was lost. */
 import { expect, onTestFinished } from "vitest";
-import type { BadNetwork } from "../../../experiments/framework/bad-network.ts";
-import type { NodeProcess } from "../../../runtime/cluster/node-process.ts";
+import type { BadNetwork } from "../../../runtime/lab/cluster/bad-network.ts";
+import type { NodeProcess } from "../../../runtime/lab/cluster/node-process.ts";
 import { Load } from "../../chaos/load.ts";
 import type { TestCluster } from "../../support/node-process.ts";
 

@@ -1,7 +1,10 @@
 import { Agent } from "node:https";
 import Consul from "consul";
 import { expect, test } from "vitest";
-import { makeAuthority, makeNodeCertificate } from "../../../runtime/security/certificates.ts";
+import {
+  makeAuthority,
+  makeNodeCertificate,
+} from "../../../runtime/engine/security/certificates.ts";
 import { plannedCluster } from "../../support/node-process.ts";
 import { consulAt, idsOf, smallConsul } from "../../support/small-consul.ts";
 import { freeAddress, workshop } from "./programs.ts";

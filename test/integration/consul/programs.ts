@@ -6,7 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { expect, onTestFinished } from "vitest";
-import { freePorts } from "../../../runtime/cluster/free-ports.ts";
+import { freePorts } from "../../../runtime/lab/cluster/free-ports.ts";
 import { consulAt } from "../../support/small-consul.ts";
 
 export async function freeAddress(): Promise<string> {

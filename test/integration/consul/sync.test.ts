@@ -6,7 +6,7 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { ConsulAgent } from "../../../runtime/cli/consul/consul-agent.ts";
 import { ConsulSync } from "../../../runtime/cli/consul/consul-sync.ts";
 import { PatinaClient } from "../../../runtime/client/client.ts";
-import { hashToken } from "../../../runtime/rights/token.ts";
+import { hashToken } from "../../../runtime/engine/rights/token.ts";
 import { mockAgent } from "../../support/mock-agent.ts";
 import { needs } from "../../support/needs.ts";
 import { plannedCluster, type TestClusterOptions } from "../../support/node-process.ts";

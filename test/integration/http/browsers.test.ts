@@ -1,7 +1,7 @@
 /** What browsers need: pages of other origins, EventSource, WebSocket, and tokens without headers. */
 import { request } from "node:http";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { createToken } from "../../../runtime/rights/token.ts";
+import { createToken } from "../../../runtime/engine/rights/token.ts";
 import { jsonType, overHttp1, overHttp2, posted, type Served, server } from "./served.ts";
 import { wires } from "./wire.ts";
 

@@ -1,6 +1,6 @@
 /** A view that reads another table after a schema change shows nobody rows that they may not read. */
 import { describe, expect, test } from "vitest";
-import { createToken } from "../../../runtime/rights/token.ts";
+import { createToken } from "../../../runtime/engine/rights/token.ts";
 import { Lines, open } from "./open-stream.ts";
 import { type Served, server } from "./served.ts";
 

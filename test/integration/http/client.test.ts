@@ -5,7 +5,7 @@ import { createServer } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { hashToken, createToken } from "../../../runtime/rights/token.ts";
+import { hashToken, createToken } from "../../../runtime/engine/rights/token.ts";
 import { type Parameter, PatinaClient, type Sql } from "../../../runtime/client/client.ts";
 import { PatinaError } from "../../../runtime/client/connection.ts";
 import { main } from "../../support/patina-process.ts";

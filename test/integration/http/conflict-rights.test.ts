@@ -1,6 +1,6 @@
 /** Who may read the rows that merges left in conflict: whoever may read the tables that they are of. */
 import { describe, expect, test } from "vitest";
-import { createToken } from "../../../runtime/rights/token.ts";
+import { createToken } from "../../../runtime/engine/rights/token.ts";
 import { json, overHttp1, posted, type Served, server } from "./served.ts";
 
 const schema = [

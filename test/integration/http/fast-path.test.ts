@@ -1,6 +1,6 @@
 /** Plain requests are answered before the framework, others by it: nobody can tell which it was. */
 import { describe, expect, test } from "vitest";
-import { hashToken } from "../../../runtime/rights/token.ts";
+import { hashToken } from "../../../runtime/engine/rights/token.ts";
 import { type Answer, type Call, overHttp1, posted, server } from "./served.ts";
 
 const long = `"${"x".repeat(70_000)}"`;

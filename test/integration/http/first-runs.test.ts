@@ -1,6 +1,6 @@
 /** What happens between a client's request for a live query and its first rows, which may take many seconds. */
 import { describe, expect, test, vi } from "vitest";
-import { createToken } from "../../../runtime/rights/token.ts";
+import { createToken } from "../../../runtime/engine/rights/token.ts";
 import { overHttp1, posted, type Served, server } from "./served.ts";
 
 const sql = "SELECT k FROM kv";

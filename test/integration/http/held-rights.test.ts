@@ -1,8 +1,8 @@
 /** Rights are held at the moment of the answer, for what waits or goes on while tokens and views change. */
 import { connect } from "node:net";
 import { describe, expect, test } from "vitest";
-import { createToken } from "../../../runtime/rights/token.ts";
-import type { TokenConfig } from "../../../runtime/config/node-config.ts";
+import { createToken } from "../../../runtime/engine/rights/token.ts";
+import type { TokenConfig } from "../../../runtime/engine/config/node-config.ts";
 import { Lines, open, until } from "./open-stream.ts";
 import { type Answer, lines, overHttp1, posted, type Served, server } from "./served.ts";
 import { smallActor } from "./small-node.ts";

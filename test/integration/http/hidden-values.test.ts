@@ -1,6 +1,6 @@
 /** The error of a write quotes no value that the token may not read. */
 import { describe, expect, test } from "vitest";
-import { createToken } from "../../../runtime/rights/token.ts";
+import { createToken } from "../../../runtime/engine/rights/token.ts";
 import { overHttp1, posted, server } from "./served.ts";
 
 const rights = {

@@ -1,8 +1,8 @@
 /** Statements that keep SQLite busy before they run hold nobody up. */
 import { readFileSync } from "node:fs";
 import { afterEach, describe, expect, test } from "vitest";
-import { PrepareCost } from "../../../runtime/rights/prepare-cost.ts";
-import { Inspections } from "../../../runtime/rights/inspections.ts";
+import { PrepareCost } from "../../../runtime/engine/rights/prepare-cost.ts";
+import { Inspections } from "../../../runtime/engine/rights/inspections.ts";
 import { needsLinux } from "../../support/needs.ts";
 
 const names = Array.from({ length: 10 }, (_, i) => `c${i}`);

@@ -7,20 +7,20 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { connect as connectTls, type PeerCertificate } from "node:tls";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { ListenError } from "../../../runtime/front/listener.ts";
-import { readPem } from "../../../runtime/front/server-tls.ts";
-import { metricsListener } from "../../../runtime/http/server/listeners.ts";
-import { startMetricsServer } from "../../../runtime/http/server/metrics-server.ts";
-import { startApi } from "../../../runtime/http/server/server.ts";
+import { ListenError } from "../../../runtime/front/common/listener.ts";
+import { readPem } from "../../../runtime/front/common/server-tls.ts";
+import { metricsListener } from "../../../runtime/front/http/server/listeners.ts";
+import { startMetricsServer } from "../../../runtime/front/http/server/metrics-server.ts";
+import { startApi } from "../../../runtime/front/http/server/server.ts";
 import { PatinaClient } from "../../../runtime/client/client.ts";
-import { silentLog } from "../../../runtime/observe/logger.ts";
-import { NodeMetrics } from "../../../runtime/observe/metrics.ts";
-import { createToken } from "../../../runtime/rights/token.ts";
+import { silentLog } from "../../../runtime/engine/observe/logger.ts";
+import { NodeMetrics } from "../../../runtime/engine/observe/metrics.ts";
+import { createToken } from "../../../runtime/engine/rights/token.ts";
 import {
   type KeyAndCertificate,
   makeAuthority,
   makeNodeCertificate,
-} from "../../../runtime/security/certificates.ts";
+} from "../../../runtime/engine/security/certificates.ts";
 import { Lines } from "./open-stream.ts";
 import { defaultConfig, jsonType, kv, overHttp1, server, serviceOf } from "./served.ts";
 import { SmallNode } from "./small-node.ts";

@@ -2,7 +2,7 @@
 import { connect } from "node:net";
 import { describe, expect, test } from "vitest";
 import { address } from "../../../core/base/ids.ts";
-import type { MemberInfo } from "../../../runtime/service/node-service.ts";
+import type { MemberInfo } from "../../../runtime/engine/service/node-service.ts";
 import { Lines, open, until } from "./open-stream.ts";
 import { overHttp1, posted, server } from "./served.ts";
 

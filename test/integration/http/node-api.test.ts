@@ -2,7 +2,7 @@
 import { connect as connectTcp } from "node:net";
 import { describe, expect, test } from "vitest";
 import { checkClock, checkSchemas } from "../../../runtime/cli/doctor/node.ts";
-import type { NodeConfig } from "../../../runtime/config/node-config.ts";
+import type { NodeConfig } from "../../../runtime/engine/config/node-config.ts";
 import { json, lines, overHttp1, overHttp2, posted, server } from "./served.ts";
 import { open, until } from "./open-stream.ts";
 import { smallActor } from "./small-node.ts";

@@ -1,7 +1,7 @@
 /** SQL that nobody may send, and an API that asks nobody for a token. */
 import { describe, expect, test } from "vitest";
 import { PatinaClient, type PatinaError } from "../../../runtime/client/client.ts";
-import { createToken } from "../../../runtime/rights/token.ts";
+import { createToken } from "../../../runtime/engine/rights/token.ts";
 import { json, overHttp1, posted, server } from "./served.ts";
 
 const schema = [

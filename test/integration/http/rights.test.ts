@@ -1,7 +1,7 @@
 /** Who may do what: tokens, and rights by what a statement really reads and writes. */
 import { describe, expect, test } from "vitest";
-import { createToken } from "../../../runtime/rights/token.ts";
-import type { TokenConfig } from "../../../runtime/config/node-config.ts";
+import { createToken } from "../../../runtime/engine/rights/token.ts";
+import type { TokenConfig } from "../../../runtime/engine/config/node-config.ts";
 import { Lines, open } from "./open-stream.ts";
 import { json, overHttp1, posted, type Served, server } from "./served.ts";
 

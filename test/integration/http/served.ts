@@ -6,15 +6,15 @@ import {
 } from "node:http";
 import { connect, type IncomingHttpHeaders as Http2Headers } from "node:http2";
 import { afterEach, vi } from "vitest";
-import type { ClientTimeouts } from "../../../runtime/front/client-timeouts.ts";
-import { ClientService } from "../../../runtime/service/client-service.ts";
-import type { ApiConfig } from "../../../runtime/config/node-config.ts";
-import { silentLog } from "../../../runtime/observe/logger.ts";
-import { NodeMetrics } from "../../../runtime/observe/metrics.ts";
-import type { Spans } from "../../../runtime/observe/spans.ts";
-import { mayBeOpen } from "../../../runtime/front/listener.ts";
-import { apiListener } from "../../../runtime/http/server/listeners.ts";
-import { ApiFront } from "../../../runtime/workers/api-front.ts";
+import type { ClientTimeouts } from "../../../runtime/front/common/client-timeouts.ts";
+import { ClientService } from "../../../runtime/engine/service/client-service.ts";
+import type { ApiConfig } from "../../../runtime/engine/config/node-config.ts";
+import { silentLog } from "../../../runtime/engine/observe/logger.ts";
+import { NodeMetrics } from "../../../runtime/engine/observe/metrics.ts";
+import type { Spans } from "../../../runtime/engine/observe/spans.ts";
+import { mayBeOpen } from "../../../runtime/front/common/listener.ts";
+import { apiListener } from "../../../runtime/front/http/server/listeners.ts";
+import { ApiFront } from "../../../runtime/front/workers/api-front.ts";
 import { SmallNode } from "./small-node.ts";
 
 export interface Answer {

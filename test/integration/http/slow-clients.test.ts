@@ -6,7 +6,10 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { connect as connectTls } from "node:tls";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
-import { makeAuthority, makeNodeCertificate } from "../../../runtime/security/certificates.ts";
+import {
+  makeAuthority,
+  makeNodeCertificate,
+} from "../../../runtime/engine/security/certificates.ts";
 import { until } from "./open-stream.ts";
 import { overHttp1, posted, type Served, server } from "./served.ts";
 

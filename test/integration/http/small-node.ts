@@ -20,20 +20,20 @@ import {
   type StatementResult,
   type TransactRequest,
   type TransactResult,
-} from "../../../runtime/service/node-service.ts";
-import type { Parameters } from "../../../runtime/service/node-service.ts";
-import { ChangeListeners, listenTo } from "../../../runtime/writer/change-listeners.ts";
+} from "../../../runtime/engine/service/node-service.ts";
+import type { Parameters } from "../../../runtime/engine/service/node-service.ts";
+import { ChangeListeners, listenTo } from "../../../runtime/engine/writer/change-listeners.ts";
 import { inThread } from "../../support/live-in-thread.ts";
-import { LiveProcess } from "../../../runtime/live/host/live-process.ts";
-import { LiveTrace } from "../../../runtime/observe/live-trace.ts";
-import { fromSqlExact, toSqlExact } from "../../../runtime/sqlite/sql-value.ts";
-import { withoutPrefixes } from "../../../runtime/service/result.ts";
-import { storedStatements } from "../../../runtime/store/file/stored-statements.ts";
-import type { SchemaPlan } from "../../../runtime/service/node-service.ts";
+import { LiveProcess } from "../../../runtime/engine/live/host/live-process.ts";
+import { LiveTrace } from "../../../runtime/engine/observe/live-trace.ts";
+import { fromSqlExact, toSqlExact } from "../../../runtime/base/sqlite/sql-value.ts";
+import { withoutPrefixes } from "../../../runtime/engine/service/result.ts";
+import { storedStatements } from "../../../runtime/engine/store/file/stored-statements.ts";
+import type { SchemaPlan } from "../../../runtime/engine/service/node-service.ts";
 import type { SchemaSource } from "../../../core/schema/schema-source.ts";
-import { planSchema } from "../../../runtime/writer/process/schema-plan.ts";
-import { SqliteStore } from "../../../runtime/store/sqlite-store.ts";
-import type { OperatorCommand } from "../../../runtime/service/operator-command.ts";
+import { planSchema } from "../../../runtime/engine/writer/process/schema-plan.ts";
+import { SqliteStore } from "../../../runtime/engine/store/sqlite-store.ts";
+import type { OperatorCommand } from "../../../runtime/engine/service/operator-command.ts";
 
 export const smallActor = "0123456789abcdef0123456789abcdef";
 const rowsInBatch = 64;

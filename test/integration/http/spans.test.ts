@@ -1,7 +1,7 @@
 /** Spans of writes, as a collector receives them. */
 import { createServer } from "node:http";
 import { describe, expect, test } from "vitest";
-import { startSpans } from "../../../runtime/observe/spans.ts";
+import { startSpans } from "../../../runtime/engine/observe/spans.ts";
 import { overHttp1, posted, server } from "./served.ts";
 import { smallActor } from "./small-node.ts";
 

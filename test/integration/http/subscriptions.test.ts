@@ -1,6 +1,6 @@
 /** Live queries as Corrosion's clients meet them: every line, header and end that they rely on. */
 import { describe, expect, test } from "vitest";
-import { createToken } from "../../../runtime/rights/token.ts";
+import { createToken } from "../../../runtime/engine/rights/token.ts";
 import { overHttp1, posted, type Served, server } from "./served.ts";
 import { wires } from "./wire.ts";
 

@@ -2,7 +2,7 @@
 import { Agent, get, type IncomingMessage } from "node:http";
 import { connect } from "node:net";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
-import { createToken } from "../../../runtime/rights/token.ts";
+import { createToken } from "../../../runtime/engine/rights/token.ts";
 import { type Answer, json, lines, overHttp1, posted, type Served, server } from "./served.ts";
 import { Lines, open } from "./open-stream.ts";
 import { smallActor } from "./small-node.ts";

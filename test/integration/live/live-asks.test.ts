@@ -1,11 +1,11 @@
 /** Which live queries ask for written rows alone, which for all, and which are refused. */
 import { existsSync } from "node:fs";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { SubscribedQuery } from "../../../runtime/live/process/queries/live-query.ts";
-import type { LiveSubscription } from "../../../runtime/service/live.ts";
-import { SqlInspector } from "../../../runtime/rights/sql-inspector.ts";
-import type { Parameters } from "../../../runtime/service/node-service.ts";
-import { ParameterBinder } from "../../../runtime/service/parameter-binder.ts";
+import { SubscribedQuery } from "../../../runtime/engine/live/process/queries/live-query.ts";
+import type { LiveSubscription } from "../../../runtime/engine/service/live.ts";
+import { SqlInspector } from "../../../runtime/engine/rights/sql-inspector.ts";
+import type { Parameters } from "../../../runtime/engine/service/node-service.ts";
+import { ParameterBinder } from "../../../runtime/engine/service/parameter-binder.ts";
 import { Subscriber } from "../../live/subscriber.ts";
 import { SmallNode } from "../http/small-node.ts";
 

@@ -1,7 +1,7 @@
 /** Live queries of running nodes: kept by a process of their own, over its end and that of the whole node. */
 import { readFileSync, readdirSync } from "node:fs";
 import { expect, test } from "vitest";
-import type { NodeProcess } from "../../../runtime/cluster/node-process.ts";
+import type { NodeProcess } from "../../../runtime/lab/cluster/node-process.ts";
 import { deep } from "../../depth.ts";
 import { plannedCluster, startedCluster } from "../../support/node-process.ts";
 

@@ -1,7 +1,7 @@
 /** The rows of a table that are written, as they are told to whoever follows it. */
 import { expect, onTestFinished, test } from "vitest";
-import type { RowUpdate, UpdateSink } from "../../../runtime/service/live.ts";
-import type { ServiceError } from "../../../runtime/service/node-service.ts";
+import type { RowUpdate, UpdateSink } from "../../../runtime/engine/service/live.ts";
+import type { ServiceError } from "../../../runtime/engine/service/node-service.ts";
 import { SmallNode } from "../http/small-node.ts";
 
 const schema = [

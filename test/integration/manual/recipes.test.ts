@@ -15,7 +15,7 @@ import { afterAll, beforeAll, beforeEach, describe, expect, expectTypeOf, test, 
 import { PatinaClient } from "../../../packaging/exports/client.ts";
 import { drizzle } from "../../../packaging/exports/drizzle.ts";
 import { PatinaKysely } from "../../../packaging/exports/kysely.ts";
-import type { NodeProcess } from "../../../runtime/cluster/node-process.ts";
+import type { NodeProcess } from "../../../runtime/lab/cluster/node-process.ts";
 import { needs } from "../../support/needs.ts";
 import { examplesOf, root } from "./examples.ts";
 import { startNode } from "./shell-run.ts";

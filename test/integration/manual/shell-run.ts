@@ -2,7 +2,7 @@
 import { spawn } from "node:child_process";
 import { chmodSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { NodeProcess } from "../../../runtime/cluster/node-process.ts";
+import { NodeProcess } from "../../../runtime/lab/cluster/node-process.ts";
 import { type Example, root } from "./examples.ts";
 
 const mark = "\u001e";

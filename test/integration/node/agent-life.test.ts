@@ -3,7 +3,7 @@ import { appendFileSync, copyFileSync, existsSync, readFileSync, writeFileSync }
 import { createServer } from "node:net";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { NodeStartError } from "../../../runtime/cluster/node-process.ts";
+import { NodeStartError } from "../../../runtime/lab/cluster/node-process.ts";
 import { plannedCluster, type TestCluster, untilWriting } from "../../support/node-process.ts";
 import { patina } from "../../support/patina-process.ts";
 

@@ -3,11 +3,11 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { writeCluster } from "../../../runtime/cluster/cluster-files.ts";
-import { loadConfig } from "../../../runtime/config/load-config.ts";
+import { writeCluster } from "../../../runtime/lab/cluster/cluster-files.ts";
+import { loadConfig } from "../../../runtime/engine/config/load-config.ts";
 import { type Agent, startAgent } from "../../../runtime/node/agent.ts";
-import { silentLog } from "../../../runtime/observe/logger.ts";
-import type { TableChange } from "../../../runtime/service/node-service.ts";
+import { silentLog } from "../../../runtime/engine/observe/logger.ts";
+import type { TableChange } from "../../../runtime/engine/service/node-service.ts";
 
 const schema = `CREATE TABLE users (id INTEGER PRIMARY KEY, name TEXT UNIQUE);
 CREATE TABLE notes (user INTEGER REFERENCES users (id) ON DELETE CASCADE, n INTEGER, PRIMARY KEY (user, n)) WITHOUT ROWID;

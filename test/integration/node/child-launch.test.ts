@@ -3,10 +3,10 @@ import { chmodSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { delimiter, join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { Child } from "../../../runtime/process/child.ts";
+import { Child } from "../../../runtime/base/process/child.ts";
 import { needsLinux } from "../../support/needs.ts";
 
-const script = new URL("../../../runtime/writer/process/main.ts", import.meta.url);
+const script = new URL("../../../runtime/engine/writer/process/main.ts", import.meta.url);
 
 test(
   "a child starts where setpriv is not allowed what it does, as under a filter of system calls",

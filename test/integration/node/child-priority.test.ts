@@ -2,11 +2,11 @@
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { getPriority } from "node:os";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { Child } from "../../../runtime/process/child.ts";
-import type { StoreAnswer, StoreCommand } from "../../../runtime/writer/messages.ts";
+import { Child } from "../../../runtime/base/process/child.ts";
+import type { StoreAnswer, StoreCommand } from "../../../runtime/engine/writer/messages.ts";
 import { needsLinux, skipFor } from "../../support/needs.ts";
 
-const store = new URL("../../../runtime/writer/process/main.ts", import.meta.url);
+const store = new URL("../../../runtime/engine/writer/process/main.ts", import.meta.url);
 
 /** Fields of proc(5), /proc/pid/stat, from the third on: the second is a name, which may hold anything. */
 function fields(path: string): string[] {

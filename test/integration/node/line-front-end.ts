@@ -1,12 +1,12 @@
 /** A small front end on the shared floor. A request is a line `TOKEN SQL`, `STARTTLS` or `HOLD`; an answer is a line of JSON. */
 import type { Socket } from "node:net";
-import { type WatchTimeouts, ClientWatch } from "../../../runtime/front/client-watch.ts";
-import type { FrontEnd } from "../../../runtime/front/front-end.ts";
-import type { Listener } from "../../../runtime/front/listener.ts";
-import { readPem, ServerTls } from "../../../runtime/front/server-tls.ts";
-import { TcpListener } from "../../../runtime/front/tcp-listener.ts";
-import { type ClientService, usualMs } from "../../../runtime/service/client-service.ts";
-import type { ServiceError } from "../../../runtime/service/node-service.ts";
+import { type WatchTimeouts, ClientWatch } from "../../../runtime/front/common/client-watch.ts";
+import type { FrontEnd } from "../../../runtime/front/common/front-end.ts";
+import type { Listener } from "../../../runtime/front/common/listener.ts";
+import { readPem, ServerTls } from "../../../runtime/front/common/server-tls.ts";
+import { TcpListener } from "../../../runtime/front/common/tcp-listener.ts";
+import { type ClientService, usualMs } from "../../../runtime/engine/service/client-service.ts";
+import type { ServiceError } from "../../../runtime/engine/service/node-service.ts";
 
 export interface LineOptions extends WatchTimeouts {
   readonly maxConnections: number;

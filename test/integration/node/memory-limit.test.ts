@@ -3,8 +3,8 @@ import { appendFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import pg from "pg";
 import { expect, test } from "vitest";
-import { freePorts } from "../../../runtime/cluster/free-ports.ts";
-import { measureMemory } from "../../../runtime/process/memory-use.ts";
+import { freePorts } from "../../../runtime/lab/cluster/free-ports.ts";
+import { measureMemory } from "../../../runtime/base/process/memory-use.ts";
 import { plannedCluster, startedCluster } from "../../support/node-process.ts";
 import { needsLinux } from "../../support/needs.ts";
 

@@ -5,10 +5,10 @@ import { dirname, join } from "node:path";
 import { setImmediate } from "node:timers/promises";
 import { expect, onTestFinished, test } from "vitest";
 import type { ActorId } from "../../../core/base/ids.ts";
-import type { ServiceError, Statement } from "../../../runtime/service/node-service.ts";
-import { InlineReader } from "../../../runtime/readers/inline-reader.ts";
-import { ReaderPool, type ReaderPoolOptions } from "../../../runtime/readers/reader-pool.ts";
-import { SqliteStore } from "../../../runtime/store/sqlite-store.ts";
+import type { ServiceError, Statement } from "../../../runtime/engine/service/node-service.ts";
+import { InlineReader } from "../../../runtime/engine/readers/inline-reader.ts";
+import { ReaderPool, type ReaderPoolOptions } from "../../../runtime/engine/readers/reader-pool.ts";
+import { SqliteStore } from "../../../runtime/engine/store/sqlite-store.ts";
 
 const endless =
   "SELECT max(x) FROM (WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM c) SELECT x FROM c)";

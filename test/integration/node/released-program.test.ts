@@ -4,8 +4,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { afterAll, expect, test } from "vitest";
-import type { writeCluster as WriteCluster } from "../../../runtime/cluster/cluster-files.ts";
-import { NodeProcess } from "../../../runtime/cluster/node-process.ts";
+import type { writeCluster as WriteCluster } from "../../../runtime/lab/cluster/cluster-files.ts";
+import { NodeProcess } from "../../../runtime/lab/cluster/node-process.ts";
 import { unpackRelease } from "../../releases/sources.ts";
 import { skipFor } from "../../support/needs.ts";
 
@@ -46,12 +46,12 @@ test(
   async () => {
     const dir = mkdtempSync(join(tmpdir(), "patina-mixed-"));
     const names = ["a", "b", "c"];
-    const files = "runtime/cluster/cluster-files.ts";
+    const files = "runtime/lab/cluster/cluster-files.ts";
     const { writeCluster } = await releasedModule<{ writeCluster: typeof WriteCluster }>(files);
     const plans = await writeCluster({ dir, names, schema });
     const { NodeProcess: ReleasedProcess } = await releasedModule<{
       NodeProcess: typeof NodeProcess;
-    }>("runtime/cluster/node-process.ts");
+    }>("runtime/lab/cluster/node-process.ts");
     const nodes: NodeProcess[] = [];
     const start = async (i: number, program: typeof NodeProcess): Promise<void> => {
       const { name, configFile } = plans[i] as (typeof plans)[number];

@@ -1,6 +1,6 @@
 /**
  * A front end other than HTTP has the same statements, rights, limits and errors, which are the service's, and the same
- * rules for listening, which are those of `runtime/front`.
+ * rules for listening, which are those of `runtime/front/common`.
  */
 import { createSocket } from "node:dgram";
 import { once } from "node:events";
@@ -11,21 +11,27 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { connect as connectTls } from "node:tls";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
-import type { ApiConfig, NodeConfig } from "../../../runtime/config/node-config.ts";
-import { defaultTimeouts } from "../../../runtime/front/client-timeouts.ts";
-import type { FrontEndKind } from "../../../runtime/front/front-end.ts";
-import { type BoundAddresses, FrontEnds } from "../../../runtime/front/front-ends.ts";
-import { type Listener, portOf } from "../../../runtime/front/listener.ts";
-import { servePlainHttp } from "../../../runtime/front/plain-http.ts";
-import { TcpListener } from "../../../runtime/front/tcp-listener.ts";
-import { listenOnBoth, UdpListener } from "../../../runtime/front/udp-listener.ts";
-import { httpApi } from "../../../runtime/node/front-ends.ts";
-import { silentLog } from "../../../runtime/observe/logger.ts";
-import { NodeMetrics } from "../../../runtime/observe/metrics.ts";
-import { noSpans } from "../../../runtime/observe/spans.ts";
-import { createToken } from "../../../runtime/rights/token.ts";
-import { makeAuthority, makeNodeCertificate } from "../../../runtime/security/certificates.ts";
-import { ClientService } from "../../../runtime/service/client-service.ts";
+import type { ApiConfig, NodeConfig } from "../../../runtime/engine/config/node-config.ts";
+import { defaultTimeouts } from "../../../runtime/front/common/client-timeouts.ts";
+import type { FrontEndKind } from "../../../runtime/front/common/front-end.ts";
+import {
+  type BoundAddresses,
+  FrontEnds,
+} from "../../../runtime/front/common/running-front-ends.ts";
+import { type Listener, portOf } from "../../../runtime/front/common/listener.ts";
+import { servePlainHttp } from "../../../runtime/front/common/plain-http.ts";
+import { TcpListener } from "../../../runtime/front/common/tcp-listener.ts";
+import { listenOnBoth, UdpListener } from "../../../runtime/front/common/udp-listener.ts";
+import { httpApi } from "../../../runtime/node/front-end-list.ts";
+import { silentLog } from "../../../runtime/engine/observe/logger.ts";
+import { NodeMetrics } from "../../../runtime/engine/observe/metrics.ts";
+import { noSpans } from "../../../runtime/engine/observe/spans.ts";
+import { createToken } from "../../../runtime/engine/rights/token.ts";
+import {
+  makeAuthority,
+  makeNodeCertificate,
+} from "../../../runtime/engine/security/certificates.ts";
+import { ClientService } from "../../../runtime/engine/service/client-service.ts";
 import { defaultConfig } from "../http/served.ts";
 import { SmallNode } from "../http/small-node.ts";
 import { type LineOptions, startLines } from "./line-front-end.ts";

@@ -13,7 +13,7 @@ import { type AddressInfo, createServer, type Socket } from "node:net";
 import { join } from "node:path";
 import Database from "better-sqlite3";
 import { expect, onTestFinished, test } from "vitest";
-import { NodeProcess } from "../../../runtime/cluster/node-process.ts";
+import { NodeProcess } from "../../../runtime/lab/cluster/node-process.ts";
 import { plannedCluster } from "../../support/node-process.ts";
 import { patina } from "../../support/patina-process.ts";
 import { skipFor } from "../../support/needs.ts";

@@ -3,7 +3,7 @@ import { appendFileSync } from "node:fs";
 import { connect } from "node:http2";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { createToken } from "../../../runtime/rights/token.ts";
+import { createToken } from "../../../runtime/engine/rights/token.ts";
 import { ask as command } from "../../support/admin-client.ts";
 import { plannedCluster } from "../../support/node-process.ts";
 import { json, jsonType, lines, overHttp2, type Served, server } from "../http/served.ts";

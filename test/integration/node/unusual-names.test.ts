@@ -4,7 +4,7 @@
  */
 import { expect, test } from "vitest";
 import { PatinaClient } from "../../../runtime/client/client.ts";
-import { SqliteStore } from "../../../runtime/store/sqlite-store.ts";
+import { SqliteStore } from "../../../runtime/engine/store/sqlite-store.ts";
 import { eachPart } from "../../../core/sql/sql-text.ts";
 import { actorId } from "../../../core/base/ids.ts";
 import { startedCluster } from "../../support/node-process.ts";

@@ -4,15 +4,15 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import type { ActorId, NodeId } from "../../../core/base/ids.ts";
-import { operator } from "../../../runtime/service/permissions.ts";
-import { ServiceError, Withdrawal } from "../../../runtime/service/node-service.ts";
-import type { StoreAnswer } from "../../../runtime/writer/messages.ts";
+import { operator } from "../../../runtime/engine/service/permissions.ts";
+import { ServiceError, Withdrawal } from "../../../runtime/engine/service/node-service.ts";
+import type { StoreAnswer } from "../../../runtime/engine/writer/messages.ts";
 import {
   progressPathOf,
   StoreClient,
   type StoreEnd,
-} from "../../../runtime/writer/client/store-client.ts";
-import { TransactionClient } from "../../../runtime/writer/client/transaction-client.ts";
+} from "../../../runtime/engine/writer/client/store-client.ts";
+import { TransactionClient } from "../../../runtime/engine/writer/client/transaction-client.ts";
 import { needsUnix } from "../../support/needs.ts";
 import {
   commit,
@@ -20,7 +20,7 @@ import {
   serviceOf,
   shown,
   statementsOf,
-} from "../../unit/runtime/service/writer-in-process.ts";
+} from "../../unit/runtime/engine/service/writer-in-process.ts";
 
 interface Opened {
   readonly client: StoreClient;

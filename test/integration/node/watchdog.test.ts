@@ -2,7 +2,7 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { NodeProcess } from "../../../runtime/cluster/node-process.ts";
+import { NodeProcess } from "../../../runtime/lab/cluster/node-process.ts";
 import { childrenOf, commandOf } from "../../support/child-processes.ts";
 import { needsLinux } from "../../support/needs.ts";
 import { plannedCluster, type TestCluster } from "../../support/node-process.ts";
@@ -54,7 +54,9 @@ test(
     const cluster = await plannedCluster({ nodes: 1, settings: watchful });
     const node = await cluster.start(0);
     expect((await node.transact(["INSERT INTO kv VALUES ('a', '1')"])).version).toBe(1);
-    const store = childrenOf(node.pid).find((pid) => commandOf(pid).includes("runtime/writer"));
+    const store = childrenOf(node.pid).find((pid) =>
+      commandOf(pid).includes("runtime/engine/writer"),
+    );
     if (store === undefined) throw new Error("the node has a writer process");
     process.kill(store, "SIGSTOP");
     // One with a time of its own would be cut off at that.

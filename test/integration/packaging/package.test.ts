@@ -18,7 +18,7 @@ import { promisify } from "node:util";
 import type { Command } from "commander";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { buildProgram } from "../../../runtime/cli/program.ts";
-import { writeCluster } from "../../../runtime/cluster/cluster-files.ts";
+import { writeCluster } from "../../../runtime/lab/cluster/cluster-files.ts";
 import { kvSchema } from "../../support/node-process.ts";
 import { triedCommands } from "./package-commands.ts";
 

@@ -6,7 +6,7 @@ import { basename, join } from "node:path";
 import { validate } from "dockerfile-utils";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { parse } from "yaml";
-import { type LoadedConfig, loadConfig } from "../../../runtime/config/load-config.ts";
+import { type LoadedConfig, loadConfig } from "../../../runtime/engine/config/load-config.ts";
 import { needs } from "../../support/needs.ts";
 
 const folder = join(import.meta.dirname, "../../../packaging");

@@ -12,9 +12,9 @@ import {
   catalogVersion,
   imageName,
   PgCatalog,
-} from "../../../runtime/postgres/catalog/catalog.ts";
-import { measureMemory } from "../../../runtime/process/memory-use.ts";
-import { createToken, scramVerifier } from "../../../runtime/rights/token.ts";
+} from "../../../runtime/front/postgres/system-catalogs/catalog.ts";
+import { measureMemory } from "../../../runtime/base/process/memory-use.ts";
+import { createToken, scramVerifier } from "../../../runtime/engine/rights/token.ts";
 import { needs, needsLinux } from "../../support/needs.ts";
 import { sharedCluster } from "./shared-cluster.ts";
 

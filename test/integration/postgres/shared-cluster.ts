@@ -3,9 +3,9 @@ import { appendFileSync, mkdtempSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll } from "vitest";
-import { writeCluster } from "../../../runtime/cluster/cluster-files.ts";
-import { freePorts } from "../../../runtime/cluster/free-ports.ts";
-import { createToken, scramVerifier } from "../../../runtime/rights/token.ts";
+import { writeCluster } from "../../../runtime/lab/cluster/cluster-files.ts";
+import { freePorts } from "../../../runtime/lab/cluster/free-ports.ts";
+import { createToken, scramVerifier } from "../../../runtime/engine/rights/token.ts";
 import { TestCluster } from "../../support/node-process.ts";
 
 const schema = `

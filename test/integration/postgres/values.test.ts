@@ -5,11 +5,14 @@ import { join } from "node:path";
 import fc from "fast-check";
 import { afterAll, expect, test } from "vitest";
 import type { Value } from "../../../core/crdt/value.ts";
-import { type PgFunctionName, pgFunctions } from "../../../runtime/sqlite/pg-values/functions.ts";
-import { PgCatalog } from "../../../runtime/postgres/catalog/catalog.ts";
-import { PgError } from "../../../runtime/postgres/errors.ts";
-import { type TypeName, typeOfOid, types } from "../../../runtime/postgres/types/types.ts";
-import { fromSqlExact, toSqlExact } from "../../../runtime/sqlite/sql-value.ts";
+import {
+  type PgFunctionName,
+  pgFunctions,
+} from "../../../runtime/base/sqlite/pg-values/functions.ts";
+import { PgCatalog } from "../../../runtime/front/postgres/system-catalogs/catalog.ts";
+import { PgError } from "../../../runtime/front/postgres/errors.ts";
+import { type TypeName, typeOfOid, types } from "../../../runtime/front/postgres/types/types.ts";
+import { fromSqlExact, toSqlExact } from "../../../runtime/base/sqlite/sql-value.ts";
 import { deep } from "../../depth.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "patina-pg-values-"));

@@ -1,7 +1,7 @@
 /** Scenarios on real database files: the same trace, byte for byte, as on stores in memory. */
 import { createHash } from "node:crypto";
 import { expect, test } from "vitest";
-import { sqliteStores } from "../../../runtime/store/simulated/sqlite-disk.ts";
+import { sqliteStores } from "../../../runtime/lab/disk/sqlite-disk.ts";
 import { createRun } from "../../../sim/run.ts";
 import { buildScenario, builtIns } from "../../../sim/scenarios/built-in.ts";
 import type { StoreFactory } from "../../../sim/store-factory.ts";

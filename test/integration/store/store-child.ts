@@ -1,6 +1,6 @@
 /** Leads a store through the history, as fast as it can, until it is killed; says each step once it is done. */
 import { writeSync } from "node:fs";
-import { SqliteStore } from "../../../runtime/store/sqlite-store.ts";
+import { SqliteStore } from "../../../runtime/engine/store/sqlite-store.ts";
 import { chunkBytes, here, History, schema, stepsOf } from "./store-history.ts";
 
 const store = new SqliteStore({

@@ -2,7 +2,7 @@
 import { spawn } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import { MemoryStore } from "../../../sim/store/memory-store.ts";
-import { SqliteStore } from "../../../runtime/store/sqlite-store.ts";
+import { SqliteStore } from "../../../runtime/engine/store/sqlite-store.ts";
 import { chunkBytes, here, History, schema, stepsOf } from "./store-history.ts";
 
 const child = fileURLToPath(new URL("store-child.ts", import.meta.url));

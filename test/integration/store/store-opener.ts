@@ -1,5 +1,5 @@
 /** Opens the store given and says what came of it. */
-import { SqliteStore } from "../../../runtime/store/sqlite-store.ts";
+import { SqliteStore } from "../../../runtime/engine/store/sqlite-store.ts";
 import { here, schema } from "./store-history.ts";
 
 try {

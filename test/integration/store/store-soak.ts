@@ -6,7 +6,7 @@ import { execFileSync } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { SqliteStore } from "../../../runtime/store/sqlite-store.ts";
+import { SqliteStore } from "../../../runtime/engine/store/sqlite-store.ts";
 import { MemoryStore } from "../../../sim/store/memory-store.ts";
 import { scriptOptions, wrongUse } from "../../script-options.ts";
 import { chunkBytes, here, History, schema, stepsOf } from "./store-history.ts";

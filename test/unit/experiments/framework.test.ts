@@ -1,7 +1,7 @@
 /** The frame that all experiments share: pages, tables, plots, results. */
 import { expect, test } from "vitest";
-import { readable } from "../../../experiments/framework/axes.ts";
-import { drawFigure } from "../../../experiments/framework/draw.ts";
+import { readable } from "../../../runtime/lab/plot/axes.ts";
+import { drawFigure } from "../../../runtime/lab/plot/draw.ts";
 import { experiment, type Flat, withSeeds } from "../../../experiments/framework/experiment.ts";
 import { pageOf } from "../../../experiments/framework/page.ts";
 import {

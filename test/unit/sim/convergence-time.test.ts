@@ -1,7 +1,7 @@
 /** What a run says about its data at the end, and about how long that took. */
 import { expect, test } from "vitest";
 import { runText } from "../../../runtime/cli/sim/sim-text.ts";
-import { runScenario } from "../../../runtime/simulation/run.ts";
+import { runScenario } from "../../../runtime/lab/run/run.ts";
 import type { RunResult } from "../../../sim/result.ts";
 import { defineScenario } from "../../../sim/scenario/parse.ts";
 import type { ScenarioFile } from "../../../sim/scenario/scenario.ts";

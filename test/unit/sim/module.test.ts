@@ -16,7 +16,7 @@ import {
   type Steps,
 } from "../../../packaging/exports/sim.ts";
 import type { TraceEvent } from "../../../core/trace/trace-event.ts";
-import { guardFor } from "../../../runtime/simulation/guard.ts";
+import { guardFor } from "../../../runtime/lab/run/guard.ts";
 
 const schema = [
   "CREATE TABLE seat (id INTEGER PRIMARY KEY, buyer TEXT, price REAL CHECK (price > 0))",

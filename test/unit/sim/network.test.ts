@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import * as limits from "../../../runtime/transport/limits.ts";
-import { announcedDelayMs } from "../../../runtime/transport/quic/ack-delay.ts";
+import * as limits from "../../../runtime/engine/transport/limits.ts";
+import { announcedDelayMs } from "../../../runtime/engine/transport/quic/ack-delay.ts";
 import { evArrive, evCall, evRtt, evUnreachable } from "../../../sim/event-kinds.ts";
 import { Kernel } from "../../../sim/kernel.ts";
 import { createLatencyModel, type LatencySpec } from "../../../sim/network/latency.ts";

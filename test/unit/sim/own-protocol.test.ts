@@ -11,7 +11,7 @@ import {
   type ScenarioFile,
   type SimModule,
 } from "../../../packaging/exports/sim.ts";
-import { guardFor } from "../../../runtime/simulation/guard.ts";
+import { guardFor } from "../../../runtime/lab/run/guard.ts";
 import { buildScenario, builtIns } from "../../../sim/scenarios/built-in.ts";
 
 const network = { latencyMs: { min: 10, max: 10 } };

@@ -1,8 +1,8 @@
 /** Schemas and SQL that every seed has of its own, schema files that reach nodes one by one, and the check that reads files. */
 import { afterEach, describe, expect, test } from "vitest";
 import { actorId } from "../../../core/base/ids.ts";
-import { sqliteStores } from "../../../runtime/store/simulated/sqlite-disk.ts";
-import { SqliteStore } from "../../../runtime/store/sqlite-store.ts";
+import { sqliteStores } from "../../../runtime/lab/disk/sqlite-disk.ts";
+import { SqliteStore } from "../../../runtime/engine/store/sqlite-store.ts";
 import { EqualTables } from "../../../sim/check/equal-tables.ts";
 import { drawScenario } from "../../../sim/random-schema/scenario.ts";
 import { createRun, type Run } from "../../../sim/run.ts";

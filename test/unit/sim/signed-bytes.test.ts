@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import type { TraceEvent } from "../../../core/trace/trace-event.ts";
-import { sealBytes } from "../../../runtime/security/signing.ts";
-import { runScenario } from "../../../runtime/simulation/run.ts";
+import { sealBytes } from "../../../runtime/engine/security/signing.ts";
+import { runScenario } from "../../../runtime/lab/run/run.ts";
 import { defineScenario } from "../../../sim/scenario/parse.ts";
 
 const writes = {

@@ -1,6 +1,6 @@
 /** The SQL that reads a table a page at a time. A page starts after a row, not at a position, so all cost the same. */
 import type { Value } from "../../../core/crdt/value.ts";
-import { valueText } from "../../../runtime/service/value-text.ts";
+import { valueText } from "../../../runtime/client/wire/value-text.ts";
 import { quoteName } from "../../../core/sql/quoting.ts";
 import type { Statement } from "../follow.ts";
 import type { Cell, GridRow } from "../grid.ts";

@@ -1,10 +1,10 @@
 /** Finds the rows of a source that the cluster would refuse, before anything is written. */
 import { isUtf8 } from "node:buffer";
 import Database from "better-sqlite3";
-import type { Db } from "../../../sqlite/db.ts";
-import { fromSqlExact } from "../../../sqlite/sql-value.ts";
-import { keyOf } from "../../../sqlite/table-info.ts";
-import { checkExpressions } from "../../../sqlite/text/check-expressions.ts";
+import type { Db } from "../../../base/sqlite/db.ts";
+import { fromSqlExact } from "../../../base/sqlite/sql-value.ts";
+import { keyOf } from "../../../base/sqlite/table-info.ts";
+import { checkExpressions } from "../../../base/sqlite/text/check-expressions.ts";
 import { quoteName } from "../../../../core/sql/quoting.ts";
 import { plural } from "../../common/format.ts";
 import { tableCell } from "../../common/row-format.ts";

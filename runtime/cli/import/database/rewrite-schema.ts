@@ -4,19 +4,19 @@
  */
 import Database from "better-sqlite3";
 import { foldCase } from "../../../../core/schema/parse-schema.ts";
-import type { Db } from "../../../sqlite/db.ts";
+import type { Db } from "../../../base/sqlite/db.ts";
 import {
   allColumnsOf,
   columnsOf,
   type ForeignKey,
   foreignKeysOf,
   keyOf,
-} from "../../../sqlite/table-info.ts";
+} from "../../../base/sqlite/table-info.ts";
 import { quoteName, quoteText } from "../../../../core/sql/quoting.ts";
 import { conflictClause, splitSchema } from "../../../../core/schema/schema-source.ts";
-import { readTrigger } from "../../../sqlite/text/trigger-text.ts";
-import { readVirtual } from "../../../sqlite/text/virtual-table.ts";
-import { VirtualTriggers } from "../../../sqlite/text/virtual-triggers.ts";
+import { readTrigger } from "../../../base/sqlite/text/trigger-text.ts";
+import { readVirtual } from "../../../base/sqlite/text/virtual-table.ts";
+import { VirtualTriggers } from "../../../base/sqlite/text/virtual-triggers.ts";
 import { CliError, exitCodes } from "../../common/exit-codes.ts";
 import { sameName } from "../../schema/schema-model.ts";
 import type { SchemaObject } from "../source.ts";

@@ -1,8 +1,8 @@
 /** Rewrites a table of a SQLite database so that it meets the rules for replicated tables (docs/schema.md). */
 import { misspeltPolicies } from "../../../../core/schema/misspelt-policy.ts";
-import type { Db } from "../../../sqlite/db.ts";
-import { allColumnsOf, type Column, columnsOf, keyOf } from "../../../sqlite/table-info.ts";
-import { definitionsOf } from "../../../store/schema/schema-diff.ts";
+import type { Db } from "../../../base/sqlite/db.ts";
+import { allColumnsOf, type Column, columnsOf, keyOf } from "../../../base/sqlite/table-info.ts";
+import { definitionsOf } from "../../../engine/store/schema/schema-diff.ts";
 import { quoteName } from "../../../../core/sql/quoting.ts";
 import { sameName } from "../../schema/schema-model.ts";
 import { hasRow } from "./source-file.ts";

@@ -4,10 +4,10 @@
  */
 import { tokenize } from "../../../../core/sql/sql-tokens.ts";
 import type { Value } from "../../../../core/crdt/value.ts";
-import type { Db } from "../../../sqlite/db.ts";
-import { fromSqlExact } from "../../../sqlite/sql-value.ts";
-import { columnsOf, type ForeignKey } from "../../../sqlite/table-info.ts";
-import { definitionsOf } from "../../../store/schema/schema-diff.ts";
+import type { Db } from "../../../base/sqlite/db.ts";
+import { fromSqlExact } from "../../../base/sqlite/sql-value.ts";
+import { columnsOf, type ForeignKey } from "../../../base/sqlite/table-info.ts";
+import { definitionsOf } from "../../../engine/store/schema/schema-diff.ts";
 import { quoteName } from "../../../../core/sql/quoting.ts";
 import { sameName } from "../../schema/schema-model.ts";
 import type { Group, Row } from "../source.ts";

@@ -4,8 +4,8 @@
  */
 import { constants, DatabaseSync } from "node:sqlite";
 import { foldCase } from "../../../../core/schema/parse-schema.ts";
-import type { Db } from "../../../sqlite/db.ts";
-import { columnsOf } from "../../../sqlite/table-info.ts";
+import type { Db } from "../../../base/sqlite/db.ts";
+import { columnsOf } from "../../../base/sqlite/table-info.ts";
 import { quoteName } from "../../../../core/sql/quoting.ts";
 import { firstWord } from "../../../../core/sql/sql-text.ts";
 import { type Input, wrongAt } from "../input.ts";

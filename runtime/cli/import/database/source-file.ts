@@ -3,7 +3,7 @@ import { copyFileSync, existsSync, realpathSync } from "node:fs";
 import { join } from "node:path";
 import Database from "better-sqlite3";
 import { foldCase } from "../../../../core/schema/parse-schema.ts";
-import type { Db } from "../../../sqlite/db.ts";
+import type { Db } from "../../../base/sqlite/db.ts";
 import { type ObjectKind, ownPrefix } from "../../../../core/schema/schema-source.ts";
 import { withoutCatalog } from "../../schema/schema-model.ts";
 import type { Input } from "../input.ts";

@@ -1,5 +1,5 @@
 /** How the rows of a table in the source become rows of a table in the cluster. Columns are matched by name. */
-import type { Db } from "../../../sqlite/db.ts";
+import type { Db } from "../../../base/sqlite/db.ts";
 import {
   allColumnsOf,
   columnsOf,
@@ -7,7 +7,7 @@ import {
   foreignKeysOf,
   keyOf,
   rowidOf,
-} from "../../../sqlite/table-info.ts";
+} from "../../../base/sqlite/table-info.ts";
 import { quoteName } from "../../../../core/sql/quoting.ts";
 import { usageError } from "../../common/exit-codes.ts";
 import { sameName } from "../../schema/schema-model.ts";

@@ -1,6 +1,6 @@
 /** Reads CSV and TSV. */
 import { type CsvError, parse } from "csv-parse";
-import { fromSheetText } from "../../../service/csv.ts";
+import { fromSheetText } from "../../../client/wire/csv.ts";
 import { formatBytes, plural } from "../../common/format.ts";
 import { kindOf } from "../cell-reader.ts";
 import { breaksIn, delimiterNames, dialect, type Layout, layoutOf } from "./csv-layout.ts";

@@ -3,7 +3,7 @@ import { actorId } from "../../../../core/base/ids.ts";
 import type { Chunk, Op } from "../../../../core/node/store.ts";
 import { writeAgain } from "../../../../core/node/write-again.ts";
 import { traceChanges } from "../../../../core/trace/changes.ts";
-import { SqliteStore } from "../../../../runtime/store/sqlite-store.ts";
+import { SqliteStore } from "../../../../runtime/engine/store/sqlite-store.ts";
 import { MemoryStore } from "../../../../sim/store/memory-store.ts";
 
 const schema = [

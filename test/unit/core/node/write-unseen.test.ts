@@ -3,7 +3,7 @@ import { type ActorId, actorId } from "../../../../core/base/ids.ts";
 import type { Op, Store } from "../../../../core/node/store.ts";
 import { carryOver } from "../../../../core/node/carry-over.ts";
 import { writeUnseen } from "../../../../core/node/write-unseen.ts";
-import { SqliteStore } from "../../../../runtime/store/sqlite-store.ts";
+import { SqliteStore } from "../../../../runtime/engine/store/sqlite-store.ts";
 import { MemoryStore } from "../../../../sim/store/memory-store.ts";
 
 const schema = [

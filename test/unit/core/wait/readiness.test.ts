@@ -2,8 +2,8 @@
 import { describe, expect, test } from "vitest";
 import type { Address } from "../../../../core/base/ids.ts";
 import { Readiness, type Surroundings } from "../../../../core/wait/readiness.ts";
-import { unreachedOf } from "../../../../runtime/replication/thread/peers/other-cluster.ts";
-import type { Cause } from "../../../../runtime/transport/transport.ts";
+import { unreachedOf } from "../../../../runtime/engine/replication/thread/peers/other-cluster.ts";
+import type { Cause } from "../../../../runtime/engine/transport/transport.ts";
 
 const [a, b] = ["10.0.0.1:1", "10.0.0.2:1"] as Address[] as [Address, Address];
 const alone: Surroundings = {

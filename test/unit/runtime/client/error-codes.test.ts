@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { type ErrorCode, errorOf, withOutcome } from "../../../../runtime/client/patina-error.ts";
-import { errorStatus } from "../../../../runtime/http/api-error.ts";
+import { errorStatus } from "../../../../runtime/front/http/api-error.ts";
 
 type OfNodes = Exclude<ErrorCode, "unreachable" | "unknown">;
 

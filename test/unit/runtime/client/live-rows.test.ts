@@ -2,7 +2,7 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { LiveRows, OutOfStepError, type RowChange } from "../../../../runtime/client/live-rows.ts";
-import { ResultList } from "../../../../runtime/live/process/results/result-list.ts";
+import { ResultList } from "../../../../runtime/client/wire/result-list.ts";
 import { createRng } from "../../../../sim/rng.ts";
 
 type Row = readonly unknown[];

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import type { SchemaPlan } from "../../../../runtime/client/node-status.ts";
+import type { SchemaPlan } from "../../../../runtime/client/wire/node-status.ts";
 import { planLines } from "../../../../runtime/client/wire/plan-lines.ts";
 
 test("a plan shows the start and the end of a long subscription", () => {

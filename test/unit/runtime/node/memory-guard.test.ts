@@ -6,12 +6,12 @@ import {
   minMemoryBytes,
   longestRow,
   memoryOf,
-} from "../../../../runtime/config/memory.ts";
+} from "../../../../runtime/engine/config/memory.ts";
 import { MemoryGuard } from "../../../../runtime/node/memory-guard.ts";
-import type { NodeMemory } from "../../../../runtime/process/memory-use.ts";
+import type { NodeMemory } from "../../../../runtime/base/process/memory-use.ts";
 import { createRng } from "../../../../sim/rng.ts";
 import { defaultConfig } from "../../../integration/http/served.ts";
-import { loadConfig } from "../../../../runtime/config/load-config.ts";
+import { loadConfig } from "../../../../runtime/engine/config/load-config.ts";
 
 const mib = 2 ** 20;
 const program = 70 * mib;

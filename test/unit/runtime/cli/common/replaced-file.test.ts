@@ -17,7 +17,7 @@ import { tokenRevokeCommand } from "../../../../../runtime/cli/token/token.ts";
 import { replaceFile } from "../../../../../runtime/cli/template/target-file.ts";
 import { processTerminal } from "../../../../../runtime/cli/common/terminal.ts";
 import { writeFiles } from "../../../../../runtime/cli/tls/tls-files.ts";
-import { createToken } from "../../../../../runtime/rights/token.ts";
+import { createToken } from "../../../../../runtime/engine/rights/token.ts";
 
 const terminal = { ...processTerminal({ quiet: true }), print: () => {} };
 const writers = {

@@ -3,9 +3,9 @@ import { writeFileSync } from "node:fs";
 import { describe, expect, test } from "vitest";
 import type { ActorId } from "../../../../../core/base/ids.ts";
 import { checkConfig } from "../../../../../runtime/cli/config/config-refusals.ts";
-import { NodeStore } from "../../../../../runtime/writer/process/node-store.ts";
-import { backupCommands } from "../../backup/commands.ts";
-import { storeFiles } from "../../store/files.ts";
+import { NodeStore } from "../../../../../runtime/engine/writer/process/node-store.ts";
+import { backupCommands } from "../../engine/backup/commands.ts";
+import { storeFiles } from "../../engine/store/files.ts";
 
 const t = (rest: string, name = "t"): string =>
   `CREATE TABLE ${name} (id TEXT NOT NULL PRIMARY KEY, ${rest});`;

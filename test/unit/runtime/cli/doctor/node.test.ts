@@ -6,11 +6,11 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { checkClock, checkReady, checkSchemas } from "../../../../../runtime/cli/doctor/node.ts";
-import type { NodeConfig } from "../../../../../runtime/config/node-config.ts";
+import type { NodeConfig } from "../../../../../runtime/engine/config/node-config.ts";
 import {
   makeAuthority,
   makeNodeCertificate,
-} from "../../../../../runtime/security/certificates.ts";
+} from "../../../../../runtime/engine/security/certificates.ts";
 
 vi.mock("../../../../../runtime/node/pid-file.ts", () => ({ runningPid: () => 1 }));
 

@@ -3,7 +3,7 @@ import { createSocket } from "node:dgram";
 import { createServer } from "node:net";
 import { afterEach, describe, expect, onTestFinished, test } from "vitest";
 import { checkPeers } from "../../../../../runtime/cli/doctor/peers.ts";
-import type { NodeConfig } from "../../../../../runtime/config/node-config.ts";
+import type { NodeConfig } from "../../../../../runtime/engine/config/node-config.ts";
 import { type TestNode, TestNodes } from "../../../../contract/transport-nodes.ts";
 
 const nodes = new TestNodes("auto");

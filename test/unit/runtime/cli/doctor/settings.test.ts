@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { checkSources } from "../../../../../runtime/cli/doctor/checks.ts";
-import { loadConfig } from "../../../../../runtime/config/load-config.ts";
+import { loadConfig } from "../../../../../runtime/engine/config/load-config.ts";
 
 test("a folder without a configuration is not reported as a healthy node", () => {
   const cwd = mkdtempSync(join(tmpdir(), "doctor-"));

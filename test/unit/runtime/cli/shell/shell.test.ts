@@ -6,7 +6,7 @@ import { complete } from "../../../../../runtime/cli/shell/completion.ts";
 import { errorAt } from "../../../../../runtime/cli/shell/error-place.ts";
 import { History } from "../../../../../runtime/cli/shell/history.ts";
 import { linesOf } from "../../../../../runtime/cli/shell/input-lines.ts";
-import { SchemaDraft } from "../../../../../runtime/sqlite/schema-draft.ts";
+import { SchemaDraft } from "../../../../../runtime/base/sqlite/schema-draft.ts";
 import { StatementReader } from "../../../../../runtime/cli/shell/statements.ts";
 import { processTerminal } from "../../../../../runtime/cli/common/terminal.ts";
 import { temporaryFolder } from "../../../../support/patina-process.ts";

@@ -1,0 +1,183 @@
+/**
+ * The SQL functions that statements translated from PostgreSQL call. Each depends on its arguments alone (the time and
+ * random bytes are passed in), so a transaction that is run again gets the same results. A NULL argument gives NULL.
+ */
+import { hash } from "node:crypto";
+import { OpError } from "../../../../core/crdt/op-values.ts";
+import { arithmetic, math } from "./arithmetic.ts";
+import { storedArray } from "./arrays.ts";
+import { cast, toJson } from "./casts.ts";
+import { intervalText } from "./intervals.ts";
+import { type Json, jsonbText, parseJson, stringOf } from "./json.ts";
+import { concatenated, contains, keysOf, without, withValue } from "./jsonb-operators.ts";
+import { fit, withZeros } from "./modifiers.ts";
+import { checkedInteger, roundEven } from "./numbers.ts";
+import { PgError } from "./pg-error.ts";
+import { changeCase, globOf, left, pad, repeat, right, splitPart, substring } from "./strings.ts";
+import {
+  booleanOf,
+  bytesOf,
+  floatOf,
+  instantOf,
+  integerOf,
+  type Stored,
+  textForms,
+  textOf as text,
+} from "./text-forms.ts";
+import {
+  addToInstant,
+  extract,
+  intervalArithmetic,
+  intervalOf,
+  truncate,
+} from "./time-arithmetic.ts";
+import { formatTime } from "./time-format.ts";
+import { dateText, day, floorTo, second, timestampText } from "./times.ts";
+
+const int = (value: Stored): number => Number(integerOf(value, "integer"));
+const json = (value: Stored): Json => parseJson(text(value));
+/** The elements of a `text[]` that are not NULL. */
+const strings = (array: Stored): string[] =>
+  (json(array).items ?? []).filter((item) => item.text !== "null").map(stringOf);
+
+/** Parameters with a default are optional. */
+const strict = {
+  pg_cast: (value, from, to) => cast(value, text(from), text(to)),
+  pg_arith: (operator, type, a, b) => arithmetic(text(operator), text(type), a, b),
+  pg_math: (name, type, x, places = 0n) => math(text(name), text(type), x, places),
+  pg_fit: (value, size, scale = "") =>
+    fit(value, { size: int(size), scale: scale === "" ? null : int(scale) }),
+  pg_numeric_text: (value, scale) => withZeros(textForms.numeric.format(value), int(scale)),
+  pg_fail(code, message) {
+    throw new PgError(text(code), text(message));
+  },
+
+  pg_time_add: (time, interval, sign) =>
+    timestampText(addToInstant(instantOf(time), intervalOf(interval), integerOf(sign))),
+  pg_time_diff(a, b) {
+    const micros = instantOf(a) - instantOf(b);
+    return intervalText({ months: 0, days: Number(micros / day), micros: micros % day });
+  },
+  pg_date_add: (date, days) => dateText(instantOf(date) + integerOf(days) * day),
+  pg_interval: (operator, a, b) =>
+    intervalText(intervalArithmetic(text(operator), intervalOf(a), b)),
+  pg_interval_us(interval) {
+    const { months, days, micros } = intervalOf(interval);
+    return checkedInteger(BigInt(months * 30 + days) * day + micros, "bigint");
+  },
+  pg_date_trunc: (field, time) => timestampText(truncate(text(field), instantOf(time))),
+  /** A `numeric` is cut to 15 digits: rounded, the epoch of a day's last microsecond would be in the next day. */
+  pg_extract(field, type, value, result = "") {
+    const found = extract(text(field), text(type), value);
+    if (result === "float8") return Number(found);
+    if (result !== "numeric" || typeof found === "bigint" || Math.abs(found) < 1e9) return found;
+    const micros = BigInt(found.toFixed(6).replace(".", ""));
+    return Number(
+      `${floorTo(micros, 10n ** BigInt(String(micros).replace("-", "").length - 15))}e-6`,
+    );
+  },
+  pg_to_char: (time, format) => formatTime(instantOf(time), text(format)),
+  pg_to_timestamp(value) {
+    // PostgreSQL rounds after moving to its own epoch. Clamping keeps infinity out of range.
+    const epoch = 946_684_800;
+    const seconds = Math.max(-1e12, Math.min(1e12, floatOf(value))) - epoch;
+    return timestampText(BigInt(roundEven(seconds * 1e6)) + BigInt(epoch) * second);
+  },
+
+  pg_upper: (s) => changeCase(text(s), "toUpperCase"),
+  pg_lower: (s) => changeCase(text(s), "toLowerCase"),
+  pg_glob: (pattern, escape) => globOf(text(pattern), text(escape)),
+  pg_substr: (s, from, count = "") =>
+    substring(text(s), int(from), count === "" ? Infinity : int(count)),
+  pg_left: (s, count) => left(text(s), int(count)),
+  pg_right: (s, count) => right(text(s), int(count)),
+  pg_split_part: (s, separator, n) => splitPart(text(s), text(separator), int(n)),
+  pg_lpad: (s, length, fill) => pad(text(s), int(length), text(fill), "left"),
+  pg_rpad: (s, length, fill) => pad(text(s), int(length), text(fill), "right"),
+  pg_repeat: (s, count) => repeat(text(s), int(count)),
+  pg_md5: (value) => hash("md5", bytesOf(value)),
+
+  /** `->` and `->>`; with `isPath`, `#>` and `#>>`, in which a string may also be an index. */
+  pg_json_get(document, type, asText, steps, isPath = 0n) {
+    let found: Json | undefined = parseJson(text(document));
+    for (const step of parseJson(text(steps)).items ?? []) {
+      if (step.text === "null") return null;
+      const [key, isKey] = [stringOf(step), step.text.startsWith('"')];
+      const isIndex = (!isKey || booleanOf(isPath)) && /^[+-]?\d+$/.test(key);
+      // To `->`, a jsonb scalar is an array of one.
+      const isScalar: boolean = type === "jsonb" && !isKey && found.members === undefined;
+      const items: readonly Json[] | undefined = found.items ?? (isScalar ? [found] : undefined);
+      const item: Json | undefined = isIndex ? items?.at(Number(key)) : undefined;
+      found = item ?? (isKey ? found.members?.get(key) : undefined);
+      if (found === undefined) return null;
+    }
+    if (booleanOf(asText) && found.text === "null") return null;
+    if (booleanOf(asText) && found.text.startsWith('"')) return stringOf(found);
+    return type === "jsonb" ? jsonbText(found) : found.text;
+  },
+  pg_json_elements(document, type, asText) {
+    const { items } = json(document);
+    if (items === undefined) throw new PgError("22023", "cannot extract elements from a non-array");
+    return storedArray(
+      items.map((item) => {
+        const whole = type === "jsonb" ? jsonbText(item) : item.text;
+        if (!booleanOf(asText)) return whole;
+        return whole === "null" ? null : stringOf({ text: whole });
+      }),
+    );
+  },
+  pg_jsonb_contains: (a, b) => BigInt(contains(json(a), json(b))),
+  pg_jsonb_has(quantifier, document, keys) {
+    const found = keysOf(json(document));
+    return BigInt(strings(keys)[quantifier === "all" ? "every" : "some"]((key) => found.has(key)));
+  },
+  pg_jsonb_concat: (a, b) => jsonbText(concatenated(json(a), json(b))),
+  pg_jsonb_delete: (document, what) =>
+    jsonbText(
+      without(json(document), typeof what === "string" ? new Set(strings(what)) : int(what)),
+    ),
+  pg_jsonb_set: (document, path, value, create = 1n) =>
+    jsonbText(withValue(json(document), json(path).items ?? [], json(value), booleanOf(create))),
+  pg_to_json: (value, type) => toJson(value, text(type)),
+  pg_uuid(random) {
+    const digits = textForms.uuid.format(random);
+    const variant = (8 | (Number.parseInt(digits[19] as string, 16) & 3)).toString(16);
+    return `${digits.slice(0, 14)}4${digits.slice(15, 19)}${variant}${digits.slice(20)}`;
+  },
+} satisfies Record<string, (...values: Stored[]) => Stored | null>;
+
+export type PgFunctionName = keyof typeof strict;
+type PgFunction = (...values: (Stored | null)[]) => Stored | null;
+
+/** An INTEGER is passed and returned as a bigint. @throws PgError */
+export const pgFunctions = Object.fromEntries(
+  Object.entries<(...values: Stored[]) => Stored | null>(strict).map(([name, run]) => {
+    const checked: PgFunction = (...values) => {
+      if (values.length < run.length)
+        throw new PgError("42883", `wrong number of arguments to function ${name}()`);
+      return values.includes(null) ? null : run(...(values as Stored[]));
+    };
+    return [name, checked];
+  }),
+) as Readonly<Record<PgFunctionName, PgFunction>>;
+
+/** A connection of better-sqlite3 or of node:sqlite. */
+interface Connection {
+  function(name: string, options: object, run: unknown): unknown;
+}
+
+export function addPgFunctions(db: Connection): void {
+  // `directOnly` keeps them out of schemas, which nodes of other releases must be able to use.
+  const options = { varargs: true, safeIntegers: true, deterministic: true, directOnly: true };
+  for (const [name, run] of Object.entries(pgFunctions)) {
+    db.function(name, options, (...values: (Stored | null)[]) => {
+      try {
+        return run(...values);
+      } catch (error) {
+        // The statement is at fault, not the store. Only its message and hint reach the front end.
+        const { code = "22000", message, fields } = error as Partial<PgError>;
+        throw new OpError("SQLITE_ERROR", `${message} (SQLSTATE ${code})`, fields?.hint);
+      }
+    });
+  }
+}

@@ -1,0 +1,28 @@
+/** The main thread's handle on the thread that runs probes. It starts with the first probe. */
+import { Worker } from "node:worker_threads";
+import { Calls, type Reply } from "../../../base/process/rpc.ts";
+import type { ProbeCalls } from "./probe-worker.ts";
+
+export class ProbeThread {
+  #worker: Worker | null = null;
+  readonly #calls = new Calls<ProbeCalls, string>((call) =>
+    (this.#worker ??= this.#start()).postMessage(call),
+  );
+  /** Rejects only if the thread has failed; the next probe starts a new one. */
+  readonly probe = this.#calls.method("probe");
+
+  close(): void {
+    if (this.#worker !== null) this.#calls.call("stop").catch(() => {});
+  }
+
+  #start(): Worker {
+    const worker = new Worker(new URL("./probe-worker.ts", import.meta.url));
+    worker.on("message", (reply: Reply<string>) => this.#calls.take(reply));
+    worker.on("error", (error: Error) => {
+      this.#worker = null;
+      this.#calls.failAll(error);
+    });
+    worker.unref();
+    return worker;
+  }
+}

@@ -1,0 +1,126 @@
+/** The catalogue's tables. A node with `[catalog]` adds them to whatever schema it is given. */
+import type { NodeConfig } from "../config/node-config.ts";
+import { readSchemaFiles } from "../config/schema-files.ts";
+import type { SchemaSource } from "../../../core/schema/schema-source.ts";
+
+/** A node's schema files, and the catalogue's tables if it has them. @throws ConfigError */
+export function configuredSchema({
+  db,
+  catalog,
+}: Pick<NodeConfig, "db" | "catalog">): SchemaSource[] {
+  return [...readSchemaFiles(db.schemaPaths), ...(catalog ? [catalogSchema] : [])];
+}
+
+export const catalogSchema: SchemaSource = {
+  name: "the catalogue's schema",
+  builtIn: true,
+  text: `
+CREATE TABLE catalog_nodes (
+  name             TEXT NOT NULL PRIMARY KEY,
+  id               TEXT NOT NULL DEFAULT '',
+  address          TEXT NOT NULL DEFAULT '',
+  region           TEXT NOT NULL DEFAULT '',
+  meta             TEXT NOT NULL DEFAULT '{}' CHECK (json_type(meta) = 'object'),
+  tagged_addresses TEXT NOT NULL DEFAULT '{}' CHECK (json_type(tagged_addresses) = 'object'),
+  member           TEXT
+) STRICT;
+
+CREATE TABLE catalog_instances (
+  node             TEXT NOT NULL,
+  id               TEXT NOT NULL CHECK (id <> ''),
+  service          TEXT NOT NULL,
+  tags             TEXT NOT NULL DEFAULT '[]' CHECK (json_type(tags) = 'array'),
+  address          TEXT NOT NULL DEFAULT '',
+  port             INTEGER NOT NULL DEFAULT 0,
+  meta             TEXT NOT NULL DEFAULT '{}' CHECK (json_type(meta) = 'object'),
+  tagged_addresses TEXT NOT NULL DEFAULT '{}' CHECK (json_type(tagged_addresses) = 'object'),
+  weight_passing   INTEGER NOT NULL DEFAULT 1,
+  weight_warning   INTEGER NOT NULL DEFAULT 1,
+  tag_override     INTEGER NOT NULL DEFAULT 0,
+  registration     TEXT NOT NULL DEFAULT '',
+  PRIMARY KEY (node, id)
+) STRICT;
+CREATE INDEX catalog_instances_service ON catalog_instances (service);
+
+CREATE TABLE catalog_checks (
+  node         TEXT NOT NULL,
+  id           TEXT NOT NULL,
+  instance     TEXT NOT NULL DEFAULT '',
+  name         TEXT NOT NULL DEFAULT '',
+  type         TEXT NOT NULL DEFAULT '',
+  status       TEXT NOT NULL DEFAULT 'critical' CHECK (status IN ('passing', 'warning', 'critical')),
+  output       TEXT NOT NULL DEFAULT '',
+  notes        TEXT NOT NULL DEFAULT '',
+  registration TEXT NOT NULL DEFAULT '',
+  PRIMARY KEY (node, id)
+) STRICT;
+CREATE INDEX catalog_checks_instance ON catalog_checks (node, instance);
+
+CREATE TABLE catalog_keys (
+  key   TEXT NOT NULL PRIMARY KEY,
+  value ANY NOT NULL DEFAULT '',
+  flags INTEGER NOT NULL DEFAULT 0
+) STRICT;
+
+CREATE TABLE catalog_removals (
+  node         TEXT NOT NULL,
+  registration TEXT NOT NULL,
+  PRIMARY KEY (node, registration)
+) STRICT;
+
+CREATE TABLE catalog_absences (
+  node    TEXT NOT NULL PRIMARY KEY,
+  away_ms INTEGER NOT NULL DEFAULT 0
+) STRICT;
+
+CREATE TABLE catalog_members /* patina: local */ (
+  addr  TEXT NOT NULL PRIMARY KEY,
+  name  TEXT NOT NULL,
+  state TEXT NOT NULL
+) STRICT;
+
+CREATE TABLE catalog_registrations /* patina: local */ (
+  kind         TEXT NOT NULL,
+  id           TEXT NOT NULL,
+  node         TEXT NOT NULL,
+  registration TEXT NOT NULL,
+  source       TEXT NOT NULL CHECK (source IN ('api', 'file', 'removed')),
+  definition   TEXT NOT NULL CHECK (definition ->> 'id' IS id AND (kind = 'instance' OR json_type(definition, '$.probe') IS 'object')),
+  PRIMARY KEY (kind, id)
+) STRICT;
+
+CREATE TRIGGER catalog_instance_removed AFTER DELETE ON catalog_instances BEGIN
+  INSERT OR IGNORE INTO catalog_removals (node, registration)
+    SELECT old.node, old.registration WHERE old.registration <> '';
+  DELETE FROM catalog_checks WHERE node = old.node AND instance = old.id;
+END;
+
+CREATE TRIGGER catalog_check_removed AFTER DELETE ON catalog_checks WHEN old.registration <> '' BEGIN
+  INSERT OR IGNORE INTO catalog_removals (node, registration) VALUES (old.node, old.registration);
+END;
+
+CREATE VIEW catalog_health AS
+SELECT service, node, id, address, port, tags, meta, region,
+  CASE WHEN node_problem IS NOT NULL THEN 'critical' ELSE coalesce(check_status, 'passing') END AS state,
+  coalesce(node_problem, check_problem, '') AS reason
+FROM (
+  SELECT i.service, i.node, i.id, coalesce(nullif(i.address, ''), n.address) AS address, i.port, i.tags, i.meta,
+    n.region, c.status AS check_status,
+    CASE
+      WHEN n.name IS NULL THEN 'node is not in catalog_nodes'
+      WHEN n.member IS NULL OR m.state IN ('alive', 'suspect') THEN NULL
+      WHEN m.state = 'left' THEN 'node has left'
+      ELSE 'node is down'
+    END AS node_problem,
+    CASE WHEN c.type = 'maintenance' THEN 'maintenance: ' || c.notes
+      ELSE 'check ' || c.id || ' is ' || c.status || coalesce(': ' || nullif(c.output, ''), '') END AS check_problem
+  FROM catalog_instances AS i
+  LEFT JOIN catalog_nodes AS n ON n.name = i.node
+  LEFT JOIN catalog_members AS m ON m.addr = n.member AND m.name = n.name
+  LEFT JOIN catalog_checks AS c ON c.node = i.node AND c.id = (
+    SELECT id FROM catalog_checks
+    WHERE node = i.node AND instance IN (i.id, '') AND status <> 'passing'
+    ORDER BY status, type <> 'maintenance', id LIMIT 1)
+);
+`,
+};

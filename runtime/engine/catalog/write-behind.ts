@@ -1,0 +1,168 @@
+/**
+ * Writes changed entries to the database, all that are waiting in one transaction. A write that fails is retried. If a
+ * constraint or trigger of the user's schema refuses it, the entries at fault are singled out, and the others are written.
+ */
+import type { Logger } from "../observe/logger.ts";
+import { type NodeService, ServiceError, type Statement } from "../service/node-service.ts";
+import { isFileTrouble } from "../../base/sqlite/error-class.ts";
+
+const retryMs = 1000;
+const retryRefusedMs = 5000;
+const timeoutMs = 60_000;
+
+/** Runs the node's own statements, without a token. @throws ServiceError */
+export async function commit(
+  node: Pick<NodeService, "transact">,
+  statements: readonly Statement[],
+): Promise<void> {
+  if (statements.length === 0) return;
+  const result = await node.transact({ statements, timeoutMs, idempotencyKey: null });
+  if (result.type === "failed") throw result.error;
+}
+
+type Keys = readonly string[];
+
+export interface Entries {
+  /** Called when the write begins, so it writes the entries as they are by then. */
+  statements(keys: Keys): readonly Statement[];
+  /** Lists of keys that must be written together or not at all. They may overlap. */
+  ties?(keys: Keys): Iterable<Keys>;
+  /** May take a refused change back. @returns whether it did */
+  undo?(keys: Keys, why: Error): boolean;
+  /** What to write in place of entries that stay refused. */
+  fallback?(keys: Keys): readonly Statement[];
+}
+
+export class WriteBehind {
+  readonly #node: Pick<NodeService, "transact">;
+  readonly #entries: Entries;
+  readonly #log: Logger;
+  #changed = new Set<string>();
+  /** With the reasons. */
+  readonly #refused = new Map<string, string>();
+  #retryRefused: NodeJS.Timeout | undefined;
+  /** The last write that was begun, and the one after it that takes what has changed since. */
+  #running: Promise<void> = Promise.resolve();
+  #next: Promise<void> | null = null;
+  #retry: NodeJS.Timeout | undefined;
+  #isClosed = false;
+  #failure: string | null = null;
+
+  constructor(node: Pick<NodeService, "transact">, log: Logger, entries: Entries) {
+    this.#node = node;
+    this.#entries = entries;
+    this.#log = log;
+  }
+
+  /** Why something is not written; null if all is. */
+  get failure(): string | null {
+    const [refused] = this.#refused;
+    return this.#failure ?? (refused ? `the schema refuses ${refused.join(": ")}` : null);
+  }
+
+  isRefused(key: string): boolean {
+    return this.#refused.has(key);
+  }
+
+  mark(key: string): void {
+    this.#changed.add(key);
+    this.#schedule();
+  }
+
+  /** Resolves when everything marked so far is committed or refused. @throws ServiceError */
+  written(): Promise<void> {
+    if (this.#changed.size > 0) this.#schedule();
+    return this.#next ?? this.#running;
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    clearTimeout(this.#retry);
+    clearTimeout(this.#retryRefused);
+  }
+
+  #schedule(): void {
+    if (this.#next !== null || this.#isClosed) return;
+    const begin = (): Promise<void> => (this.#running = this.#write());
+    this.#next = this.#running.then(begin, begin);
+    // The failure is logged; those who wait for the write get it too.
+    this.#next.catch(() => {});
+  }
+
+  async #write(): Promise<void> {
+    const keys = [...this.#changed];
+    this.#changed = new Set();
+    this.#next = null;
+    try {
+      await this.#writeApart(keys);
+      this.#failure = null;
+    } catch (error) {
+      for (const key of keys) this.#changed.add(key);
+      const why = (error as Error).message;
+      if (this.#isClosed) throw error;
+      // A node that stops or waits for a rebuild says so itself.
+      const isExpected = error instanceof ServiceError && error.code === "shutting_down";
+      if (why !== this.#failure && !isExpected)
+        this.#log.error({ why }, "could not write to the catalogue; retrying");
+      this.#failure = why;
+      clearTimeout(this.#retry);
+      this.#retry = setTimeout(() => this.#schedule(), retryMs);
+      throw error;
+    }
+  }
+
+  /** Halves a refused write until the entries at fault are alone. */
+  async #writeApart(keys: Keys): Promise<void> {
+    const refusal = await this.#refusalOf(this.#entries.statements(keys));
+    if (refusal === null) return keys.forEach((key) => this.#refused.delete(key));
+    const groups = groupsOf(keys, this.#entries.ties?.(keys) ?? []);
+    if (groups.length > 1) {
+      await this.#writeApart(groups.splice(0, groups.length >> 1).flat());
+      await this.#writeApart(groups.flat());
+    } else if (this.#entries.undo?.(keys, refusal) === true) await this.#writeApart(keys);
+    else {
+      this.#retryLater(keys, refusal.message);
+      await this.#refusalOf(this.#entries.fallback?.(keys) ?? []);
+    }
+  }
+
+  /** Null if the statements are committed. @throws errors that are not their fault */
+  async #refusalOf(statements: readonly Statement[]): Promise<ServiceError | null> {
+    try {
+      await commit(this.#node, statements);
+      return null;
+    } catch (error) {
+      if (error instanceof ServiceError && error.code === "sql" && !isFileTrouble(error.sqlite))
+        return error;
+      throw error;
+    }
+  }
+
+  #retryLater(keys: Keys, why: string): void {
+    if (keys.some((key) => this.#refused.get(key) !== why))
+      this.#log.error(
+        { entry: keys[0], why },
+        "the schema refuses a row of the catalogue; retrying",
+      );
+    for (const key of keys) this.#refused.set(key, why);
+    this.#retryRefused ??= setTimeout(() => {
+      this.#retryRefused = undefined;
+      for (const key of this.#refused.keys()) this.mark(key);
+    }, retryRefusedMs).unref();
+  }
+}
+
+/** The smallest groups that keep tied keys together (union-find). */
+function groupsOf(keys: Keys, ties: Iterable<Keys>): Keys[] {
+  const parents = new Map<string, string>();
+  const rootOf = (key: string): string => {
+    let root = key;
+    while (parents.has(root)) root = parents.get(root) as string;
+    return root;
+  };
+  for (const tie of ties) {
+    const [first, ...others] = [...new Set(tie.map(rootOf))].reverse();
+    for (const other of others) parents.set(other, first as string);
+  }
+  return [...Map.groupBy(keys, rootOf).values()];
+}

@@ -1,0 +1,233 @@
+/** Runs a subscription's query, here or in a reader, and publishes what has changed. `scheduling/rerun-scheduler.ts` says when. */
+import { assert } from "../../../../core/base/assert.ts";
+import { ServiceError } from "../../service/node-service.ts";
+import { plainError } from "../../service/result.ts";
+import type { EngineParts } from "./engine-parts.ts";
+import type { Lifecycle } from "./lifecycle.ts";
+import type { SubscribedQuery } from "./queries/live-query.ts";
+import { describesSchema } from "./queries/live-schema.ts";
+import type { ActorVersions } from "../messages.ts";
+import type { Replacing } from "./results/query-rows.ts";
+import type { Steps } from "../../../client/wire/steps.ts";
+import { type Subscription, tablesOf, wake } from "./subscription.ts";
+
+const loggedSqlLength = 200;
+
+export class Runs {
+  /** For each actor, the version up to which all writes are visible to reads from now on. */
+  versions: ActorVersions = {};
+  readonly #parts: EngineParts;
+  readonly #lifecycle: Lifecycle;
+  /** How often the schema has changed. */
+  #schemaChanges = 0;
+  /** The subscription whose potentially slow query was started last. */
+  #lastStartedId = "";
+  #stopped = false;
+
+  constructor(parts: EngineParts, lifecycle: Lifecycle) {
+    this.#parts = parts;
+    this.#lifecycle = lifecycle;
+  }
+
+  stop(): void {
+    this.#stopped = true;
+  }
+
+  /** Runs a new subscription for the first time, or removes it. @throws ServiceError */
+  async first(live: Subscription): Promise<void> {
+    const { log, publisher, scheduler } = this.#parts;
+    const { n, id, query } = live;
+    live.busy = true;
+    live.running = { staleMs: performance.now() };
+    live.versions = this.versions;
+    const schemaChanges = this.#schemaChanges;
+    const assumed = query.sources;
+    let replacing: Replacing;
+    try {
+      this.#announce(live);
+      replacing = await query.open();
+    } catch (error) {
+      const isOutdated = this.#isOfFormerSchema(error, schemaChanges);
+      if (!this.#stopped) this.#lifecycle.remove(live);
+      throw isOutdated
+        ? new ServiceError("schema_changed", "the schema changed during the query's first run")
+        : error;
+    }
+    if (this.#stopped) return;
+    scheduler.ran(live);
+    live.shown = tablesOf(query.request);
+    await this.#inBackground(live, replacing);
+    this.#lifecycle.admit(live, "new");
+    const { request, columns } = query;
+    log.begin({ n, id, request, columns, heardMs: live.heardMs });
+    await this.#inBackground(live, publisher.keepRows(live));
+    log.flush();
+    // The first run has worked out more exactly what the query depends on.
+    scheduler.relevance.add(query);
+    assert(live.lastChange === 0, "a first run publishes no changes");
+    live.opening = null;
+    live.running = null;
+    live.busy = false;
+    // The schema changed during the first run.
+    if (schemaChanges !== this.#schemaChanges) scheduler.outdate(live);
+    else if (assumed !== null && query.sources?.isSubsetOf(assumed) !== true) {
+      // Writes to the other tables, such as those that fill a virtual table, went unnoticed so far.
+      query.forget();
+      scheduler.mark(live);
+    }
+    this.#lifecycle.reportTables();
+    scheduler.soon();
+  }
+
+  /** Runs the steps in the background. The promise never settles if the engine is closed meanwhile. */
+  #inBackground(live: Subscription, steps: Steps<unknown>): Promise<void> {
+    const { background } = this.#parts;
+    background.start(live, steps, live.cost);
+    return background.done(live);
+  }
+
+  /** Re-runs the subscription's query. Call within a snapshot. */
+  again(live: Subscription): void {
+    const sinceMs = live.staleMs;
+    live.staleMs = null;
+    try {
+      if (live.query.schemaText === null) this.#adopt(live.query);
+      if (live.query.mayRunInline()) this.#runNow(live, sinceMs);
+      else void this.#runLater(live, sinceMs);
+    } catch (error) {
+      this.#failed(live, error, sinceMs);
+    }
+  }
+
+  /** Reports the query that is about to run, so that the main thread knows the cause if this process hangs. */
+  #announce({ id, hash, query }: Subscription): void {
+    if (this.#lastStartedId === id) return;
+    this.#lastStartedId = id;
+    const sql = query.request.statement.sql.slice(0, loggedSqlLength);
+    this.#parts.send({ type: "begun", id, hash, sql });
+  }
+
+  #runNow(live: Subscription, sinceMs: number | null): void {
+    const { background, scheduler } = this.#parts;
+    const { query } = live;
+    if (!query.isSurelyShort) this.#announce(live);
+    const replacing = query.runNow();
+    scheduler.ran(live);
+    if (replacing === null) {
+      live.staleMs = sinceMs;
+      scheduler.relevance.setChanging(query, query.isUnderWay);
+      scheduler.mark(live);
+      return;
+    }
+    this.#begin(live, sinceMs);
+    background.start(live, this.#publish(live, replacing, this.versions), live.cost);
+  }
+
+  async #runLater(live: Subscription, sinceMs: number | null): Promise<void> {
+    const { background, publisher, subscriptions, scheduler } = this.#parts;
+    this.#begin(live, sinceMs);
+    const { versions } = this;
+    const schemaChanges = this.#schemaChanges;
+    try {
+      const replacing = await live.query.runLater();
+      if (this.#stopped || !subscriptions.has(live)) return;
+      if (replacing === null) {
+        // The schema change has scheduled another run.
+        live.staleMs = sinceMs;
+        this.#end(live);
+        return;
+      }
+      scheduler.ran(live);
+      background.start(live, this.#publish(live, replacing, versions), live.cost);
+      publisher.flush();
+    } catch (error) {
+      this.#end(live);
+      // A schema change schedules another run.
+      if (!this.#stopped && !this.#isOfFormerSchema(error, schemaChanges))
+        this.#failed(live, error, sinceMs);
+    }
+  }
+
+  #begin(live: Subscription, staleMs: number | null): void {
+    assert(!live.busy, "a subscription has one run at a time");
+    live.busy = true;
+    live.running = { staleMs };
+    this.#parts.scheduler.relevance.setChanging(live.query, true);
+  }
+
+  #end(live: Subscription): void {
+    const { scheduler } = this.#parts;
+    live.busy = false;
+    live.running = null;
+    scheduler.relevance.setChanging(live.query, false);
+    scheduler.soon();
+  }
+
+  *#publish(live: Subscription, replacing: Replacing, versions: ActorVersions): Steps {
+    this.#noteTables(live);
+    const changes = yield* replacing;
+    if (!this.#lifecycle.fits(live)) return;
+    yield* this.#parts.publisher.publish(live, changes, versions);
+    wake(live, null);
+    this.#end(live);
+  }
+
+  /** A changed view may now read tables that some clients have no right to read. */
+  #noteTables(live: Subscription): void {
+    const { request } = live.query;
+    const added = tablesOf(request).filter((table) => !live.shown.includes(table));
+    if (added.length === 0) return;
+    live.shown = [...live.shown, ...added];
+    this.#parts.log.shown(live.n, request, live.shown);
+    this.#parts.send({ type: "shown", subscription: live.n, shown: live.shown });
+  }
+
+  /**
+   * Retries if another program has the file locked, the run briefly had no clients, or its reader found a newer
+   * schema. Any other error ends only this subscription.
+   */
+  #failed(live: Subscription, error: unknown, sinceMs: number | null): void {
+    if (!this.#parts.subscriptions.has(live)) return;
+    const { code } = plainError(error);
+    if (code === "overloaded" || code === "shutting_down" || code === "schema_changed") {
+      live.query.forget();
+      live.staleMs = sinceMs;
+      this.#parts.scheduler.again(live);
+      return;
+    }
+    this.#lifecycle.end(live, error);
+  }
+
+  /** Each query adopts the new schema before its next run: thousands at once would block the process for seconds. */
+  schemaChanged(): void {
+    const { runner, subscriptions, scheduler } = this.#parts;
+    this.#schemaChanges++;
+    const { text } = runner.schema;
+    for (const live of subscriptions) {
+      const { opening, query } = live;
+      // SQLite changes the schema version for new statistics too, and they follow every large write.
+      if (opening === null && (query.schemaText !== text || readsSchema(query)))
+        scheduler.outdate(live);
+    }
+  }
+
+  #adopt(query: SubscribedQuery): void {
+    query.adopt(this.#parts.runner.schema);
+    this.#parts.scheduler.relevance.add(query);
+    this.#lifecycle.reportTables();
+  }
+
+  /**
+   * Whether a run may have failed only because the schema changed under it: a keyed query also selects the key columns.
+   * @param schemaChanges the count of schema changes when the run began.
+   */
+  #isOfFormerSchema(error: unknown, schemaChanges: number): boolean {
+    if (this.#stopped || plainError(error).code !== "sql") return false;
+    this.#parts.scheduler.checkSchema();
+    return schemaChanges !== this.#schemaChanges;
+  }
+}
+
+function readsSchema({ request: { reads } }: SubscribedQuery): boolean {
+  return reads?.some(describesSchema) ?? true;
+}

@@ -1,0 +1,258 @@
+/**
+ * Runs queries for subscriptions. Quick ones run inline, in the snapshot that all queries of the turn share. The rest
+ * run in reader processes, which can be killed if they take too long.
+ */
+import { assert } from "../../../../../core/base/assert.ts";
+import { ReadConnection } from "../../../readers/read-connection.ts";
+import { type Parameters, ServiceError, type Statement } from "../../../service/node-service.ts";
+import { bound, refuseWrites, textSizeOf } from "../../../service/query-rules.ts";
+import { sqlFailure } from "../../../service/sql-failure.ts";
+import { errorOf } from "../../../service/result.ts";
+import { rowText } from "../../../../client/wire/value-text.ts";
+import type { Statement as Prepared } from "../../../../base/sqlite/db.ts";
+import { fromSqlExact, type SqlValue, toSqlExact } from "../../../../base/sqlite/sql-value.ts";
+import type { Value } from "../../../../../core/crdt/value.ts";
+import { visitFunction, widthFunction } from "../queries/keyed-query.ts";
+import { LiveReaders } from "./live-readers.ts";
+import { LiveSchema } from "../queries/live-schema.ts";
+import {
+  explain,
+  explainSql,
+  instructionOf,
+  type Program,
+} from "../../../../base/sqlite/analysis/bytecode.ts";
+import { type RunLimits, defaultLimits } from "../limits.ts";
+import { RunMemory } from "../results/run-memory.ts";
+
+const cacheKiB = 8192;
+/** A byte that is passed to a function counts as this many bytes that are only returned. */
+const functionCost = 8;
+
+/** Stops an inline run that does more than `RunLimits` allows. */
+export const tooMuch = new ServiceError("internal", "the run must be done by a reader");
+
+/** A prepared statement, with the schema version that it is valid for. */
+export interface PreparedQuery {
+  readonly schemaVersion: number;
+  readonly statement: Prepared;
+}
+
+/** The log's last row is either stored by itself or packed with others. */
+const lastCommit = `SELECT max(
+  ifnull((SELECT max(id) FROM patina_log), 0),
+  ifnull((SELECT last FROM patina_pack ORDER BY id DESC LIMIT 1), 0)
+)`;
+
+export type NamedValues = Readonly<Record<string, SqlValue>>;
+
+export class QueryRunner {
+  readonly memory: RunMemory;
+  readonly limits: RunLimits;
+  /** The reader processes; null if every query runs inline, however slow. */
+  readonly readers: LiveReaders | null;
+  readonly #connection: ReadConnection;
+  #schema: LiveSchema | null = null;
+  #depth = 0;
+  /** How many more table rows the running join may visit. */
+  #visitsLeft = Infinity;
+  /** How many more bytes of values the running query may return, or pass to functions. */
+  #bytesLeft = Infinity;
+
+  /** @param readers see `LiveReaders`; 0 for none. @param resultBytes the memory that one result may take. */
+  constructor(path: string, readers: number, resultBytes = Infinity, limits = defaultLimits) {
+    this.memory = new RunMemory(resultBytes);
+    this.limits = limits;
+    this.readers = readers === 0 ? null : new LiveReaders(path, readers);
+    this.#connection = new ReadConnection(path, cacheKiB, (db) => {
+      db.function(visitFunction, (_row: unknown) => {
+        if (--this.#visitsLeft < 0) throw tooMuch;
+        return 1;
+      });
+      db.function(widthFunction, (bytes: unknown) => {
+        this.#bytesLeft -= functionCost * Number(bytes);
+        if (this.#bytesLeft < 0) throw tooMuch;
+        return 1;
+      });
+    });
+  }
+
+  /** Opens a snapshot that lasts until `end`. Nested calls share the outer snapshot. */
+  begin(): void {
+    if (this.#depth++ > 0 || !this.#connection.begin()) return;
+    this.#schema?.close();
+    this.#schema = null;
+  }
+
+  end(): void {
+    assert(this.#depth > 0, "only an open snapshot is ended");
+    if (--this.#depth > 0) return;
+    this.#connection.end();
+  }
+
+  /** The last commit in the current snapshot, numbered as in `NodeService.onChange`. */
+  get commit(): number {
+    return this.#connection.prepare(lastCommit).pluck().safeIntegers(false).get() as number;
+  }
+
+  close(): void {
+    this.#schema?.close();
+    this.#connection.close();
+    this.readers?.close();
+  }
+
+  get schemaVersion(): number {
+    return this.#connection.schemaVersion;
+  }
+
+  /** The schema of the current snapshot. */
+  get schema(): LiveSchema {
+    this.#schema ??= new LiveSchema(this.#connection);
+    return this.#schema;
+  }
+
+  /** The present schema version, if tables and views are still those of this `LiveSchema.text`; otherwise -1. */
+  versionOf(schemaText: string | null): number {
+    this.begin();
+    try {
+      return this.schema.text === schemaText ? this.schemaVersion : -1;
+    } finally {
+      this.end();
+    }
+  }
+
+  /** Resets the work limits. Call it before an inline run. */
+  beginRun(): void {
+    if (this.readers === null) return;
+    this.#visitsLeft = this.limits.visitsOfRun;
+    this.#bytesLeft = this.limits.bytesOfRun;
+  }
+
+  /** Call within a snapshot. @param known an earlier result for the same SQL, reused if the schema is unchanged. */
+  prepare(sql: string, known: PreparedQuery | null): PreparedQuery {
+    const { schemaVersion } = this.#connection;
+    if (known?.schemaVersion === schemaVersion) return known;
+    try {
+      refuseWrites(sql);
+      return { schemaVersion, statement: this.#connection.prepare(sql).raw().safeIntegers() };
+    } catch (error) {
+      throw failureOf(error);
+    }
+  }
+
+  /** The names of the result columns. Call within a snapshot. */
+  columns(statement: Statement): readonly string[] {
+    // An unnamed column takes its name from the original SQL text.
+    const { sql, original = sql } = statement;
+    try {
+      return this.#connection
+        .prepare(original)
+        .columns()
+        .map(({ name }) => name);
+    } catch (error) {
+      throw failureOf(error);
+    }
+  }
+
+  /** All rows, as better-sqlite3 returns them. Call within a snapshot. @param named extra values that Patina binds. */
+  rows({ statement }: PreparedQuery, parameters: Parameters, named: NamedValues = {}): unknown[][] {
+    try {
+      return statement.all(...boundWith(parameters, named)) as unknown[][];
+    } catch (error) {
+      throw failureOf(error);
+    }
+  }
+
+  /** As `rows`, one at a time, so that `take` can stop a large result by throwing a ServiceError. @throws tooMuch */
+  eachRow(
+    { statement }: PreparedQuery,
+    parameters: Parameters,
+    named: NamedValues,
+    take: (row: readonly Value[]) => void,
+  ): void {
+    let left = this.readers === null ? Infinity : this.limits.rowsOfRun;
+    try {
+      for (const row of statement.iterate(...boundWith(parameters, named))) {
+        if (--left < 0) throw tooMuch;
+        const values = (row as unknown[]).map(fromSqlExact);
+        for (const value of values) this.#bytesLeft -= textSizeOf(value);
+        if (this.#bytesLeft < 0) throw tooMuch;
+        take(values);
+      }
+    } catch (error) {
+      throw failureOf(error);
+    }
+  }
+
+  /** SQLite's bytecode for the query. @param givesUp see `ReaderRun`. */
+  async explain(
+    { sql, parameters }: Statement,
+    isPrompt: boolean,
+    givesUp: () => ServiceError | null,
+  ): Promise<Program> {
+    if (!isPrompt && this.readers !== null) {
+      const { rows } = await this.readers.read({
+        statement: { sql: explainSql(sql), parameters },
+        timeoutMs: null,
+        lastMs: null,
+        isScan: false,
+        tables: null,
+        givesUp,
+        maxRowBytes: Infinity,
+        begin: () => instructionOf,
+      });
+      return rows;
+    }
+    this.begin();
+    try {
+      refuseWrites(sql);
+      return explain(this.#connection, sql)(bound(parameters));
+    } catch (error) {
+      throw failureOf(error);
+    } finally {
+      this.end();
+    }
+  }
+
+  /** Call within a snapshot. Returns null if the statement can no longer be prepared. */
+  programOf({ sql, parameters }: Statement, named: NamedValues = {}): Program | null {
+    try {
+      return explain(this.#connection, sql)(...boundWith(parameters, named));
+    } catch {
+      return null;
+    }
+  }
+
+  /** Call within a snapshot. @param isPrompt if false, preparing it may take long, so only its text is checked. */
+  isRecursive({ sql, parameters }: Statement, isPrompt: boolean): boolean {
+    if (!isPrompt) return this.schema.textsOf(sql).some((text) => /\brecursive\b/i.test(text));
+    try {
+      const plan = this.#connection.prepare(`EXPLAIN QUERY PLAN ${sql}`).all(bound(parameters)) as {
+        readonly detail: string;
+      }[];
+      return plan.some(({ detail }) => detail === "RECURSIVE STEP");
+    } catch {
+      // The run reports why it cannot be prepared.
+      return false;
+    }
+  }
+}
+
+function boundWith(parameters: Parameters, named: NamedValues): unknown[] {
+  const values = bound(parameters);
+  return Array.isArray(values) ? [values, named] : [{ ...values, ...named }];
+}
+
+/** Binds a key to the `patina_N` variables of the generated by-key statements. */
+export function keyValues(key: readonly Value[]): NamedValues {
+  return Object.fromEntries(key.map((value, i) => [`patina_${i}`, toSqlExact(value)]));
+}
+
+/** A result row as a JSON array. */
+export function cellsOf(row: readonly unknown[]): string {
+  return rowText(row.map((raw) => fromSqlExact(raw as SqlValue)));
+}
+
+function failureOf(error: unknown): unknown {
+  if (error instanceof ServiceError) return error;
+  return errorOf(sqlFailure(error as { code?: unknown; message?: string }));
+}

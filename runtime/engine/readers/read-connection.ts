@@ -1,0 +1,93 @@
+/**
+ * A read-only connection that reads one snapshot at a time. SQLite checks the schema when a statement runs, not when it
+ * is prepared, so a cached statement, or even a new one, can report the columns and plan of an old schema. Each
+ * snapshot therefore checks the schema version first. If that has changed, the connection is replaced, along with all
+ * its prepared statements.
+ */
+import type { Db, Statement } from "../../base/sqlite/db.ts";
+import { openReader } from "../store/local/reader.ts";
+
+/** The size of the statement cache. It is cleared when full. */
+const maxPrepared = 128;
+
+interface Open {
+  readonly db: Db;
+  readonly begin: Statement;
+  readonly commit: Statement;
+  readonly version: Statement;
+  readonly prepared: Map<string, Statement>;
+  schemaVersion: number;
+}
+
+export class ReadConnection {
+  readonly #path: string;
+  readonly #cacheKiB: number;
+  readonly #setUp: (db: Db) => void;
+  #open: Open | null = null;
+
+  /** @param setUp called for each new connection. */
+  constructor(path: string, cacheKiB: number, setUp: (db: Db) => void = () => {}) {
+    this.#setUp = setUp;
+    this.#path = path;
+    this.#cacheKiB = cacheKiB;
+  }
+
+  /** SQLite's `schema_version` in the last snapshot. */
+  get schemaVersion(): number {
+    return this.#open?.schemaVersion ?? -1;
+  }
+
+  /** Opens a snapshot that lasts until `end`. @returns whether all prepared statements were discarded. */
+  begin(): boolean {
+    let open = this.#open;
+    if (open !== null) {
+      open.begin.run();
+      if (open.version.get() === open.schemaVersion) return false;
+      this.close();
+    }
+    open = this.#connect();
+    open.begin.run();
+    open.schemaVersion = open.version.get() as number;
+    // Forces SQLite to load this snapshot's schema, whatever it had cached.
+    open.db.prepare("SELECT 1 FROM sqlite_schema").get();
+    return true;
+  }
+
+  /** Ends the snapshot, if one is open. */
+  end(): void {
+    // An error during a query may already have ended the transaction.
+    if (this.#open?.db.inTransaction === true) this.#open.commit.run();
+  }
+
+  /** Prepares a statement. Call within a snapshot. */
+  prepare(sql: string): Statement {
+    const { db, prepared } = this.#connect();
+    const known = prepared.get(sql);
+    if (known !== undefined) return known;
+    const statement = db.prepare(sql) as Statement;
+    if (prepared.size >= maxPrepared) prepared.clear();
+    prepared.set(sql, statement);
+    return statement;
+  }
+
+  /** The next snapshot opens a new connection. */
+  close(): void {
+    this.#open?.db.close();
+    this.#open = null;
+  }
+
+  #connect(): Open {
+    if (this.#open !== null) return this.#open;
+    const db = openReader(this.#path, { cacheKiB: this.#cacheKiB });
+    this.#setUp(db);
+    this.#open = {
+      db,
+      begin: db.prepare("BEGIN"),
+      commit: db.prepare("COMMIT"),
+      version: db.prepare("PRAGMA schema_version").pluck() as Statement,
+      prepared: new Map(),
+      schemaVersion: -1,
+    };
+    return this.#open;
+  }
+}

@@ -1,0 +1,198 @@
+/**
+ * The messages between the main thread and the network thread. Client transactions do not pass through here: the main
+ * thread sends them straight to the writer process.
+ */
+import type { Address } from "../../../core/base/ids.ts";
+import type { TransportStats, TransportTls } from "../transport/transport.ts";
+import type { SocketKey } from "../../base/process/private-socket.ts";
+import type { LiveEvent } from "../observe/live-trace.ts";
+import type { SchemaSource } from "../../../core/schema/schema-source.ts";
+import type { LiveQuery } from "../../../core/wire/host-messages.ts";
+import type { Call } from "../../base/process/rpc.ts";
+import type { NetRequests } from "./thread/net-requests.ts";
+import type { Mention, StoredSchema, StoreInfo } from "../writer/messages.ts";
+import type { MemberInfo, NodeStatus, SchemaPlan } from "../service/node-service.ts";
+
+/** What the network thread is started with. */
+export interface NetOptions {
+  readonly db: {
+    readonly path: string;
+    readonly synchronous: "full" | "normal";
+    /** The size of the writer's page cache. */
+    readonly pagesKiB: number;
+    /** See `fitPeerBuffers`. Default: Infinity. */
+    readonly bufferBytes?: number | undefined;
+    readonly scrubHours: number;
+    readonly idempotencyHours: number;
+    readonly forgetAfterMinutes: number;
+    /** Default: `forgetAfterMinutes`. */
+    readonly forgetStoppedAfterMinutes?: number | undefined;
+  };
+  /** The socket on which the writer process connects to the main thread. */
+  readonly clientSocket: SocketKey;
+  readonly schema: readonly SchemaSource[];
+  readonly name: string;
+  readonly gossip: {
+    readonly addr: string;
+    readonly externalAddr: string | null;
+    readonly bootstrap: readonly string[];
+    /** The id that signatures cover. It never changes. */
+    readonly clusterId: number;
+    /** The id used between peers since the cluster was restored from a snapshot; null: `clusterId` is used. */
+    readonly reseedId: number | null;
+    readonly region: string;
+    readonly profile: "lan" | "wan" | "fast";
+    readonly broadcast: "tree" | "flood";
+    readonly batchMs?: number | undefined;
+    readonly transport: "auto" | "quic" | "tcp";
+  };
+  readonly tls: TransportTls | null;
+  /** With TLS: whether versions are signed, and only signed ones accepted. */
+  readonly sign: boolean;
+  /** Allows running without TLS on addresses other than loopback. */
+  readonly plaintextAnywhere: boolean;
+}
+
+/** What the network thread knows of the node's state. */
+export interface NetStatus
+  extends Pick<
+    NodeStatus,
+    "lag" | "p99Lag" | "gaps" | "heads" | "queues" | "queueSize" | "members" | "counters"
+  > {
+  readonly hash: string;
+  readonly rows: number;
+  readonly store: StoreInfo | null;
+  readonly transport: TransportStats | null;
+  /** The network thread's recent event loop delay, in ms. */
+  readonly loopDelay: { readonly p99: number; readonly max: number };
+}
+
+/** The methods of `NetRequests` that the main thread calls. */
+export type NetCalls = Pick<
+  NetRequests,
+  | "waitApplied"
+  | "waitPeers"
+  | "status"
+  | "migrate"
+  | "planSchema"
+  | "operate"
+  | "origins"
+  | "forgetMember"
+  | "check"
+  | "rotate"
+  | "askSchema"
+  | "hintSchema"
+  | "askLive"
+  | "writerBusyMs"
+>;
+
+export type NetCommand =
+  | Call<NetCalls>
+  | { readonly type: "trace"; readonly wanted: boolean }
+  /** The requested snapshot is ready, or `why` says why it failed. */
+  | { readonly type: "snapshotMade"; readonly path: string; readonly why: string | null }
+  /** The answer to a peer's question about live queries. */
+  | {
+      readonly type: "liveAnswer";
+      readonly peer: string;
+      readonly id: number;
+      readonly queries: readonly LiveQuery[];
+    }
+  /** The received snapshot is unusable. */
+  | { readonly type: "refuseSnapshot"; readonly why: string }
+  /** End the writer process and start it again. */
+  | { readonly type: "restartStore"; readonly why: string }
+  | { readonly type: "stop"; readonly graceMs: number };
+
+export type MigrateReply =
+  | {
+      readonly type: "migrated";
+      readonly schema: StoredSchema;
+      readonly changed: boolean;
+      /** The changes made, one line each. */
+      readonly news: readonly string[];
+    }
+  | { readonly type: "refused"; readonly why: string; readonly mentions?: Mention | null };
+
+export type PlanReply =
+  | { readonly type: "planned"; readonly plan: SchemaPlan }
+  | { readonly type: "refused"; readonly why: string };
+
+export type NetLogLevel = "debug" | "info" | "warn" | "error";
+
+/** A snapshot of a peer's database, in a local file. */
+export interface PeerSnapshot {
+  readonly from: Address;
+  readonly path: string;
+  /** The era of tombstone collection that enough members report. */
+  readonly era: number;
+  /** The file's SHA-256 in hex, according to the sender. */
+  readonly digest: string;
+}
+
+export type NetReport =
+  | {
+      readonly type: "started";
+      readonly actorId: string;
+      readonly nodeId: string;
+      readonly address: Address;
+      readonly listening: string;
+      readonly schema: StoredSchema;
+      /** Whether opening changed the database's schema. */
+      readonly schemaGrew: boolean;
+      /** Why the node has switched to a fresh actor; null if it has not. */
+      readonly freshAuthor: string | null;
+      /** The region whose rows of regional tables the node holds. */
+      readonly region: string;
+    }
+  /** The cluster's schema has changed, and this node has applied it. */
+  | { readonly type: "schema"; readonly schema: StoredSchema }
+  /** The node writes as a different author from now on. */
+  | {
+      readonly type: "author";
+      readonly actorId: string;
+      readonly why: string;
+      /** The new region, if the node has moved. */
+      readonly region?: string;
+    }
+  /** Why the node has not joined its cluster; null once it has. */
+  | { readonly type: "joining"; readonly why: string | null }
+  /** Asks for a copy of the database in this new file. */
+  | { readonly type: "makeSnapshot"; readonly path: string }
+  /**
+   * The peers have collected tombstones without this node, so it must be rebuilt. `snapshot` is null until one has
+   * arrived.
+   */
+  | { readonly type: "leftBehind"; readonly why: string; readonly snapshot: PeerSnapshot | null }
+  /** Why the store failed to write the latest data from peers; null once it works again. */
+  | { readonly type: "storing"; readonly failing: string | null }
+  /** How far this machine's clock is ahead of most peers' clocks (negative: behind); null if it is close. */
+  | { readonly type: "clock"; readonly offSeconds: number | null }
+  | { readonly type: "shedding"; readonly sheds: boolean }
+  /** The node cannot start or continue. */
+  | { readonly type: "failed"; readonly why: string; readonly code: NetFailure }
+  /** The hash of a peer's schema that differs from this node's; null once it matches again. */
+  | { readonly type: "otherSchema"; readonly peer: string; readonly hash: string | null }
+  /** A peer reports a schema difference that the hash does not cover. */
+  | { readonly type: "schemaHint"; readonly peer: string }
+  /** A peer asks which live queries name one of these tables and views. */
+  | {
+      readonly type: "liveAsked";
+      readonly peer: string;
+      readonly id: number;
+      readonly names: readonly string[];
+    }
+  | { readonly type: "members"; readonly list: readonly MemberInfo[] }
+  | { readonly type: "forgotten"; readonly addr: string }
+  | { readonly type: "rtts"; readonly list: readonly (readonly [addr: string, rttMs: number])[] }
+  | {
+      readonly type: "log";
+      readonly level: NetLogLevel;
+      readonly message: string;
+      readonly fields: object;
+    }
+  | { readonly type: "trace"; readonly events: readonly LiveEvent[] }
+  | { readonly type: "stopped" };
+
+/** `certificate`: a problem with one of the node's own certificate files. */
+export type NetFailure = "schema" | "open" | "damaged" | "disk" | "bug" | "listen" | "certificate";

@@ -1,0 +1,56 @@
+/** Logs when this machine's or a peer's clock is far off, and when the clocks agree again. */
+import type { ActorId } from "../../../../../core/base/ids.ts";
+import type { ClockWatch } from "./clock-watch.ts";
+import type { Reports } from "../reports.ts";
+
+const pollEveryMs = 5000;
+
+/** @param off seconds ahead of most peers; negative if behind */
+export function clockOff(off: number): string {
+  const side = off > 0 ? "ahead of" : "behind";
+  return `this machine's clock is ${Math.abs(off)} s ${side} those of its peers: set it, and synchronize it with NTP or chrony`;
+}
+
+export class ClockReports {
+  readonly #reports: Pick<Reports, "log" | "send">;
+  readonly #nameOf: (actor: ActorId) => string;
+  #checkedMs = -Infinity;
+  /** Authors whose clocks were reported as off; "" is this machine. */
+  #reported: ReadonlySet<string> = new Set();
+
+  constructor(reports: Pick<Reports, "log" | "send">, nameOf: (actor: ActorId) => string) {
+    this.#reports = reports;
+    this.#nameOf = nameOf;
+  }
+
+  poll(nowMs: number, clocks: ClockWatch): void {
+    if (nowMs - this.#checkedMs < pollEveryMs) return;
+    this.#checkedMs = nowMs;
+    const reported = new Set<string>();
+    let own: number | null = null;
+    for (const finding of clocks.findings(nowMs)) {
+      const { type, seconds } = finding;
+      const key = type === "own" ? "" : finding.actor;
+      reported.add(key);
+      if (type === "own") own = seconds;
+      if (this.#reported.has(key)) continue;
+      if (type === "own") this.#reports.log("warn", clockOff(seconds));
+      else this.#warnOfPeer(this.#nameOf(finding.actor), seconds);
+    }
+    if (own !== null || this.#reported.has(""))
+      this.#reports.send({ type: "clock", offSeconds: own });
+    if (reported.size === 0 && this.#reported.size > 0) {
+      this.#reports.log("info", "the clocks of this machine and its peers agree again");
+    }
+    this.#reported = reported;
+  }
+
+  #warnOfPeer(peer: string, seconds: number): void {
+    const side = seconds > 0 ? "ahead of" : "behind";
+    const remedy = "set it, and synchronize it with NTP or chrony";
+    this.#reports.log("warn", `a peer's clock is far ${side} this machine's: ${remedy}`, {
+      peer,
+      seconds: Math.abs(seconds),
+    });
+  }
+}

@@ -1,0 +1,617 @@
+/**
+ * The top level of the network thread: wires together the transport, the replica and the store client, and runs the
+ * main thread's commands.
+ */
+import type { ActorId, Address, NodeId } from "../../../../core/base/ids.ts";
+import type { AuthorDoubt } from "../../../../core/node/author-watch.ts";
+import type { FreshAuthor, Notice } from "../../../../core/node/event.ts";
+import type { Identity } from "../../../../core/swim/identity.ts";
+import type {
+  Transport,
+  TransportEvents,
+  TransportOptions,
+  TransportTls,
+} from "../../transport/transport.ts";
+import { CertificateError } from "../../security/certificate-info.ts";
+import { type SigningKey, signingKeyOf } from "../../writer/signing-key.ts";
+import type { StoreAnswer } from "../../writer/messages.ts";
+import { type Opened, StoreClient } from "../../writer/client/store-client.ts";
+import type { MemberInfo } from "../../service/node-service.ts";
+import { ClockReports } from "./monitoring/clock-reports.ts";
+import { LoadReports } from "./monitoring/load-reports.ts";
+import { SnapshotExchange } from "./snapshots/exchange.ts";
+import { Joining } from "./peers/joining.ts";
+import type { NetCommand, NetFailure, NetOptions, NetReport } from "../net-messages.ts";
+import { NetRequests, type NodeParts } from "./net-requests.ts";
+import { makeSigning, rotateSigning } from "./signatures/net-signing.ts";
+import { logNotice } from "./monitoring/notice-log.ts";
+import { freshAuthorReason, logOpened } from "./monitoring/opened-log.ts";
+import { randomHexId } from "../../../base/process/random.ts";
+import { failedPrefix } from "../../store/database/isolation.ts";
+import { limitDeadBuffers, noteBuffers } from "../../../base/process/dead-buffers.ts";
+import { realProfile } from "./real-profile.ts";
+import { ReplicaHost } from "./replica-host.ts";
+import { Reports } from "./reports.ts";
+import { ofPeers, StoreFailures } from "../store-failures.ts";
+import { StoreUpkeep } from "./store-upkeep.ts";
+import { Unreached } from "./peers/unreached.ts";
+import { explainRefusal } from "./peers/other-cluster.ts";
+import { answerCall, type Reply } from "../../../base/process/rpc.ts";
+import { assert } from "../../../../core/base/assert.ts";
+import { afterDamage } from "../../../base/sqlite/store-error.ts";
+
+export type OpenTransport = (options: TransportOptions) => Promise<Transport>;
+
+const epochAgainMs = 1000;
+/** The minimum time between two rounds of tombstone collection that this node starts. */
+const collectEveryMs = 10_000;
+/** The limit to which that interval backs off while rounds fail. */
+const collectEveryMaxMs = 120_000;
+const damageMessage = `the database is damaged: ${afterDamage}`;
+const leftMessage = "parts of the cluster's schema cannot be applied on this node";
+const movingMessage =
+  "the node stays in its former region until another node of that region has all its regional rows; if the region has no other node, start one";
+const faultMessage =
+  "data from the network triggered a bug in Patina, and that connection was closed: please report it";
+/** How long the store gets to finish its work at shutdown. */
+const storeGraceMs = 2000;
+/** How long queued messages get to be sent at shutdown. */
+const closeGraceMs = 500;
+
+export class NetNode {
+  readonly #options: NetOptions;
+  readonly #reports: Reports;
+  readonly #openTransport: OpenTransport;
+  readonly #parts: NodeParts;
+  readonly #requests: NetRequests;
+  readonly #rtts = new Map<Address, number>();
+  /** Round-trip times not yet reported to the main thread. */
+  readonly #freshRtts = new Map<Address, number>();
+  #joining: Joining | null = null;
+  #left: (() => void) | null = null;
+  #stopping = false;
+  /** The latest identity epoch taken since startup. */
+  #newestEpoch = 0;
+
+  constructor(
+    options: NetOptions,
+    report: (report: NetReport | Reply<never>) => void,
+    transport: OpenTransport,
+  ) {
+    this.#options = options;
+    this.#reports = new Reports(report);
+    this.#openTransport = transport;
+    this.#parts = {
+      reports: this.#reports,
+      store: null,
+      host: null,
+      transport: null,
+      sealing: null,
+    };
+    this.#clocks = new ClockReports(this.#reports, (actor) => {
+      const members = this.#parts.host?.replica.membership.members() ?? [];
+      return members.find((member) => member.actor === actor)?.name ?? actor;
+    });
+    this.#tls = options.tls;
+    this.#requests = new NetRequests(this.#parts, (tls) => this.#rotate(tls));
+    this.#snapshots = new SnapshotExchange(options.db.path, this.#parts, this.#rtts);
+    this.#requests.snapshots = this.#snapshots;
+  }
+
+  #signing: SigningKey | null = null;
+  readonly #storeFailures = new StoreFailures(
+    (level, message, fields) => this.#reports.log(level, message, fields),
+    (why) => this.#reports.send({ type: "storing", failing: why }),
+    ofPeers,
+  );
+  readonly #unreached = new Unreached((message, fields) =>
+    this.#reports.rareLog("warn", message, fields),
+  );
+
+  readonly #clocks: ClockReports;
+  readonly #loggedMembers = new Set<string>();
+  readonly #load = new LoadReports();
+  /** Whether a request to change region is pending in the store. */
+  #moving = false;
+  #collectedMs = -Infinity;
+  #collectEveryMs = collectEveryMs;
+  /** The certificates in force. */
+  #tls: TransportTls | null;
+  readonly #snapshots: SnapshotExchange;
+  readonly #upkeep = new StoreUpkeep({
+    store: () => this.#parts.store,
+    onRound: () => this.#tick(),
+    forgettable: (regional) => this.#collect(regional),
+    damaged: (what) => this.#reports.log("error", damageMessage, { what }),
+  });
+
+  /** Opens the database, listens, and begins to join. Errors are reported to the main thread. */
+  async start(): Promise<void> {
+    try {
+      this.#signing = signingKeyOf(this.#options);
+    } catch (error) {
+      this.#fail(`gossip.sign: ${(error as Error).message}`, "certificate");
+      return;
+    }
+    const opened = await this.#openStore();
+    if (opened === null) return;
+    const { tls } = this.#options;
+    if (this.#signing !== null && tls !== null) {
+      this.#parts.sealing = makeSigning(this.#parts, this.#signing, tls.ca, opened);
+    }
+    const epoch = Math.max(opened.epoch + 1, Date.now());
+    if (!(await this.#saveEpoch(epoch))) return;
+    const transport = await this.#listen();
+    if (transport === null) return;
+    const { gossip, name } = this.#options;
+    const address = (gossip.externalAddr ?? transport.listening) as Address;
+    const { node: nodeId, actor, schema } = opened;
+    const { region, movesTo } = opened;
+    const identity: Identity = { address, nodeId, epoch, actor, name, region };
+    if (movesTo !== null) this.#reports.log("warn", movingMessage, { from: region, to: movesTo });
+    const doubt = doubtOf(opened, address);
+    this.#parts.host = this.#makeHost(identity, opened, doubt, transport);
+    if (doubt === "none") this.#admitWrites(null);
+    this.#parts.host.replica.schemaChanged(schema.hash, opened.quarantined.length > 0);
+    this.#requests.quarantined.replace(opened.quarantined);
+    this.#requests.questions.statements = schema.statements;
+    const { listening } = transport;
+    const freshAuthor = opened.renewal === null ? null : freshAuthorReason(opened.renewal.why);
+    const { schemaGrew } = opened;
+    const names = { actorId: actor, nodeId, address, listening };
+    const started = { ...names, schema, schemaGrew, freshAuthor, region };
+    this.#reports.send({ type: "started", ...started });
+    this.#memberChanged(address);
+    this.#joining = new Joining({
+      net: this.#options,
+      self: address,
+      beganEmpty: opened.holdings.length === 0,
+      host: this.#parts.host,
+      reports: this.#reports,
+    });
+    this.#requests.start(this.#parts.host, this.#joining.watch);
+    await this.#joining.start();
+    this.#upkeep.start();
+  }
+
+  handle(command: NetCommand): void {
+    switch (command.type) {
+      case "call":
+        // These calls report expected failures in their results, so an error is a bug.
+        answerCall(
+          this.#requests,
+          command,
+          (reply) =>
+            "error" in reply ? this.#failWithBug(reply.error) : this.#reports.send(reply),
+          (error) => error,
+        );
+        break;
+      case "trace":
+        if (this.#parts.host === null) break;
+        this.#parts.host.tracing = command.wanted;
+        if (command.wanted) this.#reports.trace(this.#parts.host.state());
+        break;
+      case "snapshotMade":
+        this.#snapshots.made(command.path, command.why);
+        break;
+      case "liveAnswer":
+        this.#requests.questions.answerLive(command.peer as Address, command.id, command.queries);
+        break;
+      case "refuseSnapshot":
+        this.#snapshots.refuse(command.why);
+        break;
+      case "restartStore":
+        this.#parts.store?.restart(command.why);
+        break;
+      case "stop":
+        void this.#stop(command.graceMs);
+        break;
+    }
+  }
+
+  // Start
+
+  async #openStore(): Promise<Opened | null> {
+    const { db, clientSocket, schema } = this.#options;
+    limitDeadBuffers(db.bufferBytes ?? Infinity);
+    const result = await StoreClient.open({
+      path: db.path,
+      clientSocket,
+      open: () => ({
+        path: db.path,
+        name: this.#options.name,
+        synchronous: db.synchronous,
+        pagesKiB: db.pagesKiB,
+        bufferBytes: db.bufferBytes,
+        scrubHours: db.scrubHours,
+        idempotencyHours: db.idempotencyHours,
+        schema,
+        region: this.#options.gossip.region,
+        freshActor: randomHexId() as ActorId,
+        freshNode: randomHexId() as NodeId,
+        signing: this.#signing,
+      }),
+      ownHead: () => this.#parts.host?.ownHead ?? 0,
+      regionalHead: () => this.#parts.host?.regionalHead ?? 0,
+      committed: (chunks, summary) => this.#parts.host?.committed(chunks, summary),
+      followed: (news) => this.#followed(news),
+      log: (level, message, fields) => this.#reports.log(level, message, fields),
+      ended: ({ why, code }) => this.#fail(why, code),
+    });
+    if ("type" in result) {
+      this.#fail(result.why, result.code);
+      return null;
+    }
+    this.#parts.store = result.client;
+    logOpened(result.opened, (message, fields) => this.#reports.log("warn", message, fields));
+    return result.opened;
+  }
+
+  #followed(news: Extract<StoreAnswer, { type: "followed" }>): void {
+    this.#requests.tookSchema(news);
+    const { schema, news: changes, left } = news;
+    if (changes.length > 0)
+      this.#reports.log("info", "the cluster's schema has changed", { changes });
+    if (left.length > 0) this.#reports.log("warn", leftMessage, { left });
+    this.#reports.send({ type: "schema", schema });
+  }
+
+  /** An epoch that peers have seen must never be reused, so it is stored before its first use. */
+  async #saveEpoch(epoch: number): Promise<boolean> {
+    const answer = await this.#parts.store?.call({ type: "saveEpoch", epoch });
+    if (answer?.type === "done") return true;
+    if (!this.#stopping) {
+      this.#fail(answer?.type === "failed" ? answer.why : "the store is closed", "disk");
+    }
+    return false;
+  }
+
+  /** Peers already see this epoch, so storing it is retried until it succeeds. */
+  async #saveEpochWithRetry(epoch: number): Promise<void> {
+    this.#newestEpoch = epoch;
+    while (!this.#stopping && this.#newestEpoch === epoch) {
+      const answer = await this.#parts.store?.call({ type: "saveEpoch", epoch });
+      if (answer?.type !== "failed") return;
+      this.#reports.log("warn", "could not store the node's epoch; retrying", {
+        why: answer.why,
+      });
+      await new Promise((resolve) => setTimeout(resolve, epochAgainMs).unref());
+    }
+  }
+
+  async #listen(): Promise<Transport | null> {
+    const { gossip, tls, plaintextAnywhere } = this.#options;
+    try {
+      this.#parts.transport = await this.#openTransport({
+        listen: gossip.addr,
+        ...(gossip.externalAddr === null ? {} : { advertise: gossip.externalAddr as Address }),
+        clusterId: gossip.reseedId ?? gossip.clusterId,
+        tls,
+        plaintextAnywhere,
+        kind: gossip.transport,
+        events: this.#transportEvents(),
+        withoutQuic: (why) =>
+          this.#reports.log("warn", "QUIC is not available; using only TLS over TCP", { why }),
+      });
+      return this.#parts.transport;
+    } catch (error) {
+      const why = error instanceof Error ? error.message : String(error);
+      if (error instanceof CertificateError) this.#fail(`gossip.tls: ${why}`, "certificate");
+      else this.#fail(`gossip.addr: ${listenReason(gossip.addr, why)}`, "listen");
+      return null;
+    }
+  }
+
+  #transportEvents(): TransportEvents {
+    const parts = this.#parts;
+    return {
+      message: (from, channel, bytes) => {
+        const { sealing } = parts;
+        noteBuffers(bytes.length);
+        if (channel === "host") {
+          if (sealing?.hostMessage(from, bytes) !== true) {
+            this.#requests.hostMessage(from.address, bytes);
+          }
+        } else if (sealing !== null && channel !== "swim") {
+          sealing.message(from, channel, bytes);
+        } else {
+          parts.host?.message(from.address, channel, bytes);
+        }
+      },
+      backlog: ({ address: from }, plane, ended) => {
+        if (plane === "gossip" || plane === "sync")
+          parts.host?.handle({ type: "backlog", from, plane, ended });
+      },
+      unreachable: (to, channel, why, cause) => {
+        const alone = (parts.host?.replica.membership.size ?? 1) === 1;
+        this.#unreached.note(performance.now(), to, why, cause, alone);
+        this.#joining?.unreached(to, why, cause);
+        if (channel !== "host") parts.host?.handle({ type: "unreachable", to, plane: channel });
+      },
+      refused: (to, why, cause) => this.#unreached.note(performance.now(), to, why, cause, false),
+      rtt: (peer, rttMs) => {
+        this.#rtts.set(peer, rttMs);
+        this.#freshRtts.set(peer, rttMs);
+        parts.host?.handle({ type: "rtt", peer, rttMs });
+      },
+      datagramBytes: () => {},
+      udp: (to, passes) => {
+        if (passes) this.#reports.rareLog("info", "UDP reaches a peer again", { to });
+        else this.#reports.rareLog("warn", "UDP does not reach a peer; using TCP", { to });
+      },
+      pace: () => parts.host?.replica.membership.pace ?? 1,
+      behind: () => parts.sealing?.behind ?? false,
+      rejected: (from, why) => {
+        this.#requests.rejectedDoors++;
+        this.#reports.rareLog("warn", "rejected a connection or packet", {
+          from,
+          why: explainRefusal(why, "refusedHere"),
+        });
+      },
+      fault: (from, error) => {
+        const why = error instanceof Error ? (error.stack ?? error.message) : String(error);
+        this.#reports.rareLog("error", faultMessage, { from, why });
+      },
+    };
+  }
+
+  #makeHost(
+    identity: Identity,
+    opened: Opened,
+    doubt: AuthorDoubt,
+    transport: Transport,
+  ): ReplicaHost {
+    return new ReplicaHost({
+      identity,
+      doubt,
+      opened,
+      config: realProfile(this.#options.gossip, this.#options.db, this.#signing !== null),
+      send: (to, plane, reliable, bytes) => transport.send(to, plane, reliable, bytes),
+      store: (request, done) =>
+        this.#parts.store?.protocol(request, (response) => {
+          if (!this.#stopping && request.type === "receive") {
+            const why = response.type === "failed" ? response.why : null;
+            this.#storeFailures.note(performance.now(), why);
+          }
+          done(response);
+        }),
+      notice: (notice) => this.#onNotice(notice),
+      author: (fresh) => this.#admitWrites(fresh),
+      handedOver: (upTo) => this.#moveRegion(upTo),
+      needsSnapshot: (need) => this.#snapshots.needs(need),
+      quarantined: (version, why) => {
+        this.#requests.quarantined.add(version);
+        if (why === null) return;
+        if (why.startsWith(failedPrefix)) {
+          const message = "a version could not be merged and is kept aside: see patina quarantine";
+          this.#reports.rareLog("error", message, {
+            why,
+            author: version.actor,
+            version: version.version,
+          });
+          return;
+        }
+        const description =
+          "versions from a peer are not applied yet: this node's schema lacks a table or column that they need";
+        this.#reports.rareLog("warn", description, { why, author: version.actor });
+      },
+      moved: (actor) => this.#requests.moved(actor),
+      trace: (event) => this.#reports.trace(event),
+      late: (ms) => this.#requests.loopDelay.add(performance.now(), ms),
+      broke: (error) => this.#failWithBug(error),
+    });
+  }
+
+  #collect(regional: boolean): void {
+    const nowMs = performance.now();
+    if (nowMs - this.#collectedMs < this.#collectEveryMs) return;
+    this.#collectedMs = nowMs;
+    this.#parts.host?.handle({ type: "collect", regional });
+  }
+
+  /** Admits client writes. First switches to a fresh author, unless the database's author is this node's alone. */
+  #admitWrites(fresh: FreshAuthor | null): void {
+    const { store, host, sealing, reports } = this.#parts;
+    if (store === null || host === null) return;
+    const address = host.replica.membership.identity.address;
+    const go = (): void => {
+      void store.call({ type: "settle", address });
+      store.admitClients();
+    };
+    if (fresh === null) {
+      go();
+      return;
+    }
+    const { why, sinceMs } = fresh;
+    store.renew(sinceMs, (answer) => {
+      if (answer.type !== "renewed") {
+        const description = answer.type === "failed" ? answer.why : answer.type;
+        if (!this.#stopping)
+          this.#fail(`could not switch to a new author id: ${description}`, "disk");
+        return;
+      }
+      const { actor, credential } = answer;
+      assert(actor !== host.replica.actor, "a renewal changes the author");
+      if (credential !== null) sealing?.own(credential);
+      host.handle({ type: "author", actor });
+      reports.log("warn", "the node continues under a new id", {
+        why,
+        actor,
+        writtenAgain: answer.versions.length,
+      });
+      reports.send({ type: "author", actorId: actor, why });
+      go();
+    });
+  }
+
+  /**
+   * Called once peers hold all this node's regional data.
+   * @param upTo the last of its own regional versions that they hold
+   */
+  #moveRegion(upTo: number): void {
+    const { store, host, sealing, reports } = this.#parts;
+    if (this.#moving || store === null || host === null) return;
+    this.#moving = true;
+    const { region } = this.#options.gossip;
+    store.enterRegion(region, upTo, (answer) => {
+      assert(this.#moving, "a request to change region is answered once");
+      this.#moving = false;
+      if (answer.type !== "moved") return;
+      const { actor, credential, summary } = answer;
+      if (credential !== null) sealing?.own(credential);
+      host.handle({ type: "author", actor, region, summary });
+      if (host.tracing) reports.trace({ k: "move", region, actor });
+      reports.log("info", "the node has moved to another region", { region });
+      const why = `it has moved to region ${region}`;
+      reports.send({ type: "author", actorId: actor, why, region });
+    });
+  }
+
+  #fail(why: string, code: NetFailure): void {
+    this.#parts.host?.stop();
+    this.#reports.send({ type: "failed", why, code });
+  }
+
+  #failWithBug(error: unknown): void {
+    this.#fail(error instanceof Error ? (error.stack ?? error.message) : String(error), "bug");
+  }
+
+  /** @returns why the new certificates were refused; null if they are in use */
+  async #rotate(tls: TransportTls): Promise<string | null> {
+    try {
+      const signing = signingKeyOf({ ...this.#options, tls });
+      // The transport goes first because it checks the files. It is reverted if the store refuses the key.
+      this.#parts.transport?.rotate(tls);
+      const why =
+        signing === null || this.#signing === null
+          ? null
+          : await rotateSigning(this.#parts, signing, tls.ca);
+      if (why !== null) {
+        if (this.#tls !== null) this.#parts.transport?.rotate(this.#tls);
+        return why;
+      }
+      this.#tls = tls;
+      if (this.#signing !== null) this.#signing = signing;
+      return null;
+    } catch (error) {
+      return (error as Error).message;
+    }
+  }
+
+  // Notices
+
+  #onNotice(notice: Notice): void {
+    logNotice(notice, this.#reports, this.#loggedMembers);
+    switch (notice.type) {
+      case "member":
+        this.#memberChanged(notice.about);
+        this.#joining?.memberChanged();
+        if (this.#parts.host?.tracing === true) {
+          const { about, state, incarnation: inc, epoch } = notice;
+          this.#reports.trace({ k: "member", about, state, inc, epoch });
+        }
+        break;
+      case "collected":
+        // Back off after a failed round: a member of an older release never answers.
+        this.#collectEveryMs =
+          notice.why === null
+            ? collectEveryMs
+            : Math.min(this.#collectEveryMs * 2, collectEveryMaxMs);
+        break;
+      case "schema":
+        this.#reports.send({ type: "otherSchema", peer: notice.peer, hash: notice.hash });
+        break;
+      case "forgotten":
+        this.#rtts.delete(notice.about);
+        this.#reports.send({ type: "forgotten", addr: notice.about });
+        break;
+      case "left":
+        this.#left?.();
+        break;
+      case "renewed":
+        void this.#saveEpochWithRetry(notice.epoch);
+        // No `member` notice reports the node's own new identity, so report it here.
+        this.#memberChanged(this.#parts.host?.replica.membership.identity.address as Address);
+        break;
+      default:
+        break;
+    }
+  }
+
+  #memberChanged(about: Address): void {
+    const member = this.#parts.host?.replica.membership.memberOf(about);
+    if (member === undefined) return;
+    const { name, actor, address, state, incarnation, region, epoch } = member;
+    const rttMs = this.#rtts.get(address) ?? null;
+    const description: MemberInfo = {
+      name,
+      actorId: actor,
+      addr: address,
+      state,
+      incarnation,
+      region,
+      rttMs,
+      epoch,
+    };
+    this.#reports.send({ type: "members", list: [description] });
+  }
+
+  /** Periodic work: checks clocks and load, drives snapshots and reports round-trip times. */
+  #tick(): void {
+    const { host } = this.#parts;
+    if (host !== null) this.#clocks.poll(performance.now(), host.clocks);
+    this.#load.poll(host?.replica.membership.pace ?? 1, this.#reports);
+    this.#snapshots.tick();
+    if (this.#freshRtts.size === 0) return;
+    this.#reports.send({ type: "rtts", list: [...this.#freshRtts] });
+    this.#freshRtts.clear();
+  }
+
+  // Shutdown
+
+  /** Leaves the cluster, ends running work and closes the database. */
+  async #stop(graceMs: number): Promise<void> {
+    if (this.#stopping) return;
+    this.#stopping = true;
+    this.#upkeep.stop();
+    await this.#snapshots.close();
+    await this.#joining?.stop();
+    await this.#leave(graceMs);
+    const { store, host, transport } = this.#parts;
+    await store?.close(storeGraceMs);
+    host?.handle({ type: "hurry" });
+    host?.stop();
+    this.#requests.stop();
+    await transport?.close(closeGraceMs);
+    this.#reports.send({ type: "stopped" });
+  }
+
+  #leave(graceMs: number): Promise<void> {
+    return new Promise((resolve) => {
+      const timer = setTimeout(resolve, graceMs);
+      this.#left = () => {
+        clearTimeout(timer);
+        resolve();
+      };
+      if (this.#parts.host === null) this.#left();
+      else this.#parts.host.handle({ type: "leave" });
+    });
+  }
+}
+
+/** How likely it is that another node also writes as the database's author. */
+function doubtOf({ mayBeImage, addressBefore }: Opened, address: Address): AuthorDoubt {
+  if (!mayBeImage) return "none";
+  return addressBefore === "" || addressBefore === address ? "restarted" : "moved";
+}
+
+/** Adds advice to the known errors of binding an address. */
+function listenReason(addr: string, why: string): string {
+  if (why.includes("EADDRINUSE")) {
+    return `${addr} is in use by another process; stop that process, or choose another port`;
+  }
+  if (why.includes("EADDRNOTAVAIL")) {
+    return `this machine has no address ${addr}; listen on one of its own addresses, and set gossip.external_addr to the address that peers use`;
+  }
+  return why;
+}

@@ -1,0 +1,293 @@
+/** Answers the main thread's requests to the network thread: waits, status, schema and checks. */
+import { setTimeout as sleep } from "node:timers/promises";
+import type { ActorId, Address } from "../../../../core/base/ids.ts";
+import { WireError } from "../../../../core/wire/wire-error.ts";
+import type { Transport, TransportTls } from "../../transport/transport.ts";
+import type { Signing } from "./signatures/signing.ts";
+import type { SchemaSource } from "../../../../core/schema/schema-source.ts";
+import type {
+  CommittedVersion,
+  SchemaNews,
+  StoreAnswer,
+  StoreInfo,
+} from "../../writer/messages.ts";
+import type { StoreClient } from "../../writer/client/store-client.ts";
+import type { JoinWatch } from "../../../../core/wait/join-watch.ts";
+import type { WaitResult } from "../../../../core/wait/waits.ts";
+import { decodeHost, encodeHost } from "../../../../core/wire/host-messages.ts";
+import type { SnapshotExchange } from "./snapshots/exchange.ts";
+import { type LiveAnswers, PeerQuestions } from "./peers/peer-questions.ts";
+import { LoopDelay } from "./monitoring/loop-delay.ts";
+import type { MigrateReply, NetStatus, PlanReply } from "../net-messages.ts";
+import { netStatus, totals } from "./net-status.ts";
+import type { ReplicaHost } from "./replica-host.ts";
+import type { Reports } from "./reports.ts";
+import { QuarantinedVersions } from "./quarantined-versions.ts";
+import { WaitHost } from "./wait-host.ts";
+import type { PeersWanted } from "../../service/node-service.ts";
+import type { Value } from "../../../../core/crdt/value.ts";
+import type { CellOrigin } from "../../store/merge/row-origins.ts";
+import { handlingOf, type OperatorCommand } from "../../service/operator-command.ts";
+import { assert } from "../../../../core/base/assert.ts";
+
+/** The components of a node. Each is null until it has started. */
+export interface NodeParts {
+  readonly reports: Reports;
+  store: StoreClient | null;
+  host: ReplicaHost | null;
+  transport: Transport | null;
+  /** Null if versions are not signed. */
+  sealing: Signing | null;
+}
+
+const storeInfoKeptMs = 1000;
+/** How long an operator's command waits for the other nodes to apply it. */
+const awaitPeersMs = 5000;
+
+export class NetRequests {
+  readonly loopDelay = new LoopDelay();
+  readonly quarantined = new QuarantinedVersions();
+  /** Unknown peers and malformed data that the transport rejected. */
+  rejectedDoors = 0;
+  readonly questions = new PeerQuestions({
+    send: (to, message) => this.#parts.transport?.send(to, "host", true, encodeHost(message)),
+    hinted: (peer) => this.#parts.reports.send({ type: "schemaHint", peer }),
+    liveAsked: (peer, id, names) =>
+      this.#parts.reports.send({ type: "liveAsked", peer, id, names }),
+  });
+  snapshots: SnapshotExchange | null = null;
+  readonly #parts: NodeParts;
+  /** @returns why the new certificates were refused; null if they are in use */
+  readonly rotate: (tls: TransportTls) => Promise<string | null>;
+  /** Runs clients' waits; null until the replica exists. */
+  #waits: WaitHost | null = null;
+  #info: { readonly at: number; readonly info: StoreInfo } | null = null;
+
+  constructor(parts: NodeParts, rotate: (tls: TransportTls) => Promise<string | null>) {
+    this.#parts = parts;
+    this.rotate = rotate;
+  }
+
+  start(host: ReplicaHost, join: JoinWatch): void {
+    assert(this.#waits === null, "the network thread starts one replica");
+    const isQuarantined = this.quarantined.hasAny.bind(this.quarantined);
+    this.#waits = new WaitHost(
+      { replica: host.replica, join, isQuarantined },
+      (to, message) => this.#parts.transport?.send(to, "host", true, encodeHost(message)),
+      () => host.handle({ type: "hurry" }),
+    );
+  }
+
+  stop(): void {
+    this.#waits?.stop();
+  }
+
+  /** The peer's statements for replicated tables and their UNIQUE indexes; null if it does not answer. */
+  askSchema(peer: string): Promise<readonly string[] | null> {
+    return this.questions.askSchema(peer as Address);
+  }
+
+  hintSchema(peer: string): void {
+    this.questions.hint(peer as Address);
+  }
+
+  askLive(names: readonly string[]): Promise<LiveAnswers> {
+    return this.questions.askLive(this.#reachable(), names);
+  }
+
+  /** How long the writer process has been running its current command. */
+  writerBusyMs(): number {
+    return this.#parts.store?.busyMs ?? 0;
+  }
+
+  /** Handles a message on the `host` channel, outside the protocol. */
+  hostMessage(from: Address, bytes: Uint8Array): void {
+    let message: ReturnType<typeof decodeHost>;
+    try {
+      message = decodeHost(bytes);
+    } catch (error) {
+      if (!(error instanceof WireError)) throw error;
+      const why = error.message;
+      this.#parts.reports.rareLog("warn", "could not decode a message from a peer", { from, why });
+      return;
+    }
+    if (message === null || this.questions.heard(performance.now(), from, message)) return;
+    if (this.snapshots?.heard(from, message) === true) return;
+    if (message.kind === "applied" || message.kind === "askApplied")
+      this.#waits?.heard(from, message);
+  }
+
+  #reachable(): readonly Address[] {
+    const membership = this.#parts.host?.replica.membership;
+    const self = membership?.identity.address;
+    return (membership?.members() ?? []).flatMap(({ address, state }) => {
+      return address !== self && isReachable(state) ? [address] : [];
+    });
+  }
+
+  /** Call when versions of this author were applied. */
+  moved(actor: ActorId): void {
+    this.#waits?.moved(actor);
+  }
+
+  async waitApplied(author: string, version: number, timeoutMs: number): Promise<boolean> {
+    const actor = author as ActorId;
+    return (await this.#waits?.wait({ actor, version, peers: null, timeoutMs }))?.applied === 1;
+  }
+
+  async waitPeers(
+    version: number,
+    peers: PeersWanted,
+    timeoutMs: number,
+    author: string | undefined = this.#parts.host?.replica.actor,
+  ): Promise<WaitResult> {
+    const waited = this.#waits?.wait({ actor: author as ActorId, version, peers, timeoutMs });
+    return (await waited) ?? { wanted: typeof peers === "number" ? peers : 1, applied: 0 };
+  }
+
+  async status(): Promise<NetStatus> {
+    const info = await this.#storeInfo();
+    const { host, store, transport } = this.#parts;
+    return netStatus({
+      host,
+      store,
+      info,
+      transport,
+      loopDelay: this.loopDelay.recent(performance.now()),
+      counters: {
+        ...sealCounters(this.#parts.sealing),
+        rejected_at_the_door_total: this.rejectedDoors,
+        db_held_versions: info?.canaries.reduce((sum, { held }) => sum + held, 0) ?? 0,
+        version_waits: this.#waits?.machine.forVersions ?? 0,
+        peer_waits: this.#waits?.machine.forPeers ?? 0,
+      },
+    });
+  }
+
+  async #storeInfo(): Promise<StoreInfo | null> {
+    const nowMs = performance.now();
+    if (this.#info !== null && nowMs - this.#info.at < storeInfoKeptMs) return this.#info.info;
+    const { store } = this.#parts;
+    if (store === null) return this.#info?.info ?? null;
+    let asked: Promise<boolean> | undefined;
+    // A status request must not wait behind a long command, even one that has only just begun.
+    while (store.busyMs <= storeInfoKeptMs) {
+      asked ??= store.call({ type: "info" }).then((answer) => {
+        if (answer.type === "info") this.#info = { at: nowMs, info: answer.info };
+        return true;
+      });
+      if (await Promise.race([asked, sleep(storeInfoKeptMs / 4, false, { ref: false })])) break;
+    }
+    return this.#info?.info ?? null;
+  }
+
+  async migrate(schema: readonly SchemaSource[]): Promise<MigrateReply> {
+    const answer = await this.#parts.store?.call({ type: "migrate", schema });
+    if (answer?.type !== "migrated") return refused(answer);
+    this.tookSchema(answer);
+    const { schema: stored, changed, news } = answer;
+    return { type: "migrated", schema: stored, changed, news };
+  }
+
+  async planSchema(schema: readonly SchemaSource[]): Promise<PlanReply> {
+    const answer = await this.#parts.store?.call({ type: "planSchema", schema });
+    return answer?.type === "planned" ? answer : refused(answer);
+  }
+
+  /** @returns undefined if the store did not answer */
+  async origins(
+    table: string,
+    key: readonly Value[],
+  ): Promise<readonly CellOrigin[] | null | undefined> {
+    const answer = await this.#parts.store?.call({ type: "origins", table, key });
+    return answer?.type === "origins" ? answer.origins : undefined;
+  }
+
+  /** @returns the addresses of the absent members with this name or address; null if it names only one that is up */
+  forgetMember(wanted: string): readonly string[] | null {
+    const { host, reports } = this.#parts;
+    if (host === null) return [];
+    const named = [...host.replica.membership.members(), ...host.absentMembers()].filter(
+      ({ name, address }) => name === wanted || address === wanted,
+    );
+    const absent = new Set(
+      named.flatMap(({ state, address }) => (isReachable(state) ? [] : address)),
+    );
+    for (const address of absent) {
+      reports.log("info", "an operator has declared a member gone for good", { address });
+      host.handle({ type: "retire", address });
+    }
+    return absent.size === 0 && named.length > 0 ? null : [...absent];
+  }
+
+  async operate(command: OperatorCommand): Promise<MigrateReply> {
+    const { host } = this.#parts;
+    const answer = await this.#operateInSlices(command);
+    if (answer?.type !== "schemaChanged") return refused(answer);
+    this.tookSchema(answer);
+    this.#info = null;
+    for (const { chunks, summary } of answer.versions) host?.committed(chunks, summary);
+    const { schema: stored, versions } = answer;
+    const known = handlingOf[command.type].awaitsPeers ? await this.#awaitPeers(versions) : [];
+    const news = [...answer.news, ...known];
+    return { type: "migrated", schema: stored, changed: versions.length > 0, news };
+  }
+
+  /** Runs the backfills that a schema change needs as separate jobs, so that other writes get their turns. */
+  async #operateInSlices(command: OperatorCommand): Promise<StoreAnswer | undefined> {
+    const { store, host } = this.#parts;
+    const answer = await store?.call({ type: "operate", command, backfills: "return" });
+    const left = answer?.type === "schemaChanged" ? [...(answer.backfills ?? [])] : [];
+    if (left.length === 0) return answer;
+    for (let work = left.pop(); work !== undefined; work = left.pop()) {
+      const slice = await store?.call({ type: "backfill", work });
+      if (slice?.type !== "backfilled") return slice;
+      for (const { chunks, summary } of slice.versions) host?.committed(chunks, summary);
+      if (slice.rest !== null) left.push(slice.rest);
+    }
+    return await store?.call({ type: "operate", command, backfills: "done" });
+  }
+
+  /** Waits for the other nodes to apply a command, and reports how many did, so that the operator can rely on it. */
+  async #awaitPeers([first]: readonly CommittedVersion[]): Promise<readonly string[]> {
+    const version = first?.chunks[0]?.version;
+    if (version === undefined) return [];
+    const { wanted, applied } = await this.waitPeers(version, "all", awaitPeersMs);
+    if (applied === wanted)
+      return wanted === 0 ? [] : [`all ${wanted} other nodes have applied the command`];
+    return [
+      `${applied} of ${wanted} other nodes have applied the command; the rest will once they are reachable`,
+    ];
+  }
+
+  /** Records the store's new schema. */
+  tookSchema({ schema, summary, quarantined }: SchemaNews): void {
+    const { host } = this.#parts;
+    this.questions.statements = schema.statements;
+    host?.schemaChanged(schema.hash, quarantined.length > 0, summary);
+    for (const actor of this.quarantined.replace(quarantined)) this.moved(actor);
+  }
+
+  async check(): Promise<readonly { readonly where: string; readonly what: string }[]> {
+    const answer = await this.#parts.store?.call({ type: "check" });
+    if (answer?.type === "checked") return answer.problems;
+    const what = answer?.type === "failed" ? answer.why : "the store is closed";
+    return [{ where: "file", what }];
+  }
+}
+
+function refused(answer: StoreAnswer | undefined): Extract<MigrateReply, { type: "refused" }> {
+  if (answer?.type !== "failed") return { type: "refused", why: "the store is closed" };
+  return { type: "refused", why: answer.why, mentions: answer.mentions ?? null };
+}
+
+function sealCounters(sealing: Signing | null): Record<string, number> {
+  if (sealing === null) return {};
+  const { waiting, keys, ...counts } = sealing.stats();
+  return { ...totals(counts, "seals_"), seals_waiting: waiting, author_keys: keys };
+}
+
+/** Whether a member in this state counts as reachable. */
+export function isReachable(state: string): boolean {
+  return state === "alive" || state === "suspect";
+}

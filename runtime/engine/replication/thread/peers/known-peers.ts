@@ -1,0 +1,194 @@
+/**
+ * The peers that this node knew, in a file beside its database. It contacts them after a restart, so that even the node
+ * that all others name as their seed can find the cluster. The file is optional: if anything is wrong with it, the node
+ * starts without it. It also records how long each absent member has been waited for.
+ */
+import { open, rename } from "node:fs/promises";
+import { readFileSync } from "node:fs";
+import * as v from "valibot";
+import type { Address } from "../../../../../core/base/ids.ts";
+import type { AbsentMember, RetiredMember } from "../../../../../core/node/event.ts";
+import type { FormerMember } from "../../../../../core/wait/former-members.ts";
+import { maxRemembered, sampleMembers } from "../../../../../core/swim/remembered-members.ts";
+import { parseHostPort } from "../../../transport/address.ts";
+
+/**
+ * Peers last seen this long before the newest entry are dropped. Not measured from now: a fleet may be off for a week.
+ */
+const keptMs = 24 * 3_600_000;
+/** Delay before saving, because membership changes come in bursts. */
+const settleMs = 1000;
+const maxBytes = 128 * 1024;
+/** The limit on absent members saved; the most recent are kept. */
+const maxAbsent = 100;
+/** The interval of periodic saves. A crash extends the wait for absent members by at most this much. */
+const saveEveryMs = 10 * 60_000;
+
+const absentMembers = v.array(
+  v.object({
+    address: v.string(),
+    nodeId: v.nullable(v.string()),
+    state: v.picklist(["down", "left"]),
+    region: v.string(),
+    name: v.optional(v.string()),
+    era: v.number(),
+    awayMs: v.pipe(v.number(), v.minValue(0)),
+  }),
+);
+
+const formerMembers = v.array(
+  v.object({ address: v.string(), nodeId: v.string(), epoch: v.number() }),
+);
+
+const count = v.pipe(v.number(), v.safeInteger(), v.minValue(0));
+const retiredMembers = v.array(
+  v.object({ address: v.string(), epoch: count, incarnation: count, atMs: count }),
+);
+
+export interface KnownPeersOptions {
+  readonly dbPath: string;
+  readonly clusterId: number;
+  /** The other members that are alive. */
+  alive(): readonly Address[];
+  /** The absent members; null until the replica has started. */
+  absent(): readonly AbsentMember[] | null;
+  /** The members that `wait=decided` must still wait for after a restart. */
+  members(): readonly FormerMember[];
+  /** The members that are gone for good; null until the replica has started. */
+  retired?(): readonly RetiredMember[] | null;
+  failed(why: string): void;
+}
+
+export function knownPeersPath(dbPath: string): string {
+  return `${dbPath}-peers`;
+}
+
+export class KnownPeers {
+  /** The members that the previous run saved. */
+  readonly members: readonly FormerMember[];
+  readonly retired: readonly RetiredMember[];
+  readonly #options: KnownPeersOptions;
+  readonly #path: string;
+  /** When each peer was last seen, in ms since 1970. */
+  #seen: Map<Address, number>;
+  #absent: readonly AbsentMember[];
+  readonly #saving = setInterval(() => this.#save(), saveEveryMs).unref();
+  #timer: NodeJS.Timeout | null = null;
+  #writing: Promise<void> = Promise.resolve();
+  #written = "";
+
+  constructor(options: KnownPeersOptions) {
+    this.#options = options;
+    this.#path = knownPeersPath(options.dbPath);
+    const { seen, absent, members, retired } = read(this.#path, options.clusterId);
+    this.#seen = seen;
+    this.#absent = absent;
+    this.members = members;
+    this.retired = retired;
+  }
+
+  get absent(): readonly AbsentMember[] {
+    return this.#absent;
+  }
+
+  /** The known peers, most recently seen first. */
+  get addresses(): readonly Address[] {
+    return [...this.#seen.keys()];
+  }
+
+  /** Call when a member joins or leaves. Schedules a save. */
+  changed(): void {
+    if (this.#timer !== null) return;
+    this.#timer = setTimeout(() => {
+      this.#timer = null;
+      this.#save();
+    }, settleMs);
+    this.#timer.unref();
+  }
+
+  /** Saves the current peers for the next start. Call it before the node leaves. */
+  async close(): Promise<void> {
+    if (this.#timer !== null) clearTimeout(this.#timer);
+    clearInterval(this.#saving);
+    this.#save();
+    await this.#writing;
+  }
+
+  #save(): void {
+    const nowMs = Date.now();
+    const alive = sampleMembers(this.#options.alive());
+    this.#absent = this.#options.absent()?.slice(-maxAbsent) ?? this.#absent;
+    const all = new Map([...this.#seen, ...alive.map((one) => [one, nowMs] as const)]);
+    this.#seen = latest(all);
+    const members = this.#options.members();
+    if (all.size + this.#absent.length + members.length + this.members.length === 0) return;
+    const { clusterId } = this.#options;
+    const retired = this.#options.retired?.() ?? this.retired;
+    const content = JSON.stringify([[...this.#seen.keys()].sort(), this.#absent, members, retired]);
+    if (content === this.#written) return;
+    this.#written = content;
+    const text = `${JSON.stringify({ cluster_id: clusterId, seen: Object.fromEntries(this.#seen), absent: this.#absent, members, retired })}\n`;
+    this.#writing = this.#writing
+      .then(() => replace(this.#path, text))
+      .catch((error: unknown) => this.#options.failed((error as Error).message));
+  }
+}
+
+/** Sorts the most recent first, and drops entries that are too old or too many. */
+function latest(seen: ReadonlyMap<Address, number>): Map<Address, number> {
+  const sorted = [...seen].sort(([, a], [, b]) => b - a);
+  const newest = sorted[0]?.[1] ?? 0;
+  return new Map(sorted.slice(0, 2 * maxRemembered).filter(([, ms]) => newest - ms <= keptMs));
+}
+
+function read(
+  path: string,
+  clusterId: number,
+): {
+  readonly seen: Map<Address, number>;
+  readonly absent: readonly AbsentMember[];
+  readonly members: readonly FormerMember[];
+  readonly retired: readonly RetiredMember[];
+} {
+  const seen = new Map<Address, number>();
+  try {
+    const text = readFileSync(path, "utf8");
+    if (text.length > maxBytes) return { seen, absent: [], members: [], retired: [] };
+    const file = JSON.parse(text) as {
+      cluster_id?: unknown;
+      seen?: unknown;
+      absent?: unknown;
+      members?: unknown;
+      retired?: unknown;
+    };
+    // The node was moved to another cluster, so these peers are irrelevant.
+    if (file.cluster_id !== clusterId) return { seen, absent: [], members: [], retired: [] };
+    for (const [address, ms] of Object.entries(file.seen as object)) {
+      if (typeof ms === "number" && parseHostPort(address) !== null) {
+        seen.set(address as Address, ms);
+      }
+    }
+    return {
+      seen: latest(seen),
+      absent: v.parse(absentMembers, file.absent ?? []) as AbsentMember[],
+      members: v.parse(formerMembers, file.members ?? []) as FormerMember[],
+      retired: v.parse(retiredMembers, file.retired ?? []) as RetiredMember[],
+    };
+  } catch {
+    // The file does not exist yet, or is damaged.
+    return { seen: latest(seen), absent: [], members: [], retired: [] };
+  }
+}
+
+/** Writes atomically: a reader finds the whole old text or the whole new one, even after a crash. */
+async function replace(path: string, text: string): Promise<void> {
+  const fresh = `${path}.new`;
+  const file = await open(fresh, "w", 0o600);
+  try {
+    await file.writeFile(text);
+    await file.sync();
+  } finally {
+    await file.close();
+  }
+  await rename(fresh, path);
+}

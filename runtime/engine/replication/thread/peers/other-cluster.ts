@@ -1,0 +1,30 @@
+/** Explains why one node refused another, and what the refusal means for readiness. */
+import type { Unreached } from "../../../../../core/wait/readiness.ts";
+import { minReseedId } from "../../../config/reseed-ids.ts";
+import { clusterIdsIn } from "../../../transport/control.ts";
+import type { Cause } from "../../../transport/transport.ts";
+
+export function unreachedOf(why: string, cause: Cause): Unreached {
+  if (cause === "closed") return { kind: "closed" };
+  if (cause === "other") return { kind: "silent" };
+  const kind = clusterIdsIn(why) === null ? "refused" : "otherCluster";
+  return { kind, why: explainRefusal(why, cause) };
+}
+
+/** Restates a mismatch of cluster ids from this node's side, with the remedy. Other reasons are returned unchanged. */
+export function explainRefusal(why: string, cause: Cause): string {
+  const ids = clusterIdsIn(why);
+  if (ids === null) return why;
+  const [refused, refusing] = ids;
+  const [own, peer] = cause === "refusedByPeer" ? [refused, refusing] : [refusing, refused];
+  return `the peer is in the cluster with id ${peer}, but this node has id ${own}; ${remedy(own, peer)}`;
+}
+
+function remedy(own: number, peer: number): string {
+  if (peer >= minReseedId) {
+    return `if this node missed a reseed or was emptied after one, stop it and run patina reseed --join ${peer} (on an empty node, gossip.reseed_id = ${peer} does the same)`;
+  }
+  if (own >= minReseedId)
+    return `if the peer missed the reseed, stop it and run patina reseed --join ${own} there`;
+  return "check gossip.cluster_id and gossip.bootstrap";
+}

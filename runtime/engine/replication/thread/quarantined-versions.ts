@@ -1,0 +1,28 @@
+/** Versions that the store holds but has not applied, because its schema lacks a table or column that they need. */
+import type { ActorId } from "../../../../core/base/ids.ts";
+import type { HeldVersion } from "../../store/merge/quarantine.ts";
+
+export class QuarantinedVersions {
+  readonly #of = new Map<ActorId, Set<number>>();
+
+  /** Whether any of this author's versions from `from` to `to` is quarantined. */
+  hasAny(actor: ActorId, from: number, to: number): boolean {
+    const versions = this.#of.get(actor);
+    if (versions === undefined || from === to) return versions?.has(from) ?? false;
+    return versions.values().some((one) => one >= from && one <= to);
+  }
+
+  add({ actor, version }: HeldVersion): void {
+    const versions = this.#of.get(actor);
+    if (versions === undefined) this.#of.set(actor, new Set([version]));
+    else versions.add(version);
+  }
+
+  /** Replaces the whole set. @returns the authors that had quarantined versions before */
+  replace(left: readonly HeldVersion[]): readonly ActorId[] {
+    const before = [...this.#of.keys()];
+    this.#of.clear();
+    for (const held of left) this.add(held);
+    return before;
+  }
+}

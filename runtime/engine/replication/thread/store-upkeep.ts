@@ -1,0 +1,64 @@
+/** Schedules the store's upkeep in slices: back to back while there is work, and rarely when nothing is written. */
+import type { StoreClient } from "../../writer/client/store-client.ts";
+import { assert } from "../../../../core/base/assert.ts";
+
+const everyMs = 1000;
+/** The pause between slices while there is more to do. */
+const pauseMs = 20;
+/** Upkeep runs this often even without writes: the store may have timed work of its own. */
+const idleMs = 60_000;
+
+export interface StoreUpkeepOptions {
+  store(): StoreClient | null;
+  /** Called on every upkeep round, whether or not the store has work. */
+  readonly onRound: () => void;
+  /** Called when there are enough tombstones to be worth a round of collection. */
+  readonly forgettable: (regional: boolean) => void;
+  /** Called with one line for each damage that the store found. */
+  readonly damaged: (what: string) => void;
+}
+
+export class StoreUpkeep {
+  readonly #options: StoreUpkeepOptions;
+  #timer: NodeJS.Timeout | null = null;
+  #left: "now" | "later" | "no" = "later";
+  #askedMs = 0;
+  #stopped = false;
+
+  constructor(options: StoreUpkeepOptions) {
+    this.#options = options;
+  }
+
+  start(): void {
+    this.#schedule(everyMs);
+  }
+
+  stop(): void {
+    this.#stopped = true;
+    if (this.#timer !== null) clearTimeout(this.#timer);
+  }
+
+  #schedule(delayMs: number): void {
+    if (this.#stopped) return;
+    assert(this.#timer === null, "one round of upkeep is scheduled at a time");
+    this.#timer = setTimeout(() => void this.#round(), delayMs);
+    this.#timer.unref();
+  }
+
+  async #round(): Promise<void> {
+    this.#timer = null;
+    this.#options.onRound();
+    const store = this.#options.store();
+    const dirty = store?.takeDirty() === true;
+    const nowMs = performance.now();
+    if (dirty || this.#left !== "no" || nowMs - this.#askedMs >= idleMs) {
+      this.#askedMs = nowMs;
+      const answer = await store?.call({ type: "upkeep", dirty }, "upkeep");
+      this.#left = answer?.type === "upkeep" ? answer.more : "no";
+      if (answer?.type === "upkeep" && answer.forgettable !== null)
+        this.#options.forgettable(answer.forgettable === "regional");
+      if (answer?.type === "upkeep") for (const what of answer.damage) this.#options.damaged(what);
+    }
+    this.#schedule(this.#left === "now" ? pauseMs : everyMs);
+  }
+}

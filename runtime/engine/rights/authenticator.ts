@@ -1,0 +1,127 @@
+/** Identifies a caller by its token. */
+import { timingSafeEqual } from "node:crypto";
+import { foldCase } from "../../../core/schema/parse-schema.ts";
+import type { TokenConfig } from "../config/node-config.ts";
+import { hashToken } from "./token.ts";
+
+/** Names of tables, folded to lower case; "*" is every table except internal ones. */
+export type TableSet = ReadonlySet<string>;
+
+export interface Principal {
+  /** The token's name; null if the API is open and needs no token. */
+  readonly name: string | null;
+  readonly read: TableSet;
+  readonly write: TableSet;
+  /** Whether the token may do everything, including access to internal tables. */
+  readonly admin: boolean;
+  readonly limit?: WriteLimit | undefined;
+}
+
+/** Limits on the versions that a token writes through one node; Infinity where there is none. */
+export interface WriteLimit {
+  readonly token: string;
+  readonly maxBytes: number;
+  readonly bytesPerSec: number;
+}
+
+export const everything: TableSet = new Set(["*"]);
+
+/** The principal of every caller when no tokens are configured. */
+const anyone: Principal = { name: null, read: everything, write: everything, admin: true };
+
+/** The principal of a caller admitted without a token, for example by file permissions. */
+export const operator: Principal = { ...anyone, name: null };
+
+interface Known {
+  readonly hash: Buffer;
+  readonly principal: Principal;
+}
+
+export class Authenticator {
+  #known = new Map<string, Known>();
+  /** The principals in `#known`. */
+  #current: ReadonlySet<Principal> = new Set();
+  #configured: readonly TokenConfig[] = [];
+  readonly #mayBeOpen: boolean;
+
+  /** @param mayBeOpen if there are no tokens: true allows everything to everybody, false allows nothing. */
+  constructor(tokens: readonly TokenConfig[], mayBeOpen: boolean) {
+    this.#mayBeOpen = mayBeOpen;
+    this.reload(tokens);
+  }
+
+  get open(): boolean {
+    return this.#mayBeOpen && this.#known.size === 0;
+  }
+
+  /** The tokens in force. */
+  get configured(): readonly TokenConfig[] {
+    return this.#configured;
+  }
+
+  /** Replaces the tokens. Any token that is not listed is revoked. */
+  reload(tokens: readonly TokenConfig[]): void {
+    this.#configured = tokens;
+    this.#known = new Map(
+      Array.from(
+        Map.groupBy(tokens, ({ hash }) => hash),
+        ([hash, same]) => {
+          const principal = { ...same.map(principalOf).reduce(commonRights), limit: limitOf(same) };
+          return [hash, { hash: Buffer.from(hash), principal }] as const;
+        },
+      ),
+    );
+    this.#current = new Set([...this.#known.values()].map(({ principal }) => principal));
+  }
+
+  /** Whether a principal that was authenticated earlier is still valid. */
+  isCurrent(principal: Principal): boolean {
+    if (principal === operator) return true;
+    return this.open ? principal === anyone : this.#current.has(principal);
+  }
+
+  /** For a caller that has proved to hold the token with this hash. @returns null if it is unknown. */
+  byHash(hash: string): Principal | null {
+    return this.open ? anyone : (this.#known.get(hash)?.principal ?? null);
+  }
+
+  /** @returns null if the token is missing or unknown. */
+  authenticate(token: string | null): Principal | null {
+    if (this.open) return anyone;
+    if (token === null) return null;
+    const hash = hashToken(token);
+    const known = this.#known.get(hash);
+    // The map lookup leaks timing about the hashes, but an attacker cannot choose a hash.
+    return known !== undefined && timingSafeEqual(known.hash, Buffer.from(hash))
+      ? known.principal
+      : null;
+  }
+}
+
+function principalOf({ name, read, write, admin }: TokenConfig): Principal {
+  return { name, read: tableSet(read), write: tableSet(write), admin };
+}
+
+/** The strictest limits among the entries of one token. */
+function limitOf(same: readonly TokenConfig[]): WriteLimit | undefined {
+  const maxBytes = Math.min(...same.map((one) => one.max_write ?? Infinity));
+  const bytesPerSec = Math.min(...same.map((one) => one.write_rate ?? Infinity));
+  if (maxBytes === Infinity && bytesPerSec === Infinity) return undefined;
+  return { token: (same[0] as TokenConfig).name, maxBytes, bytesPerSec };
+}
+
+/** The rights that both principals have. A token whose hash is listed twice gets only those. */
+function commonRights(a: Principal, b: Principal): Principal {
+  if (a.admin || b.admin) return a.admin ? b : a;
+  const common = (x: TableSet, y: TableSet): TableSet =>
+    new Set([...x, ...y].filter((table) => holds(x, table) && holds(y, table)));
+  return { ...b, read: common(a.read, b.read), write: common(a.write, b.write) };
+}
+
+function tableSet(names: readonly string[]): TableSet {
+  return new Set(names.map(foldCase));
+}
+
+export function holds(set: TableSet, table: string): boolean {
+  return set.has("*") || set.has(foldCase(table));
+}

@@ -1,0 +1,42 @@
+/** The process that inspects statements which may be slow to prepare. */
+import { childHeapGrowsPercent, tuneOnceStarted } from "../../base/process/v8-options.ts";
+import { serveParent } from "../../base/process/parent-pipe.ts";
+import { draftOf } from "../../base/sqlite/schema-draft.ts";
+import type { InspectorCalls } from "./inspector-messages.ts";
+import { namesOwn } from "./own-tables.ts";
+import { type Inspection, SqlInspector } from "./sql-inspector.ts";
+
+/** A statement that is prepared within this much CPU time counts as `prompt`. */
+const promptMs = 3;
+
+let statements: readonly string[] = [];
+const inspector = new SqlInspector(() => statements);
+
+serveParent({
+  prepare(schema) {
+    if (schema !== null) {
+      statements = schema;
+      inspector.forget();
+    }
+    // Build the copies of the schema before timing starts.
+    inspector.inspect("SELECT 1");
+  },
+  inspect(sql, wanted) {
+    let [inspection, workedMs] = timed(sql);
+    // Measure again: the first statement of its kind may have waited for code to be compiled.
+    if (workedMs > promptMs && workedMs < 20 * promptMs) [inspection, workedMs] = timed(`${sql} `);
+    const texts = wanted ? inspector.textVariables(sql) : undefined;
+    const columns = wanted ? inspector.columns(sql) : undefined;
+    return { inspection, prompt: workedMs <= promptMs && !namesOwn(sql), texts, columns };
+  },
+  draft: (script) => draftOf(statements, script),
+} satisfies InspectorCalls);
+
+function timed(sql: string): [inspection: Inspection, workedMs: number] {
+  const before = process.cpuUsage();
+  const inspection = inspector.inspect(sql);
+  const { user, system } = process.cpuUsage(before);
+  return [inspection, (user + system) / 1000];
+}
+
+tuneOnceStarted(childHeapGrowsPercent);

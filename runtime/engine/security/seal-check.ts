@@ -1,0 +1,226 @@
+/**
+ * Checks the seals of many chunks at once. A valid signature proves its own chunk and, through its link, the content
+ * and seal of the author's previous chunk. So in a run of one author's chunks only the last signature is checked.
+ * Checks run on libuv's threads, so that they do not delay datagrams. A single signature, with no other in the last few
+ * milliseconds, is checked inline: the handoff to another thread would cost as much.
+ */
+import { verify } from "node:crypto";
+import type { ActorId } from "../../../core/base/ids.ts";
+import type { Chunk } from "../../../core/node/store.ts";
+import type { Author } from "./authors.ts";
+import {
+  chunkDigest,
+  chunkMark,
+  longChunkDigest,
+  parseSeal,
+  type Seal,
+  signedBytes,
+  sliceBytes,
+} from "./signing.ts";
+
+/** A seal whose author's key is known. */
+interface Signed {
+  readonly seal: Seal;
+  readonly author: Author;
+  readonly bytes: Uint8Array;
+}
+
+/** A chunk with such a seal. */
+interface Entry extends Omit<Signed, "bytes"> {
+  readonly digest: Buffer;
+  readonly mark: string;
+  /** The mark of the previous chunk. */
+  readonly before: string;
+  proven: boolean;
+  why: string | null;
+}
+
+/** The reason for rejecting a version that may yet be valid. The peer that sent it is not penalized. */
+export const unconfirmed =
+  "it is signed under a former authority, and neither its author nor a second member has offered it";
+
+/** The verdict on a chunk that cannot be checked until its author's credential arrives. */
+export const unknownKey = "it is signed with an unknown key";
+
+/** Looks up keys, and remembers what was proven lately. */
+export interface SealCheckOptions {
+  readonly clusterId: number;
+  readonly find: (keyId: string) => Author | undefined;
+  /** The actor under which an author writes to this node's region. Null or absent if there are no regional tables. */
+  readonly regionalOf?: (author: ActorId) => ActorId | null;
+  /** Yields to other work. Awaited between two slices of a long payload. */
+  readonly giveWay: () => Promise<void>;
+}
+
+export interface SealCounts {
+  /** Chunks found valid. */
+  proven: number;
+  /** Signatures that were actually checked. */
+  signatures: number;
+  /** Chunks that had been proven before. */
+  remembered: number;
+}
+
+/** The minimum time between two inline checks, so that they take at most a few percent of a core. */
+const atOnceEveryMs = 2;
+
+/** The limit on marks kept of recently proven chunks, since broadcast delivers some twice. About 5 MiB. */
+const maxRemembered = 32_768;
+
+export class SealCheck {
+  readonly #options: SealCheckOptions;
+  /** Two generations: when the younger is full it becomes the older. */
+  #young = new Set<string>();
+  #old = new Set<string>();
+  /** When a signature was last checked inline, by `performance.now()`. */
+  #inlineCheckMs = Number.NEGATIVE_INFINITY;
+  readonly counts: SealCounts = { proven: 0, signatures: 0, remembered: 0 };
+
+  constructor(options: SealCheckOptions) {
+    this.#options = options;
+  }
+
+  /** Keys that are needed for these chunks and not known. */
+  unknownKeys(chunks: readonly Chunk[]): Set<string> {
+    const unknown = new Set<string>();
+    for (const { seal } of chunks) {
+      const parsed = seal === undefined ? null : parseSeal(seal);
+      if (parsed !== null && this.#options.find(parsed.keyId) === undefined) {
+        unknown.add(parsed.keyId);
+      }
+    }
+    return unknown;
+  }
+
+  /**
+   * Returns what is wrong with each chunk; null if it is valid. Never throws because of a chunk's content.
+   * @param mayTake whether this version may be accepted under a key of a former authority
+   */
+  async check(
+    chunks: readonly Chunk[],
+    mayTake: (author: Author, version: number) => boolean = () => false,
+  ): Promise<readonly (string | null)[]> {
+    const entries: (Entry | string)[] = [];
+    for (const chunk of chunks) {
+      const entry = this.#enter(chunk, mayTake);
+      entries.push(entry instanceof Promise ? await entry : entry);
+    }
+    const byMark = new Map<string, Entry>();
+    for (const entry of entries) if (typeof entry !== "string") byMark.set(entry.mark, entry);
+    await this.#prove(byMark);
+    return entries.map((entry) => {
+      if (typeof entry === "string") return entry;
+      // Two copies of one chunk and its seal have one mark; what proves one proves the other.
+      const { proven, why } = byMark.get(entry.mark) as Entry;
+      return proven ? null : (why ?? "its signature was not checked");
+    });
+  }
+
+  /** @returns the chunk's entry, or the reason to reject it without checking a signature */
+  #enter(
+    chunk: Chunk,
+    mayTake: (author: Author, version: number) => boolean,
+  ): Entry | string | Promise<Entry> {
+    if (chunk.seal === undefined) return "it is not signed";
+    const seal = parseSeal(chunk.seal);
+    if (seal === null) return "its signature has an unknown format";
+    const owner = this.#options.find(seal.keyId);
+    if (owner === undefined) return unknownKey;
+    const isRegional = this.#options.regionalOf?.(owner.actor) === chunk.actor;
+    const author = isRegional ? { ...owner, actor: chunk.actor } : owner;
+    if (author.actor !== chunk.actor)
+      return `it is signed by ${author.name}, who is not its author`;
+    if (author.former && !mayTake(author, chunk.version)) return unconfirmed;
+    const { clusterId, giveWay } = this.#options;
+    const signed = { seal, author, bytes: chunk.seal };
+    if (chunk.payload.length <= sliceBytes) {
+      return this.#entry(signed, chunkDigest(clusterId, seal.link, chunk));
+    }
+    const digest = longChunkDigest(clusterId, seal.link, chunk, giveWay);
+    return digest.then((known) => this.#entry(signed, known));
+  }
+
+  #entry({ seal, author, bytes }: Signed, digest: Buffer): Entry {
+    const mark = chunkMark(digest, bytes);
+    const before = seal.link.toString("latin1");
+    const proven = this.#young.has(mark) || this.#old.has(mark);
+    if (proven) this.counts.remembered++;
+    return { seal, author, digest, mark, before, proven, why: null };
+  }
+
+  async #prove(byMark: ReadonlyMap<string, Entry>): Promise<void> {
+    const linked = new Set<Entry>();
+    for (const entry of byMark.values()) {
+      const before = chunkBefore(byMark, entry);
+      if (before !== undefined) linked.add(before);
+    }
+    let tips: Entry[] = [];
+    for (const entry of byMark.values()) {
+      if (entry.proven) this.#proveLinked(byMark, entry);
+      else if (!linked.has(entry)) tips.push(entry);
+    }
+    while (tips.length > 0) {
+      const unproven = tips.filter((entry) => !entry.proven);
+      const good = await this.#verify(unproven);
+      this.counts.signatures += unproven.length;
+      tips = [];
+      for (let i = 0; i < unproven.length; i++) {
+        const entry = unproven[i] as Entry;
+        if (good[i] === true) {
+          this.#remember(entry);
+          this.#proveLinked(byMark, entry);
+          continue;
+        }
+        entry.why = `the signature of ${entry.author.name} is invalid`;
+        // The chunk that a bad seal links to needs its own signature checked.
+        const before = chunkBefore(byMark, entry);
+        if (before?.proven === false && before.why === null) tips.push(before);
+      }
+    }
+  }
+
+  #verify(entries: readonly Entry[]): readonly boolean[] | Promise<readonly boolean[]> {
+    const [first] = entries;
+    const nowMs = performance.now();
+    if (first === undefined) return [];
+    if (entries.length > 1 || nowMs - this.#inlineCheckMs < atOnceEveryMs) {
+      return Promise.all(entries.map((entry) => verifyOnThreadPool(entry)));
+    }
+    this.#inlineCheckMs = nowMs;
+    const { digest, author, seal } = first;
+    return [verify(null, signedBytes(digest), author.publicKey, seal.signature)];
+  }
+
+  /** A proven chunk proves the previous chunk that it links to, and so on. */
+  #proveLinked(byMark: ReadonlyMap<string, Entry>, from: Entry): void {
+    let entry = chunkBefore(byMark, from);
+    while (entry?.proven === false) {
+      this.#remember(entry);
+      entry = chunkBefore(byMark, entry);
+    }
+  }
+
+  #remember(entry: Entry): void {
+    entry.proven = true;
+    this.counts.proven++;
+    if (this.#young.size >= maxRemembered / 2) {
+      this.#old = this.#young;
+      this.#young = new Set();
+    }
+    this.#young.add(entry.mark);
+  }
+}
+
+/** The previous chunk that the entry links to. Only a chunk signed with the same key counts. */
+function chunkBefore(byMark: ReadonlyMap<string, Entry>, entry: Entry): Entry | undefined {
+  const before = byMark.get(entry.before);
+  return before?.seal.keyId === entry.seal.keyId ? before : undefined;
+}
+
+function verifyOnThreadPool({ digest, author, seal }: Entry): Promise<boolean> {
+  return new Promise((resolve) => {
+    verify(null, signedBytes(digest), author.publicKey, seal.signature, (error, ok) => {
+      resolve(error === null && ok);
+    });
+  });
+}

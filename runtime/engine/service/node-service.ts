@@ -1,0 +1,482 @@
+/**
+ * The interface of a running node. `client-service.ts` calls it on behalf of clients and enforces their permissions and
+ * limits. Front ends are tested against a small stand-in node.
+ */
+import type { Value } from "../../../core/crdt/value.ts";
+import type { WriteLimit } from "../rights/authenticator.ts";
+import type { CellOrigin } from "../store/merge/row-origins.ts";
+import type { RowEffect } from "../store/plan/row-effects.ts";
+import type { SchemaSource } from "../../../core/schema/schema-source.ts";
+import type { GeneratedKeys } from "../store/tables/key-runs.ts";
+import type { Principal } from "../rights/authenticator.ts";
+import type { CatalogCommand, CatalogStatus } from "./catalog-service.ts";
+import type { LiveQueries } from "./live.ts";
+import type { ReleasedErrorCode } from "./released-codes.ts";
+import type { OperatorCommand } from "./operator-command.ts";
+
+/** Bound parameters: by position for plain `?`, or by name with the prefix that SQLite shows (`:a`, `@a`, `$a`, `?1`). */
+export type Parameters = readonly Value[] | Readonly<Record<string, Value>>;
+
+export interface Statement {
+  readonly sql: string;
+  /** The client's text, if variables were renamed in `sql`. Column names come from this text. */
+  readonly original?: string;
+  readonly parameters: Parameters;
+}
+
+export type ServiceErrorCode =
+  /** The statement is invalid or violates a constraint. `sqlite` holds SQLite's error code. */
+  | "sql"
+  | "timeout"
+  | "not_readonly"
+  | "no_statements"
+  /** The token is missing, unknown or revoked. */
+  | "unauthorized"
+  /** The token lacks the right. */
+  | "forbidden"
+  /** The version that a query waits for has not been applied in time. */
+  | "version_timeout"
+  /** A parameter is invalid, such as a backup path that cannot be used. */
+  | "bad_parameter"
+  /** A statement changed no rows in a transaction with `mustChange`. */
+  | "nothing_changed"
+  | "refused"
+  /** Tables or views changed after the permission check. Nothing was run. */
+  | "schema_changed"
+  /** The schema files cannot be applied, or the plan is for a different schema. Nothing was changed. */
+  | "schema_refused"
+  /** The idempotency key was used before, for another transaction. */
+  | "key_reused"
+  /** There is no subscription with this id, or no table with this name. */
+  | "not_found"
+  | "overloaded"
+  | "disk_full"
+  | "store_failed"
+  /** A bug in Patina. */
+  | "internal"
+  | "shutting_down"
+  /** The client reads its answer too slowly. */
+  | "slow_consumer"
+  | ReleasedErrorCode;
+
+export class ServiceError extends Error {
+  override name = "ServiceError";
+  readonly code: ServiceErrorCode;
+  /** SQLite's error code, such as SQLITE_CONSTRAINT_UNIQUE. */
+  readonly sqlite: string | null;
+  /** What the client can do about the error. */
+  readonly hint: string | null;
+
+  constructor(
+    code: ServiceErrorCode,
+    message: string,
+    more: { readonly sqlite?: string | null; readonly hint?: string | null } = {},
+  ) {
+    super(message);
+    this.code = code;
+    this.sqlite = more.sqlite ?? null;
+    this.hint = more.hint ?? null;
+  }
+}
+
+/**
+ * The peers that a client waits for. `decided`: every member that has not left, even if down, and also until the writes
+ * they made before receiving this version have arrived here. All concurrent writes are known by then.
+ */
+export type PeersWanted = number | "all" | "decided";
+
+/** The changed rows of a table. */
+export interface TableChange {
+  readonly table: string;
+  /**
+   * The primary keys of the changed rows. Null if any row may have changed, as after a large transaction or in a local
+   * table.
+   */
+  readonly keys: readonly (readonly Value[])[] | null;
+  /** What happened to each row. Present if the listener asked for `exact` changes. */
+  readonly fates?: readonly ("insert" | "update" | "delete")[];
+}
+
+/** The tables whose changes a listener wants. Other tables cost nothing. */
+export interface ChangeFilter {
+  /** The table names in lower case; null for all tables. */
+  readonly tables: ReadonlySet<string> | null;
+  /** Whether to list every row, however many there are, with what happened to it. */
+  readonly exact?: boolean;
+}
+
+export interface TransactRequest {
+  readonly statements: readonly Statement[];
+  /** After this time the statement is interrupted and the transaction rolled back. Null: no limit. */
+  readonly timeoutMs: number | null;
+  /**
+   * A key runs only once: a repeat gets the first answer, even after a restart. A repeat with different statements
+   * fails (`key_reused`).
+   */
+  readonly idempotencyKey: string | null;
+  /** If a statement changes no row, the transaction is rolled back. */
+  readonly mustChange?: boolean;
+  readonly limit?: WriteLimit | undefined;
+  readonly withdrawal?: Withdrawal;
+  readonly schemaVersion?: SchemaInfo["version"];
+  readonly replay?: Replay;
+}
+
+/** What it takes to run a statement again as it ran before, and to tell whether it did. */
+export interface StatementRecord {
+  /** Determines its random values. */
+  readonly seed: string;
+  readonly keys: GeneratedKeys;
+  /** A digest of its result. */
+  readonly digest: string;
+}
+
+export type LoggedStatement = Statement & StatementRecord;
+
+/** The earlier round trips of a transaction (`open-transaction.ts`). They run before the request's statements. */
+export interface Replay {
+  readonly log: readonly LoggedStatement[];
+  /** False for a rehearsal, which is rolled back. Its result is therefore `failed`, with a report. */
+  readonly commits: boolean;
+  /** Set for a rehearsal in which nothing writes. A reader runs it. */
+  readonly onlyReads?: boolean;
+  /** What SQL's time functions return, in ms since 1970. */
+  readonly timeMs: number;
+  /** Determines the random values of the request's statements. */
+  readonly seed: string;
+}
+
+/** How far a request with `replay` got before it was rolled back. */
+export interface ReplayReport {
+  /** `conflict`: a logged statement failed or gave another result. `failed`: see the result's error. */
+  readonly end: "rehearsed" | "conflict" | "failed";
+  /** For each of the request's statements that succeeded. Only a rehearsal has `records`. */
+  readonly results: readonly StatementResult[];
+  readonly records: readonly StatementRecord[];
+  /** The logged statements that took more keys than before, by position, with all their keys. */
+  readonly moreKeys: readonly (readonly [position: number, keys: GeneratedKeys])[];
+  /** How long the log took. */
+  readonly replayMs: number;
+}
+
+/**
+ * Cancels a queued transaction: it never starts, and fails with `refused`. An AbortController would cost ten times as
+ * much, and there are thousands of transactions a second.
+ */
+export class Withdrawal {
+  /** Why the transaction was withdrawn; null if it was not. */
+  why: ServiceError | null = null;
+  /** Whether the transaction also ends if it has started, as it would at its timeout. */
+  interrupts?: boolean;
+  /** Called once, when the transaction is withdrawn. */
+  withdrawn: () => void = () => {};
+
+  withdraw(why: ServiceError, interrupts = false): void {
+    if (this.why !== null) return;
+    this.why = why;
+    this.interrupts = interrupts;
+    this.withdrawn();
+  }
+}
+
+export interface StatementResult {
+  readonly rowsAffected: number;
+  readonly seconds: number;
+  /** The rows of a SELECT or a RETURNING clause; absent if the statement returns none. */
+  readonly answer?: WholeResult;
+}
+
+export type TransactResult =
+  | {
+      readonly type: "committed";
+      /** The committed version; null if no replicated table changed. */
+      readonly version: number | null;
+      /** The version's author, if it is not the node's `actorId` because the transaction wrote regional tables. */
+      readonly author?: string;
+      readonly results: readonly StatementResult[];
+      readonly seconds: number;
+    }
+  | {
+      readonly type: "failed";
+      /** The index of the failed statement, from 0. */
+      readonly statement: number;
+      readonly error: ServiceError;
+      readonly seconds: number;
+      /** Present if the request has `replay` and began to run. */
+      readonly replay?: ReplayReport;
+    };
+
+export interface QueryRequest extends Statement {
+  readonly timeoutMs: number | null;
+  /** Cancels the statement, even before its first row, when the client stops waiting. */
+  readonly signal?: AbortSignal;
+  readonly schemaVersion?: SchemaInfo["version"];
+  /** A row that is longer as JSON ends the query with `refused`, before it leaves its reader. */
+  readonly maxRowBytes?: number;
+}
+
+/** Rows come in batches. The next batch is read only when the last was consumed, so a slow client blocks nothing. */
+export interface QueryResult {
+  readonly columns: readonly string[];
+  /** Throws ServiceError if the query fails midway. Ending the iteration early (`return`) cancels the statement. */
+  readonly batches: AsyncIterable<readonly (readonly Value[])[]>;
+  /** CPU time used so far, if known. */
+  readonly workedMs?: () => number;
+}
+
+/** All rows of a query. */
+export interface WholeResult {
+  readonly columns: readonly string[];
+  readonly rows: readonly (readonly Value[])[];
+}
+
+export interface MemberInfo {
+  readonly name: string;
+  readonly actorId: string;
+  readonly addr: string;
+  readonly state: "alive" | "suspect" | "down" | "left";
+  readonly incarnation: number;
+  /** When the member started, in ms since 1970 by its own clock, or a little later. */
+  readonly epoch: number;
+  readonly region: string;
+  /** The round-trip time to the member; null if it was not measured. */
+  readonly rttMs: number | null;
+}
+
+export interface PeerLag {
+  readonly actorId: string;
+  /** Seconds from commit to apply here: median and 99th percentile of the last minutes. 0 where nothing was measured. */
+  readonly p50: number;
+  readonly p99: number;
+  readonly versionsBehind: number;
+}
+
+export interface NodeStatus {
+  readonly version: string;
+  readonly name: string;
+  readonly actorId: string;
+  /** Why the node has switched to a fresh actor; null if it has not. */
+  readonly freshAuthor: string | null;
+  readonly nodeId: string;
+  readonly clusterId: number;
+  readonly region: string;
+  readonly addr: string;
+  readonly uptimeSeconds: number;
+  /** Why the node is not ready; null if it is. */
+  readonly unready: string | null;
+  /** Why writes cannot be stored, such as a full disk; null if they can. */
+  readonly storeFailing: string | null;
+  readonly schema: { readonly hash: string; readonly tables: readonly string[] };
+  /** Nodes whose schema differs from this node's, and how. */
+  readonly schemaDifferences?: readonly string[];
+  /** How the node's schema files differ from the cluster's schema, and which parts the node cannot apply. */
+  readonly schemaTrouble?: readonly string[];
+  readonly canaries?: readonly CanaryInfo[];
+  /** Null on a node without `[catalog]`. */
+  readonly catalog?: CatalogStatus | null;
+  readonly members: Readonly<Record<MemberInfo["state"], number>>;
+  readonly lag: readonly PeerLag[];
+  /** The 99th percentile of replication lag over all authors, in seconds. */
+  readonly p99Lag: number;
+  /** Versions known to be missing, including those that the store failed to write. */
+  readonly gaps: number;
+  readonly heads: Readonly<Record<string, number>>;
+  readonly queues: readonly {
+    readonly name: string;
+    readonly size: number;
+    readonly max: number;
+  }[];
+  /** Changes that wait to be applied here. */
+  readonly queueSize: number;
+  readonly db: {
+    readonly bytes: number;
+    readonly walBytes: number;
+    readonly conflicts: number;
+    /** The number of rows in `patina_left_out`. */
+    readonly leftOut?: number;
+    /** The rows written to each replicated table since the writer process started. */
+    readonly writes?: readonly {
+      readonly table: string;
+      readonly local: number;
+      readonly peer: number;
+    }[];
+    readonly quarantined: number;
+    /** The tables and columns that the quarantined versions need. */
+    readonly quarantinedFor: readonly string[];
+    /** How many of the quarantined versions failed to merge, and the first 20. */
+    readonly failed?: number;
+    readonly failedVersions?: readonly {
+      readonly actor: string;
+      readonly version: number;
+      readonly why: string;
+    }[];
+    readonly stateHash: string;
+    readonly rows: number;
+  };
+  /** Names and values of further counters and gauges for metrics, in the units that the names say. */
+  readonly counters: Readonly<Record<string, number>>;
+}
+
+/** The schema of the node's database, with replicated and local tables. */
+export interface SchemaInfo {
+  /** `CREATE` statements in order: an empty database that runs them prepares the same SQL. */
+  readonly statements: readonly string[];
+  readonly hash: string;
+  /** Replicated tables. */
+  readonly tables: readonly string[];
+  /**
+   * SQLite's schema version of the file. A request that names it either runs with this schema or fails with
+   * `schema_changed`, after which `schema` returns the new one.
+   */
+  readonly version: number;
+}
+
+/** What a change of the cluster's schema would do. */
+export interface SchemaPlan {
+  /** Identifies the schema and the files that the plan was made for. The plan is refused if either has changed since. */
+  readonly state: string;
+  /** One line per step; empty if the cluster already has this schema. */
+  readonly steps: readonly string[];
+  /** The rows and values that would be dropped, replaced, filled in or set aside, one line each. */
+  readonly loses: readonly string[];
+  /** The entries of `loses` as counts, in the same order. */
+  readonly effects?: readonly RowEffect[];
+  /** Warnings that do not require `destructive`. */
+  readonly notes?: readonly string[];
+  /** Tables that cannot be altered in place: each node recreates them. */
+  readonly anew: readonly string[];
+  /** An estimate of the seconds for which the rewrites block writes on each node. Absent if there are none. */
+  readonly pause?: number;
+  /** Lower-case names of the objects that will change or be dropped, and of the views that read them. */
+  readonly touched: readonly string[];
+  /** The affected live queries on other nodes. */
+  readonly elsewhere?: {
+    readonly queries: readonly {
+      readonly node: string;
+      readonly id: string;
+      readonly sql: string;
+    }[];
+    /** Names of nodes that did not answer. */
+    readonly silent: readonly string[];
+  };
+}
+
+export interface SchemaChangeOptions {
+  /** The plan's `state`: the change is refused if the schema or the files differ. Null skips the check. */
+  readonly state: string | null;
+  /** Allows what the plan lists in `loses` and `anew`. */
+  readonly destructive: boolean;
+}
+
+export interface SchemaUndoOptions {
+  /** Allows dropping the tables and columns that the change added. */
+  readonly destructive: boolean;
+  /** Undo only if this is the latest change still in effect. Null undoes whichever is. */
+  readonly change: string | null;
+  /** Undo even if this node may lack some of the dropped rows. */
+  readonly incomplete?: boolean;
+}
+
+/** An operator's command for a canary rollout. */
+export interface CanaryOrder {
+  /** `release`: all nodes apply the writes so far. `stop`: they apply all future writes too. */
+  readonly order: "start" | "release" | "stop";
+  readonly tables: readonly string[];
+  /** For `start`: the names of the nodes that apply writes first. */
+  readonly first: readonly string[];
+  /** The other nodes apply each write after this many seconds; null: only when it is released. */
+  readonly after?: number | null;
+}
+
+export interface CanaryInfo {
+  readonly table: string;
+  readonly first: readonly string[];
+  /** Versions that this node holds back. */
+  readonly held: number;
+  /** Seconds that each version is held back; absent: until it is released. */
+  readonly after?: number;
+}
+
+export interface NodeService {
+  readonly actorId: string;
+  /**
+   * Why the node is not ready for requests; null if it is. It is not ready until the database is open and it has tried
+   * to join once, while it cannot store what peers send (its rows fall behind), and while it stops.
+   */
+  readonly unready: string | null;
+  /** Whether it has joined and needs no rebuild. It may still be unready, because its disk fails or it stops. */
+  readonly hasCaughtUp?: boolean;
+  /** How far this machine's clock is ahead of most peers' clocks (negative: behind); null if it is close. */
+  readonly clockOffSeconds: number | null;
+  /** Whether the node sheds work, because timers or answers are late. */
+  readonly sheds?: boolean;
+  /** Running peers whose tables or UNIQUE indexes differ from this node's. */
+  readonly schemaDifferingPeers?: number;
+  /** Why the service catalogue cannot be read or written; null if it can, or is off. */
+  readonly catalogFailure?: string | null;
+  /**
+   * If the node runs in another process: refreshes the cached properties above and `members`. They are at most a second
+   * old anyway.
+   */
+  renew?(): Promise<void>;
+  transact(request: TransactRequest): Promise<TransactResult>;
+  /** Answers at once if the query is certain to be quick. Null means: use `query`. Never throws. */
+  queryNow(statement: Statement, schemaVersion?: SchemaInfo["version"]): WholeResult | null;
+  /** @throws ServiceError before the first row. */
+  query(request: QueryRequest): Promise<QueryResult>;
+  schema(): SchemaInfo;
+  /** Listens for schema changes. Returns a function that unsubscribes. */
+  onSchema(changed: () => void): () => void;
+  /**
+   * Listens for the rows changed by each local commit and merge, in order and before the transaction is answered.
+   * `changes` is null in the first call and whenever something may have been missed: earlier reads may then be stale.
+   * Returns a function that unsubscribes.
+   * @param changed called for every commit, even with no rows to report; merges without any may share one call, up to
+   *   250 ms later. `versions`: for each actor, the version up to which all its writes are here. `commit` rises with
+   *   each commit (see `patina_log`); null if more of the same commit follows.
+   */
+  onChange(
+    changed: (
+      changes: readonly TableChange[] | null,
+      versions: Readonly<Record<string, number>>,
+      commit: number | null,
+    ) => void,
+    wish?: ChangeFilter,
+  ): () => void;
+  readonly live: LiveQueries;
+  /** Waits until the version is applied here. @returns false when time ran out first. */
+  waitApplied(actorId: string, version: number, timeoutMs: number): Promise<boolean>;
+  /**
+   * Waits until this many peers have applied this node's version (`all`: every member alive or suspect).
+   * @param author the author in `TransactResult`. If set, only members of the region count.
+   */
+  waitPeers(
+    version: number,
+    peers: PeersWanted,
+    timeoutMs: number,
+    author?: string,
+  ): Promise<{ readonly wanted: number; readonly applied: number }>;
+  /** Which versions wrote a row's values; null if the replicated table has no such row. @throws ServiceError */
+  origins?(table: string, key: readonly Value[]): Promise<readonly CellOrigin[] | null>;
+  /** Tells the cluster that an absent member is gone for good. @returns its addresses @throws ServiceError */
+  forgetMember?(nameOrAddress: string): Promise<readonly string[]>;
+  status(): Promise<NodeStatus>;
+  members(): readonly MemberInfo[];
+  /** Listens for changes of members. Returns a function that unsubscribes. */
+  onMember(changed: (member: MemberInfo) => void): () => void;
+  /** Streams the lines of the live trace, header first, each with its "\n". Returns a function that unsubscribes. */
+  onTrace(line: (line: string) => void, planes: ReadonlySet<string> | null): () => void;
+  /** Reports what changing the whole cluster to this schema would do. @throws ServiceError */
+  planSchema(schema: readonly SchemaSource[]): Promise<SchemaPlan>;
+  /** @returns one line per change made @throws ServiceError */
+  operate(command: OperatorCommand): Promise<readonly string[]>;
+  /**
+   * Changes what is registered, if the principal may.
+   * @returns one line per change made; null on a node without `[catalog]`
+   * @throws ServiceError
+   */
+  changeCatalog?(principal: Principal, command: CatalogCommand): Promise<readonly string[] | null>;
+  backup(path: string): Promise<void>;
+  /** Re-reads schema, tokens, certificates and log level. @returns one line per change. */
+  reload(): Promise<readonly string[]>;
+}

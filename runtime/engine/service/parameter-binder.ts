@@ -1,0 +1,222 @@
+/**
+ * Matches parameters to a statement's variables as SQLite does (sqlite.org/lang_expr.html, section 3). A list fills
+ * them by number, whether they are written `?`, `?3` or `:name`. An object fills them by name, and the rest are NULL.
+ * The result has one of the two forms that the node's connections can bind: a list for plain question marks, or every
+ * variable by name.
+ */
+import type { Value } from "../../../core/crdt/value.ts";
+import { eachVariable, maxVariables } from "../../../core/sql/sql-text.ts";
+import { ServiceError, type Statement } from "./node-service.ts";
+import { sizeOf } from "./query-rules.ts";
+
+/** Finds any variable but a plain question mark. A false match inside a literal only costs time. */
+const mayHaveNames = /\?\d|[:@$][A-Za-z0-9_\u0080-\uffff]/;
+/**
+ * SQLite looks up each name among all earlier ones, which takes quadratic time. With more variables than this, each
+ * occurrence becomes a plain question mark with its own value.
+ */
+const manyNames = 1_000;
+/** What those copies may add to a statement. Beyond it, the variables keep their names. */
+const maxCopiedBytes = 1024 * 1024;
+/** Each use takes time on the thread that serves everyone. */
+const maxUses = 1_000_000;
+const maxCached = 1_024;
+const maxCachedLength = 16_384;
+
+interface Variables {
+  /** The statement, with generated names if better-sqlite3 could not distinguish its variables. */
+  readonly sql: string;
+  /** The highest variable number: a list must have this many values. */
+  readonly highest: number;
+  /** The variables that occur, by number. */
+  readonly slots: ReadonlyMap<number, Slot>;
+  /** The numbers of the named variables, by name. */
+  readonly named: ReadonlyMap<string, number>;
+  /** Whether there are only plain question marks, or no variables. */
+  readonly plain: boolean;
+  readonly renamed: boolean;
+  /** If not null, `sql` has one plain question mark for each of these variable numbers. */
+  readonly order: readonly number[] | null;
+}
+
+/** The name to bind a variable by, and its name in the original statement. */
+interface Slot {
+  readonly bind: string;
+  readonly name: string;
+}
+
+export class ParameterBinder {
+  readonly #cache = new Map<string, Variables>();
+
+  /** @throws ServiceError when parameters and variables do not match. */
+  bind(statement: Statement): Statement {
+    const { sql, parameters } = statement;
+    if (Array.isArray(parameters)) {
+      return mayHaveNames.test(sql)
+        ? this.#bindList(statement, parameters as readonly Value[])
+        : statement;
+    }
+    return this.#bindNames(statement, parameters as Readonly<Record<string, Value>>);
+  }
+
+  #bindList(statement: Statement, list: readonly Value[]): Statement {
+    const variables = this.#variablesOf(statement.sql);
+    if (variables.plain) return statement;
+    const { highest } = variables;
+    if (list.length !== highest) {
+      const has = highest === 1 ? "1 parameter" : `${highest} parameters`;
+      const given = list.length === 1 ? "1 was" : `${list.length} were`;
+      throw rangeError(`the statement has ${has}, ${given} given`);
+    }
+    return filled(variables, statement, (n) => list[n - 1] as Value);
+  }
+
+  #bindNames(statement: Statement, given: Readonly<Record<string, Value>>): Statement {
+    const names = Object.keys(given);
+    for (const name of names) if (!/^[:@$?]./.test(name)) throw missingPrefixError(name);
+    const variables = this.#variablesOf(statement.sql);
+    const { sql, slots, named, plain } = variables;
+    const unknown = names.find((name) => !named.has(name));
+    if (unknown !== undefined) {
+      throw rangeError(`the statement has no parameter ${JSON.stringify(unknown)}`);
+    }
+    if (plain) return { sql, parameters: Array.from(slots, () => null) };
+    return filled(variables, statement, (_, name) => given[name] ?? null);
+  }
+
+  #variablesOf(sql: string): Variables {
+    const known = this.#cache.get(sql);
+    if (known !== undefined) return known;
+    const found = findVariables(sql);
+    if (sql.length <= maxCachedLength) {
+      if (this.#cache.size >= maxCached) this.#cache.clear();
+      this.#cache.set(sql, found);
+    }
+    return found;
+  }
+}
+
+function filled(
+  { sql, slots, renamed, order }: Variables,
+  statement: Statement,
+  valueOf: (n: number, name: string) => Value,
+): Statement {
+  const text = renamed ? { sql, original: statement.sql } : { sql };
+  if (order !== null) {
+    const values = new Map<number, Value>();
+    for (const [n, { name }] of slots) values.set(n, valueOf(n, name));
+    const parameters = order.map((n) => values.get(n) as Value);
+    let copiedBytes = 0;
+    for (const value of parameters) copiedBytes += sizeOf(value);
+    for (const value of values.values()) copiedBytes -= sizeOf(value);
+    if (copiedBytes <= maxCopiedBytes) return { ...text, parameters };
+    return filled(findVariables(statement.sql, false), statement, valueOf);
+  }
+  const parameters: Record<string, Value> = {};
+  for (const [n, { bind, name }] of slots) parameters[bind] = valueOf(n, name);
+  return { ...text, parameters };
+}
+
+/** @throws ServiceError if, for example, a literal is never closed */
+function findVariables(sql: string, mayCopy = true): Variables {
+  const order: number[] = [];
+  /** Each number's spelling at its first occurrence, and each name's number. */
+  const written = new Map<number, string>();
+  const numbers = new Map<string, number>();
+  let highest = 0;
+  const whole = eachVariable(sql, (text, at) => {
+    if (text.startsWith(":") && sql.charAt(at - 1) === ":") throw postgresCastError(text.slice(1));
+    const n = numberOf(text, numbers, highest + 1);
+    if (n < 1 || n > maxVariables) {
+      throw rangeError(`parameter number must be between 1 and ${maxVariables}`);
+    }
+    highest = Math.max(highest, n);
+    if (!written.has(n)) written.set(n, text);
+    if (text !== "?") numbers.set(text, n);
+    if (order.push(n) > maxUses)
+      throw rangeError(`a statement can use parameters at most ${maxUses} times`);
+  });
+  if (!whole) throw new ServiceError("sql", "unterminated quoted string or identifier");
+  const common = { highest, named: namesOf(written), order: null };
+  if (numbers.size === 0) {
+    return { ...common, sql, slots: slotsOf(written, originalSlot), plain: true, renamed: false };
+  }
+  const slots = slotsOf(written, generatedSlot);
+  if (mayCopy && order.length > manyNames && order.length <= maxVariables) {
+    const text = rewritten(sql, order, () => "?");
+    return { ...common, sql: text, slots, plain: false, renamed: true, order };
+  }
+  return canBindByName(written, highest)
+    ? { ...common, sql, slots: slotsOf(written, originalSlot), plain: false, renamed: false }
+    : { ...common, sql: rewritten(sql, order, bindName), slots, plain: false, renamed: true };
+}
+
+/** @param next the highest variable number so far, plus one. */
+function numberOf(text: string, numbers: ReadonlyMap<string, number>, next: number): number {
+  if (text === "?") return next;
+  return text.startsWith("?") ? Number(text.slice(1)) : (numbers.get(text) ?? next);
+}
+
+function namesOf(written: ReadonlyMap<number, string>): ReadonlyMap<string, number> {
+  const names = new Map<string, number>();
+  for (const [n, name] of written) if (name !== "?") names.set(name, n);
+  return names;
+}
+
+function slotsOf(
+  written: ReadonlyMap<number, string>,
+  slotOf: (name: string, n: number) => Slot,
+): ReadonlyMap<number, Slot> {
+  return new Map(Array.from(written, ([n, name]) => [n, slotOf(name, n)]));
+}
+
+/** Whether each variable can be bound by name: every number has a name, and no two differ only in their prefix. */
+function canBindByName(written: ReadonlyMap<number, string>, highest: number): boolean {
+  if (written.size < highest) return false;
+  const seen = new Set<string>();
+  for (const name of written.values()) {
+    if (name === "?" || seen.has(name.slice(1))) return false;
+    seen.add(name.slice(1));
+  }
+  return true;
+}
+
+function originalSlot(name: string): Slot {
+  return { bind: name, name };
+}
+
+function generatedSlot(name: string, n: number): Slot {
+  return { bind: bindName(n), name };
+}
+
+function bindName(n: number): string {
+  return `:p${n}`;
+}
+
+function rewritten(sql: string, order: readonly number[], name: (n: number) => string): string {
+  const pieces: string[] = [];
+  let from = 0;
+  eachVariable(sql, (text, at) => {
+    pieces.push(sql.slice(from, at) + name(order[pieces.length] as number));
+    from = at + text.length;
+  });
+  return pieces.join("") + sql.slice(from);
+}
+
+function rangeError(message: string): ServiceError {
+  return new ServiceError("sql", message, { sqlite: "SQLITE_RANGE" });
+}
+
+function postgresCastError(type: string): ServiceError {
+  return new ServiceError("sql", `SQLite does not support PostgreSQL's cast syntax ::${type}`, {
+    sqlite: "SQLITE_ERROR",
+    hint: `write CAST(… AS ${type.toUpperCase()})`,
+  });
+}
+
+function missingPrefixError(name: string): ServiceError {
+  return new ServiceError("sql", `invalid parameter name ${JSON.stringify(name)}`, {
+    sqlite: "SQLITE_RANGE",
+    hint: `include the prefix that the statement uses, such as ":${name}"`,
+  });
+}

@@ -1,0 +1,88 @@
+/** Reports to an operator how a change of the cluster's schema would affect rows, nodes and live queries. */
+import { foldCase } from "../../../core/schema/parse-schema.ts";
+import { SchemaError, tokenize } from "../../../core/sql/sql-tokens.ts";
+import type { Inspections } from "../rights/inspections.ts";
+import { type Draft, withoutPlace } from "../../base/sqlite/schema-draft.ts";
+import type { SchemaSource } from "../../../core/schema/schema-source.ts";
+import type { LiveInfo } from "./live.ts";
+import { type NodeService, type SchemaPlan, ServiceError } from "./node-service.ts";
+
+export interface SchemaReport
+  extends Pick<SchemaPlan, "state" | "steps" | "loses" | "effects" | "notes" | "anew" | "pause"> {
+  /** The nodes that will not apply the change at once, and why: one line each. */
+  readonly nodes: readonly string[];
+  /** Live queries that read something that will change. `node` is set if they run on another node. */
+  readonly subscriptions: readonly (Pick<LiveInfo, "id" | "sql"> & { readonly node?: string })[];
+}
+
+/** @throws ServiceError */
+export async function reportOf(
+  node: NodeService,
+  schema: readonly SchemaSource[],
+): Promise<SchemaReport> {
+  const { touched, elsewhere, ...plan } = await node.planSchema(schema);
+  const names = new Set(touched);
+  const live = names.size === 0 ? [] : await node.live.list();
+  const { schemaDifferences = [] } = await node.status();
+  const away = node.members().filter((member) => member.state === "down");
+  return {
+    ...plan,
+    nodes: [
+      ...away.map(
+        ({ name, addr }) => `${name} (${addr}) is down; it applies the change when it returns`,
+      ),
+      ...schemaDifferences.map((line) => `schema differs on ${line}`),
+      ...(elsewhere?.silent ?? []).map(
+        (name) =>
+          `${name} did not report its live queries; if it runs an older release, it cannot apply this change: upgrade it first`,
+      ),
+    ],
+    subscriptions: [
+      ...live.filter(({ sql }) => namesAny(sql, names)).map(({ id, sql }) => ({ id, sql })),
+      ...(elsewhere?.queries ?? []),
+    ],
+  };
+}
+
+/** The plan of a change with the files that apply it, or the statement that failed. */
+export type ScriptReport =
+  | (SchemaReport & { readonly files: readonly SchemaSource[] })
+  | Extract<Draft, { readonly error: string }>;
+
+/** Plans a script of CREATE, ALTER and DROP. @throws ServiceError */
+export async function scriptReportOf(
+  node: NodeService,
+  inspections: Inspections,
+  script: string,
+): Promise<ScriptReport> {
+  await node.renew?.();
+  const draft = await inspections.draft(script);
+  if ("inspection" in draft)
+    throw new ServiceError("refused", "the node could not prepare the change in time", {
+      hint: "run it in patina sql",
+    });
+  if ("error" in draft) return draft;
+  const { base, files } = draft;
+  const report = await reportOf(node, files).catch((error: unknown) => {
+    if (!(error instanceof ServiceError) || error.code !== "schema_refused") throw error;
+    throw new ServiceError(error.code, withoutPlace(error.message, files), error);
+  });
+  await node.renew?.();
+  // The files would undo a change made since the draft began. The plan's id guards against later ones.
+  if (JSON.stringify(node.schema().statements) !== JSON.stringify(base))
+    throw new ServiceError(
+      "schema_refused",
+      "the cluster's schema was changed meanwhile; try again",
+    );
+  return { ...report, files };
+}
+
+/** @param names lower-case names */
+export function namesAny(sql: string, names: ReadonlySet<string>): boolean {
+  try {
+    return tokenize(sql).some((token) => "name" in token && names.has(foldCase(token.name)));
+  } catch (error) {
+    if (error instanceof SchemaError) return false;
+    throw error;
+  }
+}

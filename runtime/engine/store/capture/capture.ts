@@ -1,0 +1,386 @@
+/**
+ * Records every change that a local transaction makes to replicated tables, whether by a statement, an upsert, REPLACE,
+ * a foreign-key action or a user trigger. TEMP triggers pass each changed row to a function of this connection; other
+ * connections have neither. Changes are recorded in order, so those undone by a failed statement or ROLLBACK TO can be
+ * truncated.
+ *
+ * A statement that may call a function journals every page that it changes, in case the function fails. One that calls
+ * an aggregate does not, and for a one-row delete or update that saves more than the slower call costs. So deletes and
+ * updates are captured by aggregates, which never fail.
+ */
+import { isUtf8 } from "node:buffer";
+import { assert } from "../../../../core/base/assert.ts";
+import { OpError } from "../../../../core/crdt/op-values.ts";
+import { makeAsideTriggers } from "./aside-triggers.ts";
+import {
+  asideTriggersOf,
+  bringsTextKey,
+  functionName,
+  triggerNames,
+  triggersOf,
+  wholeRowTrigger,
+} from "./capture-triggers.ts";
+import type { BoundUpsert } from "./counting-upsert.ts";
+import type { Db } from "../../../base/sqlite/db.ts";
+import { KeysAside } from "./keys-aside.ts";
+import { isAmbiguous, notUtf8 } from "../../../base/sqlite/sql-value.ts";
+import type { TablePlan } from "../tables/table-plan.ts";
+import { TriggerFrames } from "./trigger-frames.ts";
+
+/**
+ * The most changes in one transaction, since they stay in memory until it commits. Larger transactions must be split.
+ */
+const maxChanges = 4_000_000;
+
+export type CapturedKind =
+  | "insert"
+  | "delete"
+  | "update"
+  | "rekey"
+  | "was"
+  | "whole"
+  | "aside"
+  | "moved";
+
+/** Changes of one kind to one table. */
+export interface CapturedStream {
+  readonly plan: TablePlan;
+  readonly kind: CapturedKind;
+  /** True if INTEGERs are bigints. Otherwise they are numbers, and none is ambiguous. */
+  readonly exact: boolean;
+  /** Whether the rows come from their statements' parameters, with valid UTF-8 text and no −0. */
+  readonly told: boolean;
+  /** For an insert into a table with counters: the upsert that made it. */
+  readonly by?: BoundUpsert;
+}
+
+/**
+ * Changes in the order they were made, as parallel arrays since large transactions have many. `args` by kind:
+ * - insert, delete: the key, then the data columns;
+ * - update: the data column's position, the key, the old value and the new value;
+ * - rekey: the whole old row, then the whole new row;
+ * - `was`: a whole row that is about to change, in reentrant tables;
+ * - `whole`: the old row of an update that writes all columns;
+ * - `aside`: an aside row that is about to be updated or deleted;
+ * - `moved`: an aside row's new key, then its old key.
+ *
+ * If the table stores clocks by rowid, the rowid comes last.
+ */
+export interface CapturedChanges {
+  readonly streams: readonly CapturedStream[];
+  readonly args: readonly (readonly unknown[])[];
+}
+
+const none: never[] = [];
+
+export class Capture {
+  readonly #db: Db;
+  /** Whether changes are recorded. Off while the store itself writes rows, as in merges. */
+  on = false;
+  /** Whether the user's triggers fire in the current local transaction. */
+  firesTriggers = true;
+  /** The table in which the current statement writes whole rows, whatever the table's policy. */
+  #wholeIn: TablePlan | null = null;
+  #streams: CapturedStream[] = none;
+  #args: unknown[][] = none;
+  /** Whether there were more than `maxChanges` changes. */
+  #overflowed = false;
+  /** The table of the row that the current statement inserts next. The row itself is in the next field. */
+  #expectedPlan: TablePlan | null = null;
+  #expected: unknown[] = none;
+  /** For a multi-row insert: all its rows, and how many have been inserted. */
+  #expectedRows: readonly unknown[][] = none;
+  #inserted = 0;
+  readonly #expectedStreams = new Map<TablePlan, CapturedStream>();
+  /** Tables whose aside tables have capture triggers. */
+  readonly #withAsideCapture = new Set<TablePlan>();
+  /** Names of the TEMP copies of user triggers for aside rows. */
+  #asideTriggers: string[] = [];
+  /** Tables whose capture triggers are dropped until the transaction ends. */
+  readonly #silent = new Set<TablePlan>();
+  readonly frames: TriggerFrames;
+  readonly keysAside: KeysAside;
+
+  constructor(db: Db) {
+    this.#db = db;
+    db.function("patina_writes_only_through_a_node", () => null);
+    db.function("patina_captures", () => (this.on ? 1 : 0));
+    db.function("patina_is_local", () => (this.on && this.firesTriggers ? 1 : 0));
+    this.frames = new TriggerFrames(db, () => this.on && this.firesTriggers);
+    this.keysAside = new KeysAside(db, this.frames);
+  }
+
+  /** The number of recorded changes, usable as a position for `cut`. */
+  get length(): number {
+    return this.#args.length;
+  }
+
+  /** The next statement inserts exactly this row, or fails, so the trigger need not report it. */
+  expectRow(plan: TablePlan, row: unknown[]): void {
+    this.#expectedPlan = plan;
+    this.#expected = row;
+    this.#expectedRows = none;
+    this.#inserted = 0;
+  }
+
+  /** Like `expectRow`, for a statement that inserts these rows in this order. */
+  expectRows(plan: TablePlan, rows: readonly unknown[][]): void {
+    this.expectRow(plan, rows[0] as unknown[]);
+    this.#expectedRows = rows;
+  }
+
+  /** Call before each statement. @param plan its table, if it asks to write whole rows */
+  expectWholeRows(plan: TablePlan | null): void {
+    this.#wholeIn = plan;
+    // Created on demand, so that other tables do not pay for it. A rollback may have dropped it again.
+    if (plan !== null) this.#db.exec(wholeRowTrigger(plan));
+  }
+
+  /** The recorded change at index `at`. */
+  at(at: number): { readonly stream: CapturedStream; readonly args: readonly unknown[] } {
+    return { stream: this.#streams[at] as CapturedStream, args: this.#args[at] as unknown[] };
+  }
+
+  /** Discards the changes recorded since position `mark`, which were rolled back. */
+  cut(mark: number): void {
+    this.#expectedPlan = null;
+    if (mark === this.length) return;
+    this.#streams.length = mark;
+    this.#args.length = mark;
+  }
+
+  /** Returns the recorded changes and resets. @throws OpError if there were too many. */
+  take(): CapturedChanges {
+    const changes = { streams: this.#streams, args: this.#args };
+    const overflowed = this.#overflowed;
+    this.forget();
+    if (overflowed) {
+      const why = `a transaction can change at most ${maxChanges} rows; split it into several`;
+      throw new OpError("SQLITE_TOOBIG", why);
+    }
+    return changes;
+  }
+
+  /** Discards all recorded changes. */
+  forget(): void {
+    this.#streams = none;
+    this.#args = none;
+    this.#overflowed = false;
+    this.#wholeIn = null;
+    this.#expectedPlan = null;
+  }
+
+  /** Discards the captured changes of a transaction that is rolled back. */
+  fail(): void {
+    this.forget();
+  }
+
+  /** Installs and removes triggers to match this set of tables. Unchanged tables keep theirs. */
+  follow(plans: readonly TablePlan[]): void {
+    const now = new Set(plans);
+    // The user's triggers may have changed.
+    this.#dropAsideTriggers();
+    this.keysAside.follow([]);
+    this.#withAsideCapture.clear();
+    for (const plan of this.#expectedStreams.keys()) {
+      if (now.has(plan)) continue;
+      this.#uninstall(plan);
+      this.#expectedStreams.delete(plan);
+    }
+    for (const plan of plans) if (!this.#expectedStreams.has(plan)) this.#install(plan);
+  }
+
+  /** Also captures changes to the aside rows of these tables, which is rarely needed. Call between transactions. */
+  reachAside(plans: readonly TablePlan[]): void {
+    this.keysAside.follow(plans);
+    if (plans.every((plan) => this.#withAsideCapture.has(plan))) return;
+    for (const plan of plans) {
+      if (this.#withAsideCapture.has(plan)) continue;
+      for (const kind of ["aside", "moved"] as const) {
+        const stream = { plan, kind, exact: true, told: false };
+        const options = { varargs: true, deterministic: false, safeIntegers: true };
+        this.#db.function(functionName(plan, kind), options, (...args: unknown[]) => {
+          this.#push(stream, args);
+          return 0;
+        });
+      }
+      for (const sql of asideTriggersOf(plan)) this.#db.exec(sql);
+      this.#withAsideCapture.add(plan);
+    }
+    this.#dropAsideTriggers();
+    this.#asideTriggers = makeAsideTriggers(this.#db, this.#withAsideCapture);
+  }
+
+  #dropAsideTriggers(): void {
+    for (const name of this.#asideTriggers) this.#db.exec(`DROP TRIGGER IF EXISTS temp.${name}`);
+    this.#asideTriggers = [];
+  }
+
+  /**
+   * Drops the table's capture triggers before a large merge, which needs no capture, so that SQLite need not run them.
+   */
+  silence(plan: TablePlan): void {
+    if (this.#silent.has(plan) || !this.#expectedStreams.has(plan)) return;
+    this.#uninstall(plan);
+    this.#silent.add(plan);
+  }
+
+  /** Recreates the dropped triggers. Call before the transaction ends. */
+  endSilence(): void {
+    if (this.#silent.size === 0) return;
+    for (const plan of this.#silent) for (const sql of triggersOf(plan)) this.#db.exec(sql);
+    this.#silent.clear();
+  }
+
+  /** Call after a rollback, which has restored the dropped triggers. */
+  forgetSilence(): void {
+    this.#silent.clear();
+  }
+
+  #install(plan: TablePlan): void {
+    const kinds: CapturedKind[] = ["insert", "delete", "update", "rekey", "whole"];
+    if (plan.reentrant) kinds.push("was");
+    const varargs = { varargs: true, deterministic: false };
+    for (const kind of kinds) {
+      const isDoubtful = ambiguityTest(plan, kind);
+      const mayHaveBytes = invalidUtf8Test(plan, kind);
+      const stream = { plan, kind, exact: false, told: false };
+      this.#db.function(functionName(plan, kind), varargs, (...args: unknown[]) => {
+        if (!this.on) return 0;
+        if (mayHaveBytes(args)) return 2;
+        if (isDoubtful(args)) return 1;
+        this.#push(stream, args);
+        return 0;
+      });
+      if (kind === "insert") this.#installInsertCheck(plan);
+      const exact = { ...varargs, safeIntegers: true };
+      const exactStream = { plan, kind, exact: true, told: false };
+      this.#db.function(functionName(plan, kind, "exact"), exact, (...args: unknown[]) => {
+        this.#push(exactStream, args);
+        return 0;
+      });
+      this.#db.aggregate(functionName(plan, kind, "collect"), {
+        ...varargs,
+        start: 0,
+        step: (_: unknown, ...args: unknown[]) => {
+          if (this.on) this.#push(stream, args);
+        },
+      });
+      this.#db.aggregate(functionName(plan, kind, "collect_exact"), {
+        ...exact,
+        start: 0,
+        step: (_: unknown, ...args: unknown[]) => {
+          if (this.on) this.#push(exactStream, args);
+        },
+      });
+    }
+    this.#db.function(functionName(plan, "insert", "key"), varargs, (...key: unknown[]) => {
+      if (key.every((bytes) => bytes === null || isUtf8(bytes as Uint8Array))) return 1;
+      throw notUtf8(`a primary key of ${plan.schema.name}`);
+    });
+    for (const sql of triggersOf(plan)) this.#db.exec(sql);
+  }
+
+  /**
+   * Installs the function that the insert trigger calls to ask whether it must report the row. An expected row is
+   * recorded here instead, with its rowid if clocks are stored by rowid.
+   */
+  #installInsertCheck(plan: TablePlan): void {
+    const stream: CapturedStream = { plan, kind: "insert", exact: false, told: true };
+    this.#expectedStreams.set(plan, stream);
+    const taken = (): unknown[] | null => {
+      if (this.#expectedPlan === null) return null;
+      assert(this.#expectedPlan === plan, "a row is inserted where it was expected");
+      const row = this.#expected;
+      const next = this.#expectedRows[++this.#inserted];
+      if (next === undefined) this.#expectedPlan = null;
+      else this.#expected = next;
+      this.#push(stream, row);
+      return row;
+    };
+    const name = functionName(plan, "insert", "asks");
+    const options = { deterministic: false };
+    if (plan.rowids === null) {
+      this.#db.function(name, options, () => (this.on && taken() === null ? 1 : 0));
+      return;
+    }
+    this.#db.function(name, options, (rowid: unknown) => {
+      if (!this.on) return 0;
+      const row = taken();
+      row?.push(rowid);
+      return row === null ? 1 : 0;
+    });
+  }
+
+  #uninstall(plan: TablePlan): void {
+    this.#withAsideCapture.delete(plan);
+    for (const name of triggerNames(plan)) this.#db.exec(`DROP TRIGGER IF EXISTS temp.${name}`);
+  }
+
+  #push(from: CapturedStream, args: unknown[]): void {
+    const { kind, plan } = from;
+    if (kind === "whole" && plan.schema.wholeRows !== true && plan !== this.#wholeIn) return;
+    const mayCount = kind === "insert" && !from.told && plan.rules.hasCounters;
+    const by = mayCount ? this.frames.upsertInto(plan) : null;
+    const stream = by === null ? from : { ...from, by };
+    if (this.#args.length >= maxChanges) {
+      this.#overflowed = true;
+      return;
+    }
+    if (this.#args.length === 0) {
+      // Usually there is only one: an array literal takes a third of the memory that `push` allocates.
+      this.#streams = [stream];
+      this.#args = [args];
+      return;
+    }
+    this.#streams.push(stream);
+    this.#args.push(args);
+  }
+}
+
+/** Returns a test for whether any argument is ambiguous when INTEGERs are read as numbers. */
+function ambiguityTest(plan: TablePlan, kind: CapturedKind): (args: readonly unknown[]) => boolean {
+  const row = [...plan.keyAffinities, ...plan.dataAffinities];
+  if (!row.includes("blob")) return hasUnsafe;
+  // A trailing rowid needs no check.
+  const last = plan.rowids === null ? 0 : 1;
+  const keys = plan.keyAffinities;
+  const affinityOf =
+    kind === "update"
+      ? // The first argument is the column's position, which is never ambiguous.
+        (i: number, args: readonly unknown[]) =>
+          i === 0 ? "integer" : (keys[i - 1] ?? plan.dataAffinities[Number(args[0])] ?? "blob")
+      : (i: number) => row[i % row.length] ?? "blob";
+  return (args) =>
+    args.some((arg, i) => i < args.length - last && isAmbiguous(arg, affinityOf(i, args)));
+}
+
+/** If every column has an affinity, only numbers outside the safe integer range are ambiguous. */
+function hasUnsafe(args: readonly unknown[]): boolean {
+  for (let i = 0; i < args.length; i++) {
+    const arg = args[i];
+    if (typeof arg !== "number") continue;
+    if (arg > Number.MAX_SAFE_INTEGER || arg < Number.MIN_SAFE_INTEGER) return true;
+  }
+  return false;
+}
+
+/**
+ * Returns a test for whether the new key contains U+FFFD. That may stand for invalid UTF-8, so the text alone could
+ * equal another row's key.
+ */
+function invalidUtf8Test(
+  plan: TablePlan,
+  kind: CapturedKind,
+): (args: readonly unknown[]) => boolean {
+  if (!bringsTextKey(plan, kind)) return () => false;
+  const count = plan.keyNames.length;
+  const from = kind === "rekey" ? count + plan.dataNames.length : 0;
+  return (args) => {
+    for (let i = from; i < from + count; i++) {
+      const arg = args[i];
+      if (typeof arg === "string" && arg.includes("\ufffd")) return true;
+    }
+    return false;
+  };
+}

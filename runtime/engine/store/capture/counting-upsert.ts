@@ -1,0 +1,129 @@
+/**
+ * `INSERT … VALUES ('/', 1) ON CONFLICT DO UPDATE SET n = n + 1` counts, whether it inserts or updates (CR28). So of the
+ * value that it inserts into a counter, the amount that its DO UPDATE would add is an increment, and only the rest is
+ * the initial value. Nodes that insert the row at once then get the sum that they would get one after the other.
+ */
+import { foldCase } from "../../../../core/schema/parse-schema.ts";
+import { isCount } from "../../../../core/crdt/policies.ts";
+import type { Token } from "../../../../core/sql/sql-tokens.ts";
+import { integerValue, isInt64, type Value } from "../../../../core/crdt/value.ts";
+import type { Db, Statement } from "../../../base/sqlite/db.ts";
+import { toSqlExact } from "../../../base/sqlite/sql-value.ts";
+import { isPunctuation } from "../../../../core/sql/quoting.ts";
+import {
+  type Assignment,
+  hasSubquery,
+  triggerValues,
+} from "../../../base/sqlite/text/upsert-text.ts";
+import type { TablePlan } from "../tables/table-plan.ts";
+
+/** An upsert with its parameters. In a trigger, these are its `triggerValues`. */
+export interface BoundUpsert {
+  readonly upsert: CountingUpsert;
+  readonly parameters: readonly Value[] | Readonly<Record<string, Value>>;
+}
+
+/** Evaluates what DO UPDATE assigns to one counter. */
+interface Probe {
+  /** Null if the expression needs more than the row and the parameters. */
+  readonly select: Statement | null;
+  /** The positions or names of the parameters that it reads. */
+  readonly parameters: readonly (number | string)[];
+}
+
+export class CountingUpsert {
+  readonly #db: Db;
+  readonly #sql: string;
+  readonly #tokens: readonly Token[];
+  readonly #assignments: readonly Assignment[];
+  /** By data column; null for those that the statement does not count in. */
+  readonly #probes = new WeakMap<TablePlan, readonly (Probe | null)[]>();
+
+  constructor(db: Db, sql: string, tokens: readonly Token[], assignments: readonly Assignment[]) {
+    this.#db = db;
+    this.#sql = sql;
+    this.#tokens = tokens;
+    this.#assignments = assignments;
+  }
+
+  /** The data columns of a row that the statement inserted, with its increments subtracted from the counters. */
+  initialValues(
+    plan: TablePlan,
+    key: readonly Value[],
+    values: readonly Value[],
+    parameters: BoundUpsert["parameters"],
+  ): Value[] {
+    const probes = this.#probes.get(plan) ?? plan.rules.allColumns.map((i) => this.#probe(plan, i));
+    this.#probes.set(plan, probes);
+    const given = parameters as Readonly<Record<number | string, Value>>;
+    return values.map((value, i) => {
+      const probe = probes[i] ?? null;
+      if (probe === null || !isCount(value)) return value;
+      const bound = [...key, ...values, ...probe.parameters.map((name) => given[name] ?? null)];
+      const updated = unlessRefused(() => probe.select?.get(bound.map(toSqlExact)));
+      // If the amount is unknown, all that was inserted counts.
+      if (typeof updated !== "bigint") return 0;
+      const initial = BigInt(value) - (updated - BigInt(value));
+      return isInt64(initial) ? integerValue(initial) : 0;
+    });
+  }
+
+  #probe(plan: TablePlan, i: number): Probe | null {
+    if (plan.rules.policies[i] !== "counter") return null;
+    const name = foldCase(plan.rules.dataColumns[i]?.name ?? "");
+    const value = this.#assignments.find((one) => one.column === name && readsItself(one))?.value;
+    if (value === undefined) return null;
+    // A subquery would run again for each row, and see what the transaction has written since.
+    if (hasSubquery(value)) return { select: null, parameters: [] };
+    const { sql, parameters } = this.#ofOneRow(value);
+    const columns = [...plan.keyNames, ...plan.dataNames].map((column) => `? AS ${column}`);
+    const text = `WITH r AS (SELECT ${columns.join()}) SELECT CAST((${sql}) AS INTEGER) FROM r`;
+    const select = unlessRefused(() => this.#db.prepare(text).pluck().safeIntegers() as Statement);
+    return { select, parameters };
+  }
+
+  /** The expression without qualifiers, as the existing and the `excluded` row are one, and with `?` for all else. */
+  #ofOneRow(value: readonly Token[]): { readonly sql: string } & Pick<Probe, "parameters"> {
+    const ofTrigger = triggerValues(this.#assignments);
+    const positional = this.#tokens.filter((token) => isPunctuation(token, "?"));
+    const textOf = ({ at, end }: Token): string => this.#sql.slice(at, end);
+    const parameters: (number | string)[] = [];
+    let sql = "";
+    for (let at = 0; at < value.length; at++) {
+      const [token, next] = [value[at] as Token, value[at + 1]];
+      const text = textOf(token);
+      if (value[at - 1]?.end !== token.at) sql += " ";
+      if (ofTrigger.includes(token)) {
+        parameters.push(ofTrigger.indexOf(token));
+        sql += "?";
+        at += 2;
+      } else if (/^[?:@$]$/.test(text)) {
+        const isNamed = text !== "?" || next?.kind === "number";
+        parameters.push(isNamed ? textOf(value[++at] as Token) : positional.indexOf(token));
+        sql += "?";
+      } else if (isPunctuation(next, ".")) at++;
+      else sql += text;
+    }
+    return { sql, parameters };
+  }
+}
+
+/** Whether the new value depends on the one that the row has. `SET n = excluded.n` does not. */
+function readsItself({ column, value }: Assignment): boolean {
+  const nameAt = (at: number) => (value[at]?.kind === "name" ? foldCase(value[at].name) : "");
+  return value.some((_, at) => {
+    const before = value[at - 1];
+    if (nameAt(at) !== column || isPunctuation(value[at + 1], "(")) return false;
+    if (isPunctuation(before, ".")) return !/^(excluded|new|old)$/.test(nameAt(at - 2));
+    return ![":", "@", "$"].some((sign) => isPunctuation(before, sign));
+  });
+}
+
+/** The statement never ran its DO UPDATE for this row, so an error in that must not fail it. */
+function unlessRefused<T>(work: () => T): T | null {
+  try {
+    return work();
+  } catch {
+    return null;
+  }
+}

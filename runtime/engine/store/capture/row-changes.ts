@@ -1,0 +1,408 @@
+/**
+ * Reduces the captured changes of a local transaction to a before and after for each row. Rows are produced
+ * incrementally, in key order, so that a large transaction is not held in memory twice.
+ */
+import { type RowKey } from "../clocks/clock-index.ts";
+import { assert } from "../../../../core/base/assert.ts";
+import { encodeKeyText, normaliseKey } from "../../../../core/crdt/key.ts";
+import type { Affinity } from "../../../../core/crdt/schema.ts";
+import type { Value } from "../../../../core/crdt/value.ts";
+import type { CapturedChanges, CapturedKind, CapturedStream } from "./capture.ts";
+import { fromSql, fromSqlExact, type SqlValue } from "../../../base/sqlite/sql-value.ts";
+import { rowidOf } from "../tables/rowid-clocks.ts";
+import type { TablePlan } from "../tables/table-plan.ts";
+
+const noValues: Value[] = [];
+
+/** A row's key and data columns, as `PlainInsert` reports them. */
+export type ReportedRow = readonly [key: number, ...data: readonly SqlValue[]];
+
+/** The net change of one row. An undefined value was not captured, which means that it did not change. */
+export class RowChange {
+  readonly key: readonly Value[];
+  readonly keyText: string;
+  readonly rowKey: RowKey;
+  aliveBefore: boolean;
+  /** Data columns before the transaction; complete when the row was deleted in it. */
+  before: Value[] = noValues;
+  alive: boolean;
+  /** Whether the transaction inserted the row. */
+  born = false;
+  /** Data columns after the transaction; complete when `born`. */
+  values: Value[] = noValues;
+  /** The data columns that an inserted row began with, if its table has counters. */
+  initial: readonly Value[] | null = null;
+  /** Whether an update writes all columns. `before` and `values` are complete then. */
+  whole = false;
+  /** The rowid under which the row's clock was stored before the transaction, as far as known; 0 if stored by key. */
+  rowidBefore = 0;
+  /** The row's rowid after the transaction; 0 if it has none that a clock can be stored under. */
+  rowid = 0;
+  /** In a reentrant table: the data columns just before the first change to this key; null if there was none. */
+  was: readonly Value[] | null = null;
+  /** Whether a row with this key was deleted or given another key. */
+  left = false;
+  /** The data columns of the aside row with this key, just before its first change; null if there was none. */
+  asideWas: readonly Value[] | null = null;
+  /** Whether an aside row was changed to this key. */
+  movedHere = false;
+  /** Whether the row was in the aside table before the transaction. */
+  stoodAside = false;
+  /** Whether the row is in the aside table after the transaction. */
+  standsAside = false;
+  /** How many captured changes were combined into this one. */
+  touches = 0;
+  /** Whether any change was captured in the table itself, rather than in its aside table. */
+  told = false;
+  /** Whether the row in the table is unchanged: an aside row only took its key temporarily. */
+  untouched = false;
+  /** The last data column that was updated; the only one if `touches` is 1. */
+  updated = -1;
+
+  constructor(key: readonly Value[], keyText: string, rowKey: RowKey, aliveBefore: boolean) {
+    this.key = key;
+    this.keyText = keyText;
+    this.rowKey = rowKey;
+    this.aliveBefore = aliveBefore;
+    this.alive = aliveBefore;
+  }
+
+  /**
+   * Corrects the change from the actual row, since SQLite may report changes to a reentrant table out of order.
+   * @param isThere whether the table had the row before the transaction.
+   * @param now the current row; null if there is none.
+   */
+  correct(isThere: boolean, now: Value[] | null): void {
+    this.aliveBefore = isThere;
+    this.told = true;
+    // A row with no `was` change is unchanged.
+    this.before = isThere ? ((this.was ?? now ?? noValues) as Value[]) : noValues;
+    this.alive = now !== null;
+    this.born = this.alive && (!isThere || this.left);
+    this.values = now ?? noValues;
+    // A count above 1 keeps this change off the fast paths.
+    this.touches = 2;
+  }
+
+  /**
+   * Completes the change for a row that stood or stands aside, which the capture covers only in part.
+   * @param wasAlive according to its clock.
+   * @param beside the aside row that has this key now, or null.
+   */
+  place(wasAlive: boolean, beside: Value[] | null): void {
+    this.untouched = !this.told && wasAlive && this.asideWas === null;
+    if (this.untouched) return;
+    this.stoodAside = wasAlive && !this.aliveBefore;
+    if (this.stoodAside) {
+      this.aliveBefore = true;
+      this.before = (this.asideWas ?? beside ?? noValues).slice();
+    }
+    this.standsAside = !this.alive && beside !== null;
+    if (this.standsAside) {
+      this.alive = true;
+      this.born = !wasAlive || this.movedHere;
+      this.values = beside as Value[];
+    }
+    // A count above 1 keeps this change off the fast paths.
+    this.touches = 2;
+  }
+
+  /** Whether the change involves an aside row, captured or not. @param wasAlive according to its clock. */
+  isBeside(wasAlive: boolean): boolean {
+    return this.asideWas !== null || this.movedHere || (wasAlive && !this.aliveBefore);
+  }
+}
+
+/**
+ * The transaction's rows, if all it did was plain inserts into one table, in rising INTEGER PRIMARY KEY order and with
+ * nothing to normalise. Otherwise null.
+ */
+export function reportedRows({ streams, args }: CapturedChanges): readonly ReportedRow[] | null {
+  const stream = streams[0] as CapturedStream;
+  if (!stream.told || !stream.plan.schema.rowidKey) return null;
+  const rows = args as readonly ReportedRow[];
+  for (let i = 1; i < rows.length; i++) {
+    if (streams[i] !== stream || (rows[i] as ReportedRow)[0] <= (rows[i - 1] as ReportedRow)[0])
+      return null;
+  }
+  return rows;
+}
+
+/**
+ * The row of a transaction with one captured change. Null if it needs the general path, as a key change does, which
+ * affects two rows.
+ */
+export function onlyRow({ streams, args: all }: CapturedChanges): RowChange | null {
+  const stream = streams[0] as CapturedStream;
+  const { plan, kind, exact } = stream;
+  if (kind === "rekey" || kind === "aside" || kind === "moved" || plan.reentrant) return null;
+  const args = all[0] as readonly unknown[];
+  const from = keyFrom(plan, kind);
+  const isRowid = plan.schema.rowidKey;
+  const key = isRowid ? [integerKeyOf(args[from])] : readKey(plan, args, from, exact);
+  const keyText = isRowid ? "" : encodeKeyText(key);
+  const row = new RowChange(key, keyText, plan.rowKey(key, keyText), kind !== "insert");
+  applyChange(stream, row, kind, args);
+  return row;
+}
+
+/** The captured changes of one table. A rekey counts as two: the old key leaves and the new key arrives. */
+export class RowChanges {
+  readonly plan: TablePlan;
+  readonly #changes: CapturedChanges;
+  readonly #at: number[] = [];
+  readonly #kinds: TouchKind[] = [];
+  readonly #rowKeys: RowKey[] = [];
+  #sorted = true;
+
+  constructor(plan: TablePlan, changes: CapturedChanges) {
+    this.plan = plan;
+    this.#changes = changes;
+  }
+
+  /** Adds the captured change at index `at`. */
+  add(at: number): void {
+    const { kind } = this.#changes.streams[at] as CapturedStream;
+    if (kind === "rekey") {
+      this.#push(at, "leave");
+      this.#push(at, "arrive");
+    } else {
+      this.#push(at, kind);
+    }
+  }
+
+  #push(at: number, kind: TouchKind): void {
+    const rowKey = this.plan.schema.rowidKey
+      ? this.#rowidAt(at, kind)
+      : encodeKeyText(this.#keyAt(at, kind));
+    const count = this.#rowKeys.length;
+    if (count > 0 && (this.#rowKeys[count - 1] as RowKey) >= rowKey) this.#sorted = false;
+    this.#at.push(at);
+    this.#kinds.push(kind);
+    this.#rowKeys.push(rowKey);
+  }
+
+  #rowidAt(at: number, kind: TouchKind): number | bigint {
+    return integerKeyOf((this.#changes.args[at] as readonly unknown[])[keyFrom(this.plan, kind)]);
+  }
+
+  #keyAt(at: number, kind: TouchKind): Value[] {
+    const args = this.#changes.args[at] as readonly unknown[];
+    return readKey(this.plan, args, keyFrom(this.plan, kind), this.#isExact(at));
+  }
+
+  #isExact(at: number): boolean {
+    return (this.#changes.streams[at] as CapturedStream).exact;
+  }
+
+  /** The rowid range of the changed rows that existed before, and roughly how many they are. */
+  rowidsBefore(): { readonly first: number; readonly last: number; readonly count: number } {
+    let [first, last, count] = [Number.POSITIVE_INFINITY, 0, 0];
+    for (let n = 0; n < this.#at.length; n++) {
+      if (this.#kinds[n] === "insert" || this.#kinds[n] === "arrive") continue;
+      const args = this.#changes.args[this.#at[n] as number] as readonly unknown[];
+      const rowid = rowidOf(args[args.length - 1]);
+      if (rowid === 0) continue;
+      if (rowid < first) first = rowid;
+      if (rowid > last) last = rowid;
+      count++;
+    }
+    return { first, last, count };
+  }
+
+  /** Passes each row once to `take`, in batches, in the order of canonical key bytes. */
+  inBatches(size: number, take: (batch: readonly RowChange[]) => void): void {
+    const order = this.#sorted ? null : this.#order();
+    const count = this.#at.length;
+    let batch: RowChange[] = [];
+    for (let i = 0; i < count; ) {
+      const row = this.#startRow(order === null ? i : (order[i] as number));
+      for (i++; i < count; i++) {
+        const next = order === null ? i : (order[i] as number);
+        if ((this.#rowKeys[next] as RowKey) !== row.rowKey) break;
+        this.#apply(row, next);
+      }
+      const isBeside = row.asideWas !== null || row.movedHere;
+      if (!row.alive && !row.aliveBefore && !isBeside && !this.plan.reentrant) continue;
+      batch.push(row);
+      if (batch.length < size) continue;
+      take(batch);
+      batch = [];
+    }
+    if (batch.length > 0) take(batch);
+  }
+
+  /** Sorts by key, then by capture order. Numbers and bigints compare with each other, texts byte by byte. */
+  #order(): Uint32Array {
+    const keys = this.#rowKeys;
+    return Uint32Array.from(keys.keys()).sort((a, b) => {
+      const left = keys[a] as RowKey;
+      const right = keys[b] as RowKey;
+      return left < right ? -1 : left > right ? 1 : a - b;
+    });
+  }
+
+  #startRow(n: number): RowChange {
+    const at = this.#at[n] as number;
+    const kind = this.#kinds[n] as TouchKind;
+    const rowKey = this.#rowKeys[n] as RowKey;
+    // An INTEGER PRIMARY KEY is its own row key, and needs no key text.
+    const isText = typeof rowKey === "string";
+    const key = isText ? this.#keyAt(at, kind) : [rowKey];
+    const keyText = isText ? rowKey : "";
+    const row = new RowChange(key, keyText, rowKey, !comes.includes(kind));
+    row.told = kind !== "aside" && kind !== "moved";
+    this.#apply(row, n);
+    return row;
+  }
+
+  #apply(row: RowChange, n: number): void {
+    const at = this.#at[n] as number;
+    const kind = this.#kinds[n] as TouchKind;
+    const args = this.#changes.args[at] as readonly unknown[];
+    applyChange(this.#changes.streams[at] as CapturedStream, row, kind, args);
+  }
+}
+
+type TouchKind = Exclude<CapturedKind, "rekey"> | "leave" | "arrive";
+
+/** Change kinds that, as a row's first change, mean that the table did not have the row before. */
+const comes: readonly TouchKind[] = ["insert", "arrive", "aside", "moved"];
+
+/** The index at which the key begins in a change's arguments. */
+function keyFrom(plan: TablePlan, kind: TouchKind): number {
+  if (kind === "update") return 1;
+  return kind === "arrive" ? plan.keyNames.length + plan.dataNames.length : 0;
+}
+
+function integerKeyOf(raw: unknown): number | bigint {
+  return typeof raw === "bigint" ? (fromSqlExact(raw) as number | bigint) : (raw as number);
+}
+
+/** Applies one captured change to `row`. */
+function applyChange(
+  { plan, exact, by }: CapturedStream,
+  row: RowChange,
+  kind: TouchKind,
+  args: readonly unknown[],
+): void {
+  row.touches++;
+  if (plan.rowids !== null) {
+    row.rowid = rowidOf(args[args.length - 1]);
+    if (row.touches === 1 && row.aliveBefore) row.rowidBefore = row.rowid;
+  }
+  if (kind === "moved") {
+    row.movedHere = true;
+    return;
+  }
+  if (!row.told && kind !== "aside") {
+    // So far only an aside row with this key was captured.
+    row.told = true;
+    row.aliveBefore = !comes.includes(kind);
+    row.alive = row.aliveBefore;
+  }
+  if (kind === "update") {
+    update(plan, row, args, exact);
+    return;
+  }
+  const values = readData(plan, args, keyFrom(plan, kind) + row.key.length, exact);
+  if (kind === "aside") {
+    if (!row.movedHere) row.asideWas ??= values;
+    row.whole ||= plan.schema.wholeRows === true;
+    return;
+  }
+  if (kind === "whole") {
+    updateWhole(row, values);
+    return;
+  }
+  if (kind === "was") {
+    row.was ??= values;
+    return;
+  }
+  if (kind === "insert" || kind === "arrive") {
+    row.alive = true;
+    row.born = true;
+    row.values = values;
+    if (plan.rules.hasCounters)
+      row.initial =
+        by?.upsert.initialValues(plan, row.key, values, by.parameters) ?? values.slice();
+  } else {
+    remove(row, values);
+  }
+}
+
+/** Adds the columns that no update has reported, before or after this change. @param old the row before the update */
+function updateWhole(row: RowChange, old: readonly Value[]): void {
+  row.whole = true;
+  if (!row.alive || row.born) return;
+  const completed = (known: readonly Value[]) =>
+    old.map((value, i) => (known[i] === undefined ? value : known[i]));
+  row.before = completed(row.before);
+  row.values = completed(row.values);
+}
+
+function remove(row: RowChange, values: Value[]): void {
+  if (row.aliveBefore && row.alive && !row.born) {
+    if (row.before === noValues) row.before = values;
+    // Columns that the transaction has not changed yet still have their original values.
+    else
+      for (let i = 0; i < values.length; i++) {
+        if (row.before[i] === undefined) row.before[i] = values[i] as Value;
+      }
+  }
+  row.alive = false;
+  row.born = false;
+  row.left = true;
+}
+
+function update(plan: TablePlan, row: RowChange, args: readonly unknown[], exact: boolean): void {
+  // If the key changes too, the rekey may have been captured first, so the row has left its old key.
+  if (!row.alive) return;
+  const i = Number(args[0]);
+  const affinity = plan.dataAffinities[i] ?? "blob";
+  const at = 1 + row.key.length;
+  if (row.before === noValues) row.before = plan.unknown.slice();
+  if (row.values === noValues) row.values = plan.unknown.slice();
+  row.updated = i;
+  if (!row.born && row.before[i] === undefined) row.before[i] = read(args[at], affinity, exact);
+  row.values[i] = read(args[at + 1], affinity, exact);
+}
+
+/** Reads the key from a change's arguments. @param from the index at which it begins. */
+export function readKey(
+  plan: TablePlan,
+  args: readonly unknown[],
+  from: number,
+  exact: boolean,
+): Value[] {
+  const { keyAffinities } = plan;
+  const key: Value[] = [];
+  for (let i = 0; i < keyAffinities.length; i++) {
+    const affinity = keyAffinities[i] ?? "blob";
+    const value = read(args[from + i], affinity, exact);
+    assert(value !== null, "no key column is NULL");
+    // If a column can hold both a REAL and an equal INTEGER, the two are one key.
+    const mayBeReal = affinity === "blob" || typeof value === "object";
+    key.push(mayBeReal ? normaliseKey(value, affinity) : value);
+  }
+  return key;
+}
+
+function readData(
+  plan: TablePlan,
+  args: readonly unknown[],
+  from: number,
+  exact: boolean,
+): Value[] {
+  const { dataAffinities } = plan;
+  // `slice` allocates the exact size; `push` would over-allocate and make garbage.
+  const values = plan.unknown.slice();
+  for (let i = 0; i < dataAffinities.length; i++) {
+    values[i] = read(args[from + i], dataAffinities[i] ?? "blob", exact);
+  }
+  return values;
+}
+
+function read(raw: unknown, affinity: Affinity, exact: boolean): Value {
+  return exact ? fromSqlExact(raw) : fromSql(raw, affinity);
+}

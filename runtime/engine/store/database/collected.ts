@@ -1,0 +1,82 @@
+/**
+ * Stores what the cluster has agreed about collecting tombstones. The first round creates the table and raises the
+ * file's layout version, since a release that knows nothing of collection must refuse the file.
+ */
+import type { ActorId } from "../../../../core/base/ids.ts";
+import { IntervalSet } from "../../../../core/base/interval-set.ts";
+import type { Origin } from "../../../../core/crdt/origin.ts";
+import type { TableSchema } from "../../../../core/crdt/schema.ts";
+import { allStable, type Collection, nothingCollected } from "../../../../core/node/collection.ts";
+import type { Db, StatementCache } from "../../../base/sqlite/db.ts";
+import { collectedLayout } from "./layout.ts";
+
+export class Collected {
+  readonly #db: Db;
+  readonly #statements: StatementCache;
+  #collection: Collection = nothingCollected;
+  #stable = new Map<ActorId, IntervalSet>();
+
+  constructor(db: Db, statements: StatementCache) {
+    this.#db = db;
+    this.#statements = statements;
+  }
+
+  get collection(): Collection {
+    return this.#collection;
+  }
+
+  /** Whether any collection round has completed and begun an era. */
+  get any(): boolean {
+    return this.#collection.era > 0 || this.#collection.region !== undefined;
+  }
+
+  /** Whether tombstones of this table may have been dropped. */
+  covers({ regional }: TableSchema): boolean {
+    return regional === true ? this.#collection.region !== undefined : this.#collection.era > 0;
+  }
+
+  /** Versions of this author that every member held when the era began. */
+  stableOf(actor: ActorId): IntervalSet | undefined {
+    return this.#stable.get(actor);
+  }
+
+  /** Whether a row deleted by this version is permanently deleted on every member. */
+  isStable({ actor, version }: Origin): boolean {
+    return this.#stable.get(actor)?.has(version) === true;
+  }
+
+  /** Reloads the collection state from the file. */
+  load(): void {
+    const has = this.#statements.pluck(
+      "SELECT count(*) FROM sqlite_schema WHERE name = 'patina_collection'",
+    );
+    if (has.get() === 0) {
+      this.#adopt(nothingCollected);
+      return;
+    }
+    const text = this.#statements.pluck("SELECT state FROM patina_collection").get() as string;
+    this.#adopt(JSON.parse(text) as Collection);
+  }
+
+  /** Saves the collection state in the current transaction. */
+  keep(collection: Collection): void {
+    this.#db.exec(
+      "CREATE TABLE IF NOT EXISTS patina_collection (one INTEGER PRIMARY KEY, state TEXT NOT NULL)",
+    );
+    this.#statements
+      .get("REPLACE INTO patina_collection VALUES (1, ?)")
+      .run(JSON.stringify(collection));
+    this.#db.pragma(`user_version = ${collectedLayout}`);
+    this.#adopt(collection);
+  }
+
+  #adopt(collection: Collection): void {
+    this.#collection = collection;
+    this.#stable = new Map();
+    for (const { actor, from, to } of allStable(collection)) {
+      const versions = this.#stable.get(actor);
+      if (versions === undefined) this.#stable.set(actor, IntervalSet.of([[from, to]]));
+      else versions.add(from, to);
+    }
+  }
+}

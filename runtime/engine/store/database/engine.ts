@@ -1,0 +1,603 @@
+/**
+ * The in-memory state of an open store, and its write transactions. A transaction's changes to clocks, digests and
+ * bookkeeping go into memory and into its version's log row (`redo-record.ts`); in a later transaction, `fold` moves
+ * them into their own tables. When a transaction fails, the in-memory state is reloaded from the file.
+ */
+import { type RowKey } from "../clocks/clock-index.ts";
+import { assert } from "../../../../core/base/assert.ts";
+import type { ActorId, NodeId } from "../../../../core/base/ids.ts";
+import type { Hlc } from "../../../../core/clock/hlc.ts";
+import type { HeldTables } from "../../../../core/schema/canary.ts";
+import { type ClockState, HybridClock } from "../../../../core/clock/hybrid-clock.ts";
+import type { TableRules } from "../../../../core/crdt/table-rules.ts";
+import type { Value } from "../../../../core/crdt/value.ts";
+import type { Chunk, StoreSummary } from "../../../../core/node/store.ts";
+import { type ActorLog, ActorTable, loadActors, saveActor } from "../log/actor-table.ts";
+import type { Capture } from "../capture/capture.ts";
+import type { ClockCell } from "../clocks/clock-cell.ts";
+import { type Db, StatementCache } from "../../../base/sqlite/db.ts";
+import { decodeRedoRecord, encodeRedoRecord, type RedoRecord } from "./redo-record.ts";
+import { IndexKeeping } from "../tables/index-keeping.ts";
+import { ChangeFeed } from "../tables/change-feed.ts";
+import { KeyRuns } from "../tables/key-runs.ts";
+import { RefCounts } from "../log/ref-counts.ts";
+import { type RefChanges, Origins } from "../log/log-origin.ts";
+import { ArrivalLog } from "../log/arrival-log.ts";
+import { InsertLog } from "../log/insert-log.ts";
+import { PackedLog } from "../log/packed-log.ts";
+import { RowStore } from "../tables/row-store.ts";
+import { readDigests, readState, readUnfolded, writeState } from "./stored-state.ts";
+import { TableWrites } from "./table-writes.ts";
+import { summaryOf } from "./summary.ts";
+import type { TablePlan } from "../tables/table-plan.ts";
+import { VersionLog } from "../log/version-log.ts";
+import { ClockBuffer } from "./clock-buffer.ts";
+import { Collected } from "./collected.ts";
+import type { Isolation } from "./isolation.ts";
+import type { Roots } from "./roots.ts";
+import { StoredRegion } from "./stored-region.ts";
+import type { Thresholds } from "../../../base/process/thresholds.ts";
+import { mark } from "../../../base/process/marks.ts";
+
+export interface StoreIdentity {
+  readonly actor: ActorId;
+  readonly node: NodeId;
+  epoch: number;
+}
+
+/** Signs what this node writes, within the transaction that writes it. */
+export interface Sealer {
+  seal(chunk: Chunk): Uint8Array;
+}
+
+/** What a transaction did, for its log row. */
+export interface Settled {
+  /** The redo record. Null if the changes are too many for one; they are then folded at once. */
+  readonly effects: Uint8Array | null;
+  readonly live: RefChanges;
+}
+
+/** A row that was deleted or whose unique values changed, or a row that changed while standing aside. */
+export interface Freed {
+  readonly table: string;
+  readonly key: readonly Value[];
+  /** The row's previous data columns; those in no UNIQUE constraint may be missing. Null if the row stands aside. */
+  readonly values: readonly Value[] | null;
+}
+
+export class Engine {
+  readonly db: Db;
+  readonly thresholds: Thresholds;
+  readonly statements: StatementCache;
+  readonly driftMs: number | undefined;
+  readonly actors = new ActorTable();
+  readonly writes = new TableWrites();
+  readonly origins: Origins;
+  readonly packs: PackedLog;
+  readonly live: RefCounts;
+  readonly log: VersionLog;
+  readonly waiting: ClockBuffer;
+  readonly indexes: IndexKeeping;
+  readonly keys: KeyRuns;
+  readonly changes: ChangeFeed;
+  readonly collected: Collected;
+  readonly inserts: InsertLog;
+  readonly arrivals: ArrivalLog;
+  readonly region: StoredRegion;
+  /** While this store is rebuilt from another store's versions: the origins of that store's rows. Otherwise null. */
+  roots: Roots | null = null;
+  /** Quarantines versions whose merge fails. If null, such a failure is thrown, so that tests see it. */
+  isolation: Isolation | null = null;
+  identity: StoreIdentity;
+  /** Signs this node's versions; null if they are not signed. */
+  sealer: Sealer | null = null;
+  /** Gets the bytes of the current local transaction's version, and may refuse it by throwing `OpError`. */
+  checkSize: ((bytes: number) => void) | null = null;
+  clock: HybridClock;
+  /** Replicated tables, sorted by name. */
+  plans: ReadonlyMap<string, TablePlan> = new Map();
+  /** The same tables, keyed by the ids that versions use, like `rules`. */
+  byId: ReadonlyMap<string, TablePlan> = new Map();
+  rules: ReadonlyMap<string, TableRules> = new Map();
+  /** The ids of dropped tables. Writes to them are ignored. */
+  gone: ReadonlySet<string> = new Set();
+  /** Canary tables whose versions this node holds back. */
+  held: HeldTables = new Map();
+  /** The wall clock at the last merge request; 0 if there was none. */
+  nowMs = 0;
+  /** The change capture; null if changes are not captured. */
+  capture: Pick<Capture, "silence" | "endSilence" | "forgetSilence"> | null = null;
+  /** Whether the in-memory state matches the file. */
+  usable = true;
+  /** Whether all values are in the form in which this release stores them. */
+  normalised = true;
+  /** Whether any table has a CHECK or a foreign key. */
+  constrained = false;
+  /** Whether any foreign key is deferred until commit. */
+  deferred = false;
+  /** Whether the current transaction has run `PRAGMA defer_foreign_keys = ON`. */
+  deferring = false;
+  /** Rows whose committed changes may let rows that stand aside return to their table. */
+  freed: Freed[] = [];
+  /** An internal error in work that followed a commit. The commit remains valid, so the writer's upkeep reports it. */
+  lateError: Error | null = null;
+  /** `plans` as an array, since every small transaction iterates over it. */
+  #planList: readonly TablePlan[] = [];
+  #mode: "local" | "merge" = "local";
+  #rows = new Map<TablePlan, RowStore>();
+  /** The row stores of tables that have an aside table. */
+  #asides: readonly RowStore[] = [];
+  #nextId = 1;
+  #folded = 0;
+  /** The last log id before the current transaction. */
+  #idBefore = 0;
+  /** Whether the log has had a far-future stamp. Never reset, since the removal of the last one is not tracked. */
+  #farSeen = false;
+  #own: ActorLog;
+
+  constructor(
+    db: Db,
+    identity: StoreIdentity,
+    driftMs: number | undefined,
+    thresholds: Thresholds,
+  ) {
+    this.db = db;
+    this.thresholds = thresholds;
+    this.identity = identity;
+    this.driftMs = driftMs;
+    db.pragma("foreign_keys = ON");
+    this.statements = new StatementCache(db, thresholds);
+    this.packs = new PackedLog(this.statements);
+    this.live = new RefCounts(this.statements);
+    this.origins = new Origins(db, this.actors, this.packs, thresholds);
+    this.log = new VersionLog(this.statements, this.packs, this.live);
+    this.waiting = new ClockBuffer(this.statements);
+    this.indexes = new IndexKeeping(db);
+    this.changes = new ChangeFeed(db, thresholds.reportedRows);
+    this.collected = new Collected(db, this.statements);
+    this.inserts = new InsertLog(this.statements);
+    this.arrivals = new ArrivalLog(this.statements);
+    this.region = new StoredRegion(db, this.statements);
+    this.keys = new KeyRuns(db, this.statements, identity.actor);
+    this.clock = new HybridClock(undefined, driftMs);
+    this.#own = this.actors.findOrAdd(identity.actor);
+  }
+
+  get own(): ActorLog {
+    return this.#own;
+  }
+
+  /** The author id under which this node writes to regional tables. */
+  get regionalActor(): ActorId {
+    return this.region.authorOf(this.identity.actor);
+  }
+
+  /** The author id under which this node writes to the table. */
+  authorOf({ schema }: Pick<TablePlan, "schema">): ActorId {
+    return schema.regional === true ? this.regionalActor : this.identity.actor;
+  }
+
+  /** How many versions this node has written, regional ones included. */
+  get written(): number {
+    return this.#own.head + (this.actors.find(this.regionalActor)?.head ?? 0);
+  }
+
+  isOwn({ actor }: Pick<ActorLog, "actor">): boolean {
+    return actor === this.identity.actor || (this.region.isKept && actor === this.regionalActor);
+  }
+
+  /** Whether some stored stamp may be later than the node's clock. */
+  get knowsFarStamps(): boolean {
+    return this.#farSeen;
+  }
+
+  /**
+   * Passes a received stamp to the clock.
+   * @param isOwn see `HybridClock.observe`
+   * @returns whether the stamp is from the far future.
+   */
+  observe(wallMs: number, stamp: Hlc, isOwn = false): boolean {
+    const far = this.clock.observe(wallMs, stamp, isOwn) === "far";
+    if (far) this.#farSeen = true;
+    return far;
+  }
+
+  /** Replaces the set of tables. */
+  adopt(plans: readonly TablePlan[]): void {
+    const sorted = [...plans].sort((a, b) => (a.schema.name < b.schema.name ? -1 : 1));
+    this.#planList = sorted;
+    this.plans = new Map(sorted.map((plan) => [plan.schema.name, plan]));
+    this.byId = new Map(sorted.map((plan) => [plan.id, plan]));
+    this.rules = new Map(sorted.map((plan) => [plan.id, plan.rules]));
+    this.#rows = new Map(
+      sorted.map((plan) => [plan, new RowStore(plan, this.statements, this.indexes, this.changes)]),
+    );
+    this.#asides = [...this.#rows.values()].filter(({ aside }) => aside !== null);
+    this.keys.forget();
+  }
+
+  rows(plan: TablePlan): RowStore {
+    const rows = this.#rows.get(plan);
+    assert(rows !== undefined, "a plan has its rows");
+    return rows;
+  }
+
+  /** Whether any row stands aside. */
+  get hasAsides(): boolean {
+    for (const { asideCount } of this.#asides) if (asideCount > 0) return true;
+    return false;
+  }
+
+  /** The tables that have rows standing aside. */
+  plansAside(): TablePlan[] {
+    return this.#asides.filter(({ asideCount }) => asideCount > 0).map(({ plan }) => plan);
+  }
+
+  summary(): StoreSummary {
+    return summaryOf(this.#planList, this.region.isKept);
+  }
+
+  nextId(): number {
+    return this.#nextId++;
+  }
+
+  /** The log is folded up to this id. */
+  get folded(): number {
+    return this.#folded;
+  }
+
+  /** The id of the last log row so far. */
+  get lastId(): number {
+    return this.#nextId - 1;
+  }
+
+  /** Begins a transaction. CHECK constraints and foreign keys are enforced in local transactions, but not in merges. */
+  begin(mode: "local" | "merge" = "merge"): void {
+    if (this.constrained) this.hold(mode);
+    // SQLite refuses a nested BEGIN.
+    this.statements.get("BEGIN IMMEDIATE").run();
+    this.writes.begin();
+    this.changes.clear();
+    this.#beginChanges();
+  }
+
+  /** Turns constraint checks on for local transactions, or off for merges. Call outside a transaction. */
+  hold(mode: "local" | "merge"): void {
+    if (mode === this.#mode) return;
+    this.db.pragma(`foreign_keys = ${mode === "local" ? "ON" : "OFF"}`);
+    this.db.pragma(`ignore_check_constraints = ${mode === "local" ? "OFF" : "ON"}`);
+    this.#mode = mode;
+  }
+
+  #beginChanges(): void {
+    this.waiting.begin();
+    this.checkSize = null;
+    this.#idBefore = this.lastId;
+    for (const plan of this.#planList) plan.markDigest();
+  }
+
+  /** Begins one transaction of a group commit. It can be rolled back on its own. */
+  beginMember(): void {
+    assert(this.db.inTransaction, "a member belongs to the group commit in progress");
+    this.statements.get("SAVEPOINT patina_member").run();
+    this.changes.beginMember();
+    this.#beginChanges();
+  }
+
+  endMember(): void {
+    this.#prepareCommit(false);
+    this.statements.get("RELEASE patina_member").run();
+  }
+
+  /**
+   * Rolls back one transaction of a group commit.
+   * @param changedMemory whether it changed in-memory state, which is then reloaded
+   */
+  undoMember(changedMemory: boolean): void {
+    this.statements.get("ROLLBACK TO patina_member").run();
+    this.statements.get("RELEASE patina_member").run();
+    if (!changedMemory) {
+      this.changes.undoMember();
+      return;
+    }
+    this.usable = false;
+    this.reload();
+    this.usable = true;
+  }
+
+  /** Commits a group of transactions. All of them must have ended. */
+  commitGroup(): void {
+    this.#commit();
+  }
+
+  /** Call if the transaction will change too many clocks to buffer. They are then written directly. */
+  beginBulk(): void {
+    this.waiting.writeDirectly(this.plans.values());
+  }
+
+  /** Records a changed clock. `dense`: its neighbours changed too. `isNew`: the row never existed before. */
+  putClock(
+    plan: TablePlan,
+    key: readonly Value[],
+    rowKey: RowKey,
+    cell: ClockCell,
+    dense: boolean,
+    isNew = false,
+  ): void {
+    this.waiting.put(plan, key, rowKey, cell, dense, isNew);
+    if (this.changes.isOn) this.changes.add(plan, rowKey, key);
+    this.#spillIfFull();
+  }
+
+  /** Like `putClock`, for a table with clocks stored by rowid; see `ClockBuffer.place`. */
+  placeClock(
+    plan: TablePlan,
+    key: readonly Value[],
+    rowKey: RowKey,
+    cell: ClockCell,
+    rowid: number,
+    forgets: number,
+    born: boolean,
+  ): void {
+    this.waiting.place(plan, key, rowKey, cell, rowid, forgets, born);
+    if (this.changes.isOn) this.changes.add(plan, rowKey, key);
+    this.#spillIfFull();
+  }
+
+  #spillIfFull(): void {
+    if (!this.waiting.isFull) return;
+    mark("clocks: outgrow the redo record");
+    this.beginBulk();
+  }
+
+  /**
+   * Finishes a transaction's merging, and returns its changes for the log row about to be written.
+   * @param inserted see `RedoRecord`
+   */
+  settle(inserted: readonly number[] | null = null): Settled {
+    const live = this.origins.settle();
+    let older: number[] = [];
+    for (let i = 0; i < live.length; i += 2) {
+      const [id, delta] = [live[i] as number, live[i + 1] as number];
+      if (id > this.#idBefore) continue;
+      if (older.length === 0) older = [id, delta];
+      else older.push(id, delta);
+      this.live.add(id, delta);
+    }
+    this.waiting.flush();
+    if (this.waiting.tooMany) return { effects: null, live };
+    const clock = this.clock.save();
+    const effects = encodeRedoRecord(
+      clock,
+      this.#farSeen,
+      this.#planList,
+      this.waiting,
+      older,
+      inserted,
+      this.arrivals.takeNew(),
+    );
+    return { effects, live };
+  }
+
+  /**
+   * Commits the transaction.
+   * @param mustFold whether its changes are in no redo record, and so must be folded now
+   */
+  commit(mustFold = false): void {
+    this.#prepareCommit(mustFold);
+    this.#commit();
+  }
+
+  #commit(): void {
+    this.changes.committing();
+    this.statements.get("COMMIT").run();
+    this.writes.committed();
+    this.changes.committed(this.lastId);
+  }
+
+  #prepareCommit(mustFold: boolean): void {
+    this.indexes.mend();
+    this.capture?.endSilence();
+    const full =
+      this.log.tailSize >= this.thresholds.foldAtVersions ||
+      this.waiting.size >= this.thresholds.foldAtClocks ||
+      this.packs.waitingBytes >= this.thresholds.foldAtUnpackedBytes;
+    if (full) mark("fold: forced");
+    if (full || mustFold || this.waiting.tooMany) this.fold();
+    else if (!this.actors.allStored) {
+      for (const log of this.actors.logs) if (!log.stored) saveActor(this.statements, log);
+      this.actors.allStored = true;
+    }
+  }
+
+  /** Rolls back a failed transaction, both in the file and in memory. */
+  rollback(): void {
+    this.rollbackRows();
+    this.indexes.forget();
+    this.capture?.forgetSilence();
+    this.usable = false;
+    this.reload();
+    this.usable = true;
+  }
+
+  /** Rolls back a transaction that failed before it changed any in-memory state. */
+  rollbackRows(): void {
+    if (this.db.inTransaction) this.statements.get("ROLLBACK").run();
+  }
+
+  /** Writes all buffered state to its tables. Call inside a transaction. */
+  fold(): void {
+    assert(this.db.inTransaction, "a fold runs inside a write transaction");
+    this.waiting.fold(this.plans.values());
+    this.log.fold();
+    this.live.fold();
+    this.packs.pack(this.lastId);
+    this.inserts.fold();
+    this.arrivals.fold();
+    for (const log of this.actors.logs) saveActor(this.statements, log);
+    const sums = this.statements.get(
+      "UPDATE patina_object SET hash_a = ?, hash_b = ?, rows = ?, dead = ? WHERE n = ?",
+    );
+    for (const { sum, dead, n } of this.plans.values()) sums.run(sum.a, sum.b, sum.rows, dead, n);
+    this.#folded = this.lastId;
+    this.#saveState(false);
+  }
+
+  /** Folds in a transaction of its own, so that the tables are up to date. Call outside a transaction. */
+  foldNow(): void {
+    if (this.log.tailSize === 0 && this.waiting.size === 0 && this.live.isEmpty) return;
+    this.inTransaction(() => this.fold());
+  }
+
+  /** Runs `work` as an internal transaction of the store, with constraints off. */
+  inTransaction(work: () => void): void {
+    this.begin();
+    try {
+      work();
+      this.#commit();
+    } catch (error) {
+      this.rollback();
+      throw error;
+    }
+  }
+
+  /** Makes everything so far safe against power loss, and drops version content that is no longer needed. */
+  checkpoint(): void {
+    const usual = this.db.pragma("synchronous", { simple: true }) as number;
+    // A commit with this setting waits until the whole write-ahead log is on the disk.
+    if (usual === 1) this.db.pragma("synchronous = FULL");
+    try {
+      this.inTransaction(() => {
+        this.fold();
+        this.log.shrink();
+      });
+    } finally {
+      if (usual === 1) this.db.pragma("synchronous = NORMAL");
+    }
+  }
+
+  /**
+   * Switches to a new author id and, unless `node` is null, a new node id. Version numbers that peers may have seen
+   * under the old id are thus never reused.
+   */
+  renew(actor: ActorId, node: NodeId | null): void {
+    assert(this.actors.find(actor) === undefined, "a new actor has written nothing");
+    this.keys.renew(actor);
+    this.inTransaction(() => {
+      const { identity } = this;
+      this.inserts.fold();
+      if (node === null) this.inserts.markOwn(this.#own.n, this.#own.head + 1);
+      else this.inserts.disown();
+      this.identity = node === null ? { ...identity, actor } : { actor, node, epoch: 0 };
+      this.#own = this.actors.findOrAdd(actor);
+      this.fold();
+    });
+  }
+
+  saveEpoch(epoch: number): void {
+    assert(epoch >= this.identity.epoch, "identity epochs rise");
+    this.statements.get("UPDATE patina_state SET epoch = ?").run(epoch);
+    this.identity.epoch = epoch;
+  }
+
+  /** Folds buffered state and records a clean shutdown. */
+  close(): void {
+    if (!this.db.open) return;
+    try {
+      this.inTransaction(() => {
+        this.fold();
+        this.#saveState(true);
+      });
+    } finally {
+      this.db.close();
+    }
+  }
+
+  #saveState(clean: boolean): void {
+    const { actor, node, epoch } = this.identity;
+    const clock = this.clock.save();
+    const [farSeen, folded, nextId] = [this.#farSeen, this.#folded, this.#nextId];
+    const { normalised } = this;
+    const { packed } = this.packs;
+    writeState(this.statements, {
+      actor,
+      node,
+      epoch,
+      clock,
+      farSeen,
+      folded,
+      packed,
+      nextId,
+      normalised,
+      clean,
+    });
+  }
+
+  /** Reloads all in-memory state from the file. */
+  reload(): void {
+    const state = readState(this.statements);
+    this.identity = { actor: state.actor, node: state.node, epoch: state.epoch };
+    this.#folded = state.folded;
+    this.#nextId = state.nextId;
+    this.normalised = state.normalised;
+    this.#farSeen = state.farSeen;
+    this.live.clear();
+    this.origins.clear();
+    this.log.clearTail();
+    this.inserts.clear();
+    this.arrivals.clear();
+    this.packs.load(state.packed);
+    this.waiting.clear(this.plans.values());
+    loadActors(this.statements, this.actors);
+    this.collected.load();
+    this.region.load();
+    this.#own = this.actors.findOrAdd(state.actor);
+    this.#loadDigests();
+    let { clock } = state;
+    for (const row of readUnfolded(this.statements, state.folded)) {
+      if (row.version > 0) {
+        this.actors.byNumber(row.actor).hold(row.version, row.version);
+        this.log.addTail(row.actor, row.version, row.id);
+      }
+      if (row.live !== null) this.live.begin(row.id, row.live);
+      if (row.effects !== null) clock = this.#replay(decodeRedoRecord(row.effects), row);
+      this.#nextId = Math.max(this.#nextId, row.id + 1);
+    }
+    this.clock = new HybridClock(clock, this.driftMs);
+  }
+
+  #loadDigests(): void {
+    const digests = readDigests(this.statements);
+    for (const plan of this.plans.values()) {
+      const digest = digests.get(plan.n);
+      assert(digest !== undefined, `table ${plan.schema.name} has its digest`);
+      [, plan.sum.a, plan.sum.b, plan.sum.rows, plan.dead] = digest;
+      plan.keyed = digest[5] === 1;
+      this.rows(plan).countAside();
+    }
+  }
+
+  #replay(
+    { clock, farSeen, tables, live, inserted, arrivals }: RedoRecord,
+    { actor, version }: { readonly actor: number; readonly version: number },
+  ): ClockState {
+    if (inserted !== null) this.inserts.add(actor, version, inserted);
+    this.arrivals.replay(arrivals);
+    this.#farSeen = farSeen;
+    for (let i = 0; i < live.length; i += 2) {
+      this.live.add(live[i] as number, live[i + 1] as number);
+    }
+    for (const effect of tables) {
+      const plan = [...this.plans.values()].find(({ n }) => n === effect.n);
+      assert(plan !== undefined, "pending clocks belong to an existing table");
+      plan.sum.a = effect.a;
+      plan.sum.b = effect.b;
+      plan.sum.rows = effect.rows;
+      plan.dead = effect.dead;
+      if (effect.spans.length > 0) mark("span: replayed");
+      for (const span of effect.spans) this.waiting.restoreSpan(plan, span);
+      for (const entry of effect.clocks) this.waiting.restore(plan, entry);
+    }
+    return clock;
+  }
+}

@@ -1,0 +1,226 @@
+/**
+ * Patina's own tables, in the same file as the user's. All replication state changes in the same transaction as the
+ * rows.
+ *
+ * - `patina_log`: one row for each version held with its content, except those in packs. `id` rises as versions
+ *   arrive here; clocks point to it. `live`: the version's initial reference count (pieces of state that it wrote);
+ *   NULL while it is quarantined. `sum`: the payload's checksum (`payload.ts`). `effects`: the transaction's changes to
+ *   clocks and digests (`redo-record.ts`); a large record goes into `patina_effects` until it is folded. A version of
+ *   several chunks has its payloads in `patina_chunk`. `actor` 0 and `version` 0 do not occur together with a payload:
+ *   a row with version 0 holds only a stamp, such as one that came by repair.
+ * - `patina_pack`: small versions, many to a row. `head` lists them, and `content` is their payloads and seals
+ *   concatenated (`version-pack.ts`). `id` and `last`: their first and last log id.
+ * - `patina_live`: each version's current reference count, 256 log ids to a row (`ref-counts.ts`). `dead`: how many
+ *   of these counts are zero.
+ * - `patina_run`: maps versions to log ids: `count` versions from `version` on have the log ids from `id` on.
+ *   Versions whose content was dropped are missing at those ids.
+ * - `patina_actor`: authors, each with the ranges of versions held and a checksum of both; the checksum is NULL in
+ *   rows written before layout 4.
+ * - `patina_part`: chunks of versions that are not complete yet.
+ * - `seal`, in `patina_log`, `patina_chunk` and `patina_part`: the author's signature of a chunk; NULL if unsigned.
+ * - `patina_credential`: authors' keys, each with proof of its owner.
+ * - `patina_quarantine`: versions that wait for a schema that knows them, or for the release of a canary table.
+ * - `patina_object`: tables, indexes, views and triggers of the schema files. For replicated tables also the digest,
+ *   and the log id since which each column exists.
+ * - `patina_state`: one row with this node's identity, its clock, how far the log is folded, and how the file was
+ *   last opened and closed (`stored-state.ts`). `normalised` equals `next_id` once all values are in this release's
+ *   form (`legacy-values.ts`).
+ * - `patina_clock_…`: clocks of a replicated table's rows, live or deleted (`clock-cell.ts`).
+ * - `patina_rowid_…`: for a table whose key is not the rowid, clocks of live rows by rowid (`rowid-clocks.ts`).
+ *   `keyed` in `patina_object`: some may still be stored by key.
+ * - `patina_inserted`: which rows this node's own versions inserted (`insert-log.ts`).
+ * - `patina_arrived`: which received version brought each row (`arrival-log.ts`).
+ * - `patina_began`: when the database was last empty (`began.ts`).
+ * - `patina_left_out`: writes that a rebuild could not bring into the cluster (`left-out-table.ts`).
+ * - `patina_rival`: for some tables, the rows that aside rows conflict with (`rivals.ts`).
+ * - `patina_span`: clocks of many consecutive rows as one row (`clock-ranges.ts`). `n`: their table.
+ */
+
+import { quoteName } from "../../../../core/sql/quoting.ts";
+import { guardsOf } from "../capture/capture-triggers.ts";
+import { type Db, StatementCache } from "../../../base/sqlite/db.ts";
+import { arrivalLogTable } from "../log/arrival-log.ts";
+import { insertLogTable } from "../log/insert-log.ts";
+import { RefCounts } from "../log/ref-counts.ts";
+import { leftOutTableSql } from "./left-out-table.ts";
+
+/** "Ptna": identifies a Patina database to `file` and SQLite tools. */
+export const applicationId = 0x50746e61;
+
+/** Rises with each change of this layout. A release refuses a database with a newer layout. */
+export const layoutVersion = 8;
+
+/**
+ * The layout of a file once its cluster has agreed to collect tombstones (`collected.ts`), or once it has regional
+ * tables (`stored-region.ts`). Other files keep their layout.
+ */
+export const collectedLayout = 9;
+
+const tablesOf3 = `CREATE TABLE patina_pack (
+  id INTEGER PRIMARY KEY,
+  last INTEGER NOT NULL,
+  head BLOB NOT NULL,
+  sum INTEGER NOT NULL,
+  content BLOB NOT NULL
+);
+CREATE TABLE patina_live (
+  block INTEGER PRIMARY KEY,
+  dead INTEGER NOT NULL,
+  counts BLOB NOT NULL
+);
+CREATE INDEX patina_live_dead ON patina_live (block) WHERE dead > 0;
+`;
+
+const tableOf5 = `CREATE TABLE patina_span (
+  n INTEGER,
+  first INTEGER,
+  last INTEGER NOT NULL,
+  c INTEGER NOT NULL,
+  step INTEGER NOT NULL,
+  PRIMARY KEY (n, first)
+) WITHOUT ROWID;
+`;
+
+/** Tables that earlier releases of the same layout lack, and ignore. */
+export const laterTables = `${arrivalLogTable}\n${leftOutTableSql}`;
+
+export const layout = `
+CREATE TABLE patina_state (
+  one INTEGER PRIMARY KEY CHECK (one = 1),
+  actor TEXT NOT NULL,
+  node TEXT NOT NULL,
+  epoch INTEGER NOT NULL,
+  clock_ms INTEGER NOT NULL,
+  clock_counter INTEGER NOT NULL,
+  far_ms INTEGER NOT NULL,
+  far_counter INTEGER NOT NULL,
+  far_seen INTEGER NOT NULL,
+  folded INTEGER NOT NULL,
+  packed INTEGER NOT NULL DEFAULT 0,
+  next_id INTEGER NOT NULL,
+  clean INTEGER NOT NULL DEFAULT 1,
+  backup INTEGER NOT NULL DEFAULT 0,
+  boot TEXT NOT NULL DEFAULT '',
+  durable INTEGER NOT NULL DEFAULT 1,
+  normalised INTEGER NOT NULL DEFAULT 1
+);
+CREATE TABLE patina_actor (
+  n INTEGER PRIMARY KEY,
+  actor TEXT NOT NULL UNIQUE,
+  held BLOB NOT NULL,
+  sum INTEGER
+);
+CREATE TABLE patina_log (
+  id INTEGER PRIMARY KEY,
+  actor INTEGER NOT NULL,
+  version INTEGER NOT NULL,
+  ms INTEGER NOT NULL,
+  counter INTEGER NOT NULL,
+  count INTEGER NOT NULL,
+  live INTEGER,
+  sum INTEGER NOT NULL,
+  effects BLOB,
+  payload BLOB,
+  seal BLOB
+);
+${tablesOf3}CREATE TABLE patina_chunk (
+  at INTEGER PRIMARY KEY,
+  sum INTEGER NOT NULL,
+  payload BLOB NOT NULL,
+  seal BLOB
+);
+CREATE TABLE patina_effects (id INTEGER PRIMARY KEY, effects BLOB NOT NULL);
+CREATE TABLE patina_run (
+  actor INTEGER,
+  version INTEGER,
+  id INTEGER NOT NULL,
+  count INTEGER NOT NULL,
+  PRIMARY KEY (actor, version)
+) WITHOUT ROWID;
+CREATE TABLE patina_part (
+  actor INTEGER,
+  version INTEGER,
+  idx INTEGER,
+  count INTEGER NOT NULL,
+  ms INTEGER NOT NULL,
+  counter INTEGER NOT NULL,
+  sum INTEGER NOT NULL,
+  payload BLOB NOT NULL,
+  seal BLOB,
+  PRIMARY KEY (actor, version, idx)
+) WITHOUT ROWID;
+CREATE TABLE patina_credential (key BLOB PRIMARY KEY, credential BLOB NOT NULL) WITHOUT ROWID;
+${insertLogTable}
+${laterTables}
+${tableOf5}CREATE TABLE patina_quarantine (id INTEGER PRIMARY KEY, why TEXT NOT NULL);
+CREATE TABLE patina_object (
+  n INTEGER PRIMARY KEY,
+  kind TEXT NOT NULL,
+  name TEXT NOT NULL UNIQUE,
+  local INTEGER NOT NULL,
+  sql TEXT NOT NULL,
+  hash_a INTEGER NOT NULL DEFAULT 0,
+  hash_b INTEGER NOT NULL DEFAULT 0,
+  rows INTEGER NOT NULL DEFAULT 0,
+  dead INTEGER NOT NULL DEFAULT 0,
+  since TEXT NOT NULL DEFAULT '{}',
+  keyed INTEGER NOT NULL DEFAULT 1
+);
+`;
+
+/** Upgrade steps: entry N takes a database from layout N to N + 1. */
+export const upgrades: Readonly<Record<number, (db: Db) => void>> = {
+  1: (db) => {
+    db.exec(`
+ALTER TABLE patina_log ADD COLUMN seal BLOB;
+ALTER TABLE patina_chunk ADD COLUMN seal BLOB;
+ALTER TABLE patina_part ADD COLUMN seal BLOB;
+CREATE TABLE patina_credential (key BLOB PRIMARY KEY, credential BLOB NOT NULL) WITHOUT ROWID;
+`);
+  },
+  2: (db) => {
+    db.exec(`
+DROP INDEX patina_log_dead;
+${tablesOf3}
+ALTER TABLE patina_state ADD COLUMN packed INTEGER NOT NULL DEFAULT 0;
+UPDATE patina_state SET packed = folded;
+`);
+    // Existing versions keep their own rows. Unfolded ones are counted when they are folded.
+    const live = new RefCounts(new StatementCache(db));
+    const counted = db.prepare(
+      "SELECT id, live FROM patina_log WHERE live IS NOT NULL AND id <= (SELECT folded FROM patina_state) AND id > ? ORDER BY id LIMIT 10000",
+    );
+    for (let after = 0; ; ) {
+      const rows = counted.raw().all(after) as [number, number][];
+      if (rows.length === 0) return;
+      for (const [id, count] of rows) live.begin(id, count);
+      live.fold();
+      after = (rows.at(-1) as [number, number])[0];
+    }
+  },
+  // Chunk checksums now cover the chunk's head too. Older checksums remain readable.
+  3: (db) => {
+    db.exec("ALTER TABLE patina_actor ADD COLUMN sum INTEGER;");
+  },
+  // Existing clocks are not moved.
+  4: (db) => {
+    db.exec(tableOf5);
+  },
+  // Existing clocks and packs remain readable, but an older release could not read the new, shorter forms. The triggers
+  // that refuse outside writes no longer call a function (`capture.ts`).
+  5: (db) => {
+    const guards = db.prepare(
+      "SELECT name, tbl_name FROM sqlite_schema WHERE type = 'trigger' AND name GLOB 'patina_guard_*'",
+    );
+    const old = guards.raw().all() as [name: string, table: string][];
+    for (const [name] of old) db.exec(`DROP TRIGGER ${quoteName(name)}`);
+    const tables = new Set(old.map(([, table]) => table));
+    for (const table of tables) for (const sql of guardsOf(table)) db.exec(sql);
+  },
+  // Existing tables keep their clocks by key, not by rowid.
+  6: (db) => {
+    db.exec("ALTER TABLE patina_object ADD COLUMN keyed INTEGER NOT NULL DEFAULT 1");
+  },
+  // Existing redo records remain readable, but an older release could not read the spans in new ones.
+  7: () => {},
+};

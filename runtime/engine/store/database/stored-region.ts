@@ -1,0 +1,69 @@
+/**
+ * Records which region the rows of regional tables belong to, so that a node moved to another region knows whose rows
+ * it has. The table for this is created with the schema's first regional table.
+ */
+import type { ActorId } from "../../../../core/base/ids.ts";
+import {
+  isOfRegion,
+  markOf,
+  type RegionMark,
+  regionalAuthor,
+} from "../../../../core/node/region.ts";
+import type { Db, StatementCache } from "../../../base/sqlite/db.ts";
+import { collectedLayout } from "./layout.ts";
+
+export class StoredRegion {
+  readonly #db: Db;
+  readonly #statements: StatementCache;
+  #name = "";
+  #mark: RegionMark = markOf("");
+  /** Whether the file has, or ever had, regional tables. */
+  isKept = false;
+  /** Regional tables refuse writes until this wall-clock time. */
+  closedUntilMs = -Infinity;
+
+  constructor(db: Db, statements: StatementCache) {
+    this.#db = db;
+    this.#statements = statements;
+  }
+
+  get name(): string {
+    return this.#name;
+  }
+
+  /** Sets the region in memory only, for a file that has none stored yet. */
+  set name(name: string) {
+    this.#name = name;
+    this.#mark = markOf(name);
+  }
+
+  /** Whether `author` is an id under which some node writes to this region's tables. */
+  has(author: ActorId): boolean {
+    return this.isKept && isOfRegion(author, this.#mark);
+  }
+
+  /** The author id under which `actor` writes to regional tables. */
+  authorOf(actor: ActorId): ActorId {
+    return regionalAuthor(actor, this.#mark);
+  }
+
+  /** Reloads the region from the file. */
+  load(): void {
+    const has = "SELECT count(*) FROM sqlite_schema WHERE name = 'patina_region'";
+    this.isKept = this.#statements.pluck(has).get() === 1;
+    if (!this.isKept) return;
+    this.name = this.#db.prepare("SELECT name FROM patina_region").pluck().get() as string;
+  }
+
+  /** Saves the region in the current transaction. */
+  keep(name = this.#name): void {
+    this.#db.exec(
+      "CREATE TABLE IF NOT EXISTS patina_region (one INTEGER PRIMARY KEY, name TEXT NOT NULL)",
+    );
+    this.#db.prepare("REPLACE INTO patina_region VALUES (1, ?)").run(name);
+    // A release that does not know regional tables must refuse the file.
+    this.#db.pragma(`user_version = ${collectedLayout}`);
+    this.name = name;
+    this.isKept = true;
+  }
+}

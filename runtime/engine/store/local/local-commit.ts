@@ -1,0 +1,505 @@
+/**
+ * Turns a local transaction's changes into a version, within that transaction: their net effect is stamped, merged into
+ * the rows' metadata, encoded and logged. It works row by row, so a large transaction needs little memory beyond its
+ * captured changes. The simplest rows, which are the majority, take fast paths with the same result.
+ */
+import { assert } from "../../../../core/base/assert.ts";
+import { emptyList } from "../../../../core/base/arrays.ts";
+import { compareHlc, type Hlc } from "../../../../core/clock/hlc.ts";
+import { mergeChange } from "../../../../core/crdt/merge.ts";
+import { netChange } from "../../../../core/crdt/net-change.ts";
+import { OpError } from "../../../../core/crdt/op-values.ts";
+import { type Value, valuesEqual } from "../../../../core/crdt/value.ts";
+import {
+  addWholeRow,
+  removeRow,
+  removeWholeRow,
+  replaceCell,
+} from "../../../../core/crdt/whole-row.ts";
+import type { ActorId } from "../../../../core/base/ids.ts";
+import { leavingRegion, mixedWrites } from "../../../../core/node/region.ts";
+import type { Chunk } from "../../../../core/node/store.ts";
+import { ChunkEncoder } from "../../../../core/wire/changes.ts";
+import { maxChunksPerVersion, maxPayloadBytes } from "../../../../core/wire/limits.ts";
+import type { CapturedChanges, CapturedStream } from "../capture/capture.ts";
+import {
+  type ClockCell,
+  clockText,
+  coversAll,
+  packCell,
+  packReplaced,
+  readClockText,
+} from "../clocks/clock-cell.ts";
+import { type ClocksAhead, readAhead, readClock, readClocks } from "../database/clock-table.ts";
+import type { Engine } from "../database/engine.ts";
+import type { ActorLog } from "../log/actor-table.ts";
+import { fingerprintOf } from "../../../../core/crdt/fingerprint.ts";
+import type { RefChanges, LogOrigin } from "../log/log-origin.ts";
+import { normaliseRow } from "./normalise-row.ts";
+import {
+  onlyRow,
+  type RowChange,
+  type ReportedRow,
+  reportedRows,
+  RowChanges,
+} from "../capture/row-changes.ts";
+import { overwrittenBy, rowBefore } from "./row-before.ts";
+import { placeRows } from "./pending-places.ts";
+import type { RowStore } from "../tables/row-store.ts";
+import { fromSql } from "../../../base/sqlite/sql-value.ts";
+import type { Affinity } from "../../../../core/crdt/schema.ts";
+import type { TablePlan } from "../tables/table-plan.ts";
+
+/**
+ * Call inside the transaction, after its last statement.
+ * @returns the version's chunks; none if nothing replicated changed.
+ * @throws OpError if it cannot be committed; the in-memory state must then be reloaded.
+ */
+export function commitChanges(
+  engine: Engine,
+  wallMs: number,
+  changes: CapturedChanges,
+  chunkBytes: number,
+): Chunk[] {
+  const count = changes.args.length;
+  if (count === 0) return [];
+  if (count > engine.thresholds.clocksInLog) engine.beginBulk();
+  const { plan } = changes.streams[0] as CapturedStream;
+  if (engine.region.isKept) refuseRegional(engine, wallMs, changes);
+  const commit = new LocalCommit(engine, wallMs, changes, chunkBytes, engine.authorOf(plan));
+  const told = reportedRows(changes);
+  if (told !== null && commit.insertTold(plan, told)) return commit.finish();
+  const only = count === 1 ? onlyRow(changes) : null;
+  if (only !== null) commit.only(plan, only);
+  else mergeTables(engine, commit, touchedTables(changes));
+  return commit.finish();
+}
+
+/** @throws OpError if the transaction mixes regional and other tables, or the node is about to leave its region. */
+function refuseRegional(
+  { region }: Engine,
+  wallMs: number,
+  { streams }: Pick<CapturedChanges, "streams">,
+): void {
+  const isRegional = streams.map(({ plan }) => plan.schema.regional === true);
+  if (!isRegional.includes(true)) return;
+  if (isRegional.includes(false))
+    throw new OpError("SQLITE_ERROR", mixedWrites.message, mixedWrites.hint);
+  if (wallMs < region.closedUntilMs)
+    throw new OpError("SQLITE_BUSY", leavingRegion.message, leavingRegion.hint);
+}
+
+function mergeTables(engine: Engine, commit: LocalCommit, tables: readonly RowChanges[]): void {
+  for (const table of tables) {
+    const { plan } = table;
+    commit.stored = engine.rows(plan);
+    const ahead =
+      plan.rowids === null ? null : readAhead(engine.statements, plan.rowids, table.rowidsBefore());
+    table.inBatches(engine.thresholds.commitRows, (batch) => {
+      const cells = clocksOf(engine, plan, batch, ahead);
+      const first = (batch[0] as RowChange).rowKey;
+      const last = (batch.at(-1) as RowChange).rowKey;
+      commit.dense = plan.isDense(first, last, batch.length, engine.thresholds);
+      for (let i = 0; i < batch.length; i++) {
+        commit.row(plan, batch[i] as RowChange, cells[i] ?? null);
+      }
+    });
+    engine.waiting.placeBorn(plan);
+  }
+}
+
+function touchedTables(changes: CapturedChanges): RowChanges[] {
+  const tables = new Map<TablePlan, RowChanges>();
+  let table: RowChanges | null = null;
+  for (let i = 0; i < changes.streams.length; i++) {
+    const { plan } = changes.streams[i] as CapturedStream;
+    if (table === null || table.plan !== plan) {
+      table = tables.get(plan) ?? new RowChanges(plan, changes);
+      tables.set(plan, table);
+    }
+    table.add(i);
+  }
+  const list = [...tables.values()];
+  return list.sort((a, b) => (a.plan.schema.name < b.plan.schema.name ? -1 : 1));
+}
+
+const noCells: readonly (ClockCell | null)[] = [];
+
+/** With no tombstones and no aside rows, an inserted row cannot have existed before. */
+function insertsAreNew(engine: Engine, plan: TablePlan): boolean {
+  return plan.dead === 0 && engine.rows(plan).asideCount === 0;
+}
+
+function clocksOf(
+  engine: Engine,
+  plan: TablePlan,
+  rows: readonly RowChange[],
+  ahead: ClocksAhead | null = null,
+): readonly (ClockCell | null)[] {
+  const isNew = !plan.reentrant && insertsAreNew(engine, plan);
+  if (isNew && rows.every((row) => !row.aliveBefore)) return noCells;
+  const rowids = plan.rowids === null ? null : rows.map((row) => row.rowidBefore);
+  const cells = readClocks(
+    engine.statements,
+    plan,
+    rows.map((row) => row.rowKey),
+    rows.map((row) => row.key),
+    rowids,
+    ahead,
+  );
+  rowids?.forEach((rowid, i) => {
+    (rows[i] as RowChange).rowidBefore = rowid;
+  });
+  placeRows(engine.rows(plan), rows, cells);
+  return cells;
+}
+
+/** The row's previous values, at least in the columns of UNIQUE constraints; null if those did not change. */
+function uniqueValuesBefore(
+  { uniqueColumns, uniques }: TablePlan,
+  { alive, born, before, key }: RowChange,
+  rows: RowStore,
+): readonly Value[] | null {
+  const stays = alive && !born;
+  if (uniques.length === 0) return null;
+  if (stays && uniqueColumns.every((i) => before[i] === undefined)) return null;
+  // Copied, since the merge overwrites `before`.
+  if (uniqueColumns.every((i) => before[i] !== undefined)) return before.slice();
+  const now = rows.table.read([key])[0] ?? [];
+  return now.map((value, i) => (before[i] === undefined ? value : (before[i] as Value)));
+}
+
+/** A scratch list for the origin of each column of the current row. */
+const heldColumns: (LogOrigin | null)[] = [];
+
+class LocalCommit {
+  readonly #engine: Engine;
+  readonly #wallMs: number;
+  readonly #changes: CapturedChanges;
+  readonly #encoder: ChunkEncoder;
+  readonly #author: ActorId;
+  /** The latest stamp that the transaction overwrites; set only if a stamp may be ahead of the clock. */
+  readonly #overwrites: Hlc | null;
+  /** The row store of the current table. */
+  stored: RowStore | null = null;
+  /** Whether the rows of the current batch are neighbours. */
+  dense = false;
+  /** The origin of the new version; null until a row with a net effect is found. */
+  #origin: LogOrigin | null = null;
+  /** Fingerprints of the rows that the transaction inserts. */
+  readonly #inserted: number[] = [];
+
+  constructor(
+    engine: Engine,
+    wallMs: number,
+    changes: CapturedChanges,
+    chunkBytes: number,
+    author: ActorId,
+  ) {
+    this.#engine = engine;
+    this.#author = author;
+    this.#wallMs = wallMs;
+    this.#changes = changes;
+    this.#encoder = new ChunkEncoder(chunkBytes);
+    // Computed before any row is processed, since that changes the clocks.
+    this.#overwrites = engine.knowsFarStamps ? this.#latestOverwritten() : null;
+  }
+
+  /**
+   * A fast path for a transaction of only plain inserts, much faster than row by row.
+   * @returns false if it does not apply.
+   */
+  insertTold(plan: TablePlan, rows: readonly ReportedRow[]): boolean {
+    const engine = this.#engine;
+    if (plan.hasPolicies || !insertsAreNew(engine, plan)) return false;
+    const origin = this.#version();
+    if (plan.lastSince >= origin.id) return false;
+    const values = plan.unknown.slice();
+    for (let from = 0; from < rows.length; from += engine.thresholds.commitRows) {
+      const to = Math.min(from + engine.thresholds.commitRows, rows.length);
+      const [first] = rows[from] as ReportedRow;
+      const [last] = rows[to - 1] as ReportedRow;
+      const dense = plan.isDense(first, last, to - from, engine.thresholds);
+      for (let i = from; i < to; i++) {
+        const row = rows[i] as ReportedRow;
+        const key = [row[0]];
+        for (let k = 0; k < values.length; k++) {
+          values[k] = fromSql(row[k + 1], plan.dataAffinities[k] as Affinity);
+        }
+        addWholeRow(plan.rules, key, values, origin, plan.sum);
+        this.#encoder.addSet(plan.id, key, 1, plan.columns, values);
+        this.#inserted.push(fingerprintOf(plan.idHash, key, 1));
+        engine.putClock(plan, key, row[0], origin.id, dense, true);
+      }
+    }
+    return true;
+  }
+
+  /** Commits a transaction's only row. */
+  only(plan: TablePlan, pending: RowChange): void {
+    const engine = this.#engine;
+    const { aliveBefore, rowKey, key } = pending;
+    this.stored = engine.rows(plan);
+    if (plan.rowids !== null) {
+      this.row(plan, pending, clocksOf(engine, plan, [pending])[0] ?? null);
+      engine.waiting.placeBorn(plan);
+      return;
+    }
+    const isNew = !aliveBefore && insertsAreNew(engine, plan);
+    if (isNew) this.row(plan, pending, null);
+    else {
+      const cell = readClock(engine.statements, plan, rowKey, key);
+      placeRows(this.stored, [pending], [cell]);
+      this.row(plan, pending, cell);
+    }
+  }
+
+  #putClock(plan: TablePlan, pending: RowChange, cell: ClockCell, isNew = false): void {
+    const engine = this.#engine;
+    const { key, rowKey, rowidBefore, rowid, born, alive } = pending;
+    if (plan.rowids === null) {
+      engine.putClock(plan, key, rowKey, cell, this.dense, isNew);
+      return;
+    }
+    // A clock stored by key stays there, since it would override one stored by rowid.
+    const isByRowid = alive && (rowidBefore !== 0 || isNew);
+    const at = isByRowid ? rowid : 0;
+    const forgets = rowidBefore === at ? 0 : rowidBefore;
+    engine.placeClock(plan, key, rowKey, cell, at, forgets, born);
+  }
+
+  row(plan: TablePlan, pending: RowChange, cell: ClockCell | null): void {
+    if (pending.untouched) return;
+    const { stoodAside, standsAside } = pending;
+    if (stoodAside || standsAside || (this.stored !== null && this.stored.asideCount > 0)) {
+      this.#noteAsideChange(plan, pending);
+    }
+    if (pending.alive) normaliseRow(this.#engine, plan, pending, cell);
+    if (pending.touches === 1 && !plan.hasPolicies && !pending.whole) {
+      if (cell === null) {
+        if (this.#insertNew(plan, pending)) return;
+      } else if (typeof cell === "number" && cell > 0 && coversAll(plan, cell)) {
+        if (
+          pending.alive
+            ? this.#updateOne(plan, pending, cell)
+            : this.#deleteWhole(plan, pending, cell)
+        ) {
+          return;
+        }
+      } else if (typeof cell === "string" && pending.aliveBefore && !pending.born) {
+        const { alive } = pending;
+        if (alive ? this.#updateCell(plan, pending, cell) : this.#delete(plan, pending, cell)) {
+          return;
+        }
+      }
+    }
+    this.#merge(plan, pending, cell);
+  }
+
+  /**
+   * For a table with aside rows: notes that this change may let one return to the table, or that this row is one of
+   * them.
+   */
+  #noteAsideChange(plan: TablePlan, pending: RowChange): void {
+    const { key, stoodAside, standsAside, aliveBefore } = pending;
+    const { freed } = this.#engine;
+    const rows = this.#engine.rows(plan);
+    const table = plan.schema.name;
+    if (aliveBefore && !stoodAside) {
+      const values = uniqueValuesBefore(plan, pending, rows);
+      if (values !== null) freed.push({ table, key, values });
+    }
+    if (standsAside) freed.push({ table, key, values: null });
+    rows.moved(key, stoodAside, standsAside);
+  }
+
+  /** A fast path for a row that never existed. @returns false if it does not apply. */
+  #insertNew(plan: TablePlan, pending: RowChange): boolean {
+    if (!pending.born || pending.aliveBefore) return false;
+    const origin = this.#version();
+    if (plan.lastSince >= origin.id) return false;
+    const { key, values } = pending;
+    addWholeRow(plan.rules, key, values, origin, plan.sum);
+    this.#encoder.addSet(plan.id, key, 1, plan.columns, values);
+    this.#noteInsert(plan, pending, 1);
+    this.#putClock(plan, pending, origin.id, true);
+    return true;
+  }
+
+  #noteInsert(plan: TablePlan, { key, rowKey }: RowChange, causalLength: number): void {
+    const keyText = typeof rowKey === "string" ? rowKey : undefined;
+    this.#inserted.push(fingerprintOf(plan.idHash, key, causalLength, keyText));
+  }
+
+  /** A fast path for updating one column of a row that one version wrote. */
+  #updateOne(plan: TablePlan, pending: RowChange, cell: number): boolean {
+    const { key, before, values, updated: i } = pending;
+    if (i < 0 || pending.born || !pending.aliveBefore) return false;
+    const value = values[i] as Value;
+    if (valuesEqual(before[i] as Value, value)) return true;
+    const origin = this.#version();
+    const held = this.#engine.origins.get(cell);
+    replaceCell(plan.rules, key, i, before[i] as Value, held, value, origin, plan.sum);
+    this.#encoder.addSet(plan.id, key, 1, [plan.columns[i] as string], [value]);
+    this.#putClock(plan, pending, packReplaced(plan, cell, i, origin.id));
+    return true;
+  }
+
+  #deleteWhole(plan: TablePlan, pending: RowChange, cell: number): boolean {
+    if (!pending.aliveBefore) return false;
+    const { key, before } = pending;
+    const origin = this.#version();
+    const held = this.#engine.origins.get(cell);
+    removeWholeRow(plan.rules, key, before, held, origin, plan.sum);
+    plan.dead++;
+    this.#encoder.addSet(plan.id, key, 2, [], []);
+    this.#putClock(plan, pending, -origin.id);
+    return true;
+  }
+
+  /** A fast path for updating one column of a row that several versions wrote. @returns false if it does not apply. */
+  #updateCell(plan: TablePlan, pending: RowChange, cell: string): boolean {
+    const { key, before, values, updated: i } = pending;
+    if (i < 0) return false;
+    const value = values[i] as Value;
+    if (valuesEqual(before[i] as Value, value)) return true;
+    // Get the version first, since creating it may read other clocks.
+    const origin = this.#version();
+    const { causalLength, sentinel, ids } = readClockText(plan, cell);
+    const slot = plan.slots[i] as number;
+    const id = ids[slot] ?? 0;
+    if (sentinel !== 0 || id === 0 || ids.length !== plan.slots.length) return false;
+    const held = this.#engine.origins.get(id);
+    replaceCell(plan.rules, key, i, before[i] as Value, held, value, origin, plan.sum);
+    this.#encoder.addSet(plan.id, key, causalLength, [plan.columns[i] as string], [value]);
+    ids[slot] = origin.id;
+    const isUniform = ids.length === 1 && causalLength === 1;
+    const after = isUniform ? origin.id : clockText(plan, causalLength, 0, ids);
+    this.#putClock(plan, pending, after);
+    return true;
+  }
+
+  /** A fast path for deleting a row that several versions wrote. @returns false if it does not apply. */
+  #delete(plan: TablePlan, pending: RowChange, cell: string): boolean {
+    const { key, before } = pending;
+    const { origins } = this.#engine;
+    const origin = this.#version();
+    const { causalLength, sentinel, ids } = readClockText(plan, cell);
+    if (sentinel !== 0) return false;
+    const held = heldColumns;
+    emptyList(held);
+    let [lastId, last]: [number, LogOrigin | null] = [0, null];
+    for (let i = 0; i < plan.slots.length; i++) {
+      const id = ids[plan.slots[i] as number] ?? 0;
+      // Most columns were written by the same version as the previous column.
+      if (id !== lastId) [lastId, last] = [id, id === 0 ? null : origins.get(id)];
+      held.push(last);
+    }
+    removeRow(plan.rules, key, causalLength, before, held, origin, plan.sum);
+    plan.dead++;
+    this.#encoder.addSet(plan.id, key, causalLength + 1, [], []);
+    const after =
+      causalLength === 1 ? -origin.id : clockText(plan, causalLength + 1, origin.id, []);
+    this.#putClock(plan, pending, after);
+    return true;
+  }
+
+  /** The general path, by the merge rules of the core. */
+  #merge(plan: TablePlan, pending: RowChange, cell: ClockCell | null): void {
+    const engine = this.#engine;
+    const row = rowBefore(engine, plan, pending, cell);
+    const wasDead = cell !== null && !row.alive;
+    const before = cell === null ? undefined : row;
+    const net = netChange(plan.rules, before, pending, this.#author);
+    if (net === null) {
+      // A replaced row gets a new causal length, so a row with a new rowid always gets a clock.
+      assert(!(pending.born && pending.alive), "an insert produces a change");
+      return;
+    }
+    const origin = this.#version();
+    const { causalLength } = net.change;
+    if (causalLength % 2 === 1 && causalLength > row.causalLength) {
+      this.#noteInsert(plan, pending, causalLength);
+    }
+    for (const sent of net.sent) this.#encoder.add(sent);
+    const won = mergeChange(row, net.change, origin, plan.sum);
+    assert(won > 0, "a local write wins the merge");
+    plan.dead += Number(!row.alive) - Number(wasDead);
+    this.#putClock(plan, pending, packCell(plan, row), cell === null);
+  }
+
+  /** The origin of the new version: its number, stamp and log id. Created on first use. */
+  #version(): LogOrigin {
+    if (this.#origin !== null) return this.#origin;
+    const engine = this.#engine;
+    const hlc = engine.clock.tick(this.#wallMs, this.#overwrites);
+    if (hlc === null) {
+      throw new OpError(
+        "SQLITE_RANGE",
+        "a cell has the highest possible stamp and cannot be written again",
+      );
+    }
+    const version = this.#log.head + 1;
+    this.#origin = engine.origins.add(engine.nextId(), this.#author, hlc, version);
+    return this.#origin;
+  }
+
+  get #log(): ActorLog {
+    const { own, actors } = this.#engine;
+    return own.actor === this.#author ? own : actors.findOrAdd(this.#author);
+  }
+
+  /**
+   * The latest stamp that the transaction overwrites. It matters only if a far-future stamp may be ahead of the clock.
+   */
+  #latestOverwritten(): Hlc | null {
+    const engine = this.#engine;
+    let latest: Hlc | null = null;
+    for (const table of touchedTables(this.#changes)) {
+      const { plan } = table;
+      table.inBatches(engine.thresholds.commitRows, (batch) => {
+        const cells = clocksOf(engine, plan, batch);
+        batch.forEach((pending, i) => {
+          if (pending.untouched) return;
+          const stamp = overwrittenBy(engine, plan, pending, cells[i] ?? null);
+          if (stamp !== null && (latest === null || compareHlc(stamp, latest) > 0)) latest = stamp;
+        });
+      });
+    }
+    return latest;
+  }
+
+  /** Logs the version. @returns its chunks. */
+  finish(): Chunk[] {
+    const origin = this.#origin;
+    if (origin === null) return [];
+    const engine = this.#engine;
+    const payloads = this.#encoder.finish();
+    const count = payloads.length;
+    if (count > maxChunksPerVersion || payloads.some((bytes) => bytes.length > maxPayloadBytes)) {
+      throw new OpError(
+        "SQLITE_TOOBIG",
+        "a row or the transaction is too large to replicate",
+        "a row can be at most 64 MB; split the row or the transaction",
+      );
+    }
+    engine.checkSize?.(payloads.reduce((sum, { length }) => sum + length, 0));
+    const { actor, version, hlc } = origin;
+    const chunks = payloads.map((payload, index) => {
+      const chunk = { actor, version, index, count, hlc, payload };
+      return engine.sealer === null ? chunk : { ...chunk, seal: engine.sealer.seal(chunk) };
+    });
+    const log = this.#log;
+    const { effects, live } = engine.settle(this.#inserted);
+    engine.log.append(origin, log, chunks, piecesOf(live, origin.id), effects);
+    log.hold(version, version);
+    engine.inserts.add(log.n, version, this.#inserted);
+    for (const { table, rows } of this.#encoder.runs) engine.writes.add(table, "local", rows);
+    return chunks;
+  }
+}
+
+function piecesOf(live: RefChanges, id: number): number {
+  for (let i = 0; i < live.length; i += 2) if (live[i] === id) return live[i + 1] as number;
+  return 0;
+}

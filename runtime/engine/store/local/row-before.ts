@@ -1,0 +1,53 @@
+/** Reconstructs a row that a local transaction touched as it was before, with its merge metadata. */
+import { InconsistencyError } from "../../../base/sqlite/store-error.ts";
+import type { Hlc } from "../../../../core/clock/hlc.ts";
+import { netChange } from "../../../../core/crdt/net-change.ts";
+import { Row } from "../../../../core/crdt/row.ts";
+import { type ClockCell, takeValues, unpackCell } from "../clocks/clock-cell.ts";
+import type { Engine } from "../database/engine.ts";
+import { checkCounts } from "./normalise-row.ts";
+import type { RowChange } from "../capture/row-changes.ts";
+import { describeKey } from "../tables/row-table.ts";
+import type { TablePlan } from "../tables/table-plan.ts";
+
+/** The row as it was before the transaction. @throws InconsistencyError when table and clock contradict each other. */
+export function rowBefore(
+  engine: Engine,
+  plan: TablePlan,
+  pending: RowChange,
+  cell: ClockCell | null,
+): Row {
+  const row = new Row(plan.rules, pending.keyText, pending.key);
+  if (cell !== null) unpackCell(plan, cell, row, engine.origins);
+  if (row.alive !== pending.aliveBefore) {
+    const what = `row ${describeKey(pending.key)} of ${plan.table}`;
+    throw new InconsistencyError(`${what} does not match its clock`);
+  }
+  if (!row.alive) return row;
+  takeValues(row, pending.before);
+  if (plan.rules.hasCounters && pending.alive && !pending.born) {
+    // Counter values come from the clock, even if the transaction did not capture them.
+    pending.values = row.values.map((value, i) => {
+      const told = pending.values[i];
+      return told === undefined ? value : told;
+    });
+  }
+  return row;
+}
+
+/**
+ * The latest stamp that the row's changes overwrite, or null.
+ * @throws OpError for a value that a counter cannot count.
+ */
+export function overwrittenBy(
+  engine: Engine,
+  plan: TablePlan,
+  pending: RowChange,
+  cell: ClockCell | null,
+): Hlc | null {
+  if (cell === null) return null;
+  const row = rowBefore(engine, plan, pending, cell);
+  // This runs before rows are validated, so counters must be checked here.
+  if (plan.hasPolicies && pending.alive) checkCounts(plan, pending.values);
+  return netChange(plan.rules, row, pending, engine.authorOf(plan))?.overwrites ?? null;
+}

@@ -1,0 +1,174 @@
+/** Prepares and caches user statements, each with what the store must know before running it. */
+import { OpError } from "../../../../core/crdt/op-values.ts";
+import { foldCase } from "../../../../core/schema/parse-schema.ts";
+import { columnNames } from "../../../base/sqlite/table-info.ts";
+import { wholeRowsWords } from "../../../../core/schema/parse-table.ts";
+import { says } from "../../../../core/schema/schema-text.ts";
+import { type Token, tokenize } from "../../../../core/sql/sql-tokens.ts";
+import { CountingUpsert } from "../capture/counting-upsert.ts";
+import { upsertAssignments } from "../../../base/sqlite/text/upsert-text.ts";
+import { type AsideStatement, asideStatement } from "./aside-statement.ts";
+import type { Db, Statement } from "../../../base/sqlite/db.ts";
+import type { Engine } from "../database/engine.ts";
+import { askForKey, type FindTable, keyedTables, mainVerb } from "../tables/keyless-insert.ts";
+import { nextKeySql } from "../tables/key-runs.ts";
+import {
+  type ClassifiedStatement,
+  classify,
+  type StatementKind,
+  tokensOf,
+} from "./local-statement.ts";
+import { MissingKey } from "./missing-key.ts";
+import { PlainInsert } from "./plain-insert.ts";
+import type { TablePlan } from "../tables/table-plan.ts";
+import { changedBy, writtenBy } from "../../../base/sqlite/text/trigger-text.ts";
+import { mayBatch } from "./insert-batch.ts";
+
+export interface Prepared {
+  readonly kind: StatementKind;
+  readonly statement: Statement;
+  /** The table that the statement inserts into or updates, case-folded; null if it does neither. */
+  readonly changes: string | null;
+  /** The table that the statement writes, case-folded, or null. */
+  readonly writes: string | null;
+  /** Set if the statement's parameters may give the whole inserted row. */
+  readonly insert: PlainInsert | null;
+  /** The statement as written, which runs when `insert` gives the row. */
+  readonly plain: Statement;
+  /** Set if the statement's parameters may give the whole row except the key. */
+  readonly missing: MissingKey | null;
+  /** The tables for which the statement may request generated keys (`key-runs.ts`). */
+  readonly asks: readonly TablePlan[];
+  /** The same statement for aside rows; null if it cannot affect any. */
+  readonly aside: AsideStatement | null;
+  /** Set for an upsert into a table with counters. */
+  readonly upsert: CountingUpsert | null;
+  /** The statement's table, if it has the comment `patina: whole rows`. */
+  readonly wholeIn: TablePlan | null;
+}
+
+/** The statement's first tokens: enough to identify the table that it writes. */
+function firstWords(tokens: readonly Token[]): readonly Token[] {
+  const from = mainVerb(tokens);
+  return tokens.slice(from, from + 8);
+}
+
+const none: readonly TablePlan[] = [];
+
+export class UserStatements {
+  readonly #engine: Engine;
+  readonly #db: Db;
+  readonly #prepared = new Map<string, Prepared>();
+  #lastSql = "";
+  #last: Prepared | null = null;
+  /** The tables into which no trigger inserts, by case-folded name. */
+  #plainInsertTables: ReadonlyMap<string, TablePlan> = new Map();
+  #tables: ReadonlyMap<string, TablePlan> = new Map();
+  #find: FindTable = () => null;
+  /** The tables for which triggers may request generated keys. */
+  #asked = none;
+
+  constructor(engine: Engine) {
+    this.#engine = engine;
+    this.#db = engine.db;
+  }
+
+  /** The tables for which any write may request generated keys, through the triggers that it fires. */
+  get asked(): readonly TablePlan[] {
+    return this.#asked;
+  }
+
+  /** Call after a schema change. @param plans the tables into which no trigger inserts. */
+  adopt(plans: readonly TablePlan[]): void {
+    const all = [...this.#engine.plans.values()];
+    this.#tables = new Map(all.map((plan) => [foldCase(plan.schema.name), plan]));
+    this.#plainInsertTables = new Map(plans.map((plan) => [foldCase(plan.schema.name), plan]));
+    this.#find = keyedTables(
+      this.#db,
+      all.map(({ schema }) => schema),
+    );
+    const triggers = this.#db
+      .prepare("SELECT sql FROM sqlite_schema WHERE type = 'trigger'")
+      .pluck()
+      .all() as string[];
+    this.#asked = all.filter(({ schema }) => {
+      const asks = nextKeySql(schema.name);
+      return triggers.some((sql) => sql.includes(asks));
+    });
+    this.#prepared.clear();
+    this.#last = null;
+  }
+
+  /** @throws OpError, or SQLite's error for the statement. */
+  prepare(sql: string): Prepared {
+    // Programs often run one statement many times in a row.
+    if (sql === this.#lastSql && this.#last !== null) return this.#last;
+    const prepared = this.#prepared.get(sql) ?? this.#cache(sql, this.#make(classify(sql)));
+    this.#lastSql = sql;
+    this.#last = prepared;
+    return prepared;
+  }
+
+  #cache(sql: string, prepared: Prepared): Prepared {
+    this.#prepared.set(sql, prepared);
+    if (this.#prepared.size > this.#engine.thresholds.userStatements) {
+      for (const oldest of this.#prepared.keys()) {
+        this.#prepared.delete(oldest);
+        break;
+      }
+    }
+    return prepared;
+  }
+
+  #make({ kind, sql, tokens, insert: form }: ClassifiedStatement): Prepared {
+    const prepare = (text: string) => this.#db.prepare(text) as Statement;
+    const plan = form === null ? undefined : this.#plainInsertTables.get(foldCase(form.table));
+    const insert =
+      form === null || plan === undefined
+        ? null
+        : PlainInsert.of(
+            plan,
+            form,
+            columnNames(this.#db, plan.schema.name),
+            mayBatch(this.#db, plan),
+          );
+    const changes = changedBy(firstWords(tokens));
+    const writes = writtenBy(firstWords(tokens));
+    const mayAsk = kind.type === "statement" && kind.inserts;
+    const find = (table: string) => this.#tables.get(table);
+    const target = find(changes ?? "") ?? null;
+    const assigned = target?.rules.hasCounters === true ? upsertAssignments(tokens) : [];
+    const upsert = assigned.length > 0 ? new CountingUpsert(this.#db, sql, tokens, assigned) : null;
+    const isWhole = sql.includes(wholeRowsWords) && says(tokenize(sql), wholeRowsWords);
+    const common = { kind, changes, writes, insert, upsert, wholeIn: isWhole ? target : null };
+    const asking = mayAsk ? askForKey(sql, tokens, this.#find) : null;
+    if (asking === null) {
+      const statement = prepare(sql);
+      const asks = this.#asked;
+      const aside = asideStatement(sql, tokens, find);
+      const plain = statement;
+      return { ...common, statement, plain, missing: null, asks, aside };
+    }
+    const statement = this.#prepareAsking(asking.sql, sql);
+    const plain = insert === null ? statement : prepare(sql);
+    const own = this.#engine.plans.get(asking.table.name) as TablePlan;
+    const missing = form === null ? null : MissingKey.of(own, asking.table, form, sql);
+    const asks = [own, ...this.#asked.filter((other) => other !== own)];
+    const aside = asideStatement(asking.sql, tokensOf(asking.sql), find);
+    return { ...common, statement, plain, missing, asks, aside };
+  }
+
+  #prepareAsking(asking: string, written: string): Statement {
+    try {
+      return this.#db.prepare(asking) as Statement;
+    } catch {
+      // Report errors in terms of the original statement.
+      this.#db.prepare(written);
+      throw new OpError(
+        "SQLITE_ERROR",
+        "could not generate keys for these rows",
+        "give each row an explicit key, such as a random number below 2^53",
+      );
+    }
+  }
+}

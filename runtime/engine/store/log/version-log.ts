@@ -1,0 +1,392 @@
+/** The versions that this store holds with their content: `patina_log`, `patina_pack`, `patina_chunk` and `patina_run`. */
+import { InconsistencyError } from "../../../base/sqlite/store-error.ts";
+import { assert } from "../../../../core/base/assert.ts";
+import type { Hlc } from "../../../../core/clock/hlc.ts";
+import type { Chunk } from "../../../../core/node/store.ts";
+import type { ActorLog } from "./actor-table.ts";
+import type { Statement, StatementCache } from "../../../base/sqlite/db.ts";
+import type { ChunkList } from "./chunk-list.ts";
+import type { RefCounts } from "./ref-counts.ts";
+import type { LogOrigin } from "./log-origin.ts";
+import { type PackedLog } from "./packed-log.ts";
+import { type ChunkHead, loadPayload, storePayload, chunkStride } from "./payload.ts";
+import type { PackedVersion } from "./version-pack.ts";
+import { mark } from "../../../base/process/marks.ts";
+
+/** A version of the log, without its payloads. */
+export interface LoggedVersion {
+  readonly id: number;
+  readonly version: number;
+  readonly hlc: Hlc;
+  readonly count: number;
+}
+
+/** Consecutive versions of one author, with consecutive log ids. */
+interface Run {
+  readonly actor: number;
+  readonly version: number;
+  readonly id: number;
+  count: number;
+}
+
+export class VersionLog {
+  readonly #statements: StatementCache;
+  readonly #packs: PackedLog;
+  readonly #live: RefCounts;
+  /** Runs that `patina_run` does not have yet, in order of ids. */
+  #tail: Run[] = [];
+  #tailSize = 0;
+  /**
+   * Fast INSERT statements for unsigned one-chunk versions of author `#preparedAuthor`. The second is for a stamp with
+   * counter 0.
+   */
+  #insertUnsigned: Statement | null = null;
+  #insertZeroCounter: Statement | null = null;
+  #preparedAuthor = -1;
+
+  constructor(statements: StatementCache, packs: PackedLog, live: RefCounts) {
+    this.#statements = statements;
+    this.#packs = packs;
+    this.#live = live;
+  }
+
+  /** The number of versions not listed in `patina_run` yet. */
+  get tailSize(): number {
+    return this.#tailSize;
+  }
+
+  /**
+   * Writes a version's row. `live`: pieces of state that refer to it, null while quarantined; `effects` as in
+   * `redo-record.ts`, or null.
+   */
+  append(
+    origin: LogOrigin,
+    log: ActorLog,
+    chunks: ChunkList,
+    live: number | null,
+    effects: Uint8Array | null,
+  ): void {
+    assert(chunks.length >= 1, "a version has a chunk");
+    const { id, version, hlc } = origin;
+    const first = chunks.at(0) as Chunk;
+    const { payload, seal = null } = first;
+    const { thresholds } = this.#statements;
+    // A quarantined version may wait a long time, and is not packed.
+    const small =
+      chunks.length === 1 && live !== null && payload.length < thresholds.packBelowBytes;
+    const single =
+      chunks.length === 1
+        ? storePayload(
+            payload,
+            small ? thresholds.packBelowBytes : thresholds.compressFromBytes,
+            headOf(log.n, first),
+          )
+        : null;
+    const most = small ? thresholds.redoUntilPackedBytes : thresholds.redoInRowBytes;
+    const inRow = effects !== null && effects.length <= most;
+    const told = inRow ? effects : null;
+    if (single !== null && seal === null && live !== null) {
+      // The common case gets a statement with fewer parameters, since binding each takes time.
+      if (this.#preparedAuthor !== log.n) this.#prepareInserts(log.n);
+      const { sum, bytes } = single;
+      if (hlc.counter === 0)
+        this.#insertZeroCounter?.run(id, version, hlc.ms, live, sum, told, bytes);
+      else this.#insertUnsigned?.run(id, version, hlc.ms, hlc.counter, live, sum, told, bytes);
+    } else {
+      const insert = this.#statements.get(
+        "INSERT INTO patina_log VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)",
+      );
+      insert.run(
+        id,
+        log.n,
+        version,
+        hlc.ms,
+        hlc.counter,
+        chunks.length,
+        live,
+        single === null ? 0 : single.sum,
+        told,
+        single === null ? null : single.bytes,
+        single === null ? null : seal,
+      );
+    }
+    if (effects !== null && !inRow) {
+      mark("redo record: spilled");
+      this.#statements.get("INSERT INTO patina_effects VALUES (?, ?)").run(id, effects);
+    }
+    if (single === null) this.#appendChunks(id, log.n, chunks);
+    this.addTail(log.n, version, id);
+    if (live !== null) this.#live.begin(id, live);
+    if (small) this.#packs.add(origin, log.n, payload, seal);
+  }
+
+  #prepareInserts(author: number): void {
+    const sql = (counter: string) =>
+      `INSERT INTO patina_log VALUES (?, ${author}, ?, ?, ${counter}, 1, ?, ?, ?, ?, NULL)`;
+    this.#insertUnsigned = this.#statements.get(sql("?"));
+    this.#insertZeroCounter = this.#statements.get(sql("0"));
+    this.#preparedAuthor = author;
+  }
+
+  #appendChunks(id: number, author: number, chunks: ChunkList): void {
+    const { thresholds } = this.#statements;
+    const insert = this.#statements.get("INSERT INTO patina_chunk VALUES (?, ?, ?, ?)");
+    for (const chunk of chunks) {
+      const { index, payload, seal } = chunk;
+      const { sum, bytes } = storePayload(
+        payload,
+        thresholds.compressFromBytes,
+        headOf(author, chunk),
+      );
+      insert.run(id * chunkStride + index, sum, bytes, seal ?? null);
+    }
+  }
+
+  /** Writes a stamp-only row for state received by repair. `live`: how many pieces of state refer to it. */
+  appendStamp(origin: LogOrigin, log: ActorLog, live: number): void {
+    assert(
+      origin.version === 0 && live > 0,
+      "a stamp-only log row has no version and is referenced",
+    );
+    this.#statements
+      .get("INSERT INTO patina_log VALUES (?, ?, 0, ?, ?, 0, ?, 0, NULL, NULL, NULL)")
+      .run(origin.id, log.n, origin.hlc.ms, origin.hlc.counter, live);
+    this.#live.begin(origin.id, live);
+  }
+
+  addTail(actor: number, version: number, id: number): void {
+    this.#tailSize++;
+    const last = this.#tail.at(-1);
+    if (
+      last?.actor === actor &&
+      last.version + last.count === version &&
+      last.id + last.count === id
+    ) {
+      last.count++;
+    } else {
+      this.#tail.push({ actor, version, id, count: 1 });
+    }
+  }
+
+  clearTail(): void {
+    this.#tail = [];
+    this.#tailSize = 0;
+  }
+
+  /** Writes the pending runs to `patina_run`. */
+  fold(): void {
+    if (this.#tailSize === 0) return;
+    const insert = this.#statements.get("INSERT INTO patina_run VALUES (?, ?, ?, ?)");
+    const before = this.#statements
+      .get(
+        "SELECT version, id, count FROM patina_run WHERE actor = ? AND version < ? ORDER BY version DESC LIMIT 1",
+      )
+      .raw();
+    const extend = this.#statements.get(
+      "UPDATE patina_run SET count = count + ? WHERE actor = ? AND version = ?",
+    );
+    for (const { actor, version, id, count } of this.#tail) {
+      const found = before.get(actor, version) as [number, number, number] | undefined;
+      const [first, firstId, length] = found ?? [0, 0, 0];
+      if (first + length === version && firstId + length === id) extend.run(count, actor, first);
+      else insert.run(actor, version, id, count);
+    }
+    this.clearTail();
+    this.#statements.get("DELETE FROM patina_effects").run();
+  }
+
+  /** The highest version from `from` to `to` whose content is held. */
+  highest(actor: number, from: number, to: number): LoggedVersion | null {
+    let best: LoggedVersion | null = null;
+    for (const run of this.#tail) {
+      if (run.actor !== actor) continue;
+      const found = this.#highestIn(run, Math.max(from, (best?.version ?? 0) + 1), to);
+      if (found !== null) best = found;
+    }
+    if (best?.version === to) return best;
+    const low = Math.max(from, (best?.version ?? 0) + 1);
+    const runBelow = this.#statements
+      .get(
+        "SELECT version, id, count FROM patina_run WHERE actor = ? AND version <= ? ORDER BY version DESC LIMIT 1",
+      )
+      .raw();
+    for (let top = to; top >= low; ) {
+      const row = runBelow.get(actor, top) as [number, number, number] | undefined;
+      if (row === undefined) break;
+      const [version, id, count] = row;
+      const found = this.#highestIn({ actor, version, id, count }, low, top);
+      if (found !== null) return found;
+      top = version - 1;
+    }
+    return best;
+  }
+
+  /** The run's highest version from `from` to `to` whose content has not been dropped. */
+  #highestIn({ version, id, count }: Run, from: number, to: number): LoggedVersion | null {
+    const low = Math.max(from, version);
+    const high = Math.min(to, version + count - 1);
+    if (high < low) return null;
+    const [first, last] = [id + low - version, id + high - version];
+    const packed = this.#packs.highest(first, last);
+    const found =
+      packed?.id === last ? null : this.#highestRow((packed?.id ?? first - 1) + 1, last);
+    const best = found ?? (packed === null ? null : loggedOf(packed));
+    if (best !== null && best.version !== version + best.id - id) {
+      throw new InconsistencyError(`log row ${best.id} does not hold the expected version`);
+    }
+    return best;
+  }
+
+  #highestRow(first: number, last: number): LoggedVersion | null {
+    const row = this.#statements
+      .get(
+        "SELECT id, version, ms, counter, count FROM patina_log WHERE id BETWEEN ? AND ? AND version > 0 ORDER BY id DESC LIMIT 1",
+      )
+      .raw()
+      .get(first, last) as [number, number, number, number, number] | undefined;
+    if (row === undefined) return null;
+    const [id, version, ms, counter, count] = row;
+    return { id, version, hlc: { ms, counter }, count };
+  }
+
+  /** The number of chunks of log row `id`. */
+  countOf(id: number): number {
+    const count = this.#statements.get("SELECT count FROM patina_log WHERE id = ?").pluck().get(id);
+    assert(typeof count === "number", "the version is in the log");
+    return count;
+  }
+
+  /** Returns a chunk in its original form. @throws CorruptionError, InconsistencyError */
+  chunk(
+    { n: author, actor }: Pick<ActorLog, "n" | "actor">,
+    logged: LoggedVersion,
+    index: number,
+  ): Chunk {
+    const { id, version, hlc, count } = logged;
+    assert(index >= 0 && index < count, "a version has the chunk asked for");
+    const packed = this.#packs.find(id);
+    if (packed !== null) {
+      const { payload, seal } = this.#packs.content(packed);
+      return withSeal({ actor, version, index, count, hlc, payload }, seal);
+    }
+    const row =
+      count === 1
+        ? this.#statements
+            .get("SELECT sum, payload, seal FROM patina_log WHERE id = ?")
+            .raw()
+            .get(id)
+        : this.#statements
+            .get("SELECT sum, payload, seal FROM patina_chunk WHERE at = ?")
+            .raw()
+            .get(id * chunkStride + index);
+    if (row === undefined) {
+      throw new InconsistencyError(`chunk ${index} of log row ${id} is missing`);
+    }
+    const [sum, bytes, seal] = row as [number, Uint8Array, Uint8Array | null];
+    const head = { author, version, index, count, ...hlc, seal };
+    const payload = loadPayload(sum, bytes, head, `chunk ${index} of log row ${id}`);
+    return withSeal({ actor, version, index, count, hlc, payload }, seal);
+  }
+
+  /** Drops the content of versions that no state refers to any more. @returns how many. */
+  shrink(): number {
+    assert(this.#tailSize === 0, "the log is folded before it shrinks");
+    const dead = this.#live.dead();
+    if (dead.length === 0) return 0;
+    const packed = this.#packs.remove(dead);
+    const inPacks = new Set(packed.map(({ id }) => id));
+    const rows = dead.filter((id) => !inPacks.has(id)).flatMap((id) => this.#removeRow(id) ?? []);
+    this.#packs.forget(new Set(dead));
+    this.#live.forget(dead);
+    this.#forgetRuns([...packed, ...rows]);
+    return dead.length;
+  }
+
+  /**
+   * Drops the content of versions that no peer can request any more, though state still refers to them. Only each one's
+   * stamp is kept. Covers unpacked rows after `after`, up to `last`.
+   * @param but authors whose versions are kept
+   * @returns the last log row stripped, or null if there are no more.
+   */
+  strip(after: number, last: number, maxRows: number, but: readonly number[]): number | null {
+    const rows = this.#statements
+      .get(
+        "SELECT id, actor, version, count FROM patina_log WHERE id > ? AND id <= ? AND version > 0 AND live IS NOT NULL " +
+          "AND actor NOT IN (SELECT value FROM json_each(?)) ORDER BY id LIMIT ?",
+      )
+      .raw()
+      .all(after, last, JSON.stringify(but), maxRows) as [number, number, number, number][];
+    const keep = this.#statements.get(
+      "UPDATE patina_log SET version = 0, count = 0, sum = 0, effects = NULL, payload = NULL, seal = NULL WHERE id = ?",
+    );
+    for (const [id, , , count] of rows) {
+      if (count > 1) this.#removeChunks(id, count);
+      if (count > 1) mark("collection: chunks stripped");
+      keep.run(id);
+    }
+    // A row still waiting to be packed would otherwise be packed with its content.
+    this.#packs.forget(new Set(rows.map(([id]) => id)));
+    this.#forgetRuns(rows.map(([, actor, version]) => ({ actor, version })));
+    return rows.at(-1)?.[0] ?? null;
+  }
+
+  #removeChunks(id: number, count: number): void {
+    this.#statements
+      .get("DELETE FROM patina_chunk WHERE at BETWEEN ? AND ?")
+      .run(id * chunkStride, id * chunkStride + count - 1);
+  }
+
+  /** @returns null if the row was already deleted: an earlier release could count such a row again, as unused. */
+  #removeRow(id: number): { readonly actor: number; readonly version: number } | null {
+    const row = this.#statements
+      .get("DELETE FROM patina_log WHERE id = ? RETURNING actor, version, count")
+      .raw()
+      .get(id) as [number, number, number] | undefined;
+    if (row === undefined) return null;
+    const [actor, version, count] = row;
+    if (count > 1) this.#removeChunks(id, count);
+    return { actor, version };
+  }
+
+  /** Deletes the runs that are empty now that these versions are gone. */
+  #forgetRuns(gone: readonly { readonly actor: number; readonly version: number }[]): void {
+    const runOf = this.#statements
+      .get(
+        "SELECT version, id, count FROM patina_run WHERE actor = ? AND version <= ? ORDER BY version DESC LIMIT 1",
+      )
+      .raw();
+    let seen = { actor: -1, from: 0, to: 0 };
+    for (const { actor, version } of gone) {
+      // A stamp that came by repair belongs to no version.
+      if (version === 0) continue;
+      if (seen.actor === actor && version >= seen.from && version <= seen.to) continue;
+      const run = runOf.get(actor, version) as [number, number, number] | undefined;
+      // The run was already deleted for an earlier version in `gone`, with another author's in between.
+      if (run === undefined) continue;
+      const [first, id, count] = run;
+      const last = first + count - 1;
+      seen = { actor, from: first, to: last };
+      if (this.#highestIn({ actor, version: first, id, count }, first, last) !== null) continue;
+      this.#statements
+        .get("DELETE FROM patina_run WHERE actor = ? AND version = ?")
+        .run(actor, first);
+    }
+  }
+}
+
+function loggedOf({ id, version, ms, counter }: PackedVersion): LoggedVersion {
+  return { id, version, hlc: { ms, counter }, count: 1 };
+}
+
+export function headOf(
+  author: number,
+  { version, index, count, hlc: { ms, counter }, seal }: Omit<Chunk, "payload" | "actor">,
+): ChunkHead {
+  return { author, version, index, count, ms, counter, seal: seal ?? null };
+}
+
+/** @param seal the raw column value. */
+export function withSeal(chunk: Chunk, seal: Uint8Array | null): Chunk {
+  if (seal === null) return chunk;
+  return { ...chunk, seal: new Uint8Array(seal.buffer, seal.byteOffset, seal.byteLength) };
+}

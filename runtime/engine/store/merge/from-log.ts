@@ -1,0 +1,95 @@
+/**
+ * Replays the log into a table. Two operators may concurrently create one table with different keys, or one column with
+ * different merge policies. The rows written under the losing definition cannot be carried over as they are.
+ */
+import type { PreparedChange } from "../../../../core/crdt/merge.ts";
+import { prepareChange } from "../../../../core/crdt/prepare.ts";
+import { decodeChanges, type RowChange } from "../../../../core/wire/changes.ts";
+import type { Engine } from "../database/engine.ts";
+import type { LogOrigin } from "../log/log-origin.ts";
+import type { TablePlan } from "../tables/table-plan.ts";
+import { RowBatch } from "./row-batch.ts";
+
+interface Logged {
+  readonly id: number;
+  readonly actor: number;
+  readonly count: number;
+}
+
+/**
+ * Call inside a transaction, with everything folded.
+ * @param columns replay only these columns, and only into existing rows; null: all
+ */
+export function mergeFromLog(
+  engine: Engine,
+  plan: TablePlan,
+  columns: ReadonlySet<string> | null,
+): void {
+  let gathered: (readonly [PreparedChange, LogOrigin])[] = [];
+  const merge = (): void => {
+    const batch = new RowBatch(engine, plan);
+    batch.load(
+      gathered.map(([{ key }]) => key),
+      gathered.map(([{ keyText }]) => keyText),
+    );
+    for (const [change, origin] of gathered) {
+      const { key, keyText, causalLength } = change;
+      if (columns === null || batch.row(key, keyText).causalLength === causalLength)
+        batch.merge(change, origin);
+    }
+    batch.flush();
+    gathered = [];
+  };
+  // Read all versions first, because merging writes to the log being read.
+  const versions = Array.from(versionsIn(engine));
+  for (const version of versions) {
+    const origin = engine.origins.get(version.id);
+    for (const change of changesOf(engine, version, origin, plan, columns)) {
+      gathered.push([change, origin]);
+    }
+    if (gathered.length >= engine.thresholds.mergeChanges) merge();
+  }
+  merge();
+}
+
+/** The applied versions in the log. */
+function* versionsIn(engine: Engine): Generator<Logged> {
+  for (const { id, actor } of engine.packs.all()) yield { id, actor, count: 1 };
+  const rows = engine.db.prepare(
+    "SELECT id, actor, count FROM patina_log WHERE version > 0 AND live IS NOT NULL ORDER BY id",
+  );
+  yield* rows.all() as Logged[];
+}
+
+/**
+ * The version's changes to this table. Empty if the schema cannot apply one of them: such a version would be
+ * quarantined.
+ */
+function changesOf(
+  engine: Engine,
+  { id, actor, count }: Logged,
+  { version, hlc }: LogOrigin,
+  plan: TablePlan,
+  columns: ReadonlySet<string> | null,
+): readonly PreparedChange[] {
+  const changes: PreparedChange[] = [];
+  // The old table, which was set aside, still exists under the same id.
+  const rules = new Map([[plan.id, plan.rules]]);
+  const author = engine.actors.byNumber(actor);
+  for (let index = 0; index < count; index++) {
+    const { payload } = engine.log.chunk(author, { id, version, hlc, count }, index);
+    for (const sent of decodeChanges(payload)) {
+      if (sent.table !== plan.id) continue;
+      const wanted = columns === null ? sent : onlyCells(sent, columns);
+      if (columns !== null && wanted.cells.length === 0) continue;
+      const change = prepareChange(rules, wanted, engine.gone);
+      if (typeof change === "string") return [];
+      if (change !== null) changes.push(change);
+    }
+  }
+  return changes;
+}
+
+function onlyCells(change: RowChange, columns: ReadonlySet<string>): RowChange {
+  return { ...change, cells: change.cells.filter(({ column }) => columns.has(column)) };
+}

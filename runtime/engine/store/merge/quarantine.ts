@@ -1,0 +1,203 @@
+/**
+ * Quarantined versions. They wait for a schema with their tables and columns, for the release of a canary table, or, if
+ * their merge failed, for a retry.
+ */
+import { type ActorId, compareIds } from "../../../../core/base/ids.ts";
+import { heldFor, heldPattern, isHeld, whyHeld } from "../../../../core/schema/canary.ts";
+import { isCopyStamp } from "../../../../core/crdt/copy-stamp.ts";
+import { missingCopiesReason } from "../../../../core/schema/schema-history.ts";
+import type { ReceiveOutcome, VersionOutcome } from "../../../../core/node/store.ts";
+import type { Db } from "../../../base/sqlite/db.ts";
+import type { Engine } from "../database/engine.ts";
+import { failedPrefix, versionKey } from "../database/isolation.ts";
+import { VersionMerge, prepareVersion } from "./merge-versions.ts";
+import { type ChunkList, chunksOnDemand } from "../log/chunk-list.ts";
+import type { LogOrigin } from "../log/log-origin.ts";
+
+export interface HeldVersion {
+  readonly actor: ActorId;
+  readonly version: number;
+}
+
+export function quarantinedVersions(engine: Engine): HeldVersion[] {
+  const ids = engine.statements.pluck("SELECT id FROM patina_quarantine").all() as number[];
+  return ids.map((id) => {
+    const { actor, version } = engine.origins.get(id);
+    return { actor, version };
+  });
+}
+
+/** What quarantined versions need from the schema, most frequent first: "no column c in table t here". */
+export function missingInSchema(engine: Engine): string[] {
+  const most =
+    "SELECT why FROM patina_quarantine WHERE why NOT GLOB ? AND why NOT GLOB ? GROUP BY why ORDER BY count(*) DESC, why LIMIT 8";
+  return engine.statements.get(most).pluck().all(heldPattern, failedPattern) as string[];
+}
+
+/** How many versions each canary table holds back. */
+export function heldVersions(engine: Engine): ReadonlyMap<string, number> {
+  const all = "SELECT why, count(*) FROM patina_quarantine WHERE why GLOB ? GROUP BY why";
+  const counts = engine.statements.get(all).raw().all(heldPattern) as [string, number][];
+  return new Map(counts.map(([why, count]) => [heldFor(why) ?? why, count]));
+}
+
+const failedPattern = `${failedPrefix}*`;
+
+export interface FailedVersion extends HeldVersion {
+  readonly why: string;
+}
+
+/** The versions whose merge failed, oldest first. @param limit −1 for all */
+export function failedVersions(engine: Engine, limit: number): FailedVersion[] {
+  const failed = "SELECT id, why FROM patina_quarantine WHERE why GLOB ? ORDER BY id LIMIT ?";
+  const rows = engine.statements.get(failed).raw().all(failedPattern, limit) as [number, string][];
+  return rows.map(([id, why]) => {
+    const { actor, version } = engine.origins.get(id);
+    return { actor, version, why };
+  });
+}
+
+export function countFailed(db: Db): number {
+  const count = db.prepare("SELECT count(*) FROM patina_quarantine WHERE why GLOB ?").pluck();
+  return count.get(failedPattern) as number;
+}
+
+/** Lets the next release try the failed versions again, except those with this reason. @returns how many */
+export function retryFailed(engine: Engine, except = ""): number {
+  const retry = "UPDATE patina_quarantine SET why = 'a retry' WHERE why GLOB ? AND why <> ?";
+  return engine.statements.get(retry).run(failedPattern, except).changes;
+}
+
+/** The log ids of the versions that a release may try. */
+function waitingIds(engine: Engine): number[] {
+  const waiting = engine.statements.pluck("SELECT id FROM patina_quarantine WHERE why NOT GLOB ?");
+  return waiting.all(failedPattern) as number[];
+}
+
+/** How many versions per canary table `isSomeDue` checks. */
+const lookedAt = 256;
+
+/** Whether enough time has passed for a canary table to release one of its versions. */
+export function isSomeDue(engine: Engine): boolean {
+  const first = `SELECT id FROM patina_quarantine WHERE why = ? ORDER BY id LIMIT ${lookedAt}`;
+  return [...engine.held.keys()].some((table) => {
+    const ids = engine.statements.get(first).pluck().all(whyHeld(table)) as number[];
+    return ids.some((id) => !isHeld(engine.held, table, engine.origins.get(id).hlc, engine.nowMs));
+  });
+}
+
+/**
+ * Applies the quarantined versions that no longer need to wait, ordered by author and version.
+ * @param wallMs null if the time is unknown; their stamps were already observed on arrival.
+ * @param only try only the versions that a canary table no longer holds back
+ */
+export function releaseQuarantined(
+  engine: Engine,
+  wallMs: number | null,
+  only = false,
+): ReceiveOutcome {
+  if (wallMs !== null) engine.nowMs = wallMs;
+  const tables = [...engine.held.keys()];
+  const ids = waitingIds(engine).filter((id) => {
+    if (!only) return true;
+    const { hlc } = engine.origins.get(id);
+    return tables.some((table) => !isHeld(engine.held, table, hlc, engine.nowMs));
+  });
+  if (ids.length === 0) return { versions: [], farFuture: 0, summary: engine.summary() };
+  const waiting = new Map(originsOf(engine, ids).map((origin) => [versionKey(origin), origin.id]));
+  const isWaiting = engine.statements.pluck("SELECT 1 FROM patina_quarantine WHERE id = ?");
+  const outcomes: VersionOutcome[][] = [];
+  const merge = (keys: readonly string[], failure: string | null): void => {
+    // An attempt may have failed after its commit.
+    const some = keys
+      .map((key) => waiting.get(key) as number)
+      .filter((id) => isWaiting.get(id) === 1);
+    engine.begin();
+    try {
+      if (failure !== null) for (const id of some) setReason(engine, id, failure);
+      const versions = failure === null ? releaseSome(engine, wallMs, some) : [];
+      engine.commit(true);
+      outcomes.push(versions);
+    } catch (error) {
+      engine.rollback();
+      throw error;
+    }
+  };
+  if (engine.isolation === null) merge([...waiting.keys()], null);
+  else engine.isolation.run([...waiting.keys()], merge);
+  return { versions: outcomes.flat(), farFuture: 0, summary: engine.summary() };
+}
+
+function setReason(engine: Engine, id: number, why: string): void {
+  engine.statements.get("UPDATE patina_quarantine SET why = ? WHERE id = ?").run(why, id);
+}
+
+function originsOf(engine: Engine, ids: readonly number[]): LogOrigin[] {
+  return ids.map((id) => engine.origins.get(id)).sort(compareVersions);
+}
+
+/** Applies the rows copied for a schema change, inside the transaction that creates their tables. */
+export function releaseCopies(engine: Engine): VersionOutcome[] {
+  const nowMs = engine.clock.last.ms;
+  const ids = waitingIds(engine).filter((id) => isCopyStamp(engine.origins.get(id).hlc, nowMs));
+  return ids.length === 0 ? [] : releaseSome(engine, null, ids);
+}
+
+/** Schema changes that are still waiting for their copied rows. */
+export function lackingCopies(engine: Engine): HeldVersion[] {
+  const waiting = engine.statements.pluck("SELECT id FROM patina_quarantine WHERE why = ?");
+  return (waiting.all(missingCopiesReason) as number[]).map((id) => engine.origins.get(id));
+}
+
+function releaseSome(
+  engine: Engine,
+  wallMs: number | null,
+  ids: readonly number[],
+): VersionOutcome[] {
+  const versions: VersionOutcome[] = [];
+  const waiting = originsOf(engine, ids);
+  const merging = new VersionMerge(engine);
+  const released = waiting.filter((origin) => release(engine, wallMs, origin, merging, versions));
+  merging.flush();
+  engine.settle();
+  // Starts reference counting for these versions. The pieces they won are added at the next fold.
+  const count = engine.statements.get("UPDATE patina_log SET live = 0 WHERE id = ?");
+  for (const { id } of released) {
+    count.run(id);
+    engine.live.begin(id, 0);
+  }
+  return versions;
+}
+
+function release(
+  engine: Engine,
+  wallMs: number | null,
+  origin: LogOrigin,
+  merging: VersionMerge,
+  versions: VersionOutcome[],
+): boolean {
+  const { actor, version } = origin;
+  const chunks = contentOf(engine, origin);
+  const prepared = prepareVersion(engine, chunks);
+  if (prepared.type !== "applicable") {
+    setReason(engine, origin.id, prepared.why);
+    return false;
+  }
+  merging.add(origin, prepared, chunks, (won, lost) => {
+    versions.push({ type: "applied", actor, version, won, lost });
+  });
+  if (wallMs !== null) engine.observe(wallMs, origin.hlc);
+  engine.statements.get("DELETE FROM patina_quarantine WHERE id = ?").run(origin.id);
+  return true;
+}
+
+function contentOf(engine: Engine, { id, actor, version, hlc }: LogOrigin): ChunkList {
+  const count = engine.log.countOf(id);
+  const logged = { id, version, hlc, count };
+  const log = engine.actors.findOrAdd(actor);
+  return chunksOnDemand(count, (index) => engine.log.chunk(log, logged, index));
+}
+
+function compareVersions(a: LogOrigin, b: LogOrigin): number {
+  return compareIds(a.actor, b.actor) || a.version - b.version;
+}

@@ -1,0 +1,164 @@
+/** Merges whole row states: repair by key range. */
+import { formatHlc } from "../../../../core/clock/hlc.ts";
+import { decodeKey, encodeKeyText } from "../../../../core/crdt/key.ts";
+import type { Origin } from "../../../../core/crdt/origin.ts";
+import { mergeRowState } from "../../../../core/crdt/row-exchange.ts";
+import type { Value } from "../../../../core/crdt/value.ts";
+import type { RowState } from "../../../../core/node/store.ts";
+import { decodeRowCells, type Stamp } from "../../../../core/wire/row-state.ts";
+import { WireError } from "../../../../core/wire/wire-error.ts";
+import type { Engine } from "../database/engine.ts";
+import { livePieces, type LogOrigin } from "../log/log-origin.ts";
+import { RowBatch } from "./row-batch.ts";
+import type { TablePlan } from "../tables/table-plan.ts";
+
+/** @returns how many rows changed. Invalid states are skipped. */
+export function mergeRowStates(
+  engine: Engine,
+  wallMs: number,
+  states: readonly RowState[],
+): number {
+  engine.begin();
+  try {
+    const stamps = new Stamps(engine, wallMs, states);
+    const sets = loadRows(engine, states);
+    let changed = 0;
+    for (const state of states) {
+      const plan = engine.byId.get(state.table);
+      const rows = sets.get(state.table);
+      if (plan === undefined || rows === undefined) continue;
+      const { causalLength } = state;
+      const find = (keyText: string, key: readonly Value[]) => rows.row(key, keyText, causalLength);
+      const mayBeForgotten = engine.collected.covers(plan.schema);
+      if (causalLength % 2 === 0 && mayBeForgotten && !knows(rows, plan, state)) continue;
+      const originOf = (stamp: Stamp) => stamps.origin(stamp);
+      if (!tryMerge(() => mergeRowState(plan.rules, state, find, originOf, plan.sum))) continue;
+      const key = decodeKey(state.key, plan.keyAffinities) as Value[];
+      rows.changed(key, encodeKeyText(key));
+      changed++;
+    }
+    for (const rows of sets.values()) {
+      rows.flush();
+    }
+    const { live } = engine.settle();
+    stamps.keep(livePieces(live));
+    engine.commit(true);
+    return changed;
+  } catch (error) {
+    engine.rollback();
+    throw error;
+  }
+}
+
+/** Whether this node still has the row or its tombstone. Keeps a dropped tombstone from being restored. */
+function knows(rows: RowBatch, plan: TablePlan, { key }: RowState): boolean {
+  const values = decodeKey(key, plan.keyAffinities);
+  return values !== null && rows.knows(values, encodeKeyText(values));
+}
+
+/** Runs `merge`. Returns false if the row state is invalid, which is detected before anything changes. */
+function tryMerge(merge: () => boolean): boolean {
+  try {
+    return merge();
+  } catch (error) {
+    if (error instanceof WireError) return false;
+    throw error;
+  }
+}
+
+function loadRows(engine: Engine, states: readonly RowState[]): Map<string, RowBatch> {
+  const keys = new Map<TablePlan, Value[][]>();
+  for (const { table, key: bytes } of states) {
+    const plan = engine.byId.get(table);
+    const key = plan === undefined ? null : decodeKey(bytes, plan.keyAffinities);
+    // An invalid key is refused later, when its state is merged.
+    if (plan === undefined || key === null) continue;
+    const list = keys.get(plan);
+    if (list === undefined) keys.set(plan, [key]);
+    else list.push(key);
+  }
+  const sets = new Map<string, RowBatch>();
+  for (const [plan, list] of keys) {
+    const rows = new RowBatch(engine, plan);
+    rows.load(
+      list,
+      list.map((key) => encodeKeyText(key)),
+    );
+    sets.set(plan.id, rows);
+  }
+  return sets;
+}
+
+/** Finds versions in the log by their stamps. */
+class Stamps {
+  readonly #engine: Engine;
+  readonly #wallMs: number;
+  readonly #ids = new Map<string, number>();
+  readonly #found = new Map<string, LogOrigin>();
+  readonly #made: LogOrigin[] = [];
+
+  /** Looks up all stamps in a single pass over the log. */
+  constructor(engine: Engine, wallMs: number, states: readonly RowState[]) {
+    this.#engine = engine;
+    this.#wallMs = wallMs;
+    const wanted = new Set<string>();
+    for (const state of states) {
+      tryMerge(() => {
+        for (const stamp of stampsOf(state)) wanted.add(nameOf(stamp));
+        return true;
+      });
+    }
+    const rows = engine.db
+      .prepare("SELECT id, actor, ms, counter FROM patina_log WHERE live IS NOT NULL")
+      .raw()
+      .iterate() as IterableIterator<[number, number, number, number]>;
+    for (const [id, actor, ms, counter] of rows) {
+      const name = nameOf({ actor: engine.actors.idOf(actor), hlc: { ms, counter } });
+      if (wanted.has(name)) this.#ids.set(name, id);
+    }
+    for (const { id, actor, ms, counter } of engine.packs.all()) {
+      const name = nameOf({ actor: engine.actors.idOf(actor), hlc: { ms, counter } });
+      if (wanted.has(name)) this.#ids.set(name, id);
+    }
+  }
+
+  /** The local version with this stamp, or a new stamp-only origin if its content is gone. */
+  origin(stamp: Stamp): Origin {
+    const name = nameOf(stamp);
+    const known = this.#found.get(name);
+    if (known !== undefined) return known;
+    const engine = this.#engine;
+    engine.observe(this.#wallMs, stamp.hlc);
+    const id = this.#ids.get(name);
+    const origin =
+      id === undefined
+        ? engine.origins.add(engine.nextId(), stamp.actor, stamp.hlc, 0)
+        : engine.origins.get(id);
+    if (id === undefined) this.#made.push(origin);
+    this.#found.set(name, origin);
+    return origin;
+  }
+
+  /** Logs the stamp-only origins that some row state refers to. */
+  keep(live: ReadonlyMap<number, number>): void {
+    for (const origin of this.#made) {
+      const pieces = live.get(origin.id) ?? 0;
+      if (pieces === 0) continue;
+      this.#engine.log.appendStamp(origin, this.#engine.actors.findOrAdd(origin.actor), pieces);
+    }
+  }
+}
+
+function stampsOf(state: RowState): Stamp[] {
+  const { sentinel, cells } = decodeRowCells(state.cells);
+  const stamps = sentinel === null ? [] : [sentinel];
+  for (const { base, totals } of cells) {
+    if (base !== null) stamps.push(base.stamp);
+    for (const { stamp } of totals) stamps.push(stamp);
+  }
+  return stamps;
+}
+
+function nameOf({ actor, hlc }: Stamp): string {
+  return actor + formatHlc(hlc);
+}

@@ -1,0 +1,467 @@
+/**
+ * The rows of one table that a transaction merges into. They are read in bulk, merged in memory by the core's rules,
+ * and written back once each, however many versions touched them. Most changes insert a whole row, or delete or set one
+ * column of a row that a single version wrote. Such rows stay in their stored form, a clock and values, and never
+ * become `Row` objects.
+ */
+import { type RowKey } from "../clocks/clock-index.ts";
+import { assert } from "../../../../core/base/assert.ts";
+import { fingerprintOf, notedLength } from "../../../../core/crdt/fingerprint.ts";
+import { mergeChange, piecesOf, type PreparedChange } from "../../../../core/crdt/merge.ts";
+import { compareOrigins } from "../../../../core/crdt/origin.ts";
+import { Row } from "../../../../core/crdt/row.ts";
+import { type Value, valuesEqual } from "../../../../core/crdt/value.ts";
+import { addWholeRow, removeWholeRow, replaceCell } from "../../../../core/crdt/whole-row.ts";
+import {
+  causalLengthOf,
+  type ClockCell,
+  coversAll,
+  isUnwritten,
+  packCell,
+  packReplaced,
+  takeValues,
+  tombstoneOf,
+  unpackCell,
+} from "../clocks/clock-cell.ts";
+import { readClocks, readRowids } from "../database/clock-table.ts";
+import type { Engine } from "../database/engine.ts";
+import type { LogOrigin } from "../log/log-origin.ts";
+import { MissingAsideTableError, type RowStore } from "../tables/row-store.ts";
+import type { NewRow } from "../tables/row-table.ts";
+import { RowPlaces } from "./row-places.ts";
+import { isAboutRow } from "../../../base/sqlite/store-error.ts";
+import type { TablePlan } from "../tables/table-plan.ts";
+import { noteBuffers } from "../../../base/process/dead-buffers.ts";
+import { mark } from "../../../base/process/marks.ts";
+
+/** A row's state within the transaction. */
+class HeldRow {
+  readonly key: readonly Value[];
+  readonly keyText: string;
+  readonly rowKey: RowKey;
+  /** The row's clock before the transaction; null if the row never existed. */
+  clockBefore: ClockCell | null = null;
+  /** The full merge state, built on demand. Until then `clock` and `values` describe the row. */
+  row: Row | null = null;
+  clock: ClockCell | null = null;
+  /** The row's data columns; empty unless the row is alive. */
+  values: readonly Value[] = none;
+  /** The rowid under which the clock is stored; 0 if it is stored under the key. */
+  rowid = 0;
+  /** The values now in the table; null if the row is not there. */
+  shown: readonly Value[] | null = null;
+  /** The rowid that the row got when this batch inserted it. */
+  bornAs = 0;
+  /** Whether the row stands aside. */
+  aside = false;
+  dirty = false;
+
+  constructor(key: readonly Value[], keyText: string, rowKey: RowKey) {
+    this.key = key;
+    this.keyText = keyText;
+    this.rowKey = rowKey;
+  }
+
+  get alive(): boolean {
+    return this.row === null ? causalLengthOf(this.clock) % 2 === 1 : this.row.alive;
+  }
+}
+
+const none: readonly Value[] = [];
+
+export class RowBatch {
+  readonly plan: TablePlan;
+  readonly #engine: Engine;
+  readonly #stored: RowStore;
+  readonly #rows = new Map<RowKey, HeldRow>();
+  /** The same rows in load order: iterating over an array creates no garbage. */
+  readonly #list: HeldRow[] = [];
+
+  constructor(engine: Engine, plan: TablePlan) {
+    this.plan = plan;
+    this.#engine = engine;
+    this.#stored = engine.rows(plan);
+  }
+
+  /**
+   * Reads the rows of these keys that are not loaded yet.
+   * @param areNew the table is known to have none of them
+   * @returns false if it gave up after `maxBytes`; the batch must then be discarded
+   */
+  load(
+    keys: readonly (readonly Value[])[],
+    keyTexts: readonly string[],
+    areNew = false,
+    maxBytes = Infinity,
+  ): boolean {
+    const { plan } = this;
+    const newKeys: (readonly Value[])[] = [];
+    const rowKeys: RowKey[] = [];
+    const first = this.#list.length;
+    for (let i = 0; i < keys.length; i++) {
+      const key = keys[i] as readonly Value[];
+      const rowKey = plan.rowKey(key, keyTexts[i] as string);
+      if (this.#rows.has(rowKey)) continue;
+      const held = new HeldRow(key, keyTexts[i] as string, rowKey);
+      this.#rows.set(rowKey, held);
+      this.#list.push(held);
+      newKeys.push(key);
+      rowKeys.push(rowKey);
+    }
+    if (areNew) return true;
+    const { statements } = this.#engine;
+    const rowids = plan.rowids === null ? null : readRowids(statements, plan, newKeys);
+    const cells = readClocks(statements, plan, rowKeys, newKeys, rowids);
+    const living: HeldRow[] = [];
+    for (let i = 0; i < rowKeys.length; i++) {
+      const cell = cells[i] as ClockCell | null;
+      if (cell === null) continue;
+      const held = this.#list[first + i] as HeldRow;
+      held.clockBefore = cell;
+      held.clock = cell;
+      if (rowids !== null) held.rowid = rowids[i] as number;
+      if (held.alive) living.push(held);
+    }
+    // The size of a row is unknown until it is read, so the first reads are short.
+    let bytes = 0;
+    for (let at = 0, step = 2; at < living.length; ) {
+      if (bytes > maxBytes) return false;
+      bytes += this.#readValues(living.slice(at, at + step));
+      at += step;
+      step = Math.min(step * 8, Math.ceil((maxBytes * at) / (bytes + 1)));
+    }
+    return true;
+  }
+
+  /** @returns the approximate size of the rows' texts and blobs */
+  #readValues(living: readonly HeldRow[]): number {
+    const found = this.#stored.table.read(living.map(({ key }) => key));
+    let bytes = 0;
+    for (let i = 0; i < living.length; i++) {
+      const held = living[i] as HeldRow;
+      const shown = found[i] ?? null;
+      held.aside = shown === null;
+      held.shown = shown;
+      held.values = shown ?? this.#stored.readAside(held.key);
+      for (const value of held.values)
+        if (typeof value === "string" || value instanceof Uint8Array) bytes += value.length;
+    }
+    noteBuffers(bytes);
+    return bytes;
+  }
+
+  /**
+   * The loaded row of this key, as an object to merge into.
+   * @param causalLength that of the incoming change; omit it if there is none
+   */
+  row(key: readonly Value[], keyText: string, causalLength = Infinity): Row {
+    const held = this.#held(key, keyText);
+    this.#forgetDead(held, causalLength);
+    return this.#rowOf(held);
+  }
+
+  /**
+   * Ignores the row's tombstone if every member has it and the change's causal length is not greater. Such a change
+   * must belong to a row that was inserted again.
+   */
+  #forgetDead(held: HeldRow, causalLength: number): void {
+    const { collected, origins } = this.#engine;
+    if (!collected.any || held.alive) return;
+    const { row, clock } = held;
+    if (causalLength > (row === null ? causalLengthOf(clock) : row.causalLength)) return;
+    const id = row === null && clock !== null ? tombstoneOf(clock) : 0;
+    const sentinel = row === null ? (id === 0 ? null : origins.get(id)) : row.sentinel;
+    if (sentinel === null || !collected.isStable(sentinel)) return;
+    mark("merge: stable tombstone ignored");
+    sentinel.release();
+    held.row = null;
+    held.clock = null;
+  }
+
+  /** Whether the loaded row of this key exists or has a tombstone. */
+  knows(key: readonly Value[], keyText: string): boolean {
+    const { row, clock } = this.#held(key, keyText);
+    return row === null ? clock !== null : row.causalLength > 0;
+  }
+
+  /** Marks the object returned by `row` as changed. */
+  changed(key: readonly Value[], keyText: string): void {
+    this.#held(key, keyText).dirty = true;
+  }
+
+  #held(key: readonly Value[], keyText: string): HeldRow {
+    const held = this.#rows.get(this.plan.rowKey(key, keyText));
+    assert(held !== undefined, "a row was read before it is merged into");
+    return held;
+  }
+
+  #rowOf(held: HeldRow): Row {
+    if (held.row !== null) return held.row;
+    const row = new Row(this.plan.rules, held.keyText, held.key);
+    if (held.clock !== null) {
+      unpackCell(this.plan, held.clock, row, this.#engine.origins);
+      if (row.alive) takeValues(row, held.values.slice());
+    }
+    held.row = row;
+    return row;
+  }
+
+  /** @returns how many pieces of the change won. */
+  merge(change: PreparedChange, origin: LogOrigin): number {
+    const held = this.#held(change.key, change.keyText);
+    const { key, keyText, causalLength } = change;
+    this.#forgetDead(held, causalLength);
+    const before = held.row?.causalLength ?? causalLengthOf(held.clock);
+    const won = this.#merge(held, change, origin);
+    const noted = notedLength(before, causalLength, won < piecesOf(change));
+    // A rebuilt store receives only the changes that rows still refer to, so an update would look like an insert.
+    if (noted > 0 && this.#engine.roots === null) {
+      const { actors, arrivals } = this.#engine;
+      const fingerprint = fingerprintOf(this.plan.idHash, key, noted, keyText);
+      arrivals.addRow(actors.findOrAdd(origin.actor).n, origin.version, fingerprint);
+    }
+    return won;
+  }
+
+  #merge(held: HeldRow, change: PreparedChange, origin: LogOrigin): number {
+    if (held.row === null && this.#mergeStored(held, change, origin)) {
+      held.dirty = true;
+      return Math.max(1, change.columns.length);
+    }
+    const row = this.#rowOf(held);
+    const won = mergeChange(row, change, origin, this.plan.sum);
+    if (won > 0 || row.causalLength !== causalLengthOf(held.clockBefore)) held.dirty = true;
+    return won;
+  }
+
+  /**
+   * Fast path on the stored form.
+   * @returns false, having done nothing, if the change or the row is not simple enough.
+   */
+  #mergeStored(held: HeldRow, change: PreparedChange, origin: LogOrigin): boolean {
+    const { plan } = this;
+    const { rules, sum } = plan;
+    const { key, clock, values } = held;
+    if (plan.hasPolicies || change.totals !== null) return false;
+    if (clock === null) {
+      if (!this.#isWhole(change, origin)) return false;
+      addWholeRow(rules, key, change.values, origin, sum);
+      held.clock = origin.id;
+      held.values = change.values;
+      return true;
+    }
+    // One version wrote all columns of the row.
+    if (typeof clock !== "number" || clock < 0 || !coversAll(plan, clock)) return false;
+    const { causalLength, columns } = change;
+    if (causalLength === 2 && columns.length === 0) {
+      removeWholeRow(rules, key, values, this.#engine.origins.get(clock), origin, sum);
+      held.clock = -origin.id;
+      held.values = none;
+      return true;
+    }
+    if (causalLength !== 1 || columns.length !== 1) return false;
+    const writer = this.#engine.origins.get(clock);
+    if (compareOrigins(origin, writer) <= 0) return false;
+    const [i, value] = [columns[0] as number, change.values[0] as Value];
+    replaceCell(rules, key, i, values[i] as Value, writer, value, origin, sum);
+    held.clock = packReplaced(plan, clock, i, origin.id);
+    held.values = values.with(i, value);
+    return true;
+  }
+
+  /** Whether the change is the row's first insert, with every column in order. */
+  #isWhole({ causalLength, columns }: PreparedChange, origin: LogOrigin): boolean {
+    const { plan } = this;
+    const count = plan.columns.length;
+    if (causalLength !== 1 || columns.length !== count || count === 0) return false;
+    if (!coversAll(plan, origin.id)) return false;
+    for (let i = 0; i < count; i++) if (columns[i] !== i) return false;
+    return true;
+  }
+
+  /** Whether the changed rows are close together in the table. */
+  #isDense(): boolean {
+    if (!this.plan.schema.rowidKey) return false;
+    let count = 0;
+    let first = Number.POSITIVE_INFINITY;
+    let last = Number.NEGATIVE_INFINITY;
+    for (const { dirty, rowKey } of this.#list) {
+      if (!dirty) continue;
+      if (typeof rowKey !== "number") return false;
+      count++;
+      if (rowKey < first) first = rowKey;
+      if (rowKey > last) last = rowKey;
+    }
+    return this.plan.isDense(first, last, count, this.#engine.thresholds);
+  }
+
+  /** Writes the rows that changed, and their clocks. Then forgets all rows. */
+  flush(): void {
+    const { plan } = this;
+    const dense = this.#isDense();
+    for (const { dirty, alive, clockBefore } of this.#list) {
+      if (dirty) plan.dead += Number(!alive) - Number(isTombstone(clockBefore));
+    }
+    if (plan.rowids !== null) {
+      this.#write();
+      this.#placeClocks();
+      this.#clear();
+      return;
+    }
+    for (const held of this.#list) {
+      if (!held.dirty) continue;
+      const { rowKey, key } = held;
+      this.#engine.putClock(plan, key, rowKey, this.#cellOf(held), dense);
+    }
+    this.#engine.waiting.flush();
+    if (plan.hasAside) this.#place();
+    else this.#write();
+    this.#clear();
+  }
+
+  #clear(): void {
+    this.#rows.clear();
+    this.#list.length = 0;
+  }
+
+  #cellOf({ row, clock }: HeldRow): ClockCell {
+    return row === null ? (clock as ClockCell) : packCell(this.plan, row);
+  }
+
+  /** Writes the clocks of changed rows, in a table that stores clocks by rowid. */
+  #placeClocks(): void {
+    const { plan } = this;
+    for (const held of this.#list) {
+      if (!held.dirty) continue;
+      const { rowKey, key, rowid, clockBefore, bornAs } = held;
+      // A clock stored by key stays there, since it would override one stored by rowid.
+      const at = !held.alive ? 0 : clockBefore === null ? bornAs : rowid;
+      const forgets = rowid === at ? 0 : rowid;
+      this.#engine.placeClock(plan, key, rowKey, this.#cellOf(held), at, forgets, bornAs !== 0);
+    }
+    this.#engine.waiting.placeBorn(plan);
+    this.#engine.waiting.flush();
+  }
+
+  #write(): void {
+    try {
+      this.#writeRows();
+    } catch (error) {
+      if (isAboutRow(error)) throw new MissingAsideTableError(this.plan.schema.name, error);
+      throw error;
+    }
+  }
+
+  #writeRows(): void {
+    const { table } = this.#stored;
+    const born: HeldRow[] = [];
+    const staying: HeldRow[] = [];
+    const gone: (readonly Value[])[] = [];
+    for (const held of this.#list) {
+      const { dirty, shown, key } = held;
+      if (!dirty) continue;
+      if (!held.alive) {
+        if (shown !== null) gone.push(key);
+      } else if (shown === null) born.push(held);
+      else staying.push(held);
+    }
+    table.removeAll(gone);
+    this.#update(staying);
+    if (born.length === 0) return;
+    const rows = born.map((held): NewRow => held.row ?? held);
+    const rowids = table.insert(rows);
+    born.forEach((held, i) => {
+      held.bornAs = rowids[i] as number;
+    });
+    if (this.plan.checks.length > 0) for (const { key } of rows) table.verify(key);
+  }
+
+  /** Updates rows that stay in the table, grouped by which columns changed. */
+  #update(rows: readonly HeldRow[]): void {
+    const { table } = this.#stored;
+    const groups = new Map<string, { readonly columns: number[]; readonly rows: NewRow[] }>();
+    for (const held of rows) {
+      const row: NewRow = held.row ?? held;
+      const columns = changedColumns(held.shown as readonly Value[], row.values);
+      if (columns.length === 0) columns.push(...this.#addedSince(held));
+      if (columns.length === 0) continue;
+      const name = columns.join();
+      const group = groups.get(name);
+      if (group === undefined) groups.set(name, { columns, rows: [row] });
+      else group.rows.push(row);
+    }
+    for (const group of groups.values()) {
+      table.update(group.rows, group.columns);
+      if (this.plan.checks.length > 0) for (const { key } of group.rows) table.verify(key);
+    }
+  }
+
+  /**
+   * The columns that SQLite's record of the row may lack. They are stored even if a version writes what they showed,
+   * so that their defaults can change in place (`migration/backfill.ts`).
+   */
+  #addedSince({ clockBefore }: HeldRow): readonly number[] {
+    const { plan } = this;
+    if (plan.lastSince === 0 || clockBefore === null) return [];
+    return plan.rules.allColumns.filter((i) => isUnwritten(plan, clockBefore, i));
+  }
+
+  /** @returns the rows whose new values SQLite rejects. */
+  #tryUpdate(rows: readonly HeldRow[]): readonly HeldRow[] {
+    const { statements } = this.#engine;
+    const isOne = rows.length <= 1;
+    if (!isOne) statements.get("SAVEPOINT patina_rows").run();
+    try {
+      this.#update(rows);
+      if (!isOne) statements.get("RELEASE patina_rows").run();
+      return [];
+    } catch (error) {
+      if (!isAboutRow(error)) throw error;
+      if (isOne) return rows;
+      statements.get("ROLLBACK TO patina_rows").run();
+      statements.get("RELEASE patina_rows").run();
+      return rows.flatMap((row) => this.#tryUpdate([row]));
+    }
+  }
+
+  /** Like `#write`, for a table whose rows may have to stand aside. */
+  #place(): void {
+    const places = new RowPlaces(this.#engine, this.plan, (rowKey) => {
+      const held = this.#rows.get(rowKey);
+      return held === undefined ? null : this.#rowOf(held);
+    });
+    const moving: HeldRow[] = [];
+    const staying: HeldRow[] = [];
+    for (const held of this.#list) {
+      if (!held.dirty) continue;
+      const { shown, alive } = held;
+      const stays = shown !== null && alive && !this.#mayMove(shown, held.row ?? held);
+      (stays ? staying : moving).push(held);
+    }
+    moving.push(...this.#tryUpdate(staying));
+    // Remove all moving rows before placing any, so that none is found at its old place.
+    for (const { aside, key } of moving) if (aside) places.liftAside(key);
+    places.lift(moving);
+    for (const held of moving) if (held.alive) places.seek(this.#rowOf(held));
+    places.settle();
+  }
+
+  /** Whether the change may force the row aside or free a unique value for other rows. */
+  #mayMove(shown: readonly Value[], { values }: NewRow): boolean {
+    if (this.plan.uniques.length === 0) return false;
+    if (this.#stored.asideCount > 0) return true;
+    return this.plan.uniqueColumns.some((i) => !valuesEqual(shown[i] as Value, values[i] as Value));
+  }
+}
+
+function isTombstone(cell: ClockCell | null): boolean {
+  return cell !== null && causalLengthOf(cell) % 2 === 0;
+}
+
+function changedColumns(before: readonly Value[], after: readonly Value[]): number[] {
+  const changed: number[] = [];
+  for (let i = 0; i < after.length; i++) {
+    if (!valuesEqual(before[i] as Value, after[i] as Value)) changed.push(i);
+  }
+  return changed;
+}

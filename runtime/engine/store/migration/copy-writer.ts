@@ -1,0 +1,156 @@
+/**
+ * Writes the rows that a schema change copies. They are not run as client statements: they become versions directly and
+ * are merged like a peer's. So no trigger fires again, a row that breaks a constraint stands aside, and a counter gets
+ * a starting value, not an increment.
+ */
+import { assert } from "../../../../core/base/assert.ts";
+import type { ActorId } from "../../../../core/base/ids.ts";
+import { compareHlc, type Hlc } from "../../../../core/clock/hlc.ts";
+import { normalise } from "../../../../core/crdt/affinity.ts";
+import { copyStamp } from "../../../../core/crdt/copy-stamp.ts";
+import { encodeKeyText, normaliseKey } from "../../../../core/crdt/key.ts";
+import { countOf } from "../../../../core/crdt/policies.ts";
+import type { Row } from "../../../../core/crdt/row.ts";
+import { schemaTable } from "../../../../core/schema/schema-rows.ts";
+import { changeOfOp } from "../../../../core/schema/schema-to-rows.ts";
+import { type ColumnSchema, idOf, type TableSchema } from "../../../../core/crdt/schema.ts";
+import { whyNotStored } from "../../../../core/crdt/store-class.ts";
+import type { TableRules } from "../../../../core/crdt/table-rules.ts";
+import type { Value } from "../../../../core/crdt/value.ts";
+import type { Chunk, Op } from "../../../../core/node/store.ts";
+import { encodeChunks, type RowChange } from "../../../../core/wire/changes.ts";
+import { targetChunkBytes } from "../../../../core/wire/limits.ts";
+import type { Engine } from "../database/engine.ts";
+import { RowBatch } from "../merge/row-batch.ts";
+import type { TablePlan } from "../tables/table-plan.ts";
+
+/** Some values of a row, including its key, by column id (the name that versions use). */
+export type Values = ReadonlyMap<string, Value>;
+
+export class CopyWriter {
+  /** The chunks of all versions so far, in order. They take effect once the store receives them, in one call. */
+  readonly chunks: Chunk[] = [];
+  readonly #engine: Engine;
+  readonly #wallMs: number;
+  readonly #heads = new Map<ActorId, number>();
+
+  constructor(engine: Engine, wallMs: number) {
+    this.#engine = engine;
+    this.#wallMs = wallMs;
+  }
+
+  /** Adds one version. The table need not exist yet: the version waits for it. */
+  copy(table: TableSchema, changes: readonly RowChange[]): void {
+    if (changes.length === 0) return;
+    this.#add(this.#engine.authorOf({ schema: table }), copyStamp(this.#tick(null)), changes);
+  }
+
+  /** Adds one version with the current stamp. Unlike a copy it replaces what clients have written. */
+  overwrite(table: TableSchema, changes: readonly RowChange[]): void {
+    if (changes.length > 0)
+      this.#add(this.#engine.authorOf({ schema: table }), this.#tick(null), changes);
+  }
+
+  /**
+   * Adds one version of rows of the cluster's schema that only record the existing schema. Like copies, they lose to
+   * any change.
+   */
+  recordSchema(ops: readonly Op[]): void {
+    const { schema } = this.#engine.plans.get(schemaTable) as TablePlan;
+    this.copy(schema, ops.map(changeOfOp));
+  }
+
+  /** Adds one version of inserts and updates to the cluster's schema, to be stored together with the copies. */
+  writeSchema(ops: readonly Op[]): void {
+    const plan = this.#engine.plans.get(schemaTable) as TablePlan;
+    const changes = ops.map(changeOfOp);
+    const stamps = readRows(
+      this.#engine,
+      plan,
+      changes.map(({ key }) => key),
+    )
+      .flatMap(({ origins }) => origins)
+      .flatMap((origin) => origin?.hlc ?? []);
+    const overwritten = stamps.toSorted(compareHlc).at(-1) ?? null;
+    this.#add(this.#engine.identity.actor, this.#tick(overwritten), changes);
+  }
+
+  #tick(overwritten: Hlc | null): Hlc {
+    const stamp = this.#engine.clock.tick(this.#wallMs, overwritten);
+    assert(stamp !== null, "a stamp is available for the schema change");
+    return stamp;
+  }
+
+  #add(actor: ActorId, hlc: Hlc, changes: readonly RowChange[]): void {
+    const { actors, sealer } = this.#engine;
+    const version = (this.#heads.get(actor) ?? actors.find(actor)?.head ?? 0) + 1;
+    this.#heads.set(actor, version);
+    const payloads = encodeChunks(changes, targetChunkBytes);
+    for (const [index, payload] of payloads.entries()) {
+      const chunk = { actor, version, index, count: payloads.length, hlc, payload };
+      this.chunks.push(sealer === null ? chunk : { ...chunk, seal: sealer.seal(chunk) });
+    }
+  }
+}
+
+/** A change that writes the values for which the table has columns. Null if they hold no valid key. */
+export function changeOf(
+  table: TableSchema,
+  values: Values,
+  causalLength: number,
+): RowChange | null {
+  const key = keyOf(table, values);
+  if (key === null) return null;
+  const cells = (causalLength % 2 === 0 ? [] : table.dataColumns).flatMap((i) => {
+    const column = table.columns[i] as ColumnSchema;
+    const value = values.get(idOf(column));
+    return value === undefined ? [] : [{ column: idOf(column), value: storedIn(column, value) }];
+  });
+  return { table: idOf(table), key, causalLength, cells };
+}
+
+export function keyOf(table: TableSchema, values: Values): Value[] | null {
+  const key = table.keyColumns.map((i) => {
+    const column = table.columns[i] as ColumnSchema;
+    return normaliseKey(values.get(idOf(column)) ?? null, column.affinity);
+  });
+  const isRefused = (value: Value, i: number): boolean =>
+    value === null ||
+    whyNotStored(table, table.columns[table.keyColumns[i] as number] as ColumnSchema, value) !==
+      null;
+  return key.some(isRefused) ? null : key;
+}
+
+export function storedIn({ policy, affinity }: ColumnSchema, value: Value): Value {
+  return policy === "counter" ? countOf(value) : normalise(value, affinity);
+}
+
+/** Reads the rows with these keys, including those that stand aside, are deleted or never existed. */
+export function readRows(
+  engine: Engine,
+  plan: TablePlan,
+  keys: readonly (readonly Value[])[],
+): Row[] {
+  const texts = keys.map((key) => encodeKeyText(key));
+  const batch = new RowBatch(engine, plan);
+  batch.load(keys, texts);
+  return keys.map((key, i) => batch.row(key, texts[i] as string));
+}
+
+/** The key and data values of a live row, by column id. */
+export function valuesOf(rules: TableRules, row: Row): Map<string, Value> {
+  const values = new Map<string, Value>();
+  rules.keyColumns.forEach((column, i) => values.set(idOf(column), row.key[i] as Value));
+  rules.dataColumns.forEach((column, i) => values.set(idOf(column), row.values[i] as Value));
+  return values;
+}
+
+/** The values of the listed columns, under their new ids. */
+export function renamed(
+  values: Values,
+  ids: Iterable<readonly [from: string, to: string]>,
+): Values {
+  const result = new Map<string, Value>();
+  for (const [from, to] of ids) if (values.has(from)) result.set(to, values.get(from) as Value);
+  return result;
+}

@@ -1,0 +1,305 @@
+/**
+ * Carries late writes over to a rebuilt table. A table that gets a new key, or a column that gets a new merge policy,
+ * is rebuilt and filled by the node that made the change: the maker. That copy lacks what other nodes wrote before they
+ * received the change. So the maker keeps the old rows with their merge state. When another node applies the change, it
+ * puts the rows that it wrote and the maker lacked into the cluster's schema table. The maker merges them into the rows
+ * it kept, and copies the result to the new table, or to that table's successor.
+ */
+import * as v from "valibot";
+import type { ActorId } from "../../../../core/base/ids.ts";
+import type { Row } from "../../../../core/crdt/row.ts";
+import { type SchemaStep, stepsIn } from "../../../../core/schema/schema-history.ts";
+import { lateKind, type SchemaRow, schemaTable } from "../../../../core/schema/schema-rows.ts";
+import { realValue } from "../../../../core/crdt/value.ts";
+import type { Chunk, CommitOutcome, Op, RowState } from "../../../../core/node/store.ts";
+import { WireError } from "../../../../core/wire/wire-error.ts";
+import { typedSchemaTable } from "../schema/cluster-sources.ts";
+import type { Engine } from "../database/engine.ts";
+import { CopyWriter } from "./copy-writer.ts";
+import { FormerTable, type MergedRow, queueLate, versionsOf } from "./former-table.ts";
+import { LateWriter, type Target } from "./late-writer.ts";
+import { formerDefinition } from "./stranded-rows.ts";
+import { quarantinedVersions } from "../merge/quarantine.ts";
+import { undoKeptMs } from "./schema-undo.ts";
+import { isTable } from "../tables/rowid-clocks.ts";
+import type { TablePlan } from "../tables/table-plan.ts";
+
+/** The store's write operations that `LateRows` needs. */
+export interface LateStore {
+  /** Commits rows of the cluster's schema, runs `also` in the same transaction, and then applies the rows. */
+  commit(wallMs: number, ops: readonly Op[], also: () => void): CommitOutcome;
+  /** Stores what a `CopyWriter` has written. */
+  copy(wallMs: number, chunks: readonly Chunk[]): CommitOutcome;
+}
+
+/** The table of rows that are still to be sent to the node that made a schema change. */
+const lateTable =
+  "CREATE TABLE IF NOT EXISTS patina_late (n INTEGER PRIMARY KEY, change TEXT NOT NULL, id TEXT NOT NULL, key BLOB NOT NULL, life INTEGER NOT NULL, cells BLOB NOT NULL)";
+
+/** Each row's key, causal length and cells, with bytes in base64, as stored in the schema table. */
+const packedForm = v.array(v.tuple([v.string(), v.pipe(v.number(), v.integer()), v.string()]));
+type Packed = v.InferOutput<typeof packedForm>;
+
+/** For each author, the version up to which this node has applied everything. */
+export function heldWhole(engine: Engine): Record<string, number> {
+  const held: Record<string, number> = {};
+  for (const { actor, complete } of engine.actors.logs) if (complete > 0) held[actor] = complete;
+  for (const { actor, version } of quarantinedVersions(engine))
+    held[actor] = Math.min(held[actor] ?? 0, version - 1);
+  return held;
+}
+
+export class LateRows {
+  readonly #engine: Engine;
+  readonly #store: LateStore;
+  /** Whether there may be late rows to carry over. */
+  #mayCarry = true;
+  /** Log messages about what was carried over since the last `takeTold`. */
+  #messages: string[] = [];
+
+  constructor(engine: Engine, store: LateStore) {
+    this.#engine = engine;
+    this.#store = store;
+  }
+
+  /** Call when rows of the cluster's schema have changed. */
+  wake(): void {
+    this.#mayCarry = true;
+  }
+
+  /** Receives the rows of an old table, in the transaction that removes it. @param steps all changes so far */
+  take(steps: readonly SchemaStep[], plan: TablePlan, rows: readonly Row[]): void {
+    const { db, identity } = this.#engine;
+    const { rules } = plan;
+    for (const step of steps) {
+      const successor = step.anew.find(({ from }) => from === plan.id);
+      if (successor === undefined) continue;
+      const ids = successor.columns.map(([id]) => id);
+      const only = successor.to === plan.id ? new Set(ids) : null;
+      // Those columns were already rebuilt earlier.
+      if (only !== null && ids.every((id) => rules.position(id) === undefined)) continue;
+      db.exec(lateTable);
+      if (step.id.startsWith(identity.actor)) FormerTable.keep(this.#engine, step, plan, rows);
+      // The node that made the change has late rows too, if a full disk kept it from applying the change at once.
+      for (const row of rows) {
+        const written = versionsOf(rules, row, only)[identity.actor] ?? 0;
+        if (written > (step.held[identity.actor] ?? 0))
+          queueLate(this.#engine, step.id, rules, row);
+      }
+    }
+  }
+
+  /**
+   * Sends late rows to the nodes that rebuilt their tables, and merges those sent to this node. Call between
+   * transactions.
+   */
+  *carry(wallMs: number, rows: () => readonly SchemaRow[]): Generator<CommitOutcome> {
+    if (!this.#mayCarry) return;
+    this.#mayCarry = false;
+    const isMaker = isTable(this.#engine.db, "patina_former");
+    const jobs = isMaker
+      ? [
+          this.#followOthers(wallMs, rows()),
+          this.#handOver(wallMs),
+          this.#takeOver(wallMs, stepsIn(rows())),
+        ]
+      : [this.#handOver(wallMs)];
+    for (const job of jobs) {
+      for (const outcome of job) {
+        if (outcome.type === "failed") {
+          // The disk may be full; retries after the next command.
+          this.#mayCarry = true;
+          return;
+        }
+        yield outcome;
+      }
+    }
+  }
+
+  /** Handles schema changes that other nodes made to a table before they learned that it was rebuilt here. */
+  *#followOthers(wallMs: number, rows: readonly SchemaRow[]): Generator<CommitOutcome> {
+    const steps = stepsIn(rows);
+    for (const former of FormerTable.all(this.#engine)) {
+      this.#engine.inTransaction(() => former.queueForRivals(steps));
+      const late = former.lateColumns(rows, steps);
+      if (late !== null) yield this.#store.commit(wallMs, late.ops, late.keep);
+    }
+  }
+
+  *#handOver(wallMs: number): Generator<CommitOutcome> {
+    const { db, identity } = this.#engine;
+    if (!isTable(db, "patina_late")) return;
+    const next = db.prepare(
+      `SELECT n, change, id, key, life, cells FROM patina_late WHERE (change, id) = (SELECT change, id FROM patina_late ORDER BY n LIMIT 1) ORDER BY n LIMIT ${this.#engine.thresholds.lateRows}`,
+    );
+    for (;;) {
+      const found = next.all() as (Omit<RowState, "table" | "causalLength"> & {
+        readonly n: number;
+        readonly change: string;
+        readonly id: string;
+        readonly life: number;
+      })[];
+      const [first] = found;
+      if (first === undefined) return;
+      let bytes = 0;
+      const taken = found.filter(({ key, cells }, i) => {
+        bytes += key.length + cells.length;
+        return i === 0 || bytes <= this.#engine.thresholds.lateBytes;
+      });
+      const packed: Packed = taken.map(({ key, life, cells }) => [
+        toText(key),
+        life,
+        toText(cells),
+      ]);
+      const key = {
+        kind: lateKind,
+        owner: first.change,
+        id: `${identity.actor}/${this.#engine.own.head + 1}`,
+      };
+      const told = { name: first.id, sql: JSON.stringify(packed), place: realValue(taken.length) };
+      const remove = db.prepare("DELETE FROM patina_late WHERE n = ?");
+      yield this.#store.commit(wallMs, [["insert", schemaTable, { ...key, ...told }]], () => {
+        for (const { n } of taken) remove.run(n);
+      });
+      this.#messages.push(
+        `${first.id}: sent ${countRows(taken.length)} written here under the old primary key to the node that changed the key`,
+      );
+    }
+  }
+
+  *#takeOver(wallMs: number, steps: readonly SchemaStep[]): Generator<CommitOutcome> {
+    for (const batch of waitingRows(this.#engine)) {
+      const former = FormerTable.find(this.#engine, batch.owner, batch.name);
+      if (former === null) continue;
+      const [author, version] = batch.id.split("/");
+      if ((this.#engine.actors.find(author as ActorId)?.complete ?? 0) < Number(version)) {
+        // Retry once the author's earlier versions have arrived.
+        this.#mayCarry = true;
+        continue;
+      }
+      yield* this.#copyBatch(wallMs, batch, former.targetIn(steps), (states, target) =>
+        former.merged(states, target, steps),
+      );
+    }
+  }
+
+  /**
+   * Takes over late rows that wait for a node that is gone (`stranded-rows.ts`). The caller must stop at the first
+   * failure.
+   */
+  *adopt(wallMs: number, rows: readonly SchemaRow[]): Generator<CommitOutcome> {
+    const engine = this.#engine;
+    if (!engine.plans.has(schemaTable)) return;
+    const steps = stepsIn(rows);
+    for (const batch of waitingRows(engine)) {
+      const { owner, id, name } = batch;
+      const sql = formerDefinition(rows, name);
+      // Skip the rows if the change has not arrived yet, or if this node made it and so merges them itself.
+      if (sql === null || !steps.some((step) => step.id === owner)) continue;
+      if (FormerTable.find(engine, owner, name) !== null) continue;
+      const former = FormerTable.standIn(engine, owner, sql);
+      engine.foldNow();
+      yield* this.#copyBatch(wallMs, batch, former.targetIn(steps), (states, target) =>
+        former.strandedIn(states, target, id.split("/")[0] as string),
+      );
+    }
+  }
+
+  /** Copies what a batch changes to its target, if there is one, and marks the batch as done. */
+  *#copyBatch(
+    wallMs: number,
+    { owner, id, name, sql }: WaitingRow,
+    target: Target | null,
+    merge: (states: readonly RowState[], target: Target) => readonly MergedRow[],
+  ): Generator<CommitOutcome> {
+    const done: Op = ["update", schemaTable, { kind: lateKind, owner, id }, { sql: "", gone: 1 }];
+    if (target === null) {
+      yield this.#store.commit(wallMs, [done], () => {});
+      return;
+    }
+    let merged: readonly MergedRow[];
+    try {
+      const states = v
+        .parse(packedForm, JSON.parse(sql))
+        .map(([key, causalLength, cells]): RowState => {
+          return { table: name, key: fromText(key), causalLength, cells: fromText(cells) };
+        });
+      merged = merge(states, target);
+    } catch (error) {
+      if (!(error instanceof SyntaxError || error instanceof WireError || v.isValiError(error)))
+        throw error;
+      this.#messages.push(
+        `${name}: skipped the invalid late rows ${id}; they stay in ${schemaTable}`,
+      );
+      const skip: Op = ["update", schemaTable, { kind: lateKind, owner, id }, { gone: 1 }];
+      yield this.#store.commit(wallMs, [skip], () => {});
+      return;
+    }
+    const late = new LateWriter(this.#engine, target);
+    const left = new Set(late.writeAll(merged));
+    const copies = new CopyWriter(this.#engine, wallMs);
+    copies.copy(target.plan.schema, late.changes);
+    // A crash between these two steps only repeats the same copy.
+    yield this.#store.copy(wallMs, copies.chunks);
+    yield this.#store.commit(wallMs, [done], () => {
+      for (const row of merged) if (!left.has(row)) row.keep();
+    });
+    const lacking =
+      left.size === 0
+        ? ""
+        : `; ${left.size} left out because the new key is NULL or already in use`;
+    this.#messages.push(
+      `${target.plan.schema.name}: adopted ${countRows(merged.length - left.size)} that another node had written before it received the change${lacking}`,
+    );
+  }
+
+  takeTold(): readonly string[] {
+    const told = this.#messages;
+    if (told.length > 0) this.#messages = [];
+    return told;
+  }
+
+  /** Describes the late rows that wait for the node that rebuilt their table, one line per table. */
+  waiting(): readonly string[] {
+    if (!this.#engine.plans.has(schemaTable)) return [];
+    const counts = new Map<string, number>();
+    for (const { name, place } of waitingRows(this.#engine))
+      counts.set(name, (counts.get(name) ?? 0) + place);
+    return [...counts].map(([table, count]) => {
+      return `${table}: ${countRows(count)} written under the old primary key, waiting to be adopted by the node that changed the key; if that node or its database is permanently lost, run patina schema adopt`;
+    });
+  }
+
+  /** Frees the former tables that are too old to accept late writes. */
+  forgetOld(wallMs: number, steps: () => readonly SchemaStep[]): void {
+    const engine = this.#engine;
+    if (!isTable(engine.db, "patina_former")) return;
+    const young = steps().filter(({ atMs }) => wallMs - atMs <= undoKeptMs);
+    engine.inTransaction(() => FormerTable.forgetBut(engine, new Set(young.map(({ id }) => id))));
+  }
+}
+
+interface WaitingRow {
+  readonly owner: string;
+  readonly id: string;
+  readonly name: string;
+  readonly sql: string;
+  readonly place: number;
+}
+
+function waitingRows({ db }: Engine): readonly WaitingRow[] {
+  const all = `SELECT owner, id, name, sql, place FROM ${typedSchemaTable} WHERE kind = ? AND name IS NOT NULL AND sql <> '' AND NOT gone ORDER BY owner, id`;
+  return db.prepare(all).all(lateKind) as WaitingRow[];
+}
+
+function countRows(count: number): string {
+  return `${count} ${count === 1 ? "row" : "rows"}`;
+}
+
+function toText(bytes: Uint8Array): string {
+  return Buffer.from(bytes).toString("base64");
+}
+
+function fromText(text: string): Uint8Array {
+  return new Uint8Array(Buffer.from(text, "base64"));
+}

@@ -1,0 +1,106 @@
+/**
+ * One node may drop a table or column before it has received another node's writes to it. The writing node saves those
+ * writes with its undo data. If the node that undoes the change lacks them too, the writing node copies them back.
+ */
+import type { Row } from "../../../../core/crdt/row.ts";
+import { idOf } from "../../../../core/crdt/schema.ts";
+import type { Restored, Versions } from "../../../../core/schema/schema-undo.ts";
+import type { Value } from "../../../../core/crdt/value.ts";
+import { decodeChanges, encodeChunks, type RowChange } from "../../../../core/wire/changes.ts";
+import { targetChunkBytes } from "../../../../core/wire/limits.ts";
+import type { Origin } from "../../../../core/crdt/origin.ts";
+import type { Engine } from "../database/engine.ts";
+import { isTable } from "../tables/rowid-clocks.ts";
+import type { TablePlan } from "../tables/table-plan.ts";
+import { changeOf, readRows } from "./copy-writer.ts";
+
+interface LateRow {
+  readonly n: number;
+  readonly author: string;
+  /** The author's version that inserted or deleted the row, or 0. */
+  readonly life: number;
+  /** JSON: for each cell of the row, the author's version that wrote it, or 0. */
+  readonly cells: string;
+  /** The whole row as an encoded `RowChange`. */
+  readonly row: Uint8Array;
+}
+
+/**
+ * Call in the transaction that drops the rows.
+ * @param into the table that keeps them
+ * @param columns the ids of the dropped columns; null if the table is dropped
+ * @param held what the change's author had
+ */
+export function keepLateRows(
+  engine: Engine,
+  into: string,
+  plan: TablePlan,
+  rows: readonly Row[],
+  columns: readonly string[] | null,
+  held: Versions,
+): void {
+  const author = engine.authorOf(plan);
+  const since = held[author] ?? 0;
+  if ((engine.actors.find(author)?.head ?? 0) <= since) return;
+  const lateIn = (origin: Origin | null | undefined): number =>
+    origin?.actor === author && origin.version > since ? origin.version : 0;
+  const saved = [...plan.rules.dataColumns.map(idOf).entries()].filter(
+    ([, id]) => columns?.includes(id) ?? true,
+  );
+  for (const row of rows) {
+    const { key, causalLength, alive, origins, values } = row;
+    const life = columns === null ? lateIn(row.sentinel) : 0;
+    const versions = alive ? saved.map(([at]) => lateIn(origins[at])) : [];
+    if (life === 0 && versions.every((version) => version === 0)) continue;
+    const cells = alive
+      ? saved.map(([at, column]) => ({ column, value: values[at] as Value }))
+      : [];
+    const [bytes] = encodeChunks([{ table: plan.id, key, causalLength, cells }], targetChunkBytes);
+    if (!isTable(engine.db, into))
+      engine.db.exec(`CREATE TABLE ${into} (n INTEGER PRIMARY KEY, author, life, cells, row)`);
+    engine.statements
+      .get(`INSERT INTO ${into} VALUES (NULL, ?, ?, ?, ?)`)
+      .run(author, life, JSON.stringify(versions), bytes);
+  }
+}
+
+/**
+ * The copies for the saved rows, in batches.
+ * @param plan the restored table
+ * @param isWhole the table was dropped, not only columns of it
+ * @param upTo what the node that undid the change had
+ */
+export function* lateCopies(
+  engine: Engine,
+  from: string,
+  plan: TablePlan,
+  { columnOf }: Restored,
+  isWhole: boolean,
+  upTo: Versions,
+): Generator<RowChange[]> {
+  const select = `SELECT * FROM ${from} WHERE n > ? ORDER BY n LIMIT ${engine.thresholds.lateRows}`;
+  const copyOf = (late: LateRow): RowChange | null => {
+    const [{ key, causalLength, cells }] = [...decodeChanges(late.row)] as [RowChange];
+    const isNews = (version = 0): boolean => version > (upTo[late.author] ?? 0);
+    const versions = JSON.parse(late.cells) as number[];
+    if (!isNews(late.life) && !versions.some(isNews)) return null;
+    const [there] = readRows(engine, plan, [key]) as [Row];
+    // Restored rows start at causal length 1. A higher one means that a client has deleted the row since.
+    if (isWhole ? there.causalLength > 1 : there.causalLength !== causalLength) return null;
+    if (causalLength % 2 === 0)
+      return there.alive ? { table: plan.id, key, causalLength: 2, cells: [] } : null;
+    const values = new Map(plan.rules.keyColumns.map((one, i) => [idOf(one), key[i] as Value]));
+    for (const [i, cell] of cells.entries()) {
+      if ("value" in cell && (!there.alive || isNews(late.life) || isNews(versions[i])))
+        values.set(columnOf(cell.column), cell.value);
+    }
+    return changeOf(plan.schema, values, isWhole ? 1 : causalLength);
+  };
+  for (let after = 0; ; ) {
+    const rows = engine.db.prepare(select).all(after) as LateRow[];
+    if (rows.length === 0) return;
+    after = (rows.at(-1) as LateRow).n;
+    engine.foldNow();
+    yield rows.flatMap((late) => copyOf(late) ?? []);
+  }
+}

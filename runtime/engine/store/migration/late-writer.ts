@@ -1,0 +1,135 @@
+/** Turns what late writes changed in a former table (`former-table.ts`) into copies for the table that took its place. */
+import { encodeKeyText } from "../../../../core/crdt/key.ts";
+import { type ColumnSchema, idOf } from "../../../../core/crdt/schema.ts";
+import { valuesEqual } from "../../../../core/crdt/value.ts";
+import type { RowChange } from "../../../../core/wire/changes.ts";
+import type { Engine } from "../database/engine.ts";
+import type { TablePlan } from "../tables/table-plan.ts";
+import { changeOf, keyOf, readRows, storedIn, type Values, valuesOf } from "./copy-writer.ts";
+
+/** The table that now holds the rows of a former table. */
+export interface Target {
+  readonly plan: TablePlan;
+  /**
+   * Maps former column ids to current ones. If the table itself was not rebuilt: only the rebuilt columns and the key.
+   */
+  readonly columns: ReadonlyMap<string, string>;
+  /** The current ids of the former key columns. */
+  readonly formerKey: readonly string[];
+  /** How often the whole table has been rebuilt since. */
+  readonly times: number;
+  /** Whether another node made the same change concurrently and copied its own rows there. */
+  readonly isShared: boolean;
+}
+
+/** A row of the former table before and after late writes, by the target's columns; null: it is not alive. */
+export interface LateChange {
+  readonly before: Values | null;
+  readonly after: Values | null;
+  /** Whether the row was deleted and inserted again. */
+  readonly isReborn: boolean;
+}
+
+/** The state of one key in the target table. */
+interface Slot {
+  causalLength: number;
+  /** Null if no live row has this key. */
+  values: Values | null;
+  /** The values to write under this key; null if there are none. */
+  written: Values | null;
+}
+
+export class LateWriter {
+  readonly #engine: Engine;
+  readonly #target: Target;
+  readonly #slots = new Map<string, Slot>();
+
+  constructor(engine: Engine, target: Target) {
+    this.#engine = engine;
+    this.#target = target;
+  }
+
+  /** @returns the changes that could not be written, because their key is taken or missing */
+  writeAll<T extends LateChange>(changes: readonly T[]): readonly T[] {
+    const left = changes.filter((change) => !this.#write(change));
+    // Retries, because another change may have freed a key.
+    return left.length === changes.length ? left : this.writeAll(left);
+  }
+
+  get changes(): RowChange[] {
+    return [...this.#slots.values()].flatMap(({ written, causalLength }) => {
+      return written === null
+        ? []
+        : (changeOf(this.#target.plan.schema, written, causalLength) ?? []);
+    });
+  }
+
+  #write({ before, after, isReborn }: LateChange): boolean {
+    const { times, isShared } = this.#target;
+    const to = after === null ? null : this.#slotOf(after);
+    if (times === 0) {
+      // Only columns were rebuilt: inserts and deletes of the row replicate as usual.
+      if (after !== null && to?.values != null) this.#set(to, after);
+      return true;
+    }
+    const had = before === null ? null : this.#slotOf(before);
+    const from = before !== null && had !== null && this.#holds(had, before) ? had : null;
+    if (after === null) {
+      if (from !== null) this.#delete(from);
+      return true;
+    }
+    // The row was deleted since. This does not apply to a key that was never used: the node that rebuilt the table
+    // again may not have had the row.
+    if (had !== null && from === null && !isReborn && had.causalLength > 0) return true;
+    if (to === null || (to.values !== null && !this.#holds(to, after))) return false;
+    const values = new Map(after);
+    if (from !== null && (from !== to || (isReborn && !isShared))) {
+      // Values written since then move with the row.
+      for (const [id, value] of isReborn ? [] : (from.values ?? [])) {
+        if (valuesEqual(before?.get(id) ?? null, after.get(id) ?? null)) values.set(id, value);
+      }
+      this.#delete(from);
+    }
+    const isDeletedSince =
+      isShared && to.values === null && to.causalLength > 0 && to.written === null;
+    if (!isDeletedSince) this.#set(to, values);
+    return true;
+  }
+
+  /** Sets the values to write. A copy loses to any later client write, so it is safe to write all of them. */
+  #set(slot: Slot, values: Values): void {
+    if (slot.values === null) slot.causalLength++;
+    slot.values = slot.written = values;
+  }
+
+  #delete(slot: Slot): void {
+    slot.causalLength++;
+    slot.written = slot.values;
+    slot.values = null;
+  }
+
+  /** Whether the slot holds this row, judging by the former key. */
+  #holds({ values: there }: Slot, values: Values): boolean {
+    const { plan, formerKey } = this.#target;
+    if (there === null) return false;
+    return formerKey.every((id) => {
+      const column = plan.schema.columns.find((one) => idOf(one) === id) as ColumnSchema;
+      const [a, b] = [there, values].map((row) => storedIn(column, row.get(id) ?? null));
+      return valuesEqual(a ?? null, b ?? null);
+    });
+  }
+
+  #slotOf(values: Values): Slot | null {
+    const { plan } = this.#target;
+    const key = keyOf(plan.schema, values);
+    if (key === null) return null;
+    const text = encodeKeyText(key);
+    if (!this.#slots.has(text)) {
+      for (const row of readRows(this.#engine, plan, [key])) {
+        const now = row.alive ? valuesOf(plan.rules, row) : null;
+        this.#slots.set(text, { causalLength: row.causalLength, values: now, written: null });
+      }
+    }
+    return this.#slots.get(text) ?? null;
+  }
+}

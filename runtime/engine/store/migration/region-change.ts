@@ -1,0 +1,88 @@
+/**
+ * Moves a store to another region. Its regional tables are recreated empty, and their versions no longer count as held.
+ * So it can later return to a region like any new node.
+ */
+import { withRegion } from "../../../../core/node/collection.ts";
+import { leavingMs } from "../../../../core/node/region.ts";
+import type { Engine } from "../database/engine.ts";
+import type { SchemaSource } from "../../../../core/schema/schema-source.ts";
+import type { TableChanges } from "./table-changes.ts";
+
+/** Implements `Store.mayLeaveRegion` (`core/node/store.ts`). */
+export function mayLeaveRegion(engine: Engine, wallMs: number, upTo: number): boolean {
+  const { region, actors } = engine;
+  if ((actors.find(engine.regionalActor)?.head ?? 0) === upTo) return true;
+  region.closedUntilMs = wallMs + leavingMs;
+  return false;
+}
+
+/** Whether the store has no regional rows or versions, and so can switch region at once. */
+export function holdsNoRegion(engine: Engine): boolean {
+  const { plans, actors, region } = engine;
+  for (const { schema, known } of plans.values())
+    if (schema.regional === true && known > 0) return false;
+  for (const { actor, head } of actors.logs) if (head > 0 && region.has(actor)) return false;
+  return true;
+}
+
+export function enterRegion(engine: Engine, tables: TableChanges, name: string): void {
+  const { region, plans } = engine;
+  region.closedUntilMs = -Infinity;
+  if (holdsNoRegion(engine)) {
+    if (region.isKept) engine.inTransaction(() => begin(engine, name));
+    else region.name = name;
+    return;
+  }
+  // After the checkpoint, the content of overwritten versions may be dropped.
+  engine.checkpoint();
+  const regional = [...plans.values()].filter(({ schema }) => schema.regional === true);
+  const emptied = {
+    tables: new Set(regional.map(({ schema }) => schema.name)),
+    done: () => {
+      forgetVersions(engine);
+      begin(engine, name);
+      for (const { schema } of regional) engine.changes.addTable(schema.name);
+    },
+  };
+  tables.apply(storedSources(engine), { mayDrop: () => false, emptied });
+}
+
+/** Call in a transaction. No collection round has covered the new region's rows on this node. */
+function begin({ region, collected }: Engine, name: string): void {
+  region.keep(name);
+  const collection = withRegion(collected.collection);
+  if (collection !== collected.collection) collected.keep(collection);
+}
+
+function storedSources({ db }: Engine): readonly SchemaSource[] {
+  const objects = db
+    .prepare("SELECT kind, name, local, sql FROM patina_object WHERE sql <> '' ORDER BY n")
+    .all() as { kind: string; name: string; local: number; sql: string }[];
+  return objects.map(({ kind, name, local, sql }) => {
+    // The `patina: local` comment may have come before the statement, and so be missing from its stored text.
+    const before = local === 1 ? "/* patina: local */ " : "";
+    return { name: `${kind} ${name}`, text: before + sql };
+  });
+}
+
+/** Forgets the region's versions. Everything must be folded, and no row may refer to them any more. */
+function forgetVersions(engine: Engine): void {
+  const { actors, db, live, log, origins, region } = engine;
+  const waiting = db.prepare("SELECT id FROM patina_quarantine").pluck().all() as number[];
+  for (const id of waiting) {
+    if (!region.has(origins.get(id).actor)) continue;
+    // Treats the version as applied and then overwritten.
+    db.prepare("DELETE FROM patina_quarantine WHERE id = ?").run(id);
+    db.prepare("UPDATE patina_log SET live = 0 WHERE id = ?").run(id);
+    live.begin(id, 0);
+  }
+  live.fold();
+  log.shrink();
+  for (const author of actors.logs) {
+    if (!region.has(author.actor)) continue;
+    db.prepare("DELETE FROM patina_part WHERE actor = ?").run(author.n);
+    engine.inserts.forget(author.n, author.head);
+    author.forget();
+  }
+  engine.fold();
+}

@@ -1,0 +1,470 @@
+/**
+ * Undo data for changes to the cluster's schema, whichever node made them: the schema before each change, and a copy of
+ * the dropped tables and columns. With it, any node can undo the last change for a while.
+ */
+import type { Row } from "../../../../core/crdt/row.ts";
+import type { Dropped, SchemaStep } from "../../../../core/schema/schema-history.ts";
+import { droppedBy, type Had, overlap, restoredBy } from "../../../../core/schema/schema-undo.ts";
+import type { VersionRange } from "../../../../core/node/store.ts";
+import type { LocalUndo } from "../schema/apply-schema.ts";
+import { type SchemaSource, splitSchema } from "../../../../core/schema/schema-source.ts";
+import { keepConverted, restoreConverted } from "./converted-values.ts";
+import { keepLateRows } from "./late-undone.ts";
+import {
+  declaredColumns,
+  copyLocalTable,
+  idOfTable,
+  type MadeUp,
+  shrunkLocalTables,
+} from "./local-tables.ts";
+import { followLocalRows, forgetLocalRows } from "./saved-local-rows.ts";
+import { fillRestored } from "./copy-rows.ts";
+import { encodeKeyText } from "../../../../core/crdt/key.ts";
+import type { Declared } from "../../../../core/schema/schema-rows.ts";
+import { idOf, type TableSchema } from "../../../../core/crdt/schema.ts";
+import type { Value } from "../../../../core/crdt/value.ts";
+import type { RowChange } from "../../../../core/wire/changes.ts";
+import type { Engine } from "../database/engine.ts";
+import type { Db } from "../../../base/sqlite/db.ts";
+import { replicatedIn } from "../schema/rebuilt.ts";
+import { quoteName } from "../../../../core/sql/quoting.ts";
+import { isTable } from "../tables/rowid-clocks.ts";
+import { asideNameOf, type TablePlan } from "../tables/table-plan.ts";
+import { changeOf, type CopyWriter, readRows } from "./copy-writer.ts";
+import {
+  forgetDeleted,
+  lifeColumn,
+  saveCausalLengths,
+  resetCausalLengths,
+  type Saved,
+  savedRows,
+} from "./undo-row-identity.ts";
+
+/** How long a change can be undone. */
+export const undoKeptMs = 7 * 86_400_000;
+
+export interface Lost {
+  readonly table: string;
+  readonly keys: readonly string[];
+  readonly columns: readonly string[];
+  /** Whether the whole table is dropped. */
+  readonly whole: boolean;
+  /** Whether the copy holds the rows of one region only. */
+  readonly regional: boolean;
+  /** Set if only columns are dropped: the id of their table. The copy then has `lifeColumn`. Older records lack both. */
+  readonly rowsIn?: string;
+  /** Set if the node has moved to another region since, which emptied the copy. */
+  readonly isEmptied?: true;
+}
+
+export interface UndoRecord {
+  /** The id of the change's `SchemaStep`. */
+  readonly id: string;
+  readonly before: readonly Declared[];
+  /** The schema once the change was applied; null until then. */
+  readonly after: readonly Declared[] | null;
+  readonly lost: readonly Lost[];
+  /** The names of the local tables that are saved. Older records lack this field and the following ones. */
+  readonly local?: readonly string[];
+  readonly had?: Had;
+  /**
+   * Whether other changes arrived together with this one. The record then holds what all of them dropped, but cannot
+   * undo any.
+   */
+  readonly isShared?: boolean;
+}
+
+/** Describes a part of a record by table and column ids. */
+export function droppedIn({ before }: UndoRecord, lost: Lost): Omit<Dropped, "digest"> {
+  const [table] = replicatedIn(before.filter(({ name }) => name === lost.table)) as [TableSchema];
+  const columns = table.columns.filter(({ name }) => lost.columns.includes(name)).map(idOf);
+  return { table: idOf(table), columns: lost.whole ? null : columns };
+}
+
+/** The regional tables that a change dropped, or dropped columns of. */
+export function regionalTables({ lost }: UndoRecord): readonly string[] {
+  return lost.filter(({ regional }) => regional).map(({ table }) => table);
+}
+
+/** The local tables that have saved rows in a database, oldest first. @param schema the database, if it is attached */
+export function savedLocalTables(db: Db, schema = "main") {
+  const has = `SELECT 1 FROM ${schema}.sqlite_schema WHERE name = 'patina_undo'`;
+  if (db.prepare(has).get() === undefined) return [];
+  const all = `SELECT n, record FROM ${schema}.patina_undo WHERE record IS NOT NULL ORDER BY n`;
+  return (db.prepare(all).raw().all() as [number, string][]).flatMap(([n, text]) => {
+    const record = JSON.parse(text) as UndoRecord;
+    return (record.local ?? []).map((name, i) => {
+      const was = record.before.find((one) => one.name === name) as Declared;
+      return { record, was, copy: copyName(n, `local_${i}`) };
+    });
+  });
+}
+
+function copyName(n: unknown, part: number | string): string {
+  return `patina_undone_${String(n)}_${part}`;
+}
+
+export class UndoRecords {
+  readonly #engine: Engine;
+  readonly #db: Db;
+
+  constructor(engine: Engine) {
+    this.#engine = engine;
+    this.#db = engine.db;
+  }
+
+  /** Whether this node has seen no schema change yet. */
+  get isNew(): boolean {
+    if (!isTable(this.#db, "patina_undo")) return true;
+    return this.#db.prepare("SELECT 1 FROM patina_undo LIMIT 1").get() === undefined;
+  }
+
+  knows(id: string): boolean {
+    if (!isTable(this.#db, "patina_undo")) return false;
+    return this.#db.prepare("SELECT 1 FROM patina_undo WHERE change = ?").get(id) !== undefined;
+  }
+
+  /** Records a change as seen, without undo data. Call inside a transaction, like every method here that writes. */
+  note(id: string): void {
+    this.#createTable();
+    this.#db.prepare("INSERT OR IGNORE INTO patina_undo (change) VALUES (?)").run(id);
+  }
+
+  /** Saves the undo data. Call before the change is applied. */
+  keep(
+    id: string,
+    before: readonly Declared[],
+    next: readonly Declared[],
+    had: (tables: readonly string[]) => Had,
+    isShared = false,
+  ): void {
+    this.forget(id);
+    this.note(id);
+    const lost = lostBy(before, next);
+    lost.forEach(({ table, keys, columns, rowsIn }, i) => {
+      const names = [...keys, ...columns].map(quoteName).join(", ");
+      const copy = this.#copyOf(id, i);
+      // The copy's columns have no types, so that no value is converted.
+      const life = rowsIn === undefined ? "" : `, ${lifeColumn} INTEGER DEFAULT 1`;
+      this.#db.exec(`CREATE TABLE ${copy} (${names}${life})`);
+      for (const from of [table, asideNameOf(table)]) {
+        if (!isTable(this.#db, from)) continue;
+        this.#db.exec(`INSERT INTO ${copy} (${names}) SELECT ${names} FROM ${quoteName(from)}`);
+      }
+      const plan = this.#engine.byId.get(rowsIn ?? "");
+      if (plan !== undefined) saveCausalLengths(this.#engine, { copy, keys, plan });
+    });
+    const shrunk = shrunkLocalTables(before, next);
+    if (isShared && lost.length + shrunk.length === 0) return;
+    for (const [i, { kind, name }] of shrunk.entries())
+      if (kind === "table") copyLocalTable(this.#db, name, this.#copyOf(id, `local_${i}`));
+    const tables = droppedBy(replicatedIn(before), replicatedIn(next)).map(({ table }) => table);
+    this.#write({
+      id,
+      before: before.map(({ kind, name, local, sql }) => ({ kind, name, local, sql })),
+      after: null,
+      lost,
+      local: shrunk.map(({ name }) => name),
+      ...(lost.length === 0 ? {} : { had: had(tables) }),
+      isShared,
+    });
+  }
+
+  /** For `ApplyOptions.leaving`: saves what this node wrote and the change's author lacked, and values that are converted. */
+  rowKeeper(
+    steps: readonly SchemaStep[],
+    next: readonly SchemaSource[],
+  ): (plan: TablePlan, rows: readonly Row[]) => void {
+    const pending = this.all().filter(({ after }) => after === null);
+    const record = pending.at(-1);
+    if (record === undefined) return () => {};
+    const split = splitSchema(next);
+    const [were, are] = [record.before, split.ok ? split.objects : []].map(
+      (objects) => new Map(replicatedIn(objects).map((table) => [idOf(table), table])),
+    );
+    const converted = this.#copyOf(record.id, "converted");
+    const parts = pending.flatMap((saved) =>
+      saved.lost.map((lost, i) => {
+        const dropped = droppedIn(saved, lost);
+        const maker = steps.find(({ drops }) => drops.some((one) => overlap(one, dropped)));
+        return { ...dropped, into: this.#copyOf(saved.id, `late_${i}`), held: maker?.held ?? {} };
+      }),
+    );
+    return (plan, rows) => {
+      for (const { table, columns, into, held } of parts)
+        if (table === plan.id) keepLateRows(this.#engine, into, plan, rows, columns, held);
+      const [was, is] = [were?.get(plan.id), are?.get(plan.id)];
+      if (was && is) keepConverted(this.#engine, converted, was, plan, is, rows);
+    };
+  }
+
+  /** @param tables their definitions after the undo */
+  convertBack(writer: CopyWriter, { id }: UndoRecord, tables: readonly TableSchema[]): void {
+    restoreConverted(this.#engine, writer, this.#copyOf(id, "converted"), tables);
+  }
+
+  /** The table of late rows for each part of the record that has any. */
+  lateRows({ id, lost }: UndoRecord): (readonly [Lost, string])[] {
+    const all = lost.map((one, i) => [one, this.#copyOf(id, `late_${i}`)] as const);
+    return all.filter(([, table]) => isTable(this.#db, table));
+  }
+
+  localUndo(steps: readonly SchemaStep[]): LocalUndo {
+    const newest = savedLocalTables(this.#db).toReversed();
+    return {
+      shelfFor: ({ name }) =>
+        newest.find(({ record, was }) => record.after === null && was.name === name)?.copy,
+      restores: (object, column) =>
+        steps
+          .flatMap(({ back }) => back)
+          .some(
+            ({ to, columns }) =>
+              to === idOfTable(object) && columns.some(([, id]) => id === column),
+          ),
+      savedFor: (object, stored) => {
+        const [wanted, there] = [declaredColumns(object), stored && declaredColumns(stored)];
+        const found = newest.flatMap(({ record, was, copy }) => {
+          if (was.kind !== object.kind || !isTable(this.#db, copy)) return [];
+          const isUndone = steps.some(({ undoes }) => undoes === record.id);
+          if (was.kind === "virtual")
+            return isUndone && was.sql === object.sql ? [{ copy, columns: new Map() }] : [];
+          const table = idOfTable(was);
+          const columns = new Map<string, string>();
+          let isNews = false;
+          for (const [id, { name }] of declaredColumns(was)) {
+            const back = restoredBy(steps, { table, columns: [id] });
+            const now = back?.columnOf(id) ?? id;
+            columns.set(now, name);
+            isNews ||= back?.table === idOfTable(object) && wanted.has(now) && !there?.has(now);
+          }
+          return isNews ? [{ copy, columns }] : [];
+        });
+        return object.kind === "virtual" && stored !== undefined ? [] : found;
+      },
+    };
+  }
+
+  /** Call when the store opens, and after each schema change. */
+  followLocalRows(steps: readonly SchemaStep[]): void {
+    for (const { was, copy } of savedLocalTables(this.#db))
+      followLocalRows(this.#db, steps, was, copy);
+  }
+
+  /**
+   * Call when markers for the region arrive. If they cover versions after those that this node held when it saved
+   * regional rows, the saved rows are incomplete.
+   */
+  noteMarkers(ranges: readonly VersionRange[]): void {
+    for (const record of this.all()) {
+      const { had } = record;
+      if (had === undefined || had.wasAway || regionalTables(record).length === 0) continue;
+      if (ranges.some(({ actor, from }) => from <= (had.held[actor] ?? 0) + 1))
+        this.#engine.inTransaction(() =>
+          this.#write({ ...record, had: { ...had, wasAway: true } }),
+        );
+    }
+  }
+
+  /** Records the resulting schema for saved changes that have now been applied. */
+  settle(now: readonly Declared[]): void {
+    for (const record of this.all()) {
+      if (record.after !== null) continue;
+      const after = now.map(({ kind, name, local, sql }) => ({ kind, name, local, sql }));
+      this.#write({ ...record, after });
+    }
+  }
+
+  all(): readonly UndoRecord[] {
+    if (!isTable(this.#db, "patina_undo")) return [];
+    const records = this.#db
+      .prepare("SELECT record FROM patina_undo WHERE record IS NOT NULL ORDER BY n")
+      .pluck()
+      .all() as string[];
+    return records.map((record) => JSON.parse(record) as UndoRecord);
+  }
+
+  /** Frees the undo data of a change. */
+  forget(id: string): void {
+    const record = this.all().find((one) => one.id === id);
+    if (record === undefined) return;
+    const local = (record.local ?? []).map((_, i) => `local_${i}`);
+    for (const part of local) forgetLocalRows(this.#db, this.#copyOf(id, part));
+    const parts = ["converted", ...record.lost.flatMap((_, i) => [i, `late_${i}`]), ...local];
+    for (const part of parts) this.#db.exec(`DROP TABLE IF EXISTS ${this.#copyOf(id, part)}`);
+    this.#db.prepare("UPDATE patina_undo SET record = NULL WHERE change = ?").run(id);
+  }
+
+  /** Empties the copies of regional tables, which mean nothing in the node's new region. */
+  forgetRegion(): void {
+    for (const record of this.all()) {
+      if (regionalTables(record).length === 0) continue;
+      record.lost.forEach(({ regional }, i) => {
+        if (!regional) return;
+        this.#db.exec(`DELETE FROM ${this.#copyOf(record.id, i)}`);
+        this.#db.exec(`DROP TABLE IF EXISTS ${this.#copyOf(record.id, `late_${i}`)}`);
+      });
+      const emptied = { regional: false, isEmptied: true } as const;
+      const lost = record.lost.map((one) => (one.regional ? { ...one, ...emptied } : one));
+      this.#write({ ...record, lost });
+    }
+  }
+
+  /** Frees the saved values of rows that were deleted since. Call before their tombstones may be collected. */
+  forgetDeleted(): void {
+    for (const saved of this.#savedColumns()) forgetDeleted(this.#engine, saved);
+  }
+
+  /** Call before these tables are dropped; opens its own transaction. @param tables their ids */
+  beforeDrop(tables: ReadonlySet<string>): void {
+    for (const saved of this.#savedColumns()) {
+      if (!tables.has(saved.plan.id)) continue;
+      this.#engine.inTransaction(() => resetCausalLengths(this.#engine, saved));
+    }
+  }
+
+  /**
+   * A table restored by an undo has a new id; updates the previous change's saved columns to use it. Opens its own
+   * transaction.
+   * @param id the change that would be undone next
+   */
+  followRestored(id: string | undefined): void {
+    const { byId, plans } = this.#engine;
+    const record = this.all().find((one) => one.id === id);
+    if (record === undefined) return;
+    const lost = record.lost.map((one) => {
+      const plan = plans.get(one.table);
+      const isKnown = one.rowsIn === undefined || byId.has(one.rowsIn);
+      const fits = plan?.rules.keyColumns.length === one.keys.length;
+      return isKnown || plan === undefined || !fits ? one : { ...one, rowsIn: plan.id };
+    });
+    if (lost.some((one, i) => one !== record.lost[i]))
+      this.#engine.inTransaction(() => this.#write({ ...record, lost }));
+  }
+
+  #savedColumns(): Saved[] {
+    return this.all().flatMap(({ id, lost }) =>
+      lost.flatMap(({ keys, rowsIn }, i) => {
+        const plan = this.#engine.byId.get(rowsIn ?? "");
+        return plan === undefined ? [] : { copy: this.#copyOf(id, i), keys, plan };
+      }),
+    );
+  }
+
+  /**
+   * Copies back what a change dropped. Rows inserted since get the defaults.
+   * @param parts the record's parts
+   * @param steps the steps, including the undo
+   * @param tables the table definitions after the undo
+   */
+  copyBack(
+    writer: Pick<CopyWriter, "copy">,
+    record: UndoRecord,
+    parts: readonly Lost[],
+    steps: readonly SchemaStep[],
+    tables: readonly TableSchema[],
+  ): MadeUp[] {
+    const { id, before, lost } = record;
+    const madeUp: MadeUp[] = [];
+    for (const [i, one] of lost.entries()) {
+      if (!parts.includes(one)) continue;
+      const back = restoredBy(steps, droppedIn(record, one));
+      // The undo of an earlier release does not record the new ids, but it restores the names.
+      const table = tables.find((it) => (back ? idOf(it) === back.table : it.name === one.table));
+      // The table has been dropped since.
+      if (table === undefined) continue;
+      const [was] = replicatedIn(before.filter(({ name }) => name === one.table)) as [TableSchema];
+      const columns = was.columns.flatMap((column) => {
+        const { name } = column;
+        if (![...one.keys, ...one.columns].includes(name)) return [];
+        const now = table.columns.find((it) =>
+          back ? idOf(it) === back.columnOf(idOf(column)) : it.name === name,
+        );
+        return now === undefined ? [] : [{ name, id: idOf(now) }];
+      });
+      const hasLives = one.rowsIn !== undefined;
+      const names = [...columns.map(({ name }) => name), ...(hasLives ? [lifeColumn] : [])];
+      const restored = new Set<string>();
+      for (const rows of savedRows(this.#db, this.#copyOf(id, i), names)) {
+        const changes = rows.flatMap(({ values: row }) => {
+          const values = new Map(columns.map((column, at) => [column.id, row[at] as Value]));
+          return changeOf(table, values, hasLives ? Number(row.at(-1)) : 1) ?? [];
+        });
+        const live = one.whole ? changes : forLiveRows(this.#engine, table, changes, hasLives);
+        writer.copy(table, live);
+        if (!one.whole) for (const { key } of live) restored.add(encodeKeyText(key));
+      }
+      if (one.whole) continue;
+      const ids = columns.filter(({ name }) => one.columns.includes(name)).map((it) => it.id);
+      madeUp.push(...fillRestored(this.#engine, writer, table, ids, restored));
+    }
+    return madeUp;
+  }
+
+  #copyOf(id: string, part: number | string): string {
+    const n = this.#db.prepare("SELECT n FROM patina_undo WHERE change = ?").pluck().get(id);
+    return copyName(n, part);
+  }
+
+  #createTable(): void {
+    this.#db.exec(
+      "CREATE TABLE IF NOT EXISTS patina_undo (n INTEGER PRIMARY KEY, change TEXT NOT NULL UNIQUE, record TEXT)",
+    );
+  }
+
+  #write(record: UndoRecord): void {
+    this.#db
+      .prepare("UPDATE patina_undo SET record = ? WHERE change = ?")
+      .run(JSON.stringify(record), record.id);
+  }
+}
+
+/**
+ * Dropped columns are restored only in rows that still exist.
+ * @param hasLives also skip rows that were deleted and reinserted
+ */
+function forLiveRows(
+  engine: Engine,
+  table: TableSchema,
+  changes: readonly RowChange[],
+  hasLives: boolean,
+): RowChange[] {
+  const plan = engine.byId.get(idOf(table));
+  if (plan === undefined) return [];
+  const rows = readRows(
+    engine,
+    plan,
+    changes.map(({ key }) => key),
+  );
+  return rows.flatMap(({ alive, causalLength }, i) => {
+    const change = changes[i] as RowChange;
+    if (hasLives && causalLength !== change.causalLength) return [];
+    return alive && change.cells.length > 0 ? { ...change, causalLength } : [];
+  });
+}
+
+function lostBy(before: readonly Declared[], next: readonly Declared[]): Lost[] {
+  const left = new Map(replicatedIn(next).map((table) => [idOf(table), table]));
+  return replicatedIn(before).flatMap((table): Lost[] => {
+    const to = left.get(idOf(table));
+    const columns: string[] = [];
+    for (const i of table.dataColumns) {
+      const column = table.columns[i] as TableSchema["columns"][number];
+      const after = to?.columns.find((one) => idOf(one) === idOf(column));
+      if (after === undefined) columns.push(column.name);
+    }
+    const keys = table.keyColumns.map((i) => (table.columns[i] as { name: string }).name);
+    const whole = to === undefined;
+    if (!whole && columns.length === 0) return [];
+    const regional = table.regional === true;
+    return [
+      {
+        table: table.name,
+        keys,
+        columns,
+        whole,
+        regional,
+        ...(whole ? {} : { rowsIn: idOf(table) }),
+      },
+    ];
+  });
+}

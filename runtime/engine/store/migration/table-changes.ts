@@ -1,0 +1,179 @@
+/** Changes the tables of an open store atomically, together with the in-memory state that describes them. */
+import { goneIn, schemaTable } from "../../../../core/schema/schema-rows.ts";
+import { type ApplyOptions, applySchema, installCapture } from "../schema/apply-schema.ts";
+import { SchemaRefusedError } from "../schema/schema-refusal.ts";
+import type { ClusterSchema } from "../schema/cluster-schema.ts";
+import { loadPlans, schemaTraits } from "../schema/stored-objects.ts";
+import { hasConstraints } from "../schema/constraints.ts";
+import type { Capture } from "../capture/capture.ts";
+import type { Engine } from "../database/engine.ts";
+import { makeConflictsView, upgradeInternalObjects } from "../schema/aside-tables.ts";
+import { settleAll } from "../merge/row-places.ts";
+import { changeLocalTables } from "./local-tables.ts";
+import { RemadeTables } from "./remade-tables.ts";
+import { renameStored } from "../schema/rename-stored.ts";
+import { renewTriggers } from "../schema/renew-triggers.ts";
+import type { SchemaSource } from "../../../../core/schema/schema-source.ts";
+import type { TablePlan } from "../tables/table-plan.ts";
+
+export interface ChangedStore {
+  /** @param plain tables without triggers. @param fails whether some conflict clause is FAIL */
+  adopted(plain: readonly TablePlan[], fails: boolean): void;
+  /** These tables have new CHECKs. Moves aside the rows for which SQLite cannot evaluate them. */
+  putFailingAside(tables: readonly string[]): void;
+}
+
+export class TableChanges {
+  readonly #engine: Engine;
+  readonly #capture: Capture;
+  readonly #cluster: ClusterSchema;
+  readonly #owner: ChangedStore;
+
+  constructor(engine: Engine, capture: Capture, cluster: ClusterSchema, owner: ChangedStore) {
+    this.#engine = engine;
+    this.#capture = capture;
+    this.#cluster = cluster;
+    this.#owner = owner;
+  }
+
+  /** @returns whether anything changed. @throws SchemaRefusedError */
+  apply(sources: readonly SchemaSource[] | null, options: ApplyOptions): boolean {
+    const engine = this.#engine;
+    const before = engine.plans;
+    const changed = this.reshape(() => {
+      const renamed = sources !== null && renameStored(engine, sources);
+      if (renamed) this.#reload();
+      const made = upgradeInternalObjects(engine) || renamed;
+      const { mayDrop, remake = new Set(), emptied = null, leaving } = options;
+      const remade =
+        sources === null || mayDrop === undefined
+          ? null
+          : new RemadeTables(engine, sources, { mayDrop, forced: remake, emptied, leaving });
+      if (remade?.any === true) this.#reload();
+      const isLocalChange =
+        sources !== null &&
+        mayDrop !== undefined &&
+        changeLocalTables(
+          engine.db,
+          sources,
+          mayDrop,
+          options.localUndo,
+          options.undoes !== undefined,
+        );
+      const applied = sources !== null && applySchema(engine, sources, options);
+      if (remade?.any === true) remade.finish(() => this.#reload());
+      // The conflicts view names the tables, so it was dropped before they changed.
+      if (renamed || isLocalChange || remade?.any === true) {
+        this.adoptPlans();
+        makeConflictsView(
+          engine.db,
+          [...engine.plans.values()].map(({ schema }) => schema),
+        );
+      }
+      // Last, because a trigger's generated SQL depends on the whole schema.
+      return renewTriggers(engine.db) || applied || made || isLocalChange || remade?.any === true;
+    }, options.fill);
+    const asksMore = ({ schema, checks }: TablePlan): boolean => {
+      const asked = before.get(schema.name)?.checks ?? [];
+      return checks.some((check) => !asked.includes(check));
+    };
+    const plans = [...engine.plans.values()].filter(asksMore);
+    if (plans.length > 0) this.#owner.putFailingAside(plans.map(({ schema }) => schema.name));
+    return changed;
+  }
+
+  /** @param change alters tables, all or nothing, and returns whether it did. @param fill see `ApplyOptions` */
+  reshape(change: () => boolean, fill?: () => void): boolean {
+    const engine = this.#engine;
+    // Rows that violate a constraint must not make the change fail.
+    engine.hold("merge");
+    try {
+      return this.#reshapeInTransaction(change, fill);
+    } finally {
+      engine.hold("local");
+    }
+  }
+
+  #reshapeInTransaction(change: () => boolean, fill?: () => void): boolean {
+    const engine = this.#engine;
+    engine.begin();
+    try {
+      engine.fold();
+      const shapes = engine.changes.shapes();
+      const changed = change();
+      if (changed) this.adoptPlans();
+      if (changed) engine.reload();
+      const hasRegion = [...engine.plans.values()].some(({ schema }) => schema.regional === true);
+      if (hasRegion && !engine.region.isKept) engine.region.keep();
+      settleAll(engine);
+      if (changed) fill?.();
+      if (changed) engine.changes.reshaped(shapes);
+      engine.commit(true);
+      return changed;
+    } catch (error) {
+      engine.rollbackRows();
+      engine.indexes.forget();
+      this.#capture.forgetSilence();
+      this.adoptPlans();
+      engine.reload();
+      installCapture(engine, this.#capture);
+      throw error;
+    }
+  }
+
+  /** Reloads the in-memory state after tables changed. Call inside a transaction, with everything folded. */
+  #reload(): void {
+    this.adoptPlans();
+    this.#engine.reload();
+  }
+
+  /** Like `apply`, but rebuilds a table that SQLite cannot change in place, if that is allowed. */
+  change(sources: readonly SchemaSource[] | null, options: ApplyOptions): boolean {
+    const gone = goneIn(this.#cluster.rows()).columns;
+    // A table's rows are hashed differently once any column has been dropped, even one that this node never had.
+    const rehashed = [...this.#engine.plans.values()].filter(
+      ({ id, rules }) => rules.hashesSentinels && gone.has(id),
+    );
+    const remake = new Set(rehashed.map(({ schema }) => schema.name));
+    for (;;) {
+      try {
+        return this.apply(sources, { ...options, remake });
+      } catch (error) {
+        const name = error instanceof SchemaRefusedError ? error.refusal.name : undefined;
+        const isTable = name !== undefined && this.#engine.plans.has(name);
+        if (!isTable || options.mayDrop === undefined || remake.has(name)) throw error;
+        remake.add(name);
+      }
+    }
+  }
+
+  /**
+   * Loads from the cluster's schema what was dropped, so that writes to it are ignored, and which canary tables are
+   * held back.
+   */
+  adoptGone(): void {
+    const engine = this.#engine;
+    const rows = this.#cluster.rows();
+    const gone = goneIn(rows);
+    const common = new Set(rows.filter(({ kind }) => kind === "table").map(({ id }) => id));
+    engine.gone = gone.tables;
+    engine.held = this.#cluster.held();
+    for (const { id, rules } of engine.plans.values()) {
+      rules.gone = gone.columns.get(id) ?? new Set();
+      rules.isCommon = common.has(id);
+    }
+  }
+
+  adoptPlans(): void {
+    const engine = this.#engine;
+    engine.adopt(loadPlans(engine.db, engine.plans));
+    this.adoptGone();
+    const schemas = [...engine.plans.values()].map(({ schema }) => schema);
+    const own = schemas.filter(({ name }) => name !== schemaTable);
+    engine.constrained = hasConstraints(engine.db, own);
+    const traits = schemaTraits(engine.db);
+    engine.deferred = traits.defers;
+    if (engine.changes.isOn) engine.changes.watchLocalTables();
+    this.#owner.adopted(traits.triggers ? [] : [...engine.plans.values()], traits.fails);
+  }
+}

@@ -1,0 +1,101 @@
+/**
+ * Ties the saved values of a dropped column (`schema-undo.ts`) to the rows they came from. The key is not enough, since
+ * the row may be deleted and another inserted with it. So each saved row also stores the causal length.
+ */
+import type { Value } from "../../../../core/crdt/value.ts";
+import { causalLengthOf, type ClockCell } from "../clocks/clock-cell.ts";
+import { hasClock } from "../schema/column-contents.ts";
+import type { Engine } from "../database/engine.ts";
+import type { Db } from "../../../base/sqlite/db.ts";
+import { fromSqlExact } from "../../../base/sqlite/sql-value.ts";
+import { quoteName } from "../../../../core/sql/quoting.ts";
+import { isTable } from "../tables/rowid-clocks.ts";
+import { asideNameOf, type TablePlan } from "../tables/table-plan.ts";
+import { readRows } from "./copy-writer.ts";
+import { thresholds } from "../../../base/process/thresholds.ts";
+
+export const lifeColumn = "patina_life";
+
+/** A table of saved values. */
+export interface Saved {
+  readonly copy: string;
+  /** The saved table's key columns, in the order of the primary key. */
+  readonly keys: readonly string[];
+  /** The table that has the rows now. */
+  readonly plan: TablePlan;
+}
+
+interface SavedRow {
+  readonly rowid: bigint;
+  readonly values: Value[];
+}
+
+export function* savedRows(
+  db: Db,
+  copy: string,
+  columns: readonly string[],
+): Generator<SavedRow[]> {
+  const list = ["_rowid_", ...columns.map(quoteName)].join(", ");
+  const select = db
+    .prepare(
+      `SELECT ${list} FROM ${copy} WHERE _rowid_ > ? ORDER BY _rowid_ LIMIT ${thresholds.scanRows}`,
+    )
+    .raw()
+    .safeIntegers();
+  for (let after = 0n; ; ) {
+    const rows = select.all(after) as [bigint, ...unknown[]][];
+    const last = rows.at(-1);
+    if (last === undefined) return;
+    [after] = last;
+    yield rows.map(([rowid, ...values]) => ({ rowid, values: values.map(fromSqlExact) }));
+  }
+}
+
+/** Records the current causal lengths. Call inside a transaction, like all functions below. */
+export function saveCausalLengths(engine: Engine, saved: Saved): void {
+  const { plan } = saved;
+  engine.fold();
+  // The column's default is right for all rows that were never inserted a second time.
+  const isLater = (cell: ClockCell): boolean => causalLengthOf(cell) > 2;
+  if (![plan, plan.rowids].some((one) => one !== null && hasClock(engine.db, one, isLater))) return;
+  const set = engine.db.prepare(`UPDATE ${saved.copy} SET ${lifeColumn} = ? WHERE _rowid_ = ?`);
+  for (const { rowid, life } of changedRows(engine, saved)) set.run(life, rowid);
+}
+
+/** Call before the table is dropped. If an undo brings its rows back, each starts at causal length 1 again. */
+export function resetCausalLengths(engine: Engine, saved: Saved): void {
+  const remove = engine.db.prepare(`DELETE FROM ${saved.copy} WHERE _rowid_ = ?`);
+  for (const { rowid } of changedRows(engine, saved)) remove.run(rowid);
+  engine.db.exec(`UPDATE ${saved.copy} SET ${lifeColumn} = 1 WHERE ${lifeColumn} <> 1`);
+}
+
+/** Call before tombstones may be collected: afterwards a new row can have the causal length of the deleted one. */
+export function forgetDeleted({ db }: Engine, { copy, keys, plan }: Saved): void {
+  if (plan.dead === 0) return;
+  const isSameKey = plan.rules.keyColumns
+    .map(({ name }, i) => `here.${quoteName(name)} = ${copy}.${quoteName(keys[i] as string)}`)
+    .join(" AND ");
+  const isMissing = [plan.schema.name, asideNameOf(plan.schema.name)]
+    .filter((table) => isTable(db, table))
+    .map((table) => `NOT EXISTS (SELECT 1 FROM ${quoteName(table)} AS here WHERE ${isSameKey})`);
+  db.exec(`DELETE FROM ${copy} WHERE ${isMissing.join(" AND ")}`);
+}
+
+/** The saved rows whose causal length no longer matches the table's. */
+function* changedRows(
+  engine: Engine,
+  { copy, keys, plan }: Saved,
+): Generator<{ readonly rowid: bigint; readonly life: number }> {
+  engine.fold();
+  for (const batch of savedRows(engine.db, copy, [lifeColumn, ...keys])) {
+    const rows = readRows(
+      engine,
+      plan,
+      batch.map(({ values }) => values.slice(1)),
+    );
+    for (const [i, { causalLength }] of rows.entries()) {
+      const { rowid, values } = batch[i] as SavedRow;
+      if (causalLength !== values[0]) yield { rowid, life: causalLength };
+    }
+  }
+}

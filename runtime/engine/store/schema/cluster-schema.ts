@@ -1,0 +1,233 @@
+/**
+ * Keeps a database on the cluster's schema, which is itself replicated data (`core/schema/schema-rows.ts`). Its rows
+ * arrive by merge like any others, and are applied right after that merge, before anything else.
+ */
+import { type Canary, heldBy, type HeldTables } from "../../../../core/schema/canary.ts";
+import { goneIn, type SchemaRow, schemaTable } from "../../../../core/schema/schema-rows.ts";
+import { opOf, rowsToRecord, rowsToWrite } from "../../../../core/schema/schema-to-rows.ts";
+import { withIdentities } from "../../../../core/schema/schema-names.ts";
+import type { Op, ReceiveOutcome } from "../../../../core/node/store.ts";
+import type { Engine } from "../database/engine.ts";
+import { storedSchema, storedStatements } from "../file/stored-statements.ts";
+import {
+  type SchemaObject,
+  type SchemaSource,
+  splitSchema,
+} from "../../../../core/schema/schema-source.ts";
+import { type ApplyOptions } from "./apply-schema.ts";
+import { SchemaRefusedError } from "./schema-refusal.ts";
+import {
+  type ClusterSource,
+  clusterSources,
+  readCanaries,
+  readSchemaRows,
+  type SchemaDifference,
+  unlikeCluster,
+} from "./cluster-sources.ts";
+
+/** Applies a schema to the store, all or nothing. @throws SchemaRefusedError */
+export type Apply = (sources: readonly SchemaSource[] | null, options: ApplyOptions) => boolean;
+
+export interface SchemaWrites {
+  /** Inserts the rows for the objects that the node created from its own files. */
+  readonly found: readonly Op[];
+  /** The change itself, applied after `found`. */
+  readonly changed: readonly Op[];
+}
+
+/** The quarantine reason for a version of the cluster's schema on a node that has no schema table yet. */
+const whyWaiting = `no table ${schemaTable} here`;
+
+export class ClusterSchema {
+  readonly #engine: Engine;
+  /** The name of this node. */
+  readonly name: string;
+  /** The digest of the rows that were applied last. */
+  #applied = "";
+  /** The content of the node's schema files; null if there are none. */
+  #files: readonly SchemaObject[] | null = null;
+  #builtIn: readonly SchemaObject[] = [];
+  /** The parts of the cluster's schema that this database lacks, and why; one line each. */
+  left: readonly string[] = [];
+  /** How the node's schema files differ from the cluster's schema. */
+  unlike: readonly SchemaDifference[] = [];
+
+  constructor(engine: Engine, name = "") {
+    this.#engine = engine;
+    this.name = name;
+  }
+
+  /** The rows of the cluster's schema. Empty if it has none and each node follows its own files. */
+  rows(): readonly SchemaRow[] {
+    return this.#engine.plans.has(schemaTable) ? readSchemaRows(this.#engine.db) : [];
+  }
+
+  /** Tables whose versions some nodes apply first. */
+  canaries(): readonly Canary[] {
+    return this.#engine.plans.has(schemaTable) ? readCanaries(this.#engine.db) : [];
+  }
+
+  /** The canary tables whose versions this node holds back. */
+  held(): HeldTables {
+    return heldBy(this.name, this.canaries());
+  }
+
+  /** Whether schema rows have arrived that are not applied yet. */
+  get isBehind(): boolean {
+    return this.#engine.plans.has(schemaTable) && this.#digest !== this.#applied;
+  }
+
+  get #digest(): string {
+    return this.#engine.plans.get(schemaTable)?.sum.hex() ?? "";
+  }
+
+  /** Whether any of these versions is quarantined until the schema table exists. */
+  isAwaited({ versions }: Pick<ReceiveOutcome, "versions">): boolean {
+    if (this.#engine.plans.has(schemaTable)) return false;
+    return versions.some((one) => one.type === "quarantined" && one.why === whyWaiting);
+  }
+
+  /** Like `isAwaited`, for all quarantined versions. */
+  get isAwaitedByAny(): boolean {
+    if (this.#engine.plans.has(schemaTable)) return false;
+    const some = "SELECT 1 FROM patina_quarantine WHERE why = ? LIMIT 1";
+    return this.#engine.db.prepare(some).get(whyWaiting) !== undefined;
+  }
+
+  makeTable(apply: Apply): void {
+    if (this.#engine.plans.has(schemaTable)) return;
+    const stored = storedSchema(this.#engine.db);
+    apply(
+      stored.map(({ kind, name, sql }) => ({ name: `${kind} ${name}`, text: sql })),
+      { own: true },
+    );
+  }
+
+  /** @param files the node's schema files; null to keep the previous ones. @returns whether anything changed */
+  apply(files: readonly SchemaSource[] | null, options: ApplyOptions, apply: Apply): boolean {
+    const rows = this.rows();
+    if (files !== null) [this.#files, this.#builtIn] = ownAndBuiltIn(files);
+    if (rows.length === 0) {
+      // Having no schema files does not mean asking for an empty schema.
+      const changed = apply(this.#files === null ? this.#withStored(files) : files, options);
+      this.#applied = this.#digest;
+      return changed;
+    }
+    const stored = storedSchema(this.#engine.db);
+    const said = clusterSources(rows, stored, this.#files, this.#builtIn);
+    const gone = goneIn(rows);
+    const mayDrop = (id: string): boolean => gone.tables.has(id) || gone.local.has(id);
+    const left = [...said.left];
+    const unfit = (why: SchemaRefusedError): void => void left.push(why.refusal.why);
+    const changed = applyAll(said.sources, left, (sources) =>
+      apply(sources, { lacking: () => {}, unfit, mayDrop }),
+    );
+    // Set only after success, so that it is retried if the disk was full.
+    this.#applied = this.#digest;
+    this.left = left;
+    this.unlike = said.unlike;
+    return changed;
+  }
+
+  /** The built-in sources on top of what the database has; null if there are none. */
+  #withStored(files: readonly SchemaSource[] | null): readonly SchemaSource[] | null {
+    if (files === null || this.#builtIn.length === 0) return null;
+    const stored = storedStatements(this.#engine.db).map((text) => ({
+      name: "the database",
+      text,
+    }));
+    return [...stored, ...files];
+  }
+
+  /** How these files differ from the cluster's schema; empty if the cluster has none. */
+  compare(files: readonly SchemaSource[]): readonly SchemaDifference[] {
+    const [own, builtIn] = ownAndBuiltIn(files);
+    return unlikeCluster(this.#engine.db, own ?? [], builtIn);
+  }
+
+  /**
+   * These schema files with each table and column tied to its identity, whatever its current name.
+   * @throws SchemaRefusedError
+   */
+  settleNames(
+    files: readonly SchemaSource[],
+    isOld = false,
+    anew: ReadonlyMap<string, string> = new Map(),
+  ): SchemaSource[] {
+    const split = splitSchema(files);
+    if (!split.ok) throw new SchemaRefusedError(split.refusal);
+    const { objects } = split;
+    const settled = withIdentities(
+      this.rows(),
+      storedSchema(this.#engine.db),
+      objects,
+      isOld,
+      anew,
+    );
+    return settled.map(({ sql }, i) => {
+      const { source, line, local } = objects[i] as SchemaObject;
+      // Blank lines keep the line numbers for error messages. The `patina: local` comment may have come before the
+      // statement.
+      const before = "\n".repeat(line - 1) + (local ? "/* patina: local */ " : "");
+      return { name: source, text: before + sql };
+    });
+  }
+
+  /** The writes that change the cluster's schema to `next`, removing whatever else this node had in `before`. */
+  changesFor(
+    before: readonly SchemaObject[],
+    next: readonly SchemaObject[],
+    isOld: boolean,
+  ): SchemaWrites {
+    const rows = this.rows();
+    const found = rowsToRecord(rows, before, next);
+    return {
+      found: found.map((row) => opOf(row, undefined)),
+      changed: rowsToWrite([...rows, ...found], before, next, isOld),
+    };
+  }
+}
+
+function ownAndBuiltIn(
+  files: readonly SchemaSource[],
+): [own: readonly SchemaObject[] | null, builtIn: readonly SchemaObject[]] {
+  const own = objectsOf(files.filter(({ builtIn }) => builtIn !== true));
+  return [own, objectsOf(files.filter(({ builtIn }) => builtIn === true)) ?? []];
+}
+
+/**
+ * The objects that the files declare; null if there are none.
+ * @throws SchemaRefusedError
+ */
+function objectsOf(files: readonly SchemaSource[]): readonly SchemaObject[] | null {
+  const split = splitSchema(files);
+  if (!split.ok) throw new SchemaRefusedError(split.refusal);
+  return split.objects.length === 0 ? null : split.objects;
+}
+
+/**
+ * Applies as much as SQLite accepts. Each author had a valid schema, but the merge of several may have, say, an index
+ * on a dropped column. A refused object is left out, and a refused table stays as it was. SQLite decides from the
+ * schema alone, so all nodes do the same.
+ */
+function applyAll(
+  sources: readonly ClusterSource[],
+  left: string[],
+  apply: (sources: readonly SchemaSource[]) => boolean,
+): boolean {
+  let list = sources;
+  for (;;) {
+    try {
+      return apply(list);
+    } catch (error) {
+      if (!(error instanceof SchemaRefusedError)) throw error;
+      const { source, why } = error.refusal;
+      const at = list.findIndex(({ name }) => name === source);
+      left.push(why);
+      const one = list[at];
+      if (one === undefined || one.stored === one.text) return false;
+      const { stored } = one;
+      list = stored === null ? list.toSpliced(at, 1) : list.with(at, { ...one, text: stored });
+    }
+  }
+}

@@ -1,0 +1,250 @@
+/**
+ * Computes the schema that a node should have when the cluster's schema is replicated data: the cluster's objects, plus
+ * those from the node's own files that the cluster has never mentioned.
+ */
+import {
+  type Canary,
+  canaryKind,
+  canaryOf,
+  type CanaryRow,
+} from "../../../../core/schema/canary.ts";
+import { foldCase } from "../../../../core/schema/parse-schema.ts";
+import {
+  type ClusterSchema,
+  type Declared,
+  goneIn,
+  knownKey,
+  lateKind,
+  localKey,
+  schemaFromRows,
+  type SchemaRow,
+  schemaTable,
+} from "../../../../core/schema/schema-rows.ts";
+import {
+  constraintKey,
+  putTogether,
+  type TablePart,
+  takeApart,
+  withOneKey,
+} from "../../../../core/schema/schema-text.ts";
+import { oneLine } from "../../../../core/sql/sql-tokens.ts";
+import type { Db } from "../../../base/sqlite/db.ts";
+import { hasSchemaTable } from "./stored-objects.ts";
+import type { SchemaObject, SchemaSource } from "../../../../core/schema/schema-source.ts";
+
+/** The table with the types that its readers expect, since a peer can write any. A key that is not text names nothing. */
+export const typedSchemaTable = `(SELECT kind, owner, id, CAST(name AS TEXT) AS name, CAST(sql AS TEXT) AS sql,
+    CAST(place AS REAL) AS place, gone, dropped
+  FROM ${schemaTable} WHERE typeof(kind) = 'text' AND typeof(owner) = 'text' AND typeof(id) = 'text')`;
+
+/** The schema rows whose statement has arrived. An update may arrive before its insert. */
+export function readSchemaRows(db: Db): SchemaRow[] {
+  const rows = db
+    .prepare(
+      `SELECT kind, owner, id, name, sql, place, gone OR dropped AS gone FROM ${typedSchemaTable} WHERE name IS NOT NULL AND sql IS NOT NULL AND kind NOT IN (?, ?)`,
+    )
+    .all(canaryKind, lateKind) as (Omit<SchemaRow, "gone"> & { readonly gone: number })[];
+  return rows.map((row) => ({ ...row, gone: row.gone !== 0 }));
+}
+
+/** The canary settings. They share the schema table but are not part of the schema. */
+export function readCanaries(db: Db): Canary[] {
+  const rows = db
+    .prepare(
+      `SELECT id, name, sql, place FROM ${typedSchemaTable} WHERE kind = ? AND name IS NOT NULL AND sql IS NOT NULL AND NOT gone ORDER BY id`,
+    )
+    .all(canaryKind) as CanaryRow[];
+  return rows.map(canaryOf);
+}
+
+/** How these files differ from the cluster's schema; empty if the cluster has none. */
+export function unlikeCluster(
+  db: Db,
+  files: readonly SchemaObject[],
+  builtIn: readonly SchemaObject[] = [],
+): readonly SchemaDifference[] {
+  const rows = hasSchemaTable(db) ? readSchemaRows(db) : [];
+  return rows.length === 0 || files.length === 0
+    ? []
+    : differences(schemaFromRows(rows), files, builtIn);
+}
+
+export interface ClusterSources {
+  /** The schema's statements. Each source is named after the object that it creates. */
+  readonly sources: readonly ClusterSource[];
+  /** Objects left out because they conflict with another. */
+  readonly left: readonly string[];
+  /** How the files differ from the cluster, one line each. */
+  readonly unlike: readonly SchemaDifference[];
+}
+
+export interface ClusterSource extends SchemaSource {
+  /** The table's current statement in the database; null if it does not exist or this is not a table. */
+  readonly stored: string | null;
+}
+
+/** One difference between a node's schema files and the cluster's schema. */
+export interface SchemaDifference {
+  readonly what: string;
+  /** Whether the files declare something that is not in effect. */
+  readonly asks: boolean;
+}
+
+/**
+ * @param stored what the database has.
+ * @param files what the node's schema files say; null: there are none.
+ */
+export function clusterSources(
+  rows: readonly SchemaRow[],
+  stored: readonly SchemaObject[],
+  files: readonly SchemaObject[] | null,
+  builtIn: readonly SchemaObject[],
+): ClusterSources {
+  const cluster = schemaFromRows(rows);
+  const ids = idsOf(cluster);
+  const had = new Map(stored.filter(holdsRows).map((object) => [keyOf(object), object]));
+  const objects = cluster.objects.map((object) => {
+    const old = had.get(keyOf(object));
+    return object.kind === "table" && old !== undefined
+      ? withLocalParts(object, old, rows)
+      : object;
+  });
+  const names = new Set((files ?? stored).map(({ name }) => foldCase(name)));
+  const added = builtIn.filter(({ name }) => !names.has(foldCase(name)));
+  const own = [...(files ?? stored), ...added].filter(
+    (object) => !cluster.known.has(keyOf(object, ids)),
+  );
+  const named = new Set([...objects, ...own].map((object) => keyOf(object)));
+  const gone = goneIn(rows);
+  const kept = stored.filter((object) => {
+    const { kind, name, local, sql } = object;
+    const id = kind === "table" ? (takeApart(sql).was ?? name) : foldCase(name);
+    const isGone = local ? gone.local.has(localKey(kind, id)) : gone.tables.has(id);
+    return holdsRows(object) && !isGone && !named.has(keyOf(object));
+  });
+  return {
+    sources: [...objects, ...kept, ...own].map((object) => {
+      const name = `${object.kind} ${foldCase(object.name)}`;
+      return { name, text: object.sql, stored: had.get(keyOf(object))?.sql ?? null };
+    }),
+    left: cluster.left,
+    unlike: files === null ? [] : differences(cluster, files, builtIn),
+  };
+}
+
+/** An object's identity, regardless of renames. @param ids table ids by current name. */
+function keyOf(
+  { kind, name, sql }: Declared,
+  ids: ReadonlyMap<string, string> = new Map(),
+): string {
+  if (kind !== "table") return knownKey(kind, foldCase(name));
+  return knownKey(kind, ids.get(foldCase(name)) ?? takeApart(sql).was ?? name);
+}
+
+/** The ids of the cluster's tables, by folded name. */
+function idsOf({ objects }: ClusterSchema): ReadonlyMap<string, string> {
+  const tables = objects.filter(({ kind }) => kind === "table");
+  return new Map(tables.map(({ name, sql }) => [foldCase(name), takeApart(sql).was ?? name]));
+}
+
+/** Whether the object holds data, and so is never dropped by being left out. */
+function holdsRows({ kind, local }: Declared): boolean {
+  return kind === "table" || (kind === "virtual" && local);
+}
+
+/** The table, plus the columns and constraints that this node has and the cluster does not know. */
+function withLocalParts(
+  table: Declared,
+  stored: SchemaObject,
+  rows: readonly SchemaRow[],
+): Declared {
+  const [text, old] = [takeApart(table.sql), takeApart(stored.sql)];
+  const id = text.was ?? text.name;
+  const known = new Set(
+    rows.filter(({ owner }) => owner === id).map(({ kind, id: part }) => `${kind} ${part}`),
+  );
+  const more = old.parts.filter((part) => !known.has(keyOfPart(part)));
+  if (more.length === 0) return table;
+  const isColumn = ({ column }: TablePart): boolean => column !== null;
+  const all = [...text.parts, ...more];
+  // The cluster's primary key takes precedence, wherever the files declare theirs.
+  const keyed = withOneKey(all);
+  const parts = [...keyed.filter(isColumn), ...keyed.filter((part) => !isColumn(part))];
+  return { ...table, sql: putTogether({ ...text, parts }) };
+}
+
+function keyOfPart({ column, was, sql }: TablePart): string {
+  return column === null ? `constraint ${constraintKey(sql)}` : `column ${was ?? column}`;
+}
+
+function differences(
+  cluster: ClusterSchema,
+  files: readonly SchemaObject[],
+  builtIn: readonly SchemaObject[],
+): SchemaDifference[] {
+  const found: SchemaDifference[] = [];
+  const ids = idsOf(cluster);
+  const said = new Map(cluster.objects.map((object) => [keyOf(object), object]));
+  const named = new Set([...files, ...builtIn].map((object) => keyOf(object, ids)));
+  for (const object of files) {
+    const { kind, name, sql } = object;
+    const theirs = said.get(keyOf(object, ids));
+    const what = `${kind} ${name}`;
+    if (theirs === undefined) {
+      const isGone = cluster.known.has(keyOf(object, ids));
+      if (isGone) found.push({ what: `${what} no longer exists in the cluster`, asks: true });
+    } else if (theirs.name !== name) {
+      found.push({ what: `${what} is called ${theirs.name} in the cluster`, asks: true });
+    } else if (kind === "table") found.push(...tableDifferences(name, theirs.sql, sql));
+    else if (oneLine(theirs.sql) !== oneLine(sql))
+      found.push({ what: `${what} is defined differently in the cluster`, asks: true });
+  }
+  for (const [key, { kind, name }] of said) {
+    if (!named.has(key)) found.push({ what: `the files lack ${kind} ${name}`, asks: false });
+  }
+  return found;
+}
+
+function tableDifferences(table: string, cluster: string, file: string): SchemaDifference[] {
+  const [theirs, ours] = [cluster, file].map((sql) => {
+    return new Map(
+      takeApart(sql).parts.map((part) => {
+        const { column } = part;
+        return [column === null ? constraintKey(part.sql) : `column ${foldCase(column)}`, part];
+      }),
+    );
+  }) as [Map<string, TablePart>, Map<string, TablePart>];
+  const told = ({ column, sql }: TablePart): string => {
+    return column === null ? `«${sql}» of ${table}` : `column ${column} of ${table}`;
+  };
+  const found: SchemaDifference[] = [];
+  const [inCluster, inFiles] = [takeApart(cluster), takeApart(file)];
+  for (const trait of ["regional", "wholeRows"] as const) {
+    if (inCluster[trait] === inFiles[trait]) continue;
+    const is = trait === "regional" ? "is regional" : "merges whole rows";
+    const where = inCluster[trait] ? "the cluster" : "the files";
+    found.push({ what: `table ${table} ${is} only in ${where}`, asks: true });
+  }
+  const renamed = new Map<string, string>(
+    [...theirs.values()].flatMap(({ column, was }) => {
+      return column === null || was === null ? [] : [[`column ${foldCase(was)}`, column] as const];
+    }),
+  );
+  for (const [key, part] of ours) {
+    const other = theirs.get(key);
+    const name = renamed.get(key);
+    if (other === undefined && name !== undefined) {
+      theirs.delete(`column ${foldCase(name)}`);
+      found.push({ what: `${told(part)} is called ${name} in the cluster`, asks: true });
+    } else if (other === undefined) {
+      found.push({ what: `${told(part)} is only in the files`, asks: true });
+    } else if (oneLine(other.sql) !== oneLine(part.sql)) {
+      const what = `${told(part)} is «${oneLine(other.sql)}» in the cluster and «${oneLine(part.sql)}» in the files`;
+      found.push({ what, asks: true });
+    }
+  }
+  for (const [key, part] of theirs) {
+    if (!ours.has(key)) found.push({ what: `the files lack ${told(part)}`, asks: false });
+  }
+  return found;
+}

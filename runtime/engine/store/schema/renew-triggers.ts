@@ -1,0 +1,71 @@
+/**
+ * Recreates triggers whose generated SQL is out of date: because an earlier release generated it differently, or
+ * because another trigger or table has changed.
+ */
+import { isWord, quoteName } from "../../../../core/sql/quoting.ts";
+import { foldCase, parseSchema } from "../../../../core/schema/parse-schema.ts";
+import { type Token, tokenize } from "../../../../core/sql/sql-tokens.ts";
+import type { Db } from "../../../base/sqlite/db.ts";
+import { tablesFiringTriggers } from "../tables/reentrant-tables.ts";
+import { askInTrigger, keyedTables } from "../tables/keyless-insert.ts";
+import { type SchemaObject } from "../../../../core/schema/schema-source.ts";
+import { storedSchema } from "../file/stored-statements.ts";
+import { guardedTrigger } from "../../../base/sqlite/text/user-trigger.ts";
+import { VirtualTriggers } from "../../../base/sqlite/text/virtual-triggers.ts";
+
+interface FoundTrigger {
+  readonly name: string;
+  readonly table: string;
+  readonly sql: string;
+}
+
+/** @returns whether any trigger was recreated. */
+export function renewTriggers(db: Db): boolean {
+  const objects = storedSchema(db);
+  if (!objects.some(({ kind }) => kind === "trigger")) return false;
+  const wanted = wantedTriggers(db, objects);
+  const found = db
+    .prepare(
+      "SELECT name, tbl_name AS 'table', sql FROM sqlite_schema WHERE type = 'trigger' ORDER BY rowid",
+    )
+    .all() as FoundTrigger[];
+  const sqlOf = ({ name, sql }: FoundTrigger) => wanted.get(foldCase(name)) ?? sql;
+  let renewed = false;
+  for (const triggers of Map.groupBy(found, ({ table }) => table).values()) {
+    if (triggers.every((trigger) => sqlOf(trigger) === trigger.sql)) continue;
+    // Recreates all of the table's triggers, because their creation order decides their firing order.
+    for (const trigger of triggers) {
+      db.exec(`DROP TRIGGER ${quoteName(trigger.name)}`);
+      db.exec(sqlOf(trigger));
+    }
+    renewed = true;
+  }
+  return renewed;
+}
+
+/** The SQL that each trigger should have, as SQLite stores it, by folded name. */
+function wantedTriggers(db: Db, objects: readonly SchemaObject[]): ReadonlyMap<string, string> {
+  const parsed = parseSchema(
+    objects.filter(({ kind, local }) => kind === "table" && !local).map(({ sql }) => sql),
+  );
+  const find = keyedTables(db, parsed.ok ? parsed.tables : []);
+  const stirring = tablesFiringTriggers(db);
+  const triggers = new VirtualTriggers(objects);
+  const wanted = new Map<string, string>();
+  for (const object of objects) {
+    if (object.kind !== "trigger") continue;
+    const all = triggers.make(object, (local) => guardedTrigger(local, stirring));
+    for (const made of all) {
+      const { name, sql } = asStored(askInTrigger(made, find));
+      wanted.set(name, sql);
+    }
+  }
+  return wanted;
+}
+
+/** SQLite stores a trigger's statement verbatim only from its name on. */
+function asStored(sql: string): { readonly name: string; readonly sql: string } {
+  const words = tokenize(sql).filter(({ kind }) => kind !== "directive");
+  const name = words[isWord(words[2], "IF") ? 5 : 2] as Token & { readonly name: string };
+  return { name: foldCase(name.name), sql: `CREATE TRIGGER ${sql.slice(name.at)}` };
+}

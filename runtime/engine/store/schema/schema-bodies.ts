@@ -1,0 +1,57 @@
+/**
+ * Checks that views and triggers work with the existing tables. SQLite accepts them as written, and reports errors only
+ * when the view is read or the trigger fires.
+ */
+import { columnNames } from "../../../base/sqlite/table-info.ts";
+import { isPunctuation, isWord, quoteName } from "../../../../core/sql/quoting.ts";
+import type { Db } from "../../../base/sqlite/db.ts";
+import { type SchemaObject } from "../../../../core/schema/schema-source.ts";
+
+export interface BrokenBody {
+  readonly object: SchemaObject;
+  /** SQLite's error message. */
+  readonly why: string;
+}
+
+/** The first unusable view or trigger; null if there is none. Nothing is run. */
+export function brokenBody(db: Db, objects: readonly SchemaObject[]): BrokenBody | null {
+  for (const object of objects) {
+    const why =
+      object.kind === "view"
+        ? whyNot(db, `SELECT * FROM ${quoteName(object.name)}`)
+        : object.kind === "trigger"
+          ? whyNotFired(db, object)
+          : null;
+    if (why !== null) return { object, why };
+  }
+  return null;
+}
+
+function whyNot(db: Db, sql: string): string | null {
+  try {
+    db.prepare(sql);
+    return null;
+  } catch (error) {
+    const { message, code } = error as { message: string; code?: unknown };
+    if (typeof code !== "string") throw error;
+    return message;
+  }
+}
+
+/** Prepares a statement that would fire the trigger. That compiles it, along with the table's other triggers. */
+function whyNotFired(db: Db, { tokens }: SchemaObject): string | null {
+  const at = tokens.findIndex(
+    (token) => isWord(token, "INSERT") || isWord(token, "UPDATE") || isWord(token, "DELETE"),
+  );
+  let on = tokens.findIndex((token, i) => i > at && isWord(token, "ON")) + 1;
+  if (isPunctuation(tokens[on + 1], ".")) on += 2;
+  const name = tokens[on];
+  if (at < 0 || (name?.kind !== "name" && name?.kind !== "string")) return null;
+  const table = quoteName(name.name);
+  if (isWord(tokens[at], "INSERT")) return whyNot(db, `INSERT INTO ${table} DEFAULT VALUES`);
+  if (isWord(tokens[at], "DELETE")) return whyNot(db, `DELETE FROM ${table}`);
+  const sets = columnNames(db, name.name).map(
+    (column) => `${quoteName(column)} = ${quoteName(column)}`,
+  );
+  return whyNot(db, `UPDATE ${table} SET ${sets.join(", ")}`);
+}

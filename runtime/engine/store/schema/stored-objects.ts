@@ -1,0 +1,118 @@
+/** The applied schema as stored in the database, and the plans of its replicated tables. */
+import { foldCase, parseSchema } from "../../../../core/schema/parse-schema.ts";
+import type { TableSchema } from "../../../../core/crdt/schema.ts";
+import { schemaTable, schemaTableSql } from "../../../../core/schema/schema-rows.ts";
+import { tokenize } from "../../../../core/sql/sql-tokens.ts";
+import type { Db } from "../../../base/sqlite/db.ts";
+import { checkExpressions } from "../../../base/sqlite/text/check-expressions.ts";
+import { isWord } from "../../../../core/sql/quoting.ts";
+import { conflictClause, type ObjectKind } from "../../../../core/schema/schema-source.ts";
+import { reentrantTables } from "../tables/reentrant-tables.ts";
+import { indexTriggersOf } from "../tables/index-keeping.ts";
+import { hasRowids } from "../tables/rowid-clocks.ts";
+import { asideNameOf, type ColumnBirths, TablePlan } from "../tables/table-plan.ts";
+import { uniqueIndexesOf } from "../tables/unique-index.ts";
+import { tableStatements } from "./aside-schema.ts";
+import { withConstants } from "./expression-defaults.ts";
+
+/** An object of an earlier schema, as stored in `patina_object`. */
+export interface StoredObject {
+  readonly n: number;
+  readonly kind: ObjectKind;
+  readonly name: string;
+  readonly local: number;
+  readonly sql: string;
+  readonly since: string;
+}
+
+/**
+ * The plans of the database's replicated tables.
+ * @param known the previous plans, by name. An unchanged table keeps its plan, and with it everything cached for that
+ *   plan.
+ */
+export function loadPlans(db: Db, known: ReadonlyMap<string, TablePlan>): TablePlan[] {
+  const reentrant = reentrantTables(db);
+  const indexTriggers = indexTriggersOf(db);
+  const asides = tableStatements(db);
+  return storedObjects(db)
+    .filter(({ kind, local }) => kind === "table" && local === 0)
+    .map((stored) => {
+      const parsed = parseSchema([stored.sql]);
+      if (!parsed.ok)
+        throw new Error(
+          `could not parse the stored definition of table ${stored.name}: ${parsed.error}`,
+        );
+      const schema = withConstants(parsed.tables[0] as TableSchema);
+      const births = parseBirths(stored.since);
+      const plan = new TablePlan(
+        stored.n,
+        schema,
+        births,
+        uniqueIndexesOf(db, schema),
+        asides.has(asideNameOf(schema.name)),
+        hasRowids(db, schema),
+        checkExpressions(stored.sql).flatMap(({ sql, mayFail }) => (mayFail ? [sql] : [])),
+      );
+      plan.reentrant = reentrant.has(foldCase(schema.name));
+      plan.indexTriggers = indexTriggers.get(foldCase(schema.name)) ?? [];
+      const aside = asides.get(asideNameOf(schema.name)) ?? null;
+      const { uniques, rowids } = plan;
+      plan.madeFrom = JSON.stringify([
+        stored,
+        uniques,
+        aside,
+        rowids !== null,
+        plan.reentrant,
+        plan.indexTriggers,
+      ]);
+      const before = known.get(schema.name);
+      return before?.madeFrom === plan.madeFrom ? before : plan;
+    });
+}
+
+export interface SchemaTraits {
+  /** Whether some conflict clause is FAIL, which leaves a statement half applied. */
+  readonly fails: boolean;
+  /** Whether some foreign key is checked only at the commit. */
+  readonly defers: boolean;
+  /** Whether there are triggers, which may do anything while a statement runs. */
+  readonly triggers: boolean;
+}
+
+/** The features of the schema that decide how transactions are run. */
+export function schemaTraits(db: Db): SchemaTraits {
+  const objects = storedObjects(db);
+  const tokens = objects.map(({ sql }) => tokenize(sql));
+  return {
+    triggers: objects.some(({ kind }) => kind === "trigger"),
+    fails: tokens.some((words) => conflictClause(words, "FAIL") >= 0),
+    defers: tokens.some((words) => words.some((word) => isWord(word, "DEFERRED"))),
+  };
+}
+
+export function storedObjects(db: Db): StoredObject[] {
+  const found = db.prepare("SELECT n, kind, name, local, sql, since FROM patina_object").all();
+  return (found as (StoredObject | (Omit<StoredObject, "kind"> & { kind: typeof ownKind }))[]).map(
+    (object) => {
+      return object.kind === ownKind ? { ...object, kind: "table", sql: schemaTableSql } : object;
+    },
+  );
+}
+
+/**
+ * The kind under which the cluster's schema table is stored, without a statement: it is not part of the user's schema.
+ */
+export const ownKind = "own";
+
+export function hasSchemaTable(db: Db): boolean {
+  return db.prepare("SELECT 1 FROM patina_object WHERE name = ?").get(schemaTable) !== undefined;
+}
+
+export function parseBirths(since: string): ColumnBirths {
+  const list = JSON.parse(since) as [name: string, slot: number, since: number][];
+  return new Map(list.map(([name, slot, from]) => [name, { slot, since: from }]));
+}
+
+export function formatBirths(births: ColumnBirths): string {
+  return JSON.stringify([...births].map(([name, { slot, since }]) => [name, slot, since]));
+}

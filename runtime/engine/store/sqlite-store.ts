@@ -1,0 +1,655 @@
+/** The Store port over one SQLite file, which holds the user's ordinary tables and Patina's metadata. */
+import { assert } from "../../../core/base/assert.ts";
+import type { ActorId, NodeId } from "../../../core/base/ids.ts";
+import { OpError } from "../../../core/crdt/op-values.ts";
+import type { TableSchema } from "../../../core/crdt/schema.ts";
+import { schemaTable } from "../../../core/schema/schema-rows.ts";
+import type { Value } from "../../../core/crdt/value.ts";
+import { allStable, type Collection, differInEra } from "../../../core/node/collection.ts";
+import type {
+  ActorHoldings,
+  Chunk,
+  CommitOutcome,
+  GivenStore,
+  Op,
+  RangeDigest,
+  ReceiveOutcome,
+  RowState,
+  Served,
+  Store,
+  StoreSummary,
+  VersionRange,
+  Want,
+  OwnInserts,
+} from "../../../core/node/store.ts";
+import { targetChunkBytes } from "../../../core/wire/limits.ts";
+import { type ApplyOptions, installCapture } from "./schema/apply-schema.ts";
+import { MisspeltPolicyError } from "./schema/misspelt-policies.ts";
+import { SchemaRefusedError } from "./schema/schema-refusal.ts";
+import { ClusterSchema } from "./schema/cluster-schema.ts";
+import type { Conflict } from "./schema/constraints.ts";
+import { Capture } from "./capture/capture.ts";
+import type { Db } from "../../base/sqlite/db.ts";
+import { checkStore, checkTail, type Problem } from "./check/check-store.ts";
+import { loadCredentials, saveCredential } from "./database/credentials.ts";
+import { Engine, type Sealer } from "./database/engine.ts";
+import { rangeDigests, readRows } from "./merge/key-range.ts";
+import { type LocalTransaction, SqlSession } from "./local/local-transaction.ts";
+import { LocalWriter, type MemberOutcome } from "./local/local-writer.ts";
+import { type CellOrigin, rowOrigins } from "./merge/row-origins.ts";
+import { mergeRowStates } from "./merge/repair-rows.ts";
+import { lockDatabase, openDatabase, StoreOpenError } from "./database/open-database.ts";
+import { Opening } from "./database/opening.ts";
+import { noNode, readBootId, type Renewal } from "./database/renewal.ts";
+import { hasRestoredMark, setRestoredMark } from "./copies/restored-mark.ts";
+import { readState } from "./database/stored-state.ts";
+import { asideCounts, countStore, type StoreCounts } from "./database/counts.ts";
+import { exitReason, Isolation } from "./database/isolation.ts";
+import { receiveIsolated } from "./merge/receive.ts";
+import { DeadRows } from "./merge/forget-dead.ts";
+import { releaseQuarantined, retryFailed } from "./merge/quarantine.ts";
+import { normaliseStored } from "./merge/legacy-values.ts";
+import { describeAsideChange, describeSchemaChange } from "./schema/change-summary.ts";
+import { SchemaChanges } from "./migration/schema-changes.ts";
+import { enterRegion, holdsNoRegion, mayLeaveRegion } from "./migration/region-change.ts";
+import { Roots } from "./database/roots.ts";
+import { quarantinedVersions } from "./merge/quarantine.ts";
+import { runOp } from "./local/run-op.ts";
+import { fileIdentity } from "./file/file-identity.ts";
+import { storedSchema, storedStatements } from "./file/stored-statements.ts";
+import type { SchemaSource } from "../../../core/schema/schema-source.ts";
+import { serveVersions } from "./merge/serve.ts";
+import { parseStatement } from "./local/statement-form.ts";
+import { afterDamage, InconsistencyError, storeError } from "../../base/sqlite/store-error.ts";
+import type { ChangeListener } from "./tables/change-feed.ts";
+import { TableChanges } from "./migration/table-changes.ts";
+import { readTable } from "./local/table-rows.ts";
+import type { SqliteStoreOptions } from "./store-options.ts";
+import { ConflictList } from "./conflict-list.ts";
+import { readOwnInserts, withOriginsOf } from "./database/own-inserts.ts";
+import { copyBeforeUpgrade } from "./copies/upgrade-copy.ts";
+import type { Copied } from "./copies/backup.ts";
+import type { CheckpointOptions, WalCheckpoint } from "./database/upkeep.ts";
+import { GuardedWork } from "./guarded-work.ts";
+import { StoreFile } from "./store-file.ts";
+import { thresholds as ofProcess } from "../../base/process/thresholds.ts";
+
+export class SqliteStore implements Store {
+  readonly #engine: Engine;
+  readonly #capture: Capture;
+  readonly #session: SqlSession;
+  readonly #writer: LocalWriter;
+  readonly #cluster: ClusterSchema;
+  readonly #tables: TableChanges;
+  readonly schemaChanges: SchemaChanges;
+  readonly #path: string;
+  readonly #lock: Db | null;
+  readonly #dead: DeadRows;
+  readonly #conflicts: ConflictList;
+  readonly #work: GuardedWork;
+  readonly file: StoreFile;
+  readonly opening: Opening;
+  /** Whether opening changed the schema of an existing database. */
+  schemaGrew = false;
+  /** What the schema change at startup added, changed and dropped. */
+  changedByStart: readonly string[] = [];
+  /** The rows that the schema change at startup put aside or brought back: one line per table. */
+  asideByStart: readonly string[] = [];
+
+  /** @throws StoreOpenError, SchemaRefusedError */
+  constructor(options: SqliteStoreOptions) {
+    this.#path = options.path;
+    const synchronous = options.synchronous ?? "full";
+    this.#lock =
+      options.lock === false || options.path === ":memory:" ? null : lockDatabase(options.path);
+    let db: Db | null = null;
+    try {
+      db = openDatabase({
+        path: options.path,
+        actor: options.actor,
+        node: options.node ?? noNode,
+        synchronous,
+        cacheKiB: options.cacheKiB ?? null,
+        maxBytes: options.maxBytes ?? null,
+        beforeUpgrade: (old) => {
+          const copy = copyBeforeUpgrade(old);
+          if (copy !== null) options.upgraded?.(copy);
+        },
+      });
+      options.prepare?.(db);
+      const { actor, driftMs } = options;
+      const thresholds = { ...ofProcess, ...options.thresholds };
+      const packVersions = options.versionsPerPack ?? thresholds.packVersions;
+      this.#engine = new Engine(db, { actor, node: noNode, epoch: 0 }, driftMs, {
+        ...thresholds,
+        packVersions,
+      });
+      this.#engine.sealer = options.sealer ?? null;
+      this.#cluster = new ClusterSchema(this.#engine, options.name);
+      this.#capture = new Capture(db);
+      this.#engine.capture = this.#capture;
+      this.#session = new SqlSession(this.#engine, this.#capture);
+      this.#writer = new LocalWriter(this.#engine, this.#capture, {
+        path: options.path,
+        chunkBytes: options.chunkBytes ?? targetChunkBytes,
+      });
+      this.#tables = new TableChanges(this.#engine, this.#capture, this.#cluster, {
+        adopted: (plain, fails) => this.#session.adopt(plain, fails),
+        putFailingAside: (tables) => this.#work.putFailingAside(tables),
+      });
+      this.#work = new GuardedWork(this.#path, this.#engine, this.#capture, (change) =>
+        this.#tables.reshape(change),
+      );
+      if (options.journal !== undefined)
+        this.#engine.isolation = new Isolation(options.journal, (work) => this.#work.merge(work));
+      this.file = new StoreFile(this.#path, db, this.#work);
+      this.schemaChanges = new SchemaChanges(
+        {
+          guard: (work) => this.#work.guard(work),
+          merge: (work) => this.#work.merge(work),
+          commit: (wallMs, ops, also) => this.commit(wallMs, ops, also),
+          prove: (sources, how) => this.#dryRunSchema(sources, how),
+        },
+        this.#engine,
+        this.#capture,
+        this.#tables,
+        this.#cluster,
+      );
+      this.#dead = new DeadRows(this.#engine);
+      this.#conflicts = new ConflictList(this.#engine, this.#work);
+      this.opening = this.#start({ ...options, synchronous });
+    } catch (error) {
+      db?.close();
+      this.#lock?.close();
+      if (error instanceof SchemaRefusedError || error instanceof StoreOpenError) throw error;
+      if (error instanceof InconsistencyError)
+        throw new StoreOpenError(`${this.#path}: ${error.message}`);
+      throw new StoreOpenError(storeError(this.#path, error)?.message ?? (error as Error).message);
+    }
+  }
+
+  #start(options: SqliteStoreOptions): Opening {
+    const engine = this.#engine;
+    this.#tables.adoptPlans();
+    engine.reload();
+    if (!engine.region.isKept) engine.region.name = options.region ?? "";
+    const state = readState(engine.statements);
+    if (!state.clean) {
+      const [problem] = checkTail(engine);
+      if (problem !== undefined) {
+        throw new StoreOpenError(
+          `${this.#path} is inconsistent after the last stop: ${problem.where}: ${problem.what}; ${afterDamage}`,
+        );
+      }
+    }
+    const bootId = options.bootId ?? readBootId();
+    const place = options.place ?? fileIdentity(this.#path);
+    const { actor, node = noNode, renew = null } = options;
+    const durable = options.synchronous === "full";
+    const path = this.#path;
+    const opening = new Opening(engine, state, {
+      path,
+      actor,
+      node,
+      renew,
+      bootId,
+      place,
+      durable,
+    });
+    const had = engine.plans.size > 0;
+    const stood = asideCounts(engine);
+    const before = storedSchema(engine.db);
+    const changed = this.#applyFiles(options, state.opened.backup || hasRestoredMark(engine.db));
+    this.schemaGrew = had && changed;
+    if (this.schemaGrew) {
+      this.changedByStart = describeSchemaChange(before, storedSchema(engine.db));
+      this.asideByStart = describeAsideChange(stood, asideCounts(engine));
+    }
+    this.#work.merge(() => normaliseStored(engine));
+    installCapture(engine, this.#capture);
+    if (options.retriesFailed === true) retryFailed(engine, exitReason);
+    this.#work.merge(() => releaseQuarantined(engine, null));
+    if (this.#cluster.isAwaitedByAny || this.#cluster.isBehind) this.schemaChanges.follow(null);
+    const { region = this.region } = options;
+    if (region !== this.region && holdsNoRegion(engine)) this.enterRegion(region);
+    return opening;
+  }
+
+  /**
+   * Applies the schema files at startup (rule SC16).
+   * @returns whether anything changed
+   * @throws SchemaRefusedError
+   */
+  #applyFiles(options: SqliteStoreOptions, isRestored: boolean): boolean {
+    const { actor, schema, postponed } = options;
+    const { db } = this.#engine;
+    try {
+      const changed = this.schemaChanges.apply(schema?.map(asSource) ?? null, options);
+      if (isRestored) setRestoredMark(db, false);
+      return changed;
+    } catch (error) {
+      if (!(error instanceof SchemaRefusedError) || postponed === undefined) throw error;
+      if (isRestored) setRestoredMark(db, true);
+      else if (error instanceof MisspeltPolicyError) throw error;
+      // Files that are invalid even for an empty database are always refused.
+      new SqliteStore({ path: ":memory:", actor, schema }).close();
+      if (!isRestored) {
+        const why = `${error.refusal.why} (if patina schema apply made this change while the node was down, start it once without db.schema_paths)`;
+        throw new SchemaRefusedError({ ...error.refusal, why });
+      }
+      postponed(error);
+      return this.schemaChanges.apply(null, options);
+    }
+  }
+
+  /** Reads the whole file and returns every inconsistency. An empty list means that the file is consistent. */
+  check(): readonly Problem[] {
+    return this.#work.guard(() => checkStore(this.#engine));
+  }
+
+  /** The store's engine, for other code that keeps state in the same file. */
+  get engine(): Engine {
+    return this.#engine;
+  }
+
+  get copyBytes(): number {
+    return this.#engine.thresholds.snapshotVerifyBytes;
+  }
+
+  get actor(): ActorId {
+    return this.#engine.identity.actor;
+  }
+
+  get regionalActor(): ActorId {
+    return this.#engine.regionalActor;
+  }
+
+  get region(): string {
+    return this.#engine.region.name;
+  }
+
+  mayLeaveRegion(wallMs: number, upTo: number): boolean {
+    return mayLeaveRegion(this.#engine, wallMs, upTo);
+  }
+
+  enterRegion(region: string): void {
+    this.schemaChanges.forgetRegion();
+    this.#work.guard(() => enterRegion(this.#engine, this.#tables, region));
+    installCapture(this.#engine, this.#capture);
+  }
+
+  get tables(): readonly TableSchema[] {
+    const schemas = [...this.#engine.plans.values()].map(({ schema }) => schema);
+    return schemas.filter(({ name }) => name !== schemaTable);
+  }
+
+  holdings(): readonly ActorHoldings[] {
+    const held = [...this.#engine.actors.logs].filter((log) => log.head > 0);
+    return held.map((log) => log.holdings()).sort((a, b) => (a.actor < b.actor ? -1 : 1));
+  }
+
+  summary(): StoreSummary {
+    return this.#engine.summary();
+  }
+
+  /** @param also runs in the same transaction; its writes are not replicated. */
+  commit(wallMs: number, ops: readonly Op[], also?: () => void): CommitOutcome {
+    const body = (): void => {
+      this.#session.expectOperations();
+      for (let i = 0; i < ops.length; i++) runOp(this.#engine, ops[i] as Op);
+      if (this.#session.asides.any)
+        this.#session.asides.settle(0, (to) => this.#session.expectTriggers(to));
+      also?.();
+    };
+    return this.#work.guard(() => this.#writer.one(wallMs, body));
+  }
+
+  /**
+   * Runs `body` as one local transaction, which fails if `body` throws. SQL errors are returned as the outcome; other
+   * errors are rethrown.
+   */
+  transact(wallMs: number, body: (transaction: LocalTransaction) => void): CommitOutcome {
+    return this.#work.guard(() => this.#writer.one(wallMs, () => this.#runBody(body)));
+  }
+
+  /** Runs statements in the forms of the HTTP API as one local transaction. */
+  commitSql(wallMs: number, statements: readonly unknown[]): CommitOutcome {
+    return this.transact(wallMs, (transaction) => {
+      for (const given of statements) {
+        const statement = parseStatement(given);
+        if (statement === null) throw new OpError("SQLITE_MISUSE", "invalid statement");
+        transaction.run(statement.sql, statement.parameters);
+      }
+    });
+  }
+
+  /**
+   * Commits several local transactions together. Each has its own version and outcome, and one's failure does not
+   * affect the others. All are durable on return, at the cost of one disk sync. The bodies run in order and see the
+   * writes of earlier ones. If the group runs out of disk space or memory, each body is run again on its own.
+   */
+  commitGroup(
+    wallMs: number,
+    bodies: readonly ((transaction: LocalTransaction) => void)[],
+  ): readonly MemberOutcome[] {
+    if (bodies.length === 0) return [];
+    const members = bodies.map((body) => () => this.#runBody(body));
+    return this.#work.guard(() => this.#writer.group(wallMs, members));
+  }
+
+  #runBody(body: (transaction: LocalTransaction) => void): void {
+    const transaction = this.#session.open();
+    body(transaction);
+    transaction.finish();
+  }
+
+  receive(
+    wallMs: number,
+    chunks: readonly Chunk[],
+    overwritten: readonly VersionRange[],
+  ): ReceiveOutcome {
+    if (overwritten.length > 0) this.schemaChanges.beforeMarkers(wallMs, overwritten);
+    const outcome = this.#work.merge(() =>
+      receiveIsolated(
+        this.#engine,
+        wallMs,
+        chunks,
+        overwritten,
+        () => this.schemaChanges.followed++,
+      ),
+    );
+    return this.schemaChanges.followAfter(wallMs, outcome);
+  }
+
+  serve(wants: readonly Want[], maxBytes: number): Served {
+    return this.#work.guard(() => serveVersions(this.#engine, wants, maxBytes));
+  }
+
+  tableDigests(): readonly (readonly [table: string, hash: string])[] {
+    return [...this.#engine.byId].map(([id, { sum }]) => [id, sum.hex()] as const);
+  }
+
+  rangeDigests(
+    table: string,
+    from: Uint8Array,
+    to: Uint8Array,
+    parts: number,
+  ): readonly RangeDigest[] {
+    assert(parts >= 1, "a range is cut into at least one part");
+    const plan = this.#engine.byId.get(table);
+    if (plan === undefined) return [];
+    return this.#work.guard(() => {
+      this.#engine.foldNow();
+      return rangeDigests(this.#engine, plan, from, to, parts);
+    });
+  }
+
+  readRows(
+    table: string,
+    from: Uint8Array,
+    to: Uint8Array,
+    maxBytes: number,
+  ): { readonly rows: readonly RowState[]; readonly next: Uint8Array | null } {
+    const plan = this.#engine.byId.get(table);
+    if (plan === undefined) return { rows: [], next: null };
+    return this.#work.guard(() => {
+      this.#engine.foldNow();
+      return readRows(this.#engine, plan, from, to, maxBytes);
+    });
+  }
+
+  /** Which versions wrote a row's values; null if there is no such row. */
+  origins(table: string, key: readonly Value[]): CellOrigin[] | null {
+    return this.#work.guard(() => rowOrigins(this.#engine, table, key));
+  }
+
+  mergeRows(
+    wallMs: number,
+    rows: readonly RowState[],
+  ): { readonly changed: number; readonly summary: StoreSummary } {
+    const changed = this.#work.merge(() => mergeRowStates(this.#engine, wallMs, rows));
+    if (this.#cluster.isBehind) this.schemaChanges.follow(wallMs);
+    return { changed, summary: this.summary() };
+  }
+
+  checkpoint(): void {
+    this.#work.guard(() => this.#engine.checkpoint());
+  }
+
+  /** Writes buffered clocks and versions to their tables. The store does so by itself when there are many. */
+  fold(): void {
+    this.#work.guard(() => this.#engine.foldNow());
+  }
+
+  get collection(): Collection {
+    return this.#engine.collected.collection;
+  }
+
+  keepCollection(collection: Collection): void {
+    const engine = this.#engine;
+    this.#work.guard(() => {
+      engine.inTransaction(() => {
+        if (differInEra(collection, engine.collected.collection))
+          this.schemaChanges.beforeCollecting();
+        engine.collected.keep(collection);
+        for (const { actor, from, to } of allStable(collection)) {
+          const log = engine.actors.find(actor);
+          if (log !== undefined && from === 1) engine.inserts.forget(log.n, to);
+        }
+        engine.fold();
+        engine.arrivals.forget(({ n, from, to }) => {
+          const { actor, held } = engine.actors.byNumber(n);
+          // Versions of a region that the node has left never become stable.
+          return !held.has(from) || engine.collected.stableOf(actor)?.hasAll(from, to) === true;
+        });
+      });
+      engine.checkpoint();
+    });
+  }
+
+  ownInserts(versions: readonly VersionRange[]): OwnInserts {
+    return this.#work.guard(() => readOwnInserts(this.#engine, versions));
+  }
+
+  waitingVersions(): readonly VersionRange[] {
+    const waiting = this.#work.guard(() => quarantinedVersions(this.#engine));
+    return waiting.map(({ actor, version }) => ({ actor, from: version, to: version }));
+  }
+
+  asCopyOf(source: GivenStore, work: () => void): void {
+    assert(source instanceof SqliteStore, "a store is copied from a store of the same kind");
+    source.fold();
+    this.#engine.roots = new Roots(source.#engine);
+    try {
+      work();
+    } finally {
+      this.#engine.roots = null;
+    }
+  }
+
+  withOriginsOf(source: GivenStore, work: () => void): void {
+    assert(source instanceof SqliteStore, "a store is copied from a store of the same kind");
+    withOriginsOf(this.#engine, source.#engine, work);
+  }
+
+  forgetDead(maxRows: number): boolean {
+    return this.#work.guard(() => this.#dead.forgetSome(maxRows));
+  }
+
+  /** @param options the same as at startup. */
+  migrate(
+    wallMs: number,
+    schema: readonly (string | SchemaSource)[],
+    options: ApplyOptions = {},
+  ): ReceiveOutcome {
+    return this.schemaChanges.migrate(wallMs, schema.map(asSource), options);
+  }
+
+  /**
+   * Changes the schema of the whole cluster: the differences are written as rows, which every node applies, including
+   * this one.
+   * @returns the resulting versions, several if rows are copied; no chunks if the cluster has this schema already.
+   * @throws SchemaRefusedError
+   */
+  changeSchema(
+    wallMs: number,
+    schema: readonly (string | SchemaSource)[],
+    options: ApplyOptions = {},
+  ): CommitOutcome {
+    return this.schemaChanges.change(wallMs, schema.map(asSource), options);
+  }
+
+  /** Tries a change on an empty copy of the schema. @throws SchemaRefusedError if the change is not possible */
+  #dryRunSchema(sources: readonly SchemaSource[], options: ApplyOptions): void {
+    const { actor } = this;
+    const schema = storedStatements(this.#engine.db);
+    const copy = new SqliteStore({ path: ":memory:", actor, schema });
+    try {
+      copy.#tables.change(sources, options);
+    } finally {
+      copy.close();
+    }
+  }
+
+  /** The cluster's schema, and how much of it this node has applied. */
+  get cluster(): Pick<ClusterSchema, "rows" | "left" | "unlike" | "compare" | "settleNames"> {
+    return this.#cluster;
+  }
+
+  /** Counts changes of the schema that came from the cluster. */
+  get followed(): number {
+    return this.schemaChanges.followed;
+  }
+
+  /**
+   * From now on, reports which rows each commit and merge changed, in order.
+   * @param listener null stops the reports.
+   * @param tables the tables to watch, in lower case; null for all.
+   * @param exact the tables for which every row is reported, with what happened to it.
+   */
+  onChanges(
+    listener: ChangeListener | null,
+    tables: ReadonlySet<string> | null = null,
+    exact: ReadonlySet<string> = new Set(),
+  ): void {
+    this.#work.guard(() => this.#engine.changes.listen(listener, tables, exact));
+  }
+
+  /** The id of the last commit (see `ChangeListener`). */
+  get lastCommit(): number {
+    return this.#engine.lastId;
+  }
+
+  /** Live rows that violate a CHECK or a foreign key after a merge. */
+  conflicts(): Conflict[] {
+    return this.#conflicts.list();
+  }
+
+  rows(table: string): Iterable<readonly Value[]> {
+    const plan = this.#engine.plans.get(table);
+    if (plan === undefined) throw new RangeError(`no such table: ${table}`);
+    return readTable(this.#engine, plan);
+  }
+
+  /** Records that no other node uses this author id, and that peers reach this node at `address`. */
+  settle(address: string): void {
+    this.#work.guard(() => this.opening.settle(address));
+  }
+
+  /** Which id the store replaced on opening, and why; null if it kept the file's ids. */
+  get renewal(): Renewal | null {
+    return this.opening.renewal;
+  }
+
+  counts(): StoreCounts {
+    return this.#work.guard(() => countStore(this.#engine));
+  }
+
+  /** The number of rows that `conflicts` lists. Scans all rows of tables with a CHECK or a foreign key. */
+  conflictCount(): number {
+    return this.#conflicts.count();
+  }
+
+  /** Replaces the signing key; null turns signing off. */
+  setSealer(sealer: Sealer | null): void {
+    this.#engine.sealer = sealer;
+  }
+
+  /** Writes as `actor` from now on. The id must never have been used. */
+  renew(actor: ActorId): void {
+    this.#work.guard(() => this.#engine.renew(actor, null));
+  }
+
+  /** Signs the chunk with this store's key; returns it unchanged if signing is off. */
+  sealed(chunk: Chunk): Chunk {
+    const { sealer } = this.#engine;
+    return sealer === null ? chunk : { ...chunk, seal: sealer.seal(chunk) };
+  }
+
+  /** The saved credentials, ordered by key id. */
+  credentials(): Uint8Array[] {
+    return this.#work.guard(() => loadCredentials(this.#engine));
+  }
+
+  saveCredential(key: Uint8Array, credential: Uint8Array): void {
+    this.#work.guard(() => saveCredential(this.#engine, key, credential));
+  }
+
+  /** The identity epoch last saved. */
+  get epoch(): number {
+    return this.#engine.identity.epoch;
+  }
+
+  get nodeId(): NodeId {
+    return this.#engine.identity.node;
+  }
+
+  /** Saves the node's identity epoch, which must never decrease. */
+  saveEpoch(epoch: number): void {
+    this.#engine.saveEpoch(epoch);
+  }
+
+  // Shortcuts for the methods of `file`.
+
+  sizeBytes(): number {
+    return this.file.sizeBytes();
+  }
+
+  walBytes(): number {
+    return this.file.walBytes();
+  }
+
+  checkpointWal(options?: CheckpointOptions): WalCheckpoint {
+    return this.file.checkpointWal(options);
+  }
+
+  vacuum(): void {
+    this.file.vacuum();
+  }
+
+  vacuumSome(pages: number): number {
+    return this.file.vacuumSome(pages);
+  }
+
+  backupTo(to: string): Copied {
+    return this.file.backupTo(to);
+  }
+
+  close(): void {
+    try {
+      if (!this.#work.isBroken) this.#work.guard(() => this.#engine.close());
+    } finally {
+      this.abandon();
+    }
+  }
+
+  /** Closes the file as a crash would leave it: for tests and simulated disks. */
+  abandon(): void {
+    this.#engine.db.close();
+    this.#lock?.close();
+  }
+}
+
+function asSource(schema: string | SchemaSource, i: number): SchemaSource {
+  return typeof schema === "string" ? { name: `schema ${i + 1}`, text: schema } : schema;
+}

@@ -1,0 +1,100 @@
+/**
+ * Finds tables in which a statement may change a row again while it is still changing it. SQLite runs foreign-key
+ * actions and BEFORE triggers inside the change of a row, and reports that change only afterwards. So the last change
+ * to a row may be reported first. For these tables the row itself is read after the transaction (`row-changes.ts`).
+ */
+import { isWord } from "../../../../core/sql/quoting.ts";
+import { foldCase } from "../../../../core/schema/parse-schema.ts";
+import { tokenize } from "../../../../core/sql/sql-tokens.ts";
+import type { Db } from "../../../base/sqlite/db.ts";
+
+/** For each table, the tables that a change to it may change in turn; by folded name. */
+type Effects = Map<string, Set<string>>;
+
+/** The folded names of the reentrant tables. */
+export function reentrantTables(db: Db): ReadonlySet<string> {
+  const within: Effects = new Map();
+  const all: Effects = new Map();
+  const add = (effects: Effects, from: string, to: string) => {
+    const known = effects.get(from);
+    if (known === undefined) effects.set(from, new Set([to]));
+    else known.add(to);
+  };
+  for (const [parent, child] of actionsOf(db)) {
+    add(within, parent, child);
+    add(all, parent, child);
+  }
+  for (const { table, names, isBefore } of triggersOf(db)) {
+    for (const name of names) {
+      if (isBefore) add(within, table, name);
+      add(all, table, name);
+    }
+  }
+  const reentrant = new Set<string>();
+  for (const [table, effects] of within) if (reaches(all, effects, table)) reentrant.add(table);
+  return reentrant;
+}
+
+/**
+ * Folded names of the tables and views whose changes may fire schema triggers, directly or through foreign-key actions.
+ */
+export function tablesFiringTriggers(db: Db): ReadonlySet<string> {
+  const stirring = new Set(triggersOf(db).map(({ table }) => table));
+  const actions = actionsOf(db);
+  for (let size = -1; size !== stirring.size; ) {
+    size = stirring.size;
+    for (const [parent, child] of actions) if (stirring.has(child)) stirring.add(parent);
+  }
+  return stirring;
+}
+
+function reaches(all: Effects, from: ReadonlySet<string>, table: string): boolean {
+  const seen = new Set(from);
+  for (const name of seen) for (const next of all.get(name) ?? []) seen.add(next);
+  return seen.has(table);
+}
+
+/** Foreign keys that change rows when the row that they refer to changes. */
+function actionsOf(db: Db): (readonly [parent: string, child: string])[] {
+  const rows = db
+    .prepare(
+      `SELECT DISTINCT f."table", l.name FROM pragma_table_list AS l, pragma_foreign_key_list(l.name) AS f
+       WHERE l.schema = 'main' AND NOT (f.on_update IN ('NO ACTION', 'RESTRICT') AND f.on_delete IN ('NO ACTION', 'RESTRICT'))`,
+    )
+    .raw()
+    .all() as [string, string][];
+  return rows.map(([parent, child]) => [foldCase(parent), foldCase(child)]);
+}
+
+interface TriggerEffects {
+  readonly table: string;
+  readonly names: readonly string[];
+  readonly isBefore: boolean;
+}
+
+function triggersOf(db: Db): TriggerEffects[] {
+  const objects = db.prepare("SELECT kind, name, sql FROM patina_object").all() as {
+    readonly kind: string;
+    readonly name: string;
+    readonly sql: string;
+  }[];
+  const known = new Set(
+    objects.filter(({ kind }) => kind !== "index").map(({ name }) => foldCase(name)),
+  );
+  return objects
+    .filter(({ kind }) => kind === "trigger")
+    .map(({ sql }) => {
+      const tokens = tokenize(sql);
+      const named = (from: number, to?: number) =>
+        tokens.slice(from, to).flatMap((token) => {
+          const name = token.kind === "name" || token.kind === "string" ? foldCase(token.name) : "";
+          return known.has(name) ? [name] : [];
+        });
+      const on = tokens.findIndex((token) => isWord(token, "ON"));
+      const begin = tokens.findIndex((token, i) => i > on && isWord(token, "BEGIN"));
+      const isLater = tokens
+        .slice(0, on)
+        .some((token) => isWord(token, "AFTER") || isWord(token, "INSTEAD"));
+      return { table: named(on, begin)[0] ?? "", names: named(begin), isBefore: !isLater };
+    });
+}

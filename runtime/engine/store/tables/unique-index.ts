@@ -1,0 +1,92 @@
+/** The UNIQUE constraints and indexes of a replicated table, other than its primary key. */
+import { isPunctuation, isWord } from "../../../../core/sql/quoting.ts";
+import { foldCase } from "../../../../core/schema/parse-schema.ts";
+import { TableParser } from "../../../../core/schema/parse-table.ts";
+import type { TableSchema } from "../../../../core/crdt/schema.ts";
+import { type Token, tokenize } from "../../../../core/sql/sql-tokens.ts";
+import type { Db } from "../../../base/sqlite/db.ts";
+
+export interface UniqueIndex {
+  readonly name: string;
+  /** The stored columns that the index depends on; in index order for a plain index. */
+  readonly columns: readonly string[];
+  /** The collation of each column of a plain index: BINARY, NOCASE or RTRIM. */
+  readonly collations: readonly string[];
+  /** Whether it has expressions, generated columns or a WHERE, so that only SQLite can detect conflicts in it. */
+  readonly workedOut: boolean;
+}
+
+interface IndexRow {
+  readonly name: string;
+  readonly unique: number;
+  readonly origin: "c" | "u" | "pk";
+  readonly partial: number;
+}
+
+interface IndexColumn {
+  readonly cid: number;
+  readonly name: string | null;
+  readonly coll: string;
+  readonly key: number;
+}
+
+export function uniqueIndexesOf(db: Db, schema: TableSchema): UniqueIndex[] {
+  const { name: table } = schema;
+  const stored = new Set(schema.columns.map(({ name }) => name));
+  const indexes = db.prepare("SELECT * FROM pragma_index_list(?)").all(table) as IndexRow[];
+  return indexes
+    .filter(({ unique, origin }) => unique === 1 && origin !== "pk")
+    .map(({ name, partial }) => {
+      const columns = db.prepare("SELECT * FROM pragma_index_xinfo(?)").all(name) as IndexColumn[];
+      const keys = columns.filter(({ key }) => key === 1);
+      const names = keys.flatMap((column) => column.name ?? []);
+      const collations = keys.map(({ coll }) => coll);
+      const isPlain = partial === 0 && keys.every((column) => stored.has(column.name ?? ""));
+      if (isPlain) return { name, columns: names, collations, workedOut: false };
+      const read = columnsRead(db, schema, [...names, ...namesInIndex(db, name)]);
+      return { name, columns: read, collations, workedOut: true };
+    })
+    .sort((a, b) => (a.name < b.name ? -1 : 1));
+}
+
+/** The stored columns among `names`, plus those that the generated ones among them are computed from. */
+function columnsRead(db: Db, schema: TableSchema, names: readonly string[]): string[] {
+  const generated = generatedColumns(db, schema.name);
+  const read = new Set<string>();
+  const add = (name: string): void => {
+    const folded = foldCase(name);
+    if (read.has(folded)) return;
+    read.add(folded);
+    for (const other of generated.get(folded) ?? []) add(other);
+  };
+  for (const name of names) add(name);
+  return schema.columns.map(({ name }) => name).filter((name) => read.has(foldCase(name)));
+}
+
+/** The names in each column's generating expression, by folded column name. */
+function generatedColumns(db: Db, table: string): ReadonlyMap<string, readonly string[]> {
+  const sql = statementOf(db, "table", table);
+  const { columns } = new TableParser(sql, tokenize(sql)).table();
+  return new Map(
+    columns.map(({ name, generated }) => [foldCase(name), namesIn(tokenize(generated ?? ""))]),
+  );
+}
+
+function namesInIndex(db: Db, index: string): string[] {
+  const tokens = tokenize(statementOf(db, "index", index));
+  return namesIn(tokens.slice(tokens.findIndex((token) => isPunctuation(token, "("))));
+}
+
+/** The CREATE statement of a table or index; empty for an index that SQLite created for a constraint. */
+function statementOf(db: Db, type: "table" | "index", name: string): string {
+  const sql = db.prepare("SELECT sql FROM sqlite_schema WHERE type = ? AND name = ?").pluck();
+  return (sql.get(type, name) as string | null) ?? "";
+}
+
+/** The names that may be columns, leaving out functions, types and collations. */
+function namesIn(tokens: readonly Token[]): string[] {
+  return tokens.flatMap((token, i) => {
+    if (token.kind !== "name" || isPunctuation(tokens[i + 1], "(")) return [];
+    return isWord(tokens[i - 1], "AS") || isWord(tokens[i - 1], "COLLATE") ? [] : [token.name];
+  });
+}

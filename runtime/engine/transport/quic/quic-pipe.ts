@@ -1,0 +1,428 @@
+/**
+ * One QUIC connection as a pipe. It wraps quiche's state machine, which the carrier feeds with packets and timeouts,
+ * and maps lanes to QUIC streams.
+ */
+import { Buffer } from "node:buffer";
+import type { X509Certificate } from "node:crypto";
+import { performance } from "node:perf_hooks";
+import { assert } from "../../../../core/base/assert.ts";
+import { parseCertificate } from "../../security/certificate-info.ts";
+import { formatHostPort, unmapped, withoutZone } from "../address.ts";
+import type { Contention } from "../contention.ts";
+import { lateRttMs, writeBytes } from "../limits.ts";
+import { laneCount } from "../pipe.ts";
+import type { CloseCode, Pipe, PipeEvents } from "../pipe.ts";
+import { AckDelay } from "./ack-delay.ts";
+import { dueMs } from "./deadlines.ts";
+import { datagramOverheadBytes, minInitialBytes } from "./packets.ts";
+import { LaneReader, type LaneSink } from "./lane-reader.ts";
+import { UnaccountedBytes } from "./unaccounted-bytes.ts";
+import { PathLength } from "./path-length.ts";
+import type { QuicheConnection } from "./quic-config.ts";
+import { describeError, endOf } from "./quic-errors.ts";
+import { ownLanes } from "./streams.ts";
+import type { Cause } from "../transport.ts";
+
+/** What a pipe needs of its carrier. */
+export interface QuicPipeOwner {
+  /** CPU contention, which sets the acknowledgement delay. */
+  readonly contention: Contention;
+  dirty(pipe: QuicPipe): void;
+  /** The handshake is complete. For an accepted pipe, this call sets `events`. */
+  established(pipe: QuicPipe): void;
+  /** The handshake failed on this side. */
+  handshakeFailed(pipe: QuicPipe, why: string): void;
+  /** The pipe has ended, and its connection ids can be released. */
+  ended(pipe: QuicPipe): void;
+  /** A buffer for the next packet. Fill it, then call `sendPacket` with the length. */
+  packetBuffer(bytes: number): Buffer;
+  sendPacket(pipe: QuicPipe, bytes: number): void;
+  resetTokenOf(connectionId: Uint8Array): Uint8Array;
+}
+
+/**
+ * The most sent in one burst, a few milliseconds of encryption. Then other connections and incoming data get a turn.
+ */
+const maxBurstBytes = 256 * 1024;
+
+/** quiche declares a packet lost once this many later ones are acknowledged (RFC 9002, section 6.1.1). */
+const searchPackets = 3;
+/** Rounds of loss probes after a write. The probes themselves may be lost. */
+const maxSearches = 3;
+
+const emptyFrame = Buffer.alloc(4);
+
+export class QuicPipe implements Pipe {
+  readonly kind = "quic";
+  readonly remote: string;
+  readonly dialled: boolean;
+  readonly ip: string;
+  readonly port: number;
+  readonly startedMs = performance.now();
+  readonly bufferedBytes = 0;
+  certificate: X509Certificate | null = null;
+  heardMs = performance.now();
+  /** The next deadline, by `performance.now()`. */
+  deadlineMs = Number.POSITIVE_INFINITY;
+  events: PipeEvents | null;
+  expectedReset: Uint8Array = new Uint8Array(0);
+  opened = false;
+  over = false;
+  readonly #owner: QuicPipeOwner;
+  readonly #outStreams: readonly number[];
+  /** The peer's stream ids, by lane. */
+  readonly #inStreams: readonly number[];
+  readonly #reader: LaneReader;
+  readonly #path = new PathLength();
+  readonly #unaccounted = new UnaccountedBytes();
+  #connection: QuicheConnection | null = null;
+  /** The connection id that the peer sends to. */
+  #id: Uint8Array = new Uint8Array(0);
+  #info: Parameters<QuicheConnection["recv"]>[1] | null = null;
+  #failed = false;
+  readonly #ack: AckDelay;
+  /** quiche's next timeout. */
+  #quicheMs = Number.POSITIVE_INFINITY;
+  /** Whether anything was sent or received since the last `checkPath`. */
+  #active = true;
+  /** Rounds of loss probes left for the last write. */
+  #lossProbesLeft = 0;
+  /** The protocol violation that ended the connection during a read, or null. */
+  #violation: string | null = null;
+
+  constructor(owner: QuicPipeOwner, ip: string, port: number, events: PipeEvents | null) {
+    this.#owner = owner;
+    this.#ack = new AckDelay(owner.contention);
+    this.ip = ip;
+    this.port = port;
+    this.events = events;
+    this.dialled = events !== null;
+    this.remote = formatHostPort(unmapped(ip), port);
+    this.#outStreams = this.dialled ? ownLanes.dialled : ownLanes.accepted;
+    this.#inStreams = this.dialled ? ownLanes.accepted : ownLanes.dialled;
+    assert(this.#outStreams.length === laneCount, "each lane has a stream");
+    this.#reader = new LaneReader(this.#inStreams, this.#unaccounted, this.#sink());
+  }
+
+  /** The longest packet that is sent. */
+  get packetBytes(): number {
+    return this.#path.packetBytes;
+  }
+
+  get resetToken(): Uint8Array {
+    return this.#owner.resetTokenOf(this.#id);
+  }
+
+  get maxDatagramBytes(): number {
+    return this.packetBytes - datagramOverheadBytes;
+  }
+
+  get rttMs(): number | null {
+    // quiche reports whole milliseconds, so 0 means under 1 ms.
+    return this.#connection?.pathStats()[0]?.rtt ?? null;
+  }
+
+  /**
+   * `local` must be the address that the connection was created with. A packet's real source is ignored, as packets are
+   * authenticated.
+   */
+  begin(
+    connection: QuicheConnection,
+    id: Uint8Array,
+    local: { readonly host: string; readonly port: number },
+  ): void {
+    this.#connection = connection;
+    this.#id = id;
+    this.#info = { from: { host: withoutZone(this.ip), port: this.port }, to: { ...local } };
+    this.#owner.dirty(this);
+  }
+
+  // The pipe
+
+  capacity(lane: number): number {
+    if (!this.opened || this.over) return 0;
+    try {
+      return (this.#connection as QuicheConnection).streamCapacity(
+        this.#outStreams[lane] as number,
+      );
+    } catch {
+      // The peer has not opened this shared lane yet, or has stopped it, so nothing can be written.
+      return 0;
+    }
+  }
+
+  write(lane: number, bytes: Uint8Array): void {
+    assert(bytes.length <= writeBytes, "no more is written than capacity allows");
+    const taken = (this.#connection as QuicheConnection).streamSend(
+      this.#outStreams[lane] as number,
+      bytes,
+      false,
+    );
+    assert(taken === bytes.length, "a stream accepts as many bytes as its capacity");
+    this.#lossProbesLeft = maxSearches;
+    this.#ack.wrote();
+    this.#owner.dirty(this);
+  }
+
+  datagram(bytes: Uint8Array): boolean {
+    const connection = this.#connection;
+    if (connection === null || !this.opened || this.over) return false;
+    if (bytes.length > this.maxDatagramBytes || connection.isDgramSendQueueFull()) return false;
+    try {
+      connection.dgramSend(bytes);
+    } catch {
+      return false;
+    }
+    this.#ack.wrote();
+    this.#owner.dirty(this);
+    return true;
+  }
+
+  wake(): void {
+    this.#owner.dirty(this);
+  }
+
+  expectReset(token: Uint8Array): void {
+    this.expectedReset = token;
+  }
+
+  close(code: CloseCode, reason: string): void {
+    if (this.over) return;
+    this.events = null;
+    const connection = this.#connection;
+    if (connection !== null) {
+      try {
+        connection.close(true, code, Buffer.from(reason.slice(0, 200)));
+      } catch {
+        // The connection is already closed.
+      }
+      this.#transmit(connection);
+    }
+    this.#end();
+  }
+
+  // Calls from the carrier
+
+  receive(packet: Uint8Array): void {
+    const connection = this.#connection;
+    if (connection === null || this.over || this.#violation !== null) return;
+    const opened = this.opened || connection.isEstablished();
+    const excess = this.#unaccounted.packet(packet.length, opened);
+    if (excess !== null) {
+      this.#exceeded(excess);
+      return;
+    }
+    try {
+      connection.recv(packet, this.#info as Parameters<QuicheConnection["recv"]>[1]);
+      this.heardMs = performance.now();
+      this.#ack.received(packet.length);
+      this.#active = true;
+      this.#path.heard();
+    } catch (error) {
+      // A damaged or forged packet changes nothing; a failed handshake does.
+      if (!this.opened) this.#handshakeError(connection, String(error));
+    }
+    this.#owner.dirty(this);
+  }
+
+  #exceeded(why: string): void {
+    if (this.opened) {
+      this.#closeForViolation(why);
+      this.#owner.dirty(this);
+      return;
+    }
+    this.#owner.handshakeFailed(this, why);
+    this.drop(why);
+  }
+
+  /**
+   * Reads, lets the session write, and sends.
+   * @param most the most message bytes to read; the rest waits for another turn.
+   * @returns the bytes read.
+   */
+  process(most: number): number {
+    const connection = this.#connection;
+    if (connection === null || this.over) return 0;
+    if (!this.opened && connection.isEstablished()) this.#open(connection);
+    let read = false;
+    let bytes = 0;
+    if (this.opened && !this.over) {
+      read = this.#reader.atOnce(connection);
+      // A closing connection is read in full, whatever the budget.
+      const ends = connection.isClosed() || connection.isDraining();
+      const room = ends ? Number.POSITIVE_INFINITY : most;
+      bytes = this.#reader.messages(connection, room);
+      if (bytes >= room) this.#owner.dirty(this);
+      if (!this.over && !connection.isClosed()) this.events?.writable();
+    }
+    if (!this.over) this.#afterReading(connection, read || bytes > 0);
+    return bytes;
+  }
+
+  #afterReading(connection: QuicheConnection, read: boolean): void {
+    if (this.#violation !== null || !this.#ack.mayWait(read)) this.#transmit(connection);
+    if (this.#violation !== null) this.#finish(null, this.#violation);
+    else if (connection.isClosed() || connection.isDraining()) this.#finish(...endOf(connection));
+    else this.#schedule(connection);
+  }
+
+  timeout(): void {
+    const connection = this.#connection;
+    if (connection === null || this.over) return;
+    this.deadlineMs = Number.POSITIVE_INFINITY;
+    if (performance.now() >= this.#quicheMs) {
+      connection.onTimeout();
+      if (this.opened && this.#path.timedOut()) this.shrink();
+    }
+    // Also send any delayed acknowledgement.
+    this.#ack.wrote();
+    this.#owner.dirty(this);
+  }
+
+  /** Called when the peer has restarted and no longer knows this connection. */
+  reset(): void {
+    this.#finish(null, "the peer has restarted");
+  }
+
+  /** Ends the connection without notifying the peer, for example when its handshake takes too long. */
+  drop(why: string): void {
+    this.#finish(null, why);
+  }
+
+  /** Called every second. @returns whether the length of packets has changed. */
+  checkPath(): boolean {
+    const connection = this.#connection;
+    if (connection === null || !this.opened) return false;
+    if (!this.#active && !this.#path.waits) return false;
+    this.#active = false;
+    this.#checkStreams(connection);
+    const stats = connection.pathStats()[0];
+    if (stats === undefined) return false;
+    if (stats.rtt > lateRttMs && this.#lossProbesLeft > 0) this.#sendLossProbes(connection);
+    return this.#path.poll(stats, performance.now());
+  }
+
+  /**
+   * Speeds up loss detection. quiche notices the loss of the last packet only after its own round-trip estimate, which
+   * is far too high here. It notices an earlier loss once three later packets have arrived, so send three.
+   */
+  #sendLossProbes(connection: QuicheConnection): void {
+    this.#lossProbesLeft--;
+    for (let packets = 0; packets < searchPackets; packets++) {
+      connection.sendAckEliciting();
+      this.#transmit(connection);
+    }
+  }
+
+  /** Detects data on unknown streams. Such data is never read, and the stream's flow control window bounds it. */
+  #checkStreams(connection: QuicheConnection): void {
+    if (!connection.isReadable()) return;
+    for (const stream of connection.readable()) {
+      if (this.#inStreams.includes(stream)) continue;
+      this.#closeForViolation("the peer opened an unknown stream");
+      this.#owner.dirty(this);
+      return;
+    }
+  }
+
+  /** Falls back to the base size, because packets are too large for the path. */
+  shrink(): void {
+    if (!this.#path.shrink(performance.now())) return;
+    const most = this.maxDatagramBytes;
+    try {
+      this.#connection?.dgramPurgeOutgoing((bytes) => bytes.length > most);
+    } catch {
+      // Nothing to purge.
+    }
+    this.#owner.dirty(this);
+  }
+
+  #open(connection: QuicheConnection): void {
+    const der = connection.peerCertChain()?.[0];
+    this.opened = true;
+    this.certificate = der === undefined ? null : parseCertificate(der);
+    this.#path.begin(connection.maxSendUdpPayloadSize());
+    this.#owner.established(this);
+    if (this.over) return;
+    for (const stream of this.#outStreams) {
+      // Shared lanes are opened by the side that dialled.
+      const shared = (stream & 2) === 0;
+      if (!shared || this.dialled) connection.streamSend(stream, emptyFrame, false);
+    }
+    this.events?.opened();
+  }
+
+  #sink(): LaneSink {
+    const ended = (): boolean => this.over || this.#violation !== null;
+    return {
+      get ended() {
+        return ended();
+      },
+      data: (lane, bytes) => this.events?.data(lane, bytes),
+      datagram: (bytes) => this.events?.datagramReceived(bytes),
+      broke: (why) => this.#closeForViolation(why),
+    };
+  }
+
+  #closeForViolation(why: string): void {
+    this.#violation = why;
+    try {
+      this.#connection?.close(true, 1, Buffer.from(why));
+    } catch {
+      // The connection is already closed.
+    }
+  }
+
+  /** Sends pending packets, up to `maxBurstBytes`. The rest goes in the next turn. */
+  #transmit(connection: QuicheConnection): void {
+    this.#active = true;
+    this.#ack.sent();
+    for (let bytes = 0; bytes < maxBurstBytes; ) {
+      const buffer = this.#owner.packetBuffer(Math.max(this.packetBytes, minInitialBytes));
+      let sent: ReturnType<QuicheConnection["send"]>;
+      try {
+        sent = connection.send(buffer);
+      } catch {
+        return;
+      }
+      if (sent === null) return;
+      this.#owner.sendPacket(this, sent[0]);
+      bytes += sent[0];
+    }
+    this.#ack.wrote();
+    this.#owner.dirty(this);
+  }
+
+  #schedule(connection: QuicheConnection): void {
+    this.#quicheMs = dueMs(performance.now(), connection.timeout());
+    this.deadlineMs = Math.min(this.#quicheMs, this.#ack.dueMs);
+  }
+
+  #handshakeError(connection: QuicheConnection, thrown: string): void {
+    const local = connection.localError();
+    if (local === null && connection.peerError() === null) {
+      // None of the peer's packets was valid.
+      if (!this.dialled) this.#failed = true;
+      if (!this.dialled) this.#finish(null, thrown);
+      return;
+    }
+    if (local === null || this.#failed) return;
+    this.#failed = true;
+    this.#owner.handshakeFailed(this, describeError(local, "ours"));
+  }
+
+  #finish(code: number | null, reason: string, cause?: Cause): void {
+    if (this.over) return;
+    this.#end();
+    const { events } = this;
+    this.events = null;
+    events?.closed(code, reason, cause);
+  }
+
+  #end(): void {
+    this.over = true;
+    this.deadlineMs = Number.POSITIVE_INFINITY;
+    this.#connection = null;
+    this.#owner.ended(this);
+  }
+}

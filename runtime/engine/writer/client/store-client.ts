@@ -1,0 +1,470 @@
+/**
+ * The parent's side of the writer process: starts it, sends it the node's own commands, and restarts it when it dies or
+ * must be killed. Client transactions reach it from the main thread (`transaction-client.ts`), but the versions that
+ * they create are reported here.
+ */
+import { assert } from "../../../../core/base/assert.ts";
+import type { StoreRequest, StoreResponse } from "../../../../core/node/event.ts";
+import type { Chunk, StoreSummary } from "../../../../core/node/store.ts";
+import { Child } from "../../../base/process/child.ts";
+import { machineMs } from "../../../base/process/clock.ts";
+import type { SocketKey } from "../../../base/process/private-socket.ts";
+import {
+  restartExitCode,
+  type FailedAnswer,
+  type OpenStore,
+  type StoreAnswer,
+  type StoreCommand,
+} from "../messages.ts";
+import { afterBug, changes, type Job, JobQueue, type Lane, mayRepeat } from "./job-queue.ts";
+import { beginProgress, readMerging, readProgress } from "../progress.ts";
+import { maxExits } from "../../store/database/isolation.ts";
+
+/** A fatal failure of the store. Reported once. */
+export interface StoreEnd {
+  readonly why: string;
+  readonly code: FailedAnswer["code"];
+}
+
+export interface StoreClientOptions {
+  /** Called each time the database is opened, to supply fresh ids. */
+  open(): Omit<OpenStore, "progressPath" | "lockWaitMs">;
+  readonly path: string;
+  /** The highest version of this node that the protocol knows of. */
+  ownHead(): number;
+  /** Like `ownHead`, for this node's writes to regional tables. Absent if there are none. */
+  regionalHead?(): number;
+  /** The socket on which client transactions arrive; null if there are none. */
+  readonly clientSocket: SocketKey | null;
+  /** Reports the versions of client transactions, in the order in which the store committed them. */
+  committed(chunks: readonly Chunk[], summary: StoreSummary): void;
+  /** Called when the cluster's schema has changed and this node has followed. */
+  followed(news: Extract<StoreAnswer, { type: "followed" }>): void;
+  log(level: "info" | "warn" | "error", message: string, fields?: object): void;
+  ended(end: StoreEnd): void;
+}
+
+export type Opened = Extract<StoreAnswer, { type: "opened" }>;
+
+/** The store runs one command while the next is on its way. */
+const maxInFlight = 2;
+/** The node gives up after more restarts than this within the window, unless the last one was requested. */
+const maxRestarts = 5;
+const restartWindowMs = 60_000;
+/** How long to wait at startup for another process to release the file lock. */
+const lockWaitMs = 10_000;
+/** The same for a restart of the writer process: another program may be running a long VACUUM. */
+const lockWaitAgainMs = 600_000;
+const uncertain = (sent: StoreCommand): string =>
+  sent.type === "operate" && sent.command.type === "retryVersions"
+    ? "the writer process exited during the retry: run patina quarantine to see which versions still fail"
+    : "the writer process exited during this change, which was applied completely or not at all: run patina schema plan FILE… to see which";
+
+export class StoreClient {
+  readonly #options: StoreClientOptions;
+  readonly #progressPath: string;
+  readonly #queue = new JobQueue();
+  #child: Child<StoreCommand, StoreAnswer> | null = null;
+  #inFlight: Job[] = [];
+  /** Awaits the answer to a startup or catch-up command. Nothing else is sent meanwhile. */
+  #starting: ((answer: StoreAnswer) => void) | null = null;
+  #ready = false;
+  /** Whether the database has opened once. If so, a process that dies while reopening it is restarted too. */
+  #wasReady = false;
+  /** Whether client transactions are admitted. */
+  #isOpenToClients = false;
+  #killed = false;
+  #stopped = false;
+  #closed: (() => void) | null = null;
+  #busySinceMs = 0;
+  /** The close command, which is sent last. */
+  #lastJob: Job | null = null;
+  readonly #restarts: number[] = [];
+  restarts = 0;
+  /** The merge during which the last process ended. */
+  #interrupted = "";
+  #dirty = false;
+
+  private constructor(options: StoreClientOptions) {
+    this.#options = options;
+    this.#progressPath = progressPathOf(options.path);
+    beginProgress(this.#progressPath);
+  }
+
+  /** Starts the process and opens the database. */
+  static async open(
+    options: StoreClientOptions,
+  ): Promise<{ readonly client: StoreClient; readonly opened: Opened } | FailedAnswer> {
+    let client: StoreClient;
+    try {
+      client = new StoreClient(options);
+    } catch (error) {
+      return { type: "failed", why: unusable(options.path, error), code: "open" };
+    }
+    client.#spawn();
+    const first = { ...client.#openOptions(), retriesFailed: true };
+    const answer = await client.#sendDuringStart({ type: "open", options: first });
+    if (answer.type === "opened") {
+      client.#ready = true;
+      client.#wasReady = true;
+      return { client, opened: answer };
+    }
+    client.#stopped = true;
+    client.#child?.kill();
+    if (answer.type === "failed") return answer;
+    return { type: "failed", why: "the writer process did not answer", code: "bug" };
+  }
+
+  get pid(): number {
+    return this.#child?.pid ?? 0;
+  }
+
+  /** How long the store has been working on the node's commands without answering, in ms. */
+  get busyMs(): number {
+    if (this.#inFlight.length === 0) return 0;
+    const { sinceMs } = readProgress(this.#progressPath);
+    return machineMs() - Math.max(sinceMs, this.#busySinceMs);
+  }
+
+  get waitingRequests(): number {
+    return this.#queue.remote;
+  }
+
+  /** Whether anything was written since the last call. */
+  takeDirty(): boolean {
+    const was = this.#dirty;
+    this.#dirty = false;
+    return was;
+  }
+
+  protocol(request: StoreRequest, done: (response: StoreResponse) => void): void {
+    this.#add("remote", { type: "protocol", request }, (answer) => {
+      if (answer.type === "protocol") done(answer.response);
+      else done({ type: "failed", why: answer.type === "failed" ? answer.why : answer.type });
+    });
+  }
+
+  /** @param lane `remote` has the same priority as data from peers */
+  call(
+    command: Exclude<StoreCommand, { type: "protocol" }>,
+    lane: Lane = "remote",
+  ): Promise<StoreAnswer> {
+    return new Promise((resolve) => this.#add(lane, command, resolve));
+  }
+
+  /**
+   * Stops the process when all queued work is done, or kills it after `graceMs`. SQLite rolls back uncommitted work.
+   */
+  async close(graceMs: number): Promise<void> {
+    if (this.#stopped) return;
+    const closed = new Promise<void>((resolve) => {
+      this.#closed = resolve;
+    });
+    const done = new Promise<StoreAnswer>((resolve) => {
+      this.#lastJob = { command: { type: "close" }, done: resolve, queuedMs: machineMs() };
+    });
+    const timer = setTimeout(() => {
+      this.#options.log("warn", "the writer process did not stop in time and was killed");
+      this.#abandon();
+    }, graceMs);
+    this.#pump();
+    const answer = await Promise.race([done, closed]);
+    if (answer !== undefined && answer.type !== "done") {
+      const why = answer.type === "failed" ? answer.why : answer.type;
+      // Nothing is lost: the next start recovers whatever this close left unfinished.
+      this.#options.log(
+        "warn",
+        "could not close the database cleanly; the next start recovers it",
+        { why },
+      );
+      this.#abandon();
+    }
+    await closed;
+    clearTimeout(timer);
+  }
+
+  /** Kills the process as if it had crashed, and starts it again. */
+  restart(why: string): void {
+    this.#options.log("warn", "the writer process is being restarted", { why });
+    this.#kill();
+  }
+
+  #add(lane: Lane, command: StoreCommand, done: (answer: StoreAnswer) => void): void {
+    if (this.#isClosing) {
+      done({ type: "failed", why: "the store is closed", code: "open" });
+      return;
+    }
+    this.#queue.add(lane, { command, done, queuedMs: machineMs() });
+    this.#pump();
+  }
+
+  // Jobs in flight
+
+  #pump(): void {
+    while (this.#ready && this.#inFlight.length < maxInFlight) {
+      const nowMs = machineMs();
+      const idle = this.#inFlight.length === 0;
+      const job = this.#queue.next(nowMs, idle) ?? (idle ? this.#takeCloseJob() : null);
+      if (job === null) break;
+      if (idle) this.#busySinceMs = nowMs;
+      this.#inFlight.push(job);
+      this.#dirty ||= changes(job.command);
+      this.#child?.send(job.command);
+    }
+  }
+
+  /** The close command, if one is pending. Called when no job is queued or in flight. */
+  #takeCloseJob(): Job | null {
+    const job = this.#lastJob;
+    this.#lastJob = null;
+    return job;
+  }
+
+  get #isClosing(): boolean {
+    return this.#stopped || this.#closed !== null;
+  }
+
+  #answer(answer: StoreAnswer): void {
+    if (answer.type === "committed") {
+      this.#dirty = true;
+      for (const { chunks, summary } of answer.versions) this.#options.committed(chunks, summary);
+      return;
+    }
+    if (answer.type === "followed") {
+      this.#options.followed(answer);
+      return;
+    }
+    const starting = this.#starting;
+    if (starting !== null) {
+      this.#starting = null;
+      starting(answer);
+      return;
+    }
+    const job = this.#inFlight.shift();
+    assert(job !== undefined, "every answer belongs to a command in flight");
+    this.#busySinceMs = machineMs();
+    job.done(answer);
+    if (answer.type === "failed") this.#jobFailed(job, answer);
+    this.#pump();
+  }
+
+  #jobFailed({ command }: Job, failed: FailedAnswer): void {
+    const { code, why } = failed;
+    if (code !== "damaged" && code !== "bug") return;
+    const next = code === "bug" ? afterBug(command) : "end";
+    if (next === "end") {
+      this.#end(failed);
+      return;
+    }
+    this.#options.log(
+      "error",
+      "a command in the writer process failed because of a bug in Patina",
+      {
+        command: command.type,
+        why,
+      },
+    );
+    if (next === "restart") this.#kill();
+  }
+
+  // Process exit and restart
+
+  #spawn(): void {
+    this.#killed = false;
+    this.#child = new Child<StoreCommand, StoreAnswer>({
+      script: new URL("../process/main.ts", import.meta.url),
+      frame: (answer) => this.#answer(answer),
+      ended: (code, signal, failed) => this.#gone(code, signal, failed),
+    });
+  }
+
+  #sendDuringStart(command: StoreCommand): Promise<StoreAnswer> {
+    return new Promise((resolve) => {
+      this.#starting = resolve;
+      this.#child?.send(command);
+    });
+  }
+
+  #openOptions(): OpenStore {
+    return { ...this.#options.open(), progressPath: this.#progressPath, lockWaitMs };
+  }
+
+  #abandon(): void {
+    this.#stopped = true;
+    this.#ready = false;
+    if (this.#child === null) this.#closed?.();
+    else this.#child.kill();
+    this.#failPendingJobs();
+  }
+
+  #kill(): void {
+    this.#killed = true;
+    this.#ready = false;
+    this.#child?.kill();
+  }
+
+  #gone(code: number | null, signal: string | null, failed: string | null): void {
+    this.#ready = false;
+    this.#child = null;
+    if (this.#closed !== null && code === 0) this.#stopped = true;
+    if (this.#stopped) {
+      this.#closed?.();
+      return;
+    }
+    const starting = this.#starting;
+    this.#starting = null;
+    const isIsolating = this.#isIsolating();
+    if (starting !== null && !this.#wasReady) {
+      if (isIsolating) {
+        this.#spawn();
+        void this.#sendDuringStart({ type: "open", options: this.#openOptions() }).then(starting);
+        return;
+      }
+      const why =
+        failed === null
+          ? `the writer process exited while opening the database (${code ?? signal})`
+          : `could not start the writer process: ${failed}`;
+      starting({ type: "failed", why, code: "bug" });
+      return;
+    }
+    if (code === restartExitCode) {
+      this.#options.log("warn", "the writer process is being restarted", {
+        why: "a schema change",
+      });
+    } else if (!this.#killed) {
+      this.#options.log("error", "the writer process exited unexpectedly and is being restarted", {
+        code,
+        signal,
+        ...(isIsolating && { merging: readMerging(this.#progressPath)?.versions.slice(0, 3) }),
+      });
+    }
+    const nowMs = machineMs();
+    if (!isIsolating) this.#restarts.push(nowMs);
+    if (this.#restarts.length > maxRestarts) {
+      const first = this.#restarts.shift() as number;
+      if (!this.#killed && nowMs - first < restartWindowMs) {
+        this.#end({ why: "the writer process keeps exiting", code: "bug" });
+        return;
+      }
+    }
+    void this.#reopen();
+  }
+
+  /** Whether the process ended in a merge, so that the next one comes closer to the version at fault. */
+  #isIsolating(): boolean {
+    const merging = readMerging(this.#progressPath);
+    const before = this.#interrupted;
+    this.#interrupted = JSON.stringify(merging);
+    // A process that ends before its first merge leaves the record of the one before.
+    return merging !== null && merging.exits < maxExits && this.#interrupted !== before;
+  }
+
+  /** If the new process dies too, this call never resolves and `#gone` starts another one. */
+  async #reopen(): Promise<void> {
+    this.restarts++;
+    const lost = this.#inFlight;
+    this.#inFlight = [];
+    // Protocol requests are safe to resend: the store knows what it already holds.
+    this.#queue.putBack(lost.filter(({ command }) => mayRepeat(command)));
+    for (const job of lost)
+      if (!mayRepeat(job.command))
+        job.done({ type: "failed", why: uncertain(job.command), code: "schema" });
+    this.#spawn();
+    // Keep the file's schema: a reload may have changed it since the node started.
+    const options = { ...this.#openOptions(), schema: null, lockWaitMs: lockWaitAgainMs };
+    const opened = await this.#sendDuringStart({ type: "open", options });
+    if (opened.type !== "opened") {
+      this.#end(opened.type === "failed" ? opened : { why: opened.type, code: "bug" });
+      return;
+    }
+    // The process may have died between a merge and reporting the schema change that it caused.
+    const { schema, summary, quarantined } = opened;
+    this.#options.followed({
+      type: "followed",
+      schema,
+      summary,
+      quarantined,
+      news: [],
+      left: [],
+    });
+    if (!(await this.#catchUp())) return;
+    const { clientSocket } = this.#options;
+    if (this.#isOpenToClients && clientSocket !== null)
+      await this.#sendDuringStart({ type: "admit", clientSocket });
+    this.#ready = true;
+    this.#pump();
+  }
+
+  /** Admits client transactions. Call it once the author that they will be written as is settled. */
+  admitClients(): void {
+    const { clientSocket } = this.#options;
+    if (this.#isOpenToClients) return;
+    this.#isOpenToClients = true;
+    if (clientSocket !== null) void this.call({ type: "admit", clientSocket });
+  }
+
+  /** Switches to a fresh author. @param done called before that author's first version is reported */
+  renew(sinceMs: number, done: (answer: StoreAnswer) => void): void {
+    this.#add("remote", { type: "renew", sinceMs }, (answer) => {
+      done(answer);
+      if (answer.type !== "renewed") return;
+      for (const { chunks, summary } of answer.versions) this.#options.committed(chunks, summary);
+    });
+  }
+
+  /**
+   * Like `renew`, but also moves to another region. The answer `done` means not yet: the node has written more in its
+   * current region.
+   */
+  enterRegion(region: string, upTo: number, done: (answer: StoreAnswer) => void): void {
+    this.#add("remote", { type: "enterRegion", region, upTo }, done);
+  }
+
+  /** Reports to the protocol the committed versions that it has not heard of. */
+  async #catchUp(): Promise<boolean> {
+    for (;;) {
+      const own = await this.#sendDuringStart({
+        type: "serveOwn",
+        after: this.#options.ownHead(),
+        regional: this.#options.regionalHead?.() ?? 0,
+      });
+      if (own.type !== "own") {
+        this.#end(own.type === "failed" ? own : { why: own.type, code: "bug" });
+        return false;
+      }
+      if (own.chunks.length === 0) return true;
+      for (const version of Map.groupBy(own.chunks, (chunk) => chunk.version).values()) {
+        this.#options.committed(version, own.summary);
+      }
+    }
+  }
+
+  #failPendingJobs(): void {
+    const why = "the writer process exited before the request was complete";
+    for (const job of [...this.#inFlight.splice(0), ...this.#queue.takeAll()])
+      job.done({ type: "failed", why, code: "open" });
+  }
+
+  #end(end: StoreEnd): void {
+    if (this.#stopped) return;
+    this.#stopped = true;
+    this.#ready = false;
+    this.#child?.kill();
+    this.#failPendingJobs();
+    this.#options.ended({ why: end.why, code: end.code });
+  }
+}
+
+/** The file in which this database's writer process records what it is running. */
+export function progressPathOf(dbPath: string): string {
+  return `${dbPath}-progress`;
+}
+
+function unusable(path: string, error: unknown): string {
+  const { code, message } = error as NodeJS.ErrnoException;
+  if (code === "ENOENT") return `${path}: its directory does not exist; create it`;
+  if (code === "EACCES" || code === "EROFS") {
+    return `${path} cannot be written: give the node's user write permission on the file and its directory`;
+  }
+  return `${path}: ${message}`;
+}

@@ -1,0 +1,312 @@
+/**
+ * The messages between the writer process and the network thread, and between it and the main thread, which has its own
+ * connection. Answers come in the order of the commands, one each, so both threads always know which of their commands
+ * the store is running.
+ */
+import type { ActorId, NodeId } from "../../../core/base/ids.ts";
+import type { StoreRequest, StoreResponse } from "../../../core/node/event.ts";
+import type { Collection } from "../../../core/node/collection.ts";
+import type { ActorHoldings, Chunk, StoreSummary } from "../../../core/node/store.ts";
+import type { SocketKey } from "../../base/process/private-socket.ts";
+import type { Value } from "../../../core/crdt/value.ts";
+import type { CellOrigin } from "../store/merge/row-origins.ts";
+import type { WriteLimit } from "../rights/authenticator.ts";
+import type { RowsWritten } from "../store/database/table-writes.ts";
+import type { FailedVersion, HeldVersion } from "../store/merge/quarantine.ts";
+import type { ListenOrder, TableChanges, Versions } from "./change-listeners.ts";
+import type { UpgradeCopy } from "../store/copies/upgrade-copy.ts";
+import type { SchemaSource } from "../../../core/schema/schema-source.ts";
+import type { SigningKey } from "./signing-key.ts";
+import type { CanaryInfo, Replay, SchemaPlan } from "../service/node-service.ts";
+import type { Backfill } from "../store/migration/backfill.ts";
+import type { OperatorCommand } from "../service/operator-command.ts";
+import type { PlainResult, PlainStatement } from "../service/result.ts";
+
+/** The exit code with which the writer process asks for a successor. */
+export const restartExitCode = 75;
+
+export interface OpenStore {
+  readonly path: string;
+  /** The node's name. */
+  readonly name: string;
+  readonly synchronous: "full" | "normal";
+  readonly pagesKiB: number;
+  /** See `fitPeerBuffers`. Default: Infinity. */
+  readonly bufferBytes?: number | undefined;
+  /** Time between scans of the log for damage; 0 disables them. */
+  readonly scrubHours: number;
+  /** How long answers are kept under their idempotency keys. */
+  readonly idempotencyHours: number;
+  /** The schema files to apply; null to keep the database's current schema. */
+  readonly schema: readonly SchemaSource[] | null;
+  /** The region that the node should be in. Absent: the region recorded in its database. */
+  readonly region?: string;
+  /** The actor for a new database. If versions are signed, one derived from the certificate's name is used instead. */
+  readonly freshActor: ActorId;
+  /** The key that signs versions; null if versions are not signed. */
+  readonly signing: SigningKey | null;
+  readonly freshNode: NodeId;
+  /** The file in which the store records which transaction it is running (`progress.ts`). */
+  readonly progressPath: string;
+  /** How long to wait for an exiting process to release the file lock. */
+  readonly lockWaitMs: number;
+  /** See `SqliteStoreOptions`. */
+  readonly retriesFailed?: boolean;
+}
+
+export interface StoredSchema {
+  /** The schema's `CREATE` statements, in order. */
+  readonly statements: readonly string[];
+  /** A hash of the replicated tables' schema, as 16 hex digits. Only nodes with equal hashes compare rows. */
+  readonly hash: string;
+  readonly tables: readonly string[];
+}
+
+/** A transaction in a group. */
+export interface GroupTransaction {
+  readonly statements: readonly PlainStatement[];
+  /** The transaction must not start at or after this `machineMs` time; null for no deadline. */
+  readonly deadlineMs: number | null;
+  readonly key: string | null;
+  /** If set, the transaction runs only with this schema version. */
+  readonly schemaVersion?: number | undefined;
+  /** If a statement changes no row, the transaction is rolled back. */
+  readonly mustChange?: boolean | undefined;
+  readonly limit?: WriteLimit | undefined;
+  readonly replay?: Replay | undefined;
+}
+
+export type StoreCommand =
+  | { readonly type: "open"; readonly options: OpenStore }
+  /** Starts accepting client transactions. Sent once the node knows of every committed version. */
+  | { readonly type: "admit"; readonly clientSocket: SocketKey }
+  | { readonly type: "protocol"; readonly request: StoreRequest }
+  | { readonly type: "saveEpoch"; readonly epoch: number }
+  /** Confirms that no other node uses this author, and records the address at which peers reach this node. */
+  | { readonly type: "settle"; readonly address: string }
+  /** Switch to a fresh author, and rewrite under it everything written since `sinceMs`. */
+  | { readonly type: "renew"; readonly sinceMs: number }
+  | {
+      readonly type: "saveCredential";
+      readonly key: Uint8Array;
+      readonly credential: Uint8Array;
+    }
+  /** Sign with another key. */
+  | { readonly type: "rekey"; readonly signing: SigningKey }
+  | { readonly type: "migrate"; readonly schema: readonly SchemaSource[] }
+  | {
+      readonly type: "operate";
+      readonly command: OperatorCommand;
+      /** `return`: a schema change that needs large backfills only returns them. Run them, and repeat it with `done`. */
+      readonly backfills?: "return" | "done";
+    }
+  | { readonly type: "backfill"; readonly work: Backfill }
+  /** Report what changing the whole cluster to this schema would do. */
+  | { readonly type: "planSchema"; readonly schema: readonly SchemaSource[] }
+  /** Report which versions wrote a row's values. */
+  | { readonly type: "origins"; readonly table: string; readonly key: readonly Value[] }
+  /** Move to this region, unless the node has written to its current one after version `upTo`. */
+  | { readonly type: "enterRegion"; readonly region: string; readonly upTo: number }
+  /**
+   * Fetch the node's own versions above `after`, as many whole ones as fit in an answer. `regional` is the same bound
+   * for regional tables.
+   */
+  | { readonly type: "serveOwn"; readonly after: number; readonly regional: number }
+  | { readonly type: "upkeep"; readonly dirty: boolean }
+  | { readonly type: "info" }
+  | { readonly type: "check" }
+  | { readonly type: "close" };
+
+/** The main thread's command to run a group of client transactions. */
+export interface GroupCommand {
+  readonly type: "group";
+  readonly group: number;
+  readonly members: readonly GroupTransaction[];
+}
+
+export type TransactCommand =
+  | GroupCommand
+  /** Cancels a member that has not started yet. Gets no answer. */
+  | { readonly type: "withdraw"; readonly group: number; readonly member: number }
+  /** Sets the tables whose changed rows are reported from now on; null: none. */
+  | { readonly type: "listen"; readonly order: ListenOrder | null };
+
+/** The messages from the writer process to the main thread. */
+export type TransactAnswer =
+  /** The first message, sent when the store is ready, with the results of the last groups. */
+  | { readonly type: "hello"; readonly groups: readonly CommittedGroup[] }
+  /** The results, by member index. */
+  | { readonly type: "group"; readonly results: readonly PlainResult[] }
+  /**
+   * Unsolicited: the rows that a commit or merge changed, sent before the transaction is answered. Null `changes` mark
+   * the start of reporting.
+   */
+  | {
+      readonly type: "changed";
+      readonly changes: TableChanges;
+      readonly versions: Versions;
+      /** See `ChangeListener`. */
+      readonly commit: number | null;
+    }
+  | FailedAnswer;
+
+/** A version of this node that was just committed. */
+export interface CommittedVersion {
+  readonly chunks: readonly Chunk[];
+  readonly summary: StoreSummary;
+}
+
+export interface StoreInfo {
+  readonly bytes: number;
+  readonly walBytes: number;
+  /** The part of `bytes` that is free pages. */
+  readonly freeBytes: number;
+  /** Rows that violate a constraint, such as a CHECK or a foreign key. */
+  readonly conflicts: number;
+  /** The number of rows in `patina_left_out`. */
+  readonly leftOut: number;
+  readonly tombstones: number;
+  readonly writes: readonly RowsWritten[];
+  readonly quarantined: number;
+  /** What the schema lacks for the quarantined versions. */
+  readonly quarantinedFor: readonly string[];
+  /** How many of them failed to merge, and the first few. */
+  readonly failed: number;
+  readonly failedVersions: readonly FailedVersion[];
+  /** How the node's schema files differ from the cluster's schema, and which parts this node cannot apply. */
+  readonly schemaTrouble: readonly string[];
+  readonly canaries: readonly CanaryInfo[];
+  /** The number of stored idempotency keys. */
+  readonly answers: number;
+  /** Wall-clock time of the last scan of the log for damage; 0 if none since startup. */
+  readonly scrubbedMs: number;
+  /** How many damaged or missing items that scan found. */
+  readonly scrubDamage: number;
+}
+
+/** A recently committed group, with its results by member index, as they were answered. */
+export interface CommittedGroup {
+  readonly group: number;
+  readonly results: readonly PlainResult[];
+}
+
+/** A report that the node's schema has changed. */
+export interface SchemaNews {
+  readonly schema: StoredSchema;
+  readonly summary: StoreSummary;
+  /** What was added, changed and dropped, and which rows were set aside: one line each. */
+  readonly news: readonly string[];
+  /** Versions that are still quarantined because the schema lacks a table or column that they need. */
+  readonly quarantined: readonly HeldVersion[];
+}
+
+export type StoreAnswer =
+  | {
+      readonly type: "opened";
+      readonly actor: ActorId;
+      readonly node: NodeId;
+      readonly epoch: number;
+      /** Why the node continues under a fresh actor or node id; null if it does not. */
+      readonly renewal: { readonly why: string; readonly what: "actor" | "node" } | null;
+      readonly holdings: readonly ActorHoldings[];
+      readonly summary: StoreSummary;
+      readonly collection: Collection;
+      /** When the database was last empty; 0 if that was not recorded. */
+      readonly beganMs: number;
+      readonly schema: StoredSchema;
+      /** Set if the file was upgraded from an older release. */
+      readonly upgraded: UpgradeCopy | null;
+      /** Tables and columns that the database has and the schema files lack. */
+      readonly lacking: readonly string[];
+      /** Why a restored database has kept its schema instead of that of the files; null if it has not. */
+      readonly postponed: string | null;
+      /** Why indexes of the schema files were left out, a line each. */
+      readonly unfit: readonly string[];
+      /** Tables that cannot accept any row, and why: one line each. */
+      readonly dead: readonly string[];
+      /** Whether opening changed the database's schema. */
+      readonly schemaGrew: boolean;
+      /** What that change added, changed and dropped. */
+      readonly changed: readonly string[];
+      /** Whether that change did nothing but add. */
+      readonly onlyAdded: boolean;
+      /** The rows that this change put aside or brought back: one line per table. */
+      readonly aside: readonly string[];
+      /** See `StoreInfo`. */
+      readonly schemaTrouble: readonly string[];
+      /** Versions that are quarantined because the schema lacks a table or column that they need. */
+      readonly quarantined: readonly HeldVersion[];
+      /** The credentials that prove authors' keys, including this node's own. */
+      readonly credentials: readonly Uint8Array[];
+      /** Whether the file may be a disk image of another node's, and so share its author. */
+      readonly mayBeImage: boolean;
+      /** The node's advertised address when the file was last open; "" if unknown. */
+      readonly addressBefore: string;
+      /** `region`: the region whose rows the file holds. `movesTo`: the configured region; null if it is the same. */
+      readonly region: string;
+      readonly movesTo: string | null;
+    }
+  /** `credential`: what proves the author's key; null if versions are not signed. */
+  | {
+      readonly type: "renewed";
+      readonly actor: ActorId;
+      readonly credential: Uint8Array | null;
+      /** The new author's first versions, which hold the rewritten changes. */
+      readonly versions: readonly CommittedVersion[];
+    }
+  | {
+      readonly type: "moved";
+      /** The node's actor, as in the `renewed` answer. */
+      readonly actor: ActorId;
+      readonly credential: Uint8Array | null;
+      readonly summary: StoreSummary;
+    }
+  /** Unsolicited: sent after client transactions have run, in the order of the work. */
+  | { readonly type: "committed"; readonly versions: readonly CommittedVersion[] }
+  | { readonly type: "protocol"; readonly response: StoreResponse }
+  | (SchemaNews & { readonly type: "migrated"; readonly changed: boolean })
+  /** Unsolicited: the cluster's schema has changed and this node has followed. `left`: the parts it cannot apply. */
+  | (SchemaNews & { readonly type: "followed"; readonly left: readonly string[] })
+  | { readonly type: "origins"; readonly origins: readonly CellOrigin[] | null }
+  | { readonly type: "planned"; readonly plan: SchemaPlan }
+  | (SchemaNews & {
+      readonly type: "schemaChanged";
+      readonly versions: readonly CommittedVersion[];
+      readonly backfills?: readonly Backfill[];
+    })
+  | {
+      readonly type: "backfilled";
+      readonly versions: readonly CommittedVersion[];
+      readonly rest: Backfill | null;
+    }
+  | { readonly type: "own"; readonly chunks: readonly Chunk[]; readonly summary: StoreSummary }
+  /** `now` means that more upkeep is ready to run at once; `later` means that some becomes due in a while. */
+  | {
+      readonly type: "upkeep";
+      readonly more: "now" | "later" | "no";
+      /** Whether there are enough tombstones to be worth a round of collection. */
+      readonly forgettable: "shared" | "regional" | null;
+      /** Damage that was found meanwhile, a line each. */
+      readonly damage: readonly string[];
+    }
+  | { readonly type: "info"; readonly info: StoreInfo }
+  | {
+      readonly type: "checked";
+      readonly problems: readonly { readonly where: string; readonly what: string }[];
+    }
+  | { readonly type: "rekeyed"; readonly credential: Uint8Array }
+  | { readonly type: "done" }
+  | {
+      readonly type: "failed";
+      readonly why: string;
+      readonly code: "schema" | "open" | "damaged" | "disk" | "bug";
+      readonly mentions?: Mention | null;
+    };
+
+/** A node that a message refers to: a prefix of its actor id, and the words that the main thread replaces by its name. */
+export interface Mention {
+  readonly id: string;
+  readonly text: string;
+}
+
+export type FailedAnswer = Extract<StoreAnswer, { type: "failed" }>;

@@ -1,0 +1,115 @@
+/** Binds a database's actor to the node's certificate, and installs the key that signs its versions. */
+import type { X509Certificate } from "node:crypto";
+import type { ActorId } from "../../../../core/base/ids.ts";
+import { randomHexId } from "../../../base/process/random.ts";
+import { parseCertificate } from "../../security/certificate-info.ts";
+import { type Credential, ownershipOf, privateKeyFor } from "../../security/credentials.ts";
+import { Signer } from "../../security/signing.ts";
+import { StoreOpenError } from "../../store/database/open-database.ts";
+import type { SqliteStore } from "../../store/sqlite-store.ts";
+import { FreshActor, type SigningKey } from "../signing-key.ts";
+
+/** Whether the database can keep its actor under this certificate. */
+export type Binding =
+  /** The store signs as this actor from now on. */
+  | { readonly type: "bound" }
+  /** The store must be reopened under the fresh actor: its old actor belongs to another name, or wrote nothing. */
+  | { readonly type: "renew"; readonly why: string };
+
+/**
+ * Makes the store sign its versions.
+ * @param fresh the actor that was offered when the store was opened
+ * @throws StoreOpenError if the database holds unsigned versions
+ */
+export function bindActor(
+  store: SqliteStore,
+  path: string,
+  signing: SigningKey,
+  fresh: FreshActor,
+): Binding {
+  const certificate = parseCertificate(signing.cert);
+  if (store.actor === fresh.actor) {
+    useKey(store, signing, certificate, fresh.credential, true);
+    return { type: "bound" };
+  }
+  const own = ownershipOf(signing.clusterId, store.actor, certificate, store.credentials());
+  switch (own.type) {
+    case "owned":
+      useKey(store, signing, certificate, own.credential, own.fresh);
+      return { type: "bound" };
+    case "renamed":
+      return {
+        type: "renew",
+        why: `the node's name in its certificate has changed from ${own.name}`,
+      };
+    case "unproven":
+      if (nothingUnsigned(store)) return { type: "renew", why: "nothing was written yet" };
+      throw new StoreOpenError(
+        `${path} holds unsigned versions, which nodes that check signatures refuse: set gossip.sign to false on all nodes, or start with an empty file and insert the rows again`,
+      );
+  }
+}
+
+/** Switches the store to a new, unused actor. @returns the credential of its key; null if versions are not signed */
+export function takeFreshActor(store: SqliteStore, signing: SigningKey | null): Uint8Array | null {
+  const former = store.actor;
+  if (signing === null) {
+    store.renew(largerThan(former, () => randomHexId() as ActorId, String));
+    return null;
+  }
+  const { actor, credential } = largerThan(
+    former,
+    () => new FreshActor(signing),
+    (fresh) => fresh.actor,
+  );
+  store.renew(actor);
+  useKey(store, signing, parseCertificate(signing.cert), credential, true);
+  return credential.bytes;
+}
+
+/**
+ * With equal stamps the larger actor wins. A larger actor makes rewritten changes replace the former author's, so all
+ * nodes end with the same rows. If a few draws find none, row repair fixes the difference.
+ */
+function largerThan<T>(former: ActorId, draw: () => T, actorOfIt: (drawn: T) => string): T {
+  let drawn = draw();
+  for (let i = 0; i < 64 && actorOfIt(drawn) < former; i++) drawn = draw();
+  return drawn;
+}
+
+/** A database that has credentials and wrote nothing itself holds only its peers' signed versions. */
+function nothingUnsigned(store: SqliteStore): boolean {
+  const holdings = store.holdings();
+  if (holdings.length === 0) return true;
+  return store.credentials().length > 0 && holdings.every(({ actor }) => actor !== store.actor);
+}
+
+/**
+ * Switches to a new certificate for the same name.
+ * @returns its credential, which peers will ask for
+ * @throws StoreOpenError if the certificate is another node's
+ */
+export function rekey(store: SqliteStore, signing: SigningKey): Uint8Array {
+  const certificate = parseCertificate(signing.cert);
+  const own = ownershipOf(signing.clusterId, store.actor, certificate, store.credentials());
+  if (own.type !== "owned") {
+    throw new StoreOpenError(
+      "the new certificate has a different node name than the one in use; a new name takes effect at the next start",
+    );
+  }
+  useKey(store, signing, certificate, own.credential, own.fresh);
+  return own.credential.bytes;
+}
+
+function useKey(
+  store: SqliteStore,
+  signing: SigningKey,
+  certificate: X509Certificate,
+  credential: Credential,
+  save: boolean,
+): void {
+  const privateKey = privateKeyFor(certificate, signing.key);
+  if (save) store.saveCredential(Buffer.from(credential.keyId, "hex"), credential.bytes);
+  const keys = { privateKey, publicKey: credential.publicKey };
+  store.setSealer(new Signer(signing.clusterId, keys, credential.actor));
+}

@@ -1,0 +1,70 @@
+/**
+ * The writer process, which owns the only writing connection. It runs commands one at a time and answers each. Timeouts
+ * are enforced by the callers.
+ */
+import { childHeapGrowsPercent, tuneOnceStarted } from "../../../base/process/v8-options.ts";
+import { ParentPipe } from "../../../base/process/parent-pipe.ts";
+import { freeWhenIdle } from "../../../base/process/idle-gc.ts";
+import { FramePipe } from "../../../base/process/frame-pipe.ts";
+import { type SocketKey, connectPrivateSocket } from "../../../base/process/private-socket.ts";
+import {
+  restartExitCode,
+  type StoreAnswer,
+  type StoreCommand,
+  type TransactAnswer,
+  type TransactCommand,
+} from "../messages.ts";
+import { StoreServer } from "./store-server.ts";
+import { Scheduler } from "./scheduler.ts";
+
+const server = new StoreServer();
+const turns = new Scheduler();
+let isOpenToClients = false;
+const pipe: ParentPipe<StoreCommand> = new ParentPipe((command) =>
+  turns.add("node", () => {
+    const answer = server.carryOut(command);
+    // Send the schema change first: the answer describes the node under the new schema.
+    const followed = server.takeFollowed();
+    if (followed !== null) pipe.send(followed);
+    pipe.send(answer);
+    const versions = server.carry();
+    if (versions.length > 0) pipe.send({ type: "committed", versions });
+    // `admit` can arrive twice: the parent may resend one that was meant for the previous process.
+    if (command.type === "admit" && !isOpenToClients) admitClients(command.clientSocket);
+    if (command.type === "close") pipe.flush(() => process.exit(0));
+    else if (server.needsRestart) pipe.flush(() => process.exit(restartExitCode));
+  }),
+);
+
+/** Connects to the main thread. If that connection closes, the process is useless, so it exits and is restarted. */
+function admitClients(key: SocketKey): void {
+  isOpenToClients = true;
+  const clients: FramePipe<TransactCommand> = new FramePipe(
+    connectPrivateSocket(key),
+    (command) => {
+      if (command.type === "withdraw") {
+        server.withdraw(command.group, command.member);
+        return;
+      }
+      if (command.type === "listen") {
+        turns.add("client", () =>
+          server.listen(command.order, (changes, versions, commit) => {
+            clients.send({ type: "changed", changes, versions, commit } satisfies TransactAnswer);
+          }),
+        );
+        return;
+      }
+      turns.add("client", () => {
+        const { answer, committed } = server.runGroup(command);
+        // Answer the clients first: the node takes a while to process a version.
+        clients.send(answer);
+        pipe.send({ type: "committed", versions: committed } satisfies StoreAnswer);
+      });
+    },
+    () => process.exit(1),
+  );
+  clients.send({ type: "hello", groups: server.committedGroups() } satisfies TransactAnswer);
+}
+
+tuneOnceStarted(childHeapGrowsPercent);
+freeWhenIdle(() => server.shrink());

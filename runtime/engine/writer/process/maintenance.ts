@@ -1,0 +1,177 @@
+/** Upkeep of the database file, done by the writer process between transactions, a few milliseconds at a time. */
+import { machineMs } from "../../../base/process/clock.ts";
+import { Scrub } from "../../store/check/scrub.ts";
+import { Statistics } from "../../store/database/statistics.ts";
+import { freePagesOf } from "../../store/database/upkeep.ts";
+import { storeError } from "../../../base/sqlite/store-error.ts";
+import type { SqliteStore } from "../../store/sqlite-store.ts";
+import type { OutcomeTable } from "./outcome-table.ts";
+import { WalUpkeep } from "./wal-upkeep.ts";
+import { thresholds } from "../../../base/process/thresholds.ts";
+
+/** Interval of checkpoints, which make everything safe against power loss and drop content that is no longer needed. */
+const saveEveryMs = 15_000;
+const forgetEveryMs = 60_000;
+/** How often to check whether versions held back for canary tables are due. */
+const releaseEveryMs = 1000;
+/** How often to retry a schema change that ran out of disk space. */
+const finishEveryMs = 10_000;
+
+/** A round of collection needs tombstones for at least this fraction of all rows. */
+const deadShare = 1 / 20;
+
+export type Forgettable = "shared" | "regional";
+
+/** The log is scrubbed in slices of this length, at most one a second. */
+const scrubSliceMs = 4;
+
+export interface ScrubTimes {
+  /** The delay from startup to the first scrub. */
+  readonly firstMs: number;
+  /** The interval from the end of one scrub to the start of the next. */
+  readonly everyMs: number;
+}
+
+export class Maintenance {
+  readonly #store: SqliteStore;
+  readonly #wal: WalUpkeep;
+  readonly #path: string;
+  readonly #outcomes: OutcomeTable;
+  readonly #statistics: Statistics;
+  readonly #scrub: Scrub;
+  readonly #scrubTimes: ScrubTimes | null;
+  #scrubDueMs: number;
+  #unsaved = false;
+  #savedMs = machineMs();
+  #forgotMs = 0;
+  #releasedMs = 0;
+  #finishedMs = -Infinity;
+  /** Wall-clock time of the last finished scrub; 0 if none since startup. */
+  #scrubbedMs = 0;
+  #scrubDamage = 0;
+
+  /** @param scrub when to scan the log for damage; null: never */
+  constructor(store: SqliteStore, path: string, outcomes: OutcomeTable, scrub: ScrubTimes | null) {
+    this.#store = store;
+    this.#wal = new WalUpkeep(store.file);
+    this.#path = path;
+    this.#outcomes = outcomes;
+    this.#scrub = new Scrub(store.engine);
+    this.#scrubTimes = scrub;
+    this.#scrubDueMs = scrub === null ? Infinity : machineMs() + scrub.firstMs;
+    this.#statistics = new Statistics(store.engine);
+    // Update the statistics now, so that the first query gets a good plan even if many writes preceded this start.
+    this.#updateStatistics();
+  }
+
+  /** The wall-clock time of the last scrub (0 if none since startup), and how much damage it found. */
+  get scrubbed(): { readonly scrubbedMs: number; readonly scrubDamage: number } {
+    return { scrubbedMs: this.#scrubbedMs, scrubDamage: this.#scrubDamage };
+  }
+
+  /** Which tables have enough tombstones to be worth a round of collection; null if none. */
+  get forgettable(): Forgettable | null {
+    if (this.#hasManyDead(false)) return "shared";
+    return this.#hasManyDead(true) ? "regional" : null;
+  }
+
+  #hasManyDead(isRegional: boolean): boolean {
+    let [rows, dead] = [0, 0];
+    for (const plan of this.#store.engine.plans.values()) {
+      if ((plan.schema.regional === true) !== isRegional) continue;
+      rows += plan.sum.rows;
+      dead += plan.dead;
+    }
+    return dead >= thresholds.collectAtTombstones && dead >= rows * deadShare;
+  }
+
+  /**
+   * Runs one slice of upkeep, a few milliseconds long.
+   * @param dirty whether anything was written since the last slice
+   * @returns when another slice would find work
+   */
+  run(wallMs: number, dirty: boolean): "now" | "later" | "no" {
+    const nowMs = machineMs();
+    this.#unsaved ||= dirty;
+    const { lateError } = this.#store.engine;
+    this.#store.engine.lateError = null;
+    if (lateError !== null) throw lateError;
+    if (this.#unsaved && nowMs - this.#savedMs >= saveEveryMs) {
+      this.#savedMs = nowMs;
+      this.#store.checkpoint();
+      this.#unsaved = false;
+      return "now";
+    }
+    if (this.#store.engine.log.tailSize >= thresholds.idleFoldAtVersions) this.#store.fold();
+    if (this.#store.forgetDead(thresholds.collectClocks)) {
+      this.#unsaved = true;
+      return "now";
+    }
+    const wasWritten = dirty || this.#wal.isDue;
+    this.#wal.run(dirty);
+    if (this.#wal.isDue) return "now";
+    if (this.#store.engine.held.size > 0 && nowMs - this.#releasedMs >= releaseEveryMs) {
+      this.#releasedMs = nowMs;
+      if (this.#store.schemaChanges.releaseDue(wallMs) !== null) return "now";
+    }
+    const { schemaChanges } = this.#store;
+    if (schemaChanges.isUnfinished && nowMs - this.#finishedMs >= finishEveryMs) {
+      schemaChanges.finish(wallMs);
+      this.#finishedMs = machineMs();
+    }
+    if (nowMs - this.#forgotMs >= forgetEveryMs) {
+      if (this.#outcomes.forgetSome(wallMs)) return "now";
+      this.#store.schemaChanges.forgetOldUndo(wallMs);
+      this.#forgotMs = nowMs;
+    }
+    if (wasWritten && this.#updateStatistics()) return "now";
+    const free = freePagesOf(this.#store.engine.db);
+    if (free >= thresholds.vacuumAtPages && this.#store.file.vacuumSome(thresholds.vacuumPages) > 0)
+      return "now";
+    if (this.#scrubIfDue(wallMs, nowMs)) return "later";
+    const waits = this.#outcomes.answers > 0 || this.#store.engine.held.size > 0;
+    return this.#unsaved || waits || schemaChanges.isUnfinished ? "later" : "no";
+  }
+
+  /** @returns whether there was work to do. A full disk is not treated as an error. */
+  #updateStatistics(): boolean {
+    try {
+      return this.#statistics.run(machineMs());
+    } catch (error) {
+      if (storeError(this.#path, error)?.damaged === false) return false;
+      throw error;
+    }
+  }
+
+  /** @returns whether a scrub is still in progress */
+  #scrubIfDue(wallMs: number, nowMs: number): boolean {
+    if (nowMs < this.#scrubDueMs) return false;
+    const done = this.#scrubSlice();
+    this.#scrubDamage = done ? this.#scrub.damage : Math.max(this.#scrubDamage, this.#scrub.damage);
+    if (!done) return true;
+    this.#scrubbedMs = wallMs;
+    this.#scrubDueMs = nowMs + (this.#scrubTimes?.everyMs ?? Infinity);
+    // The scrub filled the page cache with pages that the next transactions do not need.
+    this.shrink();
+    return false;
+  }
+
+  /** @throws StoreError for damage to pages of the file */
+  #scrubSlice(): boolean {
+    try {
+      return this.#scrub.run(scrubSliceMs);
+    } catch (error) {
+      throw storeError(this.#path, error) ?? error;
+    }
+  }
+
+  /** Damage found since the last call, one line each. */
+  takeDamage(): readonly string[] {
+    return this.#scrub.takeTold();
+  }
+
+  /** Frees SQLite's page cache. Later reads come from the operating system's cache. */
+  shrink(): void {
+    this.#store.engine.db.pragma("shrink_memory");
+  }
+}

@@ -1,0 +1,411 @@
+/** The state of the writer process: the store, client transactions and the upkeep of the file. */
+import { createHash } from "node:crypto";
+import { freePagesOf } from "../../store/database/upkeep.ts";
+import { asideCounts } from "../../store/database/counts.ts";
+import { storedSchema, storedStatements } from "../../store/file/stored-statements.ts";
+import { SchemaRefusedError } from "../../store/schema/schema-refusal.ts";
+import { deadReferences } from "../../store/schema/dead-references.ts";
+import { describeAsideChange, describeSchemaChange } from "../../store/schema/change-summary.ts";
+import type { CommitOutcome } from "../../../../core/node/store.ts";
+import type { ApplyOptions } from "../../store/schema/apply-schema.ts";
+import { replicatedIn } from "../../store/schema/rebuilt.ts";
+import {
+  type SchemaObject,
+  type SchemaSource,
+  splitSchema,
+} from "../../../../core/schema/schema-source.ts";
+import {
+  countFailed,
+  failedVersions,
+  retryFailed,
+  type HeldVersion,
+  missingInSchema,
+  quarantinedVersions,
+} from "../../store/merge/quarantine.ts";
+import { countLeftOut } from "../../store/database/left-out-table.ts";
+import { SqliteStore } from "../../store/sqlite-store.ts";
+import type { Backfill } from "../../store/migration/backfill.ts";
+import type { Undoable } from "../../store/migration/undo-choice.ts";
+import type { SqliteStoreOptions } from "../../store/store-options.ts";
+import type {
+  CanaryOrder,
+  SchemaChangeOptions,
+  SchemaPlan,
+  SchemaUndoOptions,
+} from "../../service/node-service.ts";
+import { canariesOf, carryOut } from "./canaries.ts";
+import { GroupRunner } from "./group-runner.ts";
+import { Maintenance, type ScrubTimes } from "./maintenance.ts";
+import type {
+  CommittedVersion,
+  SchemaNews,
+  StoreAnswer,
+  StoredSchema,
+  StoreInfo,
+} from "../messages.ts";
+import { OutcomeTable } from "./outcome-table.ts";
+import {
+  backfillsOf,
+  effectsOf,
+  lossesByUndo,
+  planId,
+  planSchema,
+  refuseChange,
+  schemaState,
+  tryOnEmptyCopy,
+} from "./schema-plan.ts";
+import { InvariantError } from "../../../../core/base/assert.ts";
+import type { OperatorCommand } from "../../service/operator-command.ts";
+import { clusterDecides, destructiveChange, nothingToUndo, stalePlan } from "./command-refusals.ts";
+
+/** The result of a command: the new schema, and the versions that carry the change to other nodes. */
+type Operated = Omit<Extract<StoreAnswer, { type: "schemaChanged" }>, "type">;
+
+const maxFailedShown = 20;
+
+/** Refuses an index that would hide rows. */
+const unfit = (why: Error): never => {
+  throw why;
+};
+
+export class NodeStore {
+  readonly sqlite: SqliteStore;
+  readonly groups: GroupRunner;
+  readonly maintenance: Maintenance;
+  readonly #outcomes: OutcomeTable;
+  #schema: {
+    readonly objects: readonly SchemaObject[];
+    readonly aside: ReadonlyMap<string, number>;
+  } = { objects: [], aside: new Map() };
+  #followed = -1;
+
+  /**
+   * @param begins called for each member of a group before its first statement
+   * @param scrub when to scan the log for damage; null: never
+   * @param keptMs how long idempotency keys are remembered
+   */
+  constructor(
+    options: SqliteStoreOptions,
+    begins: (group: number, member: number) => void,
+    scrub: ScrubTimes | null = null,
+    keptMs = 24 * 3_600_000,
+  ) {
+    this.sqlite = new SqliteStore({ ...options, checksPolicies: true });
+    this.sqlite.schemaChanges.start(Date.now());
+    this.#outcomes = new OutcomeTable(this.sqlite.engine.db, keptMs);
+    this.groups = new GroupRunner(this.sqlite, this.#outcomes, begins);
+    this.maintenance = new Maintenance(this.sqlite, options.path, this.#outcomes, scrub);
+    this.#noteSchema();
+  }
+
+  info(): StoreInfo {
+    const { db, plans, writes } = this.sqlite.engine;
+    const pragma = (name: string): number => db.pragma(name, { simple: true }) as number;
+    const pageSize = pragma("page_size");
+    const { tombstones, aside, quarantined } = this.sqlite.counts();
+    return {
+      bytes: pragma("page_count") * pageSize,
+      walBytes: this.sqlite.file.walBytes(),
+      freeBytes: freePagesOf(this.sqlite.engine.db) * pageSize,
+      conflicts: this.sqlite.engine.constrained ? this.sqlite.conflictCount() : aside,
+      leftOut: countLeftOut(this.sqlite.engine.statements),
+      tombstones,
+      writes: [...plans].map(([table, { id }]) => ({ table, ...writes.of(id) })),
+      quarantined,
+      quarantinedFor: quarantined === 0 ? [] : missingInSchema(this.sqlite.engine),
+      failed: countFailed(db),
+      failedVersions: failedVersions(this.sqlite.engine, maxFailedShown),
+      schemaTrouble: this.schemaTrouble(),
+      canaries: canariesOf(this.sqlite),
+      answers: this.#outcomes.answers,
+      ...this.maintenance.scrubbed,
+    };
+  }
+
+  /** For operators: how this node's schema files or rows conflict with the cluster's schema. */
+  schemaTrouble(): readonly string[] {
+    const { left, unlike } = this.sqlite.cluster;
+    return [
+      ...unlike.map(({ what }) => what),
+      ...left.map((what) => `not applied on this node: ${what}`),
+      ...this.sqlite.schemaChanges.late.waiting(),
+      ...this.#unfinished(),
+    ];
+  }
+
+  #unfinished(): readonly string[] {
+    return this.sqlite.schemaChanges.isUnfinished
+      ? [
+          "the other nodes apply the change, but this node lacks the disk space for it; free some space, and it will retry",
+        ]
+      : [];
+  }
+
+  /** Moves writes into rebuilt tables, if they were made before this node knew of the rebuild. */
+  carry(): readonly CommittedVersion[] {
+    const versions: CommittedVersion[] = [];
+    try {
+      for (const outcome of this.sqlite.schemaChanges.carry(Date.now())) {
+        if (outcome.type === "committed" && outcome.chunks.length > 0) versions.push(outcome);
+      }
+    } catch (error) {
+      if (!(error instanceof InvariantError)) throw error;
+      this.sqlite.engine.lateError = error;
+    }
+    return versions;
+  }
+
+  /** Versions that are quarantined because the schema lacks a table or column that they need. */
+  quarantined(): HeldVersion[] {
+    return quarantinedVersions(this.sqlite.engine);
+  }
+
+  /** Applies the node's own schema files. @throws SchemaRefusedError */
+  migrate(schema: readonly SchemaSource[]): SchemaNews & { readonly changed: boolean } {
+    const before = JSON.stringify(this.schema());
+    const unlike = this.sqlite.cluster.compare(schema);
+    const asked = unlike.flatMap(({ what, asks }) => (asks ? [what] : []));
+    if (asked.length > 0) throw clusterDecides(asked);
+    const news = this.#runAndReport(
+      () => void this.sqlite.migrate(Date.now(), schema, { unfit, checksPolicies: true }),
+    );
+    return { ...news, changed: JSON.stringify(news.schema) !== before };
+  }
+
+  /** @throws SchemaRefusedError */
+  planSchema(schema: readonly SchemaSource[]): SchemaPlan {
+    return this.sqlite.schemaChanges.trial(() => planSchema(this.sqlite, schema));
+  }
+
+  /** @throws SchemaRefusedError, CommandRefusedError */
+  operate(command: OperatorCommand, backfills?: "return" | "done"): Operated {
+    switch (command.type) {
+      case "changeSchema":
+        return this.changeSchema(command.schema, command.options, backfills);
+      case "undoSchema":
+        return this.undoSchema(command.options);
+      case "adoptRows":
+        return this.adoptRows();
+      case "retryVersions":
+        return this.retryVersions();
+      case "orderCanary":
+        return this.orderCanary(command.order);
+    }
+  }
+
+  /** Changes the whole cluster to this schema. @param backfills see `StoreCommand` */
+  changeSchema(
+    schema: readonly SchemaSource[],
+    { state = null, destructive = false }: Partial<SchemaChangeOptions> = {},
+    backfills?: "return" | "done",
+  ): Operated {
+    // In a plan from an earlier release, the id covers only the schema, not the files.
+    if (state !== null && state !== schemaState(this.sqlite)) {
+      const now = planId(this.sqlite, schema);
+      if (state !== now) throw stalePlan(state, now);
+    }
+    const effects = this.sqlite.schemaChanges.trial(() => {
+      refuseChange(this.sqlite, schema);
+      return destructive ? [] : effectsOf(this.sqlite, schema).effects;
+    });
+    if (effects.length > 0) {
+      const onlyDrops = effects.every(({ kind }) => kind === "dropped");
+      throw destructiveChange(
+        effects.map(({ text }) => text),
+        onlyDrops ? "drop" : "change",
+      );
+    }
+    let versions: CommittedVersion[] = [];
+    let first: Backfill[] = [];
+    const change = (options: ApplyOptions): void => {
+      versions = versionsOf(this.sqlite.changeSchema(Date.now(), schema, { unfit, ...options }));
+    };
+    const news = this.#runAndReport(() => {
+      try {
+        if (!destructive) return change({});
+      } catch (error) {
+        this.#refuseUnlessInPlace(error, schema);
+      }
+      if (backfills === "return")
+        first = this.sqlite.schemaChanges.trial(() => backfillsOf(this.sqlite, schema));
+      // A change that will be refused must not write its backfill.
+      if (first.length > 0) tryOnEmptyCopy(this.sqlite, schema);
+      else change({ mayDrop: () => true, isBackfilled: backfills === "done" });
+    });
+    return { ...news, versions, backfills: first };
+  }
+
+  /** Writes the next slice of a backfill. */
+  backfill(work: Backfill): Extract<StoreAnswer, { type: "backfilled" }> {
+    const [outcome, rest] = this.sqlite.schemaChanges.backfill(Date.now(), work);
+    return { type: "backfilled", versions: versionsOf(outcome), rest };
+  }
+
+  /** Undoes the last change still in effect, whoever made it. */
+  undoSchema({
+    destructive = false,
+    change = null,
+    incomplete = false,
+  }: Partial<SchemaUndoOptions> = {}): Operated {
+    const wallMs = Date.now();
+    const { schemaChanges } = this.sqlite;
+    const found = schemaChanges.undoable(wallMs, change, incomplete);
+    if ("why" in found) throw nothingToUndo(found);
+    const lossesBy = (one: Undoable): string[] =>
+      schemaChanges.trial(() => lossesByUndo(this.sqlite, one, destructive));
+    const loses = lossesBy(found);
+    if (loses.length > 0) throw destructiveChange(loses, "undo");
+    const versions: CommittedVersion[] = [];
+    const lines: string[] = [];
+    const news = this.#runAndReport(() => {
+      versions.push(...versionsOf(schemaChanges.undo(wallMs, found)));
+      lines.push(...regionalNews(found));
+      // Other regions may have undone several changes.
+      while (found.schema === null) {
+        const next = schemaChanges.undoable(wallMs, null, incomplete);
+        if ("why" in next && next.why === "incomplete") lines.push(nothingToUndo(next).message);
+        if ("why" in next || next.schema !== null) break;
+        const more = lossesBy(next);
+        if (more.length > 0) {
+          lines.push(destructiveChange(more, "undo").message);
+          break;
+        }
+        const outcome = schemaChanges.undo(wallMs, next);
+        // Do not throw: the versions written so far are stored, and must still be sent.
+        if (outcome.type === "failed") {
+          lines.push(
+            `stopped by ${outcome.code}: ${outcome.error}; fix that, and run the command again`,
+          );
+          break;
+        }
+        versions.push(...versionsOf(outcome));
+        lines.push(...regionalNews(next));
+      }
+    });
+    return { ...news, news: [...news.news, ...new Set(lines)], versions };
+  }
+
+  /** Takes over the rows that wait for a node that rebuilt their table and is gone. */
+  adoptRows(): Operated {
+    const { schemaChanges } = this.sqlite;
+    const versions: CommittedVersion[] = [];
+    const failures: string[] = [];
+    const { news, ...rest } = this.#runAndReport(() => {
+      for (const outcome of schemaChanges.adopt(Date.now())) {
+        // Do not throw: the versions written so far are stored, and must still be sent.
+        if (outcome.type === "failed") {
+          failures.push(
+            `stopped by ${outcome.code}: ${outcome.error}; fix that, and run the command again`,
+          );
+          break;
+        }
+        versions.push(...versionsOf(outcome));
+      }
+    });
+    const report = [...schemaChanges.late.takeTold(), ...news, ...failures];
+    return { ...rest, news: [...report, ...schemaChanges.late.waiting()], versions };
+  }
+
+  /** Merges again the versions whose merge failed on this node. */
+  retryVersions(): Operated {
+    const { engine, schemaChanges } = this.sqlite;
+    const tried = retryFailed(engine);
+    const { news, ...rest } = this.#runAndReport(() => schemaChanges.follow(Date.now()));
+    const report = `versions retried: ${tried}, failed again: ${countFailed(engine.db)}`;
+    return { ...rest, news: [report, ...news], versions: [] };
+  }
+
+  /** Starts, releases or stops a canary rollout for tables. */
+  orderCanary(order: CanaryOrder): Operated {
+    const { ops, report } = carryOut(this.sqlite, order);
+    const versions: CommittedVersion[] = [];
+    const { news, ...rest } = this.#runAndReport(() => {
+      if (ops.length === 0) return;
+      versions.push(...versionsOf(this.sqlite.schemaChanges.orderCanaries(Date.now(), ops)));
+    });
+    return { ...rest, news: [...report, ...news], versions };
+  }
+
+  /** Rethrows what a reload would refuse, unless the cluster can change the table without a rewrite. */
+  #refuseUnlessInPlace(error: unknown, schema: readonly SchemaSource[]): void {
+    if (!(error instanceof SchemaRefusedError)) throw error;
+    let rewritten: readonly string[];
+    try {
+      rewritten = tryOnEmptyCopy(this.sqlite, schema).anew;
+    } catch {
+      throw error;
+    }
+    const split = splitSchema(schema);
+    const isOfTable =
+      split.ok && replicatedIn(split.objects).some(({ name }) => name === error.refusal.name);
+    if (isOfTable && rewritten.length === 0) return;
+    const why = `${error.refusal.why}; or rewrite the table with --allow-destructive`;
+    throw new SchemaRefusedError({ ...error.refusal, why });
+  }
+
+  /** The changes of the cluster's schema since the last call; null if there were none. */
+  takeFollowed(): (SchemaNews & { readonly left: readonly string[] }) | null {
+    const { followed, cluster, schemaChanges } = this.sqlite;
+    const report = schemaChanges.late.takeTold();
+    if (followed === this.#followed && report.length === 0) return null;
+    const before = this.#schema;
+    const { news, ...rest } = this.#newsSince(before.objects, before.aside);
+    return { ...rest, news: [...news, ...report], left: cluster.left };
+  }
+
+  #runAndReport(change: () => void): SchemaNews {
+    const { engine } = this.sqlite;
+    const [had, stood] = [storedSchema(engine.db), asideCounts(engine)];
+    change();
+    return this.#newsSince(had, stood);
+  }
+
+  #newsSince(had: readonly SchemaObject[], stood: ReadonlyMap<string, number>): SchemaNews {
+    const { engine } = this.sqlite;
+    this.#noteSchema();
+    const { objects: has, aside } = this.#schema;
+    const known = new Set(deadReferences(had).map(({ why }) => why));
+    const dead = deadReferences(has).flatMap(({ why }) => (known.has(why) ? [] : [why]));
+    const news = [
+      ...describeSchemaChange(had, has),
+      ...describeAsideChange(stood, aside),
+      ...dead,
+      ...this.#unfinished(),
+    ];
+    const quarantined = quarantinedVersions(engine);
+    return { schema: this.schema(), summary: this.sqlite.summary(), news, quarantined };
+  }
+
+  /** Remembers the schema as last reported. */
+  #noteSchema(): void {
+    const { engine } = this.sqlite;
+    this.#schema = { objects: storedSchema(engine.db), aside: asideCounts(engine) };
+    this.#followed = this.sqlite.followed;
+  }
+
+  schema(): StoredSchema {
+    // Defaults past 2^53 are bigints, which JSON cannot represent.
+    const text = JSON.stringify(this.sqlite.tables, (_, value: unknown) => {
+      return typeof value === "bigint" ? String(value) : value;
+    });
+    const hash = createHash("sha256").update(text);
+    return {
+      statements: storedStatements(this.sqlite.engine.db),
+      hash: hash.digest("hex").slice(0, 16),
+      tables: this.sqlite.tables.map(({ name }) => name),
+    };
+  }
+}
+
+function regionalNews({ lost, schema }: Undoable): string[] {
+  const tables = lost.flatMap(({ table, regional }) => (regional ? [table] : [])).join(", ");
+  const more = schema === null ? "" : "; run patina schema undo once in each other region";
+  return tables === "" ? [] : [`${tables}: the rows of this region are restored${more}`];
+}
+
+/** @throws Error if the commit failed */
+function versionsOf(outcome: CommitOutcome): CommittedVersion[] {
+  if (outcome.type === "failed") throw new Error(`${outcome.code}: ${outcome.error}`);
+  const versions = Map.groupBy(outcome.chunks, ({ actor, version }) => `${actor}/${version}`);
+  return [...versions.values()].map((chunks) => ({ chunks, summary: outcome.summary }));
+}

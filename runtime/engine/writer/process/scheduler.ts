@@ -1,0 +1,62 @@
+/**
+ * Schedules work in the writer process. Client transactions go before the node's own commands, which wait only for a
+ * bounded time. Tasks run one at a time, and new messages are read between them.
+ */
+import { machineMs } from "../../../base/process/clock.ts";
+
+/** The longest that the node's commands wait behind client transactions. */
+const maxNodeWaitMs = 20;
+
+export type Asker = "client" | "node";
+
+interface Task {
+  readonly sinceMs: number;
+  run(): void;
+}
+
+type Schedule = (turn: () => void) => void;
+
+export class Scheduler {
+  readonly #clients: Task[] = [];
+  readonly #node: Task[] = [];
+  readonly #now: () => number;
+  readonly #atOnce: Schedule;
+  readonly #soon: Schedule;
+  #scheduled = false;
+
+  /**
+   * @param atOnce calls back right after the current read from a connection
+   * @param soon calls back after all connections have been read
+   */
+  constructor(
+    now: () => number = machineMs,
+    atOnce: Schedule = queueMicrotask,
+    soon: Schedule = (turn) => void setImmediate(turn),
+  ) {
+    this.#now = now;
+    this.#atOnce = atOnce;
+    this.#soon = soon;
+  }
+
+  add(asker: Asker, run: () => void): void {
+    (asker === "client" ? this.#clients : this.#node).push({ sinceMs: this.#now(), run });
+    this.#schedule(this.#atOnce);
+  }
+
+  #schedule(when: Schedule): void {
+    if (this.#scheduled) return;
+    this.#scheduled = true;
+    when(() => {
+      this.#scheduled = false;
+      const task = this.#next();
+      if (this.#clients.length + this.#node.length > 0) this.#schedule(this.#soon);
+      task?.run();
+    });
+  }
+
+  #next(): Task | undefined {
+    const [first] = this.#node;
+    const overdue = first !== undefined && this.#now() - first.sinceMs > maxNodeWaitMs;
+    return overdue || this.#clients.length === 0 ? this.#node.shift() : this.#clients.shift();
+  }
+}

@@ -1,0 +1,348 @@
+/** Plans a change of the cluster's schema by trying it on an empty copy of the schema, and counts its effects. No row is changed. */
+import { createHash } from "node:crypto";
+import type { ActorId } from "../../../../core/base/ids.ts";
+import { schemaTable } from "../../../../core/schema/schema-rows.ts";
+import { takeApart } from "../../../../core/schema/schema-text.ts";
+import { idOf } from "../../../../core/crdt/schema.ts";
+import { foldCase, parseSchema } from "../../../../core/schema/parse-schema.ts";
+import type { SchemaPlan } from "../../service/node-service.ts";
+import { storedSchema, storedStatements } from "../../store/file/stored-statements.ts";
+import { isWord } from "../../../../core/sql/quoting.ts";
+import { refuseMisspelt } from "../../store/schema/misspelt-policies.ts";
+import { SchemaRefusedError } from "../../store/schema/schema-refusal.ts";
+import { deadReferences } from "../../store/schema/dead-references.ts";
+import { rebuiltBy, refuseRebuild, replicatedIn } from "../../store/schema/rebuilt.ts";
+import { describeSchemaChange } from "../../store/schema/change-summary.ts";
+import {
+  type SchemaObject,
+  type SchemaSource,
+  splitSchema,
+} from "../../../../core/schema/schema-source.ts";
+import { SqliteStore } from "../../store/sqlite-store.ts";
+import { type Backfill, backfillFor } from "../../store/migration/backfill.ts";
+import { rewritePauseMs } from "../../store/plan/rewrite-pause.ts";
+import { losesNulls } from "../../store/schema/column-contents.ts";
+import { filledColumns } from "../../store/migration/copy-rows.ts";
+import { withConstants } from "../../store/schema/expression-defaults.ts";
+import { affectedTables } from "../../store/plan/affected-tables.ts";
+import {
+  changedData,
+  type DescribedEffect,
+  droppedData,
+  filledData,
+} from "../../store/plan/row-effects.ts";
+import type { Undoable } from "../../store/migration/undo-choice.ts";
+
+/** A hash of the schema that does not depend on the order in which its parts were created. */
+export function schemaState(store: SqliteStore): string {
+  const statements = storedStatements(store.engine.db);
+  const rows = store.cluster.rows().map((row) => JSON.stringify(row));
+  const text = JSON.stringify([statements.toSorted(), rows.toSorted()]);
+  return createHash("sha256").update(text).digest("hex").slice(0, 12);
+}
+
+/** The id of a plan: the first half identifies the current schema, the second the files. */
+export function planId(store: SqliteStore, schema: readonly SchemaSource[]): string {
+  const split = splitSchema(schema);
+  const statements = split.ok ? split.objects.map(({ local, sql }) => `${local} ${sql}`) : [];
+  const files = createHash("sha256").update(JSON.stringify(statements.toSorted())).digest("hex");
+  return schemaState(store).slice(0, stateDigits) + files.slice(0, 6);
+}
+
+export const stateDigits = 6;
+
+/** @throws SchemaRefusedError */
+export function planSchema(store: SqliteStore, schema: readonly SchemaSource[]): SchemaPlan {
+  refuseChange(store, schema);
+  const { steps, anew: always, touched: names } = tryOnEmptyCopy(store, schema);
+  const { anew, pause } = rewritesOf(store, schema, always);
+  const backfilled = backfillsOf(store, schema).map(({ table }) => {
+    const name = store.engine.byId.get(table)?.schema.name;
+    return `table ${name}: rows that are older than a column first get its old default written; other writes go on meanwhile`;
+  });
+  const { effects, notes } = effectsOf(store, schema, anew);
+  return {
+    state: planId(store, schema),
+    steps,
+    loses: effects.map(({ text }) => text),
+    effects: effects.map(({ kind, table, column, count }) => ({ kind, table, column, count })),
+    notes: [...notes, ...backfilled, ...uncounted(store, schema)],
+    anew,
+    ...(anew.length > 0 && { pause }),
+    touched: names,
+  };
+}
+
+/** The tables that are rewritten, and about how many seconds that takes. @param always those rewritten even if empty */
+function rewritesOf(
+  store: SqliteStore,
+  schema: readonly SchemaSource[],
+  always: readonly string[],
+) {
+  const { db, byId } = store.engine;
+  const { before, after } = settled(store, schema);
+  const copied = rebuiltTableNames(store, before, schema);
+  const anew = new Set(always);
+  let pauseMs = 0;
+  for (const table of replicatedIn(after)) {
+    const plan = byId.get(idOf(table));
+    if (plan === undefined) continue;
+    const hasNulls = plan.schema.columns.some((old) =>
+      table.columns.some(
+        (column) => idOf(column) === idOf(old) && losesNulls(db, plan, old, column),
+      ),
+    );
+    if (hasNulls) anew.add(table.name);
+    if (anew.has(table.name)) pauseMs += rewritePauseMs(db, plan, table, copied.has(table.name));
+  }
+  return { anew: [...anew], pause: Number((pauseMs / 1000).toPrecision(2)) };
+}
+
+/** The backfills that are too large to share the change's transaction. @throws SchemaRefusedError */
+export function backfillsOf(store: SqliteStore, schema: readonly SchemaSource[]): Backfill[] {
+  const { engine } = store;
+  return replicatedIn(settled(store, schema).after)
+    .filter((table) => (engine.byId.get(idOf(table))?.known ?? 0) > engine.thresholds.backfillRows)
+    .flatMap((table) => backfillFor(engine, table) ?? []);
+}
+
+/** @throws SchemaRefusedError */
+export function tryOnEmptyCopy(
+  store: SqliteStore,
+  schema: readonly SchemaSource[],
+): Pick<SchemaPlan, "steps" | "anew" | "touched"> {
+  const { db } = store.engine;
+  const actor = "0".repeat(32) as ActorId;
+  const copy = new SqliteStore({ path: ":memory:", actor, schema: storedStatements(db) });
+  try {
+    const before = storedSchema(db);
+    const tables = tablesIn(copy);
+    const begun = rebuiltTableNames(store, before, schema);
+    copy.changeSchema(Date.now(), schema, { mayDrop: () => true });
+    const after = storedSchema(copy.engine.db);
+    return {
+      steps: describeSchemaChange(before, after),
+      anew: [...tablesIn(copy)].flatMap(([id, { n, name }]) => {
+        const was = tables.get(id);
+        return begun.has(name) || (was !== undefined && was.n !== n) ? [name] : [];
+      }),
+      touched: touched(before, after),
+    };
+  } finally {
+    copy.close();
+  }
+}
+
+/** Replicated tables, keyed by the name that versions use. A recreated table has a different `n`. */
+function tablesIn({ engine: { db } }: SqliteStore) {
+  const found = db
+    .prepare("SELECT n, name, sql FROM patina_object WHERE kind = 'table' AND local = 0")
+    .all() as { readonly n: number; readonly name: string; readonly sql: string }[];
+  const own = found.filter(({ name }) => name !== schemaTable);
+  return new Map(own.map(({ n, name, sql }) => [takeApart(sql).was ?? name, { n, name }]));
+}
+
+/** The files with each table and column tied to its identity. @throws SchemaRefusedError */
+function settled(store: SqliteStore, schema: readonly SchemaSource[], isOld = false) {
+  const sources = store.cluster.settleNames(schema, isOld);
+  const split = splitSchema(sources);
+  if (!split.ok) throw new SchemaRefusedError(split.refusal);
+  return { sources, before: storedSchema(store.engine.db), after: split.objects };
+}
+
+/** Refuses changes that not even --allow-destructive permits. @param isOld whether the schema is one that an undo restores @throws SchemaRefusedError */
+export function refuseChange(
+  store: SqliteStore,
+  schema: readonly SchemaSource[],
+  isOld = false,
+): void {
+  const { before, after } = settled(store, schema, isOld);
+  for (const object of after) refuseBroken(object);
+  if (!isOld) refuseMisspelt(storedStatements(store.engine.db), after);
+  refuseDeadReferences(before, after);
+  refuseLocalParent(before, after);
+  refuseCanaries(store, before, after);
+  for (const one of isOld ? [] : rebuiltBy(before, after)) {
+    const object = after.find(({ name }) => name === one.to.name) as SchemaObject;
+    refuseRebuild(store.engine, one, object);
+  }
+}
+
+/**
+ * What the change drops, replaces, fills in or sets aside on this node. Call `refuseChange` first.
+ * @param anew the tables that are rewritten @throws SchemaRefusedError
+ */
+export function effectsOf(
+  store: SqliteStore,
+  schema: readonly SchemaSource[],
+  anew: readonly string[] = [],
+): { readonly effects: readonly DescribedEffect[]; readonly notes: readonly string[] } {
+  const { engine } = store;
+  const { sources, before, after } = settled(store, schema);
+  const changed = affectedTables(engine, sources, after).map((table) =>
+    changedData(engine, table, anew.includes(table.schema.name)),
+  );
+  return {
+    effects: [
+      ...droppedData(engine.db, before, after),
+      ...changed.flatMap(({ effects }) => effects),
+    ],
+    notes: changed.flatMap(({ notes }) => notes),
+  };
+}
+
+/**
+ * What an undo drops, replaces, fills in or sets aside, one line each. Also runs `refuseChange`.
+ * @param isAllowed whether losses are permitted, so that none need counting @throws SchemaRefusedError
+ */
+export function lossesByUndo(store: SqliteStore, found: Undoable, isAllowed: boolean): string[] {
+  const { engine, schemaChanges } = store;
+  if (found.schema !== null) refuseChange(store, found.schema, true);
+  const local = schemaChanges.tryLocalUndo(found);
+  if (isAllowed) return [];
+  const { copies, madeUp } = schemaChanges.tryUndo(found);
+  const filled = [...madeUp, ...local].map((one) => filledData(engine.db, one));
+  if (found.schema === null) return filled.map(({ text }) => text);
+  const { sources, before, after } = settled(store, found.schema, true);
+  // Rebuilt tables get their former rows back, so their current rows are irrelevant.
+  const rebuilt = new Set(rebuiltBy(before, after).map(({ to }) => to.name));
+  const changed = affectedTables(engine, sources, after, copies)
+    .filter(({ schema }) => !rebuilt.has(schema.name))
+    .flatMap((table) => changedData(engine, table, false).effects);
+  const effects = [...droppedData(engine.db, before, after), ...filled, ...changed];
+  return [...effects.map(({ text }) => text), ...lostByUndo(before, after)];
+}
+
+/** A line for each regional table that changes, or gets a UNIQUE index. */
+function uncounted(store: SqliteStore, schema: readonly SchemaSource[]): string[] {
+  const { before, after } = settled(store, schema);
+  const rulesOf = (objects: readonly SchemaObject[], name: string): SchemaObject[] =>
+    objects.filter(
+      ({ kind, table, unique }) =>
+        (kind === "table" || unique) && foldCase(table) === foldCase(name),
+    );
+  return replicatedIn(after).flatMap((table) => {
+    const old = store.engine.byId.get(idOf(table))?.schema;
+    if (old?.regional !== true) return [];
+    const steps = describeSchemaChange(rulesOf(before, old.name), rulesOf(after, table.name));
+    const note = `table ${table.name}: the rows of other regions are not counted; make a plan in each`;
+    return steps.length === 0 ? [] : [note];
+  });
+}
+
+/** Names of the tables whose primary key changes, or in which a column's merge policy changes. */
+function rebuiltTableNames(
+  store: SqliteStore,
+  before: readonly SchemaObject[],
+  schema: readonly SchemaSource[],
+): ReadonlySet<string> {
+  return new Set(rebuiltBy(before, settled(store, schema).after).map(({ to }) => to.name));
+}
+
+/** The writes that an undo loses when it restores a table's former key or a column's former merge policy. */
+function lostByUndo(before: readonly SchemaObject[], after: readonly SchemaObject[]): string[] {
+  return rebuiltBy(before, after).flatMap(({ to, columns }) => {
+    if (columns === null) return [`writes to table ${to.name} since its primary key changed`];
+    const named = to.columns.filter((column) => columns.has(idOf(column)));
+    return named.map(
+      ({ name }) => `writes to column ${to.name}.${name} since its merge policy changed`,
+    );
+  });
+}
+
+/**
+ * Refuses a table definition that does not parse, instead of reporting its columns as lost.
+ * @throws SchemaRefusedError
+ */
+function refuseBroken({ kind, local, sql, source, line }: SchemaObject): void {
+  const parsed = kind === "table" && !local ? parseSchema([sql]) : null;
+  if (parsed === null || parsed.ok) return;
+  const at = line + sql.slice(0, parsed.at).split("\n").length - 1;
+  throw new SchemaRefusedError({ source, line: at, why: parsed.error });
+}
+
+/**
+ * Nodes show different rows of a canary table, so none can copy them or keep them for an undo.
+ * @throws SchemaRefusedError
+ */
+function refuseCanaries(
+  store: SqliteStore,
+  before: readonly SchemaObject[],
+  after: readonly SchemaObject[],
+): void {
+  const canaries = new Set(store.schemaChanges.canaries().map(({ table }) => table));
+  if (canaries.size === 0) return;
+  const rebuilt = new Set(rebuiltBy(before, after).map(({ from }) => idOf(from)));
+  const left = new Map(replicatedIn(after).map((table) => [idOf(table), withConstants(table)]));
+  for (const plan of store.engine.plans.values()) {
+    const {
+      id,
+      schema: { name, columns },
+    } = plan;
+    if (!canaries.has(id)) continue;
+    const next = left.get(id);
+    const isKept = columns.every((column) => next?.columns.map(idOf).includes(idOf(column)));
+    const isFilled = next !== undefined && filledColumns(store.engine, plan, next).length > 0;
+    if (isKept && !isFilled && !rebuilt.has(id)) continue;
+    const { source = "schema", line = 1 } = after.find((object) => object.name === name) ?? {};
+    const why = `table ${name} is a canary table, and this change would drop or copy its rows; run patina canary stop ${name} first`;
+    throw new SchemaRefusedError({ source, line, why });
+  }
+}
+
+/** Refuses to drop a table that another references: that one could accept no more rows. @throws SchemaRefusedError */
+function refuseDeadReferences(
+  before: readonly SchemaObject[],
+  after: readonly SchemaObject[],
+): void {
+  const known = new Set(deadReferences(before).map(({ why }) => why));
+  const [dead] = deadReferences(after).filter(({ why }) => !known.has(why));
+  if (dead !== undefined) throw new SchemaRefusedError(dead);
+}
+
+/**
+ * A replicated table cannot reference a local one: on other nodes its rows would violate the foreign key forever.
+ * @throws SchemaRefusedError
+ */
+function refuseLocalParent(before: readonly SchemaObject[], after: readonly SchemaObject[]): void {
+  const known = new Set(toLocalTables(before).map(({ from, to }) => `${from.name} ${to.name}`));
+  const found = toLocalTables(after).find(({ from, to }) => !known.has(`${from.name} ${to.name}`));
+  if (found === undefined) return;
+  const { from, to } = found;
+  const why = `table ${from.name} refers to ${to.name}, which would be local, with different rows on each node; remove the foreign key, make ${from.name} local too, or keep ${to.name} replicated`;
+  throw new SchemaRefusedError({ source: from.source, line: from.line, name: from.name, why });
+}
+
+function toLocalTables(
+  objects: readonly SchemaObject[],
+): { readonly from: SchemaObject; readonly to: SchemaObject }[] {
+  const tables = objects.filter(({ kind }) => kind === "table");
+  const local = new Map(tables.filter((one) => one.local).map((one) => [foldCase(one.name), one]));
+  return tables
+    .filter((one) => !one.local)
+    .flatMap((from) =>
+      from.tokens.flatMap((token, i) => {
+        const parent = from.tokens[i + 1];
+        if (!isWord(token, "REFERENCES") || parent === undefined || !("name" in parent)) return [];
+        const to = local.get(foldCase(parent.name));
+        return to === undefined ? [] : [{ from, to }];
+      }),
+    );
+}
+
+function touched(before: readonly SchemaObject[], after: readonly SchemaObject[]): string[] {
+  const left = new Map(after.map(({ name, sql }) => [foldCase(name), sql]));
+  const names = new Set<string>();
+  for (const { name, sql } of before) {
+    if (left.get(foldCase(name)) !== sql) names.add(foldCase(name));
+  }
+  for (let size = -1; size !== names.size; ) {
+    size = names.size;
+    for (const { kind, name, tokens } of before) {
+      if (kind !== "view") continue;
+      const reads = tokens.some((token) => "name" in token && names.has(foldCase(token.name)));
+      if (reads) names.add(foldCase(name));
+    }
+  }
+  return [...names];
+}

@@ -1,0 +1,122 @@
+/**
+ * Replaces the database of a node that was left behind with a snapshot of a peer's. Writes that only this node had are
+ * carried over (`core/node/carry-over.ts`), and so are its local tables. The former file is kept beside the new one.
+ */
+import { existsSync, renameSync, rmSync } from "node:fs";
+import { carryOver } from "../../../../core/node/carry-over.ts";
+import { copyMode } from "../../store/copies/backup-access.ts";
+import { storedStatements } from "../../store/file/stored-statements.ts";
+import { openReader } from "../../store/local/reader.ts";
+import { readSchemaRows } from "../../store/schema/cluster-sources.ts";
+import { hasSchemaTable } from "../../store/schema/stored-objects.ts";
+import { keepLeftOut } from "../../store/database/left-out-table.ts";
+import { SchemaRefusedError } from "../../store/schema/schema-refusal.ts";
+import type { SchemaSource } from "../../../../core/schema/schema-source.ts";
+import { openStoreFile } from "../../store/open-file.ts";
+import type { SqliteStore } from "../../store/sqlite-store.ts";
+import { takeFreshActor } from "../process/author-key.ts";
+import { carryLocal } from "./carry-local.ts";
+import type { SigningKey } from "../signing-key.ts";
+import { databaseSuffixes, finishInstall, nextOf, removeDatabase } from "./database-files.ts";
+import { removeDownloadNote } from "./download-note.ts";
+import { hasRegionalTables, takeRegionBackup, waitingRegionOf } from "./region-backup.ts";
+import type { Proof } from "./verify-snapshot.ts";
+
+export interface Installed {
+  /** The number of versions carried over, which only this node had. */
+  readonly written: number;
+  /** The number of rows added to `patina_left_out`. */
+  readonly leftOut: number;
+  /** The path of the former database. Null if it was empty. */
+  readonly aside: string | null;
+  /** The path of a reseed's regional backup that could not be imported; otherwise null. */
+  readonly regionLeft: string | null;
+}
+
+/**
+ * The schema to apply to a snapshot: the schema files, or the database's own if there are neither files nor a cluster
+ * schema (SC16).
+ */
+export function schemaForSnapshot(
+  path: string,
+  files: readonly SchemaSource[],
+): readonly SchemaSource[] {
+  if (files.some(({ builtIn }) => builtIn !== true)) return files;
+  const db = openReader(path);
+  try {
+    if (hasSchemaTable(db) && readSchemaRows(db).length > 0) return files;
+    return [...storedStatements(db).map((text) => ({ name: path, text })), ...files];
+  } finally {
+    db.close();
+  }
+}
+
+/**
+ * Applies this node's schema files to a snapshot. The result is `unfit` if the peers have columns that the files lack.
+ * @throws StoreOpenError
+ */
+export function fitSnapshot(snapshot: string, schema: readonly SchemaSource[]): Proof {
+  try {
+    openStoreFile(snapshot, { schema }).close();
+    return { type: "proven" };
+  } catch (error) {
+    if (error instanceof SchemaRefusedError) return { type: "unfit", why: error.message };
+    throw error;
+  }
+}
+
+/**
+ * @param snapshot a complete backup; the file is consumed
+ * @param signing null if versions are not signed
+ * @param region the configured region, used for a database that has no regional tables yet
+ * @throws StoreOpenError, CertificateError
+ */
+export function installSnapshot(
+  path: string,
+  snapshot: string,
+  signing: SigningKey | null,
+  region?: string,
+): Installed {
+  const next = nextOf(path);
+  removeDatabase(next);
+  removeDownloadNote(path);
+  renameSync(snapshot, next);
+  copyMode(path, next);
+  const into = openStoreFile(next);
+  const from = openStoreFile(path, region === undefined ? {} : { region });
+  const held = from.holdings().length > 0;
+  if (signing !== null) takeFreshActor(into, signing);
+  const { versions, leftOut } = carryOver(from, into, Date.now(), (chunk) => into.sealed(chunk));
+  keepLeftOut(into.engine.db, from.engine.db, leftOut);
+  const backup = waitingRegionOf(path);
+  const isDue = existsSync(backup) && hasRegionalTables(into);
+  const isTaken = isDue && takeWaiting(backup, into);
+  into.saveEpoch(from.epoch);
+  from.close();
+  carryLocal(path, into.engine.db);
+  into.close();
+  const aside = held
+    ? `${path}.left-behind-${new Date().toISOString().replace(/[^0-9T]/g, "")}`
+    : null;
+  for (const suffix of databaseSuffixes) {
+    if (aside === null) rmSync(path + suffix, { force: true });
+    else if (existsSync(path + suffix)) renameSync(path + suffix, aside + suffix);
+  }
+  finishInstall(path);
+  if (isTaken) removeDatabase(backup);
+  return {
+    written: versions.length,
+    leftOut: leftOut.length,
+    aside,
+    regionLeft: isDue && !isTaken ? backup : null,
+  };
+}
+
+function takeWaiting(backup: string, into: SqliteStore): boolean {
+  const from = openStoreFile(backup);
+  try {
+    return from.region === into.region && takeRegionBackup(from, into) !== "refused";
+  } finally {
+    from.close();
+  }
+}

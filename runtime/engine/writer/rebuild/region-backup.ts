@@ -1,0 +1,44 @@
+/** Imports the regional rows of a backup into a node of a reseeded cluster. */
+import { reseededEra } from "../../../../core/node/collection.ts";
+import { copyRegion, regionalVersions } from "../../../../core/node/copy-region.ts";
+import { VersionSet } from "../../../../core/sync/version-set.ts";
+import type { SqliteStore } from "../../store/sqlite-store.ts";
+
+/**
+ * Where a backup waits for the node's first snapshot. If its region has forgotten tombstones, its versions cannot wait
+ * for the cluster's schema by themselves: only the backup shows which of their rows were deleted.
+ */
+export function waitingRegionOf(path: string): string {
+  return `${path}-region`;
+}
+
+/** A waiting backup can be imported only once the node has regional tables. */
+export function hasRegionalTables({ tables }: SqliteStore): boolean {
+  return tables.some(({ regional }) => regional === true);
+}
+
+/**
+ * @returns `held`: the node has all of it already. `refused`: the node has other rows of the region from before the
+ *   reseed, or has forgotten tombstones since. Either could bring back what the backup has deleted, or the reverse.
+ */
+export function takeRegionBackup(
+  from: SqliteStore,
+  into: SqliteStore,
+): "taken" | "held" | "refused" {
+  const { region } = from.collection;
+  const held = VersionSet.heldIn(into.holdings());
+  const brought = VersionSet.of(regionalVersions(from));
+  if (brought.without(held).ranges().length === 0) return "held";
+  const isRelated = brought.common(held).ranges().length > 0;
+  const hasForgotten = into.collection.region !== undefined;
+  if (region === undefined ? hasForgotten && isRelated : hasForgotten || isRelated)
+    return "refused";
+  // Copy the credentials: peers need them to check the signatures, and the first node may not know these authors.
+  const credentials = from.engine.db.prepare("SELECT * FROM patina_credential").raw().all();
+  const save = into.engine.db.prepare("INSERT OR IGNORE INTO patina_credential VALUES (?, ?)");
+  into.engine.inTransaction(() => {
+    for (const credential of credentials) save.run(credential);
+  });
+  copyRegion(from, into, Date.now(), region && { ...region, era: reseededEra });
+  return "taken";
+}

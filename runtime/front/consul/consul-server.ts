@@ -1,0 +1,155 @@
+/** Consul's HTTP API on `catalog.http_addr`. `docs/consul-api.md` lists its routes. */
+import type { IncomingMessage, RequestListener } from "node:http";
+import { setTimeout as sleep } from "node:timers/promises";
+import type { Catalog } from "../../engine/catalog/catalog.ts";
+import { isOwnName } from "../../engine/config/listen-guard.ts";
+import type { NodeConfig } from "../../engine/config/node-config.ts";
+import { Backlogs, InputBudget } from "../common/client-memory.ts";
+import { whyForeign } from "../common/cors.ts";
+import type { FrontEnd } from "../common/front-end.ts";
+import type { Listener } from "../common/listener.ts";
+import { servePlainHttp } from "../common/plain-http.ts";
+import { connectionLimit } from "../common/tcp-listener.ts";
+import { turn } from "../../base/process/time-slice.ts";
+import type { Principal } from "../../engine/rights/authenticator.ts";
+import { ServiceError } from "../../engine/service/node-service.ts";
+import { Exchange, type Shared } from "./exchange.ts";
+import { checkParameters } from "./parameters.ts";
+import { Queries } from "./queries.ts";
+import { indented, Refusal } from "./reply.ts";
+import type { Asked, CallRoute } from "./route.ts";
+import { findRoute } from "./find-route.ts";
+
+/** Longer than a restarted node waits for silent peers. */
+const holdMs = 7000;
+
+/** Consul's limit for a value. */
+const maxBodyBytes = 512 * 1024;
+/** Accepted even while memory is short: enough for registrations and heartbeats. */
+const shortBodyBytes = 16 * 1024;
+/** Answers may take an eighth of `limits.memory`, and this much at most. */
+const maxAnswerBytes = 512 * 1024 * 1024;
+
+const nobody: Principal = { name: null, read: new Set(), write: new Set(), admin: false };
+const noBody = Buffer.alloc(0);
+
+export interface ConsulContext extends Shared {
+  readonly catalog: Catalog;
+  readonly config: Pick<NodeConfig, "api" | "memoryBytes">;
+}
+
+/** @throws ListenError */
+export async function startConsulApi(
+  listener: Listener,
+  context: ConsulContext,
+): Promise<FrontEnd> {
+  const { catalog, service, config } = context;
+  const answerBytes = Math.min(maxAnswerBytes, config.memoryBytes / 8);
+  const maxJsonLength = Math.min(maxAnswerBytes / 8, answerBytes / 4);
+  const queries = new Queries(catalog.state, service, answerBytes);
+  const stopping = new ServiceError("shutting_down", "the node is being stopped");
+  let isStopping = false;
+  const backlogs = new Backlogs(answerBytes);
+  const bodies = new InputBudget(
+    answerBytes / 2,
+    shortBodyBytes,
+    () => new Refusal(503, "the node is short of memory"),
+  );
+
+  const call = async (
+    exchange: Exchange,
+    route: CallRoute,
+    asked: Asked,
+    { headers }: IncomingMessage,
+  ): Promise<void> => {
+    const hold = bodies.share();
+    const admit = (bytes: number): void => {
+      if (bytes > maxBodyBytes) throw new Refusal(413, "the body is larger than 512 KiB");
+      hold(bytes);
+    };
+    service.running.enter();
+    try {
+      const body = route.method === "PUT" ? await exchange.body(admit) : noBody;
+      await turn();
+      // The token may have been revoked while the body arrived.
+      const principal = route.isOpen === true ? nobody : exchange.principal();
+      const reply = await route.call({ ...asked, principal, headers, body });
+      exchange.send(asked.parameters.has("pretty") ? indented(reply) : reply);
+    } finally {
+      hold(0);
+      service.running.leave();
+    }
+  };
+
+  /**
+   * Clients would take an empty list for the truth, and a removal would miss what has not arrived. An agent of Consul
+   * without servers answers 500 too. Removals wait a little first, since scripts seldom repeat them.
+   */
+  const caughtUp = async (method: string): Promise<void> => {
+    const deadline = performance.now() + (method === "GET" ? 0 : holdMs);
+    while (catalog.unready !== null) {
+      if (performance.now() >= deadline) throw new Refusal(500, `not ready: ${catalog.unready}`);
+      await sleep(200);
+      if (isStopping) throw stopping;
+    }
+    await catalog.completing();
+  };
+
+  const handle: RequestListener = (request, response) => {
+    const exchange = new Exchange(context, backlogs, request, response);
+    const fail = (error: unknown): void => exchange.fail(error);
+    try {
+      refuseWebPages(request, context);
+      if (isStopping) throw stopping;
+      const { route, name } = findRoute(request.method ?? "", exchange.path);
+      const asked = { catalog, name, parameters: exchange.parameters, maxJsonLength };
+      exchange.endpoint = `consul ${route.method} ${route.path}`;
+      if ("query" in route || route.isOpen !== true) exchange.principal();
+      checkParameters(route, asked.parameters, catalog.config.datacenter);
+      const answer = (): void => {
+        const meant = { ...asked, name: route.resolve?.(asked) ?? name };
+        if ("query" in route) queries.answer({ exchange, route, asked: meant });
+        else call(exchange, route, meant, request).catch(fail);
+      };
+      if (route.path.startsWith("agent/")) return answer();
+      if (catalog.unready !== null && "call" in route && route.isPut === true) return answer();
+      const completing = catalog.unready === null ? catalog.completing() : caughtUp(route.method);
+      if (completing === null) answer();
+      else completing.then(answer).catch(fail);
+    } catch (error) {
+      fail(error);
+    }
+  };
+
+  const maxConnections = connectionLimit(config.api.maxStreams);
+  const server = await servePlainHttp(listener, handle, { maxConnections }).catch((error) => {
+    queries.close(stopping);
+    throw error;
+  });
+  return {
+    ...server,
+    reload: () => queries.review(),
+    short: (shortage) => {
+      bodies.isShort = shortage === "requests";
+      if (shortage !== "none") queries.answers.trim(0);
+    },
+    close: (graceMs) => {
+      isStopping = true;
+      queries.close(stopping);
+      return server.close(graceMs);
+    },
+  };
+}
+
+/** Without tokens, only loopback protects the API, and any page in a browser on this machine can reach that. */
+function refuseWebPages({ headers }: IncomingMessage, { service, config }: ConsulContext): void {
+  const { open, endpointName } = config.api;
+  if (service.tokens.open && !open && !isOwnName(headers.host, endpointName)) {
+    throw new Refusal(
+      421,
+      `without tokens the API answers to its address, not to ${headers.host}; use 127.0.0.1 or localhost, name the host as api.endpoint_name, or create a token`,
+    );
+  }
+  if (whyForeign(headers, [], service.tokens.open) !== null)
+    throw new Refusal(403, "web pages may not use Consul's API");
+}

@@ -1,0 +1,57 @@
+/** What a route of Consul's API consists of. */
+import type { Catalog } from "../../engine/catalog/catalog.ts";
+import type { CatalogTable } from "../../engine/catalog/rights.ts";
+import type { Principal } from "../../engine/rights/authenticator.ts";
+import type { Query } from "./answers/watched-answer.ts";
+import type { Reply } from "./reply.ts";
+
+export interface Asked {
+  readonly catalog: Catalog;
+  /** The rest of the path, decoded: a name, an id or a key. */
+  readonly name: string;
+  readonly parameters: URLSearchParams;
+  /** The limit on JSON that is written without a pause: an instance with its checks, or an answer under `agent/`. */
+  readonly maxJsonLength: number;
+}
+
+export interface Call extends Asked {
+  readonly principal: Principal;
+  readonly headers: Readonly<Record<string, unknown>>;
+  /** Empty for a GET. */
+  readonly body: Buffer;
+}
+
+interface Path {
+  readonly method: "GET" | "PUT" | "DELETE";
+  /** Under `/v1/`. A name follows if it ends with a slash. */
+  readonly path: string;
+  /** What the name is, if it must not be empty. */
+  readonly needs?: string;
+  /** Those that it takes besides the common ones. */
+  readonly parameters?: readonly string[];
+  /** Parameters of similar routes, which clients send here too and Consul ignores. */
+  readonly ignores?: readonly string[];
+  /** The name that is meant, if it may differ from the one in the path. @throws Refusal */
+  readonly resolve?: (asked: Asked) => string;
+}
+
+/** A read that can block. */
+export interface QueryRoute extends Path {
+  /** A token that may not read all of these gets the answer without any item. */
+  readonly reads: readonly CatalogTable[];
+  /** Refuses such a token instead, where an empty answer would mislead. */
+  readonly isRefused?: (asked: Asked) => boolean;
+  /** @throws Refusal */
+  query(asked: Asked): Query;
+}
+
+export interface CallRoute extends Path {
+  /** Whether it needs no token. */
+  readonly isOpen?: boolean;
+  /** Whether it only stores what it is given, which a node can do before it has caught up. */
+  readonly isPut?: boolean;
+  /** @throws Refusal or ServiceError */
+  call(call: Call): Reply | Promise<Reply>;
+}
+
+export type Route = QueryRoute | CallRoute;

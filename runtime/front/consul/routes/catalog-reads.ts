@@ -1,0 +1,289 @@
+/** The routes under `catalog/` and `health/` that read. */
+import type { Catalog } from "../../../engine/catalog/catalog.ts";
+import type { NodeRecord } from "../../../engine/catalog/records.ts";
+import type { CatalogState, Listed } from "../../../engine/catalog/state/catalog-state.ts";
+import type { Item, Query, Row } from "../answers/watched-answer.ts";
+import { compileFilter, type Fields, type Test } from "../filter/compile-filter.ts";
+import { flag } from "../parameters.ts";
+import { jsonReply, jsonWithin } from "../reply.ts";
+import type { Asked, QueryRoute } from "../route.ts";
+import * as shapes from "../shapes.ts";
+
+const joined = (items: readonly Item[]): string => items.map(({ json }) => json).join(",");
+
+function item<T>(
+  node: string,
+  id: string,
+  value: T,
+  write: (value: T) => string = JSON.stringify,
+): Item {
+  return { order: `${node}\0${id}`, json: write(value), owner: node };
+}
+
+function filterOf({ parameters }: Asked, fields: Fields): Test {
+  return compileFilter(parameters.get("filter") ?? "", fields);
+}
+
+/** Whether a node has everything that `node-meta` asks for. */
+function nodeTest({ parameters }: Asked): (node: NodeRecord) => boolean {
+  const pairs = parameters.getAll("node-meta").map((pair) => pair.split(/:(.*)/s));
+  return ({ meta }) => pairs.every(([key = "", value = ""]) => meta[key] === value);
+}
+
+/** Finds a row's instance, if it is listed and has the tags and the node metadata that were asked for. */
+function listingOf(asked: Asked): (row: Row) => Listed | null {
+  const { state } = asked.catalog;
+  const hasMeta = nodeTest(asked);
+  const wanted = asked.parameters.getAll("tag").flatMap((tag) => tag.toLowerCase() || []);
+  return ([node, id]) => {
+    const instance = state.nodes.get(node)?.instances.get(id);
+    const listed = instance === undefined ? null : state.listing(instance);
+    if (listed === null || !hasMeta(listed.node)) return null;
+    if (wanted.length === 0) return listed;
+    const tags = new Set(listed.instance.tags.map((tag) => tag.toLowerCase()));
+    return wanted.every((tag) => tags.has(tag)) ? listed : null;
+  };
+}
+
+/** A list by node name, or with `near` by distance. An unknown node is ignored, as Consul ignores it. */
+function asList({ catalog, parameters }: Asked): Pick<Query, "reply" | "sortedBy"> {
+  const near = parameters.get("near") ?? "";
+  if (near === "") return { reply: (items) => jsonReply(`[${joined(items)}]`) };
+  return {
+    reply: (items) => jsonReply(`[${joined(nearestFirst(catalog, near, items))}]`),
+    sortedBy: () => catalog.distances.measured,
+  };
+}
+
+function nearestFirst(catalog: Catalog, near: string, items: readonly Item[]): readonly Item[] {
+  const { state, registry, distances } = catalog;
+  const origin = near === "_agent" ? registry.self : state.nodes.get(near)?.record;
+  if (!origin) return items;
+  return items
+    .map((one) => {
+      const node = state.nodes.get(one.owner)?.record;
+      return { one, rank: node ? distances.ofNode(node, origin) : Number.MAX_VALUE };
+    })
+    .sort((a, b) => a.rank - b.rank)
+    .map(({ one }) => one);
+}
+
+type Scope = Pick<Query, "topics" | "rows">;
+
+function ofService({ catalog: { state }, name }: Asked): Scope {
+  return {
+    topics: [`service:${name.toLowerCase()}`],
+    rows: () => Array.from(state.instancesOf(name), ({ node, id }) => [node, id]),
+  };
+}
+
+/** The nodes' own rows, and those of their instances. */
+function* rowsOf(state: CatalogState, nodes: readonly string[]): Iterable<Row> {
+  for (const node of nodes) {
+    yield [node, ""];
+    for (const id of Array.from(state.nodes.get(node)?.instances.keys() ?? [])) yield [node, id];
+  }
+}
+
+function ofNode({ catalog: { state }, name }: Asked): Scope {
+  return { topics: [`node:${name}`], rows: () => rowsOf(state, [name]) };
+}
+
+function ofAll({ catalog: { state } }: Asked): Scope {
+  return { topics: ["nodes", "instances"], rows: () => rowsOf(state, [...state.nodes.keys()]) };
+}
+
+/** @param countsAll also instances that give no item, such as those without checks */
+function changedAt(
+  { catalog: { state } }: Asked,
+  countsAll = false,
+): NonNullable<Query["changedAt"]> {
+  return ([node, id], hasItems) => {
+    const entry = state.nodes.get(node);
+    const instance = entry?.instances.get(id);
+    if (!entry?.record || !instance || !(hasItems || countsAll)) return undefined;
+    // An instance without an address has its node's.
+    return Math.max(entry.record.modifyIndex, instance.modifyIndex);
+  };
+}
+
+function instances(
+  asked: Asked,
+  fields: Fields,
+  show: (listed: Listed, datacenter: string) => object,
+): Query {
+  const [find, matches] = [listingOf(asked), filterOf(asked, fields)];
+  const service = asked.name.toLowerCase();
+  const onlyPassing = flag(asked.parameters, "passing");
+  return {
+    ...ofService(asked),
+    ...asList(asked),
+    items: (row) => {
+      const listed = find(row);
+      if (listed?.instance.service.toLowerCase() !== service) return [];
+      if (onlyPassing && listed.status !== "passing") return [];
+      const shown = show(listed, asked.catalog.config.datacenter);
+      return matches(shown) ? [item(...row, shown, jsonWithin(asked.maxJsonLength))] : [];
+    },
+  };
+}
+
+type CheckJson = ReturnType<typeof shapes.checkJson>;
+
+function checks(asked: Asked, scope: Scope, isWanted: (check: CheckJson) => boolean): Query {
+  const [hasMeta, matches] = [nodeTest(asked), filterOf(asked, shapes.checkFields)];
+  return {
+    ...scope,
+    changedAt: changedAt(asked),
+    ...asList(asked),
+    items: ([node, id]) => {
+      const entry = asked.catalog.state.nodes.get(node);
+      const instance = entry?.instances.get(id);
+      if (!entry?.record || !hasMeta(entry.record) || (id !== "" && !instance)) return [];
+      const alive = id === "" ? shapes.serfHealth(entry.record, entry.isUp) : [];
+      const write = jsonWithin(asked.maxJsonLength);
+      return [...alive, ...(entry.checksOf.get(id) ?? [])]
+        .map((check) => shapes.checkJson(check, instance))
+        .filter((check) => isWanted(check) && matches(check))
+        .map((check) => item(node, `${check.CheckID}\0${id}`, check, write));
+    },
+  };
+}
+
+/** An item for each name and for each of its tags. */
+function services(asked: Asked): Query {
+  const [find, matches] = [listingOf(asked), filterOf(asked, shapes.flatFields)];
+  const hasFilter = asked.parameters.has("filter");
+  const { datacenter } = asked.catalog.config;
+  return {
+    ...ofAll(asked),
+    changedAt: changedAt(asked),
+    items: (row) => {
+      const listed = find(row);
+      if (listed === null || (hasFilter && !matches(shapes.flatJson(listed, datacenter))))
+        return [];
+      const { service, tags } = listed.instance;
+      const name = { order: service, json: "", owner: service };
+      return [name, ...tags.map((tag) => item(service, tag, tag))];
+    },
+    reply: (items) => {
+      const members = Array.from(
+        Map.groupBy(items, ({ owner }) => owner),
+        ([service, all]) => `${JSON.stringify(service)}:[${joined(all.slice(1))}]`,
+      );
+      return jsonReply(`{${members.join(",")}}`);
+    },
+  };
+}
+
+function nodes(asked: Asked): Query {
+  const { state, config } = asked.catalog;
+  const [hasMeta, matches] = [nodeTest(asked), filterOf(asked, shapes.nodeFields)];
+  return {
+    ...asList(asked),
+    topics: ["nodes"],
+    rows: () => Array.from(state.nodes.keys(), (node) => [node, ""]),
+    items: ([node]) => {
+      const record = state.nodes.get(node)?.record;
+      const shown = record && hasMeta(record) && shapes.nodeJson(record, config.datacenter);
+      return shown && matches(shown) ? [item(node, "", shown)] : [];
+    },
+  };
+}
+
+/** The first item is the node itself. */
+function nodeWithServices(asked: Asked, form: "object" | "list"): Query {
+  const { state, config } = asked.catalog;
+  const matches = filterOf(asked, shapes.serviceFields);
+  return {
+    ...ofNode(asked),
+    items: ([node, id]) => {
+      const entry = state.nodes.get(node);
+      if (!entry?.record) return [];
+      if (id === "") return [item(node, id, shapes.nodeJson(entry.record, config.datacenter))];
+      const instance = entry.instances.get(id);
+      const shown = instance && shapes.serviceJson(instance);
+      if (!shown || !matches(shown)) return [];
+      const one = item(node, id, shown);
+      return [form === "list" ? one : { ...one, json: `${JSON.stringify(id)}:${one.json}` }];
+    },
+    reply: ([node, ...rest]) => {
+      if (node?.order !== `${asked.name}\0`)
+        return jsonReply(form === "list" ? '{"Node":null,"Services":null}' : "null");
+      const list = rest.length === 0 ? "null" : `[${joined(rest)}]`;
+      const all = form === "list" ? list : `{${joined(rest)}}`;
+      return jsonReply(`{"Node":${node.json},"Services":${all}}`);
+    },
+  };
+}
+
+const catalog = { method: "GET", reads: ["catalog_nodes", "catalog_instances"] } as const;
+const health = { method: "GET", reads: [...catalog.reads, "catalog_checks"] } as const;
+const ofList = ["filter", "node-meta", "near"];
+
+export const catalogReads: readonly QueryRoute[] = [
+  {
+    ...health,
+    path: "health/service/",
+    needs: "service name",
+    parameters: [...ofList, "tag", "passing"],
+    query: (asked) => instances(asked, shapes.healthFields, shapes.healthJson),
+  },
+  {
+    ...health,
+    path: "health/checks/",
+    needs: "service name",
+    parameters: ofList,
+    query: (asked) => {
+      const service = asked.name.toLowerCase();
+      return checks(asked, ofService(asked), (one) => one.ServiceName.toLowerCase() === service);
+    },
+  },
+  {
+    ...health,
+    path: "health/node/",
+    needs: "node name",
+    parameters: ofList,
+    query: (asked) => checks(asked, ofNode(asked), () => true),
+  },
+  {
+    ...health,
+    path: "health/state/",
+    needs: "check state",
+    parameters: ofList,
+    query: (asked) => ({
+      ...checks(asked, ofAll(asked), ({ Status }) => asked.name === "any" || Status === asked.name),
+      changedAt: changedAt(asked, asked.name === "any"),
+    }),
+  },
+  {
+    ...catalog,
+    path: "catalog/services",
+    parameters: ["filter", "node-meta"],
+    ignores: ["tag", "passing"],
+    query: services,
+  },
+  {
+    ...catalog,
+    path: "catalog/service/",
+    needs: "service name",
+    parameters: [...ofList, "tag"],
+    ignores: ["passing"],
+    query: (asked) => instances(asked, shapes.flatFields, shapes.flatJson),
+  },
+  { ...catalog, path: "catalog/nodes", reads: ["catalog_nodes"], parameters: ofList, query: nodes },
+  {
+    ...catalog,
+    path: "catalog/node/",
+    needs: "node name",
+    parameters: ["filter"],
+    query: (asked) => nodeWithServices(asked, "object"),
+  },
+  {
+    ...catalog,
+    path: "catalog/node-services/",
+    needs: "node name",
+    parameters: ["filter"],
+    query: (asked) => nodeWithServices(asked, "list"),
+  },
+];

@@ -1,0 +1,48 @@
+/** Parses bodies other than statements: plain JSON, validated against a schema. Not for hot paths. */
+import type { FastifyRequest } from "fastify";
+import { type GenericSchema, getDotPath, safeParse } from "valibot";
+import { JsonShapeError, JsonSyntaxError } from "../../../client/wire/json-text.ts";
+import { bodyText } from "../routes/request-options.ts";
+
+/** These bodies are parsed on the thread that serves everyone, and each value costs far more than its bytes. */
+const maxValues = 250_000;
+
+/** @throws ServiceError, JsonSyntaxError, JsonShapeError */
+export function jsonBody<T>(request: FastifyRequest, schema: GenericSchema<unknown, T>): T {
+  return jsonOf(bodyText(request), schema);
+}
+
+/** @throws JsonSyntaxError, JsonShapeError */
+export function jsonOf<T>(text: string, schema: GenericSchema<unknown, T>): T {
+  if (text.length > maxValues) checkValueCount(text);
+  let parsed: unknown;
+  try {
+    parsed = JSON.parse(text);
+  } catch (error) {
+    if (error instanceof SyntaxError) throw new JsonSyntaxError(error.message);
+    throw error;
+  }
+  const result = safeParse(schema, parsed, { abortEarly: true });
+  if (result.success) return result.output;
+  const [issue] = result.issues;
+  throw new JsonShapeError(`${getDotPath(issue) ?? "the body"}: ${issue.message}`);
+}
+
+/** The bound on repeats keeps the matcher's stack small. */
+const insideString = /(?:[^"\\]+|\\.){1,1000}/sy;
+
+/** Counts the commas and opening brackets outside strings. @throws JsonShapeError */
+function checkValueCount(text: string): void {
+  const marks = /[",[{]/g;
+  // Only a key and its value can come between two of them. JSON.parse stops at a third string.
+  for (let [values, strings] = [0, 0]; strings <= 2 && marks.test(text); ) {
+    let at = marks.lastIndex;
+    if (text[at - 1] === '"') {
+      strings++;
+      insideString.lastIndex = at;
+      while (insideString.test(text)) at = insideString.lastIndex;
+      marks.lastIndex = at + 1;
+    } else if (++values <= maxValues) strings = 0;
+    else throw new JsonShapeError(`the body has more than ${maxValues} values`);
+  }
+}

@@ -1,0 +1,170 @@
+/**
+ * Statements as clients write them: `"sql"`, `["sql", [params]]`, `["sql", {":name": value}]`,
+ * `{"query": "sql", "params": […]}` or `{"query": "sql", "named_params": {…}}`.
+ */
+import type { Value } from "../../../../core/crdt/value.ts";
+import {
+  type Parameters,
+  type Statement,
+  ServiceError,
+} from "../../../engine/service/node-service.ts";
+import { maxVariables } from "../../../../core/sql/sql-text.ts";
+import { compactJson, JsonShapeError, JsonText } from "../../../client/wire/json-text.ts";
+import { statementForms } from "../../../client/wire/statement-forms.ts";
+import { TimeSlice } from "../../../base/process/time-slice.ts";
+import type { ApiError } from "../api-error.ts";
+
+const noParameters: readonly Value[] = [];
+
+/** @throws JsonSyntaxError, JsonShapeError */
+export function parseStatement(text: string): Statement {
+  const json = new JsonText(text);
+  try {
+    const result = statement(json);
+    json.end();
+    return result;
+  } catch (error) {
+    throw syntaxFirst(text, error);
+  }
+}
+
+/** Yields to the event loop during a long list, so that others are served. @throws JsonSyntaxError, JsonShapeError */
+export async function parseStatements(text: string): Promise<Statement[]> {
+  const json = new JsonText(text);
+  const slice = new TimeSlice();
+  try {
+    if (json.peek() !== "[") throw new JsonShapeError("the body must be a list of statements");
+    json.expect("[");
+    const statements: Statement[] = [];
+    if (!json.takes("]")) {
+      do {
+        statements.push(statement(json));
+        if (slice.isOver) await slice.next();
+      } while (json.more("]"));
+    }
+    json.end();
+    return statements;
+  } catch (error) {
+    throw syntaxFirst(text, error);
+  }
+}
+
+/** Invalid JSON is reported as a syntax error, even if a shape error came first. */
+function syntaxFirst(text: string, error: unknown): unknown {
+  if (!(error instanceof JsonShapeError)) return error;
+  try {
+    checkSyntax(text);
+    return error;
+  } catch (syntax) {
+    return syntax;
+  }
+}
+
+function checkSyntax(text: string): void {
+  const json = new JsonText(text);
+  json.skip();
+  json.end();
+}
+
+function statement(json: JsonText): Statement {
+  switch (json.peek()) {
+    case '"':
+      return { sql: json.string(), parameters: noParameters };
+    case "[":
+      return pair(json);
+    case "{":
+      return verbose(json);
+    default:
+      json.skip();
+      throw new JsonShapeError(statementForms);
+  }
+}
+
+function pair(json: JsonText): Statement {
+  json.expect("[");
+  if (json.peek() !== '"') throw new JsonShapeError(statementForms);
+  const sql = json.string();
+  if (!json.more("]")) throw new JsonShapeError(statementForms);
+  const parameters = json.peek() === "{" ? named(json) : list(json);
+  if (json.more("]")) throw new JsonShapeError(statementForms);
+  return { sql, parameters };
+}
+
+function verbose(json: JsonText): Statement {
+  let sql: string | null = null;
+  let positional: Parameters | null = null;
+  let byName: Parameters | null = null;
+  json.expect("{");
+  if (json.takes("}")) throw new JsonShapeError(statementForms);
+  do {
+    const key = json.string();
+    json.expect(":");
+    if (key === "query") {
+      if (json.peek() !== '"') throw new JsonShapeError('"query" must be a string');
+      sql = json.string();
+    } else if (key === "params") positional = json.takesWord("null") ? null : list(json);
+    else if (key === "named_params") byName = json.takesWord("null") ? null : named(json);
+    else json.skip();
+  } while (json.more("}"));
+  if (sql === null) throw new JsonShapeError(statementForms);
+  return { sql, parameters: positional ?? byName ?? noParameters };
+}
+
+function list(json: JsonText): Value[] {
+  if (json.peek() !== "[") throw new JsonShapeError("parameters must be a list or an object");
+  json.expect("[");
+  const values: Value[] = [];
+  if (json.takes("]")) return values;
+  do {
+    if (values.length === maxVariables) throw tooMany();
+    values.push(parameter(json));
+  } while (json.more("]"));
+  return values;
+}
+
+function named(json: JsonText): Record<string, Value> {
+  if (json.peek() !== "{") throw new JsonShapeError("named parameters must be an object");
+  json.expect("{");
+  const entries: [string, Value][] = [];
+  if (!json.takes("}")) {
+    do {
+      if (entries.length === maxVariables) throw tooMany();
+      const name = json.string();
+      json.expect(":");
+      entries.push([name, parameter(json)]);
+    } while (json.more("}"));
+  }
+  return Object.fromEntries(entries);
+}
+
+/** Booleans are 0 and 1, a list of bytes is a BLOB, any other list or object its own JSON as TEXT. */
+function parameter(json: JsonText): Value {
+  switch (json.peek()) {
+    case '"':
+      return json.string();
+    case "[":
+      return json.bytes() ?? compactJson(json.skip());
+    case "{":
+      return compactJson(json.skip());
+    case "n":
+      if (json.takesWord("null")) return null;
+      break;
+    case "t":
+      if (json.takesWord("true")) return 1;
+      break;
+    case "f":
+      if (json.takesWord("false")) return 0;
+  }
+  return json.number();
+}
+
+function tooMany(): ApiError {
+  return new ServiceError(
+    "sql",
+    `too many parameters in a statement (the limit is ${maxVariables})`,
+    {
+      sqlite: "SQLITE_RANGE",
+      hint: "send the rows in several statements of one transaction",
+    },
+  );
+}

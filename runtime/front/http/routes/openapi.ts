@@ -1,0 +1,633 @@
+/** The content of `/v1/openapi.json`. These schemas are only documentation: routes validate their own input. */
+import fastify, { type FastifySchema, type FastifyServerOptions, type RouteOptions } from "fastify";
+import { errorStatus } from "../api-error.ts";
+import packageJson from "../../../../package.json" with { type: "json" };
+
+/** Stub schema compilers. The schemas are never run, so Fastify's compilers are not even loaded. */
+export const noCompilers = {
+  compilersFactory: {
+    buildValidator: () => () => () => true,
+    buildSerializer: () => () => (data: unknown) => JSON.stringify(data),
+  },
+} as unknown as NonNullable<FastifyServerOptions["schemaController"]>;
+
+/** Builds the OpenAPI document. It is seldom requested, so the generator is loaded on demand. */
+export async function describeApi(routes: readonly RouteOptions[]): Promise<object> {
+  const { default: swagger } = await import("@fastify/swagger");
+  const app = fastify({ schemaController: noCompilers, exposeHeadRoutes: false });
+  await app.register(swagger, {
+    openapi: {
+      openapi: "3.1.0",
+      info: {
+        title: "Patina",
+        description: "The HTTP API of a node. See docs/http.md for the full reference.",
+        version: packageJson.version,
+        license: { name: "Apache-2.0" },
+      },
+      components: {
+        securitySchemes: { token: { type: "http", scheme: "bearer" } },
+      },
+      security: [{ token: [] }],
+    },
+  });
+  for (const { method, url, schema } of routes) {
+    app.route({ method, url, ...(schema === undefined ? {} : { schema }), handler: () => {} });
+  }
+  await app.ready();
+  return app.swagger();
+}
+
+const parameter = {
+  description: "A list of bytes is a BLOB; another list or object is its JSON as TEXT.",
+  anyOf: [
+    { type: "null" },
+    { type: "boolean" },
+    { type: "number" },
+    { type: "string" },
+    { type: "array" },
+    { type: "object" },
+  ],
+};
+const list = { type: "array", items: parameter };
+const byName = {
+  type: "object",
+  description: "Names include their prefix: :name, @name or $name.",
+  additionalProperties: parameter,
+};
+const statement = {
+  oneOf: [
+    { type: "string", description: "SQL" },
+    {
+      type: "array",
+      prefixItems: [{ type: "string" }, { oneOf: [list, byName] }],
+      minItems: 2,
+      maxItems: 2,
+    },
+    {
+      type: "object",
+      required: ["query"],
+      properties: { query: { type: "string" }, params: list, named_params: byName },
+    },
+  ],
+};
+
+const error = {
+  type: "object",
+  required: ["error", "code"],
+  properties: {
+    error: { type: "string" },
+    code: { type: "string", enum: Object.keys(errorStatus) },
+    hint: { type: "string" },
+    sqlite: { type: "string", description: "SQLite's own code" },
+  },
+};
+
+function json(description: string, schema: object): object {
+  return { description, content: { "application/json": { schema } } };
+}
+
+function lines(description: string): object {
+  return { description, content: { "application/x-ndjson": { schema: { type: "string" } } } };
+}
+
+const failed = { "4xx": json("Client error", error), "5xx": json("Server error", error) };
+const seconds = { type: "number", minimum: 0 };
+const real = { type: "number" };
+const integer = { type: "integer" };
+const text = { type: "string" };
+const openToAll = { security: [] };
+
+function described(schema: object): FastifySchema {
+  return schema as FastifySchema;
+}
+
+function querystring(properties: object): object {
+  return { querystring: { type: "object", properties } };
+}
+
+const executed = {
+  type: "object",
+  properties: {
+    results: {
+      type: "array",
+      items: {
+        oneOf: [
+          {
+            type: "object",
+            properties: {
+              rows_affected: integer,
+              columns: {
+                type: "array",
+                items: text,
+                description: "Present if the statement returns rows",
+              },
+              rows: { type: "array", items: { type: "array" } },
+              time: real,
+            },
+          },
+          error,
+        ],
+      },
+    },
+    time: real,
+    version: { anyOf: [integer, { type: "null" }] },
+    actor_id: text,
+    peers: { type: "object", properties: { wanted: integer, applied: integer } },
+  },
+};
+
+const member = {
+  type: "object",
+  properties: {
+    name: text,
+    actor_id: text,
+    addr: text,
+    state: { type: "string", enum: ["alive", "suspect", "down", "left"] },
+    incarnation: integer,
+    region: text,
+    rtt_ms: { anyOf: [real, { type: "null" }] },
+  },
+};
+
+const following = {
+  from: {
+    ...integer,
+    description: "Send only changes after this change id; 0 sends the rows first",
+  },
+  skip_rows: { type: "boolean", description: "Skip the rows and send only changes from now on" },
+  positions: {
+    type: "boolean",
+    description: "Keep the query's row order and report each change's position",
+  },
+  versions: { type: "boolean", description: "Report which writes the rows include" },
+  heartbeat: { ...seconds, description: 'Send {"alive":change} after this many idle seconds' },
+  errors: { type: "string", enum: ["full"], description: "Include code and hint in errors" },
+};
+const sharedHeartbeat = {
+  ...seconds,
+  default: 15,
+  description: 'Send {"stream":0} after this many idle seconds',
+};
+const byBrowser = {
+  access_token: { ...text, description: "The token, for clients that cannot send headers" },
+};
+const followed =
+  '{"columns":[…]}, {"row":[id,[…]]}…, {"eoq":{"time":s,"change_id":n}}, then {"change":["insert"|"update"|"delete",id,[…],n]}…';
+const subscription = {
+  type: "object",
+  properties: {
+    id: text,
+    hash: text,
+    sql: text,
+    positions: { type: "boolean" },
+    listeners: integer,
+    rows: integer,
+    change_id: integer,
+    lag: { ...real, description: "Seconds that the oldest unprocessed change has waited" },
+    cost: { ...real, description: "Fraction of a core used in the last minute" },
+    asks: { type: "string", enum: ["keys", "all"] },
+    runs: { type: "string", enum: ["shared", "reader", "queued"] },
+  },
+};
+
+const infinity = { type: "boolean", description: "Write an infinite REAL as 1e999, not as null" };
+
+const schemaFiles = {
+  type: "object",
+  required: ["files"],
+  properties: {
+    files: {
+      type: "array",
+      items: { type: "object", properties: { name: text, text } },
+      description: "The complete set of schema files",
+    },
+    plan: { ...text, description: "Apply only if the schema and the files still match this plan" },
+    allow_destructive: {
+      type: "boolean",
+      description: "Allow the steps that the plan lists in loses and rewrites",
+    },
+  },
+};
+
+const serviceChange = (summary: string, required: readonly string[], properties: object) =>
+  described({
+    summary,
+    body: { type: "object", required, properties },
+    response: {
+      200: json("What changed", {
+        type: "object",
+        properties: { changes: { type: "array", items: text } },
+      }),
+      ...failed,
+    },
+  });
+
+export const schemas = {
+  transactions: described({
+    summary: "Runs statements in one transaction",
+    ...querystring({
+      timeout: { ...seconds, default: 300, description: "Seconds; 0 is no limit" },
+      wait: { type: "string", description: "Peers to wait for: a number, all, or decided" },
+      must_change: { type: "boolean", description: "Roll back if a statement changes no rows" },
+      cancel_on_close: { type: "boolean", description: "Roll back if the client disconnects" },
+      infinity,
+      wait_timeout: { ...seconds, default: 5 },
+    }),
+    headers: {
+      type: "object",
+      properties: { "idempotency-key": text, "x-patina-actor": text, traceparent: text },
+    },
+    body: { type: "array", items: statement, minItems: 1 },
+    response: {
+      200: json("Committed", executed),
+      202: json("Committed, but the wait for peers timed out", executed),
+      "4xx": json("Rolled back", executed),
+      "5xx": json("Rolled back", executed),
+    },
+  }),
+  queries: described({
+    summary: "Runs one read-only statement and returns its rows as NDJSON",
+    ...querystring({
+      timeout: { ...seconds, default: 60, description: "Seconds; 0 is no limit" },
+      infinity,
+    }),
+    headers: {
+      type: "object",
+      properties: { "x-patina-min-version": text, "x-patina-errors": text },
+    },
+    body: statement,
+    response: {
+      200: lines('{"columns":[…]}, {"row":[id,[…]]}…, then {"eoq":{"time":s}} or {"error":…}'),
+      ...failed,
+    },
+  }),
+  subscriptions: described({
+    summary: "Subscribes to a query: streams its rows, then each change, as NDJSON",
+    ...querystring(following),
+    body: statement,
+    response: { 200: lines(followed), ...failed },
+  }),
+  subscriptionList: described({
+    summary: "Subscribes to a query, as POST does; without query, lists the subscriptions (admin)",
+    ...querystring({
+      query: { ...text, description: "SQL" },
+      params: { ...text, description: "The query's parameters: a list or an object in JSON" },
+      ...following,
+      ...byBrowser,
+    }),
+    response: {
+      200: json("Live queries", { type: "array", items: subscription }),
+      ...failed,
+    },
+  }),
+  subscription: described({
+    summary: "Resumes a subscription by the id from corro-query-id",
+    ...querystring({ ...following, ...byBrowser }),
+    response: { 200: lines(followed), ...failed },
+  }),
+  updates: described({
+    summary: "Streams the keys of a table's changed rows",
+    ...querystring({
+      from: { ...integer, description: "Send only updates after this update number" },
+      inserts: { type: "boolean", description: "Distinguish inserts from updates" },
+      ids: { type: "boolean", description: "Include each update's number, for resuming with from" },
+      heartbeat: following.heartbeat,
+      errors: following.errors,
+      ...byBrowser,
+    }),
+    response: { 200: lines('{"notify":["update"|"delete",[key…]]}…'), ...failed },
+  }),
+  streamsSocket: described({
+    summary: "A WebSocket for many live queries and table updates (docs/live-queries.md)",
+    ...querystring({ heartbeat: sharedHeartbeat, ...byBrowser }),
+    response: { 101: { description: "Switching to WebSocket" }, ...failed },
+  }),
+  streams: described({
+    summary: "Streams many live queries and table updates in one response",
+    ...querystring({ heartbeat: sharedHeartbeat }),
+    body: {
+      type: "array",
+      items: {
+        type: "object",
+        required: ["open", "path"],
+        properties: { open: integer, path: text, body: text },
+      },
+    },
+    response: { 200: lines('{"stream":n,…}, then lines of that stream'), ...failed },
+  }),
+  parameters: described({
+    summary: "Lists the parameters of a statement that are stored in or compared with TEXT columns",
+    body: statement,
+    response: {
+      200: json("Parameter numbers, from 1", {
+        type: "object",
+        properties: { text: { type: "array", items: integer } },
+      }),
+    },
+  }),
+  tables: described({
+    summary: "Lists the tables and views that the token may read",
+    response: {
+      200: json("The token's name and rights, and the tables with their columns", {
+        type: "object",
+        properties: {
+          token: { type: "object" },
+          tables: { type: "array", items: { type: "object" } },
+        },
+      }),
+      ...failed,
+    },
+  }),
+  origins: described({
+    summary: "Shows which node wrote each value of a row, and when",
+    querystring: { type: "object", required: ["table"], properties: { table: text } },
+    body: { ...list, description: "The values of the row's primary key" },
+    response: {
+      200: json("One entry per written column", {
+        type: "object",
+        properties: {
+          origins: {
+            type: "array",
+            items: {
+              type: "object",
+              properties: {
+                column: text,
+                node: { type: ["string", "null"] },
+                actor_id: text,
+                version: { type: ["integer", "null"] },
+                written_at: { type: "string", format: "date-time" },
+              },
+            },
+          },
+        },
+      }),
+      ...failed,
+    },
+  }),
+  tableStats: described({
+    summary: "Counts rows",
+    body: {
+      type: "object",
+      required: ["tables"],
+      properties: { tables: { type: "array", items: text } },
+    },
+    response: {
+      200: json("The total number of rows in the valid tables", {
+        type: "object",
+        properties: {
+          total_row_count: integer,
+          invalid_tables: { type: "array", items: text },
+        },
+      }),
+      ...failed,
+    },
+  }),
+  health: described({
+    summary: "Checks the node's health against the given thresholds",
+    ...querystring({
+      gaps: integer,
+      p99_lag: real,
+      max_queue: integer,
+      queue_size: {
+        ...integer,
+        description: "Ignore p99_lag unless more than this many changes are queued",
+      },
+      failure_status: { ...integer, default: 503 },
+    }),
+    response: {
+      200: json("Healthy", {
+        type: "object",
+        properties: {
+          response: {
+            type: "object",
+            properties: { gaps: integer, members: integer, p99_lag: real, queue_size: integer },
+          },
+        },
+      }),
+      ...failed,
+    },
+  }),
+  status: described({
+    summary: "The node's status",
+    response: { 200: json("Status", { type: "object" }), ...failed },
+  }),
+  members: described({
+    summary: "Lists the cluster's members",
+    ...querystring({
+      watch: { type: "boolean", description: "Stream the members, then each change, as NDJSON" },
+      heartbeat: {
+        ...seconds,
+        description: 'With watch, send {"alive":0} at this interval in seconds',
+      },
+    }),
+    response: { 200: json("Members", { type: "array", items: member }), ...failed },
+  }),
+  trace: described({
+    summary: "The live trace (docs/trace.md)",
+    ...querystring({
+      planes: {
+        type: "string",
+        description: "Protocols whose messages are included: swim, gossip, sync",
+      },
+    }),
+    response: { 200: lines("A header, then one event per line"), ...failed },
+  }),
+  livez: described({ summary: "Liveness check: 200 while the process responds", ...openToAll }),
+  readyz: described({
+    summary: "Readiness check: 200 if the node accepts requests, otherwise 503",
+    ...openToAll,
+  }),
+  metrics: described({ summary: "Metrics for Prometheus (docs/metrics.md)" }),
+  openapi: described({ summary: "This OpenAPI document" }),
+  schema: described({
+    summary: "The node's schema, as the statements of a schema file",
+    response: {
+      200: json("Statements", {
+        type: "object",
+        properties: { statements: { type: "array", items: text } },
+      }),
+      ...failed,
+    },
+  }),
+  schemaDraft: described({
+    summary: "Plans CREATE, ALTER and DROP statements without applying them",
+    body: { type: "object", required: ["sql"], properties: { sql: text } },
+    response: {
+      200: json(
+        "The answer of /v1/schema/plan, with the files to pass to /v1/schema/apply",
+        schemaFiles,
+      ),
+      ...failed,
+    },
+  }),
+  schemaPlan: described({
+    summary: "Plans a change of the cluster's schema without applying it",
+    body: schemaFiles,
+    response: {
+      200: json("The plan, with the id to pass to /v1/schema/apply", {
+        type: "object",
+        properties: {
+          plan: text,
+          steps: { type: "array", items: text },
+          loses: { type: "array", items: text },
+          effects: {
+            type: "array",
+            items: {
+              type: "object",
+              properties: {
+                kind: { type: "string", enum: ["dropped", "replaced", "filled", "aside"] },
+                table: text,
+                column: { type: ["string", "null"] },
+                count: { type: "integer" },
+              },
+            },
+          },
+          notes: { type: "array", items: text },
+          rewrites: { type: "array", items: text, description: "Tables that must be rewritten" },
+          anew: { type: "array", items: text, deprecated: true, description: "Same as rewrites" },
+          pause: {
+            type: "number",
+            description: "Estimated seconds for which the rewrites block writes",
+          },
+          nodes: { type: "array", items: text },
+          subscriptions: {
+            type: "array",
+            items: { type: "object", properties: { id: text, sql: text, node: text } },
+          },
+        },
+      }),
+      ...failed,
+    },
+  }),
+  schemaUndo: described({
+    summary: "Undoes the last change of the cluster's schema",
+    body: {
+      type: "object",
+      properties: {
+        allow_destructive: { type: "boolean" },
+        allow_incomplete: { type: "boolean" },
+        change: text,
+      },
+    },
+    response: {
+      200: json("What changed", {
+        type: "object",
+        properties: { changes: { type: "array", items: text } },
+      }),
+      ...failed,
+    },
+  }),
+  membersForget: described({
+    summary: "Tells the cluster that an absent member is gone for good",
+    body: { type: "object", required: ["name"], properties: { name: text } },
+    response: {
+      200: json("Its addresses", {
+        type: "object",
+        properties: { forgotten: { type: "array", items: text } },
+      }),
+      ...failed,
+    },
+  }),
+  quarantineRetry: described({
+    summary: "Merges again the versions whose merge failed on this node",
+    response: {
+      200: json("The result", {
+        type: "object",
+        properties: { changes: { type: "array", items: text } },
+      }),
+      ...failed,
+    },
+  }),
+  schemaAdopt: described({
+    summary: "Adopts rows that are waiting for a lost node that changed their table's primary key",
+    response: {
+      200: json("The adopted rows", {
+        type: "object",
+        properties: { changes: { type: "array", items: text } },
+      }),
+      ...failed,
+    },
+  }),
+  schemaApply: described({
+    summary: "Applies a schema to the cluster",
+    body: schemaFiles,
+    response: {
+      200: json("What changed", {
+        type: "object",
+        properties: { changes: { type: "array", items: text } },
+      }),
+      ...failed,
+    },
+  }),
+  canary: described({
+    summary:
+      "Controls a canary rollout: some nodes apply writes to the tables first, while the others hold them back",
+    body: {
+      type: "object",
+      required: ["order", "tables"],
+      properties: {
+        order: { type: "string", enum: ["start", "release", "stop"] },
+        tables: { type: "array", items: text, minItems: 1 },
+        first: {
+          type: "array",
+          items: text,
+          description: "Names of the canary nodes; by default one per region",
+        },
+        after: {
+          type: "number",
+          description: "Seconds after which the other nodes apply each write",
+        },
+      },
+    },
+    response: {
+      200: json("The actions taken", {
+        type: "object",
+        properties: { changes: { type: "array", items: text } },
+      }),
+      ...failed,
+    },
+  }),
+  register: serviceChange(
+    "Registers instances and checks at this node (docs/catalog.md); give either service or files",
+    [],
+    {
+      service: { type: "object", description: "Consul's definition of a service" },
+      files: {
+        type: "array",
+        description: "Consul's definition files, JSON or HCL",
+        items: { type: "object", properties: { name: text, text } },
+      },
+    },
+  ),
+  deregister: serviceChange("Removes a service instance with its checks", ["id"], {
+    id: text,
+    node: { ...text, description: "Another node, whose instance is removed for good" },
+    check: { type: "boolean", description: "The id names a check of this node" },
+  }),
+  maintenance: serviceChange("Starts or ends maintenance of an instance or this node", ["enable"], {
+    enable: { type: "boolean" },
+    id: { ...text, description: "An instance; by default the whole node" },
+    reason: text,
+  }),
+  heartbeat: serviceChange("Reports the status of a TTL check of this node", ["id"], {
+    id: { ...text, description: "A check, or an instance that has one check" },
+    status: { type: "string", enum: ["passing", "warning", "critical"], default: "passing" },
+    output: text,
+  }),
+  backup: described({
+    summary: "Writes a consistent copy of the database to a path on the node's machine",
+    body: { type: "object", required: ["path"], properties: { path: text } },
+    response: { 200: json("Written", { type: "object", properties: { path: text } }), ...failed },
+  }),
+  reload: described({
+    summary: "Re-reads schema, tokens, certificates and log level",
+    response: {
+      200: json("What changed", {
+        type: "object",
+        properties: { changes: { type: "array", items: text } },
+      }),
+      ...failed,
+    },
+  }),
+  page: described({ hide: true }),
+};

@@ -1,0 +1,138 @@
+/** Reads a request's options from its query string and headers. */
+import { ServiceError } from "../../../engine/service/node-service.ts";
+import { isUtf8 } from "node:buffer";
+import { isHexId } from "../../../../core/base/ids.ts";
+import { nearest } from "../../../../core/base/nearest.ts";
+import type { ApiRequest } from "../exchange.ts";
+import { type ApiError, HttpError } from "../api-error.ts";
+
+export type QueryString = Readonly<Record<string, string | readonly string[] | undefined>>;
+
+export function queryOf(request: ApiRequest): QueryString {
+  return request.query as QueryString;
+}
+
+/** The body as text. @throws ApiError */
+export function bodyText(request: ApiRequest): string {
+  return utf8Text(bodyOf(request));
+}
+
+/** @throws ApiError */
+export function bodyOf(request: ApiRequest): Buffer {
+  const { body } = request;
+  if (!Buffer.isBuffer(body)) {
+    throw new HttpError("unsupported_media_type", "the request needs a JSON body", {
+      hint: "send it with content-type: application/json",
+    });
+  }
+  const encoding = request.headers["content-encoding"] ?? "identity";
+  if (encoding.toLowerCase() !== "identity") {
+    throw new HttpError("unsupported_media_type", `unsupported content-encoding: ${encoding}`, {
+      hint: "send the body uncompressed, without content-encoding",
+    });
+  }
+  return body;
+}
+
+/** @throws ApiError */
+export function utf8Text(body: Buffer): string {
+  if (!isUtf8(body)) throw new HttpError("bad_json", "the body is not valid UTF-8");
+  return body.toString("utf8");
+}
+
+/** A number of at least 0 in the query string. @throws ApiError */
+export function numberOf(query: QueryString, name: string): number | null {
+  const text = query[name];
+  if (text === undefined || text === "") return null;
+  const number =
+    typeof text === "string" && /^\d{1,20}(\.\d{0,20})?(e[+-]?\d{1,2})?$/i.test(text)
+      ? Number(text)
+      : Number.NaN;
+  if (number !== number) throw badParameter(name, "a number of at least 0");
+  return number;
+}
+
+/** Reads seconds and returns milliseconds; 0 means no limit and returns null. @throws ApiError */
+export function timeoutMsOf(query: QueryString, name: string, defaultMs: number): number | null {
+  const seconds = numberOf(query, name);
+  if (seconds === null) return defaultMs;
+  return seconds === 0 ? null : Math.min(maxTimeoutMs, Math.ceil(seconds * 1000));
+}
+
+/** `heartbeat=SECONDS` in milliseconds; null if none is asked for. @throws ApiError */
+export function heartbeatOf({ heartbeat: given = "" }: QueryString): number | null {
+  if (given === "") return null;
+  const seconds = typeof given === "string" && /^\d{1,4}(\.\d+)?$/.test(given) ? Number(given) : 0;
+  if (seconds < 1 || seconds > 3600) throw badParameter("heartbeat", "from 1 to 3600 seconds");
+  return seconds * 1000;
+}
+
+/** The longest delay that a timer supports. */
+const maxTimeoutMs = 2 ** 31 - 1;
+
+/** @throws ApiError */
+export function flagOf(query: QueryString, name: string): boolean {
+  const text = query[name];
+  if (text === undefined || text === "false" || text === "0") return false;
+  if (text === "true" || text === "1" || text === "") return true;
+  throw badParameter(name, "true or false");
+}
+
+/**
+ * Returns an error for an unknown parameter that looks like a typo of a known one. Other unknown parameters are
+ * ignored, as in Corrosion, whose clients may send extra ones.
+ */
+export function mistyped(query: QueryString, known: readonly string[]): ApiError | null {
+  for (const name of Object.keys(query)) {
+    if (known.includes(name)) continue;
+    const meant = nearest(name, known);
+    if (meant === null) continue;
+    return new ServiceError("bad_parameter", `unknown parameter: ${name}`, {
+      hint: `did you mean ${meant}?`,
+    });
+  }
+  return null;
+}
+
+export function badParameter(name: string, wanted: string): ApiError {
+  return new ServiceError("bad_parameter", `${name} must be ${wanted}`);
+}
+
+export function headerOf(request: ApiRequest, name: string): string | null {
+  const value = request.headers[name];
+  return typeof value === "string" ? value : null;
+}
+
+const idempotencyForm = /^[\x21-\x7e]{1,200}$/;
+
+/** @throws ApiError */
+export function idempotencyKeyOf(request: ApiRequest): string | null {
+  const key = headerOf(request, "idempotency-key");
+  if (key === null) return null;
+  if (!idempotencyForm.test(key)) {
+    throw badParameter("the header idempotency-key", "1 to 200 printable ASCII characters");
+  }
+  return key;
+}
+
+export interface MinVersion {
+  readonly actorId: string;
+  readonly version: number;
+}
+
+/** @throws ApiError */
+export function minVersionOf(request: ApiRequest): MinVersion | null {
+  const text = headerOf(request, "x-patina-min-version");
+  if (text === null) return null;
+  const colon = text.indexOf(":");
+  const actorId = text.slice(0, Math.max(colon, 0)).replaceAll("-", "").toLowerCase();
+  const version = text.slice(colon + 1);
+  if (!isHexId(actorId) || !/^\d{1,15}$/.test(version)) {
+    throw badParameter(
+      "the header x-patina-min-version",
+      "ACTOR:VERSION, the actor_id and version from a response of /v1/transactions",
+    );
+  }
+  // Versions start at 1, so 0 means there is nothing to wait for.
+  return Number(version) === 0 ? null : { actorId, version: Number(version) };
+}

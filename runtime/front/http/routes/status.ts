@@ -1,0 +1,53 @@
+/** `GET /v1/status` and `GET /v1/members`: the state of this node and of the cluster's members. */
+import type { MemberInfo, NodeStatus } from "../../../engine/service/node-service.ts";
+
+/** The response body, with snake_case names like the rest of the API. */
+export function statusBody(status: NodeStatus): object {
+  const { db, schema, lag } = status;
+  return {
+    version: status.version,
+    name: status.name,
+    actor_id: status.actorId,
+    fresh_author: status.freshAuthor,
+    node_id: status.nodeId,
+    cluster_id: status.clusterId,
+    region: status.region,
+    addr: status.addr,
+    uptime_seconds: status.uptimeSeconds,
+    ready: status.unready === null,
+    unready: status.unready,
+    store_failing: status.storeFailing,
+    schema,
+    schema_differences: status.schemaDifferences ?? [],
+    schema_trouble: status.schemaTrouble ?? [],
+    canaries: status.canaries ?? [],
+    catalog: status.catalog ?? null,
+    members: status.members,
+    lag: lag.map(({ actorId, p50, p99, versionsBehind }) => {
+      return { actor_id: actorId, p50, p99, versions_behind: versionsBehind };
+    }),
+    p99_lag: status.p99Lag,
+    gaps: status.gaps,
+    heads: status.heads,
+    queues: status.queues,
+    queue_size: status.queueSize,
+    db: {
+      bytes: db.bytes,
+      wal_bytes: db.walBytes,
+      rows: db.rows,
+      conflicts: db.conflicts,
+      left_out: db.leftOut ?? 0,
+      quarantined: db.quarantined,
+      quarantined_for: db.quarantinedFor,
+      failed: db.failed,
+      failed_versions: db.failedVersions,
+      state_hash: db.stateHash,
+    },
+    counters: status.counters,
+  };
+}
+
+export function memberBody(member: MemberInfo): object {
+  const { name, actorId, addr, state, incarnation, region, rttMs } = member;
+  return { name, actor_id: actorId, addr, state, incarnation, region, rtt_ms: rttMs };
+}

@@ -1,0 +1,46 @@
+/** `GET /v1/tables` and `POST /v1/origins`: what a token may read, and who wrote a row's values. */
+import type { FastifyRequest } from "fastify";
+import { array, unknown } from "valibot";
+import type { Value } from "../../../../core/crdt/value.ts";
+import { nodePrefixOf } from "../../../../core/node/region.ts";
+import { ServiceError } from "../../../engine/service/node-service.ts";
+import type { ApiContext } from "../api-context.ts";
+import { HttpError } from "../api-error.ts";
+import { jsonOf } from "../body/json-body.ts";
+import { parseStatement } from "../body/statement-text.ts";
+import { callerOf } from "../exchange.ts";
+import { bodyText, queryOf } from "./request-options.ts";
+
+/** Keys are parsed on the thread that serves requests. */
+const maxKeyLength = 2 ** 20;
+
+export async function tables(ctx: ApiContext, request: FastifyRequest): Promise<object> {
+  const caller = callerOf(request);
+  const listed = await ctx.service.tables(caller);
+  const { name, admin, read } = ctx.service.permissions.principalOf(caller);
+  return { token: { name, admin, reads_all: admin || read.has("*") }, tables: listed };
+}
+
+export async function origins(ctx: ApiContext, request: FastifyRequest): Promise<object> {
+  const table = queryOf(request)["table"];
+  if (typeof table !== "string")
+    throw new ServiceError("bad_parameter", "name one table: /v1/origins?table=NAME");
+  const body = bodyText(request);
+  if (body.length > maxKeyLength)
+    throw new HttpError("body_too_large", "the key is larger than 1 MiB");
+  jsonOf(body, array(unknown()));
+  // Read like a statement's parameters, so that 64-bit integers and blobs stay exact.
+  const key = parseStatement(`["",${body}]`).parameters as readonly Value[];
+  const found = await ctx.service.origins(callerOf(request), table, key);
+  const { node } = ctx.service;
+  const names = new Map(node.members().map(({ actorId, name }) => [nodePrefixOf(actorId), name]));
+  return {
+    origins: found.map(({ column, actorId, version, ms }) => ({
+      column,
+      node: names.get(nodePrefixOf(actorId)) ?? null,
+      actor_id: actorId,
+      version: version === 0 ? null : version,
+      written_at: new Date(ms).toISOString(),
+    })),
+  };
+}

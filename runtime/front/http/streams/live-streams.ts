@@ -1,0 +1,164 @@
+/** Streams that run until the client disconnects: membership changes and the live trace. */
+import type { FastifyReply, FastifyRequest } from "fastify";
+import { type ApiError, asApiError } from "../api-error.ts";
+import type { HeldRight } from "../../../engine/service/held-rights.ts";
+import { ServiceError } from "../../../engine/service/node-service.ts";
+import type { Access } from "../../../engine/service/permissions.ts";
+import type { ApiContext, OpenStream } from "../api-context.ts";
+import { callerOf } from "../exchange.ts";
+import { LineStream, withMarks } from "./line-stream.ts";
+import { badParameter, heartbeatOf, queryOf } from "../routes/request-options.ts";
+import { memberBody } from "../routes/status.ts";
+
+/** The buffer limit for a slow client. Beyond it the stream ends with `slow_consumer`. */
+const maxQueuedBytes = 8 * 1024 * 1024;
+
+/** How long such a client has to read its last line. */
+const lingerMs = 30_000;
+
+const planes = new Set(["swim", "gossip", "sync"]);
+
+/** `GET /v1/members?watch=true` */
+export function watchMembers(ctx: ApiContext, request: FastifyRequest, reply: FastifyReply): void {
+  const heartbeatMs = heartbeatOf(queryOf(request));
+  const stream = new LiveStream(ctx, request, reply, "token");
+  const { node } = ctx.service;
+  const follow = (): void => {
+    stream.follow(() => {
+      for (const member of node.members()) stream.line(memberLine(member));
+      stream.line('{"ready":true}\n');
+      const unwatch = node.onMember((member) => stream.line(memberLine(member)));
+      const beat = (): void => stream.line('{"alive":0}\n');
+      const timer = heartbeatMs === null ? undefined : setInterval(beat, heartbeatMs);
+      return () => {
+        unwatch();
+        clearInterval(timer);
+      };
+    });
+  };
+  const renewed = node.renew?.();
+  if (renewed === undefined) follow();
+  else void renewed.then(follow, (error: unknown) => stream.end(asApiError(error)));
+}
+
+function memberLine(member: Parameters<typeof memberBody>[0]): string {
+  return `${JSON.stringify({ member: memberBody(member) })}\n`;
+}
+
+/** `GET /v1/trace?planes=gossip,sync` */
+export function followTrace(ctx: ApiContext, request: FastifyRequest, reply: FastifyReply): void {
+  const shown = planesOf(queryOf(request)["planes"]);
+  let last = "";
+  const stream = new LiveStream(ctx, request, reply, "reader", () => ({
+    t: timeOf(last),
+    k: "error",
+  }));
+  stream.follow(() =>
+    ctx.service.node.onTrace((line) => {
+      last = line;
+      stream.line(line);
+    }, shown),
+  );
+}
+
+/** The time of a trace line; 0 for the header, which has none. */
+function timeOf(line: string): number {
+  return Number(/^\{"t":(\d+),/.exec(line)?.[1] ?? "0");
+}
+
+function planesOf(given: string | readonly string[] | undefined): ReadonlySet<string> | null {
+  if (given === undefined) return null;
+  const names = (typeof given === "string" ? given : given.join(",")).split(",").filter(Boolean);
+  if (!names.every((name) => planes.has(name))) {
+    throw badParameter("planes", "a comma-separated list of swim, gossip and sync");
+  }
+  return new Set(names);
+}
+
+/** Gathers the lines of one turn of the event loop into one write. */
+class LiveStream implements OpenStream {
+  readonly #ctx: ApiContext;
+  readonly #lines: LineStream;
+  #text = "";
+  #timer: NodeJS.Immediate | null = null;
+  #stop: (() => void) | null = null;
+  readonly #head: () => object;
+  readonly #held: HeldRight;
+
+  /**
+   * @param access the right that the client must hold for as long as the stream runs.
+   * @param head the first fields of the final error line.
+   * @throws ServiceError if there are too many live streams.
+   */
+  constructor(
+    ctx: ApiContext,
+    request: FastifyRequest,
+    reply: FastifyReply,
+    access: Access,
+    head: () => object = () => ({}),
+  ) {
+    this.#head = head;
+    ctx.service.streams.enter();
+    this.#ctx = ctx;
+    reply.hijack();
+    this.#lines = new LineStream(reply.raw, withMarks, () => this.#leave());
+    ctx.live.add(this);
+    this.#held = ctx.service.hold(callerOf(request), access);
+    this.#held.signal.addEventListener("abort", () => {
+      // Drop unsent output: the client has lost the right to see it.
+      this.#text = "";
+      this.end(this.#held.signal.reason as ServiceError);
+      this.#lines.destroyAfter(lingerMs);
+    });
+  }
+
+  get queuedBytes(): number {
+    return this.#lines.queuedBytes;
+  }
+
+  /** @param begin sends the current state and subscribes to changes; returns a function that unsubscribes. */
+  follow(begin: () => () => void): void {
+    const stop = begin();
+    this.#flush();
+    if (this.#lines.closed) stop();
+    else this.#stop = stop;
+  }
+
+  line(line: string): void {
+    if (this.#lines.closed) return;
+    this.#text += line;
+    if (this.#lines.queuedBytes + this.#text.length > maxQueuedBytes) {
+      this.#text = "";
+      const why = "the client is reading too slowly; reconnect to continue";
+      this.end(new ServiceError("slow_consumer", why));
+      this.#lines.destroyAfter(lingerMs);
+      return;
+    }
+    this.#timer ??= setImmediate(() => {
+      this.#timer = null;
+      this.#flush();
+    });
+  }
+
+  #flush(): void {
+    const text = this.#text;
+    this.#text = "";
+    if (text !== "") this.#lines.write(text);
+  }
+
+  end({ code, message: error }: ApiError): void {
+    if (this.#lines.closed) return;
+    this.#lines.end(`${this.#text}${JSON.stringify({ ...this.#head(), error, code })}\n`);
+    this.#text = "";
+    this.#leave();
+  }
+
+  #leave(): void {
+    if (!this.#ctx.live.delete(this)) return;
+    this.#held.release();
+    this.#ctx.service.streams.leave();
+    if (this.#timer !== null) clearImmediate(this.#timer);
+    this.#stop?.();
+    this.#stop = null;
+  }
+}

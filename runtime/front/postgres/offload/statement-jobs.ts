@@ -1,0 +1,101 @@
+/** The offload process's jobs on statements. Each names its statement in full, since the process may end between two. */
+import type { Value } from "../../../../core/crdt/value.ts";
+import { operator, type Principal } from "../../../engine/rights/authenticator.ts";
+import type { Statement } from "../../../engine/service/node-service.ts";
+import { type Changes, Settings } from "../session/settings.ts";
+import type {
+  CatalogQuery,
+  Command,
+  CopyIn,
+  CopyOptions,
+  CopyOut,
+  Origin,
+  Parsed,
+  Query,
+  SessionFacts,
+  Translated,
+} from "../sql/statement.ts";
+import { Translator } from "../sql/translator.ts";
+import { type PlainColumn, plainColumn, type PlainType, plainType } from "../types/types.ts";
+
+export interface PlainQuery extends Omit<Query, "parameters" | "columns" | "bind" | "origin"> {
+  readonly parameters: readonly PlainType[];
+  readonly columns: readonly PlainColumn[] | null;
+  /** Set for COPY TO. */
+  readonly options: CopyOptions | null;
+}
+
+type PlainCopyIn = Omit<CopyIn, "columns"> & { readonly columns: readonly PlainColumn[] };
+
+export interface PlainSession extends Omit<SessionFacts, "setting" | "set" | "notify"> {
+  readonly atStart: ReadonlyMap<string, string>;
+  readonly changes: Changes;
+}
+
+export interface Bound {
+  readonly statement: Statement;
+  /** The calls of set_config() and pg_notify(), for the session to carry out. */
+  readonly sets: Parameters<SessionFacts["set"]>[];
+  readonly notifications: Parameters<SessionFacts["notify"]>[];
+}
+
+let schema: Origin["schema"];
+const translator = await Translator.load(() => schema);
+/** A statement is usually split, translated and bound in a row. */
+let last: Parsed | undefined;
+
+function translated(origin: Origin, principal: Principal): Translated {
+  schema = origin.schema;
+  if (last?.text !== origin.text || last.start > 0) [last] = translator.parse(origin.text);
+  return translator.translate(last as Parsed, origin.declared, principal);
+}
+
+/** The statements of a text, and where each starts, in bytes. */
+export function split(text: string): { texts: string[]; starts: number[] } {
+  // Two trees need not be in memory at once.
+  last = undefined;
+  const all = translator.parse(text);
+  [last] = all;
+  return { texts: all.map((one) => one.text), starts: all.map((one) => one.start) };
+}
+
+export function translate(
+  origin: Origin,
+  principal: Principal,
+): PlainQuery | Command | CatalogQuery | PlainCopyIn {
+  const plan = translated(origin, principal);
+  if (plan.kind === "copyIn") return { ...plan, columns: plan.columns.map(plainColumn) };
+  if (plan.kind !== "query" && plan.kind !== "copyOut") return plan;
+  const { verb, table, locks, skipsLocked, parameters, columns } = queryOf(plan);
+  return {
+    kind: "query",
+    verb,
+    table,
+    locks,
+    skipsLocked,
+    parameters: parameters.map(plainType),
+    columns: columns?.map(plainColumn) ?? null,
+    options: plan.kind === "copyOut" ? plan.options : null,
+  };
+}
+
+const queryOf = (plan: Query | CopyOut): Query => (plan.kind === "query" ? plan : plan.query);
+
+/** Rights were checked when the statement was translated, and the service checks them when it runs. */
+export function bind(origin: Origin, values: readonly Value[], session: PlainSession): Bound {
+  const settings = new Settings(session.user, false);
+  for (const [key, value] of session.atStart) settings.atStart.set(key, value);
+  settings.changes = session.changes;
+  const sets: Bound["sets"] = [];
+  const notifications: Bound["notifications"] = [];
+  const statement = queryOf(translated(origin, operator) as Query | CopyOut).bind(values, {
+    ...session,
+    setting: (name) => settings.get(name.toLowerCase()),
+    set(name, value, isLocal) {
+      sets.push([name, value, isLocal]);
+      return settings.set(name.toLowerCase(), value, isLocal);
+    },
+    notify: (channel, payload) => void notifications.push([channel, payload]),
+  });
+  return { statement, sets, notifications };
+}

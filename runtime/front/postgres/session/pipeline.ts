@@ -1,0 +1,156 @@
+/**
+ * Holds a client's writes until it waits for their results, at a Sync or a Flush, so that they reach the writer
+ * together. The answers to the messages between them wait too, to keep their order.
+ */
+import { usualMs } from "../../../engine/service/client-service.ts";
+import type { Statement, StatementResult } from "../../../engine/service/node-service.ts";
+import { sizeOfStatements } from "../../../engine/service/query-rules.ts";
+import { TimeSlice } from "../../../base/process/time-slice.ts";
+import { PgError, toPgError } from "../errors.ts";
+import { checkSize } from "../offload/jobs.ts";
+import type { SessionState } from "./state.ts";
+
+export interface Step {
+  /** What the step runs, if anything. @throws PgError */
+  readonly statements?: () => readonly Statement[] | Promise<readonly Statement[]>;
+  /** The tables of FOR UPDATE. */
+  readonly locks?: readonly string[];
+  /** Gets a result for each of the statements. */
+  readonly reply: (results: readonly StatementResult[]) => void | Promise<void>;
+  /** Called instead of `reply` if an earlier step fails: the client takes this step's message to be skipped. */
+  readonly undo?: (() => void) | undefined;
+}
+
+/** What a step costs beyond its message, roughly. */
+const stepBytes = 128;
+
+export class Pipeline {
+  readonly #session: SessionState;
+  readonly #hold: (bytes: number) => void;
+  #steps: Step[] = [];
+  #bytes = 0;
+  /** Whether the statements that are running will commit. */
+  isCommitting = false;
+
+  constructor(session: SessionState) {
+    this.#session = session;
+    this.#hold = session.holder("pipeline");
+  }
+
+  get isEmpty(): boolean {
+    return this.#steps.length === 0;
+  }
+
+  add(step: Step): void {
+    this.#steps.push(step);
+    this.#bytes += stepBytes;
+  }
+
+  /** Answers a message now, or in its turn. */
+  reply(reply: () => void, undo?: () => void): void {
+    if (this.isEmpty) reply();
+    else this.add({ reply, undo });
+  }
+
+  /** Counts a message against the limit, if steps are waiting. @throws PgError */
+  count(messageBytes: number): void {
+    if (this.isEmpty) return;
+    try {
+      this.#hold((this.#bytes += messageBytes));
+    } catch (error) {
+      // Running this much only to roll it back would keep the writer from others.
+      undo(this.#take());
+      throw error;
+    }
+  }
+
+  /** Drops the waiting steps. */
+  clear(): void {
+    this.#take();
+  }
+
+  #take(): Step[] {
+    const steps = this.#steps;
+    this.#steps = [];
+    this.#hold((this.#bytes = 0));
+    return steps;
+  }
+
+  /**
+   * Runs the waiting steps and sends their answers.
+   * @param commits whether to commit the transaction's statements too.
+   * @throws the first error, after the answers to the steps before it.
+   */
+  async settle(commits: boolean): Promise<void> {
+    const { transaction, interrupt, connection } = this.#session;
+    if (this.isEmpty && !(commits && transaction.hasStatements)) return;
+    const steps = this.#take();
+    const { statements, ends, failure } = await gather(
+      steps,
+      this.#session.shared.maxExpandedBytes,
+    );
+    const timeoutMs = Math.min(this.#session.timeoutMs ?? Infinity, usualMs.transaction);
+    const locks = [...new Set(steps.flatMap((step) => step.locks ?? []))];
+    const isLast = commits && failure === null;
+    let answered = 0;
+    let isCommitted = false;
+    connection.flush();
+    try {
+      const options = { timeoutMs, locks, signal: interrupt.arm(null) };
+      this.isCommitting = isLast;
+      const { results, error } = await transaction.run(statements, options, isLast);
+      this.isCommitting = false;
+      const cause = error === null ? failure : interrupt.causeOf(error);
+      isCommitted = isLast && error === null;
+      interrupt.clear();
+      // If an implicit commit failed, its error replaces the last result: some clients stop reading at that.
+      const isCommitFailure =
+        error !== null && results.length >= statements.length && !transaction.isBlock;
+      const shown = isCommitFailure ? statements.length - 1 : results.length;
+      const slice = new TimeSlice();
+      for (const [i, end] of ends.entries()) {
+        if (end > shown) break;
+        await steps[i]?.reply(results.slice(ends[i - 1] ?? 0, end));
+        answered++;
+        if (connection.isFull) await connection.drain();
+        if (slice.isOver) await slice.next();
+      }
+      if (cause !== null) throw cause;
+    } catch (error) {
+      undo(steps.slice(answered));
+      if (!isCommitted) throw error;
+      // A stored value did not fit its column's type.
+      await transaction.commit();
+      const { code, message, fields } = toPgError(error);
+      throw new PgError(code, message, { ...fields, detail: "The transaction was committed." });
+    }
+  }
+}
+
+/** The statements of the steps up to one that fails. `ends` has the number of statements up to each step. */
+async function gather(
+  steps: readonly Step[],
+  maxBytes: number,
+): Promise<{ statements: Statement[]; ends: number[]; failure: PgError | null }> {
+  const statements: Statement[] = [];
+  const ends: number[] = [];
+  const slice = new TimeSlice();
+  let bytes = 0;
+  for (const step of steps) {
+    try {
+      const given = step.statements?.() ?? [];
+      const more = given instanceof Promise ? await given : given;
+      checkSize((bytes += sizeOfStatements(more)), maxBytes);
+      for (const statement of more) statements.push(statement);
+    } catch (error) {
+      return { statements, ends, failure: toPgError(error) };
+    }
+    ends.push(statements.length);
+    if (slice.isOver) await slice.next();
+  }
+  return { statements, ends, failure: null };
+}
+
+function undo(steps: readonly Step[]): void {
+  for (const step of steps.toReversed()) step.undo?.();
+}

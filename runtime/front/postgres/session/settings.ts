@@ -1,0 +1,261 @@
+/** A session's run-time parameters: SET, SHOW and RESET. Only those listed here exist, and custom ones with a dot. */
+import { catalogVersion } from "../system-catalogs/catalog.ts";
+import { notSupported, PgError } from "../errors.ts";
+
+interface Definition {
+  /** As PostgreSQL spells it. */
+  readonly name: string;
+  readonly initial: string;
+  /** Returns the value as SHOW prints it. Null: the parameter cannot be changed. @throws PgError */
+  readonly parse: ((value: string, name: string) => string) | null;
+  /** Whether the client is told of every change. */
+  readonly isReported: boolean;
+}
+
+function invalid(value: string, name: string): PgError {
+  return new PgError("22023", `invalid value for parameter "${name}": "${value}"`);
+}
+
+const text = (value: string): string => value;
+const oneOf =
+  (...values: readonly string[]) =>
+  (value: string, name: string): string => {
+    if (!values.includes(value.toLowerCase())) throw invalid(value, name);
+    return value.toLowerCase();
+  };
+const isolation = oneOf("read uncommitted", "read committed", "repeatable read", "serializable");
+
+function flag(value: string, name: string): string {
+  if (/^(on|t(rue)?|y(es)?|1)$/i.test(value)) return "on";
+  if (/^(off|f(alse)?|no?|0)$/i.test(value)) return "off";
+  throw invalid(value, name);
+}
+
+/** For a parameter whose other values would change results. @param shown replaces every spelling. */
+const only =
+  (accepted: RegExp, hint: string, shown?: string) =>
+  (value: string, name: string): string => {
+    if (accepted.test(value)) return shown ?? value;
+    throw notSupported(`value "${value}" is not supported for parameter "${name}"`, hint);
+  };
+
+const unitMs = { d: 86_400_000, h: 3_600_000, min: 60_000, s: 1000, ms: 1 };
+
+function millisecondsOf(value: string): number {
+  const [, number, unit = "ms"] = /^(\d+(?:\.\d*)?) *(d|h|min|s|ms)?$/.exec(value.trim()) ?? [];
+  return Math.round(Number(number) * unitMs[unit as keyof typeof unitMs]);
+}
+
+function duration(value: string, name: string): string {
+  const ms = millisecondsOf(value);
+  if (!(ms < 2 ** 31)) throw invalid(value, name);
+  const [unit, step] = Object.entries(unitMs).find(([, each]) => ms % each === 0) ?? ["ms", 1];
+  return ms === 0 ? "0" : `${ms / step}${unit}`;
+}
+
+function size(value: string, name: string): string {
+  if (!/^\d+ *([kMGT]?B)?$/.test(value)) throw invalid(value, name);
+  return value;
+}
+
+/** SQL_ASCII asks for no conversion, which is what happens. */
+function encoding(value: string, name: string): string {
+  if (/^sql_?ascii$/i.test(value)) return "SQL_ASCII";
+  return only(/^'?(utf[-_]?8|unicode)'?$/i, "Use UTF8.", "UTF8")(value, name);
+}
+
+const utc = /^((etc\/)?(utc|uct|gmt|zulu|universal|greenwich)|z|(utc|gmt)?[+-]?00?(:00)?)$/i;
+const [major = "0", minor = "0"] = catalogVersion.match(/\d+/g) ?? [];
+const levels = [
+  "debug5",
+  "debug4",
+  "debug3",
+  "debug2",
+  "debug1",
+  "log",
+  "notice",
+  "warning",
+  "error",
+];
+
+type Row = readonly [name: string, initial: string, parse?: Definition["parse"]];
+
+const reported: readonly Row[] = [
+  ["application_name", "", (value) => value.replace(/[^ -~]/g, "?").slice(0, 63)],
+  ["client_encoding", "UTF8", encoding],
+  ["DateStyle", "ISO, MDY", only(/^iso(, *(mdy|dmy|ymd))?$/i, "Use ISO.", "ISO, MDY")],
+  ["default_transaction_read_only", "off", flag],
+  ["in_hot_standby", "off"],
+  ["integer_datetimes", "on"],
+  ["IntervalStyle", "postgres", only(/^postgres$/i, "Use postgres.", "postgres")],
+  ["is_superuser", "off"],
+  ["server_encoding", "UTF8"],
+  ["server_version", catalogVersion],
+  ["session_authorization", ""],
+  ["standard_conforming_strings", "on", only(/^(on|true|1)$/i, "Write E'…' for escapes.", "on")],
+  ["TimeZone", "UTC", only(utc, "Sessions use UTC; convert times in the client.", "UTC")],
+];
+
+const unreported: readonly Row[] = [
+  ["bytea_output", "hex", only(/^hex$/i, "Use hex.", "hex")],
+  ["client_min_messages", "notice", oneOf(...levels)],
+  ["default_transaction_isolation", "read committed", isolation],
+  ["extra_float_digits", "1", only(/^[123]$/, "Floats are always sent with all their digits.")],
+  ["idle_in_transaction_session_timeout", "0", duration],
+  ["idle_session_timeout", "0", duration],
+  ["jit", "off", flag],
+  ["lc_collate", "C"],
+  ["lock_timeout", "0", duration],
+  ["max_identifier_length", "63"],
+  ["row_security", "on", flag],
+  ["search_path", '"$user", public', only(/(^|,) *"?public"? *(,|$)/, "All tables are in public.")],
+  ["server_version_num", String(Number(major) * 10_000 + Number(minor))],
+  ["statement_timeout", "1min", duration],
+  ["synchronous_commit", "on", oneOf("on", "off", "local")],
+  ["transaction_isolation", "", isolation],
+  ["transaction_read_only", "", flag],
+  ["work_mem", "4MB", size],
+];
+
+const definitions = new Map<string, Definition>(
+  [...reported, ...unreported].map(([name, initial, parse = null], i) => [
+    name.toLowerCase(),
+    { name, initial, parse, isReported: i < reported.length },
+  ]),
+);
+
+const maxCustom = 100;
+const maxValueLength = 10_000;
+
+function definitionOf(key: string): Definition {
+  const known = definitions.get(key);
+  if (known !== undefined) return known;
+  if (key.includes(".")) return { name: key, initial: "", parse: text, isReported: false };
+  throw new PgError("42704", `unrecognized configuration parameter "${key}"`, {
+    hint: "SHOW ALL lists the parameters that Patina has.",
+  });
+}
+
+/** What SET and SET LOCAL have changed. It is never modified, so a transaction can return to an earlier one. */
+export interface Changes {
+  readonly session: ReadonlyMap<string, string>;
+  readonly local: ReadonlyMap<string, string>;
+}
+
+const none: ReadonlyMap<string, string> = new Map();
+
+export class Settings {
+  changes: Changes = { session: none, local: none };
+  /** The values to which RESET returns. */
+  readonly atStart: Map<string, string>;
+  readonly #told = new Map<string, string>();
+  #toldOf: Changes | null = null;
+
+  constructor(user: string, readonly: boolean) {
+    this.atStart = new Map([["session_authorization", user]]);
+    if (readonly) this.atStart.set("default_transaction_read_only", "on");
+  }
+
+  /** Applies a startup packet's parameters. @returns warnings @throws PgError */
+  start(parameters: ReadonlyMap<string, string>): PgError[] {
+    const warnings: PgError[] = [];
+    for (const [name, value] of [...optionsOf(parameters.get("options") ?? ""), ...parameters]) {
+      const key = name.toLowerCase();
+      if (key === "user" || key === "database" || key === "options") continue;
+      if (key === "replication") {
+        if (/^(off|false|no|0)$/i.test(value)) continue;
+        throw notSupported("replication connections are not supported");
+      }
+      // JDBC always sends its machine's time zone, and must still be able to connect.
+      if (key === "timezone" && !utc.test(value))
+        warnings.push(new PgError("01000", `time zone "${value}" is ignored: sessions use UTC`));
+      else if (key === "extra_float_digits" && Number(value) < 1)
+        warnings.push(new PgError("01000", `${key} is ignored: floats have all their digits`));
+      else this.atStart.set(key, parsed(key, value));
+    }
+    return warnings;
+  }
+
+  /** @param key in lower case. @returns null if there is no such parameter. */
+  get(key: string): string | null {
+    const { local, session } = this.changes;
+    const value = local.get(key) ?? session.get(key) ?? this.atStart.get(key);
+    if (value !== undefined) return value;
+    if (key.startsWith("transaction_")) return this.get(`default_${key}`);
+    return definitions.get(key)?.initial ?? null;
+  }
+
+  /** @returns null for no limit. */
+  milliseconds(key: string): number | null {
+    const value = this.get(key) ?? "0";
+    return value === "0" ? null : millisecondsOf(value);
+  }
+
+  /** @param value null for the default. @returns the new value @throws PgError */
+  set(key: string, value: string | null, isLocal: boolean): string {
+    const fallback = this.atStart.get(key) ?? definitionOf(key).initial;
+    const next = parsed(key, value ?? (fallback || (this.get(`default_${key}`) ?? "")));
+    const [session, local] = [new Map(this.changes.session), new Map(this.changes.local)];
+    local.delete(key);
+    (isLocal || key.startsWith("transaction_") ? local : session).set(key, next);
+    if (session.size + local.size > definitions.size + maxCustom)
+      throw new PgError("54000", `too many custom parameters: the limit is ${maxCustom}`);
+    this.changes = { session, local };
+    return next;
+  }
+
+  resetAll(): void {
+    const ofTransaction = [...this.changes.local].filter(([key]) => key.startsWith("transaction_"));
+    this.changes = { session: none, local: new Map(ofTransaction) };
+  }
+
+  endTransaction(): void {
+    if (this.changes.local.size > 0) this.changes = { session: this.changes.session, local: none };
+  }
+
+  /** The rows of SHOW. @throws PgError */
+  show(key: string): string[][] {
+    if (key === "all")
+      return Array.from(definitions, ([each, { name }]) => [name, this.get(each) ?? "", ""]);
+    const value = this.get(key);
+    if (value === null) throw new PgError("42704", `unrecognized configuration parameter "${key}"`);
+    return [[value]];
+  }
+
+  /** Calls `tell` for each reported parameter that has changed since the last call. */
+  report(tell: (name: string, value: string) => void): void {
+    if (this.#toldOf === this.changes) return;
+    this.#toldOf = this.changes;
+    for (const [key, { name, isReported }] of definitions) {
+      const value = isReported ? this.get(key) : null;
+      if (value === null || value === this.#told.get(key)) continue;
+      this.#told.set(key, value);
+      tell(name, value);
+    }
+  }
+}
+
+/** The names of the columns of SHOW. */
+export function shownColumns(key: string): string[] {
+  return key === "all" ? ["name", "setting", "description"] : [definitions.get(key)?.name ?? key];
+}
+
+function parsed(key: string, value: string): string {
+  const { name, parse } = definitionOf(key);
+  if (parse === null) throw new PgError("55P02", `parameter "${name}" cannot be changed`);
+  if (key.length + value.length > maxValueLength)
+    throw new PgError("54000", `parameter is too long: the limit is ${maxValueLength} characters`);
+  return parse(value, name);
+}
+
+/** The startup parameter `options`, such as "-c statement_timeout=5s --application-name=web". */
+function optionsOf(options: string): [string, string][] {
+  const words = (options.match(/(\\.|\S)+/g) ?? []).map((word) => word.replace(/\\(.)/g, "$1"));
+  return words
+    .filter((word) => word !== "-c")
+    .map((word) => {
+      const [, name, value = ""] = /^(?:-c|--)?([\w.][\w.-]*)=(.*)$/s.exec(word) ?? [];
+      if (name === undefined) throw new PgError("42601", `invalid startup option: ${word}`);
+      return [name.replaceAll("-", "_"), value];
+    });
+}

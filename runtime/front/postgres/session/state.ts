@@ -1,0 +1,169 @@
+/** The state of one client's session. `session.ts` drives it by the client's messages. */
+import { foldCase } from "../../../../core/schema/parse-schema.ts";
+import { holds } from "../../../engine/rights/authenticator.ts";
+import type { Caller } from "../../../engine/service/permissions.ts";
+import { PgError } from "../errors.ts";
+import type { Jobs } from "../offload/jobs.ts";
+import type { Shared } from "../server/shared.ts";
+import type { SessionFacts } from "../sql/statement.ts";
+import type { Connection } from "../wire/connection.ts";
+import { checkNotification, Listening } from "./channels.ts";
+import { Interrupt } from "./interrupt.ts";
+import { Pipeline } from "./pipeline.ts";
+import { Named, type Portal, type Prepared } from "./portal.ts";
+import { Settings } from "./settings.ts";
+import { Transaction } from "./transaction.ts";
+
+/** Each holds rows, and perhaps a reader's snapshot. */
+const maxOpenPortals = 16;
+
+export class SessionState implements SessionFacts {
+  readonly connection: Connection;
+  readonly caller: Caller;
+  readonly shared: Shared;
+  readonly user: string;
+  /** Whatever the client has named: a node has one database. */
+  readonly database: string;
+  readonly processId: number;
+  readonly settings: Settings;
+  readonly transaction: Transaction;
+  readonly pipeline: Pipeline;
+  readonly listening: Listening;
+  readonly statements: Named<Prepared>;
+  readonly portals: Named<Portal>;
+  /** The portals that may have unread rows. */
+  readonly reading = new Set<Portal>();
+  readonly interrupt = new Interrupt();
+  readonly #isListenerReadOnly: boolean;
+
+  constructor(
+    connection: Connection,
+    caller: Caller,
+    parameters: ReadonlyMap<string, string>,
+    readonly: boolean,
+    shared: Shared,
+  ) {
+    this.connection = connection;
+    this.caller = caller;
+    this.shared = shared;
+    this.user = parameters.get("user") ?? "";
+    this.database = parameters.get("database") || this.user;
+    this.processId = shared.newProcessId();
+    this.#isListenerReadOnly = readonly;
+    this.settings = new Settings(this.user, readonly);
+    const { service, channels } = shared;
+    this.transaction = new Transaction(
+      service,
+      caller,
+      this.settings,
+      () => this.closePortals(),
+      this.holder("notifications and savepoints"),
+    );
+    this.pipeline = new Pipeline(this);
+    this.listening = new Listening(channels, connection, service, caller);
+    this.statements = new Named(this.holder("prepared statements"));
+    this.portals = new Named(this.holder("portals"));
+  }
+
+  get transactionMs(): number {
+    return this.transaction.startedMs;
+  }
+
+  get timeoutMs(): number | null {
+    return this.settings.milliseconds("statement_timeout");
+  }
+
+  setting(name: string): string | null {
+    return this.settings.get(name.toLowerCase());
+  }
+
+  set(name: string, value: string | null, local: boolean): string {
+    return this.transaction.set(name.toLowerCase(), value, local);
+  }
+
+  notify(channel: string, payload: string): void {
+    const { service, channels } = this.shared;
+    checkNotification({ channel, payload });
+    if (this.#isListenerReadOnly) this.checkWritable("NOTIFY");
+    // Those who listen to a table trust its channel as they trust its rows.
+    const { admin, write } = service.permissions.principalOf(this.caller);
+    const isTable = service.node
+      .schema()
+      .tables.some((name) => foldCase(name) === foldCase(channel));
+    if (isTable && !admin && !holds(write, channel))
+      throw new PgError("42501", `permission denied for table ${channel}`, { table: channel });
+    // The action keeps only its key, so that the payload is held once.
+    const key = [channel, payload].join("\0");
+    const send = (): void =>
+      channels.notify(this.processId, { channel, payload: key.slice(channel.length + 1) });
+    this.transaction.atCommit(send, key);
+  }
+
+  /** Runs work of the current statement in the offload process. @throws PgError */
+  offload<Name extends keyof Jobs>(
+    name: Name,
+    ...args: Parameters<Jobs[Name]>
+  ): Promise<ReturnType<Jobs[Name]>> {
+    const signal = this.interrupt.signal(this.timeoutMs);
+    if (this.connection.isClosed) this.interrupt.raise("a lost connection");
+    this.shared.counts.pg_offloads_total++;
+    return this.shared.offload.run(name, args, signal);
+  }
+
+  /** @throws PgError */
+  checkWritable(command: string): void {
+    if (!this.#isListenerReadOnly && !this.transaction.isReadOnly) return;
+    const fields = this.#isListenerReadOnly ? { hint: "This listener has readonly = true." } : {};
+    throw new PgError("25006", `cannot execute ${command} in a read-only transaction`, fields);
+  }
+
+  warn(code: string, message: string): void {
+    if (this.settings.get("client_min_messages") !== "error")
+      this.connection.out.report("WARNING", new PgError(code, message));
+  }
+
+  /** Commits, with the statements that still wait. If that fails, the transaction is rolled back. */
+  async commit(): Promise<void> {
+    try {
+      await this.pipeline.settle(true);
+    } catch (error) {
+      this.transaction.rollback();
+      throw error;
+    }
+    await this.transaction.commit();
+  }
+
+  /** Counts a portal that has unread rows. @throws PgError, and closes it, if there are too many */
+  keepOpen(portal: Portal): void {
+    if (this.reading.add(portal).size <= maxOpenPortals) return;
+    for (const other of this.reading) if (!other.isOpen) this.reading.delete(other);
+    if (this.reading.size <= maxOpenPortals) return;
+    const why = new PgError("54000", `too many open portals: the limit is ${maxOpenPortals}`);
+    portal.controller.abort(why);
+    portal.close();
+    throw why;
+  }
+
+  closePortalsAfter(number: number): void {
+    for (const portal of this.reading) if (portal.number > number) portal.close();
+    this.portals.remove((portal) => portal.number > number);
+  }
+
+  closePortals(): void {
+    for (const portal of this.reading) portal.close();
+    if (this.reading.size > 0) this.reading.clear();
+    this.portals.clear();
+  }
+
+  /** @returns a function that sets how many bytes `what` takes, and throws a PgError beyond the limits. */
+  holder(what: string): (bytes: number) => void {
+    const { budget, maxBytes } = this.shared;
+    const hold = budget.share();
+    return (bytes) => {
+      if (bytes <= maxBytes) return hold(bytes);
+      throw new PgError("54000", `size of ${what} exceeds the limit of ${maxBytes} bytes`, {
+        hint: "Send less at a time, or raise api.body_limit_bytes.",
+      });
+    };
+  }
+}

@@ -1,0 +1,238 @@
+/**
+ * A session's transaction as its client sees it: implicit or a block, its savepoints, and the settings and notifications
+ * that share its fate. The statements themselves are in the service's `OpenTransaction`.
+ */
+import { TimeSlice } from "../../../base/process/time-slice.ts";
+import type { ClientService } from "../../../engine/service/client-service.ts";
+import type {
+  Isolation,
+  OpenTransaction,
+  Ran,
+  RunOptions,
+} from "../../../engine/service/open-transaction.ts";
+import type { Statement } from "../../../engine/service/node-service.ts";
+import type { Caller } from "../../../engine/service/permissions.ts";
+import { PgError } from "../errors.ts";
+import { bytesIn } from "../offload/jobs.ts";
+import type { TransactionModes } from "../sql/statement.ts";
+import type { Changes, Settings } from "./settings.ts";
+
+const maxSavepoints = 10_000;
+const maxActions = 10_000;
+
+interface Savepoint {
+  readonly name: string;
+  readonly position: number;
+  readonly changes: Changes;
+  readonly actions: number;
+  readonly bytes: number;
+  /** The number of the last portal before it. */
+  readonly portal: number;
+}
+
+export class Transaction {
+  /** `implicit`: everything up to a Sync, or in one Query message, outside a block. */
+  state: "none" | "implicit" | "block" | "failed" = "none";
+  /** When it began, in ms since 1970. */
+  startedMs = 0;
+  /** Whether a query has run, which fixes the isolation level. */
+  hasQueried = false;
+  readonly #service: ClientService;
+  readonly #caller: Caller;
+  readonly #settings: Settings;
+  readonly #ended: () => void;
+  readonly #hold: (bytes: number) => void;
+  /** The size of the notifications, and of the settings that savepoints keep. */
+  #bytes = 0;
+  #open: OpenTransaction | null = null;
+  #changesAtStart: Changes;
+  #savepoints: Savepoint[] = [];
+  #actions: (readonly [key: unknown, action: () => unknown])[] = [];
+
+  /** @param ended called at each commit and rollback. @param hold see `SessionState.holder`. */
+  constructor(
+    service: ClientService,
+    caller: Caller,
+    settings: Settings,
+    ended: () => void,
+    hold: (bytes: number) => void,
+  ) {
+    this.#hold = hold;
+    this.#service = service;
+    this.#caller = caller;
+    this.#settings = settings;
+    this.#ended = ended;
+    this.#changesAtStart = settings.changes;
+  }
+
+  get isBlock(): boolean {
+    return this.state === "block" || this.state === "failed";
+  }
+
+  get isReadOnly(): boolean {
+    return this.#settings.get("transaction_read_only") === "on";
+  }
+
+  /** Whether reads must go through `run` too. */
+  get isLogging(): boolean {
+    if (this.#open === null && this.#isolation === "read committed") return false;
+    return this.#statements.isLogging;
+  }
+
+  get #isolation(): Isolation {
+    const level = this.#settings.get("transaction_isolation");
+    return level === "read uncommitted" ? "read committed" : (level as Isolation);
+  }
+
+  get #statements(): OpenTransaction {
+    this.hasQueried = true;
+    const modes = { isolation: this.#isolation, readOnly: this.isReadOnly, timeMs: this.startedMs };
+    return (this.#open ??= this.#service.begin(this.#caller, modes));
+  }
+
+  /** Begins an implicit transaction if there is none. */
+  enter(): void {
+    if (this.state !== "none") return;
+    this.state = "implicit";
+    this.startedMs = Date.now();
+    this.#changesAtStart = this.#settings.changes;
+  }
+
+  /** The statements of an implicit transaction become part of the block. */
+  begin(modes: TransactionModes): void {
+    this.enter();
+    // Later changes of the defaults are for later transactions.
+    this.setModes({ readOnly: this.isReadOnly, ...modes });
+    this.set("transaction_isolation", this.#settings.get("transaction_isolation"), true);
+    this.state = "block";
+  }
+
+  get modes(): TransactionModes {
+    return { isolation: this.#isolation, readOnly: this.isReadOnly };
+  }
+
+  /** @param prefix "default_" for the session's later transactions. @throws PgError */
+  setModes({ isolation, readOnly }: TransactionModes, prefix = ""): void {
+    if (isolation !== undefined) this.set(`${prefix}transaction_isolation`, isolation, false);
+    if (readOnly !== undefined) this.set(`${prefix}transaction_read_only`, String(readOnly), false);
+  }
+
+  /** SET. @returns the new value @throws PgError */
+  set(key: string, value: string | null, isLocal: boolean): string {
+    const before = this.#settings.get(key);
+    const after = this.#settings.set(key, value, isLocal);
+    if (this.hasQueried && key.startsWith("transaction_") && after !== before && after !== "on")
+      throw new PgError("25001", `${key} must be set before any query`);
+    return after;
+  }
+
+  /** @param action runs once the transaction has committed, and once for all with the same key. @throws PgError */
+  atCommit(action: () => unknown, key: unknown = action): void {
+    if (this.#actions.length >= maxActions) {
+      const why = `too many notifications in one transaction: the limit is ${maxActions}`;
+      throw new PgError("54000", why);
+    }
+    if (typeof key === "string") this.#resize(this.#bytes + key.length);
+    this.#actions.push([key, action]);
+  }
+
+  #resize(bytes: number): void {
+    this.#hold(bytes);
+    this.#bytes = bytes;
+  }
+
+  /** @param isLast commits in the same step, so that a transaction of one step cannot conflict. `commit` must follow. */
+  run(statements: readonly Statement[], options: RunOptions, isLast: boolean): Promise<Ran> {
+    const open = this.#statements;
+    if (!isLast) return open.run(statements, options);
+    return open.commit(statements, options).finally(() => (this.#open = null));
+  }
+
+  /** Whether `commit` must be preceded by a last `run`. */
+  get hasStatements(): boolean {
+    return this.#open !== null;
+  }
+
+  /** Ends the transaction, whose statements are committed. */
+  commit(): void | Promise<void> {
+    const actions = this.#actions;
+    this.#end();
+    return actions.length === 0 ? undefined : runAll(new Map(actions).values());
+  }
+
+  rollback(): void {
+    if (this.state === "none") return;
+    this.#settings.changes = this.#changesAtStart;
+    this.#end();
+  }
+
+  /** After an error. A block then waits for its rollback. */
+  fail(): void {
+    if (!this.isBlock) return this.rollback();
+    this.state = "failed";
+    if (this.#savepoints.length === 0) this.#dropStatements();
+  }
+
+  savepoint(name: string, portal: number): void {
+    if (this.#savepoints.length >= maxSavepoints)
+      throw new PgError("54000", `too many savepoints: the limit is ${maxSavepoints}`);
+    const position = this.#statements.savepoint();
+    const { changes } = this.#settings;
+    const isKept = changes === (this.#savepoints.at(-1)?.changes ?? changes);
+    if (!isKept) this.#resize(this.#bytes + bytesIn([...changes.session, ...changes.local]));
+    this.#savepoints.push({
+      name,
+      position,
+      changes,
+      actions: this.#actions.length,
+      bytes: this.#bytes,
+      portal,
+    });
+  }
+
+  release(name: string): void {
+    this.#savepoints.length = this.#indexOf(name);
+  }
+
+  /** @returns the number of the last portal that survives */
+  rollbackTo(name: string): number {
+    this.#savepoints.length = this.#indexOf(name) + 1;
+    const { position, changes, actions, bytes, portal } = this.#savepoints.at(-1) as Savepoint;
+    this.#statements.rollbackTo(position);
+    this.#settings.changes = changes;
+    this.#actions.length = actions;
+    this.#resize(bytes);
+    this.state = "block";
+    return portal;
+  }
+
+  #indexOf(name: string): number {
+    const i = this.#savepoints.findLastIndex((savepoint) => savepoint.name === name);
+    if (i < 0) throw new PgError("3B001", `savepoint "${name}" does not exist`);
+    return i;
+  }
+
+  #dropStatements(): void {
+    this.#open?.rollback();
+    this.#open = null;
+  }
+
+  #end(): void {
+    this.#dropStatements();
+    this.state = "none";
+    this.hasQueried = false;
+    this.#savepoints = [];
+    this.#actions = [];
+    this.#resize(0);
+    this.#settings.endTransaction();
+    this.#ended();
+  }
+}
+
+async function runAll(actions: Iterable<() => unknown>): Promise<void> {
+  const slice = new TimeSlice();
+  for (const action of actions) {
+    await action();
+    if (slice.isOver) await slice.next();
+  }
+}

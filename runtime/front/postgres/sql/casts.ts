@@ -1,0 +1,202 @@
+/** Conversions between types, by PostgreSQL's rules for when each is allowed. SQLite's own CAST never fails. */
+import type { TypeName } from "libpg-query";
+import type { PgFunctionName } from "../../../base/sqlite/pg-values/functions.ts";
+import { PgError } from "../errors.ts";
+import { metered, typeNamed as knownType } from "../types/types.ts";
+import type { Context } from "./context.ts";
+import type { RelationColumn } from "./relations.ts";
+import { builtInName, constantText, only, unsupported } from "./tree.ts";
+import {
+  type Expr,
+  elementOf,
+  isInteger,
+  isJson,
+  numbers,
+  pgType,
+  scaleOf,
+  shown,
+  texts,
+  times,
+  type Type,
+} from "./typed.ts";
+
+const [implicit, assignment, explicit, never] = [0, 1, 2, 3];
+
+function familyOf(type: Type): readonly Type[] {
+  return [numbers, times, texts].find((family) => family.includes(type)) ?? [type];
+}
+
+function levelOf(from: Type, to: Type): number {
+  if (from === to || from === "unknown") return implicit;
+  const [fromElement, toElement] = [elementOf(from), elementOf(to)];
+  if (fromElement !== null && toElement !== null) return levelOf(fromElement, toElement);
+  const family = familyOf(from);
+  if (family.includes(to)) {
+    return family === texts || family.indexOf(from) < family.indexOf(to) ? implicit : assignment;
+  }
+  if (from.startsWith("timestamp") && to === "time") return assignment;
+  if (texts.includes(to) || (isJson(from) && isJson(to))) return assignment;
+  if (family === texts || /^(int4 bool|bool int4)$/.test(`${from} ${to}`)) return explicit;
+  return from === "jsonb" && (to === "bool" || numbers.includes(to)) ? explicit : never;
+}
+
+export const isImplicit = (from: Type, to: Type): boolean => levelOf(from, to) === implicit;
+
+/** Whether both types store the value alike. */
+function isSameValue(from: Type, to: Type): boolean {
+  const [fromElement, toElement] = [elementOf(from), elementOf(to)];
+  if (fromElement !== null && toElement !== null) return isSameValue(fromElement, toElement);
+  if (!isImplicit(from, to)) return from === "timestamptz" && to === "timestamp";
+  return from === to || (from !== "date" && !to.startsWith("float"));
+}
+
+/** Converts without asking whether that is allowed. An open parameter or a quoted literal takes the type. */
+export function convert(context: Context, value: Expr, type: Type): Expr {
+  const { literal, parameter } = value;
+  if (value.type === type) return value;
+  if (value.type === "record") throw unsupported("a whole row in this place", "Use to_json().");
+  if (value.type === "unknown" && parameter !== undefined) {
+    const earlier = context.parameters[parameter - 1];
+    if (earlier !== "unknown" && earlier !== type) {
+      throw new PgError("42P08", `inconsistent types deduced for parameter $${parameter}`);
+    }
+    context.parameters[parameter - 1] = type;
+    return { ...value, type };
+  }
+  if (literal !== undefined && (value.type === "unknown" || type.startsWith("float"))) {
+    if (literal === null) return context.constant(type, null);
+    const read = () => pgType(type).fromText(literal);
+    return context.constant(type, metered(context.allowance, type, literal, read));
+  }
+  const scale = scaleOf(value);
+  if (scale && texts.includes(type)) return context.call("pg_numeric_text", type, value, scale);
+  if (isSameValue(value.type, type)) return { ...value, type, scale };
+  if (type === "float8" && numbers.includes(value.type) && value.known === undefined) {
+    return { sql: `CAST(${value.sql} AS REAL)`, type };
+  }
+  return context.call("pg_cast", type, value, value.type, type);
+}
+
+/** An expression that nothing gives a type is text. */
+export function settled(context: Context, value: Expr): Expr {
+  const isOpen = value.type === "unknown" || value.type === "record";
+  if (!isOpen) return value;
+  const { parameter } = value;
+  const now = parameter === undefined ? value : context.parameter(parameter);
+  return now.type === "unknown" || now.type === "record" ? convert(context, now, "text") : now;
+}
+
+/** @param place such as WHERE or LIMIT */
+export function argumentOf(context: Context, place: string, value: Expr, type: Type): Expr {
+  if (levelOf(value.type, type) <= assignment) return convert(context, value, type);
+  const types = `must be type ${shown(type)}, not type ${shown(value.type)}`;
+  throw new PgError("42804", `argument of ${place} ${types}`);
+}
+
+export function assigned(
+  context: Context,
+  value: Expr,
+  { name, type, modifier }: RelationColumn,
+): Expr {
+  if (levelOf(value.type, type) <= assignment) {
+    const converted = convert(context, value, type);
+    if (modifier === null) return converted;
+    const { size, scale } = modifier;
+    return context.call("pg_fit", type, converted, size, ...(scale === null ? [] : [scale]));
+  }
+  const types = `is of type ${shown(type)} but expression is of type ${shown(value.type)}`;
+  throw new PgError("42804", `column "${name}" ${types}`, {
+    hint: "You will need to rewrite or cast the expression.",
+  });
+}
+
+/** The type that all can be converted to implicitly; null if there is none. */
+export function commonType(values: readonly Expr[]): Type | null {
+  let common = "unknown";
+  for (const { type } of values) {
+    if (type === "unknown" || (common !== "unknown" && isImplicit(type, common))) continue;
+    if (!isImplicit(common, type)) return null;
+    common = type;
+  }
+  return common === "unknown" ? "text" : common;
+}
+
+/** Converts the branches of CASE, UNION and the like to one type. */
+export function unified(context: Context, place: string, values: readonly Expr[]): Expr[] {
+  const type = commonType(values);
+  if (type === "record") throw unsupported(`a whole row in ${place}`, "Use to_json().");
+  if (type !== null) return values.map((value) => convert(context, value, type));
+  const types = [...new Set(values.map((value) => value.type))].filter((t) => t !== "unknown");
+  const code = types.every(isJson) ? "42846" : "42804";
+  throw new PgError(code, `${place} types ${types.map(shown).join(" and ")} cannot be matched`);
+}
+
+export function typeNamed(name: TypeName): Type {
+  const { names, arrayBounds = [] } = only(name, "names typmods typemod arrayBounds");
+  const type = builtInName(names) + "[]".repeat(arrayBounds.length);
+  if (knownType(type) && !/^(void|oid|(bp)?char|bytea\[)/.test(type)) return type;
+  throw unsupported(`type ${type}`);
+}
+
+export function cast(context: Context, value: Expr, name: TypeName): Expr {
+  const type = typeNamed(name);
+  if (levelOf(value.type, type) === never) {
+    const pair = [value.type, type];
+    if (
+      pair.includes("time") ||
+      (pair.includes("bytea") && pair.some((one) => isInteger(one) || one === "uuid"))
+    ) {
+      throw unsupported(`casting ${shown(value.type)} to ${shown(type)}`);
+    }
+    throw new PgError("42846", `cannot cast type ${shown(value.type)} to ${shown(type)}`);
+  }
+  const [size, scale = 0] = (name.typmods ?? []).map((node) => Number(constantText(node)));
+  if (size === undefined || (type.startsWith("timestamp") && size === 6)) {
+    return convert(context, value, type);
+  }
+  if (
+    !(size >= 1 && size <= 1e7 && scale >= 0 && scale <= size) ||
+    !/^(varchar|numeric)$/.test(type)
+  ) {
+    throw unsupported(`this modifier of type ${shown(type)}`, "Leave it out.");
+  }
+  const converted = convert(context, value, type);
+  if (type === "varchar") return context.call("pg_left", type, converted, size);
+  return { ...context.call("pg_fit", type, converted, size, scale), scale };
+}
+
+/** One form of a function or operator. */
+export interface Overload {
+  readonly args: readonly Type[];
+  readonly make: (context: Context, ...args: Expr[]) => Expr;
+}
+
+/** Applies the overload with the most exact matches, or the first of those. @returns null if none fits */
+export function applyBest(
+  context: Context,
+  overloads: readonly Overload[],
+  args: readonly Expr[],
+): Expr | null {
+  const exact = (one: Overload): number => args.filter((a, i) => a.type === one.args[i]).length;
+  const [best] = overloads
+    .filter((one) => one.args.length === args.length)
+    .filter((one) => args.every(({ type }, i) => isImplicit(type, one.args[i] as Type)))
+    .sort((a, b) => exact(b) - exact(a));
+  if (best === undefined) return null;
+  return best.make(context, ...args.map((arg, i) => convert(context, arg, best.args[i] as Type)));
+}
+
+/**
+ * @param signature the types of the arguments, a colon, and the type of the result
+ * @param body SQL with $1, $2 for the arguments; or a pg_ function and the constants before its arguments
+ */
+export function overload(signature: string, body: string | readonly string[]): Overload {
+  const [args = "", type = ""] = signature.split(": ");
+  const make = (context: Context, ...values: Expr[]): Expr => {
+    if (typeof body !== "string") {
+      return context.call(body[0] as PgFunctionName, type, ...body.slice(1), ...values);
+    }
+    return { sql: body.replace(/\$(\d)/g, (_, n) => (values[Number(n) - 1] as Expr).sql), type };
+  };
+  return { args: args.split(" ").filter(Boolean), make };
+}

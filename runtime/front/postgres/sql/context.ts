@@ -1,0 +1,137 @@
+/** The state of one statement's translation: its parameters, the values to bind, and the rights that it needs. */
+import type { Node, SelectStmt } from "libpg-query";
+import { isReal, type Value } from "../../../../core/crdt/value.ts";
+import type { Allowance } from "../../common/allowance.ts";
+import { type PgFunctionName, pgFunctions } from "../../../base/sqlite/pg-values/functions.ts";
+import type { Statement } from "../../../engine/service/node-service.ts";
+import { fromSqlExact, toSqlExact } from "../../../base/sqlite/sql-value.ts";
+import { quoteText } from "../../../../core/sql/quoting.ts";
+import { maxVariables } from "../../../../core/sql/sql-text.ts";
+import { PgError } from "../errors.ts";
+import { metered } from "../types/types.ts";
+import type { Relation, Right } from "./relations.ts";
+import type { Rows, Scope } from "./scope.ts";
+import { type Execution, type Expr, type Getter, list, type Type } from "./typed.ts";
+
+/** Expressions and queries contain each other, so their modules reach each other through this. */
+export interface Rules {
+  readonly expression: (node: Node | undefined, scope: Scope) => Expr;
+  readonly select: (statement: SelectStmt, outer: Scope) => Rows;
+  /** @throws PgError if there is no such table or view, or the caller lacks the right */
+  readonly relation: (name: string, right: Right) => Relation;
+}
+
+/** Some operands are printed twice, so nested ones could double the text at each level. */
+const maxPrinted = 32 * 1024 * 1024;
+/** Printing this many characters costs about as much time and memory as parsing one. */
+const printedPerByte = 32;
+
+export class Context {
+  readonly rules: Rules;
+  readonly parameters: Type[];
+  /** That of the translation. Each execution has its own. */
+  readonly allowance: Allowance;
+  readonly locks = new Set<string>();
+  skipsLocked = false;
+  /** Where in the text, in bytes, the innermost expression that failed is. */
+  failedAt: number | undefined;
+  /** Run at each execution, before the values are computed. */
+  readonly checks: ((execution: Execution) => unknown)[] = [];
+  /** Above 0 inside CASE and the like, where an operand that would fail may never be evaluated. */
+  conditional = 0;
+  /** The calls that may change the session: those that are certain to be evaluated exactly once. */
+  readonly evaluatedOnce = new Set<unknown>();
+  readonly #getters: Getter[] = [];
+  readonly #references = new Map<number, Expr>();
+  readonly #constants = new Map<string, Expr>();
+  #aliases = 0;
+  #printed = 0;
+
+  constructor(rules: Rules, declared: readonly Type[], allowance: Allowance) {
+    this.allowance = allowance;
+    this.rules = rules;
+    this.parameters = [...declared];
+  }
+
+  /** SQLite ignores case and resolves names by other rules, so it is given only generated ones. */
+  alias(): string {
+    return `"#${++this.#aliases}"`;
+  }
+
+  parameter(number: number): Expr {
+    if (number < 1 || number > 65_535)
+      throw new PgError("42P02", `there is no parameter $${number}`);
+    while (this.parameters.length < number) this.parameters.push("unknown");
+    const reference =
+      this.#references.get(number) ??
+      this.bound("unknown", ({ values }) => values[number - 1] ?? null);
+    this.#references.set(number, reference);
+    return { ...reference, type: this.parameters[number - 1] as Type, parameter: number };
+  }
+
+  /** A value that is computed for each execution. No statement contains NUL, which therefore marks its place. */
+  bound(type: Type, known: Getter): Expr {
+    return { sql: `\0${this.#getters.push(known) - 1}\0`, type, known };
+  }
+
+  constant(type: Type, value: Value): Expr {
+    const known = (): Value => value;
+    if (value === null) return { sql: "NULL", type, known };
+    const isInteger = typeof value === "bigint" || Number.isSafeInteger(value);
+    if (isInteger) return { sql: `(${value as number})`, type, known, notNull: true };
+    const isText = typeof value === "string" && !value.includes("\0");
+    if (isText) return { sql: quoteText(value), type, known, notNull: true };
+    // Binding keeps every bit of a real, which SQLite's reading of decimals does not promise.
+    const key = isReal(value) ? `real ${value.real}` : `${typeof value} ${String(value)}`;
+    const reference = this.#constants.get(key) ?? this.bound(type, known);
+    this.#constants.set(key, reference);
+    return { ...reference, type, notNull: true };
+  }
+
+  /**
+   * Calls one of the pg_ functions. With known arguments it is called before SQLite runs: a look-up stays free of
+   * function calls, which would send it to a reader process.
+   */
+  call(name: PgFunctionName, type: Type, ...given: readonly (Expr | string | number)[]): Expr {
+    const args = given.map((arg) => (typeof arg === "object" ? arg : this.constant("text", arg)));
+    const getters = args.map(({ known }) => known);
+    if (this.conditional > 0 || !getters.every((getter) => getter !== undefined)) {
+      return { sql: `${name}(${list(args)})`, type };
+    }
+    return this.bound(type, (execution) => {
+      const values = getters.map((getter) => getter(execution));
+      return metered(execution.allowance, type, values, () =>
+        fromSqlExact(pgFunctions[name](...values.map(toSqlExact))),
+      );
+    });
+  }
+
+  /** Counts work, in characters printed. */
+  count(characters: number): void {
+    this.allowance.spend(characters / printedPerByte);
+    this.#printed += characters;
+    if (this.#printed <= maxPrinted) return;
+    throw new PgError("54001", "the statement is too complex", { hint: "Split the statement." });
+  }
+
+  /** Turns the marks in the finished text into variables. */
+  binder(marked: string): (execution: Execution) => Statement {
+    this.count(marked.length);
+    const getters: Getter[] = [];
+    const parts = marked.split("\0");
+    for (let i = 1; i < parts.length; i += 2) {
+      getters.push(this.#getters[Number(parts[i])] as Getter);
+      parts[i] = "?";
+    }
+    if (getters.length > maxVariables) {
+      throw new PgError("54000", `a statement can have at most ${maxVariables} parameters`, {
+        hint: "Pass arrays with = ANY($1) or unnest($1), or use COPY.",
+      });
+    }
+    const [sql, checks] = [parts.join(""), this.checks];
+    return (execution) => {
+      for (const check of checks) check(execution);
+      return { sql, parameters: getters.map((getter) => getter(execution)) };
+    };
+  }
+}

@@ -1,0 +1,299 @@
+/** The scalar functions. A name that SQLite also has is passed on only where both mean the same. */
+import type { FuncCall, SQLValueFunction } from "libpg-query";
+import type { Value } from "../../../../core/crdt/value.ts";
+import { PgError } from "../errors.ts";
+import { metered } from "../types/types.ts";
+import { types } from "../types/types.ts";
+import { applyBest, convert, type Overload, overload } from "./casts.ts";
+import type { Context } from "./context.ts";
+import { buildArray, buildObject, jsonResult, toJson } from "./json.ts";
+import type { SessionFacts } from "./statement.ts";
+import { unsupported } from "./tree.ts";
+import { type Expr, elementOf, list, numbers, shown, times, type Type } from "./typed.ts";
+
+const math = (name: string): Overload[] =>
+  ["float8", "numeric"].map((type) => overload(`${type}: ${type}`, ["pg_math", name, type]));
+const rounding = (name: string): Overload[] => [
+  ...math(name),
+  {
+    args: ["numeric", "int4"],
+    make: (context, value, places) => {
+      const rounded = context.call(
+        "pg_math",
+        "numeric",
+        name,
+        "numeric",
+        value as Expr,
+        places as Expr,
+      );
+      const [, scale] = /^\((\d+)\)$/.exec(places?.sql ?? "") ?? [];
+      return scale === undefined ? rounded : { ...rounded, scale: Number(scale) };
+    },
+  },
+];
+const operator = (name: string, types: readonly Type[]): Overload[] =>
+  types.map((type) => overload(`${type} ${type}: ${type}`, ["pg_arith", name, type]));
+const trim = (name: string): Overload[] => [
+  overload("text: text", `${name}($1)`),
+  overload("text text: text", `${name}($1, $2)`),
+];
+const pad = (name: string): Overload[] => [
+  overload("text int4: text", `${name}($1, $2, ' ')`),
+  overload("text int4 text: text", [name]),
+];
+const characters = [overload("text: int4", "length($1)")];
+const position = [overload("text text: int4", "instr($1, $2)")];
+const substring = [
+  overload("text int4: text", ["pg_substr"]),
+  overload("text int4 int4: text", ["pg_substr"]),
+];
+const extract = (result: Type): Overload[] =>
+  ["timestamptz", "timestamp", "date", "interval", "time"].map((type) => ({
+    args: ["text", type],
+    make: (context, field, value) =>
+      context.call("pg_extract", result, field as Expr, type, value as Expr, result),
+  }));
+const jsonType = `CASE json_type($1) WHEN 'text' THEN 'string' WHEN 'integer' THEN 'number' WHEN 'real' THEN 'number' WHEN 'true' THEN 'boolean' WHEN 'false' THEN 'boolean' ELSE json_type($1) END`;
+const arrayLength = `iif(json_type($1) <> 'array', pg_fail('22023', 'cannot get array length of a non-array'), json_array_length($1))`;
+const inUtc = (from: Type, to: Type): Overload => ({
+  args: ["text", from],
+  make: (context, zone, time) => {
+    if (!/^'(utc|gmt|etc\/utc)'$/i.test(zone?.sql ?? ""))
+      throw unsupported("a time zone other than UTC");
+    return convert(context, time as Expr, to);
+  },
+});
+
+/** A function of the session. Its arguments must be known before the statement runs. */
+function ofSession(
+  signature: string,
+  get: (session: SessionFacts, ...args: Value[]) => Value,
+): Overload {
+  const [args = "", type = ""] = signature.split(": ");
+  const make = (context: Context, ...given: Expr[]): Expr => {
+    const getters = given.map(({ known }) => known);
+    if (!getters.every((getter) => getter !== undefined)) {
+      throw unsupported("a column or subquery as an argument of this function");
+    }
+    return context.bound(type, (execution) => {
+      const values = getters.map((getter) => getter(execution));
+      return metered(execution.allowance, type, values, () => get(execution.session, ...values));
+    });
+  };
+  return { args: args.split(" ").filter(Boolean), make };
+}
+
+function setting(session: SessionFacts, name: Value, missingOk: Value = 0): Value {
+  if (name === null) return null;
+  const value = session.setting((name as string).toLowerCase());
+  if (value !== null || missingOk !== 0) return value;
+  throw new PgError("42704", `unrecognized configuration parameter "${name as string}"`);
+}
+
+const now = ofSession(": timestamptz", ({ transactionMs }) =>
+  types.timestamptz.fromText(new Date(transactionMs).toISOString()),
+);
+const user = ofSession(": name", (session) => session.user);
+const database = ofSession(": name", (session) => session.database);
+const schema = overload(": name", "'public'");
+
+const table: Readonly<Record<string, readonly Overload[]>> = {
+  abs: [
+    ...["float8", "float4", "numeric", "int8"].map((type) =>
+      overload(`${type}: ${type}`, "abs($1)"),
+    ),
+    ...["int4", "int2"].map((type) =>
+      overload(`${type}: ${type}`, `pg_cast(abs($1), 'int8', '${type}')`),
+    ),
+  ],
+  sign: [
+    overload("float8: float8", "CAST(sign($1) AS REAL)"),
+    overload("numeric: numeric", "sign($1)"),
+  ],
+  round: rounding("round"),
+  trunc: rounding("trunc"),
+  floor: math("floor"),
+  ceil: math("ceil"),
+  ceiling: math("ceil"),
+  sqrt: math("sqrt"),
+  exp: math("exp"),
+  ln: math("ln"),
+  log: math("log10"),
+  log10: math("log10"),
+  mod: operator("%", numbers.slice(0, 4)),
+  power: operator("^", ["float8", "numeric"]),
+  pow: operator("^", ["float8", "numeric"]),
+  pi: [overload(": float8", "pi()")],
+  random: [overload(": float8", "((random() & 9007199254740991) / 9007199254740992.0)")],
+  gen_random_uuid: [overload(": uuid", "pg_uuid(randomblob(16))")],
+
+  length: [...characters, overload("bytea: int4", "length($1)")],
+  char_length: characters,
+  character_length: characters,
+  octet_length: ["text", "bytea"].map((type) => overload(`${type}: int4`, "octet_length($1)")),
+  lower: [overload("text: text", ["pg_lower"])],
+  upper: [overload("text: text", ["pg_upper"])],
+  btrim: trim("trim"),
+  ltrim: trim("ltrim"),
+  rtrim: trim("rtrim"),
+  lpad: pad("pg_lpad"),
+  rpad: pad("pg_rpad"),
+  substr: substring,
+  substring,
+  left: [overload("text int4: text", ["pg_left"])],
+  right: [overload("text int4: text", ["pg_right"])],
+  position,
+  strpos: position,
+  starts_with: [overload("text text: bool", "(instr($1, $2) = 1)")],
+  // SQLite returns the text if the pattern is empty, even when the replacement is NULL.
+  replace: [overload("text text text: text", "iif($3 IS NULL, NULL, replace($1, $2, $3))")],
+  split_part: [overload("text text int4: text", ["pg_split_part"])],
+  repeat: [overload("text int4: text", "pg_repeat($1, $2)")],
+  md5: ["text", "bytea"].map((type) => overload(`${type}: text`, ["pg_md5"])),
+
+  now: [now],
+  transaction_timestamp: [now],
+  date_trunc: ["timestamptz", "timestamp"].map((type) =>
+    overload(`text ${type}: ${type}`, ["pg_date_trunc"]),
+  ),
+  extract: extract("numeric"),
+  date_part: extract("float8"),
+  date: ["timestamptz", "timestamp"].map((type) =>
+    overload(`${type}: date`, `pg_cast($1, '${type}', 'date')`),
+  ),
+  to_char: ["timestamptz", "timestamp"].map((type) =>
+    overload(`${type} text: text`, ["pg_to_char"]),
+  ),
+  to_timestamp: [overload("float8: timestamptz", ["pg_to_timestamp"])],
+  timezone: [inUtc("timestamptz", "timestamp"), inUtc("timestamp", "timestamptz")],
+
+  json_typeof: [overload("json: text", jsonType)],
+  jsonb_typeof: [overload("jsonb: text", jsonType)],
+  json_array_length: [overload("json: int4", arrayLength)],
+  jsonb_array_length: [overload("jsonb: int4", arrayLength)],
+  jsonb_set: ["", " bool"].map((create) =>
+    overload(`jsonb text[] jsonb${create}: jsonb`, ["pg_jsonb_set"]),
+  ),
+
+  version: [
+    ofSession(": text", (session) => {
+      const [version] = (session.setting("server_version") ?? "").split(" ");
+      return `PostgreSQL ${version} (Patina)`;
+    }),
+  ],
+  current_schema: [schema],
+  current_database: [database],
+  pg_backend_pid: [ofSession(": int4", (session) => session.processId)],
+  pg_is_in_recovery: [overload(": bool", "(0)")],
+  // Pools call it to reset a connection. No advisory lock can be taken, so there is none to release.
+  pg_advisory_unlock_all: [overload(": void", "''")],
+  current_setting: [ofSession("text: text", setting), ofSession("text bool: text", setting)],
+  set_config: [
+    ofSession("text text bool: text", (session, name, value, local) =>
+      session.set(((name ?? "") as string).toLowerCase(), value as string | null, local === 1),
+    ),
+  ],
+  pg_notify: [
+    ofSession("text text: void", (session, channel, payload) => {
+      if (!channel) throw new PgError("22023", "channel name cannot be empty");
+      session.notify(channel as string, (payload ?? "") as string);
+      return "";
+    }),
+  ],
+};
+
+export function noFunction(name: string, args: readonly Expr[]): PgError {
+  const types = args.map(({ type }) => shown(type)).join(", ");
+  return new PgError("42883", `function ${name}(${types}) does not exist`, {
+    hint: "You might need to add explicit type casts. docs/postgres.md lists the functions.",
+  });
+}
+
+/** The value as its type's output function writes it, which differs from a cast for booleans. */
+function output(context: Context, value: Expr): Expr {
+  const text = convert(context, value, "text");
+  return value.type === "bool" ? { sql: `substr(${text.sql}, 1, 1)`, type: "text" } : text;
+}
+
+/** Functions that take any type, or any number of arguments. */
+function polymorphic(context: Context, name: string, args: readonly Expr[]): Expr | null {
+  const [first, second] = args;
+  if (/^jsonb?_build_array$/.test(name))
+    return jsonResult(context, name, buildArray(context, args));
+  if (/^jsonb?_build_object$/.test(name)) {
+    return jsonResult(context, name, buildObject(context, args));
+  }
+  if (first === undefined) return null;
+  if (args.length === 1 && (/^to_jsonb?$/.test(name) || (name === "row_to_json" && first.fields))) {
+    return jsonResult(context, name, toJson(context, first));
+  }
+  if (name === "concat") {
+    return { sql: `concat(${list(args.map((arg) => output(context, arg)))})`, type: "text" };
+  }
+  if (name === "concat_ws" && second !== undefined) {
+    // Some versions of SQLite's concat_ws() skip empty strings.
+    const { sql } = convert(context, first, "text");
+    const parts = args.slice(1).map((arg) => `${sql} || ${output(context, arg).sql}`);
+    return { sql: `substr(concat(${parts.join(", ")}), length(${sql}) + 1)`, type: "text" };
+  }
+  if (elementOf(first.type) === null) return null;
+  const length = `json_array_length(${first.sql})`;
+  if (name === "cardinality" && args.length === 1) return { sql: length, type: "int4" };
+  if (name !== "array_length") return null;
+  const make = (_: Context, dimension?: Expr): Expr => ({
+    sql: `iif(${dimension?.sql} = 1, nullif(${length}, 0), NULL)`,
+    type: "int4",
+  });
+  return applyBest(context, [{ args: ["int4"], make }], args.slice(1));
+}
+
+export function scalarFunction(
+  context: Context,
+  name: string,
+  args: readonly Expr[],
+  call: FuncCall,
+): Expr {
+  if (!Object.hasOwn(table, name)) {
+    const result = polymorphic(context, name, args);
+    if (result !== null) return result;
+    throw unsupported(`function ${name}(${args.map(({ type }) => shown(type)).join(", ")})`);
+  }
+  if ((name === "set_config" || name === "pg_notify") && !context.evaluatedOnce.has(call)) {
+    throw unsupported(`${name}() in this place`, `Send SELECT ${name}(...) by itself.`);
+  }
+  // With a string as its second argument, it takes a regular expression.
+  if (name === "substring" && args.slice(1).every(({ type }) => /^(unknown|text)$/.test(type))) {
+    throw unsupported("substring() with a pattern", "Cast positions to integer.");
+  }
+  if (name === "to_char" && !times.includes(args[0]?.type ?? "")) {
+    throw unsupported("to_char() of anything but a date or timestamp", "Format it in the client.");
+  }
+  const result = applyBest(context, table[name] ?? [], args);
+  if (result === null) throw noFunction(name, args);
+  return result;
+}
+
+const keywords: Readonly<Record<string, readonly [Overload, Type]>> = {
+  current_timestamp: [now, "timestamptz"],
+  localtimestamp: [now, "timestamp"],
+  current_date: [now, "date"],
+  current_user: [user, "name"],
+  current_role: [user, "name"],
+  session_user: [user, "name"],
+  user: [user, "name"],
+  current_catalog: [database, "name"],
+  current_schema: [schema, "name"],
+};
+
+export const keywordOf = ({ op = "SVFOP_USER" }: SQLValueFunction): string =>
+  op.slice("SVFOP_".length).toLowerCase().replace(/_n$/, "");
+
+/** CURRENT_DATE and the like. The transaction's time has whole milliseconds. */
+export function keywordFunction(context: Context, call: SQLValueFunction): Expr {
+  const found = keywords[keywordOf(call)];
+  const { typmod = 0 } = call;
+  if (found === undefined || (typmod >= 0 && typmod < 3)) {
+    throw unsupported(`this form of ${keywordOf(call).toUpperCase()}`);
+  }
+  return convert(context, found[0].make(context), found[1]);
+}

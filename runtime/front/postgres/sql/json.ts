@@ -1,0 +1,57 @@
+/** Builds JSON by joining texts. SQLite's own functions lose track of what is JSON in subqueries, and know no booleans. */
+import { quoteText } from "../../../../core/sql/quoting.ts";
+import { PgError } from "../errors.ts";
+import { convert, settled } from "./casts.ts";
+import type { Context } from "./context.ts";
+import { type Expr, elementOf, isInteger, isJson, joined, texts } from "./typed.ts";
+
+/** The value as JSON text; NULL if it is NULL. */
+export function toJson(context: Context, given: Expr): string {
+  if (given.fields !== undefined) {
+    const parts = given.fields.flatMap(({ name, value }, i) => [
+      quoteText(`${i === 0 ? "" : ","}${JSON.stringify(name)}:`),
+      member(context, value),
+    ]);
+    const object = joined(["'{'", ...parts, "'}'"], "||");
+    return given.notNull ? object : `iif(${given.sql} IS NULL, NULL, ${object})`;
+  }
+  const { sql, type } = settled(context, given);
+  return isJson(type) ? sql : `pg_to_json(${sql}, '${type}')`;
+}
+
+/** The value as JSON text, in which NULL is null. */
+export function member(context: Context, value: Expr): string {
+  if (isInteger(value.type) || texts.includes(value.type)) return `json_quote(${value.sql})`;
+  return `coalesce(${toJson(context, value)}, 'null')`;
+}
+
+/** @param name of the function, which says whether the result is json or jsonb */
+export function jsonResult(context: Context, name: string, sql: string): Expr {
+  return convert(context, { sql, type: "json" }, name.includes("jsonb") ? "jsonb" : "json");
+}
+
+export function objectKey(context: Context, key: Expr): string {
+  if (isJson(key.type) || key.type === "record" || elementOf(key.type) !== null) {
+    throw new PgError("22023", "key value must be scalar, not array, composite, or json");
+  }
+  if (typeof key.literal === "string") return quoteText(JSON.stringify(key.literal));
+  const text = key.type.startsWith("timestamp")
+    ? `(${toJson(context, key)} ->> '$')`
+    : convert(context, key, "text").sql;
+  return `json_quote(coalesce(${text}, pg_fail('22004', 'null value not allowed for object key')))`;
+}
+
+export function buildArray(context: Context, args: readonly Expr[]): string {
+  const parts = args.flatMap((arg) => ["', '", member(context, arg)]).slice(1);
+  return joined(["'['", ...parts, "']'"], "||");
+}
+
+export function buildObject(context: Context, args: readonly Expr[]): string {
+  if (args.length % 2 === 1) {
+    throw new PgError("22023", "argument list must have even number of elements");
+  }
+  const parts = args.flatMap((arg, i) =>
+    i % 2 === 0 ? ["', '", objectKey(context, arg)] : ["' : '", member(context, arg)],
+  );
+  return joined(["'{'", ...parts.slice(1), "'}'"], "||");
+}

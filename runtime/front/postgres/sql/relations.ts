@@ -1,0 +1,144 @@
+import { foldCase } from "../../../../core/schema/parse-schema.ts";
+import type { Db } from "../../../base/sqlite/db.ts";
+import type { Modifier } from "../../../base/sqlite/pg-values/modifiers.ts";
+import type { Principal } from "../../../engine/rights/authenticator.ts";
+import { whyDenied } from "../../../engine/rights/rights.ts";
+import { SqlInspector } from "../../../engine/rights/sql-inspector.ts";
+import { knownColumns, schemaCopy } from "../../../base/sqlite/schema-copy.ts";
+import type { Column } from "../../../base/sqlite/table-info.ts";
+import { quoteName } from "../../../../core/sql/quoting.ts";
+import { ownPrefix } from "../../../../core/schema/schema-source.ts";
+import { PgError } from "../errors.ts";
+import { modifierOfDeclared, typeOfDeclared } from "../types/types.ts";
+import type { Type } from "./typed.ts";
+
+export type Right = "read" | "write";
+
+export interface RelationColumn {
+  readonly name: string;
+  readonly type: Type;
+  readonly modifier: Modifier | null;
+  /** It has no declared type, so it may hold anything, and is read as text. */
+  readonly untyped: boolean;
+  readonly notNull: boolean;
+  readonly isKey: boolean;
+  readonly generated: boolean;
+  /** As SQLite's SQL. NULL makes the node generate a key. */
+  readonly default: string;
+}
+
+export interface Relation {
+  readonly name: string;
+  readonly columns: readonly RelationColumn[];
+  /** The tables that a view reads; null for a table. */
+  readonly reads: readonly string[] | null;
+}
+
+interface Definition {
+  readonly name: string;
+  readonly type: string;
+  readonly sql: string;
+}
+
+export class Relations {
+  readonly #copy: Db;
+  readonly #inspector: SqlInspector;
+  readonly #definitions: ReadonlyMap<string, Definition>;
+  readonly #known = new Map<string, Relation>();
+  readonly #typesOfView: (sql: string) => readonly Type[];
+
+  /** @param typesOfView infers the types of a view's columns from its CREATE VIEW, as far as it can */
+  constructor(statements: readonly string[], typesOfView: (sql: string) => readonly Type[]) {
+    this.#typesOfView = typesOfView;
+    this.#inspector = new SqlInspector(() => statements);
+    this.#copy = schemaCopy(statements);
+    const rows = this.#copy.prepare<[], Definition>(
+      "SELECT name, type, sql FROM sqlite_schema WHERE type IN ('table', 'view')",
+    );
+    const visible = rows.all().filter(({ name }) => !foldCase(name).startsWith(ownPrefix));
+    this.#definitions = new Map(visible.map((row) => [foldCase(row.name), row]));
+  }
+
+  close(): void {
+    this.#copy.close();
+    this.#inspector.close();
+  }
+
+  has(name: string): boolean {
+    return this.#definitions.has(foldCase(name));
+  }
+
+  /**
+   * The service checks each statement when it runs. This check keeps errors and descriptions from revealing the schema,
+   * so a token that cannot read every table gets the same error whether or not the table exists.
+   */
+  permitted(name: string, right: Right, principal: Principal): Relation {
+    const relation = this.#find(name);
+    const tables = relation === undefined ? ["*"] : (relation.reads ?? [relation.name]);
+    const isRead = right === "read" || relation?.reads !== null;
+    const [reads, writes] = isRead ? [tables, []] : [[], tables];
+    if (
+      whyDenied(principal, { type: "statement", readonly: isRead, reads, writes, savepoint: false })
+    ) {
+      throw new PgError("42501", `permission denied for table ${name}`, {
+        hint: `Either there is no such table, or the token ${principal.name} may not ${right} it.`,
+      });
+    }
+    if (relation === undefined) throw new PgError("42P01", `relation "${name}" does not exist`);
+    if (relation.columns.length === 0)
+      throw new PgError("0A000", `view "${name}" reads an internal table; query it over HTTP`);
+    return relation;
+  }
+
+  #find(name: string): Relation | undefined {
+    const definition = this.#definitions.get(foldCase(name));
+    if (definition === undefined) return undefined;
+    const relation = this.#known.get(definition.name) ?? this.#describe(definition);
+    this.#known.set(definition.name, relation);
+    return relation;
+  }
+
+  #describe({ name, type, sql }: Definition): Relation {
+    const infos = knownColumns(this.#copy, name);
+    const isView = type === "view";
+    const isComputed = (info: Column): boolean => isView && /^(|NUM|BLOB)$/.test(info.type);
+    // With USING, * lists the columns in another order in PostgreSQL.
+    const isReordered = /\b(using|natural)\b/i.test(sql) && /(select|,)\s*\*/i.test(sql);
+    const inferred = infos.some(isComputed) && !isReordered ? this.#typesOfView(sql) : [];
+    const keys = infos.filter(({ pk }) => pk > 0);
+    const columns = infos.map((info, i): RelationColumn => {
+      const isRowid = info.pk > 0 && keys.length === 1 && /^integer$/i.test(info.type);
+      // SQLite's own names for a view's computed columns give only their affinity.
+      const declared = isView && info.type === "NUM" ? "NUMERIC" : info.type;
+      const columnType =
+        (isComputed(info) ? inferred[i] : undefined) ?? typeOfDeclared(declared).name;
+      return {
+        name: info.name,
+        type: columnType,
+        modifier: modifierOfDeclared(declared),
+        untyped: columnType === "text" && !/CHAR|CLOB|TEXT/i.test(declared),
+        notNull: !isView && (info.notnull === 1 || isRowid),
+        isKey: info.pk > 0,
+        generated: info.hidden > 1,
+        default: isRowid ? "NULL" : defaultOf(info.dflt_value),
+      };
+    });
+    if (!isView) return { name, columns, reads: null };
+    const found = this.#inspector.inspect(`SELECT * FROM ${quoteName(name)}`);
+    return { name, columns, reads: found.type === "statement" ? found.reads : ["*"] };
+  }
+}
+
+/** After DEFAULT, SQLite reads a name as a string. */
+function defaultOf(text: string | null): string {
+  if (text === null) return "NULL";
+  const isKeyword = /^(null|true|false|current_(time|date|timestamp))$/i.test(text);
+  const name = isKeyword ? null : /^(?:([a-z_]\w*)|"([^"']*)")$/i.exec(text);
+  return name === null ? `(${text}\n)` : `'${name[1] ?? name[2]}'`;
+}
+
+export function columnNamed(relation: Relation, name: string): RelationColumn {
+  const column = relation.columns.find((one) => foldCase(one.name) === foldCase(name));
+  if (column !== undefined) return column;
+  throw new PgError("42703", `column "${name}" of relation "${relation.name}" does not exist`);
+}

@@ -1,0 +1,36 @@
+/** Reads a client's text in SQLite's dialect, as far as a session needs to. */
+import { splitStatements } from "../../../../core/sql/sql-splitter.ts";
+import { eachPart } from "../../../../core/sql/sql-text.ts";
+import { PgError } from "../../../base/sqlite/pg-values/pg-error.ts";
+import type { Query } from "./statement.ts";
+
+const maxStatements = 100_000;
+
+export function statementsOf(text: string): string[] {
+  const statements: string[] = [];
+  for (const { sql } of splitStatements(text)) {
+    if (statements.push(sql) > maxStatements)
+      throw new PgError("54000", `too many statements in one query: the limit is ${maxStatements}`);
+  }
+  return statements;
+}
+
+/** Writes `$2` as `?2`: to SQLite, `$2` is a name, which is numbered by its place in the text. */
+export function scan(text: string): { sql: string; count: number; verb: Query["verb"] } {
+  let [sql, copied, count] = ["", 0, 0];
+  let verb: Query["verb"] | undefined;
+  const names = new Set<string>();
+  const isClosed = eachPart(text, (part, at) => {
+    if (/^[$?]\d+$/.test(part)) {
+      sql += `${text.slice(copied, at)}?`;
+      copied = at + 1;
+      count = Math.max(count, Number(part.slice(1)));
+    } else if (part === "?") count++;
+    else if (/^[:@$]/.test(part) && !names.has(part)) {
+      names.add(part);
+      count++;
+    } else if (/^(insert|update|delete)$/i.test(part)) verb ??= part.toUpperCase() as Query["verb"];
+  });
+  if (!isClosed) throw new PgError("42601", "unterminated quoted string or identifier");
+  return { sql: sql + text.slice(copied), count, verb: verb ?? "INSERT" };
+}

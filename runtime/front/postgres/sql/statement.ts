@@ -1,0 +1,128 @@
+/** What a statement is once it has been parsed (`parse.ts`) and translated (`translator.ts`). */
+import type { Node } from "libpg-query";
+import type { Value } from "../../../../core/crdt/value.ts";
+import type { Allowance } from "../../common/allowance.ts";
+import type { SchemaInfo, Statement } from "../../../engine/service/node-service.ts";
+import type { Column, PgType } from "../types/types.ts";
+
+export type Isolation = "read committed" | "repeatable read" | "serializable";
+
+/** A mode that the statement does not mention is absent. */
+export interface TransactionModes {
+  readonly isolation?: Isolation;
+  readonly readOnly?: boolean;
+}
+
+/** A statement that the session carries out itself. It does not depend on the schema. */
+export type Command =
+  | {
+      readonly kind: "begin";
+      readonly tag: "BEGIN" | "START TRANSACTION";
+      readonly modes: TransactionModes;
+    }
+  | { readonly kind: "commit" | "rollback"; readonly chain: boolean }
+  | { readonly kind: "savepoint" | "release" | "rollbackTo"; readonly name: string }
+  /** `session`: SET SESSION CHARACTERISTICS AS TRANSACTION. */
+  | { readonly kind: "setTransaction"; readonly session: boolean; readonly modes: TransactionModes }
+  /** Names of settings are in lower case. A list of values is joined with ", "; null is DEFAULT. */
+  | {
+      readonly kind: "set";
+      readonly name: string;
+      readonly value: string | null;
+      readonly local: boolean;
+    }
+  /** SHOW ALL has the name "all". */
+  | { readonly kind: "show"; readonly name: string }
+  /** A null name means all of them. `close` is for cursors. */
+  | { readonly kind: "reset" | "deallocate" | "close" | "unlisten"; readonly name: string | null }
+  | { readonly kind: "listen"; readonly name: string }
+  | { readonly kind: "notify"; readonly name: string; readonly payload: string }
+  /** `all` is false for DISCARD PLANS, SEQUENCES and TEMP, which have nothing to do. */
+  | { readonly kind: "discard"; readonly all: boolean; readonly tag: string };
+
+/** One statement of a text. A text of only comments and semicolons has none. */
+export interface Parsed {
+  readonly text: string;
+  /** The text of all the statements, which the tree's locations refer to. */
+  readonly whole: string;
+  /** Where the statement starts in it, in bytes. */
+  readonly start: number;
+  readonly tree: Node;
+}
+
+/** All that another process needs to repeat a translation. */
+export interface Origin {
+  readonly text: string;
+  /** The oids of the parameters' types; 0 leaves one open. */
+  readonly declared: readonly number[];
+  readonly schema: Pick<SchemaInfo, "statements" | "version">;
+}
+
+/** What functions such as now() and current_setting() need. Their results are bound as parameters. */
+export interface SessionFacts {
+  /** When the transaction began, in ms since 1970. */
+  readonly transactionMs: number;
+  readonly user: string;
+  readonly database: string;
+  readonly processId: number;
+  /** @returns null if there is no such setting */
+  setting(name: string): string | null;
+  /** set_config(). @returns the new value @throws PgError */
+  set(name: string, value: string | null, local: boolean): string;
+  /** pg_notify(). @throws PgError */
+  notify(channel: string, payload: string): void;
+}
+
+export interface Query {
+  readonly kind: "query";
+  /** Begins the command tag. All but SELECT write. */
+  readonly verb: "SELECT" | "INSERT" | "UPDATE" | "DELETE";
+  /** The types of $1, $2 and so on: as declared, or else inferred. */
+  readonly parameters: readonly PgType[];
+  /** Null for a write without RETURNING. */
+  readonly columns: readonly Column[] | null;
+  /** The table that is written. */
+  readonly table: string | null;
+  /** The tables of FOR UPDATE and FOR SHARE, in lower case. */
+  readonly locks: readonly string[];
+  /** SKIP LOCKED, which must be refused inside a transaction block. */
+  readonly skipsLocked: boolean;
+  /** Absent if `bind` spends no allowance. */
+  readonly origin?: Origin;
+  /**
+   * SQLite's statement. Call it once for each execution, and not before: it carries out set_config() and pg_notify().
+   * @param values the parameters, decoded by their types @throws PgError, OverAllowance
+   */
+  bind(values: readonly Value[], session: SessionFacts, allowance?: Allowance): Statement;
+}
+
+export interface CopyOptions {
+  readonly format: "text" | "csv" | "binary";
+  readonly header: boolean;
+  readonly delimiter: string;
+  readonly null: string;
+  readonly quote: string;
+  readonly escape: string;
+}
+
+export interface CopyIn {
+  readonly kind: "copyIn";
+  readonly table: string;
+  readonly columns: readonly Column[];
+  readonly options: CopyOptions;
+}
+
+export interface CopyOut {
+  readonly kind: "copyOut";
+  /** It has columns and no parameters. */
+  readonly query: Query;
+  readonly options: CopyOptions;
+}
+
+/** A SELECT that reads only PostgreSQL's system catalogs, which answer it untranslated. */
+export interface CatalogQuery {
+  readonly kind: "catalog";
+  readonly text: string;
+}
+
+export type Translated = Command | Query | CopyIn | CopyOut | CatalogQuery;

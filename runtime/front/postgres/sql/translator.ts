@@ -1,0 +1,231 @@
+/**
+ * Translates PostgreSQL's statements for SQLite. It works from closed lists of syntax, operators, functions and types:
+ * a statement means what it means in PostgreSQL, or it is refused.
+ */
+import { loadModule, type Node } from "libpg-query";
+import { type Allowance, unlimited } from "../../common/allowance.ts";
+import { operator, type Principal } from "../../../engine/rights/authenticator.ts";
+import { PgError } from "../errors.ts";
+import { typeOfOid } from "../types/types.ts";
+import { settled } from "./casts.ts";
+import { isCatalogQuery, typeLookup } from "./catalog-queries.ts";
+import { commandOf, refusalOf } from "./commands.ts";
+import { Context } from "./context.ts";
+import { copiedQuery, copyIn, copyOptions } from "./copy.ts";
+import { expression } from "./expressions.ts";
+import { parse, positionOf } from "./parse.ts";
+import { Relations, type Right } from "./relations.ts";
+import { Scope } from "./scope.ts";
+import { select } from "./select.ts";
+import type { Origin, Parsed, Query, Translated } from "./statement.ts";
+import { as, kindOf, unsupported } from "./tree.ts";
+import { type Named, pgType, resultType, type Type } from "./typed.ts";
+import { insert, remove, update } from "./writes.ts";
+
+type Schema = Origin["schema"];
+
+interface Cached {
+  readonly translated: Translated;
+  readonly needs: readonly (readonly [table: string, right: Right])[];
+  /** The callers that are known to have those rights. */
+  readonly permitted: WeakSet<Principal>;
+}
+
+/** A cached statement takes about 50 times as much memory as its text. */
+const maxCachedCharacters = 256 * 1024;
+const maxCachedLength = 16 * 1024;
+/** How many lists of parameter types are cached for one statement. */
+const maxVariants = 16;
+
+export class Translator {
+  readonly #schema: () => Schema;
+  readonly #parsed = new Map<string, readonly Parsed[]>();
+  #characters = 0;
+  #translated = new WeakMap<Parsed, Map<string, Cached>>();
+  #current: { readonly version: number; readonly relations: Relations } | null = null;
+
+  private constructor(schema: () => Schema) {
+    this.#schema = schema;
+  }
+
+  static async load(schema: () => Schema): Promise<Translator> {
+    await loadModule();
+    return new Translator(schema);
+  }
+
+  /** @throws PgError */
+  parse(text: string): readonly Parsed[] {
+    const known = this.#parsed.get(text);
+    if (known !== undefined) return known;
+    const statements = parse(text);
+    if (text.length > maxCachedLength) return statements;
+    this.#count(text.length);
+    this.#parsed.set(text, statements);
+    return statements;
+  }
+
+  /** @param declared the oids of the parameters' types; 0 leaves one open @throws PgError, OverAllowance */
+  translate(
+    parsed: Parsed,
+    declared: readonly number[],
+    principal: Principal,
+    allowance = unlimited,
+  ): Translated {
+    const relations = this.#relations();
+    const variants = this.#translated.get(parsed) ?? new Map<string, Cached>();
+    const key = declared.join();
+    let cached = variants.get(key);
+    if (cached === undefined) {
+      const needs: [string, Right][] = [];
+      const { statements, version } = this.#schema();
+      const origin = { text: parsed.text, declared, schema: { statements, version } };
+      const spentBefore = allowance.spent;
+      const context = contextFor(declared.map(declaredType), allowance, (table, right) => {
+        needs.push([table, right]);
+        return relations.permitted(table, right, principal);
+      });
+      cached = {
+        translated: withOrigin(withPosition(parsed, context, relations), origin),
+        needs,
+        permitted: new WeakSet(),
+      };
+      this.#count(allowance.spent - spentBefore + declared.length);
+      if (variants.size >= maxVariants) variants.clear();
+      this.#translated.set(parsed, variants.set(key, cached));
+    }
+    if (!cached.permitted.has(principal)) {
+      for (const [table, right] of cached.needs) relations.permitted(table, right, principal);
+      cached.permitted.add(principal);
+    }
+    return cached.translated;
+  }
+
+  /** Empties the cache if an entry of this size does not fit. */
+  #count(characters: number): void {
+    if ((this.#characters += characters) <= maxCachedCharacters) return;
+    this.#parsed.clear();
+    this.#characters = characters;
+  }
+
+  #relations(): Relations {
+    const { statements, version } = this.#schema();
+    if (this.#current?.version === version) return this.#current.relations;
+    const relations: Relations = new Relations(statements, (sql) => typesOfView(sql, relations));
+    this.#current?.relations.close();
+    this.#current = { version, relations };
+    this.#translated = new WeakMap();
+    return relations;
+  }
+}
+
+function contextFor(
+  declared: readonly Type[],
+  allowance: Allowance,
+  relation: Context["rules"]["relation"],
+): Context {
+  return new Context({ expression, select, relation }, declared, allowance);
+}
+
+function withOrigin(plan: Translated, origin: Origin): Translated {
+  if (plan.kind === "copyOut") return { ...plan, query: { ...plan.query, origin } };
+  return plan.kind === "query" ? { ...plan, origin } : plan;
+}
+
+function declaredType(oid: number): Type {
+  const unknownOid = 705;
+  if (oid === 0 || oid === unknownOid) return "unknown";
+  const type = typeOfOid(oid);
+  if (type === undefined || type.name === "bytea[]")
+    throw unsupported(`a parameter of the type with oid ${oid}`);
+  return type.name;
+}
+
+/** SQLite has no types for a view's computed columns. If the view is also PostgreSQL's SQL, that tells them. */
+function typesOfView(sql: string, relations: Relations): readonly Type[] {
+  try {
+    const query = as(as(parse(sql)[0]?.tree, "ViewStmt")?.query, "SelectStmt") ?? {};
+    const context = contextFor([], unlimited, (table) =>
+      relations.permitted(table, "read", operator),
+    );
+    const widened: Readonly<Record<Type, Type>> = { int2: "int8", int4: "int8", float4: "float8" };
+    return select(query, new Scope(context, null)).columns.map(({ value }) => {
+      const { type } = settled(context, value);
+      return widened[type] ?? type;
+    });
+  } catch (error) {
+    if (error instanceof PgError) return [];
+    throw error;
+  }
+}
+
+function withPosition(parsed: Parsed, context: Context, relations: Relations): Translated {
+  try {
+    return translated(parsed, context, relations);
+  } catch (error) {
+    const { failedAt = -1 } = context;
+    if (!(error instanceof PgError) || failedAt < 0) throw error;
+    throw new PgError(error.code, error.message, {
+      ...error.fields,
+      position: positionOf(parsed.whole, failedAt),
+    });
+  }
+}
+
+function translated({ tree, text }: Parsed, context: Context, relations: Relations): Translated {
+  const command = commandOf(tree);
+  if (command !== null) return command;
+  if ("CopyStmt" in tree) {
+    if (tree.CopyStmt.is_from) return copyIn(context, tree.CopyStmt);
+    const options = copyOptions(tree.CopyStmt);
+    const query = queryOf(copiedQuery(context, tree.CopyStmt), context);
+    if (query.parameters.length > 0) throw new PgError("42P02", "there is no parameter $1");
+    return { kind: "copyOut", query, options };
+  }
+  if (!/^(Select|Insert|Update|Delete)Stmt$/.test(kindOf(tree))) throw refusalOf(tree);
+  if (!isCatalogQuery(tree, relations)) return queryOf(tree, context);
+  const [first = "unknown"] = context.parameters;
+  return (
+    typeLookup(text, first === "unknown" ? undefined : pgType(first)) ?? { kind: "catalog", text }
+  );
+}
+
+function queryOf(tree: Node, context: Context): Query {
+  const { sql, table, columns } = statementOf(tree, new Scope(context, null));
+  const open = context.parameters.indexOf("unknown");
+  if (open >= 0)
+    throw new PgError("42P18", `could not determine data type of parameter $${open + 1}`);
+  const bind = context.binder(sql);
+  return {
+    kind: "query",
+    verb: kindOf(tree).replace("Stmt", "").toUpperCase() as Query["verb"],
+    parameters: context.parameters.map(pgType),
+    columns: columns?.map(({ name, value }) => ({ name, type: resultType(value) })) ?? null,
+    table,
+    locks: [...context.locks],
+    skipsLocked: context.skipsLocked,
+    bind: (values, session, allowance = unlimited) => bind({ values, session, allowance }),
+  };
+}
+
+function statementOf(
+  tree: Node,
+  scope: Scope,
+): { sql: string; table: string | null; columns: readonly Named[] | null } {
+  if ("InsertStmt" in tree) return insert(tree.InsertStmt, scope);
+  if ("UpdateStmt" in tree) return update(tree.UpdateStmt, scope);
+  if ("DeleteStmt" in tree) return remove(tree.DeleteStmt, scope);
+  const { context } = scope;
+  const statement = as(tree, "SelectStmt") ?? {};
+  const { targetList = [], op: _, limitOption: __, ...clauses } = statement;
+  if (Object.keys(clauses).length === 0) {
+    for (const target of targetList)
+      context.evaluatedOnce.add(as(as(target, "ResTarget")?.val, "FuncCall"));
+  }
+  const rows = select(statement, scope);
+  const columns = rows.columns.map(({ name, value }) => ({ name, value: settled(context, value) }));
+  return {
+    sql: rows.print(columns.map(({ value }) => value.stored ?? value.sql)),
+    table: null,
+    columns,
+  };
+}

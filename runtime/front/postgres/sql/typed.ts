@@ -1,0 +1,102 @@
+/** Translated expressions, and what is known about their types. */
+import type { Value } from "../../../../core/crdt/value.ts";
+import type { Allowance } from "../../common/allowance.ts";
+import { decimalOf } from "../../../base/sqlite/pg-values/numbers.ts";
+import { numericWithScale, type PgType, typeNamed } from "../types/types.ts";
+import type { SessionFacts } from "./statement.ts";
+
+/** A name in pg_type, with [] after it for an array. `unknown`: a quoted literal, NULL or an open parameter. */
+export type Type = string;
+
+export interface Execution {
+  readonly values: readonly Value[];
+  readonly session: SessionFacts;
+  readonly allowance: Allowance;
+}
+
+export type Getter = (execution: Execution) => Value;
+
+export interface Expr {
+  /** SQLite's text. It can be an operand without further parentheses. */
+  readonly sql: string;
+  readonly type: Type;
+  readonly notNull?: boolean;
+  /** Present if the value is known before SQLite runs the statement. */
+  readonly known?: Getter;
+  /** The text of a quoted or decimal literal, or null for NULL. */
+  readonly literal?: string | null;
+  /** The decimal places that a `numeric` is written with, if they are known. */
+  readonly scale?: number | undefined;
+  /** The number of a parameter whose type was open. */
+  readonly parameter?: number;
+  /** The bare column, if `sql` normalizes what it holds. */
+  readonly stored?: string;
+  /** The name of a scalar subquery's column. */
+  readonly name?: string;
+  /** A whole row, whose type is `record`. Its `sql` is NULL only if an outer join found no row. */
+  readonly fields?: readonly Named[];
+}
+
+export interface Named {
+  readonly name: string;
+  readonly value: Expr;
+}
+
+/** Each is converted implicitly to those after it. */
+export const numbers = ["int2", "int4", "int8", "numeric", "float4", "float8"];
+export const times = ["date", "timestamp", "timestamptz"];
+export const texts = ["name", "varchar", "text"];
+
+export const isInteger = (type: Type): boolean => /^int\d$/.test(type);
+export const isJson = (type: Type): boolean => type === "json" || type === "jsonb";
+export const elementOf = (type: Type): Type | null =>
+  type.endsWith("[]") ? type.slice(0, -2) : null;
+
+export const pgType = (type: Type): PgType => typeNamed(type) as PgType;
+
+/** The decimal places of an integer or `numeric`. Stored values have none, so only the statement can tell them. */
+export function scaleOf({ type, scale, literal }: Expr): number | undefined {
+  if (isInteger(type)) return 0;
+  if (type !== "numeric") return undefined;
+  const places = scale ?? decimalOf(literal ?? "")?.scale;
+  return places !== undefined && places <= maxScale ? places : undefined;
+}
+
+/** PostgreSQL's limit for a column. */
+const maxScale = 1000;
+
+/** The type that writes a result column. */
+export function resultType(value: Expr): PgType {
+  const scale = scaleOf(value);
+  return scale ? numericWithScale(scale) : pgType(value.type);
+}
+
+/** The type's name in messages. */
+export const shown = (type: Type): string => typeNamed(type)?.sqlName ?? type;
+
+/**
+ * A column as it is stored. Other clients may write a time or a document in any spelling, so it is normalized before
+ * it is compared. Results need not be, since the codecs accept the same spellings.
+ */
+export function storedColumn(sql: string, type: Type, notNull: boolean, untyped: boolean): Expr {
+  if (!untyped && !/^(date|time(stamp(tz)?)?|jsonb?)$/.test(type)) return { sql, type, notNull };
+  const normal =
+    type === "json" || texts.includes(type)
+      ? `CAST(${sql} AS TEXT)`
+      : `pg_cast(${sql}, '${type}', '${type}')`;
+  return { sql: normal, type, notNull, stored: sql };
+}
+
+export const bool = (sql: string): Expr => ({ sql, type: "bool" });
+
+/** Whether it may give another value each time it is evaluated. */
+export const isVolatile = (sql: string): boolean => /\(random(blob)?\(/.test(sql);
+
+export const list = (values: readonly Expr[]): string => values.map(({ sql }) => sql).join(", ");
+
+/** Joins with an associative operator as a balanced tree, since SQLite limits the depth of expressions. */
+export function joined(parts: readonly string[], operator: string): string {
+  if (parts.length <= 8) return `(${parts.join(` ${operator} `)})`;
+  const halves = [parts.slice(0, parts.length >> 1), parts.slice(parts.length >> 1)];
+  return `(${halves.map((half) => joined(half, operator)).join(` ${operator} `)})`;
+}

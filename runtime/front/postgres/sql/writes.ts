@@ -1,0 +1,273 @@
+/** Translates INSERT, UPDATE and DELETE. */
+import type {
+  DeleteStmt,
+  InsertStmt,
+  Node,
+  OnConflictClause,
+  RangeVar,
+  ReturningClause,
+  UpdateStmt,
+} from "libpg-query";
+import { quoteName } from "../../../../core/sql/quoting.ts";
+import { PgError } from "../errors.ts";
+import { assigned, settled } from "./casts.ts";
+import { condition } from "./expressions.ts";
+import { columnsOf, fromClause, relationOf } from "./from.ts";
+import { columnNamed, type Relation, type RelationColumn } from "./relations.ts";
+import type { Range, Scope } from "./scope.ts";
+import { select, valuesLists, withClause } from "./select.ts";
+import { targetsOf } from "./targets.ts";
+import { as, builtInName, only, open, strings, unsupported } from "./tree.ts";
+import type { Named } from "./typed.ts";
+
+export interface Write {
+  readonly sql: string;
+  readonly table: string;
+  readonly columns: readonly Named[] | null;
+}
+
+/** The table that is written. It has no alias in SQLite's statement, since RETURNING could not use one. */
+class Target {
+  readonly relation: Relation;
+  readonly sql: string;
+  readonly range: Range;
+  readonly #outer: Scope;
+
+  constructor(outer: Scope, name: RangeVar = {}) {
+    this.#outer = outer;
+    this.relation = writable(relationOf(outer.context, name, "write"));
+    this.sql = quoteName(this.relation.name);
+    const columns = columnsOf(this.relation, this.sql);
+    this.range = { name: name.alias?.aliasname ?? name.relname ?? "", columns, witness: null };
+  }
+
+  scope(clause: string, ...others: readonly Range[]): Scope {
+    const ranges = [this.range, ...others];
+    return Object.assign(this.#outer.inner(), {
+      clause,
+      ranges,
+      columns: ranges.flatMap(({ columns }) => columns),
+    });
+  }
+
+  /** @param joined whether the statement has other tables, which SQLite's RETURNING cannot see */
+  returning(sql: string, clause: ReturningClause | undefined, joined?: Scope): Write {
+    const table = this.relation.name;
+    if (clause === undefined) return { sql, table, columns: null };
+    const { context } = this.#outer;
+    context.rules.relation(table, "read");
+    const scope = Object.assign(joined ?? this.scope(""), { clause: "RETURNING" });
+    const columns = targetsOf(scope, only(clause, "exprs").exprs).map(({ name, value }) => ({
+      name,
+      value: settled(context, value),
+    }));
+    const list = columns.map(({ value }) => value.stored ?? value.sql).join(", ");
+    const others = scope.ranges.slice(1).flatMap((range) => range.columns);
+    context.count((list.length * others.length) / 100);
+    if (others.some(({ value }) => list.includes(value.stored ?? value.sql))) {
+      throw unsupported(
+        "a column of another table in RETURNING",
+        "Return columns of the written table.",
+      );
+    }
+    // SQLite's subquery would see some of the statement's own changes.
+    if (list.includes(` ${this.sql} AS `))
+      throw unsupported("a subquery of the written table in RETURNING");
+    return { sql: `${sql} RETURNING ${list}`, table, columns };
+  }
+}
+
+export function writable(relation: Relation): Relation {
+  if (relation.reads === null) return relation;
+  throw unsupported(`writing to the view "${relation.name}"`, "Write to its tables.");
+}
+
+export function distinctColumns(
+  relation: Relation,
+  names: readonly string[],
+  code = "42701",
+): RelationColumn[] {
+  // A longer list has a mistake within this many.
+  const columns = names
+    .slice(0, relation.columns.length + 1)
+    .map((name) => columnNamed(relation, name));
+  const twice = columns.find((column, i) => columns.indexOf(column) < i);
+  if (twice === undefined) return columns;
+  throw new PgError(code, `column "${twice.name}" specified more than once`);
+}
+
+export function refuseGenerated({ name, generated }: RelationColumn): void {
+  if (generated)
+    throw new PgError(
+      "428C9",
+      `column "${name}" is a generated column, and can only be set to DEFAULT`,
+    );
+}
+
+function stored(scope: Scope, column: RelationColumn, node: Node | undefined): string {
+  if (as(node, "SetToDefault") !== undefined) return column.default;
+  refuseGenerated(column);
+  return assigned(scope.context, scope.expr(node), column).sql;
+}
+
+const where = (scope: Scope, node: Node | undefined): string =>
+  node === undefined
+    ? ""
+    : ` WHERE ${scope.within("WHERE", () => condition(scope, "WHERE", node))}`;
+
+export function insert(statement: InsertStmt, outer: Scope): Write {
+  only(statement, "relation cols selectStmt onConflictClause returningClause withClause override");
+  if (statement.override === "OVERRIDING_USER_VALUE") throw unsupported("OVERRIDING USER VALUE");
+  const prefix = withClause(outer, statement.withClause);
+  const target = new Target(outer, statement.relation);
+  const { relation } = target;
+  const names = statement.cols?.map((node) => open(node, "ResTarget", "name").name ?? "");
+  const given = (count: number): readonly RelationColumn[] => {
+    const columns =
+      names === undefined ? relation.columns.slice(0, count) : distinctColumns(relation, names);
+    if (count === columns.length) return columns;
+    const more =
+      count > columns.length
+        ? "expressions than target columns"
+        : "target columns than expressions";
+    throw new PgError("42601", `INSERT has more ${more}`);
+  };
+  const query = as(statement.selectStmt, "SelectStmt");
+  let columns: readonly RelationColumn[];
+  let source: string;
+  if (query === undefined || (query.valuesLists && Object.keys(query).length === 3)) {
+    const rows = query === undefined ? [[]] : valuesLists(query);
+    const all = given(rows[0]?.length ?? 0);
+    const used = [...all.keys()].filter((i) =>
+      rows.some((row) => as(row[i], "SetToDefault") === undefined),
+    );
+    // SQLite allows no ON CONFLICT after DEFAULT VALUES.
+    const any = relation.columns.find(({ generated }) => !generated) as RelationColumn;
+    columns = used.length === 0 ? [any] : used.map((i) => all[i] as RelationColumn);
+    const scope = Object.assign(outer.inner(), { clause: "VALUES" });
+    const print = (row: Node[]): string =>
+      used.map((i) => stored(scope, all[i] as RelationColumn, row[i])).join(", ");
+    source = `VALUES ${rows.map((row) => `(${print(row) || any.default})`).join(", ")}`;
+  } else {
+    const rows = select(query, outer);
+    columns = given(rows.columns.length);
+    columns.forEach(refuseGenerated);
+    const values = columns.map(
+      (column, i) => assigned(outer.context, (rows.columns[i] as Named).value, column).sql,
+    );
+    // Without WHERE, SQLite would read ON CONFLICT as a join's ON.
+    source = `SELECT * FROM (${rows.print(values)}) WHERE 1`;
+  }
+  const list = columns.map(({ name }) => quoteName(name)).join(", ");
+  const conflict = statement.onConflictClause ? onConflict(target, statement.onConflictClause) : "";
+  return target.returning(
+    `${prefix}INSERT INTO ${target.sql} (${list}) ${source}${conflict}`,
+    statement.returningClause,
+  );
+}
+
+function onConflict(target: Target, clause: OnConflictClause): string {
+  const { action, infer, targetList, whereClause } = only(
+    clause,
+    "action infer targetList whereClause",
+  );
+  const { relation } = target;
+  let index = "";
+  if (infer !== undefined) {
+    const { indexElems = [], conname } = only(infer, "indexElems whereClause conname");
+    if (conname !== undefined && conname !== `${relation.name}_pkey`) {
+      throw unsupported(
+        "ON CONSTRAINT with anything but the primary key",
+        "List the constraint's columns.",
+      );
+    }
+    const keys = relation.columns.filter(({ isKey }) => isKey).map(({ name }) => quoteName(name));
+    const parts =
+      conname === undefined ? indexElems.map((node) => indexPart(relation, node)) : keys;
+    index = ` (${parts.join(", ")})${where(target.scope("index predicates"), infer.whereClause)}`;
+  }
+  if (action === "ONCONFLICT_NOTHING") return ` ON CONFLICT${index} DO NOTHING`;
+  if (infer === undefined) {
+    throw new PgError(
+      "42601",
+      "ON CONFLICT DO UPDATE requires inference specification or constraint name",
+    );
+  }
+  const scope = target.scope("UPDATE", {
+    name: "excluded",
+    columns: columnsOf(relation, "excluded"),
+    witness: null,
+  });
+  return ` ON CONFLICT${index} DO UPDATE SET ${assignments(scope, relation, targetList)}${where(scope, whereClause)}`;
+}
+
+/** It names a part of an index in the schema, so it is SQLite's lower() that is meant. */
+function indexPart(relation: Relation, node: Node): string {
+  const { name, expr } = open(node, "IndexElem", "name expr ordering nulls_ordering");
+  if (name !== undefined) return quoteName(columnNamed(relation, name).name);
+  const { funcname, args = [] } = open(expr, "FuncCall", "funcname args funcformat");
+  const call = builtInName(funcname);
+  if (!/^(lower|upper)$/.test(call) || args.length !== 1)
+    throw unsupported("this expression in ON CONFLICT");
+  const column = strings(open(args[0], "ColumnRef", "fields").fields).at(-1) ?? "";
+  return `${call}(${quoteName(columnNamed(relation, column).name)})`;
+}
+
+function assignments(scope: Scope, relation: Relation, items: readonly Node[] = []): string {
+  const targets = items.map((item) => open(item, "ResTarget", "name val"));
+  const columns = distinctColumns(
+    relation,
+    targets.map(({ name = "" }) => name),
+    "42601",
+  );
+  const parts = columns.flatMap((column, i) => {
+    let node = targets[i]?.val;
+    const several = as(node, "MultiAssignRef");
+    if (several !== undefined) {
+      const row = as(several.source, "RowExpr")?.args;
+      if (row === undefined)
+        throw unsupported("assigning a subquery to several columns", "Use UPDATE ... FROM.");
+      if (row.length !== several.ncolumns)
+        throw new PgError("42601", "number of columns does not match number of values");
+      node = row[(several.colno ?? 1) - 1];
+    }
+    const value = stored(scope, column, node);
+    return column.generated ? [] : [`${quoteName(column.name)} = ${value}`];
+  });
+  if (parts.length === 0) throw unsupported("setting only generated columns");
+  return parts.join(", ");
+}
+
+export function update(statement: UpdateStmt, outer: Scope): Write {
+  only(statement, "relation targetList whereClause fromClause returningClause withClause");
+  const prefix = withClause(outer, statement.withClause);
+  const target = new Target(outer, statement.relation);
+  const scope = target.scope("UPDATE");
+  const from = fromClause(scope, statement.fromClause);
+  // PostgreSQL infers the types of parameters from WHERE first.
+  const filter = where(scope, statement.whereClause);
+  const set = assignments(scope, target.relation, statement.targetList);
+  // With FROM, SQLite computes all new values first, so that subqueries do not see rows that are already changed.
+  const tables = from ?? ((prefix + set).includes("SELECT ") ? "(SELECT 1)" : null);
+  const rest = `${tables === null ? "" : ` FROM ${tables}`}${filter}`;
+  return target.returning(
+    `${prefix}UPDATE ${target.sql} SET ${set}${rest}`,
+    statement.returningClause,
+    scope,
+  );
+}
+
+export function remove(statement: DeleteStmt, outer: Scope): Write {
+  only(statement, "relation usingClause whereClause returningClause withClause");
+  const prefix = withClause(outer, statement.withClause);
+  const target = new Target(outer, statement.relation);
+  const scope = target.scope("WHERE");
+  const using = fromClause(scope, statement.usingClause);
+  const filter = where(scope, statement.whereClause);
+  const rest = using === null ? filter : ` WHERE EXISTS (SELECT 1 FROM ${using}${filter})`;
+  return target.returning(
+    `${prefix}DELETE FROM ${target.sql}${rest}`,
+    statement.returningClause,
+    scope,
+  );
+}

@@ -1,0 +1,113 @@
+/**
+ * Answers queries of PostgreSQL's system catalogs with a real PostgreSQL (PGlite) that has the node's schema and no rows.
+ * Its process is large, so it runs only while it is needed.
+ */
+import { existsSync, rmSync } from "node:fs";
+import { join } from "node:path";
+import { programFolder } from "../../../base/program-folder.ts";
+import type { Calls } from "../../../base/process/rpc.ts";
+import type { SchemaInfo } from "../../../engine/service/node-service.ts";
+import { PgError } from "../errors.ts";
+import { JobProcess } from "../job-process.ts";
+import type {
+  CatalogAnswer,
+  CatalogCalls,
+  CatalogQuestion,
+  CatalogRequest,
+  Who,
+} from "./messages.ts";
+
+export type { CatalogAnswer, CatalogField, CatalogRequest, Who } from "./messages.ts";
+
+/** PGlite's `server_version`. Clients choose their catalog queries by it. */
+export const catalogVersion = "19.0";
+/** Changes with the version of PGlite, and with what `create` puts into the database. */
+export const imageName = "empty-0.6.4-1.tar.gz";
+/** The package comes with the empty database (packaging/build.mjs), which a small node lacks the memory to create. */
+const packagedImage = join(programFolder, "pg-catalog", imageName);
+
+export interface CatalogOptions {
+  readonly schema: () => Pick<SchemaInfo, "statements" | "version">;
+  /** Where the empty database is kept between runs, unless the package has it. */
+  readonly folder: string;
+  /** The longest time that one query may take. */
+  readonly queryMs?: number;
+  readonly idleMs?: number;
+}
+
+const startMs = 120_000;
+
+export class PgCatalog {
+  readonly #options: CatalogOptions;
+  readonly #process: JobProcess<CatalogCalls>;
+  /** The version of the schema that the process has. */
+  #version: number | null = null;
+
+  constructor(options: CatalogOptions) {
+    this.#options = options;
+    this.#process = new JobProcess({
+      script: new URL("../catalog-main.ts", import.meta.url),
+      name: "the catalog's process",
+      jobs: "catalog queries",
+      idleMs: options.idleMs ?? 60_000,
+    });
+  }
+
+  /** Null while no process runs. */
+  get pid(): number | null {
+    return this.#process.pid;
+  }
+
+  describe(sql: string, parameterOids: readonly number[], who: Who): Promise<CatalogAnswer> {
+    return this.#process.enqueue(() => this.#ask({ sql, parameterOids }, who));
+  }
+
+  execute(request: CatalogRequest, who: Who, signal?: AbortSignal): Promise<CatalogAnswer> {
+    return this.#process.enqueue(() => this.#ask(request, who, signal), signal);
+  }
+
+  close(): Promise<void> {
+    return this.#process.close();
+  }
+
+  async #ask(
+    question: CatalogQuestion,
+    { user, database }: Who,
+    signal?: AbortSignal,
+  ): Promise<CatalogAnswer> {
+    await this.#open();
+    const answer = await this.#process.call(
+      "a catalog query",
+      this.#options.queryMs ?? 10_000,
+      (calls) => calls.call("ask", question, { user, database }),
+      signal,
+    );
+    if (!("code" in answer)) return answer;
+    // After these, its memory may be exhausted or damaged.
+    if (/^(?:53|54|XX)/.test(answer.code)) this.#process.stop();
+    throw new PgError(answer.code, answer.message, answer.fields);
+  }
+
+  /** Makes sure that a process with the current schema runs. */
+  async #open(): Promise<void> {
+    const { statements, version } = this.#options.schema();
+    if (this.pid !== null && this.#version === version) return;
+    const own = join(this.#options.folder, imageName);
+    const image = existsSync(packagedImage) ? packagedImage : own;
+    const start = (step: (calls: Calls<CatalogCalls>) => Promise<string | null>) => {
+      this.#process.stop();
+      return this.#process.call("a start of the catalog", startMs, step);
+    };
+    // Creating the database takes three times the memory, which only the end of the process gives back.
+    let why = existsSync(image) ? null : await start((calls) => calls.call("create", image));
+    if (why === null) {
+      why = await start((calls) => calls.call("open", image, statements));
+      this.#version = version;
+      if (why === null) return;
+      rmSync(own, { force: true });
+    }
+    this.#process.stop();
+    const hint = `try again; the node must be able to write to ${this.#options.folder}`;
+    throw new PgError("58030", `could not start the catalog: ${why}`, { hint });
+  }
+}

@@ -1,0 +1,146 @@
+/** The main process's handle on one API worker. */
+import type { Socket } from "node:net";
+import type { NodeConfig } from "../../engine/config/node-config.ts";
+import { type Counts, noCounts } from "../common/shared-limits.ts";
+import type { CountedMetrics } from "../../engine/observe/metrics.ts";
+import { Child } from "../../base/process/child.ts";
+import type { NodeService } from "../../engine/service/node-service.ts";
+import type { ToMain, ToWorker, WorkerOptions, WorkerUse } from "./messages.ts";
+import { NodeEndpoint } from "./node-endpoint.ts";
+
+export interface ApiWorkerOptions {
+  readonly options: WorkerOptions;
+  readonly tokens: NodeConfig["api"]["tokens"];
+  readonly node: NodeService;
+  readonly metrics: () => Promise<string>;
+  /** Called when the worker is ready for connections. */
+  readonly up: () => void;
+  /** Called when its counts of requests and connections have changed. */
+  readonly counted: () => void;
+  /** Called when it has exited. @param left connections that had not been handed over yet. */
+  readonly ended: (left: readonly Socket[]) => void;
+}
+
+export class ApiWorker {
+  readonly #child: Child<ToWorker, ToMain>;
+  readonly #endpoint: NodeEndpoint;
+  #use: WorkerUse = {
+    busy: 0,
+    readers: 0,
+    kills: 0,
+    queries: 0,
+    counts: noCounts,
+    counted: null,
+  };
+  /** The worker's metrics, as last reported. */
+  counted: CountedMetrics = [];
+  counts: Counts = noCounts;
+  /** The number of connections given to the worker since it last reported its count. */
+  #given = 0;
+  /** Connections that are being handed over. */
+  readonly #handing = new Set<Socket>();
+  isUp = false;
+  /** Whether the worker is draining: it gets no new connections, and stops after its last one closes. */
+  isLeaving = false;
+  #isClosing = false;
+  #pendingPolls: (() => void)[] = [];
+  /** Since when a poll has been unanswered. */
+  #askedMs: number | null = null;
+
+  constructor({ options, tokens, node, metrics, up, counted, ended }: ApiWorkerOptions) {
+    this.#child = new Child<ToWorker, ToMain>({
+      script: new URL("./main.ts", import.meta.url),
+      takesSockets: true,
+      isPeer: true,
+      frame: (message) => {
+        if (this.#endpoint.take(message)) return;
+        if (message.type === "up") {
+          this.isUp = true;
+          up();
+        } else if (message.type === "counts") {
+          this.#count(message.counts);
+          counted();
+        } else if (message.type === "use") {
+          this.#onUsage(message.use);
+          counted();
+        }
+      },
+      ended: () => {
+        this.#endpoint.close();
+        for (const looked of this.#pendingPolls.splice(0)) looked();
+        // A socket that was already handed over has no handle in this process.
+        ended([...this.#handing].filter(({ pending }) => !pending));
+      },
+    });
+    const send = (message: ToWorker): void => this.#child.send(message);
+    send({ type: "open", options });
+    if (tokens !== options.config.tokens) send({ type: "tokens", tokens });
+    this.#endpoint = new NodeEndpoint({ node, metrics, send });
+  }
+
+  get pid(): number {
+    return this.#child.pid;
+  }
+
+  get use(): WorkerUse {
+    return this.#use;
+  }
+
+  get connections(): number {
+    return this.counts.connections + this.#given;
+  }
+
+  /** How many connections are still being handed over. */
+  get handing(): number {
+    return this.#handing.size;
+  }
+
+  /** How long a poll has been unanswered, in ms. */
+  silentMs(nowMs: number): number {
+    return this.#askedMs === null ? 0 : nowMs - this.#askedMs;
+  }
+
+  give(socket: Socket): void {
+    this.#given++;
+    this.#handing.add(socket);
+    this.#child.hand(socket, () => this.#handing.delete(socket));
+  }
+
+  send(message: ToWorker): void {
+    this.#child.send(message);
+  }
+
+  /** Polls the worker. Resolves when it answers, by which time all earlier messages are in effect, or exits. */
+  poll(counted: boolean, isScraped: boolean): Promise<void> {
+    this.#askedMs ??= performance.now();
+    return new Promise((done) => {
+      this.#pendingPolls.push(done);
+      this.#child.send({ type: "poll", counted, isScraped });
+    });
+  }
+
+  /** Stops the worker once its running requests finish, or after `graceMs` at the latest. */
+  close(graceMs: number): void {
+    if (this.#isClosing) return;
+    this.#isClosing = true;
+    if (this.isUp) this.#child.send({ type: "close", graceMs });
+    else this.kill();
+  }
+
+  kill(): void {
+    this.#child.kill();
+  }
+
+  #count(counts: Counts): void {
+    this.counts = counts;
+    this.#given = 0;
+  }
+
+  #onUsage(use: WorkerUse): void {
+    this.#use = use;
+    if (use.counted !== null) this.counted = use.counted;
+    this.#count(use.counts);
+    this.#pendingPolls.shift()?.();
+    this.#askedMs = this.#pendingPolls.length === 0 ? null : performance.now();
+  }
+}

@@ -1,0 +1,35 @@
+/** Aborts a module function that never returns. Code inside a run cannot do that. */
+import { createContext, Script } from "node:vm";
+import type { RunOptions } from "../../../sim/run.ts";
+import { ScenarioError } from "../../../sim/scenario/json-reader.ts";
+
+/** The time limit for a batch of a thousand events: far more than they take on a busy machine. */
+const usualLimitMs = 20_000;
+/** Starting and checking a cluster takes time in proportion to its size. */
+const moreMsPerNode = 50;
+
+let runner: { readonly script: Script; readonly context: { work?: () => unknown } } | null = null;
+
+export function guardFor(nodes: number, limitMs = usualLimitMs): NonNullable<RunOptions["guard"]> {
+  const timeout = limitMs + nodes * moreMsPerNode;
+  return <T>(work: () => T, running: () => string | null): T => {
+    runner ??= { script: new Script("work()"), context: createContext({}) };
+    const { script, context } = runner;
+    context.work = work;
+    try {
+      // The timeout ends whatever the script calls, in any context.
+      return script.runInContext(context, { timeout, displayErrors: false }) as T;
+    } catch (error) {
+      if ((error as { code?: unknown } | null)?.code !== "ERR_SCRIPT_EXECUTION_TIMEOUT")
+        throw error;
+      const seconds = Math.round(timeout / 1000);
+      throw new ScenarioError(
+        running() ?? "the module",
+        `has blocked the run for ${seconds} s of real time; a loop that waits must call ` +
+          "yield* client.sleep(ms)",
+      );
+    } finally {
+      delete context.work;
+    }
+  };
+}

@@ -1,0 +1,137 @@
+/** Runs under Node.js: on SQLite files where the scenario or the module uses SQL, and with a guard against endless loops. */
+import { readModule } from "../../../sim/module/read-module.ts";
+import { storeFor } from "../../../sim/needs-sql.ts";
+import type { RunResult } from "../../../sim/result.ts";
+import { Run as PortableRun, type RunOptions } from "../../../sim/run.ts";
+import { checkOptions, runOptionKeys } from "../../../sim/run-options.ts";
+import { completeScenario } from "../../../sim/scenario/from-code.ts";
+import { readInteger, required } from "../../../sim/scenario/json-reader.ts";
+import { readSeed } from "../../../sim/scenario/parse.ts";
+import type { Scenario } from "../../../sim/scenario/scenario.ts";
+import {
+  shrink as portableShrink,
+  type ShrinkOptions,
+  type Shrunk,
+} from "../../../sim/shrink/shrink.ts";
+import { type SqliteStores, sqliteStores } from "../disk/sqlite-disk.ts";
+import { guardFor } from "./guard.ts";
+
+/**
+ * Stores of runs that have not been closed. Their files are removed when the run is
+ * garbage-collected or the process exits.
+ */
+const open = new Set<SqliteStores>();
+const forgotten = new FinalizationRegistry(dispose);
+
+function dispose(stores: SqliteStores | null): void {
+  if (stores !== null && open.delete(stores)) stores.dispose();
+}
+
+function disposeAll(): void {
+  for (const stores of open) dispose(stores);
+}
+
+/** The SQLite stores for the run; null if the caller provides stores, or the memory store is sufficient. */
+function storesFor(scenario: Scenario, { storeFactory, use }: RunOptions): SqliteStores | null {
+  const module = use === undefined ? undefined : readModule(use);
+  if (storeFactory !== undefined || storeFor(scenario, module) === "memory") return null;
+  if (!process.listeners("exit").includes(disposeAll)) process.on("exit", disposeAll);
+  const stores = sqliteStores();
+  open.add(stores);
+  return stores;
+}
+
+function completed<Options extends RunOptions>(
+  scenario: Scenario,
+  options: Options,
+  stores: SqliteStores | null,
+): Options {
+  const guard = guardFor(scenario.nodes.length);
+  return { guard, ...options, ...(stores === null ? {} : { storeFactory: stores }) };
+}
+
+export class Run extends PortableRun {
+  readonly #stores: SqliteStores | null;
+
+  /** @throws ScenarioError if scenario, module and options are incompatible */
+  constructor(given: Scenario, options: RunOptions) {
+    const scenario = completeScenario(given, options.use !== undefined);
+    const stores = storesFor(scenario, options);
+    try {
+      super(scenario, completed(scenario, options, stores));
+    } catch (error) {
+      dispose(stores);
+      throw error;
+    }
+    this.#stores = stores;
+    if (stores !== null) forgotten.register(this.world, stores);
+  }
+
+  /** Removes the SQLite files that the run has made. Its tables cannot be read afterwards. */
+  close(): void {
+    this.abandon();
+    dispose(this.#stores);
+  }
+}
+
+export function createRun(scenario: Scenario, options: RunOptions): Run {
+  return new Run(scenario, options);
+}
+
+export function runScenario(scenario: Scenario, options: RunOptions): RunResult {
+  const run = new Run(scenario, options);
+  try {
+    run.step(Infinity);
+    return run.result();
+  } finally {
+    run.close();
+  }
+}
+
+export interface Sweep {
+  /** Whether no run failed, and every `sometimes` property was true at least once. */
+  readonly ok: boolean;
+  readonly results: readonly RunResult[];
+  readonly failed: readonly RunResult[];
+  /** The names of the `sometimes` properties that were never true in any run. */
+  readonly never: readonly string[];
+  /** The names of the filters that acted on no message in any run. */
+  readonly idleFilters: readonly string[];
+}
+
+/** Runs the seeds `SEED/1` to `SEED/runs` as `patina sim --runs` does, on this thread. */
+export function runSweep(given: Scenario, options: RunOptions & { readonly runs: number }): Sweep {
+  checkOptions(options, [...runOptionKeys, "runs"], true);
+  const { runs, ...ofRun } = options;
+  const scenario = completeScenario(given, true);
+  const seed = readSeed(required(options.seed ?? scenario.seed ?? undefined, "seed"));
+  const length = readInteger(required(runs, "runs"), "runs", 1, 1e9);
+  const results = Array.from({ length }, (_, i) =>
+    runScenario(scenario, { ...ofRun, seed: `${seed}/${i + 1}` }),
+  );
+  const failed = results.filter(({ ok }) => !ok);
+  const never = Object.keys(options.use?.sometimes ?? {}).filter(
+    (name) => !results.some(({ sometimes }) => sometimes?.[name] === true),
+  );
+  const idleFilters = Object.keys(results[0]?.filteredBy ?? {}).filter((name) =>
+    results.every(({ filteredBy }) => filteredBy?.[name] === 0),
+  );
+  return { ok: failed.length === 0 && never.length === 0, results, failed, never, idleFilters };
+}
+
+/** A smaller scenario that fails the same check; null if the run breaks none. */
+export function shrink(given: Scenario, options: ShrinkOptions): Shrunk | null {
+  const scenario = completeScenario(given, true);
+  const { progress: _, ...ofRun } = options;
+  const stores = storesFor(scenario, ofRun);
+  try {
+    const afterRun = (): void => stores?.clear();
+    return portableShrink(scenario, {
+      ...options,
+      ...completed(scenario, ofRun, stores),
+      afterRun,
+    });
+  } finally {
+    dispose(stores);
+  }
+}

@@ -1,0 +1,86 @@
+/**
+ * Summarizes a small run in a few lines: its faults, calls and answers, up to the first violation.
+ */
+import { parseTraceLine, type TraceEvent } from "../../../core/trace/trace-event.ts";
+import type { Fault, Scenario } from "../../../sim/scenario/scenario.ts";
+
+const maxLines = 60;
+const maxCharacters = 200;
+
+/** @param trace the lines of the run's trace */
+export function storyOf({ nodes, network }: Scenario, trace: readonly string[]): string[] {
+  const events = trace.slice(1).map((line) => parseTraceLine(line) as TraceEvent);
+  const end = events.findIndex(({ k }) => k === "violation");
+  const lines = events.slice(0, end < 0 ? undefined : end + 1).flatMap((event) => {
+    const text = textOf(event, (n) => nodes[n]?.name ?? `n${n}`);
+    return text === null ? [] : [`${(event.t / 1000).toFixed(1).padStart(8)} ms  ${text}`];
+  });
+  const latency =
+    "min" in network.latencyMs
+      ? `, ${network.latencyMs.min} to ${network.latencyMs.max} ms apart`
+      : "";
+  const loss = network.loss > 0 ? `, ${Math.round(network.loss * 100)} % loss` : "";
+  return [
+    `${nodes.length} ${nodes.length === 1 ? "node" : "nodes"}${latency}${loss}`,
+    ...(lines.length > maxLines
+      ? [`(${lines.length - maxLines} earlier lines are in the trace)`]
+      : []),
+    ...lines.slice(-maxLines),
+  ];
+}
+
+function textOf(event: TraceEvent, name: (n: number) => string): string | null {
+  switch (event.k) {
+    case "fault":
+    case "lift":
+      return faultText(event.fault as Fault, event.k === "fault", name);
+    case "call": {
+      const statements = event.statements.map(({ sql, params }) =>
+        params === undefined ? sql : `${sql} ${JSON.stringify(params)}`,
+      );
+      return `${event.client} asks ${name(event.n)}: ${short(statements.join("; "))}`;
+    }
+    case "answer": {
+      const { client, status, error, rows, rowsAffected } = event;
+      const changed = `${rowsAffected} ${rowsAffected === 1 ? "row" : "rows"} changed`;
+      const what = error ?? (rows === undefined ? changed : short(JSON.stringify(rows)));
+      return `${client} gets ${status === 0 ? "no answer" : status}: ${what}`;
+    }
+    case "note":
+      return `${event.client ?? "note"}: ${event.text}`;
+    case "violation":
+      return `✗ ${event.check}${event.n === undefined ? "" : ` on ${name(event.n)}`}: ${event.detail}`;
+    default:
+      return null;
+  }
+}
+
+function faultText(fault: Fault, begins: boolean, name: (n: number) => string): string {
+  switch (fault.kind) {
+    case "partition": {
+      const sides = fault.groups.map((group) => group.map(name).join(" ")).join(" | ");
+      return begins
+        ? `the network is cut${fault.oneway ? " one way" : ""}: ${sides}`
+        : `the cut ${sides} heals`;
+    }
+    case "link": {
+      const trouble = fault.cut ? "is cut" : fault.loss > 0 ? "loses packets" : "is slow";
+      return `the link from ${name(fault.from)} to ${name(fault.to)} ${begins ? trouble : "recovers"}`;
+    }
+    case "crash": {
+      const disk = { kept: "", torn: " and loses its last writes", lost: " and loses its disk" };
+      return `${name(fault.node)} ${begins ? `crashes${disk[fault.disk]}` : "restarts"}`;
+    }
+    case "pause":
+      return `${name(fault.node)} ${begins ? "is paused" : "resumes"}`;
+    case "clock":
+      return `the clock of ${name(fault.node)} ${begins ? `jumps by ${fault.jumpMs / 1000} s` : "is corrected"}`;
+    default:
+      return `${fault.kind}${"node" in fault ? ` on ${name(fault.node)}` : ""} ${begins ? "begins" : "ends"}`;
+  }
+}
+
+function short(text: string): string {
+  const line = text.replace(/\s+/g, " ");
+  return line.length > maxCharacters ? `${line.slice(0, maxCharacters - 1)}…` : line;
+}

@@ -1,0 +1,169 @@
+/** Parts of the network thread and of the pipes between processes, by themselves. */
+import fc from "fast-check";
+import { describe, expect, test, vi } from "vitest";
+import type { ActorId, Address } from "../../../../../../core/base/ids.ts";
+import { WireError } from "../../../../../../core/wire/wire-error.ts";
+import { DueTimers } from "../../../../../../runtime/engine/replication/thread/due-timers.ts";
+import { decodeHost, encodeHost } from "../../../../../../core/wire/host-messages.ts";
+import {
+  LagWindow,
+  quantile,
+} from "../../../../../../runtime/engine/replication/thread/monitoring/lag-window.ts";
+import { resolveSeeds } from "../../../../../../runtime/engine/replication/thread/peers/seed-watch.ts";
+import {
+  encodeFrame,
+  FrameDecoder,
+  longBytes,
+} from "../../../../../../runtime/base/process/frame.ts";
+
+const actor = "ab".repeat(16) as ActorId;
+
+describe("frames", () => {
+  test("come out as they went in, however the pipe cuts them", () => {
+    fc.assert(
+      fc.property(
+        fc.array(fc.jsonValue(), { maxLength: 6 }),
+        fc.integer({ min: 1, max: 50 }),
+        (sent, cut) => {
+          const bytes = Buffer.concat(sent.flatMap(encodeFrame));
+          const got: unknown[] = [];
+          const reader = new FrameDecoder<unknown>((value) => got.push(value));
+          for (let at = 0; at < bytes.length; at += cut) reader.push(bytes.subarray(at, at + cut));
+          expect(got).toEqual(sent);
+        },
+      ),
+    );
+  });
+
+  test("carry bytes, and integers past those of JSON", () => {
+    const value = { bytes: Uint8Array.of(1, 2, 3), long: 2n ** 62n, text: "\u{1f600}é" };
+    const got: unknown[] = [];
+    new FrameDecoder<unknown>((one) => got.push(one)).push(Buffer.concat(encodeFrame(value)));
+    expect(got).toEqual([value]);
+  });
+
+  test("carry long byte strings among short ones, of either kind, however the pipe cuts them", () => {
+    const long = (fill: number) => new Uint8Array(longBytes + fill).fill(fill);
+    const short = new Uint8Array(longBytes - 1).fill(9);
+    const sent = [
+      { one: long(1), text: "between", two: Buffer.from(long(2)), short },
+      "a short frame",
+      [Buffer.from("short"), [long(3)], Uint8Array.of(4)],
+      Uint8Array.of(5),
+    ];
+    const bytes = Buffer.concat(sent.flatMap(encodeFrame));
+    for (const cut of [1000, 65_536, longBytes, bytes.length]) {
+      const got: unknown[] = [];
+      const reader = new FrameDecoder<unknown>((value) => got.push(value));
+      for (let at = 0; at < bytes.length; at += cut) reader.push(bytes.subarray(at, at + cut));
+      expect(got).toEqual(sent);
+    }
+  });
+
+  test("share their memory with long byte strings, and copy them piece by piece as they come", () => {
+    const value = new Uint8Array(8 * 1024 * 1024).fill(7);
+    const pieces = encodeFrame({ value });
+    expect(pieces.at(-1)).toBe(value);
+    const got: unknown[] = [];
+    const reader = new FrameDecoder<unknown>((one) => got.push(one));
+    const concat = vi.spyOn(Buffer, "concat");
+    const stream = pieces.flatMap((piece) =>
+      Array.from({ length: Math.ceil(piece.length / 65_536) }, (_, i) =>
+        Buffer.from(piece.subarray(i * 65_536, (i + 1) * 65_536)),
+      ),
+    );
+    for (const piece of stream) reader.push(piece);
+    const joined = concat.mock.calls.map(([, bytes]) => bytes ?? 0);
+    concat.mockRestore();
+    expect(got).toEqual([{ value }]);
+    expect(Math.max(0, ...joined)).toBeLessThan(longBytes);
+  });
+});
+
+describe("timers", () => {
+  test("fire in the order in which they are due, after what has arrived, and never once stopped", async () => {
+    const fired: (number | string)[] = [];
+    const late = vi.fn();
+    const timers = new DueTimers((token) => fired.push(token), late);
+    const nowMs = performance.now();
+    timers.add(nowMs, 1, 20);
+    timers.add(nowMs, 2, 10);
+    timers.add(nowMs, 3, 10);
+    await expect.poll(() => fired, { interval: 20 }).toEqual([2, 3, 1]);
+    expect(late).toHaveBeenCalled();
+    timers.add(performance.now(), 4, 5);
+    timers.stop();
+    await new Promise((resolve) => setTimeout(resolve, 30));
+    expect(fired).toEqual([2, 3, 1]);
+  });
+
+  test("a timer that keeps re-arming itself does not starve the others", async () => {
+    const fired: number[] = [];
+    const timers = new DueTimers(
+      (token) => {
+        fired.push(token);
+        if (token === 1 && fired.length < 50) timers.add(performance.now(), 1, 0);
+      },
+      () => {},
+    );
+    timers.add(performance.now(), 1, 0);
+    timers.add(performance.now(), 2, 1);
+    await expect.poll(() => fired, { interval: 20 }).toContain(2);
+    timers.stop();
+  });
+});
+
+describe("lag", () => {
+  test("quantiles are of the last minutes, by author and over all; a clock ahead of ours counts as none", () => {
+    const lags = new LagWindow();
+    const other = "cd".repeat(16) as ActorId;
+    expect(lags.p99(0)).toBe(0);
+    for (let i = 1; i <= 100; i++) lags.add(0, actor, i);
+    lags.add(1000, other, -500);
+    expect(lags.quantiles(1000, actor)).toEqual({ p50: 0.05, p99: 0.099 });
+    expect(lags.quantiles(1000, other)).toEqual({ p50: 0, p99: 0 });
+    expect(lags.quantiles(301_000, actor)).toEqual({ p50: 0, p99: 0 });
+    expect(quantile([], 0.5)).toBe(0);
+  });
+});
+
+describe("host messages", () => {
+  test("round-trip; unknown kinds are ignored, and malformed ones refused", () => {
+    const ask = { kind: "askApplied", id: 300, actor, version: 2 ** 40 } as const;
+    expect(decodeHost(encodeHost(ask))).toEqual(ask);
+    const applied = { kind: "applied", id: 1 } as const;
+    expect(decodeHost(encodeHost(applied))).toEqual(applied);
+    const told = { ...applied, past: { actor, version: 7 } };
+    expect(decodeHost(encodeHost(told))).toEqual(told);
+    for (const longer of [
+      { ...ask, isForDecision: true },
+      { ...told, members: 2 ** 32 - 1 },
+    ]) {
+      expect(decodeHost(encodeHost(longer))).toEqual(longer);
+    }
+    expect(decodeHost(Uint8Array.of(1, 250, 1, 2, 3))).toBeNull();
+    expect(() => decodeHost(Uint8Array.of(9, 1))).toThrow(WireError);
+    fc.assert(
+      fc.property(fc.uint8Array({ maxLength: 40 }), (bytes) => {
+        try {
+          decodeHost(bytes);
+        } catch (error) {
+          expect(error).toBeInstanceOf(WireError);
+        }
+      }),
+    );
+  });
+});
+
+test("seeds: addresses as they are, names looked up, each once, without the node itself", async () => {
+  const self = "127.0.0.1:1" as Address;
+  const seeds = await resolveSeeds(
+    ["127.0.0.1:1", "127.0.0.1:2", "127.0.0.1:2", "[::1]:3", "no-such-name.invalid:4"],
+    self,
+  );
+  expect([...seeds.found]).toEqual([
+    ["127.0.0.1:2", ["127.0.0.1:2"]],
+    ["[::1]:3", ["[::1]:3"]],
+  ]);
+  expect(seeds.failed.map(({ name }) => name)).toEqual(["no-such-name.invalid:4"]);
+});

@@ -1,0 +1,164 @@
+/** `patina/testing`, and the manual's examples of it as they stand there. */
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { pathToFileURL } from "node:url";
+import * as fc from "fast-check";
+import { afterAll, expect, test } from "vitest";
+import { defineScenario } from "../../../../packaging/exports/sim.ts";
+import {
+  assertCluster,
+  clusterProperty,
+  clusters,
+  faults,
+  type Transaction,
+} from "../../../../packaging/exports/testing.ts";
+import { deep } from "../../../depth.ts";
+import { examplesOf, root } from "../../../integration/manual/examples.ts";
+
+const folder = mkdtempSync(join(tmpdir(), "patina-testing-"));
+afterAll(() => rmSync(folder, { recursive: true }));
+
+const schema =
+  "CREATE TABLE seat (id INTEGER PRIMARY KEY, buyer TEXT); CREATE UNIQUE INDEX one ON seat (buyer);";
+const trace = join(folder, "deep/trace.ndjson");
+const once = { numRuns: 1, seed: 1, endOnFailure: true };
+const only = (transaction: Transaction) => ({
+  schema,
+  trace,
+  maxTransactions: 1,
+  transactions: fc.constant(transaction),
+  cluster: { nodes: 2, durationMs: 300 },
+});
+
+/** Runs an example's one test, with a fixed seed. */
+async function runExample(name: string, numRuns: number): Promise<void> {
+  const text =
+    examplesOf("docs/testing.md").find((one) => one.text.startsWith(`// ${name}`))?.text ?? "";
+  expect(text.split("\n").length).toBeLessThanOrEqual(name === "seats.test.ts" ? 20 : 30);
+  const program = text
+    .replace('"patina/testing"', JSON.stringify(join(root, "packaging/exports/testing.ts")))
+    .replace('"fast-check"', JSON.stringify(import.meta.resolve("fast-check")))
+    .replace(
+      /import \{ test \} from "vitest";/,
+      "export let body; const test = (_, __, given) => (body = given);",
+    );
+  const file = join(folder, name.replace(".test.ts", ".mts"));
+  writeFileSync(file, program);
+  const { body } = (await import(pathToFileURL(file).href)) as { body: () => Promise<void> };
+  fc.configureGlobal({ seed: 3, numRuns });
+  try {
+    await body();
+  } finally {
+    fc.resetConfigureGlobal();
+  }
+}
+
+test("the manual's seat is sold twice, in a story of two sales on two nodes, with its trace", async () => {
+  const { message } = await runExample("seats.test.ts", 100).then(
+    () => new Error(""),
+    (error: Error) => error,
+  );
+  expect(message).toContain("2 nodes, 1 to 5 ms apart\n");
+  expect(message.match(/asks n\d: UPDATE seat/g)).toHaveLength(2);
+  expect(message).toContain("✗ always:sold-once");
+  const file = /patina replay (\S+)/.exec(message)?.[1] ?? "";
+  const kinds = readFileSync(file, "utf8").match(/"k":"(call|violation|end)"/g);
+  rmSync(join(file, ".."), { recursive: true });
+  expect(kinds?.map((kind) => kind.slice(5, -1))).toEqual(["call", "call", "violation", "end"]);
+});
+
+test.each(["home.test.ts", "decided.test.ts"])("the manual's %s passes", async (name) => {
+  await expect(runExample(name, 2 + deep(8))).resolves.toBeUndefined();
+});
+
+test("every cluster and list of faults that is drawn is a valid scenario, and all kinds occur", () => {
+  const kinds = [
+    "partition",
+    "link",
+    "pause",
+    "crash",
+    "clock",
+    "power-loss",
+    "disk-loss",
+  ] as const;
+  const drawn = [
+    ...fc.sample(clusters({ kinds, minNodes: 1, maxNodes: 5, maxFaults: 8, durationMs: 31 }), {
+      numRuns: 300,
+      seed: 1,
+    }),
+    ...fc
+      .sample(faults({ nodes: 4 }), { numRuns: 50, seed: 1 })
+      .map((all) => ({ nodes: 4, durationMs: 3000, faults: all })),
+  ];
+  const seen = drawn
+    .flatMap((file) => defineScenario(file).faults)
+    .map((fault) => (fault.kind === "crash" ? fault.disk : fault.kind));
+  expect([...new Set(seen)].sort()).toEqual([
+    "clock",
+    "kept",
+    "link",
+    "lost",
+    "partition",
+    "pause",
+    "restart",
+    "resume",
+    "torn",
+  ]);
+});
+
+test.each<Transaction>([
+  "INSERT INTO seat VALUES (1, 'ada')",
+  ["INSERT INTO seat VALUES (?, ?)", [1, "ada"]],
+  { statements: ["INSERT INTO seat VALUES (1, NULL)", "UPDATE seat SET buyer = 'ada'"], node: 7 },
+  function* (client, node) {
+    const free = yield* client.query(node, "SELECT 1 FROM seat");
+    if (free.ok)
+      yield* client.execute(node, "INSERT INTO seat VALUES (?, 'ada')", [free.rows.length + 1]);
+  },
+])("a transaction may be %j", async (transaction) => {
+  const done = assertCluster(
+    {
+      ...only(transaction),
+      eventually: {
+        sold: (_, node) => JSON.stringify(node.rows("seat")) === '[{"id":1,"buyer":"ada"}]',
+      },
+    },
+    once,
+  );
+  await expect(done).resolves.toBeUndefined();
+});
+
+test("an invalid statement fails, a constraint violation does not, and events that never happen are reported", async () => {
+  await expect(assertCluster(only("DELETE FROM seats"), once)).rejects.toThrow(
+    "gets 400: no such table: seats",
+  );
+  expect(readFileSync(trace, "utf8")).toContain("no such table: seats");
+  const twice = only("INSERT INTO seat VALUES (1, 'a'), (2, 'a')");
+  const sold = assertCluster(
+    { ...twice, sometimes: { sold: (_, node) => node.rows("seat").length > 0 } },
+    once,
+  );
+  await expect(sold).rejects.toThrow("never happened in any case: sold");
+});
+
+test.each<[object, string]>([
+  [{ transaction: 1 }, 'did you mean "transactions"?'],
+  [{ transactions: ["SELECT 1"] }, "transactions: must be an arbitrary"],
+  [{ schema: undefined }, "schema: is required"],
+  [{ schema: "CREATE TABLE t (a TEXT)" }, "primary key"],
+  [{ checks: ["converged"] }, 'did you mean "converge"?'],
+  [{ cluster: { nodes: 2 } }, "durationMs: is required"],
+  [{ sometimes: {} }, "use assertCluster"],
+])("a test with %j is refused before any case", (more, said) => {
+  expect(() => clusterProperty({ ...only("SELECT 1"), ...more })).toThrow(
+    new RegExp(RegExp.escape(said), "i"),
+  );
+});
+
+test("a drawn cluster that is not valid is named first", async () => {
+  const cluster = fc.constant({ nodes: 0, durationMs: 100 });
+  await expect(assertCluster({ ...only("SELECT 1"), cluster }, once)).rejects.toThrow(
+    /^nodes: 0 is out of range/,
+  );
+});
