@@ -1,7 +1,7 @@
 /** What `npm run bench sim` measures: data scenarios at two sizes, and membership of large clusters. */
 import { parseScenario } from "../sim/scenario/parse.ts";
 import type { Scenario } from "../sim/scenario/scenario.ts";
-import { buildScenario, findBuiltIn } from "../sim/scenarios/built-in.ts";
+import { buildScenario, findBuiltIn } from "../sim/built-in/built-in.ts";
 
 export interface SimCase {
   readonly name: string;

@@ -10,8 +10,8 @@ import {
   type DeafFigure,
   type HealFigure,
   type LossFigure,
-} from "../sim/swim-lab/figures.ts";
-import { falsePositives, lifeguardGrid } from "../sim/swim-lab/lifeguard.ts";
+} from "../sim/labs/swim/figures.ts";
+import { falsePositives, lifeguardGrid } from "../sim/labs/swim/lifeguard.ts";
 import { bySize, type Row, seedsBySize } from "./swim-row.ts";
 
 /** Experiments give several figures at once: the last one's are kept for the rows that follow. */

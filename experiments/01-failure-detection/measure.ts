@@ -4,8 +4,8 @@
  */
 import { lanProfile, type SwimConfig } from "../../core/swim/config.ts";
 import { rounded } from "../../runtime/lab/plot/statistics.ts";
-import { deaf, lossy } from "../../sim/swim-lab/figures.ts";
-import { lanLatencyMs, SwimLab } from "../../sim/swim-lab/lab.ts";
+import { deaf, lossy } from "../../sim/labs/swim/figures.ts";
+import { lanLatencyMs, SwimLab } from "../../sim/labs/swim/lab.ts";
 
 /**
  * `patina`: the LAN profile. `swim`, `lifeguard`: the same code with the numbers of the Lifeguard

@@ -1,6 +1,6 @@
 /** What is run: which parts are on, at which points of the Lifeguard paper's grid, how often. */
 import { lanProfile, type SwimConfig } from "../../core/swim/config.ts";
-import { type Anomaly, type Io, lifeguardGrid } from "../../sim/swim-lab/lifeguard.ts";
+import { type Anomaly, type Io, lifeguardGrid } from "../../sim/labs/swim/lifeguard.ts";
 import { seedOf, type Size } from "../framework/experiment.ts";
 
 export type Cell = Readonly<{

@@ -1,4 +1,4 @@
-import type { Io } from "../../sim/swim-lab/lifeguard.ts";
+import type { Io } from "../../sim/labs/swim/lifeguard.ts";
 import { readable } from "../../runtime/lab/plot/axes.ts";
 import { drawFigure } from "../../runtime/lab/plot/draw.ts";
 import type { Panel, Point, Series } from "../../runtime/lab/plot/figure.ts";

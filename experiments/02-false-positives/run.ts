@@ -1,6 +1,6 @@
 /** Slow members, and how many healthy ones are declared dead because of them. */
 import type { SwimConfig } from "../../core/swim/config.ts";
-import { falsePositives, type Io } from "../../sim/swim-lab/lifeguard.ts";
+import { falsePositives, type Io } from "../../sim/labs/swim/lifeguard.ts";
 import { readable } from "../../runtime/lab/plot/axes.ts";
 import { type Claim, experiment, type Size } from "../framework/experiment.ts";
 import { type Cell, cells, configs } from "./grid.ts";

@@ -1,5 +1,5 @@
 /** Sums over the grid, and what each set-up leaves of SWIM's. */
-import type { Io } from "../../sim/swim-lab/lifeguard.ts";
+import type { Io } from "../../sim/labs/swim/lifeguard.ts";
 import { type Estimate, estimate, groupBy } from "../../runtime/lab/plot/statistics.ts";
 import { type Cell, configs, isLong } from "./grid.ts";
 

@@ -1,5 +1,5 @@
 /** The tables of the page. */
-import type { Io } from "../../sim/swim-lab/lifeguard.ts";
+import type { Io } from "../../sim/labs/swim/lifeguard.ts";
 import { markdownTable } from "../framework/page.ts";
 import type { Estimate } from "../../runtime/lab/plot/statistics.ts";
 import { paper } from "./published.ts";

@@ -2,7 +2,7 @@
  * Textbook epidemic models, for comparison with real broadcasts: in synchronous rounds, each
  * infected node contacts random others, and nothing is lost.
  */
-import { createRng } from "../../sim/rng.ts";
+import { createRng } from "../../sim/kernel/rng.ts";
 
 export interface Epidemic {
   /** Until all are infected, or nothing more happens. */

@@ -1,5 +1,5 @@
 /** Measures one broadcast method on one cluster: reach, time and copies. */
-import { createRng } from "../../sim/rng.ts";
+import { createRng } from "../../sim/kernel/rng.ts";
 import { Fleet, reachedMs, type Write } from "../framework/fleet.ts";
 import { mean, quantile, rounded } from "../../runtime/lab/plot/statistics.ts";
 import { eagerGossip, spreadRumor } from "./epidemic.ts";

@@ -4,7 +4,7 @@
  */
 import { createLatencyModel } from "../../sim/network/latency.ts";
 import { regionIndex, regionNames } from "../../sim/network/regions.ts";
-import { createRng } from "../../sim/rng.ts";
+import { createRng } from "../../sim/kernel/rng.ts";
 import { Fleet, reachedMs } from "../framework/fleet.ts";
 import { quantile, rounded } from "../../runtime/lab/plot/statistics.ts";
 import type { Line } from "./run.ts";

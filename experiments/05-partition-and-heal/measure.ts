@@ -1,6 +1,6 @@
 /** Two halves of a cluster are cut apart, both are written to, and the cut heals. */
-import { createRng } from "../../sim/rng.ts";
-import { halves } from "../../sim/swim-lab/figures.ts";
+import { createRng } from "../../sim/kernel/rng.ts";
+import { halves } from "../../sim/labs/swim/figures.ts";
 import { Fleet } from "../framework/fleet.ts";
 import { rounded } from "../../runtime/lab/plot/statistics.ts";
 

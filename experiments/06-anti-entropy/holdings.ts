@@ -1,7 +1,7 @@
 /** Builds the version bookkeeping of two nodes that differ in a known way. */
 import { type ActorId, actorId } from "../../core/base/ids.ts";
 import { Ledger } from "../../core/sync/ledger.ts";
-import { createRng, randomHexId } from "../../sim/rng.ts";
+import { createRng, randomHexId } from "../../sim/kernel/rng.ts";
 
 /**
  * `tail`: the newest versions of actors are missing, of one half of the actors here, of the other

@@ -5,7 +5,7 @@
 import { type ActorId, actorId } from "../../core/base/ids.ts";
 import { HybridClock } from "../../core/clock/hybrid-clock.ts";
 import { Origin } from "../../core/crdt/origin.ts";
-import { createRng, randomHexId } from "../../sim/rng.ts";
+import { createRng, randomHexId } from "../../sim/kernel/rng.ts";
 import type { CellState, Rule } from "./rules.ts";
 
 export type HistoryOptions = Readonly<{

@@ -3,9 +3,9 @@
  * separately: reads what to run from its argument, prints what was measured as JSON.
  */
 import { collectYoungGeneration } from "../../runtime/lab/run/sim-engine.ts";
-import { createRun } from "../../sim/run.ts";
+import { createRun } from "../../sim/run/run.ts";
 import { parseScenario } from "../../sim/scenario/parse.ts";
-import { buildScenario, findBuiltIn } from "../../sim/scenarios/built-in.ts";
+import { buildScenario, findBuiltIn } from "../../sim/built-in/built-in.ts";
 import type { Scenario } from "../../sim/scenario/scenario.ts";
 import type { Cell, Row } from "./run.ts";
 

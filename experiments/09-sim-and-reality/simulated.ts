@@ -1,7 +1,7 @@
 /** The scenarios in the simulator. */
 import { assert } from "../../core/base/assert.ts";
-import { createRng } from "../../sim/rng.ts";
-import { SwimLab } from "../../sim/swim-lab/lab.ts";
+import { createRng } from "../../sim/kernel/rng.ts";
+import { SwimLab } from "../../sim/labs/swim/lab.ts";
 import { Fleet } from "../framework/fleet.ts";
 import { halvesOf, quietMs, writeAfterMs } from "./cut.ts";
 

@@ -5,7 +5,7 @@ import { presenceOf } from "../../core/catalog/view.ts";
 import type { Op } from "../../core/node/store.ts";
 import type { SimNode } from "../../sim/host/node.ts";
 import { regionNames } from "../../sim/network/regions.ts";
-import { createRng } from "../../sim/rng.ts";
+import { createRng } from "../../sim/kernel/rng.ts";
 import { Fleet } from "../framework/fleet.ts";
 import { quantile, rounded } from "../../runtime/lab/plot/statistics.ts";
 

@@ -6,10 +6,10 @@ import { assert } from "../../core/base/assert.ts";
 import type { StoreRequest, StoreResponse } from "../../core/node/event.ts";
 import type { Chunk } from "../../core/node/store.ts";
 import { peekPush } from "../../core/wire/gossip-messages.ts";
-import type { Check } from "../../sim/check/check.ts";
+import type { Check } from "../../sim/host/check.ts";
 import type { SimNode } from "../../sim/host/node.ts";
 import type { Packet } from "../../sim/network/packet.ts";
-import { createRun, type Run } from "../../sim/run.ts";
+import { createRun, type Run } from "../../sim/run/run.ts";
 import { parseScenario } from "../../sim/scenario/parse.ts";
 
 export interface Write {

@@ -1,13 +1,13 @@
 /** `patina/sim` in a browser: the simulator without SQLite. */
 export * from "../../sim/module/api.ts";
 export type * from "../../sim/protocol/api.ts";
-export { createRun, Run, type RunOptions, runScenario } from "../../sim/run.ts";
-export type * from "../../sim/result.ts";
+export { createRun, Run, type RunOptions, runScenario } from "../../sim/run/run.ts";
+export type * from "../../sim/measure/result.ts";
 export { ScenarioError } from "../../sim/scenario/json-reader.ts";
 export { defineScenario, parseScenario, parseScenarioText } from "../../sim/scenario/parse.ts";
 export type * from "../../sim/scenario/scenario.ts";
 export { shrink, type ShrinkOptions, type Shrunk } from "../../sim/shrink/shrink.ts";
-export type * from "../../sim/store-factory.ts";
+export type * from "../../sim/store/store-factory.ts";
 export type {
   Disk as FullDisk,
   GivenDisk as Disk,
@@ -15,5 +15,5 @@ export type {
   GivenStoreFactory as StoreFactory,
   SqlStore as FullSqlStore,
   StoreFactory as FullStoreFactory,
-} from "../../sim/store-factory.ts";
+} from "../../sim/store/store-factory.ts";
 export { memoryStores } from "../../sim/store/memory-disk.ts";

@@ -5,11 +5,11 @@
 import type { Rng } from "../../core/base/rng.ts";
 import { defaultKeeperConfig, type KeeperConfig } from "../../core/catalog/config.ts";
 import type { Notice } from "../../core/node/event.ts";
-import { CatalogCheck } from "../check/catalog.ts";
-import type { Check } from "../check/check.ts";
+import { CatalogCheck } from "./check.ts";
+import type { Check } from "../host/check.ts";
 import type { SimNode } from "../host/node.ts";
 import type { CatalogSpec, DiskFate } from "../scenario/scenario.ts";
-import type { SimWorld } from "../world.ts";
+import type { SimWorld } from "../world/world.ts";
 import {
   isOwned,
   KeeperHost,

@@ -7,7 +7,14 @@ import type { CatalogView, KeeperEffect, Step } from "../../core/catalog/view.ts
 import type { Op, Store } from "../../core/node/store.ts";
 import type { SimNode } from "../host/node.ts";
 import type { World } from "../host/world-port.ts";
-import { type Instance, isSame, type NodeRows, noRows, readTables, type Tables } from "./tables.ts";
+import {
+  type Instance,
+  isSame,
+  type NodeRows,
+  noRows,
+  readTables,
+  type Tables,
+} from "../scenario/catalog-tables.ts";
 
 /** A node's local registrations, by instance id. */
 export type Registrations = ReadonlyMap<string, Instance>;

@@ -8,8 +8,8 @@ import { compareHlc, formatHlc, type Hlc } from "../../core/clock/hlc.ts";
 import type { Chunk } from "../../core/node/store.ts";
 import type { RowChange } from "../../core/wire/changes.ts";
 import type { SimNode } from "../host/node.ts";
-import type { Check, CheckContext } from "./check.ts";
-import { laterThan, type VersionRecord, type Write, type WrittenRow } from "./history.ts";
+import type { Check, CheckContext } from "../host/check.ts";
+import { laterThan, type VersionRecord, type Write, type WrittenRow } from "../host/history.ts";
 
 /** Only a row's most recent writes are compared; older ones were compared with these when these were committed. */
 const writesCompared = 32;

@@ -5,7 +5,7 @@
 import { idOf } from "../../core/crdt/schema.ts";
 import type { Store } from "../../core/node/store.ts";
 import type { SimNode } from "../host/node.ts";
-import type { Check, CheckContext } from "./check.ts";
+import type { Check, CheckContext } from "../host/check.ts";
 import { sortedHoldings } from "./sorted-holdings.ts";
 import { type Rows, storedRows } from "./model.ts";
 import { heldByAll, regionalProblem } from "./regional.ts";

@@ -7,8 +7,8 @@
  */
 import type { SimNode } from "../host/node.ts";
 import type { DiskFate } from "../scenario/scenario.ts";
-import { type FileLook, takesSql } from "../store-factory.ts";
-import type { Check, CheckContext } from "./check.ts";
+import { type FileLook, takesSql } from "../store/store-factory.ts";
+import type { Check, CheckContext } from "../host/check.ts";
 import { sortedHoldings } from "./sorted-holdings.ts";
 
 interface Seen {

@@ -4,7 +4,7 @@
  */
 import type { Notice } from "../../core/node/event.ts";
 import type { SimNode } from "../host/node.ts";
-import type { Check, CheckContext } from "./check.ts";
+import type { Check, CheckContext } from "../host/check.ts";
 
 export class FalseDeaths implements Check {
   count = 0;

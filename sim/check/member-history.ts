@@ -5,7 +5,7 @@
 import type { Address } from "../../core/base/ids.ts";
 import type { MemberState, Notice } from "../../core/node/event.ts";
 import type { SimNode } from "../host/node.ts";
-import type { Check, CheckContext } from "./check.ts";
+import type { Check, CheckContext } from "../host/check.ts";
 
 interface Opinion {
   epoch: number;

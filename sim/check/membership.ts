@@ -3,7 +3,7 @@
  * its current identity, and no other node as alive or suspect.
  */
 import type { SimNode } from "../host/node.ts";
-import type { Check, CheckContext } from "./check.ts";
+import type { Check, CheckContext } from "../host/check.ts";
 
 /** At most this many member lists are compared in full; a list with a digest already seen is skipped. */
 const observersCompared = 64;

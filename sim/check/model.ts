@@ -8,7 +8,13 @@ import type { Value } from "../../core/crdt/value.ts";
 import { compareValues } from "../../core/crdt/value-order.ts";
 import { tagValue } from "../../core/trace/tagged-value.ts";
 import type { CellWrite } from "../../core/wire/changes.ts";
-import { laterThan, rowName, type VersionRecord, type Write, type WrittenRow } from "./history.ts";
+import {
+  laterThan,
+  rowName,
+  type VersionRecord,
+  type Write,
+  type WrittenRow,
+} from "../host/history.ts";
 
 /** Rows that exist, by row name, with their values in column order. */
 export type Rows = ReadonlyMap<string, readonly Value[]>;

@@ -8,7 +8,7 @@ import type { Chunk, VersionRange } from "../../core/node/store.ts";
 import { VersionSet } from "../../core/sync/version-set.ts";
 import type { SimNode } from "../host/node.ts";
 import type { DiskFate } from "../scenario/scenario.ts";
-import type { Check, CheckContext } from "./check.ts";
+import type { Check, CheckContext } from "../host/check.ts";
 
 export class NoLostWrite implements Check {
   lost = 0;

@@ -1,6 +1,6 @@
 /** Base for checks that examine each node on its own: a few in rotation during the run, and all at the end. */
 import type { SimNode } from "../host/node.ts";
-import type { Check, CheckContext } from "./check.ts";
+import type { Check, CheckContext } from "../host/check.ts";
 
 /** Larger clusters are covered over several samples. */
 const nodesPerSample = 16;

@@ -3,7 +3,7 @@ import { maxAllowance } from "../../core/swim/pace.ts";
 import type { SimNode } from "../host/node.ts";
 import type { SendEffect } from "../host/sender.ts";
 import type { Packet } from "../network/packet.ts";
-import type { Check, CheckContext } from "./check.ts";
+import type { Check, CheckContext } from "../host/check.ts";
 
 const openingKinds = new Set(["ping", "pingReq", "gossip", "memberDigest"]);
 /** The saved allowance, what the next period adds to it, and a probe. */

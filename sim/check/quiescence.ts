@@ -2,7 +2,7 @@
  * Checks that after convergence traffic falls to its idle level and stays there: no data moves, no state changes, and
  * membership and digest traffic stay below a bound that depends on neither cluster size nor history.
  */
-import type { Traffic } from "../traffic.ts";
+import type { Traffic } from "../network/traffic.ts";
 
 /** A reading of the traffic counters. */
 export interface TrafficMark {

@@ -13,8 +13,8 @@ import { VersionSet } from "../../core/sync/version-set.ts";
 import type { RowChange } from "../../core/wire/changes.ts";
 import { decodeRowCells, type Stamp } from "../../core/wire/row-state.ts";
 import type { SimNode } from "../host/node.ts";
-import type { Check, CheckContext } from "./check.ts";
-import { rowName, type VersionRecord } from "./history.ts";
+import type { Check, CheckContext } from "../host/check.ts";
+import { rowName, type VersionRecord } from "../host/history.ts";
 
 /** An insert by a client, and the rewritten versions that carry its row. */
 type Insert = VersionRecord[];

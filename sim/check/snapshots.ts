@@ -1,6 +1,6 @@
 /** Checks that a download is byte for byte the snapshot that it claims to be. */
 import type { SimNode } from "../host/node.ts";
-import type { Check, CheckContext } from "./check.ts";
+import type { Check, CheckContext } from "../host/check.ts";
 
 export class Snapshots implements Check {
   readonly #context: CheckContext;

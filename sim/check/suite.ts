@@ -2,7 +2,7 @@
 import { Bookkeeping } from "./bookkeeping.ts";
 import { Bounds } from "./bounds.ts";
 import { CausalOrder } from "./causal-order.ts";
-import type { BuiltInCheck, Check, CheckContext, CheckName } from "./check.ts";
+import type { BuiltInCheck, Check, CheckContext, CheckName } from "../host/check.ts";
 import { Converge } from "./converge.ts";
 import { EqualTables } from "./equal-tables.ts";
 import { FalseDeaths } from "./false-deaths.ts";

@@ -5,7 +5,7 @@
 import type { StoreRequest, StoreResponse } from "../../core/node/event.ts";
 import type { Chunk } from "../../core/node/store.ts";
 import type { SimNode } from "../host/node.ts";
-import type { Check, CheckContext } from "./check.ts";
+import type { Check, CheckContext } from "../host/check.ts";
 
 export class VersionReuse implements Check {
   readonly #context: CheckContext;

@@ -8,7 +8,7 @@ import { VersionSet } from "../../core/sync/version-set.ts";
 import type { WaitRequest, WaitResult } from "../../core/wait/waits.ts";
 import type { SimNode } from "../host/node.ts";
 import { type Packet, planeIndex } from "../network/packet.ts";
-import type { Check, CheckContext } from "./check.ts";
+import type { Check, CheckContext } from "../host/check.ts";
 
 /** Another node at the moment when a wait began. */
 interface Peer {

@@ -8,8 +8,8 @@ import { ownAgreed, ownEra } from "../../core/node/collection.ts";
 import { markOf } from "../../core/node/region.ts";
 import { VersionSet } from "../../core/sync/version-set.ts";
 import type { SimNode } from "../host/node.ts";
-import type { Check, CheckContext } from "./check.ts";
-import type { VersionRecord } from "./history.ts";
+import type { Check, CheckContext } from "../host/check.ts";
+import type { VersionRecord } from "../host/history.ts";
 import { modelRows, type Rows, rowText, sameRow, storedRows } from "./model.ts";
 
 /** The most extra checks per run, and the history size above which extra checks cost too much. */

@@ -1,7 +1,7 @@
 /** Lets the simulator run on a store that has only the required methods. */
 import { nothingCollected } from "../../core/node/collection.ts";
 import type { RequiredOfStore } from "../../core/node/store.ts";
-import type { GivenSimStore, SimStore } from "../store-factory.ts";
+import type { GivenSimStore, SimStore } from "../store/store-factory.ts";
 
 /** Throws in place of an optional method that the scenario needs. */
 export function missing(method: string): never {

@@ -3,8 +3,8 @@
  * arrive meanwhile are queued (`waiting.ts`).
  */
 import type { Event } from "../../core/node/event.ts";
-import { evFree } from "../event-kinds.ts";
-import type { Kernel } from "../kernel.ts";
+import { evFree } from "../kernel/event-kinds.ts";
+import type { Kernel } from "../kernel/kernel.ts";
 import type { Packet } from "../network/packet.ts";
 import type { Processor } from "./processor.ts";
 import type { Read, Task } from "./task.ts";

@@ -6,8 +6,8 @@
 import { emptyList } from "../../core/base/arrays.ts";
 import { assert } from "../../core/base/assert.ts";
 import type { Effect, Event, Now, Plane } from "../../core/node/event.ts";
-import { evTimer } from "../event-kinds.ts";
-import type { Kernel } from "../kernel.ts";
+import { evTimer } from "../kernel/event-kinds.ts";
+import type { Kernel } from "../kernel/kernel.ts";
 import { Packet, planes } from "../network/packet.ts";
 import * as cost from "./costs.ts";
 import { EventLoop, type Life } from "./event-loop.ts";

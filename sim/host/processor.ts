@@ -4,8 +4,8 @@
  * and one that does the work of starting.
  */
 import type { StoreRequest } from "../../core/node/event.ts";
-import { evCall } from "../event-kinds.ts";
-import type { Kernel } from "../kernel.ts";
+import { evCall } from "../kernel/event-kinds.ts";
+import type { Kernel } from "../kernel/kernel.ts";
 import type { Packet } from "../network/packet.ts";
 import type { CpuCosts, CpuSpec, Scenario } from "../scenario/scenario.ts";
 

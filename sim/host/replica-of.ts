@@ -3,7 +3,7 @@ import { assert } from "../../core/base/assert.ts";
 import type { Rng } from "../../core/base/rng.ts";
 import type { GivenConfig } from "../../core/node/config.ts";
 import { Replica } from "../../core/node/replica.ts";
-import type { SimStore } from "../store-factory.ts";
+import type { SimStore } from "../store/store-factory.ts";
 import type { SimNode } from "./node.ts";
 import type { SharedByReplicas } from "./replica-config.ts";
 import { schemaHash } from "./schema-hash.ts";

@@ -1,5 +1,5 @@
 import type { CommitOutcome, Op, Store } from "../../core/node/store.ts";
-import type { ClientStore, EachResult } from "../store-factory.ts";
+import type { ClientStore, EachResult } from "../store/store-factory.ts";
 
 /** A client's transaction. `planned`: it is listed in the scenario, and is not a random write. */
 export type Task =

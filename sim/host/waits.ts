@@ -16,7 +16,7 @@ import {
 import { decodeHost, encodeHost } from "../../core/wire/host-messages.ts";
 import type { Packet } from "../network/packet.ts";
 import { planeIndex } from "../network/packet.ts";
-import type { SimStore } from "../store-factory.ts";
+import type { SimStore } from "../store/store-factory.ts";
 import type { SimNode } from "./node.ts";
 import type { World } from "./world-port.ts";
 

@@ -6,9 +6,9 @@ import type { TraceEvent } from "../../core/trace/trace-event.ts";
 import { commitUs } from "../host/costs.ts";
 import type { SimNode } from "../host/node.ts";
 import type { TaskFailure } from "../host/task.ts";
-import { traced } from "../protocol/json.ts";
+import { traced } from "../scenario/json-values.ts";
 import { OwnNode } from "../protocol/node.ts";
-import type { CallCounts } from "../result.ts";
+import type { CallCounts } from "../measure/result.ts";
 import {
   at,
   readBoolean,
@@ -18,11 +18,11 @@ import {
   readOneOf,
   ScenarioError,
 } from "../scenario/json-reader.ts";
-import { isMistake } from "../sql-errors.ts";
-import type { SimWorld } from "../world.ts";
+import { isMistake } from "../measure/sql-errors.ts";
+import type { SimWorld } from "../world/world.ts";
 import type { Answer, Call, Failure, StatementResult, Success } from "./api.ts";
 import { objectsOf, storeForm, tagged } from "./statements.ts";
-import type { UserCode } from "./user-code.ts";
+import type { UserCode } from "../protocol/user-code.ts";
 import { sqlStoreOf } from "./views.ts";
 
 export type Request = Pick<Call, "client" | "op" | "data" | "statements" | "options">;

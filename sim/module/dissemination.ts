@@ -14,10 +14,10 @@ import type { ChunkRef } from "../../core/wire/gossip-messages.ts";
 import { type MessageKind, messageKinds } from "../../core/wire/kinds.ts";
 import { readNumber, readString, ScenarioError, show } from "../scenario/json-reader.ts";
 import { readNodeNumber } from "../scenario/parse-workload.ts";
-import type { SimWorld } from "../world.ts";
+import type { SimWorld } from "../world/world.ts";
 import type { Dissemination, Gossiper, Update } from "./api.ts";
-import { randomOf } from "./random.ts";
-import type { UserCode } from "./user-code.ts";
+import { randomOf } from "../protocol/random.ts";
+import type { UserCode } from "../protocol/user-code.ts";
 
 /** The kind on the wire of all of a module's messages; no release has given it a meaning. */
 const ownKind = 255;

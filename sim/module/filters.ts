@@ -2,9 +2,9 @@
 import type { Plane } from "../../core/node/event.ts";
 import { type Packet, Payload, planes } from "../network/packet.ts";
 import { readNumber, readObject, readOneOf } from "../scenario/json-reader.ts";
-import type { SimWorld } from "../world.ts";
+import type { SimWorld } from "../world/world.ts";
 import type { Fate, Message } from "./api.ts";
-import type { UserCode } from "./user-code.ts";
+import type { UserCode } from "../protocol/user-code.ts";
 
 export type Filter = readonly [path: string, decide: (message: Message) => unknown];
 

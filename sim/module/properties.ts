@@ -1,8 +1,8 @@
 /** Evaluates a module's `always`, `eventually` and `sometimes`. */
 import { ScenarioError, show } from "../scenario/json-reader.ts";
-import type { SimWorld } from "../world.ts";
+import type { SimWorld } from "../world/world.ts";
 import type { NodeView, Property, Sim, SimModule } from "./api.ts";
-import { describeError, type UserCode } from "./user-code.ts";
+import { describeError, type UserCode } from "../protocol/user-code.ts";
 
 export interface Failed {
   readonly name: string;

@@ -1,9 +1,9 @@
 /** Runs a module's clients and fault scripts: generators that are resumed in virtual time. */
 import type { Rng } from "../../core/base/rng.ts";
-import type { Faults } from "../faults.ts";
+import type { Faults } from "../faults/faults.ts";
 import type { SimNode } from "../host/node.ts";
 import { checkOwnFault } from "../protocol/fit.ts";
-import { exactJson } from "../protocol/json.ts";
+import { exactJson } from "../scenario/json-values.ts";
 import { OwnNode } from "../protocol/node.ts";
 import { readNumber, ScenarioError, show } from "../scenario/json-reader.ts";
 import { readFaultNow } from "../scenario/parse-faults.ts";
@@ -28,7 +28,7 @@ import { type Calls, readOptions, type Request } from "./calls.ts";
 import type { Filters } from "./filters.ts";
 import { readScript } from "./read-module.ts";
 import { readStatement, readStatements } from "./statements.ts";
-import { describeError, type UserCode } from "./user-code.ts";
+import { describeError, type UserCode } from "../protocol/user-code.ts";
 import { nodeOf, type Seen, SimView, sqlStoreOf, withNodeNumbers } from "./views.ts";
 
 /** What the scripts of one run act on. */

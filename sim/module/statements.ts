@@ -4,7 +4,7 @@ import { eachPart } from "../../core/sql/sql-text.ts";
 import { isReal, type Value } from "../../core/crdt/value.ts";
 import { tagValue, type TaggedValue } from "../../core/trace/tagged-value.ts";
 import { readArray, ScenarioError, show } from "../scenario/json-reader.ts";
-import type { SqlRows } from "../store-factory.ts";
+import type { SqlRows } from "../store/store-factory.ts";
 import type { Call, SqlParams, SqlRow, SqlValue } from "./api.ts";
 
 export type CheckedStatement = Call["statements"][number];

@@ -5,11 +5,11 @@ import { OwnNode } from "../protocol/node.ts";
 import { readOneOf, readString, ScenarioError } from "../scenario/json-reader.ts";
 import { readNodeNumber } from "../scenario/parse-workload.ts";
 import type { Scenario } from "../scenario/scenario.ts";
-import { type ClientStore, type SimStore, takesClients } from "../store-factory.ts";
-import type { SimWorld } from "../world.ts";
+import { type ClientStore, type SimStore, takesClients } from "../store/store-factory.ts";
+import type { SimWorld } from "../world/world.ts";
 import type { Call, NodeRef, NodeView, Sim, SqlParams } from "./api.ts";
 import type { Random } from "../protocol/api.ts";
-import { randomOf } from "./random.ts";
+import { randomOf } from "../protocol/random.ts";
 import { objectsOf, readStatement, storeForm } from "./statements.ts";
 
 /** What all views of one run have in common. */

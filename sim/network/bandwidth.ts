@@ -4,8 +4,8 @@
  * these equally, and a message that is discarded takes no more time. Datagrams go ahead of streams, as in QUIC.
  */
 import { LaneBacklog } from "../../core/node/lane-backlog.ts";
-import { evCall } from "../event-kinds.ts";
-import type { Kernel } from "../kernel.ts";
+import { evCall } from "../kernel/event-kinds.ts";
+import type { Kernel } from "../kernel/kernel.ts";
 import { pairOf } from "./links.ts";
 import { type Packet, packetBytes, planes } from "./packet.ts";
 

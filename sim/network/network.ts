@@ -8,8 +8,8 @@
 import type { DropReason } from "../../core/trace/trace-event.ts";
 import { assert } from "../../core/base/assert.ts";
 import type { Rng } from "../../core/base/rng.ts";
-import { evArrive, evCall, evRtt, evUnreachable } from "../event-kinds.ts";
-import type { Kernel } from "../kernel.ts";
+import { evArrive, evCall, evRtt, evUnreachable } from "../kernel/event-kinds.ts";
+import type { Kernel } from "../kernel/kernel.ts";
 import { Bandwidth } from "./bandwidth.ts";
 import { type CutReason, Cuts } from "./cuts.ts";
 import type { LatencyModel } from "./latency.ts";

@@ -3,8 +3,8 @@
  * short cut: stream messages wait for a retransmission. After a longer one it is closed, and every message, datagrams
  * too, waits for a new handshake. Only pairs of nodes that have lost a packet to a cut have any state.
  */
-import { evCall } from "../event-kinds.ts";
-import type { Kernel } from "../kernel.ts";
+import { evCall } from "../kernel/event-kinds.ts";
+import type { Kernel } from "../kernel/kernel.ts";
 import type { CutReason } from "./cuts.ts";
 import { pairOf } from "./links.ts";
 import type { Packet } from "./packet.ts";

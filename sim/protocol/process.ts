@@ -4,8 +4,8 @@ import { utf8Length } from "../../core/base/utf8.ts";
 import type { Effect, Event, Now } from "../../core/node/event.ts";
 import type { MessageKind } from "../../core/wire/kinds.ts";
 import type { Program } from "../host/host.ts";
-import { randomOf } from "../module/random.ts";
-import type { UserCode } from "../module/user-code.ts";
+import { randomOf } from "./random.ts";
+import type { UserCode } from "./user-code.ts";
 import { Payload } from "../network/packet.ts";
 import {
   at,
@@ -18,9 +18,9 @@ import {
   show,
 } from "../scenario/json-reader.ts";
 import { readNodeNumber } from "../scenario/parse-workload.ts";
-import type { SimWorld } from "../world.ts";
+import type { SimWorld } from "../world/world.ts";
 import type { Protocol, ProtocolMessage, ProtocolNode } from "./api.ts";
-import { exactJson, isPlain, readableJson, traced } from "./json.ts";
+import { exactJson, isPlain, readableJson, traced } from "../scenario/json-values.ts";
 import type { OwnNode } from "./node.ts";
 
 /** What the processes of a run have in common. */

@@ -5,7 +5,7 @@
  */
 import { assert } from "../../core/base/assert.ts";
 import type { Rng } from "../../core/base/rng.ts";
-import { createRng } from "../rng.ts";
+import { createRng } from "../kernel/rng.ts";
 import { parseScenario } from "../scenario/parse.ts";
 import type { Scenario } from "../scenario/scenario.ts";
 import { Draw } from "./draw.ts";

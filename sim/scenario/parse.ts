@@ -1,6 +1,6 @@
 /** Parses a scenario file. An error is one line with the file, the key and how to fix it. */
 import { oddSignIn } from "../../core/base/confusables.ts";
-import { catalogSchema } from "../catalog/tables.ts";
+import { catalogSchema } from "./catalog-tables.ts";
 import { measuredCosts } from "./cpu-costs.ts";
 import {
   at,

@@ -2,7 +2,7 @@
 import { tagValue, type TaggedValue } from "../../core/trace/tagged-value.ts";
 import type { Value } from "../../core/crdt/value.ts";
 import type { Op } from "../../core/node/store.ts";
-import type { Run } from "../run.ts";
+import type { Run } from "../run/run.ts";
 import type { OpJson, RowJson, Scenario, Workload } from "../scenario/scenario.ts";
 
 /** `run` must have been created with `record`. */

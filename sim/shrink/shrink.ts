@@ -2,11 +2,11 @@
  * Shrinks a failing run to a small scenario. First makes every random write and fault explicit. Then removes nodes,
  * faults, writes, and the network's loss, duplication and corruption, as long as the same check still fails.
  */
-import type { CheckName } from "../check/check.ts";
+import type { CheckName } from "../host/check.ts";
 import { switchesOf } from "../module/read-module.ts";
-import { createRun, type Run, type RunOptions } from "../run.ts";
-import { checkOptions } from "../run-options.ts";
-import type { Violation } from "../world.ts";
+import { createRun, type Run, type RunOptions } from "../run/run.ts";
+import { checkOptions } from "../run/run-options.ts";
+import type { Violation } from "../world/world.ts";
 import { parseScenario, readSeed } from "../scenario/parse.ts";
 import type { Fault, OpJson, Scenario, Workload } from "../scenario/scenario.ts";
 import { explicitScenario } from "./explicit.ts";

@@ -4,7 +4,7 @@
  */
 import { assert } from "../../core/base/assert.ts";
 import type { NodeId } from "../../core/base/ids.ts";
-import type { Disk, StoreFactory } from "../store-factory.ts";
+import type { Disk, StoreFactory } from "./store-factory.ts";
 import { MemoryStore, type MemoryStoreOptions } from "./memory-store.ts";
 
 /** Options for every store created, except those that `open` supplies. */

@@ -26,16 +26,16 @@ describe("imports", () => {
   });
 
   test.each([
-    ["core/swim/x.ts", 'import { a } from "../../sim/kernel.ts";'],
+    ["core/swim/x.ts", 'import { a } from "../../sim/kernel/kernel.ts";'],
     ["core/swim/x.ts", 'import type { A } from "../../runtime/store/a.ts";'],
-    ["core/swim/x.ts", 'export { a } from "../../sim/kernel.ts";'],
-    ["core/swim/x.ts", 'const a = await import("../../sim/kernel.ts");'],
+    ["core/swim/x.ts", 'export { a } from "../../sim/kernel/kernel.ts";'],
+    ["core/swim/x.ts", 'const a = await import("../../sim/kernel/kernel.ts");'],
     ["core/swim/x.ts", 'import { a } from "seedrandom";'],
     ["core/swim/x.ts", 'import { a } from "../../../elsewhere.ts";'],
     ["sim/x.ts", 'import { a } from "../runtime/store/a.ts";'],
     ["sim/x.ts", 'import a from "better-sqlite3";'],
     ["sim/x.ts", 'import { readFileSync } from "node:fs";'],
-    ["runtime/store/x.ts", 'import { a } from "../../sim/kernel.ts";'],
+    ["runtime/store/x.ts", 'import { a } from "../../sim/kernel/kernel.ts";'],
     ["runtime/cli/x.ts", 'import { a } from "../../test/arch/rules.ts";'],
     ["visualizer/x.ts", 'import { a } from "../runtime/store/a.ts";'],
     ["visualizer/ui/x.ts", 'import { a } from "../../runtime/client/client.ts";'],
@@ -49,11 +49,14 @@ describe("imports", () => {
   test.each([
     ["core/swim/x.ts", 'import { a } from "../base/assert.ts";'],
     ["sim/x.ts", 'import seedrandom from "seedrandom"; import { a } from "../core/base/ids.ts";'],
-    ["runtime/cli/x.ts", 'await import("../../sim/kernel.ts");'],
+    ["runtime/cli/x.ts", 'await import("../../sim/kernel/kernel.ts");'],
     ["runtime/store/x.ts", 'import a from "better-sqlite3"; import "node:fs";'],
     ["visualizer/console/x.ts", 'import { a } from "../../runtime/client/client.ts";'],
     ["test/unit/x.test.ts", 'import { a } from "../../runtime/store/a.ts";'],
-    ["core/swim/x.ts", '// import { a } from "../../sim/kernel.ts"\nconst s = "../../sim/a.ts";'],
+    [
+      "core/swim/x.ts",
+      '// import { a } from "../../sim/kernel/kernel.ts"\nconst s = "../../sim/a.ts";',
+    ],
   ])("in %s it passes %s", (path, text) => {
     expect(check(importRule, path, text)).toEqual([]);
   });

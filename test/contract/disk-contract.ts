@@ -2,7 +2,7 @@
 import { describe, expect, test } from "vitest";
 import { nodeId } from "../../core/base/ids.ts";
 import type { Store } from "../../core/node/store.ts";
-import type { Disk, StoreFactory } from "../../sim/store-factory.ts";
+import type { Disk, StoreFactory } from "../../sim/store/store-factory.ts";
 import {
   alice,
   bob,

@@ -15,12 +15,12 @@ import type {
   TransportOptions,
   TransportStats,
 } from "../../runtime/engine/transport/transport.ts";
-import { evArrive, evRtt, evUnreachable } from "../../sim/event-kinds.ts";
-import { Kernel } from "../../sim/kernel.ts";
+import { evArrive, evRtt, evUnreachable } from "../../sim/kernel/event-kinds.ts";
+import { Kernel } from "../../sim/kernel/kernel.ts";
 import { createLatencyModel } from "../../sim/network/latency.ts";
 import { Network } from "../../sim/network/network.ts";
 import { type Packet, planeIndex } from "../../sim/network/packet.ts";
-import { createRng } from "../../sim/rng.ts";
+import { createRng } from "../../sim/kernel/rng.ts";
 
 const channels: readonly Channel[] = ["swim", "gossip", "sync", "host"];
 /** What travels as one message of the simulated network. */

@@ -15,7 +15,7 @@ import {
 } from "playwright-core";
 import { type Assets, ensureBundle, readAssets } from "../../runtime/front/http/pages/bundle.ts";
 import { type ReplayServer, startReplayServer } from "../../runtime/cli/replay/server.ts";
-import { createRun } from "../../sim/run.ts";
+import { createRun } from "../../sim/run/run.ts";
 import { parseScenario } from "../../sim/scenario/parse.ts";
 import type { Scenario } from "../../sim/scenario/scenario.ts";
 

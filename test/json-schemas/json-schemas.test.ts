@@ -12,7 +12,7 @@ import { loadConfig } from "../../runtime/engine/config/load-config.ts";
 import { settings } from "../../runtime/engine/config/settings.ts";
 import { drawScenario } from "../../sim/random-schema/scenario.ts";
 import { parseScenario } from "../../sim/scenario/parse.ts";
-import { buildScenario, builtIns } from "../../sim/scenarios/built-in.ts";
+import { buildScenario, builtIns } from "../../sim/built-in/built-in.ts";
 import { examplesOf, pages } from "../integration/manual/examples.ts";
 
 const examples = pages.flatMap(examplesOf);

@@ -4,7 +4,7 @@
  */
 import { defaultLimits } from "../../runtime/engine/live/process/limits.ts";
 import { Draw } from "../../sim/random-schema/draw.ts";
-import { createRng } from "../../sim/rng.ts";
+import { createRng } from "../../sim/kernel/rng.ts";
 import { scriptOptions, wrongUse } from "../script-options.ts";
 import { LiveWorld, lowLimits } from "./live-world.ts";
 

@@ -5,7 +5,7 @@
  */
 import { availableParallelism } from "node:os";
 import { parseArgs } from "node:util";
-import type { BuiltInCheck } from "../../sim/check/check.ts";
+import type { BuiltInCheck } from "../../sim/host/check.ts";
 import { hunt, type Verdict } from "./hunt.ts";
 import { mutants } from "./list.ts";
 import type { Mutant } from "./mutant.ts";

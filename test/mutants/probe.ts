@@ -4,7 +4,7 @@
  * the verdict.
  */
 import { sqliteStores } from "../../runtime/lab/disk/sqlite-disk.ts";
-import { runScenario } from "../../sim/run.ts";
+import { runScenario } from "../../sim/run/run.ts";
 import { sellSeats } from "../seats/search.ts";
 import type { SimTry } from "./mutant.ts";
 import { mutantScenario } from "./scenarios.ts";

@@ -4,9 +4,9 @@
  */
 import { drawScenario, randomSchemas } from "../../sim/random-schema/scenario.ts";
 import { parseScenario } from "../../sim/scenario/parse.ts";
-import { fleetScenarios } from "../../sim/scenarios/fleets.ts";
-import { nemesisScenarios } from "../../sim/scenarios/nemesis.ts";
-import { regionScenarios } from "../../sim/scenarios/regions.ts";
+import { fleetScenarios } from "../../sim/built-in/fleets.ts";
+import { nemesisScenarios } from "../../sim/built-in/nemesis.ts";
+import { regionScenarios } from "../../sim/built-in/regions.ts";
 import type { Scenario } from "../../sim/scenario/scenario.ts";
 import { shop } from "../seats/search.ts";
 

@@ -11,7 +11,7 @@ import {
   usualThresholds,
 } from "../../runtime/base/process/thresholds.ts";
 import { Draw } from "../../sim/random-schema/draw.ts";
-import { createRng } from "../../sim/rng.ts";
+import { createRng } from "../../sim/kernel/rng.ts";
 import { type Release, releases, unpackRelease } from "../releases/sources.ts";
 import { Application } from "./application.ts";
 import { type Episode, episodes, type Stage } from "./episodes.ts";

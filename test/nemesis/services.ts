@@ -2,7 +2,7 @@
 import type { NodeProcess } from "../../runtime/lab/cluster/node-process.ts";
 import type { CatalogStatus } from "../../runtime/engine/service/catalog-service.ts";
 import { Draw } from "../../sim/random-schema/draw.ts";
-import { createRng } from "../../sim/rng.ts";
+import { createRng } from "../../sim/kernel/rng.ts";
 
 export interface Hosts {
   /** @throws if it is not running */

@@ -7,9 +7,9 @@ import { sqliteStores } from "../../runtime/lab/disk/sqlite-disk.ts";
 import { SqliteStore } from "../../runtime/engine/store/sqlite-store.ts";
 import type { TableChange } from "../../runtime/engine/store/tables/change-feed.ts";
 import { drawScenario } from "../../sim/random-schema/scenario.ts";
-import { createRun } from "../../sim/run.ts";
+import { createRun } from "../../sim/run/run.ts";
 import { deep } from "../depth.ts";
-import type { StoreFactory } from "../../sim/store-factory.ts";
+import type { StoreFactory } from "../../sim/store/store-factory.ts";
 
 type Rows = ReadonlyMap<string, string>;
 

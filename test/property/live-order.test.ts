@@ -2,7 +2,7 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import Database from "better-sqlite3";
 import { afterAll, expect, test } from "vitest";
-import { createRng } from "../../sim/rng.ts";
+import { createRng } from "../../sim/kernel/rng.ts";
 import { deep } from "../depth.ts";
 import { SmallNode } from "../integration/http/small-node.ts";
 import { Subscriber } from "../live/subscriber.ts";

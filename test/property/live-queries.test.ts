@@ -2,7 +2,7 @@
 import { expect, onTestFinished, test } from "vitest";
 import { defaultLimits } from "../../runtime/engine/live/process/limits.ts";
 import { Draw } from "../../sim/random-schema/draw.ts";
-import { createRng } from "../../sim/rng.ts";
+import { createRng } from "../../sim/kernel/rng.ts";
 import { deep } from "../depth.ts";
 import { LiveWorld, lowLimits } from "../live/live-world.ts";
 

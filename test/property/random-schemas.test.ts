@@ -2,7 +2,7 @@
 import { expect, test } from "vitest";
 import { sqliteStores } from "../../runtime/lab/disk/sqlite-disk.ts";
 import { drawScenario } from "../../sim/random-schema/scenario.ts";
-import { createRun } from "../../sim/run.ts";
+import { createRun } from "../../sim/run/run.ts";
 import { deep } from "../depth.ts";
 
 /** Small enough for a machine that is busy with other things. */

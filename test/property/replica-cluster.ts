@@ -10,9 +10,9 @@ import { Replica } from "../../core/node/replica.ts";
 import { runStore } from "../../core/node/run-store.ts";
 import type { Chunk, Op, Store } from "../../core/node/store.ts";
 import { Directory } from "../../core/swim/directory.ts";
-import { createRng } from "../../sim/rng.ts";
+import { createRng } from "../../sim/kernel/rng.ts";
 import { memoryStores } from "../../sim/store/memory-disk.ts";
-import type { Disk } from "../../sim/store-factory.ts";
+import type { Disk } from "../../sim/store/store-factory.ts";
 import { historySchema } from "./histories.ts";
 
 const t0 = 1_780_000_000_000;

@@ -6,7 +6,7 @@ import type { Chunk } from "../../core/node/store.ts";
 import { encodeChunks } from "../../core/wire/changes.ts";
 import { decodeMessage } from "../../core/wire/envelope.ts";
 import { maxSyncBytes, syncDecoders } from "../../core/wire/sync-messages.ts";
-import { createRng } from "../../sim/rng.ts";
+import { createRng } from "../../sim/kernel/rng.ts";
 import { actorOf, Cluster, startMs } from "../unit/core/node/cluster.ts";
 
 const authors = [5, 6, 7];

@@ -11,7 +11,7 @@ import { PrepareCost } from "../../runtime/engine/rights/prepare-cost.ts";
 import { SqlInspector } from "../../runtime/engine/rights/sql-inspector.ts";
 import { InlineReader } from "../../runtime/engine/readers/inline-reader.ts";
 import { SqliteStore } from "../../runtime/engine/store/sqlite-store.ts";
-import { createRng } from "../../sim/rng.ts";
+import { createRng } from "../../sim/kernel/rng.ts";
 import { shapedSchema, SqlShapes } from "./sql-shapes.ts";
 
 /** What one statement may cost there, in ms of CPU time. */

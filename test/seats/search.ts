@@ -1,10 +1,10 @@
 /** One run of the box office, on the memory store because SQLite would take ten times as long. */
 import { readFileSync } from "node:fs";
 import type { Op } from "../../core/node/store.ts";
-import { createRun } from "../../sim/run.ts";
+import { createRun } from "../../sim/run/run.ts";
 import { parseScenario } from "../../sim/scenario/parse.ts";
-import type { ClientStore, SimStore } from "../../sim/store-factory.ts";
-import type { Violation } from "../../sim/world.ts";
+import type { ClientStore, SimStore } from "../../sim/store/store-factory.ts";
+import type { Violation } from "../../sim/world/world.ts";
 import { faultyStores } from "../unit/sim/faulty-stores.ts";
 import boxOffice, { seats, take } from "./box-office.ts";
 

@@ -1,7 +1,7 @@
 /** Versions that travel in batches, under faults of every kind. */
 import { expect, test } from "vitest";
-import { runScenario } from "../../sim/run.ts";
-import { buildScenario, findBuiltIn } from "../../sim/scenarios/built-in.ts";
+import { runScenario } from "../../sim/run/run.ts";
+import { buildScenario, findBuiltIn } from "../../sim/built-in/built-in.ts";
 
 test.each(["1", "2", "3"])(
   "GO24: batches lose nothing amid faults, moves, schema changes and collection, seed %s",

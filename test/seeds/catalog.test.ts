@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { createRun, runScenario } from "../../sim/run.ts";
-import { type BuiltIn, buildScenario, findBuiltIn } from "../../sim/scenarios/built-in.ts";
+import { createRun, runScenario } from "../../sim/run/run.ts";
+import { type BuiltIn, buildScenario, findBuiltIn } from "../../sim/built-in/built-in.ts";
 
 const scenario = buildScenario(findBuiltIn("catalog") as BuiltIn);
 

@@ -1,7 +1,7 @@
 /** Runs that once failed, each with its story. A seed is worth as much as the code's draws stay as they are; the story stays. */
 import { expect, test } from "vitest";
-import { runScenario } from "../../sim/run.ts";
-import { buildScenario, findBuiltIn } from "../../sim/scenarios/built-in.ts";
+import { runScenario } from "../../sim/run/run.ts";
+import { buildScenario, findBuiltIn } from "../../sim/built-in/built-in.ts";
 
 interface Story {
   readonly scenario: string;

@@ -1,8 +1,8 @@
 /** Seeds of `region-forgets` that failed once. */
 import { expect, test } from "vitest";
-import { runScenario } from "../../sim/run.ts";
+import { runScenario } from "../../sim/run/run.ts";
 import { parseScenario } from "../../sim/scenario/parse.ts";
-import { regionScenarios } from "../../sim/scenarios/regions.ts";
+import { regionScenarios } from "../../sim/built-in/regions.ts";
 
 const scenario = regionScenarios.find(({ name }) => name === "region-forgets");
 const alter = { kind: "random", fromMs: 500, toMs: 23_000, everyMs: 1500, kinds: ["alter"] };

@@ -1,6 +1,6 @@
 /** A fleet in four regions of the world under faults of every kind. */
 import { expect, test } from "vitest";
-import { runScenario } from "../../sim/run.ts";
+import { runScenario } from "../../sim/run/run.ts";
 import { parseScenario } from "../../sim/scenario/parse.ts";
 
 const regions = ["iad", "fra", "syd", "gru"];

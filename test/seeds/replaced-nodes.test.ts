@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { runScenario } from "../../sim/run.ts";
-import { type BuiltIn, buildScenario, findBuiltIn } from "../../sim/scenarios/built-in.ts";
+import { runScenario } from "../../sim/run/run.ts";
+import { type BuiltIn, buildScenario, findBuiltIn } from "../../sim/built-in/built-in.ts";
 
 const scenario = buildScenario(findBuiltIn("replaced-nodes") as BuiltIn);
 

@@ -1,10 +1,10 @@
 /** Fleets that are short of CPU. Each run also has the check `pacing`. */
 import { expect, test } from "vitest";
-import { runScenario } from "../../sim/run.ts";
+import { runScenario } from "../../sim/run/run.ts";
 import { defineScenario } from "../../sim/scenario/parse.ts";
 import type { ScenarioFile } from "../../sim/scenario/scenario.ts";
-import { type BuiltIn, buildScenario, findBuiltIn } from "../../sim/scenarios/built-in.ts";
-import { range } from "../../sim/scenarios/parts.ts";
+import { type BuiltIn, buildScenario, findBuiltIn } from "../../sim/built-in/built-in.ts";
+import { range } from "../../sim/built-in/parts.ts";
 
 const storm = buildScenario(findBuiltIn("restart-storm") as BuiltIn);
 const run = (changes: Partial<ScenarioFile>) =>

@@ -1,7 +1,7 @@
 /** Seeds of the membership lab that once went wrong, each with its story. */
 import { expect, test } from "vitest";
-import { crash } from "../../sim/swim-lab/figures.ts";
-import { runNemesis } from "../../sim/swim-lab/nemesis.ts";
+import { crash } from "../../sim/labs/swim/figures.ts";
+import { runNemesis } from "../../sim/labs/swim/nemesis.ts";
 
 test("SW09, SW17: nx13: poor health made pings so rare that one member kept a refuted suspicion for 7 s", () => {
   const options = { seed: "nx13", nodes: 40, troubleSec: 60, calmSec: 30, loss: 0.02 };

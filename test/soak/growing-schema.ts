@@ -5,7 +5,7 @@
 import { Draw } from "../../sim/random-schema/draw.ts";
 import { type SchemaShape, schemaSql } from "../../sim/random-schema/shape.ts";
 import { makeStages } from "../../sim/random-schema/stages.ts";
-import { createRng } from "../../sim/rng.ts";
+import { createRng } from "../../sim/kernel/rng.ts";
 
 const stagesOfEach = 5;
 /** Schemas that are there from the start. */

@@ -4,7 +4,7 @@ import type { NodeProcess } from "../../runtime/lab/cluster/node-process.ts";
 import { Draw } from "../../sim/random-schema/draw.ts";
 import type { SchemaShape } from "../../sim/random-schema/shape.ts";
 import { makeTransaction } from "../../sim/random-schema/statements.ts";
-import { createRng } from "../../sim/rng.ts";
+import { createRng } from "../../sim/kernel/rng.ts";
 
 const answerMs = 30_000;
 const jsonHeaders = { "content-type": "application/json" };

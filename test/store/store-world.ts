@@ -13,7 +13,7 @@ import type { Value } from "../../core/crdt/value.ts";
 import { drawThresholds, usualThresholds } from "../../runtime/base/process/thresholds.ts";
 import { SqliteStore } from "../../runtime/engine/store/sqlite-store.ts";
 import { Draw } from "../../sim/random-schema/draw.ts";
-import { createRng } from "../../sim/rng.ts";
+import { createRng } from "../../sim/kernel/rng.ts";
 import { definitionOf, drawTables, drawWrites, type Table, type Write } from "./bulk-writes.ts";
 import type { VersionRange } from "../../core/node/store.ts";
 

@@ -1,5 +1,5 @@
 /** How a simulated run ended, according to its trace. */
-import type { Outcome } from "../../sim/verdict.ts";
+import type { Outcome } from "../../sim/measure/verdict.ts";
 import type { Mark } from "./marks.ts";
 import { sideObject, type Trace } from "./trace.ts";
 

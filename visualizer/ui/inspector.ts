@@ -12,7 +12,7 @@ import { type NodeStatus, statusAt, statusesAt, statusText } from "../model/time
 import { isMessage, nodeName, type Trace } from "../model/trace.ts";
 import { eventsOf, type TraceIndex } from "../model/trace-index.ts";
 import { outcomeOf } from "../model/outcome.ts";
-import { disagreement } from "../../sim/verdict.ts";
+import { disagreement } from "../../sim/measure/verdict.ts";
 import type { Scene } from "../views/view.ts";
 import { cellPanel } from "./cell-panel.ts";
 import { type Child, h, replace } from "./dom.ts";

@@ -1,6 +1,6 @@
 /** Run a scenario in this page: a built-in one, changed by form or as JSON. */
 import { parseScenario, parseScenarioText } from "../../sim/scenario/parse.ts";
-import { buildScenario, builtIns, findBuiltIn } from "../../sim/scenarios/built-in.ts";
+import { buildScenario, builtIns, findBuiltIn } from "../../sim/built-in/built-in.ts";
 import type { AppApi } from "../app/app-api.ts";
 import type { Source } from "../app/source.ts";
 import { Dialog } from "./dialog.ts";

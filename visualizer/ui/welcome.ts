@@ -1,6 +1,6 @@
 /** The page before anything is open: drop a trace, run a scenario, take the tour. */
 import type { AppApi } from "../app/app-api.ts";
-import { findBuiltIn } from "../../sim/scenarios/built-in.ts";
+import { findBuiltIn } from "../../sim/built-in/built-in.ts";
 import { attachDrop } from "./drop.ts";
 import { h, icon } from "./dom.ts";
 import { icons } from "./icons.ts";

@@ -1,8 +1,8 @@
 /** A scenario run in the browser: the simulator itself, its lines fed straight into columns. */
 import { parseScenario } from "../../sim/scenario/parse.ts";
 import type { Scenario } from "../../sim/scenario/scenario.ts";
-import { buildScenario, findBuiltIn, suggestScenario } from "../../sim/scenarios/built-in.ts";
-import { createRun } from "../../sim/run.ts";
+import { buildScenario, findBuiltIn, suggestScenario } from "../../sim/built-in/built-in.ts";
+import { createRun } from "../../sim/run/run.ts";
 import type { TraceBuilder } from "../model/ingest.ts";
 import type { Request, RunSummary } from "./protocol.ts";
 

@@ -1,7 +1,7 @@
 /** The summary of `patina demo`: a chart of the run, then its results in words and figures. */
-import type { RunResult } from "../../../sim/result.ts";
+import type { RunResult } from "../../../sim/measure/result.ts";
 import type { Scenario } from "../../../sim/scenario/scenario.ts";
-import { disagreement } from "../../../sim/verdict.ts";
+import { disagreement } from "../../../sim/measure/verdict.ts";
 import { formatTable } from "../common/table.ts";
 import type { DemoStory } from "./demo.ts";
 import { formatBytes, formatCount, formatDuration, plural } from "../common/format.ts";

@@ -4,9 +4,9 @@
  */
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import type { RunResult } from "../../../sim/result.ts";
-import { createRun } from "../../../sim/run.ts";
-import type { Run } from "../../../sim/run.ts";
+import type { RunResult } from "../../../sim/measure/result.ts";
+import { createRun } from "../../../sim/run/run.ts";
+import type { Run } from "../../../sim/run/run.ts";
 import type { Scenario } from "../../../sim/scenario/scenario.ts";
 import { clusterText, DemoCluster } from "./demo-cluster.ts";
 import { demoText, groupText } from "./demo-text.ts";

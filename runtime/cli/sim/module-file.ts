@@ -5,7 +5,7 @@ import { extname } from "node:path";
 import { pathToFileURL } from "node:url";
 import type { SimModule } from "../../../sim/module/api.ts";
 import { readModule } from "../../../sim/module/read-module.ts";
-import { describeError } from "../../../sim/module/user-code.ts";
+import { describeError } from "../../../sim/protocol/user-code.ts";
 import { ScenarioError } from "../../../sim/scenario/json-reader.ts";
 import { ownEntry } from "../../lab/run/own-entry.ts";
 import { watchOutsideCalls } from "../../lab/run/outside-calls.ts";

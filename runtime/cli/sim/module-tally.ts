@@ -1,5 +1,5 @@
 /** The part of a sweep's report about SQL errors and a module. It does not depend on the order of the runs. */
-import type { RunResult } from "../../../sim/result.ts";
+import type { RunResult } from "../../../sim/measure/result.ts";
 import { median } from "../common/format.ts";
 
 export interface ModuleTotals {

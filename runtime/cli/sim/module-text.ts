@@ -1,6 +1,6 @@
 /** The lines of `patina sim` about SQL errors and a module. */
-import type { RunResult } from "../../../sim/result.ts";
-import { isMistake } from "../../../sim/sql-errors.ts";
+import type { RunResult } from "../../../sim/measure/result.ts";
+import { isMistake } from "../../../sim/measure/sql-errors.ts";
 import { escapeForTerminal } from "../../engine/observe/terminal-escape.ts";
 import { formatCount, formatDuration, plural } from "../common/format.ts";
 import type { Paint } from "../common/terminal.ts";

@@ -3,10 +3,10 @@
  * Used both on the main thread and on the threads of a sweep.
  */
 import { writeFileSync } from "node:fs";
-import { firstSqlEntry } from "../../../sim/needs-sql.ts";
-import type { RunResult } from "../../../sim/result.ts";
-import { createRun } from "../../../sim/run.ts";
-import type { Progress, Run } from "../../../sim/run.ts";
+import { firstSqlEntry } from "../../../sim/run/needs-sql.ts";
+import type { RunResult } from "../../../sim/measure/result.ts";
+import { createRun } from "../../../sim/run/run.ts";
+import type { Progress, Run } from "../../../sim/run/run.ts";
 import { ScenarioError } from "../../../sim/scenario/json-reader.ts";
 import type { Scenario } from "../../../sim/scenario/scenario.ts";
 import { guardFor } from "../../lab/run/guard.ts";

@@ -5,11 +5,11 @@
 import { statSync } from "node:fs";
 import { dirname } from "node:path";
 import { drawScenario, randomSchemas } from "../../../sim/random-schema/scenario.ts";
-import { createRng } from "../../../sim/rng.ts";
+import { createRng } from "../../../sim/kernel/rng.ts";
 import { ScenarioError } from "../../../sim/scenario/json-reader.ts";
 import { parseScenarioText } from "../../../sim/scenario/parse.ts";
 import type { Scenario } from "../../../sim/scenario/scenario.ts";
-import { buildScenario, findBuiltIn, suggestScenario } from "../../../sim/scenarios/built-in.ts";
+import { buildScenario, findBuiltIn, suggestScenario } from "../../../sim/built-in/built-in.ts";
 import { readText } from "../../engine/config/read-text.ts";
 import { type Changes, ScenarioBase } from "../../lab/study/change.ts";
 import { cellText } from "../../lab/study/design.ts";

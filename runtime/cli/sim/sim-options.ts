@@ -2,7 +2,7 @@
 import { randomInt } from "node:crypto";
 import type { SimModule } from "../../../sim/module/api.ts";
 import { withModule } from "../../../sim/module/read-module.ts";
-import { storeFor } from "../../../sim/needs-sql.ts";
+import { storeFor } from "../../../sim/run/needs-sql.ts";
 import { ScenarioError } from "../../../sim/scenario/json-reader.ts";
 import { bridges } from "../../../sim/scenario/resize.ts";
 import type { Scenario } from "../../../sim/scenario/scenario.ts";

@@ -1,6 +1,6 @@
 /** What `patina sim` prints for people. */
-import type { RunResult, Times } from "../../../sim/result.ts";
-import { disagreement, type Outcome } from "../../../sim/verdict.ts";
+import type { RunResult, Times } from "../../../sim/measure/result.ts";
+import { disagreement, type Outcome } from "../../../sim/measure/verdict.ts";
 import { formatBytes, formatCount, formatDuration, plural } from "../common/format.ts";
 import { formatTable } from "../common/table.ts";
 import { neverHappened } from "./module-tally.ts";

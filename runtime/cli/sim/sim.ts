@@ -1,7 +1,7 @@
 /** `patina sim`: scenarios one after another, each as one run or as a sweep over seeds. */
-import type { Progress } from "../../../sim/run.ts";
+import type { Progress } from "../../../sim/run/run.ts";
 import { randomSchemas } from "../../../sim/random-schema/scenario.ts";
-import { builtIns } from "../../../sim/scenarios/built-in.ts";
+import { builtIns } from "../../../sim/built-in/built-in.ts";
 import { exitCodes } from "../common/exit-codes.ts";
 import type { ExitCode } from "../common/exit-codes.ts";
 import { formatCount, plural } from "../common/format.ts";

@@ -1,6 +1,6 @@
 /** The stores that simulated nodes can keep their data in, by the name that `--store` takes. */
 import { nearest } from "../../../core/base/nearest.ts";
-import type { StoreFactory } from "../../../sim/store-factory.ts";
+import type { StoreFactory } from "../../../sim/store/store-factory.ts";
 import { memoryStores } from "../../../sim/store/memory-disk.ts";
 import { usageError } from "../common/exit-codes.ts";
 

@@ -2,7 +2,7 @@
  * The report of a sweep over seeds. Totals are summed as integers and results are sorted by run, so the report does not
  * depend on threads or shards.
  */
-import type { RunResult } from "../../../sim/result.ts";
+import type { RunResult } from "../../../sim/measure/result.ts";
 import { usageError } from "../common/exit-codes.ts";
 import { median, percentile } from "../common/format.ts";
 import { ModuleTally, type ModuleTotals, neverHappened } from "./module-tally.ts";

@@ -1,7 +1,7 @@
 /** Samples a run between its events, to show how far its nodes diverge over time. */
 import { assert } from "../../../core/base/assert.ts";
 import { IntervalSet } from "../../../core/base/interval-set.ts";
-import type { Run } from "../../../sim/run.ts";
+import type { Run } from "../../../sim/run/run.ts";
 
 type SimNode = Run["world"]["nodes"][number];
 

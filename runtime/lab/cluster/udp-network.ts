@@ -5,7 +5,7 @@
  */
 import { createSocket, type Socket } from "node:dgram";
 import type { NodePlace } from "./cluster-files.ts";
-import { createRng } from "../../../sim/rng.ts";
+import { createRng } from "../../../sim/kernel/rng.ts";
 import { type BadNetwork, fair, type Weather } from "./bad-network.ts";
 
 const host = "127.0.0.1";

@@ -42,7 +42,7 @@ import { thresholdsOf, usualThresholds } from "../../base/process/thresholds.ts"
 /** Options shared by all stores; the omitted ones are set on each open. */
 export type SqliteDiskOptions = Omit<SqliteStoreOptions, "path" | "actor" | "node" | "schema">;
 
-/** The arguments and result of opening a disk, as in `sim/store-factory.ts`. */
+/** The arguments and result of opening a disk, as in `sim/store/store-factory.ts`. */
 export interface DiskOpening {
   readonly schema: readonly string[];
   readonly freshActor: ActorId;

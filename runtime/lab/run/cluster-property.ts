@@ -13,9 +13,9 @@ import type {
   WriteOptions,
 } from "../../../sim/module/api.ts";
 import { moduleKeys, readModule, readScript, withModule } from "../../../sim/module/read-module.ts";
-import type { RunResult } from "../../../sim/result.ts";
-import type { RunOptions } from "../../../sim/run.ts";
-import { readChecks } from "../../../sim/run-options.ts";
+import type { RunResult } from "../../../sim/measure/result.ts";
+import type { RunOptions } from "../../../sim/run/run.ts";
+import { readChecks } from "../../../sim/run/run-options.ts";
 import {
   readInteger,
   readObject,
@@ -26,7 +26,7 @@ import {
 import { defineScenario } from "../../../sim/scenario/parse.ts";
 import { readSchema } from "../../../sim/scenario/parse-schemas.ts";
 import type { Scenario, ScenarioFile } from "../../../sim/scenario/scenario.ts";
-import { isMistake } from "../../../sim/sql-errors.ts";
+import { isMistake } from "../../../sim/measure/sql-errors.ts";
 import { formatRefusal, splitSchema } from "../../../core/schema/schema-source.ts";
 import { sqliteStores } from "../disk/sqlite-disk.ts";
 import { arbitraryOf, clusters, isArbitrary, steps } from "./arbitraries.ts";

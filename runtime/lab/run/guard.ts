@@ -1,6 +1,6 @@
 /** Aborts a module function that never returns. Code inside a run cannot do that. */
 import { createContext, Script } from "node:vm";
-import type { RunOptions } from "../../../sim/run.ts";
+import type { RunOptions } from "../../../sim/run/run.ts";
 import { ScenarioError } from "../../../sim/scenario/json-reader.ts";
 
 /** The time limit for a batch of a thousand events: far more than they take on a busy machine. */

@@ -4,7 +4,7 @@
  */
 import crypto from "node:crypto";
 import { syncBuiltinESMExports } from "node:module";
-import { callerOf } from "../../../sim/module/user-code.ts";
+import { callerOf } from "../../../sim/protocol/user-code.ts";
 
 const clock = "use sim.nowMs";
 const chance = "use sim.rng";

@@ -1,9 +1,9 @@
 /** Runs under Node.js: on SQLite files where the scenario or the module uses SQL, and with a guard against endless loops. */
 import { readModule } from "../../../sim/module/read-module.ts";
-import { storeFor } from "../../../sim/needs-sql.ts";
-import type { RunResult } from "../../../sim/result.ts";
-import { Run as PortableRun, type RunOptions } from "../../../sim/run.ts";
-import { checkOptions, runOptionKeys } from "../../../sim/run-options.ts";
+import { storeFor } from "../../../sim/run/needs-sql.ts";
+import type { RunResult } from "../../../sim/measure/result.ts";
+import { Run as PortableRun, type RunOptions } from "../../../sim/run/run.ts";
+import { checkOptions, runOptionKeys } from "../../../sim/run/run-options.ts";
 import { completeScenario } from "../../../sim/scenario/from-code.ts";
 import { readInteger, required } from "../../../sim/scenario/json-reader.ts";
 import { readSeed } from "../../../sim/scenario/parse.ts";

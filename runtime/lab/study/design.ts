@@ -1,7 +1,7 @@
 /** What a study runs and measures. All of it is checked before the first run. */
-import { noDrops } from "../../../sim/traffic.ts";
+import { noDrops } from "../../../sim/network/traffic.ts";
 import type { SimModule } from "../../../sim/module/api.ts";
-import type { RunResult } from "../../../sim/result.ts";
+import type { RunResult } from "../../../sim/measure/result.ts";
 import { readArray, readOneOf, ScenarioError, show } from "../../../sim/scenario/json-reader.ts";
 import { type Changes, pathOf } from "./change.ts";
 

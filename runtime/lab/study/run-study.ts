@@ -1,7 +1,7 @@
 /** Runs a study from a program, on the calling thread. */
 import type { SimModule } from "../../../sim/module/api.ts";
 import { readModule, withModule } from "../../../sim/module/read-module.ts";
-import type { RunResult } from "../../../sim/result.ts";
+import type { RunResult } from "../../../sim/measure/result.ts";
 import {
   readInteger,
   readObject,

@@ -11,7 +11,7 @@ import {
   type SwimMessageText,
 } from "../../../core/wire/swim-messages.ts";
 import type { MemberRecord } from "../../../core/wire/swim-records.ts";
-import type { SwimLab } from "../../../sim/swim-lab/lab.ts";
+import type { SwimLab } from "../../../sim/labs/swim/lab.ts";
 import { tag } from "../../unit/core/swim/solo.ts";
 
 export class Transcript {

@@ -3,7 +3,7 @@
  * anew; what changed is then to be read as a diff.
  */
 import { expect, test } from "vitest";
-import { SwimLab } from "../../../sim/swim-lab/lab.ts";
+import { SwimLab } from "../../../sim/labs/swim/lab.ts";
 import { expectCalm } from "../../unit/core/swim/lab-checks.ts";
 import { Transcript } from "./transcript.ts";
 

@@ -2,7 +2,7 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { gunzipSync } from "node:zlib";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { runScenario } from "../../../sim/run.ts";
+import { runScenario } from "../../../sim/run/run.ts";
 import { parseScenario } from "../../../sim/scenario/parse.ts";
 import {
   failingScenario,

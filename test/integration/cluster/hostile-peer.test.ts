@@ -13,7 +13,7 @@ import { encodeCredentials } from "../../../runtime/engine/security/credential-m
 import { makeCredential } from "../../../runtime/engine/security/credentials.ts";
 import { Signer } from "../../../runtime/engine/security/signing.ts";
 import { plannedCluster, type TestCluster } from "../../support/node-process.ts";
-import { createRng } from "../../../sim/rng.ts";
+import { createRng } from "../../../sim/kernel/rng.ts";
 
 /** `writeCluster` gives its clusters this number. */
 const clusterId = 0;

@@ -3,7 +3,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { isDeepStrictEqual } from "node:util";
 import { expect, test, vi } from "vitest";
 import { Draw } from "../../../sim/random-schema/draw.ts";
-import { createRng } from "../../../sim/rng.ts";
+import { createRng } from "../../../sim/kernel/rng.ts";
 import { deep } from "../../depth.ts";
 import { needs } from "../../support/needs.ts";
 import { plannedCluster } from "../../support/node-process.ts";

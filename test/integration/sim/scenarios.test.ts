@@ -1,7 +1,7 @@
 /** Every built-in scenario ends as it expects, and its trace keeps the promises of the format. */
 import { describe, expect, test } from "vitest";
-import { createRun } from "../../../sim/run.ts";
-import { buildScenario, builtIns } from "../../../sim/scenarios/built-in.ts";
+import { createRun } from "../../../sim/run/run.ts";
+import { buildScenario, builtIns } from "../../../sim/built-in/built-in.ts";
 import { checkTrace, type Trace } from "../../support/trace-reader.ts";
 
 /** Smaller ones say as much in less time. */

@@ -2,11 +2,11 @@
 import { createHash } from "node:crypto";
 import { expect, test } from "vitest";
 import { sqliteStores } from "../../../runtime/lab/disk/sqlite-disk.ts";
-import { createRun } from "../../../sim/run.ts";
-import { buildScenario, builtIns } from "../../../sim/scenarios/built-in.ts";
-import type { StoreFactory } from "../../../sim/store-factory.ts";
+import { createRun } from "../../../sim/run/run.ts";
+import { buildScenario, builtIns } from "../../../sim/built-in/built-in.ts";
+import type { StoreFactory } from "../../../sim/store/store-factory.ts";
 import { memoryStores } from "../../../sim/store/memory-disk.ts";
-import type { BuiltIn } from "../../../sim/scenarios/built-in.ts";
+import type { BuiltIn } from "../../../sim/built-in/built-in.ts";
 import type { Scenario } from "../../../sim/scenario/scenario.ts";
 
 /** These mix all kinds of faults and statements, so they keep their size. */

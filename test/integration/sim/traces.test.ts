@@ -1,8 +1,8 @@
 /** The reader that checks the promises of docs/trace.md, checked. `sim-scenarios.test.ts` holds every scenario to them. */
 import { expect, test } from "vitest";
-import { runScenario } from "../../../sim/run.ts";
-import { buildScenario, findBuiltIn } from "../../../sim/scenarios/built-in.ts";
-import type { BuiltIn } from "../../../sim/scenarios/built-in.ts";
+import { runScenario } from "../../../sim/run/run.ts";
+import { buildScenario, findBuiltIn } from "../../../sim/built-in/built-in.ts";
+import type { BuiltIn } from "../../../sim/built-in/built-in.ts";
 import { checkTrace } from "../../support/trace-reader.ts";
 import type { Trace, TraceLine } from "../../support/trace-reader.ts";
 

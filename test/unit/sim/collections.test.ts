@@ -1,9 +1,9 @@
 /** Scenarios in which members let go of deleted rows, and some are left behind. */
 import { expect, test } from "vitest";
-import type { Check } from "../../../sim/check/check.ts";
-import { createRun } from "../../../sim/run.ts";
+import type { Check } from "../../../sim/host/check.ts";
+import { createRun } from "../../../sim/run/run.ts";
 import { parseScenario } from "../../../sim/scenario/parse.ts";
-import { type BuiltIn, buildScenario, findBuiltIn } from "../../../sim/scenarios/built-in.ts";
+import { type BuiltIn, buildScenario, findBuiltIn } from "../../../sim/built-in/built-in.ts";
 import { deep } from "../../depth.ts";
 
 const json = {

@@ -5,10 +5,10 @@ import type { Value } from "../../../core/crdt/value.ts";
 import { nothingCollected } from "../../../core/node/collection.ts";
 import type { ActorHoldings, Chunk } from "../../../core/node/store.ts";
 import { encodeChunks, type RowChange } from "../../../core/wire/changes.ts";
-import type { CheckContext, CheckName } from "../../../sim/check/check.ts";
-import { History } from "../../../sim/check/history.ts";
+import type { CheckContext, CheckName } from "../../../sim/host/check.ts";
+import { History } from "../../../sim/host/history.ts";
 import type { SimNode } from "../../../sim/host/node.ts";
-import { Kernel } from "../../../sim/kernel.ts";
+import { Kernel } from "../../../sim/kernel/kernel.ts";
 import { defaultSchema } from "../../../sim/scenario/scenario.ts";
 
 export const actorA = "a".repeat(32) as ActorId;

@@ -7,7 +7,7 @@ import type {
   GivenDisk,
   SimStore,
   StoreFactory,
-} from "../../../sim/store-factory.ts";
+} from "../../../sim/store/store-factory.ts";
 
 /** What `break_` makes of a store's methods; the others stay. */
 export function faultyStores(break_: (store: SimStore) => Partial<ClientStore>): StoreFactory {

@@ -5,10 +5,10 @@ import { sqliteStores } from "../../../runtime/lab/disk/sqlite-disk.ts";
 import { SqliteStore } from "../../../runtime/engine/store/sqlite-store.ts";
 import { EqualTables } from "../../../sim/check/equal-tables.ts";
 import { drawScenario } from "../../../sim/random-schema/scenario.ts";
-import { createRun, type Run } from "../../../sim/run.ts";
+import { createRun, type Run } from "../../../sim/run/run.ts";
 import { parseScenario } from "../../../sim/scenario/parse.ts";
 import type { Fault, Scenario } from "../../../sim/scenario/scenario.ts";
-import type { FileLook } from "../../../sim/store-factory.ts";
+import type { FileLook } from "../../../sim/store/store-factory.ts";
 import { actorA, FakeContext, fakeNode, fakeStore, holds } from "./fake-cluster.ts";
 
 const wallMs = 1_780_000_000_000;

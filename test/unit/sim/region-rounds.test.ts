@@ -5,7 +5,7 @@ import type { Effect } from "../../../core/node/event.ts";
 import { markOf } from "../../../core/node/region.ts";
 import { encodeRegional } from "../../../core/wire/regional.ts";
 import { encodeAsk } from "../../../core/wire/sync-messages.ts";
-import { createRun } from "../../../sim/run.ts";
+import { createRun } from "../../../sim/run/run.ts";
 import { parseScenario } from "../../../sim/scenario/parse.ts";
 
 const schema = [

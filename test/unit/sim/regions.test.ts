@@ -1,6 +1,6 @@
 /** Regional tables among simulated nodes: who holds what, and what becomes of it when a node moves. */
 import { expect, test } from "vitest";
-import { createRun, runScenario } from "../../../sim/run.ts";
+import { createRun, runScenario } from "../../../sim/run/run.ts";
 import { parseScenario } from "../../../sim/scenario/parse.ts";
 import type { Scenario } from "../../../sim/scenario/scenario.ts";
 import { regionalProblem } from "../../../sim/check/regional.ts";

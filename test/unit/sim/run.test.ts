@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import type { RunOptions } from "../../../sim/run.ts";
-import { createRun, runScenario } from "../../../sim/run.ts";
+import type { RunOptions } from "../../../sim/run/run.ts";
+import { createRun, runScenario } from "../../../sim/run/run.ts";
 import { parseScenario } from "../../../sim/scenario/parse.ts";
 import type { Scenario } from "../../../sim/scenario/scenario.ts";
 import { memoryStores } from "../../../sim/store/memory-disk.ts";

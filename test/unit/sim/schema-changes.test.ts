@@ -1,9 +1,9 @@
 /** Operators who change the schema of a simulated cluster. */
 import { expect, test } from "vitest";
-import { createRng } from "../../../sim/rng.ts";
-import { runScenario } from "../../../sim/run.ts";
-import { schemaEdit } from "../../../sim/schema-edits.ts";
-import { buildScenario, findBuiltIn } from "../../../sim/scenarios/built-in.ts";
+import { createRng } from "../../../sim/kernel/rng.ts";
+import { runScenario } from "../../../sim/run/run.ts";
+import { schemaEdit } from "../../../sim/store/schema-edits.ts";
+import { buildScenario, findBuiltIn } from "../../../sim/built-in/built-in.ts";
 
 const base = "CREATE TABLE kv (k TEXT NOT NULL PRIMARY KEY, v TEXT)";
 

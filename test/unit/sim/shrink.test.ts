@@ -1,10 +1,10 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { decodeChanges } from "../../../core/wire/changes.ts";
-import { runScenario } from "../../../sim/run.ts";
+import { runScenario } from "../../../sim/run/run.ts";
 import { parseScenario } from "../../../sim/scenario/parse.ts";
 import type { Scenario } from "../../../sim/scenario/scenario.ts";
-import { buildScenario, findBuiltIn } from "../../../sim/scenarios/built-in.ts";
+import { buildScenario, findBuiltIn } from "../../../sim/built-in/built-in.ts";
 import { reduceList } from "../../../sim/shrink/reduce.ts";
 import { shrink } from "../../../sim/shrink/shrink.ts";
 import { withoutNode } from "../../../sim/shrink/without-node.ts";

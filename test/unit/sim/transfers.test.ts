@@ -1,7 +1,7 @@
 /** Snapshots that cross the simulated network. */
 import { expect, test } from "vitest";
-import type { Check } from "../../../sim/check/check.ts";
-import { createRun } from "../../../sim/run.ts";
+import type { Check } from "../../../sim/host/check.ts";
+import { createRun } from "../../../sim/run/run.ts";
 import { deep } from "../../depth.ts";
 import { mutantScenario } from "../../mutants/scenarios.ts";
 

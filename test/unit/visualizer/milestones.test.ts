@@ -1,8 +1,8 @@
 /** The page on clusters that live with change: it shows no difference that is not there, and names what happened. */
 import { describe, expect, test } from "vitest";
 import { markOf } from "../../../core/node/region.ts";
-import { createRun } from "../../../sim/run.ts";
-import { buildScenario, builtIns } from "../../../sim/scenarios/built-in.ts";
+import { createRun } from "../../../sim/run/run.ts";
+import { buildScenario, builtIns } from "../../../sim/built-in/built-in.ts";
 import { behind } from "../../../visualizer/model/convergence.ts";
 import { titleOf } from "../../../visualizer/model/describe.ts";
 import { comparisonAt, diffTables, type Reference } from "../../../visualizer/model/diff.ts";

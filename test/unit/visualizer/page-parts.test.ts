@@ -2,7 +2,7 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { parseScenario } from "../../../sim/scenario/parse.ts";
-import { buildScenario, builtIns } from "../../../sim/scenarios/built-in.ts";
+import { buildScenario, builtIns } from "../../../sim/built-in/built-in.ts";
 import { forkScenario } from "../../../visualizer/app/fork.ts";
 import { keyActions } from "../../../visualizer/app/keys.ts";
 import { grownWindow, nextDelivery, wholeWindow } from "../../../visualizer/app/navigation.ts";

@@ -2,8 +2,8 @@
 import { describe, expect, test } from "vitest";
 import type { TaggedValue } from "../../../core/trace/tagged-value.ts";
 import { tagValue } from "../../../core/trace/tagged-value.ts";
-import { createRun } from "../../../sim/run.ts";
-import { buildScenario, findBuiltIn } from "../../../sim/scenarios/built-in.ts";
+import { createRun } from "../../../sim/run/run.ts";
+import { buildScenario, findBuiltIn } from "../../../sim/built-in/built-in.ts";
 import type { Scenario } from "../../../sim/scenario/scenario.ts";
 import { nodeVision } from "../../../visualizer/model/diff.ts";
 import { TraceBuilder } from "../../../visualizer/model/ingest.ts";

@@ -10,7 +10,7 @@ import {
   type Step,
 } from "../../../../core/catalog/view.ts";
 import type { MemberState } from "../../../../core/node/event.ts";
-import { createRng } from "../../../../sim/rng.ts";
+import { createRng } from "../../../../sim/kernel/rng.ts";
 
 /** Keepers that share one catalogue and one member list. Entries and removals are those of node `a`. */
 class Bench {

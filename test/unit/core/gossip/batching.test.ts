@@ -3,7 +3,7 @@ import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { maxBatchBytes } from "../../../../core/gossip/batching.ts";
 import { isUntimed } from "../../../../core/wire/gossip-messages.ts";
-import { createRng } from "../../../../sim/rng.ts";
+import { createRng } from "../../../../sim/kernel/rng.ts";
 import { Cluster } from "../node/cluster.ts";
 import { messages } from "./messages.ts";
 

@@ -1,6 +1,6 @@
 /** The tree of a whole simulated cluster: what it costs once it has settled, while round trips are measured. */
 import { expect, test } from "vitest";
-import { measureBroadcast } from "../../../../sim/gossip-lab/measure.ts";
+import { measureBroadcast } from "../../../../sim/labs/gossip.ts";
 
 test.each(["a", "b"])(
   "GO19: a hundred nodes that write in turn soon get each message once, seed %s",

@@ -10,7 +10,7 @@ import { runStore } from "../../../../core/node/run-store.ts";
 import type { Op } from "../../../../core/node/store.ts";
 import { Directory } from "../../../../core/swim/directory.ts";
 import type { Identity } from "../../../../core/swim/identity.ts";
-import { createRng } from "../../../../sim/rng.ts";
+import { createRng } from "../../../../sim/kernel/rng.ts";
 import { MemoryStore } from "../../../../sim/store/memory-store.ts";
 
 export const schema = [

@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { address } from "../../../../core/base/ids.ts";
 import { TransferSender, type SenderEffect } from "../../../../core/snapshot/sender.ts";
 import { noSnapshot } from "../../../../core/snapshot/transfer.ts";
-import { createRng } from "../../../../sim/rng.ts";
+import { createRng } from "../../../../sim/kernel/rng.ts";
 
 function giving(mayGive = () => true) {
   const sender = new TransferSender({

@@ -1,8 +1,8 @@
 /** What every scenario in the lab ends with. */
 import { expect } from "vitest";
 import type { Notice } from "../../../../core/node/event.ts";
-import type { SwimLab } from "../../../../sim/swim-lab/lab.ts";
-import { disagreements } from "../../../../sim/swim-lab/measure.ts";
+import type { SwimLab } from "../../../../sim/labs/swim/lab.ts";
+import { disagreements } from "../../../../sim/labs/swim/measure.ts";
 
 /** Nothing that must never happen has happened, whatever the state of things. */
 export function expectSafe(lab: SwimLab): void {

@@ -2,7 +2,7 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { lanProfile } from "../../../../core/swim/config.ts";
-import { SwimLab } from "../../../../sim/swim-lab/lab.ts";
+import { SwimLab } from "../../../../sim/labs/swim/lab.ts";
 import { calmWithin, isDown, range } from "./lab-checks.ts";
 import { identity, record, Solo } from "./solo.ts";
 

@@ -2,7 +2,7 @@
 import { describe, expect, test } from "vitest";
 import type { Address } from "../../../../core/base/ids.ts";
 import { maxRemembered, sampleMembers } from "../../../../core/swim/remembered-members.ts";
-import { SwimLab } from "../../../../sim/swim-lab/lab.ts";
+import { SwimLab } from "../../../../sim/labs/swim/lab.ts";
 import { calmWithin, expectSafe, range } from "./lab-checks.ts";
 import { identity, record, Solo, tag } from "./solo.ts";
 

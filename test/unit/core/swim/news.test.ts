@@ -4,7 +4,7 @@ import { Directory } from "../../../../core/swim/directory.ts";
 import { Roster } from "../../../../core/swim/roster.ts";
 import { Rumors } from "../../../../core/swim/rumors.ts";
 import { hearsay, Suspicions } from "../../../../core/swim/suspicions.ts";
-import { createRng } from "../../../../sim/rng.ts";
+import { createRng } from "../../../../sim/kernel/rng.ts";
 import { identity } from "./solo.ts";
 
 function rumors(members: number): Rumors {

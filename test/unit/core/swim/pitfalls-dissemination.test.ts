@@ -1,8 +1,8 @@
 /** Pitfalls of other systems in which news did not reach everybody, or not in time. */
 import { describe, expect, test } from "vitest";
 import { lanProfile } from "../../../../core/swim/config.ts";
-import { crash, joinStorm } from "../../../../sim/swim-lab/figures.ts";
-import { SwimLab } from "../../../../sim/swim-lab/lab.ts";
+import { crash, joinStorm } from "../../../../sim/labs/swim/figures.ts";
+import { SwimLab } from "../../../../sim/labs/swim/lab.ts";
 import { calmWithin, countNotices, expectCalm, isDown, range } from "./lab-checks.ts";
 
 describe("pitfall 6: members that news missed learn it much later", () => {

@@ -1,6 +1,6 @@
 /** Pitfalls of other systems in which healthy members were taken for dead. */
 import { describe, expect, test } from "vitest";
-import { SwimLab } from "../../../../sim/swim-lab/lab.ts";
+import { SwimLab } from "../../../../sim/labs/swim/lab.ts";
 import { calmWithin, countNotices, expectCalm, expectSafe, isDown, range } from "./lab-checks.ts";
 
 describe("pitfall 1: a refuted suspicion makes the accuser renew the healthy member", () => {

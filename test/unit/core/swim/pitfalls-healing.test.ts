@@ -1,7 +1,7 @@
 /** Pitfalls of other systems around partitions and those that were gone for long. */
 import { describe, expect, test } from "vitest";
 import { lanProfile } from "../../../../core/swim/config.ts";
-import { SwimLab } from "../../../../sim/swim-lab/lab.ts";
+import { SwimLab } from "../../../../sim/labs/swim/lab.ts";
 import { calmWithin, countNotices, expectSafe, isDown, range } from "./lab-checks.ts";
 
 describe("pitfall 2: a partition that was long enough stays for ever", () => {

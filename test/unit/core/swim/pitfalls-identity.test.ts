@@ -1,7 +1,7 @@
 /** Pitfalls of other systems around restarts, addresses and identities. */
 import { describe, expect, test } from "vitest";
 import type { Notice } from "../../../../core/node/event.ts";
-import { SwimLab } from "../../../../sim/swim-lab/lab.ts";
+import { SwimLab } from "../../../../sim/labs/swim/lab.ts";
 import { calmWithin, countNotices, expectCalm, isDown, range } from "./lab-checks.ts";
 import { identity, record, Solo, tag } from "./solo.ts";
 

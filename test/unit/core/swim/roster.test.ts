@@ -3,7 +3,7 @@ import { describe, expect, test } from "vitest";
 import type { MemberState } from "../../../../core/node/event.ts";
 import { Directory } from "../../../../core/swim/directory.ts";
 import { Roster } from "../../../../core/swim/roster.ts";
-import { createRng } from "../../../../sim/rng.ts";
+import { createRng } from "../../../../sim/kernel/rng.ts";
 import { identity } from "./solo.ts";
 
 const states: readonly MemberState[] = ["alive", "suspect", "down", "left"];

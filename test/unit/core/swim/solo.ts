@@ -15,7 +15,7 @@ import {
 } from "../../../../core/wire/swim-messages.ts";
 import type { MemberRecord } from "../../../../core/wire/swim-records.ts";
 import { Writer } from "../../../../core/wire/writer.ts";
-import { createRng } from "../../../../sim/rng.ts";
+import { createRng } from "../../../../sim/kernel/rng.ts";
 
 export interface Sent {
   readonly to: Address;

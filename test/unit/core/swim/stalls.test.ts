@@ -1,7 +1,7 @@
 /** Two ways in which a network can stand still for a program. */
 import { expect, test } from "vitest";
 import { lanProfile } from "../../../../core/swim/config.ts";
-import { SwimLab } from "../../../../sim/swim-lab/lab.ts";
+import { SwimLab } from "../../../../sim/labs/swim/lab.ts";
 
 /** Members that node 0 had pinged when its network stood still for ten seconds. */
 function pinged(stalls: boolean): number {

@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { type Address, address } from "../../../../core/base/ids.ts";
 import { lanSync } from "../../../../core/sync/config.ts";
 import { Contacts } from "../../../../core/sync/contacts.ts";
-import { createRng } from "../../../../sim/rng.ts";
+import { createRng } from "../../../../sim/kernel/rng.ts";
 
 const self = address("self");
 const others = Array.from({ length: 16 }, (_, i) => address(`n${String(i).padStart(2, "0")}`));

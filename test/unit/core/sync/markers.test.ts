@@ -3,7 +3,7 @@ import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import type { ActorId } from "../../../../core/base/ids.ts";
 import type { Chunk } from "../../../../core/node/store.ts";
-import { createRng } from "../../../../sim/rng.ts";
+import { createRng } from "../../../../sim/kernel/rng.ts";
 import { MemoryStore } from "../../../../sim/store/memory-store.ts";
 import { deep } from "../../../depth.ts";
 import { actorOf, Cluster, type ClusterNode, schema, startMs } from "../node/cluster.ts";

@@ -11,7 +11,7 @@ import {
   type WaitResult,
   Waits,
 } from "../../../../core/wait/waits.ts";
-import { createRng } from "../../../../sim/rng.ts";
+import { createRng } from "../../../../sim/kernel/rng.ts";
 import { actorOf, Cluster, identityOf } from "../node/cluster.ts";
 
 const dayMs = 86_400_000;

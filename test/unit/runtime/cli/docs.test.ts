@@ -4,7 +4,7 @@ import { dirname, join } from "node:path";
 import { expect, test } from "vitest";
 import { buildProgram } from "../../../../runtime/cli/program.ts";
 import { randomSchemas } from "../../../../sim/random-schema/scenario.ts";
-import { builtIns } from "../../../../sim/scenarios/built-in.ts";
+import { builtIns } from "../../../../sim/built-in/built-in.ts";
 import { pages, root, textOf } from "../../../integration/manual/examples.ts";
 import { commandLinePage } from "./command-line-page.ts";
 

@@ -3,7 +3,7 @@ import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { LiveRows, OutOfStepError, type RowChange } from "../../../../runtime/client/live-rows.ts";
 import { ResultList } from "../../../../runtime/client/wire/result-list.ts";
-import { createRng } from "../../../../sim/rng.ts";
+import { createRng } from "../../../../sim/kernel/rng.ts";
 
 type Row = readonly unknown[];
 

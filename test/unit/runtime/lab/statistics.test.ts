@@ -8,7 +8,7 @@ import {
   quantile,
   shareInterval,
 } from "../../../../runtime/lab/plot/statistics.ts";
-import { createRng } from "../../../../sim/rng.ts";
+import { createRng } from "../../../../sim/kernel/rng.ts";
 
 test("median, extremes and interval of a few numbers", () => {
   expect(estimate([5, 1, 4, 2, 3])).toEqual({

@@ -9,7 +9,7 @@ import {
 } from "../../../../runtime/engine/config/memory.ts";
 import { MemoryGuard } from "../../../../runtime/node/memory-guard.ts";
 import type { NodeMemory } from "../../../../runtime/base/process/memory-use.ts";
-import { createRng } from "../../../../sim/rng.ts";
+import { createRng } from "../../../../sim/kernel/rng.ts";
 import { defaultConfig } from "../../../integration/http/served.ts";
 import { loadConfig } from "../../../../runtime/engine/config/load-config.ts";
 

@@ -2,7 +2,7 @@
 import { expect, test } from "vitest";
 import { sweepText } from "../../../../../runtime/cli/sim/sim-text.ts";
 import { SweepTally } from "../../../../../runtime/cli/sim/sweep-report.ts";
-import { runScenario } from "../../../../../sim/run.ts";
+import { runScenario } from "../../../../../sim/run/run.ts";
 import { defineScenario } from "../../../../../sim/scenario/parse.ts";
 
 test("the times to agreement say how many runs they leave out", () => {

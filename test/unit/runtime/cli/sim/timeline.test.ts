@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { sampleRun, slots } from "../../../../../runtime/cli/sim/timeline.ts";
 import type { Moment } from "../../../../../runtime/cli/sim/timeline.ts";
-import { createRun } from "../../../../../sim/run.ts";
+import { createRun } from "../../../../../sim/run/run.ts";
 import { parseScenario } from "../../../../../sim/scenario/parse.ts";
 
 function moment(atMs: number, missing: number[]): Moment {

@@ -8,7 +8,7 @@ import type { ActorId } from "../../../../../core/base/ids.ts";
 import type { ServiceError } from "../../../../../runtime/engine/service/node-service.ts";
 import { ReaderPool } from "../../../../../runtime/engine/readers/reader-pool.ts";
 import { SqliteStore } from "../../../../../runtime/engine/store/sqlite-store.ts";
-import { createRng } from "../../../../../sim/rng.ts";
+import { createRng } from "../../../../../sim/kernel/rng.ts";
 import { endless, SimulatedReaders, type Weather } from "./simulated-readers.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "patina-pool-"));

@@ -3,7 +3,7 @@ import Database from "better-sqlite3";
 import { describe, expect, test } from "vitest";
 import { sqliteStores } from "../../../../../runtime/lab/disk/sqlite-disk.ts";
 import { VirtualFunctions } from "../../../../../runtime/engine/store/virtual-functions.ts";
-import { createRun } from "../../../../../sim/run.ts";
+import { createRun } from "../../../../../sim/run/run.ts";
 import { parseScenario } from "../../../../../sim/scenario/parse.ts";
 
 const wallMs = Date.UTC(2031, 1, 3, 4, 5, 6, 789);

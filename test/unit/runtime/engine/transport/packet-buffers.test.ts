@@ -4,7 +4,7 @@ import {
   PacketBuffers,
   type Slab,
 } from "../../../../../runtime/engine/transport/quic/packet-buffers.ts";
-import { createRng } from "../../../../../sim/rng.ts";
+import { createRng } from "../../../../../sim/kernel/rng.ts";
 
 interface Sent {
   readonly slab: Slab;

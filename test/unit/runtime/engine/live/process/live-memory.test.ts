@@ -7,7 +7,7 @@ import { LiveProcess } from "../../../../../../runtime/engine/live/host/live-pro
 import { bytesOfRows } from "../../../../../../runtime/client/wire/row-bytes.ts";
 import { RunMemory } from "../../../../../../runtime/engine/live/process/results/run-memory.ts";
 import type { ServiceError } from "../../../../../../runtime/engine/service/node-service.ts";
-import { createRng } from "../../../../../../sim/rng.ts";
+import { createRng } from "../../../../../../sim/kernel/rng.ts";
 import { SmallNode } from "../../../../../integration/http/small-node.ts";
 import { Subscriber } from "../../../../../live/subscriber.ts";
 

@@ -4,7 +4,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { inThread } from "../../../../../../support/live-in-thread.ts";
 import { LiveProcess } from "../../../../../../../runtime/engine/live/host/live-process.ts";
 import type { LiveEvent } from "../../../../../../../runtime/engine/service/live.ts";
-import { createRng } from "../../../../../../../sim/rng.ts";
+import { createRng } from "../../../../../../../sim/kernel/rng.ts";
 import { deep } from "../../../../../../depth.ts";
 import { SmallNode } from "../../../../../../integration/http/small-node.ts";
 import { Subscriber } from "../../../../../../live/subscriber.ts";

@@ -1,0 +1,85 @@
+/** Runs a module's functions. What they throw is the module's fault, never the protocol's, and ends the run. */
+import type { SimWorld } from "../world/world.ts";
+
+export class UserCode {
+  /** The name of the function that is running, such as `clients.buyer`; null between them. */
+  running: string | null = null;
+  failed = false;
+  readonly #world: SimWorld;
+
+  constructor(world: SimWorld) {
+    this.#world = world;
+  }
+
+  /** @returns undefined if `work` throws, or if something has thrown before */
+  attempt<T>(name: string, work: () => T): T | undefined {
+    if (this.failed) return undefined;
+    const outer = this.running;
+    this.running = name;
+    let result: T | undefined;
+    try {
+      result = work();
+    } catch (error) {
+      this.fail(`${name}: ${describeError(error)}`);
+    }
+    // Not restored in `finally`: a watchdog that aborts the function reads the name afterwards.
+    this.running = outer;
+    return result;
+  }
+
+  fail(detail: string): void {
+    if (this.failed) return;
+    this.failed = true;
+    this.#world.broken = true;
+    this.#world.report("module", null, detail);
+  }
+}
+
+/** The message, and the module's file and line. Without folders, so that the text is the same on every machine. */
+export function describeError(error: unknown): string {
+  if (!(error instanceof Error)) return `throws ${String(error)}`;
+  const place = placeOf(error.stack ?? "");
+  return place === null ? error.message : `${error.message} (${place})`;
+}
+
+const framePattern = /^\s+at (?:async )?(?:.*\()?(.*[/\\].*?):(\d+):\d+\)?$/;
+
+/** The folder that holds `core`, `sim` and `runtime`, as stack traces write it. */
+const ownRoot = (framesOf(new Error("here").stack ?? "")[0]?.[0] ?? "").replace(
+  /([/\\][^/\\]+){3}$/,
+  "",
+);
+
+/** The innermost frame that belongs to neither Patina nor a library, as `file:line`. */
+function placeOf(stack: string): string | null {
+  const frame = framesOf(stack).find(([file]) => !isOwn(file) && !isLibrary(file));
+  return frame === undefined ? null : shortPlace(frame);
+}
+
+/** As `placeOf`, but null if Patina itself made the call on the module's behalf. */
+export function callerOf(stack: string): string | null {
+  const frame = framesOf(stack).find(([file]) => isOwn(file) || !isLibrary(file));
+  return frame === undefined || isOwn(frame[0]) ? null : shortPlace(frame);
+}
+
+type Frame = readonly [file: string, line: string];
+
+function framesOf(stack: string): Frame[] {
+  return stack.split("\n").flatMap((line) => {
+    const [, file, number = ""] = framePattern.exec(line) ?? [];
+    return file === undefined ? [] : [[file.replace(/^file:\/\//, ""), number] as const];
+  });
+}
+
+function isOwn(file: string): boolean {
+  const inside = file.startsWith(ownRoot) ? file.slice(ownRoot.length) : "";
+  return /^[/\\](core|sim|runtime|packaging)[/\\]/.test(inside);
+}
+
+function isLibrary(file: string): boolean {
+  return /^node:|[/\\]node_modules[/\\]/.test(file);
+}
+
+function shortPlace([file, line]: Frame): string {
+  return `${file.split(/[/\\]/).at(-1)}:${line}`;
+}

@@ -1,0 +1,38 @@
+/**
+ * Whether the cluster has settled: equal data and ledgers on all nodes, and accurate member lists.
+ * A ledger may list a partial version whose other chunks were lost with a disk, provided that all
+ * ledgers do. Under permanent faults, data is compared within each side, and member lists are not
+ * checked.
+ */
+import { membershipProblems } from "../check/membership.ts";
+import { regionalProblem } from "../check/regional.ts";
+import type { SimNode } from "../host/node.ts";
+import type { SimWorld } from "../world/world.ts";
+
+export function isCalm(world: SimWorld): boolean {
+  const { nodes } = world;
+  if (nodes.some((node) => node.leaving) || sameDataSinceUs(world) < 0) return false;
+  return world.sides !== null || membershipProblems(nodes, 1).length === 0;
+}
+
+/** Since when the live nodes of each side have held the same data; −1 if they do not, or a version is still on its way. */
+export function sameDataSinceUs({ agreement, nodes, sides }: SimWorld): number {
+  if (sides !== null && sides.length > 1) {
+    const isEqual = (side: readonly SimNode[]): boolean =>
+      new Set(side.map(({ summary }) => summary.hash)).size === 1 && holdSameVersions(side);
+    return sides.every(isEqual) ? Math.max(agreement.changedUs, agreement.regionalUs) : -1;
+  }
+  if (agreement.sinceUs < 0 || !holdSameVersions(nodes)) return -1;
+  return Math.max(agreement.sinceUs, agreement.regionalUs);
+}
+
+function holdSameVersions(nodes: readonly SimNode[]): boolean {
+  let books: Readonly<{ hi: number; lo: number }> | null = null;
+  for (const node of nodes) {
+    if (node.replica === null || !node.live) continue;
+    const { ledger } = node.replica;
+    if (books === null) books = { ...ledger.hash };
+    else if (books.hi !== ledger.hash.hi || books.lo !== ledger.hash.lo) return false;
+  }
+  return regionalProblem(nodes) === null;
+}

@@ -1,0 +1,33 @@
+/** Which store a run needs. */
+import { parseSchema } from "../../core/schema/parse-schema.ts";
+import type { SimModule } from "../module/api.ts";
+import { isForSql } from "../scenario/parse-schemas.ts";
+import type { Scenario } from "../scenario/scenario.ts";
+
+/** The store that a run takes unless it is given one. Clients and properties are expected to use SQL. */
+export function storeFor(scenario: Scenario, module: SimModule = {}): "memory" | "sqlite" {
+  if (module.protocol !== undefined) return "memory";
+  const { schema, setup, clients, always, eventually, sometimes } = module;
+  const usesSql = (schema ?? setup ?? clients ?? always ?? eventually ?? sometimes) !== undefined;
+  return usesSql || firstSqlEntry(scenario) !== null ? "sqlite" : "memory";
+}
+
+/** The path of the scenario's first entry that needs an SQL store, or null. */
+export function firstSqlEntry({ schema, workload, faults }: Scenario): string | null {
+  const work = workload.findIndex(({ kind }) => kind === "sql");
+  if (work >= 0) return `workload[${work}]`;
+  const entry = schema.findIndex(needsSqlite);
+  if (entry >= 0) return `schema[${entry}]`;
+  const fault = faults.findIndex((one) => one.kind === "schema" && one.schema.some(needsSqlite));
+  return fault >= 0 ? `faults[${fault}].schema` : null;
+}
+
+/** Whether the statement creates anything other than a table, or has constraints or default expressions. */
+function needsSqlite(sql: string): boolean {
+  if (isForSql(sql)) return true;
+  const parsed = parseSchema([sql]);
+  return (parsed.ok ? parsed.tables : []).some(
+    ({ columns, constraints }) =>
+      constraints.length > 0 || columns.some((column) => column.defaultExpression !== undefined),
+  );
+}

@@ -1,0 +1,690 @@
+/**
+ * The nodes of a run, the network between them, and the bookkeeping for both. Turns kernel events into calls, writes
+ * the trace, and reports events to the checks.
+ */
+import type { DropReason, OutdatedReason } from "../../core/trace/trace-event.ts";
+import { assert } from "../../core/base/assert.ts";
+import { type Address, address, type NodeId } from "../../core/base/ids.ts";
+import type { Rng } from "../../core/base/rng.ts";
+import { emptySummary, hashOfSummary } from "../../core/crdt/state-summary.ts";
+import type { Notice, Plane, StoreRequest, StoreResponse } from "../../core/node/event.ts";
+import { carryOver } from "../../core/node/carry-over.ts";
+import type { Chunk, Store, Op, StoreSummary } from "../../core/node/store.ts";
+import { Directory } from "../../core/swim/directory.ts";
+import type { Identity } from "../../core/swim/identity.ts";
+import { ChunkPool } from "../../core/sync/chunk-pool.ts";
+import { equalHashes } from "../../core/wire/wire-hash.ts";
+import type { Check, CheckContext, CheckName } from "../host/check.ts";
+import { History } from "../host/history.ts";
+import { VersionSet } from "../../core/sync/version-set.ts";
+import { Agreement } from "../measure/agreement.ts";
+import { evCall, evSnapshot, evState } from "../kernel/event-kinds.ts";
+import { missing } from "../host/complete-store.ts";
+import { type NodeParts, SimNode } from "../host/node.ts";
+import { Processor } from "../host/processor.ts";
+import { alteredOps } from "../store/schema-edits.ts";
+import type { ReplicaProfile } from "../host/replica-config.ts";
+import type { SendEffect } from "../host/sender.ts";
+import { notRun, type Task } from "../host/task.ts";
+import { Transfers } from "./transfers.ts";
+import { WallClock } from "../host/wall-clock.ts";
+import type { World } from "../host/world-port.ts";
+import type { Kernel } from "../kernel/kernel.ts";
+import { createLatencyModel, withMatrix } from "../network/latency.ts";
+import { Network, type NetworkPort } from "../network/network.ts";
+import { type Packet, planeIndex, planes } from "../network/packet.ts";
+import { regionIndex } from "../network/regions.ts";
+import type { DiskFate, NodeSpec, Scenario } from "../scenario/scenario.ts";
+import type { GivenDisk, GivenStoreFactory } from "../store/store-factory.ts";
+import { SqlErrors } from "../measure/sql-errors.ts";
+import type { SimTrace } from "../measure/trace.ts";
+import { Traffic } from "../network/traffic.ts";
+
+/** A node's `state` line is written to the trace at most this often. */
+const stateEveryUs = 100_000;
+/** How long a snapshot of a small disk takes. */
+const snapshotTakesUs = 100_000;
+/** The most violations kept; more would add no information. */
+const maxViolations = 1000;
+
+export interface Violation {
+  readonly check: CheckName;
+  readonly atMs: number;
+  readonly node?: number;
+  readonly nodeName?: string;
+  readonly detail: string;
+}
+
+/** A random transaction that ran: the input for shrinking. */
+export interface RanTask {
+  readonly atUs: number;
+  readonly node: number;
+  readonly ops: readonly Op[];
+}
+
+/** A copy of a node's disk. */
+export interface Image {
+  readonly of: SimNode;
+  readonly disk: GivenDisk;
+  readonly schema: readonly string[];
+  readonly heads: Readonly<Record<string, number>>;
+}
+
+export class SimWorld implements World, NetworkPort, CheckContext {
+  readonly kernel: Kernel;
+  readonly network: Network;
+  readonly trace: SimTrace;
+  readonly scenario: Scenario;
+  readonly nodes: SimNode[] = [];
+  readonly busyUntilUs: number[] = [];
+  readonly history = new History();
+  readonly traffic = new Traffic();
+  readonly agreement: Agreement;
+  /** Null if snapshots arrive in one step. */
+  readonly transfers: Transfers | null;
+  readonly violations: Violation[] = [];
+  readonly writes = { acked: 0, failed: 0 };
+  /** Transactions that succeeded without making a version. They are not among `writes`. */
+  unchanged = 0;
+  readonly errors = new SqlErrors();
+  /** A module's dissemination; set before the first boot. */
+  spreading: ReplicaProfile["spreading"];
+  /** Replaced, before the first node is added, if a module has its own protocol. */
+  makeNode = (...parts: NodeParts): SimNode => new SimNode(...parts);
+  /** The random transactions that ran; null unless the run is recorded. */
+  readonly ranTasks: RanTask[] | null;
+  /** When the cluster was last disturbed: by a new version, a fault begun or lifted, a node's coming or going. */
+  disturbedUs = 0;
+  /** Set when the first phase ends, if permanent faults block messages. */
+  sides: readonly (readonly SimNode[])[] | null = null;
+  meter: { sent(packet: Packet): void } | null = null;
+  /** Whether a handler threw, which ends the run. */
+  broken = false;
+  rotted = false;
+  hostile = false;
+  hasClients = false;
+  #checks: readonly Check[] = [];
+  // The checks that subscribe to each high-volume event.
+  #storedChecks: readonly Check[] = [];
+  #noticedChecks: readonly Check[] = [];
+  #sendingChecks: readonly Check[] = [];
+  #receivedChecks: readonly Check[] = [];
+  readonly #reported = new Set<string>();
+  readonly #rng: Rng;
+  readonly #stores: GivenStoreFactory;
+  #schema: readonly string[];
+  readonly #shared = { directory: new Directory(), chunks: new ChunkPool() };
+  /** Each node's boot number, −1 while it is down. A flat array, because every message reads two entries. */
+  readonly #boots: number[] = [];
+  readonly #addresses: Address[] = [];
+  /** The nodes at each address that more than one node uses. */
+  readonly #sharers = new Map<Address, SimNode[]>();
+  readonly #sharedRng: Rng;
+  readonly #leavers: SimNode[] = [];
+
+  constructor(
+    scenario: Scenario,
+    kernel: Kernel,
+    trace: SimTrace,
+    stores: GivenStoreFactory,
+    rng: Rng,
+    record: boolean,
+  ) {
+    this.scenario = scenario;
+    this.kernel = kernel;
+    this.trace = trace;
+    this.ranTasks = record ? [] : null;
+    this.#stores = stores;
+    this.#schema = scenario.schema;
+    this.#rng = rng;
+    this.#sharedRng = rng.fork("shared");
+    const bytes = scenario.collect?.snapshotBytes;
+    this.transfers = bytes === undefined ? null : new Transfers(this, bytes, rng.fork("transfers"));
+    this.agreement = new Agreement(kernel);
+    const { network } = scenario;
+    const regionOf = (n: number): string => this.nodes[n]?.region ?? "";
+    const base = createLatencyModel(network.latencyMs, (n) => regionIndex(regionOf(n)));
+    const latency = network.latencyMatrix
+      ? withMatrix(base, network.latencyMatrix, regionOf)
+      : base;
+    this.network = new Network(
+      kernel,
+      {
+        loss: network.loss,
+        duplicate: network.duplicate,
+        corrupt: network.corrupt,
+        bytesPerSec: network.bandwidthBytesPerSec ?? 0,
+        quic: network.connections === "quic",
+      },
+      latency,
+      rng.fork("network"),
+      this,
+    );
+  }
+
+  get checks(): readonly Check[] {
+    return this.#checks;
+  }
+
+  set checks(checks: readonly Check[]) {
+    this.#checks = checks;
+    this.#storedChecks = checks.filter((check) => check.stored !== undefined);
+    this.#noticedChecks = checks.filter((check) => check.noticed !== undefined);
+    this.#sendingChecks = checks.filter((check) => check.sending !== undefined);
+    this.#receivedChecks = checks.filter((check) => check.received !== undefined);
+  }
+
+  /** The CPU time that all nodes have used; 0 without finite processors. */
+  get cpuUs(): number {
+    return this.nodes.reduce((us, { processor }) => us + (processor?.usedUs ?? 0), 0);
+  }
+
+  /** Calls `work` in an event of its own. */
+  after(us: number, work: () => void): void {
+    this.kernel.schedule(this.kernel.nowUs + us, evCall, 0, 0, 0, work);
+  }
+
+  apart(a: number, b: number): boolean {
+    return this.network.cuts.apart(a, b);
+  }
+
+  /**
+   * Creates a node without starting it.
+   * @param twin the node whose address it shares; null for its own address
+   * @param original the node whose disk it copies; null for an empty disk
+   */
+  addNode(spec: NodeSpec, twin: number | null = null, original: number | null = null): SimNode {
+    const n = this.nodes.length;
+    const rng = this.#rng.fork(`node/${n}`);
+    const { skewMsMax, driftPpmMax } = this.scenario.clocks;
+    const clockRng = rng.fork("clock");
+    const skew = (2 * clockRng.unit() - 1) * skewMsMax;
+    const drift = (2 * clockRng.unit() - 1) * driftPpmMax;
+    const disk = original === null ? this.#stores.disk(n) : this.#imageOf(original, n);
+    this.busyUntilUs.push(0);
+    const bytesPerSec = spec.bandwidthBytesPerSec ?? this.scenario.network.nodeBandwidthBytesPerSec;
+    if (typeof bytesPerSec === "number") this.network.bandwidth.limitNode(n, bytesPerSec);
+    const at = twin === null ? address(`n${n}`) : this.addressOf(twin);
+    const node = this.makeNode(
+      this,
+      n,
+      at,
+      spec,
+      disk,
+      new WallClock(skew, drift),
+      this.#schema,
+      rng,
+    );
+    const { cpu } = this.scenario;
+    if (cpu !== undefined) {
+      const neighbour = this.nodes[n - (n % cpu.nodesPerMachine)]?.processor ?? null;
+      node.processor = new Processor(this.kernel, cpu, this.scenario, neighbour);
+    }
+    this.nodes.push(node);
+    if (twin !== null) this.#share(node);
+    this.#addresses.push(node.address);
+    this.#boots.push(-1);
+    return node;
+  }
+
+  /**
+   * Gives a node new schema files. They become the newest schema, which joiners get, and all nodes after the faults
+   * end.
+   */
+  deploy(node: SimNode, schema: readonly string[]): void {
+    this.#schema = schema;
+    if (node.schema === schema) return;
+    node.schema = schema;
+    if (node.replica === null) return;
+    node.reload();
+    if (!this.broken) this.lookedOver(node);
+    this.disturbed();
+  }
+
+  /** Brings the newest schema to all nodes. */
+  deployAll(): void {
+    for (const node of this.nodes) if (!this.broken) this.deploy(node, this.#schema);
+  }
+
+  #imageOf(original: number, n: number): GivenDisk {
+    const { disk, clock, sender } = this.nodes[original] as SimNode;
+    const lies = this.scenario.signed === true && sender.recent !== null;
+    if (lies) this.rotted = true;
+    return this.#stores.copy?.(n, disk, clock.read(this.kernel.nowUs), lies) ?? missing("copy");
+  }
+
+  /** Opens a node's disk and gives it an identity; `begin` must follow. */
+  boot(node: SimNode): void {
+    try {
+      const { scenario, spreading } = this;
+      node.boots(
+        spreading === undefined ? scenario : { ...scenario, spreading },
+        this.#shared,
+        this.#stores.copy !== undefined,
+      );
+    } catch (error) {
+      this.broke(node, error);
+      return;
+    }
+    this.#boots[node.n] = node.boot;
+    this.agreement.changed(node);
+    for (const check of this.checks) check.booted?.(node);
+  }
+
+  begin(node: SimNode, seeds: readonly Address[], known: readonly Identity[]): void {
+    this.disturbed();
+    if (!node.up) return;
+    // A node that lost its disk while moving to another region starts in the new region.
+    this.#tellRegion(node);
+    node.begin(seeds, known);
+  }
+
+  /** Writes a node's `move` line, if its region differs from the last one in the trace. */
+  #tellRegion(node: SimNode): void {
+    const { n, actor, regionTold } = node;
+    const { region } = node.identity;
+    node.regionTold = region;
+    if (regionTold === null || regionTold === region) return;
+    this.trace.write({ t: this.kernel.nowUs, k: "move", n, region, actor });
+  }
+
+  crash(node: SimNode, fate: DiskFate): void {
+    for (const check of this.checks) check.dying?.(node, fate);
+    this.#boots[node.n] = -1;
+    node.crash(fate);
+    node.statePending = false;
+    this.agreement.gone(node);
+    this.disturbed();
+  }
+
+  leave(node: SimNode): void {
+    node.leave();
+    this.agreement.gone(node);
+    this.disturbed();
+  }
+
+  disturbed(): void {
+    this.disturbedUs = this.kernel.nowUs;
+  }
+
+  // Called by the network (`NetworkPort`).
+
+  bootOf(n: number): number {
+    return this.#boots[n] as number;
+  }
+
+  isStalled(n: number): boolean {
+    const { life, blocked } = this.nodes[n] as SimNode;
+    return life === "paused" || blocked;
+  }
+
+  sent(packet: Packet): void {
+    this.traffic.count(packet.plane, packet.kind, packet.bytes.length);
+    this.meter?.sent(packet);
+    this.trace.send(this.kernel.nowUs, packet);
+  }
+
+  arrived(packet: Packet): void {
+    (this.nodes[packet.to] as SimNode).arrived(packet);
+  }
+
+  backlog(packet: Packet, ended: boolean): void {
+    const node = this.nodes[packet.to] as SimNode;
+    const plane = planes[packet.plane] as Plane;
+    if (plane === "swim" || node.replica === null || node.boot !== packet.toBoot) return;
+    node.signal({ type: "backlog", from: this.addressOf(packet.from), plane, ended });
+  }
+
+  dropped(packet: Packet, why: DropReason): void {
+    this.traffic.dropped[why]++;
+    this.trace.drop(this.kernel.nowUs, packet, why);
+  }
+
+  unreachable(from: number, to: number, plane: number): void {
+    const planeName: Plane = plane === 0 ? "swim" : plane === 1 ? "gossip" : "sync";
+    (this.nodes[from] as SimNode).signal({
+      type: "unreachable",
+      to: this.addressOf(to),
+      plane: planeName,
+    });
+  }
+
+  // Called by the nodes (`World`).
+
+  numberOf(at: Address): number {
+    const n = numberIn(at);
+    return this.#addresses[n] === at ? n : -1;
+  }
+
+  addressOf(n: number): Address {
+    return this.#addresses[n] ?? address(`n${n}`);
+  }
+
+  receiverOf(at: Address, from: SimNode): number {
+    const n = this.numberOf(at);
+    if (this.#sharers.size === 0) return n;
+    const up = this.#sharers.get(at)?.filter((node) => node !== from && node.up);
+    if (up === undefined || up.length === 0) return n;
+    return (up[this.#sharedRng.below(up.length)] as SimNode).n;
+  }
+
+  /** The number of the node with this id, among the nodes that share an address. */
+  #numberByNodeId(at: Address, nodeId: NodeId): number {
+    const sharers = this.#sharers.get(at);
+    return sharers?.find((node) => node.nodeId === nodeId)?.n ?? this.numberOf(at);
+  }
+
+  #share(node: SimNode): void {
+    const first = this.nodes[this.numberOf(node.address)] as SimNode;
+    this.#sharers.set(node.address, [...(this.#sharers.get(node.address) ?? [first]), node]);
+  }
+
+  sending(node: SimNode, effect: SendEffect): void {
+    for (const check of this.#sendingChecks) check.sending?.(node, effect);
+  }
+
+  received(packet: Packet): void {
+    for (const check of this.#receivedChecks) check.received?.(packet);
+    this.trace.recv(this.kernel.nowUs, packet);
+  }
+
+  nobodyAt(node: SimNode, to: Address, plane: Plane): void {
+    // Treats an address that belongs to no node like a node that is down.
+    const n = this.numberOf(to);
+    if (n >= 0) this.network.sendNowhere(node.n, n, planeIndex[plane]);
+    else node.signal({ type: "unreachable", to, plane });
+  }
+
+  renamed(node: SimNode): void {
+    const t = this.kernel.nowUs;
+    this.trace.write({ t, k: "restart", n: node.n, actor: node.actor });
+  }
+
+  committed(node: SimNode, task: Task, chunks: readonly Chunk[], summary: StoreSummary): void {
+    if (task.type === "ops" && task.planned !== true) {
+      this.ranTasks?.push({ atUs: this.kernel.nowUs, node: node.n, ops: task.ops });
+    }
+    if (chunks.length === 0) {
+      this.unchanged++;
+      return;
+    }
+    this.writes.acked++;
+    this.disturbed();
+    this.#recordVersion(node, chunks, summary, false);
+  }
+
+  /** After a schema change, every node writes to the added columns and tables that it has. */
+  writeAltered(change: number): void {
+    for (const node of this.nodes) {
+      const ops = node.store === null ? [] : alteredOps(node.store.tables, change + node.n);
+      // `planned`, so not recorded for shrinking: replaying the schema change repeats these writes.
+      if (ops.length > 0) node.submit({ type: "ops", ops, planned: true });
+    }
+  }
+
+  altered(node: SimNode, chunks: readonly Chunk[], summary: StoreSummary): void {
+    this.disturbed();
+    this.#recordVersion(node, chunks, summary, false);
+  }
+
+  writtenAgain(node: SimNode, chunks: readonly Chunk[], summary: StoreSummary): void {
+    this.#recordVersion(node, chunks, summary, true);
+  }
+
+  carryOver(node: SimNode, former: Store, snapshot: Store, wallMs: number): void {
+    const checks = this.checks.map((check) => check.rebuilding?.(node, former, snapshot));
+    const carried = carryOver(former, snapshot, wallMs);
+    for (const { chunks, summary } of carried.versions) this.writtenAgain(node, chunks, summary);
+    for (const check of checks) check?.(carried);
+  }
+
+  #recordVersion(
+    node: SimNode,
+    chunks: readonly Chunk[],
+    summary: StoreSummary,
+    again: boolean,
+  ): void {
+    this.trace.commit(this.kernel.nowUs, node.n, chunks);
+    if (this.#checks.length > 0) this.history.record(node.n, this.kernel.nowUs, chunks);
+    for (const check of this.checks) check.committed?.(node, chunks, again);
+    node.dirtied();
+    this.#updateSummary(node, summary);
+  }
+
+  moved(node: SimNode, summary: StoreSummary): void {
+    this.#tellRegion(node);
+    node.dirtied();
+    this.#updateSummary(node, summary);
+  }
+
+  writeFailed(node: SimNode, task?: Task, failure = notRun): void {
+    const t = this.kernel.nowUs;
+    const { code, error } = failure;
+    this.writes.failed++;
+    this.errors.add(failure, node.name, t);
+    if (task?.type === "work") task.done(false);
+    if (task?.type !== "sql") return;
+    // A failed transaction of a module's client is traced as that client's answer instead.
+    if (task.done === undefined) this.trace.write({ t, k: "fail", n: node.n, code, error });
+    else task.done(failure);
+  }
+
+  stored(node: SimNode, request: StoreRequest, response: StoreResponse): void {
+    for (const check of this.#storedChecks) check.stored?.(node, request, response);
+    if (response.type === "receive" && request.type === "receive") {
+      const t = this.kernel.nowUs;
+      for (const outcome of [...response.versions, ...(response.late ?? [])]) {
+        const { actor, version } = outcome;
+        if (outcome.type === "applied") {
+          this.trace.apply(t, node.n, actor, version, request.via, outcome.won, outcome.lost);
+        } else if (outcome.type === "buffered") {
+          this.trace.buffer(t, node.n, actor, version, outcome.have, outcome.of);
+        }
+      }
+      node.dirtied();
+      this.#updateSummary(node, response.summary);
+    } else if (request.type === "keepCollection" && response.type === "keepCollection") {
+      this.history.collected(request.collection, () =>
+        VersionSet.heldIn(node.store?.holdings() ?? []),
+      );
+      const event = node.rareEvents.kept(request.collection);
+      if (event !== null) this.trace.write({ t: this.kernel.nowUs, ...event, n: node.n });
+      node.dirtied();
+    } else if (response.type === "mergeRows") {
+      node.dirtied();
+      this.#updateSummary(node, response.summary);
+    }
+  }
+
+  noticed(node: SimNode, notice: Notice): void {
+    for (const check of this.#noticedChecks) check.noticed?.(node, notice);
+    const t = this.kernel.nowUs;
+    switch (notice.type) {
+      case "member": {
+        const about = this.#numberByNodeId(notice.about, notice.nodeId);
+        if (about < 0) return;
+        this.trace.member(t, node.n, about, notice.state, notice.incarnation, notice.epoch);
+        return;
+      }
+      case "need":
+        this.trace.need(t, node.n, notice.actor, notice.from, notice.to);
+        return;
+      case "renewed":
+        node.epoch = notice.epoch;
+        node.disk.saveEpoch(notice.epoch);
+        return;
+      case "left":
+        this.#leavers.push(node);
+        return;
+      default:
+        return;
+    }
+  }
+
+  outdated(
+    node: SimNode,
+    peer: Address,
+    why: OutdatedReason,
+    peers: readonly Address[] = [peer],
+  ): void {
+    const event = node.rareEvents.outdated(why);
+    if (event !== null) this.trace.write({ t: this.kernel.nowUs, ...event, n: node.n });
+    if (this.transfers !== null) {
+      this.transfers.needs(node, peers);
+      return;
+    }
+    const atUs = this.kernel.nowUs + snapshotTakesUs;
+    this.kernel.schedule(atUs, evSnapshot, node.n, this.numberOf(peer), node.boot, null);
+  }
+
+  /** Rebuilds a node that was left behind from a snapshot of a peer's disk, if the peer can provide one. */
+  snapshotDue(node: SimNode, peer: SimNode | undefined): void {
+    if (node.life !== "running" || node.leaving || node.blocked) return;
+    if (peer === undefined || peer.life !== "running" || peer.blocked) return;
+    if (this.apart(node.n, peer.n) || this.apart(peer.n, node.n)) return;
+    if (!this.#fits(node, peer.schema) || peer.replica?.giveSnapshot() !== true) return;
+    this.#rebuild(node, this.imageOf(peer, node.n));
+  }
+
+  /** @param forNode the number of the node that is to use it */
+  imageOf(node: SimNode, forNode = node.n): Image {
+    const holdings = node.replica?.ledger.holdings() ?? [];
+    const heads = Object.fromEntries(holdings.map(({ actor, head }) => [actor, head]));
+    return { of: node, disk: this.#imageOf(node.n, forNode), schema: node.schema, heads };
+  }
+
+  /** Rebuilds a node from an image that others may use too. @returns false if the node cannot use it */
+  rebuildFrom(node: SimNode, image: Image): boolean {
+    if (!this.#fits(node, image.schema)) return false;
+    const wallMs = node.clock.read(this.kernel.nowUs);
+    const disk = this.#stores.copy?.(node.n, image.disk, wallMs) ?? missing("copy");
+    this.#rebuild(node, { ...image, disk });
+    return true;
+  }
+
+  /**
+   * Whether the node can use a snapshot, which may have columns that the node's schema lacks. The newest schema has
+   * them all.
+   */
+  #fits(node: SimNode, schema: readonly string[]): boolean {
+    return node.schema === schema || node.schema === this.#schema;
+  }
+
+  #rebuild(node: SimNode, { of: peer, disk: snapshot, heads }: Image): void {
+    for (const check of this.checks) check.dying?.(node, "lost", true);
+    this.#boots[node.n] = -1;
+    node.adopt(snapshot);
+    node.beganMs = peer.beganMs;
+    node.statePending = false;
+    this.agreement.gone(node);
+    const t = this.kernel.nowUs;
+    this.trace.write({ t, k: "crash", n: node.n, disk: "lost" });
+    this.trace.write({ t, k: "snapshot", n: node.n, from: peer.n, heads });
+    this.boot(node);
+    this.trace.write({ t, k: "restart", n: node.n, actor: node.actor });
+    // The rebuild is a repair, whose time counts towards convergence.
+    const { disturbedUs } = this;
+    this.begin(node, [peer.address], []);
+    this.disturbedUs = disturbedUs;
+  }
+
+  checkpointed(node: SimNode): void {
+    for (const check of this.checks) check.checkpointed?.(node);
+  }
+
+  broke(node: SimNode, error: unknown): void {
+    const text =
+      error instanceof Error ? `${error.message} (${sourceFileOf(error)})` : String(error);
+    this.broken = true;
+    this.report("no-crash", node.n, text);
+  }
+
+  /** Stops the nodes that have finished leaving. Called between events. */
+  stopLeavers(): void {
+    if (this.#leavers.length === 0) return;
+    for (const node of this.#leavers.splice(0)) if (node.leaving) this.stop(node);
+  }
+
+  stop(node: SimNode): void {
+    for (const check of this.checks) check.dying?.(node, "left");
+    this.#boots[node.n] = -1;
+    node.stop();
+    node.statePending = false;
+  }
+
+  report(check: CheckName, node: number | null, detail: string): void {
+    const key = `${check}/${node}`;
+    if (this.#reported.has(key) || this.violations.length >= maxViolations) return;
+    this.#reported.add(key);
+    const atMs = this.kernel.nowUs / 1000;
+    const nodeName = node === null ? "" : (this.nodes[node]?.name ?? "");
+    this.violations.push(
+      node === null ? { check, atMs, detail } : { check, atMs, node, nodeName, detail },
+    );
+    const t = this.kernel.nowUs;
+    this.trace.write(
+      node === null
+        ? { t, k: "violation", check, detail }
+        : { t, k: "violation", n: node, check, detail },
+    );
+  }
+
+  /** Writes a node's `state` line to the trace. */
+  tellState(node: SimNode): void {
+    node.statePending = false;
+    if (node.replica === null) return;
+    const { nowUs } = this.kernel;
+    node.stateToldUs = nowUs;
+    const { ledger, regional } = node.replica;
+    const ledgers = regional === null ? [ledger] : [ledger, regional.ledger];
+    const waiting = (node.store?.quarantined ?? 0) > 0;
+    this.trace.state(nowUs, node.n, node.summary, { ledgers, waiting });
+  }
+
+  /** Rereads a store's summary, as a real host does periodically, and passes it to the replica. */
+  lookedOver(node: SimNode): void {
+    assert(node.store !== null, "only an open store can be inspected");
+    const summary = node.store.summary();
+    this.#updateSummary(node, summary);
+    node.signal({ type: "committed", chunks: [], summary });
+  }
+
+  #updateSummary(node: SimNode, summary: StoreSummary): void {
+    assert(node.store !== null, "a store that answers is open");
+    const before = node.summary;
+    node.summary = summary;
+    if (!equalSummaries(before, summary)) {
+      this.traffic.stateChanges++;
+      this.agreement.changed(node);
+    }
+    const { regional } = summary;
+    if (regional !== undefined && !equalSummaries(before.regional ?? emptySummary, regional))
+      this.agreement.regionChanged(node);
+    if (node.statePending) return;
+    // Always deferred to a later event: by then the replica's ledger has caught up with the store.
+    node.statePending = true;
+    this.kernel.schedule(node.stateToldUs + stateEveryUs, evState, node.n, 0, node.boot, null);
+  }
+}
+
+/** Parses the number in an address such as `n123`; −1 if there is none. */
+function numberIn(at: Address): number {
+  let n = 0;
+  for (let i = 1; i < at.length; i++) {
+    const digit = at.charCodeAt(i) - 48;
+    if (digit < 0 || digit > 9) return -1;
+    n = n * 10 + digit;
+  }
+  return at.length > 1 ? n : -1;
+}
+
+function equalSummaries(a: StoreSummary, b: StoreSummary): boolean {
+  return a === b || equalHashes(hashOfSummary(a), hashOfSummary(b));
+}
+
+/** The source file that an error came from, as a relative path, so the text is the same on every machine. */
+function sourceFileOf(error: Error): string {
+  const line = (error.stack ?? "").split("\n").find((l) => /\/(core|sim|runtime)\//.test(l)) ?? "";
+  const match = /\/((?:core|sim|runtime)\/[^:)]+)/.exec(line);
+  return match?.[1] ?? "unknown place";
+}
