@@ -2,9 +2,9 @@
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
-import { mutants } from "../mutants/list.ts";
-import { type Mutant, mutate } from "../mutants/mutant.ts";
-import { mutantScenario, scenarioNames } from "../mutants/scenarios.ts";
+import { mutants } from "../search/mutants/list.ts";
+import { type Mutant, mutate } from "../search/mutants/mutant.ts";
+import { mutantScenario, scenarioNames } from "../search/mutants/scenarios.ts";
 import { root } from "./source-tree.ts";
 
 describe("mutants", () => {

@@ -5,7 +5,7 @@ import { afterAll, expect, test } from "vitest";
 import { createRng } from "../../sim/kernel/rng.ts";
 import { deep } from "../depth.ts";
 import { SmallNode } from "../integration/http/small-node.ts";
-import { Subscriber } from "../live/subscriber.ts";
+import { Subscriber } from "../search/live/subscriber.ts";
 
 const node = new SmallNode([
   "CREATE TABLE t (id INTEGER PRIMARY KEY, a, b TEXT, c TEXT AS (upper(b)))",

@@ -4,7 +4,7 @@ import { defaultLimits } from "../../runtime/engine/live/process/limits.ts";
 import { Draw } from "../../sim/random-schema/draw.ts";
 import { createRng } from "../../sim/kernel/rng.ts";
 import { deep } from "../depth.ts";
-import { LiveWorld, lowLimits } from "../live/live-world.ts";
+import { LiveWorld, lowLimits } from "../search/live/live-world.ts";
 
 test("LQ01, LQ06: clients have what a new run gives, amid writes, merges, schema changes, restarts and crashes", async () => {
   const worlds = deep(12);

@@ -1,7 +1,7 @@
 /** A few seeds of `npm run search:seats`. */
 import { expect, test } from "vitest";
 import { deep } from "../depth.ts";
-import { sellSeats } from "../seats/search.ts";
+import { sellSeats } from "../search/seats/search.ts";
 
 const seeds = Array.from({ length: deep(90) }, (_, i) => i + 1);
 

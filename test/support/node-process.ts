@@ -11,7 +11,7 @@ import {
 } from "../../runtime/lab/cluster/cluster-files.ts";
 import { NodeProcess } from "../../runtime/lab/cluster/node-process.ts";
 import type { BadNetwork } from "../../runtime/lab/cluster/bad-network.ts";
-import { stateOf } from "../chaos/node-state.ts";
+import { stateOf } from "./chaos/node-state.ts";
 
 export interface TestClusterOptions {
   readonly nodes?: number;

@@ -1,4 +1,4 @@
-/** Finds the JSON Schemas in the installed package. `test/json-schemas` generates them. */
+/** Finds the JSON Schemas in the installed package. `packaging/json-schemas` generates them. */
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { manualFolder } from "../common/version.ts";

@@ -4,9 +4,9 @@
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { describe, expect, test } from "vitest";
-import { loadSchema } from "../../chaos/load.ts";
-import { Namespaces, whyNoNamespaces } from "../../chaos/namespaces.ts";
-import { SlowReader } from "../../chaos/slow-reader.ts";
+import { loadSchema } from "../../support/chaos/load.ts";
+import { Namespaces, whyNoNamespaces } from "../../support/chaos/namespaces.ts";
+import { SlowReader } from "../../support/chaos/slow-reader.ts";
 import { plannedCluster, startedCluster, type TestCluster } from "../../support/node-process.ts";
 import { skipFor } from "../../support/needs.ts";
 import { aliveOf, allIsWell, cutAndStorm, loadOn, moreWrites } from "./under-load.ts";

@@ -1,6 +1,6 @@
 /** A few episodes of the nemesis; for all of them, and for longer: `npm run soak`. */
 import { expect, test } from "vitest";
-import { runLife } from "../../nemesis/nemesis.ts";
+import { runLife } from "../../search/nemesis/nemesis.ts";
 import { temporaryFolder } from "../../support/patina-process.ts";
 
 test("nodes show what was acknowledged, through collection, a schema change, a restore and an undo", async () => {

@@ -1,7 +1,7 @@
 /** Real nodes behind proxies that cut the network in two. */
 import { expect, test } from "vitest";
 import { UdpNetwork } from "../../../runtime/lab/cluster/udp-network.ts";
-import { loadSchema } from "../../chaos/load.ts";
+import { loadSchema } from "../../support/chaos/load.ts";
 import { startedCluster } from "../../support/node-process.ts";
 import { allIsWell, cutAndStorm } from "./under-load.ts";
 

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { deep } from "../../depth.ts";
-import { runSoak } from "../../soak/soak.ts";
+import { runSoak } from "../../search/soak/soak.ts";
 
 test("no acknowledged write is lost, and all agree, through kills, pauses and restarts", async () => {
   const said: string[] = [];

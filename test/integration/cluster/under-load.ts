@@ -2,7 +2,7 @@
 import { expect, onTestFinished } from "vitest";
 import type { BadNetwork } from "../../../runtime/lab/cluster/bad-network.ts";
 import type { NodeProcess } from "../../../runtime/lab/cluster/node-process.ts";
-import { Load } from "../../chaos/load.ts";
+import { Load } from "../../support/chaos/load.ts";
 import type { TestCluster } from "../../support/node-process.ts";
 
 export function loadOn(cluster: TestCluster): Load {

@@ -6,7 +6,7 @@ import type { LiveSubscription } from "../../../runtime/engine/service/live.ts";
 import { SqlInspector } from "../../../runtime/engine/rights/sql-inspector.ts";
 import type { Parameters } from "../../../runtime/engine/service/node-service.ts";
 import { ParameterBinder } from "../../../runtime/engine/service/parameter-binder.ts";
-import { Subscriber } from "../../live/subscriber.ts";
+import { Subscriber } from "../../search/live/subscriber.ts";
 import { SmallNode } from "../http/small-node.ts";
 
 const schema = [

@@ -3,7 +3,7 @@ import { execFileSync } from "node:child_process";
 import { mkdirSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { SmallDisk, whyNoSmallDisk } from "../../chaos/small-disk.ts";
+import { SmallDisk, whyNoSmallDisk } from "../../support/chaos/small-disk.ts";
 import { plannedCluster } from "../../support/node-process.ts";
 import { patina } from "../../support/patina-process.ts";
 import { skipFor } from "../../support/needs.ts";

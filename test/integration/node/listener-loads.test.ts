@@ -1,7 +1,7 @@
 /** Loads that once stalled a node or exhausted its memory, and one for each other listener. See `npm run search:listeners`. */
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { forms } from "../../listeners/inputs.ts";
-import { LoadedNode } from "../../listeners/search.ts";
+import { forms } from "../../search/listeners/inputs.ts";
+import { LoadedNode } from "../../search/listeners/search.ts";
 
 describe.runIf(process.platform === "linux")(
   "a node serves others within its memory limit (needs Linux's /proc)",

@@ -1,8 +1,8 @@
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { deep } from "../../depth.ts";
-import { Generator } from "../../postgres/generator.ts";
-import { search } from "../../postgres/search.ts";
-import { difference, Twins } from "../../postgres/twins.ts";
+import { Generator } from "../../search/postgres/generator.ts";
+import { search } from "../../search/postgres/search.ts";
+import { difference, Twins } from "../../search/postgres/twins.ts";
 
 let twins: Twins;
 beforeAll(async () => {

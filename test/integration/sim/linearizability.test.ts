@@ -6,7 +6,7 @@ import { defineModule, parseScenario, runScenario } from "../../../packaging/exp
 import type { Client, Steps } from "../../../sim/module/api.ts";
 import { skipFor } from "../../support/needs.ts";
 
-const cwd = join(import.meta.dirname, "../../porcupine");
+const cwd = join(import.meta.dirname, "../../support/porcupine");
 
 function whyNoPorcupine(): string | null {
   const { error, status, stderr } = spawnSync("go", ["mod", "download"], {
@@ -21,7 +21,7 @@ function whyNoPorcupine(): string | null {
     : `the Go module cannot be downloaded: ${error?.message ?? stderr.trim()}`;
 }
 
-/** As test/porcupine/main.go reads it. */
+/** As test/support/porcupine/main.go reads it. */
 interface Operation {
   readonly kind: "read" | "write" | "claim";
   readonly value: string;

@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import type { Check } from "../../../sim/host/check.ts";
 import { createRun } from "../../../sim/run/run.ts";
 import { deep } from "../../depth.ts";
-import { mutantScenario } from "../../mutants/scenarios.ts";
+import { mutantScenario } from "../../search/mutants/scenarios.ts";
 
 test("TR01, TR02: under faults, a node that was left behind downloads one complete snapshot and converges", () => {
   let downloads = 0;

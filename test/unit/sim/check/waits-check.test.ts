@@ -1,4 +1,4 @@
-/** The check `waits` on made-up events. That it finds wrong waits is shown by the mutants in test/mutants/list-waits.ts. */
+/** The check `waits` on made-up events. That it finds wrong waits is shown by the mutants in test/search/mutants/list-waits.ts. */
 import { expect, test } from "vitest";
 import { WaitsCheck } from "../../../../sim/check/waits.ts";
 import type { SimNode } from "../../../../sim/host/node.ts";

@@ -3,7 +3,7 @@ import { chmodSync, statSync, writeFileSync } from "node:fs";
 import { expect, onTestFinished, test } from "vitest";
 import { restrictFilesOf } from "../../../../../runtime/engine/store/copies/backup-access.ts";
 import { SmallNode } from "../../../../integration/http/small-node.ts";
-import { Subscriber } from "../../../../live/subscriber.ts";
+import { Subscriber } from "../../../../search/live/subscriber.ts";
 
 const statement = { sql: "SELECT id FROM t", parameters: [] };
 const request = { statement, reads: ["t"], schemaVersion: 0, prompt: true, ordered: false };

@@ -3,8 +3,8 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import { PrepareCost } from "../../../../../runtime/engine/rights/prepare-cost.ts";
 import { SqlInspector } from "../../../../../runtime/engine/rights/sql-inspector.ts";
-import { NearCost, shapeOf, tooLongMs } from "../../../../search/near-cost.ts";
-import { shapedSchema } from "../../../../search/sql-shapes.ts";
+import { NearCost, shapeOf, tooLongMs } from "../../../../search/sql/near-cost.ts";
+import { shapedSchema } from "../../../../search/sql/sql-shapes.ts";
 
 test("no statement blocks the main thread", () => {
   const cost = new NearCost();

@@ -10,7 +10,7 @@ import {
 import type { LiveOptions } from "../../../../../../runtime/engine/live/messages.ts";
 import type { LiveEvent } from "../../../../../../runtime/engine/service/live.ts";
 import { SmallNode } from "../../../../../integration/http/small-node.ts";
-import { Subscriber } from "../../../../../live/subscriber.ts";
+import { Subscriber } from "../../../../../search/live/subscriber.ts";
 
 const start = { from: null, skipRows: false, ordered: false, versions: false };
 

@@ -5,7 +5,7 @@ import { LiveEngine } from "../../../../../../runtime/engine/live/process/live-e
 import { LiveProcess } from "../../../../../../runtime/engine/live/host/live-process.ts";
 import { defaultLimits } from "../../../../../../runtime/engine/live/process/limits.ts";
 import { SmallNode } from "../../../../../integration/http/small-node.ts";
-import { Subscriber } from "../../../../../live/subscriber.ts";
+import { Subscriber } from "../../../../../search/live/subscriber.ts";
 
 const start = { from: null, skipRows: false, ordered: false, versions: false };
 const statement = { sql: "SELECT id FROM t", parameters: [] };

@@ -9,7 +9,7 @@ import { RunMemory } from "../../../../../../runtime/engine/live/process/results
 import type { ServiceError } from "../../../../../../runtime/engine/service/node-service.ts";
 import { createRng } from "../../../../../../sim/kernel/rng.ts";
 import { SmallNode } from "../../../../../integration/http/small-node.ts";
-import { Subscriber } from "../../../../../live/subscriber.ts";
+import { Subscriber } from "../../../../../search/live/subscriber.ts";
 
 const kib = 1024;
 const room: LiveRoom = { allBytes: 1100 * kib, oneBytes: 400 * kib };

@@ -7,7 +7,7 @@ import type { LiveEvent } from "../../../../../../../runtime/engine/service/live
 import { createRng } from "../../../../../../../sim/kernel/rng.ts";
 import { deep } from "../../../../../../depth.ts";
 import { SmallNode } from "../../../../../../integration/http/small-node.ts";
-import { Subscriber } from "../../../../../../live/subscriber.ts";
+import { Subscriber } from "../../../../../../search/live/subscriber.ts";
 
 const mib = 2 ** 20;
 const soon = { interval: 5 };

@@ -17,7 +17,7 @@ import {
   ChangeListeners,
   listenTo,
 } from "../../../../../../../runtime/engine/writer/change-listeners.ts";
-import { Subscriber } from "../../../../../../live/subscriber.ts";
+import { Subscriber } from "../../../../../../search/live/subscriber.ts";
 
 const table = (columns = "w TEXT", key = "k", name = "b"): string =>
   `CREATE TABLE ${name} (k INT NOT NULL, i INT NOT NULL, ${columns}, PRIMARY KEY (${key}));`;

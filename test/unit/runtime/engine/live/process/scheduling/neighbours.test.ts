@@ -14,7 +14,7 @@ import {
   ChangeListeners,
   listenTo,
 } from "../../../../../../../runtime/engine/writer/change-listeners.ts";
-import { Subscriber } from "../../../../../../live/subscriber.ts";
+import { Subscriber } from "../../../../../../search/live/subscriber.ts";
 import { storeFiles } from "../../../store/files.ts";
 
 const schema = [

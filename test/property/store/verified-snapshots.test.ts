@@ -1,0 +1,79 @@
+/** Databases that are made anew from the versions of a snapshot, after deleted rows were forgotten. */
+import fc from "fast-check";
+import { expect, test } from "vitest";
+import { actorId } from "../../../core/base/ids.ts";
+import { SqliteStore } from "../../../runtime/engine/store/sqlite-store.ts";
+import { rebuild } from "../../../runtime/engine/writer/rebuild/verify-snapshot.ts";
+import { commit, fullState, sync, t0 } from "../../contract/authors.ts";
+import { deep } from "../../depth.ts";
+import { anyHistory, History, historySchema } from "../histories.ts";
+import { anyThresholds } from "../arbitraries.ts";
+
+const unchecked = (): Promise<null> => Promise.resolve(null);
+
+test("CT10: the remaining versions produce exactly the existing rows", async () => {
+  const part = fc.tuple(anyHistory(3, 25), fc.nat({ max: 30 }));
+  await fc.assert(
+    fc.asyncProperty(
+      fc.array(part, { minLength: 1, maxLength: 4 }),
+      anyThresholds,
+      async (parts, thresholds) => {
+        const stores: SqliteStore[] = [];
+        const make = (actor: string): SqliteStore => {
+          const schema = historySchema;
+          const store = new SqliteStore({
+            path: ":memory:",
+            thresholds,
+            actor: actorId(actor),
+            schema,
+            versionsPerPack: 3,
+          });
+          // Whoever signs keeps the contents.
+          store.setSealer({ seal: () => new Uint8Array(1) });
+          stores.push(store);
+          return store;
+        };
+        try {
+          const nodes = ["1", "2", "3"].map((n) => make(n.repeat(32)));
+          for (const [i, [steps, forgotten]] of parts.entries()) {
+            let next = 0;
+            // What was forgotten has no say in how later writes are stamped.
+            const history = new History(() => nodes[next++] as SqliteStore, 3);
+            history.run(steps);
+            history.converge();
+            const stable = (nodes[0] as SqliteStore)
+              .holdings()
+              .map(({ actor, head }) => ({ actor, from: 1, to: head }));
+            for (const node of nodes) {
+              node.keepCollection({ era: i + 1, stable, members: [], free: true, agreed: null });
+            }
+            // Some have forgotten all of it, some have only begun.
+            for (const [n, node] of nodes.entries()) {
+              for (let more = forgotten * (n + 1); more > 0 && node.forgetDead(1); more--);
+              node.checkpoint();
+            }
+          }
+          for (const [n, node] of nodes.entries()) {
+            const anew = make(`${n}`.repeat(32));
+            expect(await rebuild(node, anew, unchecked)).toEqual({ type: "proven" });
+            expect(fullState(anew)).toEqual(fullState(node));
+            expect(anew.holdings()).toEqual(node.holdings());
+            expect(anew.check()).toEqual([]);
+            // And it goes on like the others.
+            commit(
+              node,
+              t0 + 99,
+              ["upsert", "kv", { k: "a", v: "x" }],
+              ["delete", "kv", { k: "b" }],
+            );
+            sync(node, anew, t0 + 99);
+            expect(anew.summary()).toEqual(node.summary());
+          }
+        } finally {
+          for (const store of stores) store.close();
+        }
+      },
+    ),
+    { numRuns: deep(60), endOnFailure: true },
+  );
+});

@@ -1,0 +1,166 @@
+/** The real nodes of the nemesis, handled as an operator would: by their files, commands and HTTP API. */
+import { randomUUID } from "node:crypto";
+import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { type NodePlan, writeCluster } from "../../../runtime/lab/cluster/cluster-files.ts";
+import { NodeProcess } from "../../../runtime/lab/cluster/node-process.ts";
+import { UdpNetwork } from "../../../runtime/lab/cluster/udp-network.ts";
+import { patienceMs, until } from "../../support/chaos/until.ts";
+import { patina } from "../../support/patina-process.ts";
+
+export interface FleetPlan {
+  readonly dir: string;
+  readonly seed: string;
+  /** Of each node. */
+  readonly regions: readonly string[];
+  readonly signed: boolean;
+  readonly hasCatalog: boolean;
+  /** Added to the environment of a node or command, each time that one starts. */
+  readonly env: () => NodeJS.ProcessEnv;
+}
+
+export interface Start {
+  /** The text of its schema file; null: it has none. */
+  readonly schema: string | null;
+  /** The folder of a release to run. */
+  readonly release?: string;
+}
+
+export interface Answer {
+  readonly status: number;
+  readonly text: string;
+}
+
+export class Fleet {
+  readonly all: readonly number[];
+  readonly network: UdpNetwork;
+  readonly #plan: FleetPlan;
+  readonly #files: readonly NodePlan[];
+  readonly #processes = new Map<number, NodeProcess>();
+  /** Set when a node ends by itself. */
+  #ended: string | null = null;
+
+  private constructor(plan: FleetPlan, network: UdpNetwork, files: readonly NodePlan[]) {
+    this.all = [...files.keys()];
+    this.network = network;
+    this.#plan = plan;
+    this.#files = files;
+  }
+
+  static async create(plan: FleetPlan): Promise<Fleet> {
+    const network = await UdpNetwork.open(plan.regions.length, plan.seed);
+    const files = await writeCluster({
+      dir: plan.dir,
+      names: plan.regions.map((_, node) => `n${node}`),
+      schema: "",
+      settings: {
+        "gossip.profile": "fast",
+        "gossip.sign": plan.signed,
+        ...(plan.hasCatalog && { "catalog.enabled": true }),
+      },
+      place: (node) => network.place(node),
+    });
+    for (const [node, { name, configFile }] of files.entries()) {
+      const text = readFileSync(configFile, "utf8")
+        .replace("schema.sql", `${name}.sql`)
+        .replace("[gossip]", `[gossip]\nregion = "${plan.regions[node]}"`);
+      writeFileSync(configFile, text);
+    }
+    network.connect(files.map(({ gossip }) => gossip));
+    return new Fleet(plan, network, files);
+  }
+
+  process(node: number): NodeProcess {
+    const process = this.#processes.get(node);
+    if (process === undefined) throw new Error(`n${node} is not running`);
+    return process;
+  }
+
+  isRunning(node: number): boolean {
+    return this.#processes.has(node);
+  }
+
+  path(name: string): string {
+    return join(this.#plan.dir, name);
+  }
+
+  async start(node: number, { schema, release }: Start): Promise<void> {
+    const { name, configFile } = this.#files[node] as NodePlan;
+    this.giveFile(node, schema);
+    const process = await NodeProcess.start({
+      name,
+      configFile,
+      logFile: this.path(`${name}.log`),
+      // The first release does not know the setting.
+      ...(release === undefined
+        ? { env: { ...this.#plan.env(), PATINA__DB__FORGET_AFTER_MINUTES: "1" } }
+        : { program: join(release, "runtime/cli/main.ts") }),
+    });
+    this.#processes.set(node, process);
+    void process.exited.then(({ code, signal }) => {
+      if (this.#processes.get(node) === process) {
+        this.#ended ??= `${name} ended by itself: ${signal ?? `exit code ${code}`}`;
+      }
+    });
+  }
+
+  /** Replaces the schema file that the node reads at its next start. */
+  giveFile(node: number, schema: string | null): void {
+    writeFileSync(this.path(`n${node}.sql`), schema ?? "");
+  }
+
+  async stop(node: number, signal: NodeJS.Signals = "SIGTERM"): Promise<void> {
+    const process = this.#processes.get(node);
+    this.#processes.delete(node);
+    await process?.end(signal);
+  }
+
+  async close(): Promise<void> {
+    await Promise.all(this.all.map((node) => this.stop(node, "SIGKILL")));
+    await this.network.close();
+  }
+
+  /** Removes a stopped node's database, and everything beside it. */
+  wipe(node: number): void {
+    for (const name of readdirSync(this.#plan.dir)) {
+      if (name.startsWith(`n${node}.db`)) rmSync(this.path(name), { recursive: true });
+    }
+  }
+
+  /** Runs a command with the node's configuration. @returns its output */
+  command(node: number, ...words: string[]): Promise<string> {
+    const { configFile } = this.#files[node] as NodePlan;
+    return succeed([...words, "-c", configFile], this.#plan.env());
+  }
+
+  /** Sent again under its idempotency key until the node answers, so that its outcome is always known. */
+  async post(node: number, path: string, body: unknown): Promise<Answer> {
+    const headers = { "content-type": "application/json", "idempotency-key": randomUUID() };
+    let answer: Answer = { status: 0, text: "" };
+    await this.until(async () => {
+      const request = { method: "POST", headers, body: JSON.stringify(body) };
+      const signal = AbortSignal.timeout(patienceMs);
+      const response = await fetch(this.process(node).api + path, { ...request, signal });
+      answer = { status: response.status, text: await response.text() };
+      return answer.status === 503 ? `n${node} answers ${path} with ${answer.text}` : null;
+    });
+    return answer;
+  }
+
+  async metric(node: number, name: string): Promise<number> {
+    const text = await (await fetch(`${this.process(node).api}/metrics`)).text();
+    return Number(new RegExp(`^${name} (\\S+)`, "m").exec(text)?.[1] ?? 0);
+  }
+
+  /** Gives up at once if a node has ended by itself. */
+  until(amiss: () => Promise<string | null>): Promise<void> {
+    return until(amiss, () => this.#ended);
+  }
+}
+
+async function succeed(words: readonly string[], env: NodeJS.ProcessEnv): Promise<string> {
+  const { status, stdout, stderr } = await patina(words, { env });
+  if (status !== 0)
+    throw new Error(`patina ${words.join(" ")}: exit ${status}: ${stderr}${stdout}`);
+  return stdout;
+}

@@ -1,0 +1,159 @@
+/**
+ * A nemesis that draws from all features together, on five real nodes in two regions. Each cluster lives for some
+ * episodes: signed or not, with the usual thresholds or small ones, and new or upgraded from a release. After each
+ * episode every node must show exactly what the model has, and list the living service instances.
+ */
+import { readFileSync, rmSync } from "node:fs";
+import { marksVariable } from "../../../runtime/base/process/marks.ts";
+import {
+  drawThresholds,
+  thresholdsVariable,
+  usualThresholds,
+} from "../../../runtime/base/process/thresholds.ts";
+import { Draw } from "../../../sim/random-schema/draw.ts";
+import { createRng } from "../../../sim/kernel/rng.ts";
+import { type Release, releases, unpackRelease } from "../../releases/sources.ts";
+import { Application } from "./application.ts";
+import { type Episode, episodes, type Stage } from "./episodes.ts";
+import { Fleet } from "./fleet.ts";
+import { Services } from "./services.ts";
+import { schemaFile } from "./tables.ts";
+
+export interface ClusterLife {
+  readonly seed: string;
+  /** Is made, and removed when all went well. */
+  readonly dir: string;
+  /** No episode begins after this time, by `performance.now()`. */
+  readonly untilMs: number;
+  /** The file in which nodes list the rare paths that they took. */
+  readonly marks?: string;
+  /** Drawn from the seed if left out. */
+  readonly episodes?: readonly Episode[];
+  readonly tell: (line: string) => void;
+}
+
+export interface LifeResult {
+  readonly acknowledged: number;
+  readonly episodes: readonly string[];
+  /** Null when all is well. */
+  readonly wrong: string | null;
+}
+
+const regions = ["east", "east", "east", "west", "west"];
+const episodesOfLife = 16;
+const weights: Record<Episode, number> = {
+  writes: 1,
+  crash: 2,
+  collection: 3,
+  "schema change": 6,
+  undo: 4,
+  downtime: 3,
+  partition: 2,
+  "left behind": 2,
+  backup: 3,
+  restore: 3,
+  reseed: 1,
+};
+
+export async function runLife(life: ClusterLife): Promise<LifeResult> {
+  const { seed, dir, tell } = life;
+  const draw = new Draw(createRng(seed));
+  const [signed, small, release] = [
+    draw.chance(50),
+    draw.chance(60),
+    draw.one([null, null, ...releases]),
+  ];
+  const traits = [signed ? "signed" : "unsigned", `${small ? "small" : "usual"} thresholds`];
+  tell(`cluster ${seed}: ${traits.join(", ")}, ${release === null ? "new" : `from ${release}`}`);
+  const rng = createRng(`${seed} thresholds`);
+  // Nodes whose windows differ pause after each, and a release has the usual one.
+  const { snapshotWindowBytes } = release === null ? drawThresholds(rng) : usualThresholds;
+  const env = (): NodeJS.ProcessEnv => ({
+    [marksVariable]: life.marks,
+    [thresholdsVariable]: JSON.stringify(
+      small ? { ...drawThresholds(rng), snapshotWindowBytes } : {},
+    ),
+  });
+  // The first two releases have no catalogue.
+  const hasCatalog = !releases.slice(0, 2).some((one) => one === release);
+  const fleet = await Fleet.create({ dir, seed, regions, signed, hasCatalog, env });
+  const app = new Application(fleet, draw, regions, tell);
+  if (hasCatalog) app.services = new Services(fleet, seed, tell);
+  const stage: Stage = { fleet, app, draw, regions, backups: [], reseedId: null, tell };
+  const lots = Object.entries(weights).flatMap(([name, n]) =>
+    Array<Episode>(n).fill(name as Episode),
+  );
+  const planned = life.episodes ?? Array.from({ length: episodesOfLife }, () => draw.one(lots));
+  const done: string[] = [];
+  let wrong: string | null = null;
+  try {
+    if (await begin(stage, release)) done.push(`upgrade from ${release}`);
+    for (const episode of planned) {
+      if (performance.now() > life.untilMs) break;
+      tell(episode);
+      await episodes[episode](stage);
+      await app.check();
+      done.push(episode);
+    }
+    await examine(fleet);
+  } catch (error) {
+    wrong = (error as Error).message;
+  }
+  await fleet.close();
+  if (wrong === null) rmSync(dir, { recursive: true });
+  else tell(`logs and databases are kept in ${dir}`);
+  return { acknowledged: app.acknowledged, episodes: done, wrong };
+}
+
+/** Starts the cluster from schema files, and gives it a schema of its own. @returns whether it was upgraded */
+async function begin({ fleet, app, draw, tell }: Stage, from: Release | null): Promise<boolean> {
+  const release = from === null ? null : unpackRelease(from);
+  if (from !== null && release === null) tell(`  skipped: this clone lacks commit ${from}`);
+  const scopes = ["shared", "shared", "shared", "local"] as const;
+  // The first release has no regional tables, and its nodes may choose the same key.
+  const tables = (from === releases[0] ? scopes : [...scopes, "regional" as const])
+    .map((scope) => app.changes.table(scope))
+    .map((table) =>
+      from === releases[0] && table.key === "chosen"
+        ? { ...table, key: "integer" as const }
+        : table,
+    );
+  app.model.contents.tables = tables;
+  const schema = schemaFile(tables);
+  if (app.services !== null) app.services.overridesTags = release === null;
+  try {
+    const start = release === null ? { schema } : { schema, release };
+    await Promise.all(fleet.all.map((node) => fleet.start(node, start)));
+    await app.meet(fleet.all);
+    await app.writeOn(fleet.all);
+    for (const node of release === null ? [] : fleet.all) {
+      tell(`  n${node} is upgraded`);
+      await fleet.stop(node, draw.one(["SIGTERM", "SIGKILL"]));
+      await app.writeOn(fleet.all.filter((other) => other !== node));
+      await fleet.start(node, { schema });
+      await app.check();
+    }
+  } finally {
+    if (release !== null) rmSync(release, { recursive: true });
+  }
+  await app.meet(fleet.all);
+  await app.changeSchema(fleet.all, ["add table"]);
+  await app.check();
+  return release !== null;
+}
+
+/** Looks for what the rows do not show: a difference that nodes repaired among themselves, or a damaged file. */
+async function examine(fleet: Fleet): Promise<void> {
+  await Promise.all(fleet.all.map((node) => fleet.stop(node)));
+  for (const node of fleet.all) {
+    const log = readFileSync(fleet.path(`n${node}.log`), "utf8");
+    const alarms = log.match(/^\S+ (ERROR|FATAL|.*(bug in Patina|internal error:)).*/gm) ?? [];
+    // On a busy machine the watchdog reports a node that is only slow.
+    const alarm = alarms.find((line) => !line.includes("is not responding"));
+    if (alarm !== undefined) throw new Error(`n${node} logged: ${alarm}`);
+    const said = await fleet
+      .command(node, "doctor", "--deep", "--json")
+      .catch((error: Error) => error.message);
+    if (!/"check":"database","verdict":"ok"/.test(said)) throw new Error(`n${node}: ${said}`);
+  }
+}

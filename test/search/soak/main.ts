@@ -1,0 +1,107 @@
+/** `npm run soak`: two searches on real nodes, one of all features together (`../nemesis`), one of faults under load. */
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { nodeMarks } from "../../../runtime/base/process/marks.ts";
+import { whyNoNamespaces } from "../../support/chaos/namespaces.ts";
+import { runLife } from "../nemesis/nemesis.ts";
+import { scriptOptions, wrongUse } from "../../script-options.ts";
+import { runSoak, type SoakNetwork } from "./soak.ts";
+
+const usage =
+  "usage: npm run soak -- [--minutes M] [--seed S] [--only features|faults] [--nodes N] [--network none|proxies|namespaces] [--pause SECONDS] [--write-every MS]";
+const { values } = scriptOptions(usage, {
+  options: {
+    minutes: { type: "string", default: "5" },
+    seed: { type: "string", default: String(Date.now()) },
+    only: { type: "string" },
+    nodes: { type: "string", default: "5" },
+    network: { type: "string", default: "proxies" },
+    pause: { type: "string", default: "60" },
+    "write-every": { type: "string", default: "5" },
+  },
+});
+const [minutes, nodes, pause, writeEvery] = [
+  Number(values.minutes),
+  Number(values.nodes),
+  Number(values.pause),
+  Number(values["write-every"]),
+];
+const { network, only, seed } = values;
+if (![undefined, "features", "faults"].includes(only))
+  wrongUse("--only takes features or faults", usage);
+if (!(minutes > 0) || !(nodes >= 2) || !(pause >= 0) || !(writeEvery >= 0) || !isNetwork(network)) {
+  wrongUse("one of these is out of range, or no network", usage);
+}
+const why = network === "namespaces" ? whyNoNamespaces() : null;
+if (why !== null) {
+  process.stderr.write(`no namespaces: ${why}; take --network proxies\n`);
+  process.exit(1);
+}
+const shareMs = (minutes * 60_000) / (only === undefined ? 2 : 1);
+const dir = mkdtempSync(join(tmpdir(), "patina-soak-"));
+const tell = (line: string): void => void process.stderr.write(`  ${line}\n`);
+const say = (line: string): void => void process.stdout.write(`${line}\n`);
+
+const isSound =
+  (only === "faults" || (await features())) && (only === "features" || (await faults(network)));
+if (isSound) rmSync(dir, { recursive: true });
+else process.exitCode = 1;
+
+/** One cluster after the other, until the time is over. */
+async function features(): Promise<boolean> {
+  say(`all features together for ${shareMs / 60_000} min, seed ${seed}`);
+  const untilMs = performance.now() + shareMs;
+  const marks = join(dir, "marks");
+  writeFileSync(marks, "");
+  const episodes: string[] = [];
+  let acknowledged = 0;
+  for (let i = 0; performance.now() < untilMs; i++) {
+    const own = i === 0 ? seed : `${seed}.${i}`;
+    const life = await runLife({ seed: own, dir: join(dir, `cluster-${i}`), untilMs, marks, tell });
+    if (life.wrong !== null) {
+      say(
+        `✗ ${life.wrong}\n  the same cluster again: npm run soak -- --only features --minutes 15 --seed ${own}`,
+      );
+      return false;
+    }
+    episodes.push(...life.episodes);
+    acknowledged += life.acknowledged;
+  }
+  const counts = [...Map.groupBy(episodes, String)].map(([name, all]) => `${all.length} × ${name}`);
+  say(`${acknowledged} transactions acknowledged; ${counts.join(", ")}`);
+  const reached = readFileSync(marks, "utf8").split("\n");
+  const missed = nodeMarks.filter((mark) => !reached.includes(mark));
+  say(`rare paths that no node took: ${missed.join("; ") || "none"}`);
+  say("✓ After each episode every node showed the rows, the schema and the services of the model.");
+  return true;
+}
+
+async function faults(network: SoakNetwork): Promise<boolean> {
+  say(`faults on ${nodes} nodes for ${shareMs / 60_000} min, network ${network}, seed ${seed}`);
+  const result = await runSoak({
+    seed,
+    nodes,
+    ms: shareMs,
+    dir: join(dir, "faults"),
+    network,
+    writePauseMs: writeEvery,
+    ...(pause === 0 ? {} : { longPauseMs: pause * 1000 }),
+    tell,
+  });
+  const counts = Object.entries(result.faults).map(([kind, count]) => `${count} × ${kind}`);
+  say(
+    `${result.random.done} transactions of random SQL, ${result.random.refused} refused; ${result.acknowledged} writes acknowledged, ${result.retried} of them at a second try, ${result.refused} refused; ${counts.join(", ")}`,
+  );
+  const again = `npm run soak -- --only faults --minutes ${shareMs / 60_000} --seed ${seed} --nodes ${nodes} --network ${network} --pause ${pause} --write-every ${writeEvery}`;
+  say(
+    result.wrong === null
+      ? "✓ No node ended, every acknowledged write is on every node, all show equal tables and the living services, and every row is sound."
+      : `✗ ${result.wrong}\n  the same faults again: ${again}`,
+  );
+  return result.wrong === null;
+}
+
+function isNetwork(text: string): text is SoakNetwork {
+  return text === "none" || text === "proxies" || text === "namespaces";
+}
