@@ -5,7 +5,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { formatBytes, formatCount, median, percentile } from "../../runtime/cli/common/format.ts";
 import { PatinaClient } from "../../runtime/client/client.ts";
-import { cpuOf, cpuOfTree, memoryOf, useOf } from "../process-use.ts";
+import { cpuOf, cpuOfTree, memoryOf, useOf } from "../common/process-use.ts";
 import { type Figure, ms, type Plan } from "./compared.ts";
 import { PatinaFleet, serviceCount, until } from "./fleets.ts";
 
@@ -93,7 +93,7 @@ export async function checks(fleet: PatinaFleet, { seconds }: Plan): Promise<Fig
     const part = ((cpuOfTree(server.pid) - before) * 1000) / (performance.now() - beganMs);
     return [...figures, [`${when}: CPU of the node`, `${Math.round(part * 100)} % of a core`]];
   };
-  const script = fileURLToPath(new URL("../bare-server.ts", import.meta.url));
+  const script = fileURLToPath(new URL("../common/bare-server.ts", import.meta.url));
   const target = spawn(process.execPath, [script], { stdio: ["pipe", "pipe", "inherit"] });
   try {
     const port = Number(String((await once(target.stdout, "data"))[0]));

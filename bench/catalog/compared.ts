@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
 import { formatCount, median, percentile } from "../../runtime/cli/common/format.ts";
-import { cpuOfTree } from "../process-use.ts";
+import { cpuOfTree } from "../common/process-use.ts";
 import { type Fleet, serviceCount, until } from "./fleets.ts";
 
 export type Figure = readonly [label: string, value: string, aim?: string];

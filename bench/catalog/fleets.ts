@@ -7,8 +7,8 @@ import { Agent, request } from "node:http";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { freePorts } from "../../runtime/lab/cluster/free-ports.ts";
-import { OwnCluster } from "../cluster-own.ts";
-import { cpuOfTree } from "../process-use.ts";
+import { OwnCluster } from "../common/cluster-own.ts";
+import { cpuOfTree } from "../common/process-use.ts";
 
 export const serviceCount = 100;
 export const instancesEach = 10;

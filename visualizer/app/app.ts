@@ -1,6 +1,6 @@
 /** The page: holds the open traces and the state, and draws everything once a frame when something changed. */
 import { type Mark, type MarkKind, nextMark } from "../model/marks.ts";
-import type { Shift } from "../model/live-window.ts";
+import type { Shift } from "../model/ingest/live-window.ts";
 import { lastAt } from "../model/trace.ts";
 import { Dock } from "../ui/dock.ts";
 import { h, isNarrow } from "../ui/dom.ts";

@@ -1,6 +1,6 @@
 /** The numbers behind the views, as CSV (RFC 4180). */
 import { behind, stepAt } from "../model/convergence.ts";
-import { planeText } from "../model/describe.ts";
+import { planeText } from "../model/words/describe.ts";
 import { comparisonAt, diffTables } from "../model/diff.ts";
 import { Kind, planeNames } from "../model/kinds.ts";
 import { bandsAt, isNetworkFault, statusesAt } from "../model/timeline.ts";

@@ -1,7 +1,7 @@
 /**
  * Controls a live trace: pausing, connection status, and keeping the selection as the trace grows.
  */
-import type { Shift } from "../model/live-window.ts";
+import type { Shift } from "../model/ingest/live-window.ts";
 import { grownWindow } from "./navigation.ts";
 import type { Loaded } from "./loaded.ts";
 import type { AppState, Selection } from "./state.ts";

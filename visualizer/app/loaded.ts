@@ -1,7 +1,7 @@
 /** A trace that is open: its columns, its index, and the readers that look things up in them. */
 import { RowReader } from "../model/row-reader.ts";
 import { MembershipMatrix } from "../model/members.ts";
-import { shortNames } from "../model/short-names.ts";
+import { shortNames } from "../model/words/short-names.ts";
 import { bySide } from "../model/story.ts";
 import { endTime, type Trace } from "../model/trace.ts";
 import type { TraceIndex } from "../model/trace-index.ts";

@@ -1,6 +1,6 @@
 /** Loads traces: starts a worker for each, and cancels the previous one on the same side. */
 import { formatCount } from "../model/format.ts";
-import type { Shift } from "../model/live-window.ts";
+import type { Shift } from "../model/ingest/live-window.ts";
 import type { RunSummary } from "../worker/protocol.ts";
 import type { Side } from "./state.ts";
 import { Loaded } from "./loaded.ts";

@@ -7,7 +7,7 @@
  * first `state` that includes them.
  */
 import { Kind } from "./kinds.ts";
-import { isObject } from "./line-fields.ts";
+import { isObject } from "./ingest/line-fields.ts";
 import { isRebuild } from "./milestones.ts";
 import { buildRegions, type Regions } from "./regions.ts";
 import { pairFirst, pairSecond, sideObject, type Trace } from "./trace.ts";

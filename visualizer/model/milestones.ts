@@ -2,7 +2,7 @@
  * Describes the rare events that change a cluster: schema changes, collections, rebuilds and moves.
  */
 import { Kind } from "./kinds.ts";
-import { schemaChanges } from "./schema-words.ts";
+import { schemaChanges } from "./words/schema-words.ts";
 import { nodeName, sideObject, type Trace } from "./trace.ts";
 
 export const milestoneKinds = ["schema", "collect", "outdated", "snapshot", "move"] as const;

@@ -8,7 +8,7 @@ import type { Value } from "../../core/crdt/value.ts";
 import { compareValues } from "../../core/crdt/value-order.ts";
 import { counterValue, isCount, type Tally } from "../../core/crdt/policies.ts";
 import type { MergePolicy } from "../../core/crdt/schema.ts";
-import { isObject } from "./line-fields.ts";
+import { isObject } from "./ingest/line-fields.ts";
 import { Policies } from "./policies.ts";
 import { sideObject, type Trace } from "./trace.ts";
 

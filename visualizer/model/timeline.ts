@@ -3,7 +3,7 @@
  * joined.
  */
 import { diskNames, Kind } from "./kinds.ts";
-import { isObject } from "./line-fields.ts";
+import { isObject } from "./ingest/line-fields.ts";
 import { heldDownSpans, seenCuts } from "./witnesses.ts";
 import { nodeName, sideObject, type Trace } from "./trace.ts";
 

@@ -2,7 +2,7 @@
 import type { AppApi } from "../app/app-api.ts";
 import type { Selection } from "../app/state.ts";
 import { nodeVision, referenceVision } from "../model/diff.ts";
-import { type Candidate, cellText, type Explanation, explain } from "../model/explain.ts";
+import { type Candidate, cellText, type Explanation, explain } from "../model/words/explain.ts";
 import { formatStamp, formatTime } from "../model/format.ts";
 import type { RowState } from "../model/row-reader.ts";
 import { nodeName } from "../model/trace.ts";

@@ -2,7 +2,7 @@
 import type { AppApi } from "../app/app-api.ts";
 import type { Loaded } from "../app/loaded.ts";
 import { firstDifference, type Metrics, metricsOf, type Parting } from "../model/compare.ts";
-import { titleOf } from "../model/describe.ts";
+import { titleOf } from "../model/words/describe.ts";
 import { formatBytes, formatCount, formatDuration, formatTime } from "../model/format.ts";
 import { planeNames } from "../model/kinds.ts";
 import { h, replace } from "./dom.ts";

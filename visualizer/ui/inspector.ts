@@ -2,7 +2,7 @@
 import type { AppApi } from "../app/app-api.ts";
 import { buildCone, outcomesOf } from "../model/causality.ts";
 import { behind, heldCount } from "../model/convergence.ts";
-import { fieldsOf, titleOf } from "../model/describe.ts";
+import { fieldsOf, titleOf } from "../model/words/describe.ts";
 import { formatCount, formatTime } from "../model/format.ts";
 import { Kind } from "../model/kinds.ts";
 import { stateOf, viewOf } from "../model/members.ts";

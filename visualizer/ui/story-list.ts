@@ -1,7 +1,7 @@
 /** The summary of a run in the inspector: each line links to its time. */
 import type { AppApi } from "../app/app-api.ts";
 import type { Loaded } from "../app/loaded.ts";
-import { titleOf } from "../model/describe.ts";
+import { titleOf } from "../model/words/describe.ts";
 import { formatCount, formatDuration, formatTime } from "../model/format.ts";
 import { Kind } from "../model/kinds.ts";
 import { isFailure } from "../model/module-events.ts";

@@ -3,7 +3,7 @@ import type { AppApi } from "../app/app-api.ts";
 import { hasView } from "../app/navigation.ts";
 import { layouts, type AppState, type Layout, viewIds, type ViewId } from "../app/state.ts";
 import { viewNames } from "../app/view-panels.ts";
-import { planeText } from "../model/describe.ts";
+import { planeText } from "../model/words/describe.ts";
 import type { Reference } from "../model/diff.ts";
 import { planeNames } from "../model/kinds.ts";
 import { nodeName } from "../model/trace.ts";

@@ -2,7 +2,7 @@
 import { areaSign, type LegendItem, lineSign, strokeSign } from "../draw/legend.ts";
 import { planeDash } from "../draw/palette.ts";
 import { cross } from "../draw/shapes.ts";
-import { planeText } from "../model/describe.ts";
+import { planeText } from "../model/words/describe.ts";
 import { Kind, planeNames } from "../model/kinds.ts";
 import { isNetworkFault } from "../model/timeline.ts";
 import type { Scene } from "./view.ts";

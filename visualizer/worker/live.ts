@@ -1,7 +1,7 @@
 /** Follows live traces of one or several nodes for as long as the page wants, through broken connections. */
 import { LiveError, LiveMerge } from "../../core/trace/live-merge.ts";
 import { formatDuration } from "../model/format.ts";
-import { LiveWindow } from "../model/live-window.ts";
+import { LiveWindow } from "../model/ingest/live-window.ts";
 import { buildIndex } from "../model/trace-index.ts";
 import type { Reply } from "./protocol.ts";
 

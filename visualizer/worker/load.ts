@@ -1,5 +1,5 @@
 /** Bytes of a trace, plain or gzipped, from any stream into columns. */
-import { TraceBuilder } from "../model/ingest.ts";
+import { TraceBuilder } from "../model/ingest/ingest.ts";
 
 export interface LoadProgress {
   /** Bytes taken from the source, compressed as they come. */

@@ -1,5 +1,5 @@
 /** The messages between the page and its worker. */
-import type { Shift } from "../model/live-window.ts";
+import type { Shift } from "../model/ingest/live-window.ts";
 import type { Trace } from "../model/trace.ts";
 import type { TraceIndex } from "../model/trace-index.ts";
 

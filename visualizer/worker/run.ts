@@ -3,7 +3,7 @@ import { parseScenario } from "../../sim/scenario/parse.ts";
 import type { Scenario } from "../../sim/scenario/scenario.ts";
 import { buildScenario, findBuiltIn, suggestScenario } from "../../sim/built-in/built-in.ts";
 import { createRun } from "../../sim/run/run.ts";
-import type { TraceBuilder } from "../model/ingest.ts";
+import type { TraceBuilder } from "../model/ingest/ingest.ts";
 import type { Request, RunSummary } from "./protocol.ts";
 
 export type RunRequest = Extract<Request, { type: "run" }>;

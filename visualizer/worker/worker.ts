@@ -1,8 +1,8 @@
 /** The page's worker: reads, runs and indexes, so that the page never freezes. */
-import { TraceBuilder } from "../model/ingest.ts";
+import { TraceBuilder } from "../model/ingest/ingest.ts";
 import { buildIndex } from "../model/trace-index.ts";
 import { formatBytes, formatCount } from "../model/format.ts";
-import { noShift } from "../model/live-window.ts";
+import { noShift } from "../model/ingest/live-window.ts";
 import { followLive } from "./live.ts";
 import { loadStream } from "./load.ts";
 import { buffersOf, type Reply, type Request, type RunSummary } from "./protocol.ts";

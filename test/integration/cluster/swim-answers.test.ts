@@ -2,8 +2,8 @@
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { OwnCluster } from "../../../bench/cluster-own.ts";
-import { measureSwim } from "../../../bench/cluster-swim.ts";
+import { OwnCluster } from "../../../bench/common/cluster-own.ts";
+import { measureSwim } from "../../../bench/cluster/swim.ts";
 
 /** A thread that waited for a statement would answer as late as this. */
 const statementSeconds = 4;

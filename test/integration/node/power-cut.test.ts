@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import Database from "better-sqlite3";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { LoadConnection } from "../../../bench/http-load.ts";
+import { LoadConnection } from "../../../bench/common/http-load.ts";
 import { writeCluster } from "../../../runtime/lab/cluster/cluster-files.ts";
 import { NodeProcess } from "../../../runtime/lab/cluster/node-process.ts";
 import { cutPower, type PowerPlan } from "../../search/power/power-cuts.ts";

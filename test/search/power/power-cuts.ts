@@ -7,7 +7,7 @@ import { rmSync } from "node:fs";
 import { join } from "node:path";
 import Database from "better-sqlite3";
 import seedrandom from "seedrandom";
-import { LoadConnection } from "../../../bench/http-load.ts";
+import { LoadConnection } from "../../../bench/common/http-load.ts";
 import { type NodePlan, writeCluster } from "../../../runtime/lab/cluster/cluster-files.ts";
 import { NodeProcess } from "../../../runtime/lab/cluster/node-process.ts";
 import type { Fate } from "./disk-image.ts";

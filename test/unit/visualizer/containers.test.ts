@@ -1,9 +1,9 @@
 /** The small structures under the columns, against plain maps and arrays. */
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { ByteDictionary } from "../../../visualizer/model/byte-dictionary.ts";
+import { ByteDictionary } from "../../../visualizer/model/ingest/byte-dictionary.ts";
 import { grown, IntList } from "../../../visualizer/model/grow.ts";
-import { IndexMap } from "../../../visualizer/model/index-map.ts";
+import { IndexMap } from "../../../visualizer/model/ingest/index-map.ts";
 
 describe("byte dictionary", () => {
   const text = fc.oneof(

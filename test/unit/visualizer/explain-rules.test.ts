@@ -5,7 +5,7 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { nodeVision, referenceVision } from "../../../visualizer/model/diff.ts";
-import { type Candidate, explain } from "../../../visualizer/model/explain.ts";
+import { type Candidate, explain } from "../../../visualizer/model/words/explain.ts";
 import { RowReader } from "../../../visualizer/model/row-reader.ts";
 import { buildIndex } from "../../../visualizer/model/trace-index.ts";
 import { actors, apply, commit, header, lines, readTrace } from "./read.ts";

@@ -1,7 +1,7 @@
 /** Why a value won, in words: each rule of the merge has its sentence. */
 import { describe, expect, test } from "vitest";
 import { nodeVision, referenceVision } from "../../../visualizer/model/diff.ts";
-import { explain, type Explanation } from "../../../visualizer/model/explain.ts";
+import { explain, type Explanation } from "../../../visualizer/model/words/explain.ts";
 import { RowReader } from "../../../visualizer/model/row-reader.ts";
 import type { Trace } from "../../../visualizer/model/trace.ts";
 import { buildIndex } from "../../../visualizer/model/trace-index.ts";

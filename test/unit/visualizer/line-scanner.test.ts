@@ -1,8 +1,12 @@
 /** The byte scanner against `JSON.parse`: what it takes, it takes the same way. */
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { ByteDictionary } from "../../../visualizer/model/byte-dictionary.ts";
-import { Field, type FieldName, LineScanner } from "../../../visualizer/model/line-scanner.ts";
+import { ByteDictionary } from "../../../visualizer/model/ingest/byte-dictionary.ts";
+import {
+  Field,
+  type FieldName,
+  LineScanner,
+} from "../../../visualizer/model/ingest/line-scanner.ts";
 
 const encoder = new TextEncoder();
 const names = Object.keys(Field) as FieldName[];

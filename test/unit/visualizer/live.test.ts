@@ -5,7 +5,7 @@ import { Loaded } from "../../../visualizer/app/loaded.ts";
 import { initialState } from "../../../visualizer/app/state.ts";
 import { State } from "../../../visualizer/model/kinds.ts";
 import { LiveError, LiveMerge } from "../../../core/trace/live-merge.ts";
-import { LiveWindow, noShift } from "../../../visualizer/model/live-window.ts";
+import { LiveWindow, noShift } from "../../../visualizer/model/ingest/live-window.ts";
 import { reachOf } from "../../../visualizer/model/reach.ts";
 import type { Trace } from "../../../visualizer/model/trace.ts";
 import { buildIndex } from "../../../visualizer/model/trace-index.ts";

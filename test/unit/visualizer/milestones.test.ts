@@ -4,7 +4,7 @@ import { markOf } from "../../../core/node/region.ts";
 import { createRun } from "../../../sim/run/run.ts";
 import { buildScenario, builtIns } from "../../../sim/built-in/built-in.ts";
 import { behind } from "../../../visualizer/model/convergence.ts";
-import { titleOf } from "../../../visualizer/model/describe.ts";
+import { titleOf } from "../../../visualizer/model/words/describe.ts";
 import { comparisonAt, diffTables, type Reference } from "../../../visualizer/model/diff.ts";
 import { LiveMerge } from "../../../core/trace/live-merge.ts";
 import { RowReader } from "../../../visualizer/model/row-reader.ts";

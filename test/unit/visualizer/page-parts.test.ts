@@ -21,7 +21,7 @@ import {
   formatTime,
   formatValue,
 } from "../../../visualizer/model/format.ts";
-import { shortNames } from "../../../visualizer/model/short-names.ts";
+import { shortNames } from "../../../visualizer/model/words/short-names.ts";
 import { landDots, regionPlaces } from "../../../visualizer/views/cluster/world.ts";
 import { regionNames } from "../../../sim/network/regions.ts";
 import { tickStep, tickText, timeTicks } from "../../../visualizer/views/time-axis.ts";

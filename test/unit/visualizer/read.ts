@@ -1,5 +1,5 @@
 /** Helpers of the tests: text to a trace, and one line to an event. */
-import { TraceBuilder } from "../../../visualizer/model/ingest.ts";
+import { TraceBuilder } from "../../../visualizer/model/ingest/ingest.ts";
 import type { Trace } from "../../../visualizer/model/trace.ts";
 
 const encoder = new TextEncoder();

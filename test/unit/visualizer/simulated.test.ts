@@ -6,7 +6,7 @@ import { createRun } from "../../../sim/run/run.ts";
 import { buildScenario, findBuiltIn } from "../../../sim/built-in/built-in.ts";
 import type { Scenario } from "../../../sim/scenario/scenario.ts";
 import { nodeVision } from "../../../visualizer/model/diff.ts";
-import { TraceBuilder } from "../../../visualizer/model/ingest.ts";
+import { TraceBuilder } from "../../../visualizer/model/ingest/ingest.ts";
 import { RowReader } from "../../../visualizer/model/row-reader.ts";
 import { statusAt } from "../../../visualizer/model/timeline.ts";
 import { buildIndex, type TraceIndex } from "../../../visualizer/model/trace-index.ts";

@@ -4,7 +4,7 @@ import { seriesCsv } from "../../../visualizer/app/csv.ts";
 import { Loaded } from "../../../visualizer/app/loaded.ts";
 import { hasView } from "../../../visualizer/app/navigation.ts";
 import { initialState } from "../../../visualizer/app/state.ts";
-import { fieldsOf, titleOf } from "../../../visualizer/model/describe.ts";
+import { fieldsOf, titleOf } from "../../../visualizer/model/words/describe.ts";
 import { localAt } from "../../../visualizer/model/module-events.ts";
 import { buildIndex } from "../../../visualizer/model/trace-index.ts";
 import { detailOf } from "../../../visualizer/views/space-time/detail.ts";

@@ -5,7 +5,7 @@ import type { Ctx } from "../../draw/ctx.ts";
 import { areaSign, type LegendItem, lineSign } from "../../draw/legend.ts";
 import { font, type Palette } from "../../draw/palette.ts";
 import { behind, stepAt } from "../../model/convergence.ts";
-import { planeText } from "../../model/describe.ts";
+import { planeText } from "../../model/words/describe.ts";
 import { formatBytes, formatShort } from "../../model/format.ts";
 import { planeNames } from "../../model/kinds.ts";
 import { isNetworkFault, statusesAt } from "../../model/timeline.ts";

@@ -4,7 +4,7 @@ import type { Ctx } from "../../draw/ctx.ts";
 import { font, type Palette } from "../../draw/palette.ts";
 import { circle, diamond } from "../../draw/shapes.ts";
 import { countUpTo } from "../../model/count-up-to.ts";
-import { versionName } from "../../model/describe.ts";
+import { versionName } from "../../model/words/describe.ts";
 import { formatDuration, formatTime } from "../../model/format.ts";
 import { type Reach, reachOf, reachQuantile } from "../../model/reach.ts";
 import type { Scene } from "../view.ts";

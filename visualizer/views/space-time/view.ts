@@ -8,7 +8,7 @@ import { drawLegend, type LegendItem, legendRow, legendRows } from "../../draw/l
 import { font } from "../../draw/palette.ts";
 import { circle } from "../../draw/shapes.ts";
 import { buildCone, type Cone, outcomesOf } from "../../model/causality.ts";
-import { fieldsOf, titleOf } from "../../model/describe.ts";
+import { fieldsOf, titleOf } from "../../model/words/describe.ts";
 import { formatTime } from "../../model/format.ts";
 import { Kind } from "../../model/kinds.ts";
 import { isMessage } from "../../model/trace.ts";

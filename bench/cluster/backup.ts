@@ -1,0 +1,96 @@
+/**
+ * `npm run bench backup`: how long writes take at a steady rate, alone and while the database is backed up: to a file, to
+ * a folder that holds none yet, and again when little has changed.
+ */
+import { mkdirSync, mkdtempSync, rmSync, statSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { parseArgs } from "node:util";
+import type { BackupCalls } from "../../runtime/engine/backup/messages.ts";
+import { writeCluster } from "../../runtime/lab/cluster/cluster-files.ts";
+import { NodeProcess } from "../../runtime/lab/cluster/node-process.ts";
+import { callChild } from "../../runtime/base/process/child.ts";
+import { writeDuring } from "../common/steady-writes.ts";
+
+const schema = "CREATE TABLE item (id INTEGER PRIMARY KEY NOT NULL, body BLOB, n INTEGER);";
+const rowBytes = 1000;
+const settleMs = 5000;
+const rowsAtOnce = 20_000;
+
+export async function run(args: readonly string[]): Promise<void> {
+  const { values } = parseArgs({
+    args: [...args],
+    options: {
+      mb: { type: "string", default: "1000" },
+      rate: { type: "string", default: "200" },
+      seconds: { type: "string", default: "20" },
+      part: { type: "string", default: "file,folder" },
+    },
+  });
+  const [mb, rate, seconds] = [values.mb, values.rate, values.seconds].map(Number) as [
+    number,
+    number,
+    number,
+  ];
+  const dir = mkdtempSync(join(tmpdir(), "patina-bench-"));
+  const [plan] = await writeCluster({ dir, names: ["n0"], schema, plaintext: true });
+  if (plan === undefined) throw new Error("no node was planned");
+  const { name, configFile, dbPath } = plan;
+  const node = await NodeProcess.start({ name, configFile, logFile: join(dir, "log") });
+  try {
+    let rows = 0;
+    while (statSync(dbPath).size < mb * 1e6) {
+      const numbers = `WITH RECURSIVE n(i) AS (SELECT ${rows} UNION ALL SELECT i + 1 FROM n WHERE i < ${rows + rowsAtOnce - 1})`;
+      await node.transact([
+        `INSERT INTO item ${numbers} SELECT i, randomblob(${rowBytes}), 0 FROM n`,
+      ]);
+      rows += rowsAtOnce;
+    }
+    print(`${rows} rows, ${(statSync(dbPath).size / 1e6).toFixed(0)} MB; ${rate} writes a second`);
+    const write = async (): Promise<void> => {
+      const id = Math.floor(Math.random() * rows);
+      await node.transact([["UPDATE item SET n = n + 1 WHERE id = ?", [id]]]);
+    };
+    const during = (what: string, work: () => Promise<unknown>): Promise<void> =>
+      writeDuring(what, work, rate, write);
+    // Maintenance after the fill has finished by then.
+    await sleep(settleMs);
+    const kept = join(dir, "kept");
+    mkdirSync(kept);
+    const parts: Readonly<Record<string, () => Promise<unknown>>> = {
+      "patina backup FILE": () => node.post("/v1/backup", { path: join(dir, "copy.db") }),
+      "first backup to a folder": () => keep(dbPath, kept),
+      "next backup to a folder": () => keep(dbPath, kept),
+    };
+    const wanted = values.part.toLowerCase().split(",");
+    for (const [what, work] of Object.entries(parts)) {
+      if (!wanted.some((part) => what.toLowerCase().includes(part))) continue;
+      await during("alone", () => sleep(seconds * 1000));
+      await during(what, work);
+    }
+  } finally {
+    await node.end("SIGKILL");
+    rmSync(dir, { recursive: true, force: true });
+  }
+}
+
+/** Makes a backup the way a node does. */
+async function keep(path: string, target: string): Promise<void> {
+  const script = new URL("../../runtime/engine/backup/main.ts", import.meta.url);
+  const exit = Promise.withResolvers<void>();
+  const { child, calls } = callChild<BackupCalls>(script, exit.resolve);
+  const node = { name: "n0", id: "0", region: "" };
+  const about = { version: "0", node, cluster: { id: 0, name: null }, keepDays: 30 };
+  const command = { path, target, credentialsFile: null, about, minAgeMs: 0 };
+  const answer = await Promise.race([calls.call("backUp", command), exit.promise]);
+  child.kill();
+  await exit.promise;
+  if (answer?.type !== "made") throw new Error(JSON.stringify(answer));
+  const { readBytes, storedBytes } = answer;
+  print(`  read ${(readBytes / 1e6).toFixed(0)} MB, stored ${(storedBytes / 1e6).toFixed(0)} MB`);
+}
+
+function print(text: string): void {
+  process.stdout.write(`${text}\n`);
+}

@@ -1,0 +1,332 @@
+/**
+ * `npm run bench cluster`: real nodes on loopback under load, compared with any other cluster that
+ * has the same API. Parts that start and stop nodes are measured only for Patina.
+ */
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { parseArgs } from "node:util";
+import { formatBytes, formatCount } from "../../runtime/cli/common/format.ts";
+import { formatTable } from "../../runtime/cli/common/table.ts";
+import {
+  benchSchema,
+  type Figure,
+  measureBareServer,
+  measureThroughput,
+} from "../common/cluster-driver.ts";
+import { measureFleet } from "./fleet.ts";
+import { type Caught, measureCatchUp, measureJoin, OwnCluster } from "../common/cluster-own.ts";
+import { measureSwim, type SwimPhase } from "./swim.ts";
+import { type CorrosionNode, startCorrosion } from "../common/corrosion.ts";
+import { has } from "../common/installed.ts";
+import { buildProgram, measureBareProcesses, measureIdle } from "../common/idle.ts";
+import type { TransportKind } from "../../runtime/engine/transport/transport.ts";
+import { quantile } from "../common/http-load.ts";
+import { measurePropagation } from "../common/propagation.ts";
+import { cpuOf } from "../common/process-use.ts";
+
+const parts = ["three", "fleet", "http", "thirty", "idle", "catch-up", "join", "swim"] as const;
+type Part = (typeof parts)[number];
+
+const kinds: readonly TransportKind[] = ["auto", "quic", "tcp"];
+
+const usage = `usage: npm run bench cluster -- [PART…] [--against URL,URL…] [--seconds N] [--nodes N] [--no-sign] [--transport KIND]
+       [--writers N] [--rates N,N…] [--synchronous normal] [--workers N] [--set KEY=VALUE] [--dir DIR]
+
+  three           three nodes, 200 one-row transactions a second: time until other nodes can read them
+  fleet           CPU of a node that only receives, at several rates; beside corrosion, if that is on the PATH
+  http            one node, 32 connections: transactions and queries a second, using wrk if it is installed
+  thirty          thirty nodes (or --nodes N) on this machine, 50 a second
+  idle            CPU and memory of one of thirty idle nodes
+  catch-up        a node that missed 100,000 one-row versions
+  join            an empty node joins a million rows
+  swim            how long a node takes to answer pings under load
+  --against URLS  nodes of another system with this API: three, to run three and http on as well, or
+                  more for thirty; they need the table: ${benchSchema}
+  --nodes N       how many nodes thirty starts (default 30), or fleet (default 3)
+  --writers N     how many of them fleet writes to (default 1, and more above 1,000 a second)
+  --rates N,N…    the writes a second of fleet (default 50,200,500,2000)
+  --seconds N     how long each load lasts (default 10)
+  --no-sign       nodes that do not sign their versions
+  --transport KIND the transport: ${kinds.join(", ")} (default auto)
+  --synchronous X full (default) or normal, which waits for the disk only at checkpoints
+  --workers N     API workers of each node (default auto)
+  --set KEY=VALUE a setting of each node, such as gossip.batch_ms=100; may be repeated
+  --dir DIR       folder for the databases (default: ${tmpdir()})
+`;
+
+interface Plan {
+  readonly parts: readonly Part[];
+  readonly against: readonly string[];
+  readonly seconds: number;
+  readonly nodes: number | undefined;
+  readonly writers: number;
+  readonly rates: readonly number[];
+  readonly sign: boolean;
+  readonly transport: TransportKind;
+  readonly synchronous: string;
+  readonly workers: string | number;
+  readonly settings: readonly string[];
+  readonly dir: string;
+}
+
+/** A million cells, as one node writes them in a while. */
+const swimSizes = { seconds: 10, rows: 1_000_000, perTransaction: 20_000 };
+
+type Row = readonly [what: string, patina: string, other: string, ratio: string, goal: string];
+
+export async function run(args: readonly string[]): Promise<void> {
+  const plan = planOf(args);
+  if (plan === null) {
+    process.stderr.write(usage);
+    process.exitCode = 2;
+    return;
+  }
+  const rows: Row[] = [];
+  for (const part of plan.parts) {
+    process.stderr.write(`${part}…\n`);
+    rows.push(...(await measure(part, plan)));
+  }
+  const head: Row = [
+    "",
+    "Patina",
+    rows.some(([, , , ratio]) => ratio.includes("×")) ? "the other" : "",
+    "",
+    "goal",
+  ];
+  const aligns = ["left", "right", "right", "right", "right"] as const;
+  process.stdout.write(`${formatTable([head, ...rows], [...aligns]).join("\n")}\n`);
+}
+
+function planOf(args: readonly string[]): Plan | null {
+  const { values, positionals } = parseArgs({
+    args: [...args],
+    allowPositionals: true,
+    options: {
+      against: { type: "string", default: "" },
+      seconds: { type: "string", default: "10" },
+      nodes: { type: "string" },
+      writers: { type: "string", default: "1" },
+      rates: { type: "string", default: "50,200,500,2000" },
+      "no-sign": { type: "boolean", default: false },
+      transport: { type: "string", default: "auto" },
+      synchronous: { type: "string", default: "full" },
+      workers: { type: "string", default: "auto" },
+      set: { type: "string", multiple: true, default: [] },
+      dir: { type: "string", default: join(tmpdir(), "patina-bench") },
+      help: { type: "boolean", default: false },
+    },
+  });
+  const seconds = Number(values.seconds);
+  const nodes = values.nodes === undefined ? undefined : Number(values.nodes);
+  const writers = Number(values.writers);
+  const rates = values.rates.split(",").map(Number);
+  const unknown = positionals.some((word) => !parts.includes(word as Part));
+  const transport = kinds.find((kind) => kind === values.transport);
+  if (values.help || unknown || !(seconds >= 1) || !((nodes ?? 2) >= 2)) return null;
+  if (!(writers >= 1 && writers < (nodes ?? 3)) || !rates.every((rate) => rate >= 1)) return null;
+  if (transport === undefined || !["full", "normal"].includes(values.synchronous)) return null;
+  return {
+    parts: positionals.length === 0 ? parts : parts.filter((part) => positionals.includes(part)),
+    against: values.against.split(",").filter((url) => url !== ""),
+    seconds,
+    nodes,
+    writers,
+    rates,
+    sign: !values["no-sign"],
+    transport,
+    synchronous: values.synchronous,
+    workers: values.workers === "auto" ? values.workers : Number(values.workers),
+    settings: values.set,
+    dir: values.dir,
+  };
+}
+
+async function measure(part: Part, plan: Plan): Promise<readonly Row[]> {
+  const { seconds, against, nodes } = plan;
+  const count = {
+    three: 3,
+    fleet: nodes ?? 3,
+    http: 1,
+    thirty: nodes ?? 30,
+    idle: 30,
+    "catch-up": 3,
+    join: 3,
+    swim: 3,
+  }[part];
+  const { dir, sign, transport, synchronous, workers } = plan;
+  const cluster = await OwnCluster.make(
+    dir,
+    count,
+    sign,
+    transport,
+    synchronous,
+    benchSchema,
+    workers,
+  );
+  cluster.argsOf = () => plan.settings.flatMap((setting) => ["--set", setting]);
+  try {
+    switch (part) {
+      case "three":
+        await cluster.startAll();
+        return await propagationRows(cluster, against.slice(0, 3), 200, seconds);
+      case "fleet":
+        await cluster.startAll();
+        return await fleetRows(cluster, plan);
+      case "http": {
+        await cluster.startAll();
+        const [node] = cluster.urls as [string];
+        const [url] = against;
+        const own = await measureThroughput(
+          node,
+          32,
+          seconds,
+          () => cluster.cpu(),
+          () => cpuOf(cluster.node(0).pid),
+        );
+        const other = url === undefined ? [] : await measureThroughput(url, 32, seconds);
+        return [...sideBySide(own, other), ...sideBySide(await measureBareServer(32, seconds), [])];
+      }
+      case "thirty":
+        await cluster.startAll();
+        return await propagationRows(cluster, against.length > 3 ? against : [], 50, seconds);
+      case "idle": {
+        cluster.program = await buildProgram(join(cluster.dir, "program"));
+        await cluster.startAll();
+        const idle = await measureIdle(cluster, seconds * 3);
+        await cluster.stopAll();
+        const bareBytes = await measureBareProcesses(count);
+        const row = (what: string, value: string, goal = ""): Row => [
+          `30 nodes idle: ${what}`,
+          value,
+          "",
+          "",
+          goal,
+        ];
+        return [
+          row("CPU of a node", `${(idle.cpuPart * 100).toFixed(2)} %`, "< 1 %"),
+          row("thread wake-ups", `${idle.wakes.toFixed(0)}/s`),
+          row(
+            "memory of a node (PSS: shared pages divided)",
+            formatBytes(idle.pssBytes),
+            "< 120 MB",
+          ),
+          row("as many Node.js processes and threads that only sleep", formatBytes(bareBytes)),
+          row("RSS of its main process", formatBytes(idle.mainRssBytes)),
+          row("RSS of its processes (shared pages in each)", formatBytes(idle.rssBytes)),
+          row("processes of a node", idle.processes.toFixed(1)),
+        ];
+      }
+      case "catch-up":
+        return caughtRows(
+          "100,000 missed versions",
+          await measureCatchUp(cluster, 100_000),
+          "< 10 s",
+        );
+      case "join":
+        return caughtRows("joining 1 M rows", await measureJoin(cluster, 1_000_000), "< 60 s");
+      case "swim":
+        return swimRows(await measureSwim(cluster, swimSizes));
+    }
+  } finally {
+    await cluster.dispose();
+  }
+}
+
+async function propagationRows(
+  cluster: OwnCluster,
+  against: readonly string[],
+  perSecond: number,
+  seconds: number,
+): Promise<readonly Row[]> {
+  const { urls } = cluster;
+  const own = await measurePropagation({ urls, perSecond, seconds, nodesCpu: () => cluster.cpu() });
+  // Running nodes would compete with the other system for the cores.
+  await cluster.stopAll();
+  if (against.length < 2) return sideBySide(own, []);
+  return sideBySide(own, await measurePropagation({ urls: against, perSecond, seconds }));
+}
+
+async function fleetRows(cluster: OwnCluster, plan: Plan): Promise<readonly Row[]> {
+  const own = await measureFleet(
+    cluster.nodes.filter((node) => node !== null),
+    plan,
+  );
+  await cluster.stopAll();
+  if (!has("corrosion")) return sideBySide(own, []);
+  const others: CorrosionNode[] = [];
+  try {
+    for (let i = 0; i < cluster.nodes.length; i++) {
+      const seeds = others.map(({ gossip }) => gossip);
+      others.push(await startCorrosion(join(cluster.dir, `corrosion${i}`), seeds));
+    }
+    const theirs = await measureFleet(others, plan);
+    // Corrosion's threads have other jobs, so only the sums compare.
+    return sideBySide(
+      own,
+      theirs.map((figure) => (/thread|process/.test(figure.label) ? undefined : figure)),
+    );
+  } finally {
+    await Promise.all(others.map((node) => node.stop()));
+  }
+}
+
+function swimRows(phases: readonly SwimPhase[]): Row[] {
+  return phases.flatMap(({ what, times: { answers, unanswered, shortened } }): Row[] => {
+    const ms = (part: number): string => text(quantile(answers, part), "ms");
+    const notes = [
+      ...(unanswered === 0 ? [] : [`${unanswered} lost`]),
+      ...(shortened === 0 ? [] : [`${shortened} less own waits`]),
+    ];
+    return [
+      [`ping, ${what}: median of ${answers.length}`, ms(0.5), "", "", ""],
+      [`ping, ${what}: p99`, ms(0.99), "", "", ""],
+      [
+        `ping, ${what}: longest`,
+        text(answers.at(-1) ?? Number.NaN, "ms"),
+        notes.join(", "),
+        "",
+        "≤ 50 ms",
+      ],
+    ];
+  });
+}
+
+function caughtRows(what: string, caught: Caught, goal: string): Row[] {
+  const { seconds, readySeconds, peakPssBytes } = caught;
+  return [
+    [`${what}: from ready`, `${readySeconds.toFixed(1)} s`, "", "", goal],
+    [`${what}: from the start of the process`, `${seconds.toFixed(1)} s`, "", "", ""],
+    [`${what}: peak memory (PSS)`, formatBytes(peakPssBytes), "", "", ""],
+  ];
+}
+
+function sideBySide(own: readonly Figure[], other: readonly (Figure | undefined)[]): Row[] {
+  return own.map((figure, i) => {
+    const theirs = other[i];
+    const ratio =
+      theirs === undefined || figure.unit === "s"
+        ? ""
+        : figure.unit === "ms"
+          ? `${(theirs.value / figure.value).toFixed(1)}× sooner`
+          : `${(figure.value / theirs.value).toFixed(figure.unit === "a second" ? 1 : 2)}×`;
+    const goal =
+      figure.goal === undefined
+        ? ""
+        : `${figure.unit === "ms" ? "≤" : "≥"} ${text(figure.goal, figure.unit)}`;
+    return [
+      figure.label,
+      text(figure.value, figure.unit),
+      theirs === undefined ? "" : text(theirs.value, theirs.unit),
+      ratio,
+      goal,
+    ];
+  });
+}
+
+function text(value: number, unit: Figure["unit"]): string {
+  if (unit === "µs") return `${value.toFixed(0)} µs`;
+  if (unit === "%") return `${value.toFixed(1)} %`;
+  if (unit === "s") return `${value.toFixed(2)} s`;
+  if (unit === "ms") return `${value.toFixed(value < 1 ? 2 : value < 100 ? 1 : 0)} ms`;
+  return `${formatCount(Math.round(value))}/s`;
+}

@@ -1,0 +1,255 @@
+/** An event in words: a title, and its fields as pairs for the inspector. */
+import {
+  formatBytes,
+  formatCount,
+  formatDuration,
+  formatStamp,
+  formatTime,
+  formatValue,
+} from "../format.ts";
+import { Kind, diskNames, dropReasons, kindName, stateNames, viaNames } from "../kinds.ts";
+import { isObject, type JsonObject } from "../ingest/line-fields.ts";
+import { isRebuild, milestoneTitle } from "../milestones.ts";
+import { moduleTitle, statementsOf, valuesText } from "../module-events.ts";
+import { orderText } from "../timeline.ts";
+import { nodeName, pairFirst, pairSecond, planeOf, sideObject, type Trace } from "../trace.ts";
+
+export interface Field {
+  readonly name: string;
+  readonly value: string;
+  /** Shown in a fixed-width face. */
+  readonly mono?: boolean;
+}
+
+/** Descriptions for message kinds whose names are not self-explanatory. */
+const messageWords = new Map([
+  ["collectOrder", "a step of a tombstone collection"],
+  ["retired", "the members that are gone for good"],
+  ["collectAnswer", "an answer in a tombstone collection"],
+]);
+
+/** "n1 → n3: push (gossip)", "n2 commits n2:17", "n0: n4 is suspect". */
+export function titleOf(trace: Trace, i: number): string {
+  const told = milestoneTitle(trace, i) ?? moduleTitle(trace, i);
+  if (told !== null) return told;
+  const kind = trace.kind[i] as number;
+  const name = nodeName(trace, trace.node[i] as number);
+  const peer = nodeName(trace, trace.peer[i] as number);
+  const label = trace.labels[trace.label[i] as number]?.msg ?? "message";
+  const msg = messageWords.get(label) ?? label;
+  switch (kind) {
+    case Kind.send:
+      return `${name} sends ${msg} to ${peer}`;
+    case Kind.recv:
+      return `${name} receives ${msg} from ${peer}`;
+    case Kind.drop:
+      return `${msg} from ${name} to ${peer} is lost`;
+    case Kind.member:
+      return `${name} considers ${peer} ${stateNames[trace.label[i] as number]}`;
+    case Kind.commit:
+      return `${name} commits ${versionName(trace, i)}`;
+    case Kind.apply:
+      return `${name} applies ${versionName(trace, i)}`;
+    case Kind.buffer:
+      return `${name} buffers ${versionName(trace, i)}`;
+    case Kind.need:
+      return `${name} misses ${versionName(trace, i)}${rangeEnd(trace, i)}`;
+    case Kind.state:
+      return `${name} reports its state`;
+    case Kind.fault:
+      return orderText(trace, faultOf(trace, i)) ?? `fault: ${faultKind(trace, i)}`;
+    case Kind.lift:
+      return orderText(trace, faultOf(trace, i)) === null
+        ? `lifted: ${faultKind(trace, i)}`
+        : "the operator is done";
+    case Kind.violation:
+      return `violation of ${String(sideObject(trace, trace.ref[i] as number)["check"])}`;
+    case Kind.end:
+      return "end of the run";
+    default:
+      return `${name}: ${kindName(kind)}`;
+  }
+}
+
+/** "n2:17": author and number of the version that an event is about. */
+export function versionName(trace: Trace, i: number): string {
+  const actor = trace.actors[trace.peer[i] as number];
+  const author =
+    actor === undefined || actor.node < 0
+      ? (actor?.id.slice(0, 6) ?? "?")
+      : nodeName(trace, actor.node);
+  return `${author}:${trace.value[i]}`;
+}
+
+function rangeEnd(trace: Trace, i: number): string {
+  const to = trace.aux[i] as number;
+  return to > (trace.value[i] as number) ? `–${to}` : "";
+}
+
+function faultOf(trace: Trace, i: number): JsonObject {
+  const { fault } = sideObject(trace, trace.ref[i] as number);
+  return isObject(fault) ? fault : {};
+}
+
+function faultKind(trace: Trace, i: number): string {
+  const { kind } = faultOf(trace, i);
+  return typeof kind === "string" ? kind : "fault";
+}
+
+export function fieldsOf(trace: Trace, i: number): Field[] {
+  const kind = trace.kind[i] as number;
+  const fields: Field[] = [
+    { name: "time", value: formatTime(trace.t[i] as number, 1), mono: true },
+  ];
+  switch (kind) {
+    case Kind.send:
+    case Kind.recv:
+    case Kind.drop:
+      return [...fields, ...messageFields(trace, i, kind)];
+    case Kind.member:
+      return [
+        ...fields,
+        { name: "about", value: nodeName(trace, trace.peer[i] as number) },
+        { name: "state", value: stateNames[trace.label[i] as number] ?? "unknown" },
+        { name: "incarnation", value: formatCount(trace.value[i] as number) },
+        { name: "identity epoch", value: String(trace.aux[i]), mono: true },
+      ];
+    case Kind.commit:
+      return [...fields, ...commitFields(trace, i)];
+    case Kind.apply:
+      return [
+        ...fields,
+        ...versionFields(trace, i),
+        { name: "via", value: viaNames[trace.label[i] as number] ?? "gossip" },
+        { name: "cells won", value: formatCount(pairFirst(trace.aux[i] as number)) },
+        { name: "cells lost", value: formatCount(pairSecond(trace.aux[i] as number)) },
+      ];
+    case Kind.buffer:
+      return [
+        ...fields,
+        ...versionFields(trace, i),
+        {
+          name: "parts",
+          value: `${pairFirst(trace.aux[i] as number)} of ${pairSecond(trace.aux[i] as number)}`,
+        },
+      ];
+    case Kind.need:
+      return [...fields, ...versionFields(trace, i), { name: "to", value: String(trace.aux[i]) }];
+    case Kind.state:
+      return [...fields, ...stateFields(trace, i)];
+    case Kind.snapshot:
+      return [...fields, ...snapshotFields(trace, i)];
+    default:
+      return [...fields, ...sideFields(trace, i)];
+  }
+}
+
+function messageFields(trace: Trace, i: number, kind: number): Field[] {
+  const fields: Field[] = [
+    { name: "plane", value: planeText(trace, planeOf(trace, i) ?? "unknown") },
+    { name: "bytes", value: formatBytes(trace.value[i] as number) },
+    { name: "message id", value: String(trace.aux[i]), mono: true },
+  ];
+  if (kind === Kind.drop)
+    fields[1] = { name: "why", value: dropReasons[trace.value[i] as number] ?? "unknown" };
+  const other = trace.ref[i] as number;
+  const line = trace.sendLines.get(kind === Kind.send ? i : other);
+  const data = line === undefined ? undefined : sideObject(trace, line)["data"];
+  if (data !== undefined) fields.unshift({ name: "data", value: JSON.stringify(data), mono: true });
+  if (other < 0) return fields;
+  const between = Math.abs((trace.t[i] as number) - (trace.t[other] as number));
+  return [...fields, { name: "in transit for", value: formatDuration(between) }];
+}
+
+/** A module's protocol has datagrams on the plane of gossip, and reliable messages on that of sync. */
+export function planeText({ header }: Trace, plane: string): string {
+  if (header.module !== "protocol") return plane;
+  return plane === "gossip" ? "datagram" : plane === "sync" ? "reliable" : plane;
+}
+
+function versionFields(trace: Trace, i: number): Field[] {
+  const actor = trace.actors[trace.peer[i] as number]?.id ?? "";
+  return [
+    { name: "version", value: versionName(trace, i) },
+    { name: "actor", value: actor, mono: true },
+  ];
+}
+
+function commitFields(trace: Trace, i: number): Field[] {
+  const version = trace.ref[i] as number;
+  const { ms, counter, side } = trace.versions;
+  const changes = (sideObject(trace, side[version] as number)["changes"] ?? []) as unknown[];
+  const fields: Field[] = [
+    ...versionFields(trace, i),
+    {
+      name: "stamp",
+      value: formatStamp(ms[version] as number, counter[version] as number),
+      mono: true,
+    },
+  ];
+  for (const change of changes.slice(0, 12)) fields.push(changeField(change));
+  if (changes.length > 12)
+    fields.push({ name: "", value: `and ${formatCount(changes.length - 12)} more rows` });
+  return fields;
+}
+
+function changeField(change: unknown): Field {
+  const [table, key, length, cells] = change as [string, unknown[], number, [string, unknown][]];
+  const name = `${table}[${key.map(formatValue).join(", ")}]`;
+  if (length % 2 === 0) return { name, value: `deleted (causal length ${length})`, mono: true };
+  const written = cells.map(([column, value]) => `${column} = ${formatValue(value)}`).join("\n");
+  return {
+    name,
+    value: written === "" ? `inserted (causal length ${length})` : written,
+    mono: true,
+  };
+}
+
+function stateFields(trace: Trace, i: number): Field[] {
+  return [
+    { name: "state hash", value: trace.hashes[trace.value[i] as number] ?? "", mono: true },
+    { name: "rows", value: formatCount(trace.peer[i] as number) },
+    { name: "versions held", value: formatCount(pairFirst(trace.aux[i] as number)) },
+    { name: "gaps", value: formatCount(pairSecond(trace.aux[i] as number)) },
+    ...(trace.label[i] === 1 ? [{ name: "waiting", value: "some are not applied yet" }] : []),
+  ];
+}
+
+function snapshotFields(trace: Trace, i: number): Field[] {
+  const { heads } = sideObject(trace, trace.ref[i] as number);
+  const counts = isObject(heads) ? Object.values(heads).map(Number) : [];
+  const versions = formatCount(counts.reduce((sum, head) => sum + head, 0));
+  return [
+    { name: "from", value: nodeName(trace, trace.peer[i] as number) },
+    { name: "versions in it", value: counts.length === 0 ? "not in this trace" : versions },
+  ];
+}
+
+function sideFields(trace: Trace, i: number): Field[] {
+  const object = sideObject(trace, trace.ref[i] as number);
+  const fields: Field[] = [];
+  for (const [name, value] of Object.entries(object)) {
+    if (name === "t" || name === "k") continue;
+    if (name === "statements" || (name === "rows" && Array.isArray(value))) {
+      const lines = name === "rows" ? (value as unknown[]).map(valuesText) : statementsOf(object);
+      if (lines.length > 0) fields.push({ name, value: lines.join("\n"), mono: true });
+      continue;
+    }
+    const text = typeof value === "string" ? value : JSON.stringify(value);
+    fields.push({
+      name: name === "n" ? "node" : name,
+      value: text,
+      mono: typeof value === "object",
+    });
+  }
+  const kind = trace.kind[i];
+  if (isRebuild(trace, i)) return fields.filter(({ name }) => name !== "disk");
+  if (kind === Kind.crash)
+    return fields
+      .filter(({ name }) => name !== "disk")
+      .concat({
+        name: "disk",
+        value: diskNames[trace.label[i] as number] ?? "kept",
+      });
+  return fields;
+}
