@@ -20,7 +20,8 @@ const needsOwnProcess =
 const together = globSync(
   [
     "test/unit/!(runtime)/**/*.test.ts",
-    "test/unit/runtime/!(process|transport)/**/*.test.ts",
+    "test/unit/runtime/!(base|engine)/**/*.test.ts",
+    "test/unit/runtime/{base,engine}/!(process|transport)/**/*.test.ts",
     "test/{arch,contract,golden,integration,property,seeds}/**/*.test.ts",
   ],
   { cwd: root },

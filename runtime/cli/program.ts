@@ -1,5 +1,5 @@
 /**
- * Builds the command line from the files in `commands/`, and turns errors into exit codes. Only commander is loaded
+ * Builds the command line from each folder's `*command.ts`, and turns errors into exit codes. Only commander is loaded
  * here. Each command loads its own code when it runs, so that `--help` and a mistyped option respond at once.
  */
 import { join } from "node:path";

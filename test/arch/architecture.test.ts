@@ -27,19 +27,20 @@ describe("imports", () => {
 
   test.each([
     ["core/swim/x.ts", 'import { a } from "../../sim/kernel/kernel.ts";'],
-    ["core/swim/x.ts", 'import type { A } from "../../runtime/store/a.ts";'],
+    ["core/swim/x.ts", 'import type { A } from "../../runtime/engine/a.ts";'],
     ["core/swim/x.ts", 'export { a } from "../../sim/kernel/kernel.ts";'],
     ["core/swim/x.ts", 'const a = await import("../../sim/kernel/kernel.ts");'],
     ["core/swim/x.ts", 'import { a } from "seedrandom";'],
     ["core/swim/x.ts", 'import { a } from "../../../elsewhere.ts";'],
-    ["sim/x.ts", 'import { a } from "../runtime/store/a.ts";'],
+    ["sim/x.ts", 'import { a } from "../runtime/engine/a.ts";'],
     ["sim/x.ts", 'import a from "better-sqlite3";'],
     ["sim/x.ts", 'import { readFileSync } from "node:fs";'],
-    ["runtime/store/x.ts", 'import { a } from "../../sim/kernel/kernel.ts";'],
+    ["runtime/engine/x.ts", 'import { a } from "../../sim/kernel/kernel.ts";'],
     ["runtime/cli/x.ts", 'import { a } from "../../test/arch/rules.ts";'],
-    ["visualizer/x.ts", 'import { a } from "../runtime/store/a.ts";'],
-    ["visualizer/ui/x.ts", 'import { a } from "../../runtime/client/client.ts";'],
-    ["visualizer/console/x.ts", 'import { a } from "../../runtime/client/connection.ts";'],
+    ["visualizer/x.ts", 'import { a } from "../runtime/engine/a.ts";'],
+    ["runtime/client/x.ts", 'import type { A } from "../engine/a.ts";'],
+    ["runtime/lab/x.ts", 'import { a } from "../../experiments/a.ts";'],
+    ["runtime/elsewhere/x.ts", ""],
     ["experiments/01-x/run.ts", 'import { a } from "../../visualizer/a.ts";'],
     ["core/swim/x.ts", 'import "../../docs/x.ts";'],
   ])("in %s it finds %s", (path, text) => {
@@ -50,9 +51,9 @@ describe("imports", () => {
     ["core/swim/x.ts", 'import { a } from "../base/assert.ts";'],
     ["sim/x.ts", 'import seedrandom from "seedrandom"; import { a } from "../core/base/ids.ts";'],
     ["runtime/cli/x.ts", 'await import("../../sim/kernel/kernel.ts");'],
-    ["runtime/store/x.ts", 'import a from "better-sqlite3"; import "node:fs";'],
+    ["runtime/engine/x.ts", 'import a from "better-sqlite3"; import "node:fs";'],
     ["visualizer/console/x.ts", 'import { a } from "../../runtime/client/client.ts";'],
-    ["test/unit/x.test.ts", 'import { a } from "../../runtime/store/a.ts";'],
+    ["test/unit/x.test.ts", 'import { a } from "../../runtime/engine/a.ts";'],
     [
       "core/swim/x.ts",
       '// import { a } from "../../sim/kernel/kernel.ts"\nconst s = "../../sim/a.ts";',
@@ -178,7 +179,7 @@ describe("the repository by itself", () => {
   });
 
   test("every source file that a page names is there", () => {
-    const paths = files.map(({ path }) => `/${path}`);
+    const paths = writtenFiles().map(({ path }) => `/${path}`);
     const named = writtenFiles()
       .filter(({ path }) => path.endsWith(".md") && path !== "CHANGELOG.md")
       .flatMap(({ path, text }) =>

@@ -1,62 +1,76 @@
 /**
- * `runtime/` stands on floors: a folder imports only from folders on floors below its own, so that each
+ * A large room stands on floors: a folder imports only from folders on floors below its own, so that each
  * can be understood, and replaced, with what is under it alone. `docs/architecture.md` says what is where.
  */
 import { posix } from "node:path";
 import { importsOf, type Rule } from "./rules.ts";
 import type { SourceFile } from "./source-tree.ts";
 
-/** From the top down. Folders on one floor know nothing of each other. */
-export const floors: readonly (readonly string[])[] = [
-  ["cli"],
-  ["node", "client", "simulation"],
-  ["workers"],
-  ["http", "consul", "dns", "postgres", "admin", "replication"],
-  ["front"],
-  ["live", "backup", "catalog"],
-  ["observe", "readers", "writer"],
-  ["service"],
-  ["rights"],
-  ["config", "cluster"],
-  ["store/simulated"],
-  ["transport", "store"],
-  ["store/plan"],
-  ["store/check", "store/local", "store/migration"],
-  ["store/merge", "store/schema"],
-  ["store/engine"],
-  ["store/capture"],
-  ["store/tables"],
-  ["store/clocks"],
-  ["store/log"],
-  ["store/file"],
-  ["sqlite"],
-  ["security", "process", "replay"],
-];
-
-/** A file directly in `store/` belongs to `store`, one in a folder there to that folder. */
-function folderOf(path: string): string {
-  const [, folder = "", inner = "", file] = path.split("/");
-  return folder === "store" && file !== undefined ? `store/${inner}` : folder;
-}
-
-const floorOf = (folder: string): number => floors.findIndex((row) => row.includes(folder));
-
-export const floorRule: Rule = (file) => {
-  if (!file.path.startsWith("runtime/")) return [];
-  const folder = folderOf(file.path);
-  if (floorOf(folder) < 0)
-    return [`${file.path}: ${folder} has no floor; give it one in floors.ts`];
-  const problems: string[] = [];
-  for (const { from, line } of importsOf(file.tokens)) {
-    if (!from.startsWith(".")) continue;
-    const target = posix.join(posix.dirname(file.path), from);
-    if (!target.startsWith("runtime/")) continue;
-    const other = folderOf(target);
-    if (other === folder || floorOf(other) > floorOf(folder)) continue;
-    problems.push(`${file.path}:${line} imports ${target}: ${other} is not below ${folder}`);
-  }
-  return problems;
+/** From the top down; "." stands for the folder's own files. Folders on one floor know nothing of each other. */
+const floors: Readonly<Record<string, readonly string[]>> = {
+  sim: [
+    "labs shrink random-schema",
+    "run",
+    "module catalog",
+    "protocol faults",
+    "world",
+    "measure check",
+    "host built-in",
+    "scenario store",
+    "network",
+    "kernel",
+  ],
+  "runtime/cli": [
+    ".",
+    "project backup demo doctor services",
+    "shell config",
+    "import export",
+    "agent completion consul experiment left-out quarantine query replay schema sim status template tls token",
+    "common",
+  ],
+  "runtime/lab": ["study", "run", "cluster disk plot"],
+  "runtime/front": ["workers", "admin consul dns http postgres", "common"],
+  "runtime/engine": [
+    "backup catalog live replication",
+    "observe readers writer",
+    "service",
+    "rights",
+    "config",
+    "store transport",
+    "security",
+  ],
+  "runtime/engine/store": [
+    ".",
+    "plan",
+    "check local migration",
+    "copies merge schema",
+    "database",
+    "capture",
+    "tables",
+    "clocks",
+    "log",
+    "file",
+  ],
+  "runtime/base": ["sqlite", "process", "."],
 };
+
+export const floorRule: Rule = ({ path, tokens }) =>
+  Object.entries(floors).flatMap(([room, rows]) => {
+    if (!path.startsWith(`${room}/`)) return [];
+    const folderOf = (file: string): string =>
+      posix.dirname(posix.relative(room, file)).split("/")[0] as string;
+    const floorOf = (name: string): number =>
+      rows.findIndex((row) => row.split(" ").includes(name));
+    const folder = folderOf(path);
+    if (floorOf(folder) < 0) return [`${path}: ${folder} has no floor; give it one in floors.ts`];
+    return importsOf(tokens).flatMap(({ from, line }) => {
+      const target = posix.join(posix.dirname(path), from);
+      if (!from.startsWith(".") || !target.startsWith(`${room}/`)) return [];
+      const other = folderOf(target);
+      if (other === folder || floorOf(other) > floorOf(folder)) return [];
+      return [`${path}:${line} imports ${target}: ${other} is not below ${folder}`];
+    });
+  });
 
 /** Bytecode may change with any version of SQLite, so one folder holds all code that asks for it or reads it. */
 export const bytecodeRule: Rule = ({ path, tokens }) => {

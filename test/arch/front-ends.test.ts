@@ -5,7 +5,7 @@ import { importsOf, type Rule } from "./rules.ts";
 import { codeFiles, sourceFile } from "./source-tree.ts";
 
 /** The service, and the folders whose errors reach clients through it. */
-const shared = /^runtime\/(service|rights|analysis|live|readers|writer|store)\//;
+const shared = /^runtime\/engine\/(service|rights|live|readers|writer|store)\//;
 const httpModule = /^(node:http|fastify$|ws$)|\/node-http\.ts$/;
 const routeOrParameter = /\/v1\/|\b(from|timeout)=(?!\w)/;
 
@@ -37,7 +37,7 @@ describe("the service and the floors that it calls", () => {
     'import type { IncomingMessage } from "node:http";',
     'import { STATUS_CODES } from "../process/node-http.ts";',
   ])("the rule finds %s", (text) => {
-    expect(noHttpRule(sourceFile("runtime/service/x.ts", text))).toHaveLength(1);
-    expect(noHttpRule(sourceFile("runtime/http/x.ts", text))).toEqual([]);
+    expect(noHttpRule(sourceFile("runtime/engine/service/x.ts", text))).toHaveLength(1);
+    expect(noHttpRule(sourceFile("runtime/front/http/x.ts", text))).toEqual([]);
   });
 });

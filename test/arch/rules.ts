@@ -3,43 +3,39 @@
  * touch, and the shape of files. Each rule gives one line per problem, with file, line and mend.
  */
 import { posix } from "node:path";
-import type { Room, SourceFile } from "./source-tree.ts";
+import type { SourceFile } from "./source-tree.ts";
 import type { Token } from "./tokens.ts";
 
 export type Rule = (file: SourceFile) => string[];
 
 function roomOf(path: string): string {
-  return path.split("/", 1)[0] as string;
+  return path.split("/", path.startsWith("runtime/") ? 2 : 1).join("/");
 }
 
 // Imports
 
-const mayImport: Readonly<Record<Room, readonly Room[]>> = {
-  core: ["core"],
-  sim: ["core", "sim"],
-  runtime: ["core", "runtime"],
-  visualizer: ["core", "sim", "visualizer"],
-  experiments: ["core", "sim", "runtime", "experiments"],
-  bench: ["core", "sim", "runtime", "visualizer", "experiments", "bench"],
-  test: ["core", "sim", "runtime", "visualizer", "experiments", "bench", "test"],
+const node = ["runtime/node", "runtime/front", "runtime/engine", "runtime/client", "runtime/base"];
+const research = ["runtime/lab", "sim"];
+
+/** What each room may import, besides itself and `core`. A room names only rooms that follow it. */
+const mayImport: Readonly<Record<string, readonly string[]>> = {
+  test: ["bench", "packaging", "runtime/cli", "experiments", "visualizer", ...research, ...node],
+  bench: ["runtime/cli", "experiments", "visualizer", ...research, ...node],
+  "runtime/cli": ["experiments", "visualizer", ...research, ...node],
+  experiments: research,
+  visualizer: ["sim", "runtime/client"],
+  "runtime/lab": ["sim", ...node.slice(2)],
+  sim: [],
+  "runtime/node": node.slice(1),
+  "runtime/front": node.slice(2),
+  "runtime/engine": node.slice(3),
+  "runtime/client": [],
+  "runtime/base": [],
+  core: [],
 };
 
-/** Where the parts are put together: these may import every room but the benchmarks and the tests. */
-const compositionRoots = ["runtime/cli/", "runtime/lab/run/"];
-
-/** The console is a client of a node. It writes names and values as the node does. */
-const forConsole: ReadonlySet<string> = new Set([
-  "runtime/client/client.ts",
-  "runtime/client/last-write.ts",
-  "runtime/client/wire/plan-lines.ts",
-  "runtime/client/wire/row-writer.ts",
-  "runtime/client/wire/value-text.ts",
-  "core/sql/quoting.ts",
-  "core/schema/schema-source.ts",
-]);
-
 /** Packages of the rooms that run in browsers as well as in Node.js. */
-const packagesOf: Readonly<Partial<Record<Room, readonly string[]>>> = {
+const packagesOf: Readonly<Record<string, readonly string[]>> = {
   core: [],
   sim: ["seedrandom"],
 };
@@ -63,9 +59,10 @@ export function importsOf(tokens: readonly Token[]): Import[] {
 }
 
 export const importRule: Rule = (file) => {
-  const room = roomOf(file.path) as Room;
-  const isRoot = compositionRoots.some((folder) => file.path.startsWith(folder));
-  const rooms = isRoot ? mayImport.bench.filter((other) => other !== "bench") : mayImport[room];
+  const room = roomOf(file.path);
+  const others = mayImport[room];
+  if (others === undefined) return [`${file.path} is in no room`];
+  const rooms = [...new Set([room, ...others, "core"])];
   const packages = packagesOf[room];
   const problems: string[] = [];
   for (const { from, line } of importsOf(file.tokens)) {
@@ -78,14 +75,7 @@ export const importRule: Rule = (file) => {
       continue;
     }
     const target = posix.normalize(posix.join(posix.dirname(file.path), from));
-    if (file.path.startsWith("visualizer/console/") && forConsole.has(target)) continue;
-    const targetRoom = roomOf(target);
-    const outside = targetRoom === ".." || !Object.hasOwn(mayImport, targetRoom);
-    // Tests use the package's entries as programs do.
-    const isEntry = room === "test" && target.startsWith("packaging/exports/");
-    if (outside && target !== "package.json" && !isEntry) {
-      problems.push(`${where} imports ${from}, which is in no room`);
-    } else if (!outside && !rooms.includes(targetRoom as Room)) {
+    if (target !== "package.json" && !rooms.includes(roomOf(target))) {
       problems.push(`${where} imports ${target}: ${room} may import ${rooms.join(", ")}`);
     }
   }

@@ -6,16 +6,7 @@ import { type Token, tokensOf } from "./tokens.ts";
 
 export const root = fileURLToPath(new URL("../..", import.meta.url));
 
-export const rooms = [
-  "core",
-  "sim",
-  "runtime",
-  "visualizer",
-  "experiments",
-  "bench",
-  "test",
-] as const;
-export type Room = (typeof rooms)[number];
+const rooms = ["core", "sim", "runtime", "visualizer", "experiments", "bench", "test"] as const;
 
 export interface SourceFile {
   /** From the root, with slashes. */

@@ -1,5 +1,5 @@
 /**
- * Runs queries that are certain to be short (`../../base/sqlite/analysis/bounded-query.ts`) directly on the main thread, without starting or
+ * Runs queries that are certain to be short (`base/sqlite/analysis/bounded-query.ts`) directly on the main thread, without starting or
  * waiting for a process. Any other query, and any that fails here, goes to a reader process.
  *
  * Queries of one batch (`http/routes/query-batch.ts`) share a snapshot, so that its locks are taken once. The snapshot ends

@@ -16,7 +16,7 @@ export interface Inspected {
   readonly inspection: Inspection;
   /** Whether SQLite prepared the statement quickly, so that it is safe to prepare on a shared thread. */
   readonly prompt: boolean;
-  /** The variables stored in or compared with TEXT columns (`../../base/sqlite/analysis/text-variables.ts`), if requested. */
+  /** The variables stored in or compared with TEXT columns (`base/sqlite/analysis/text-variables.ts`), if requested. */
   readonly texts?: readonly number[] | undefined;
   /** The result's columns, if `texts` was requested. */
   readonly columns?: readonly ResultColumn[] | undefined;

@@ -49,7 +49,7 @@ function liveProcess(node: NodeProcess): number {
     try {
       const words = readFileSync(`/proc/${pid}/cmdline`, "utf8");
       const parent = /^PPid:\s*(\d+)/m.exec(readFileSync(`/proc/${pid}/status`, "utf8"))?.[1];
-      if (/runtime\/live\/(?:process\/)?main\./.test(words) && Number(parent) === node.pid)
+      if (/\/live\/(?:process\/)?main\./.test(words) && Number(parent) === node.pid)
         return Number(pid);
     } catch {
       // It has just ended.
