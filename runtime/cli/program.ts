@@ -1,50 +1,50 @@
 /**
- * Builds the command line from the files in `commands/`, and turns errors into exit codes. Only commander is loaded
+ * Builds the command line from each folder's `*command.ts`, and turns errors into exit codes. Only commander is loaded
  * here. Each command loads its own code when it runs, so that `--help` and a mistyped option respond at once.
  */
 import { join } from "node:path";
 import { Command, CommanderError } from "commander";
-import { add as agent } from "./commands/agent.ts";
-import { add as canary } from "./commands/canary.ts";
-import { add as completion } from "./commands/completion.ts";
-import { add as config } from "./commands/config.ts";
-import { add as consul } from "./commands/consul.ts";
-import { add as demo } from "./commands/demo.ts";
-import { add as dev } from "./commands/dev.ts";
-import { add as exec } from "./commands/exec.ts";
-import { add as exportRows } from "./commands/export.ts";
-import { add as doctor } from "./commands/doctor.ts";
-import { add as experiment } from "./commands/experiment.ts";
-import { add as importFile } from "./commands/import.ts";
-import { add as jsonSchema } from "./commands/json-schema.ts";
-import { add as init } from "./commands/init.ts";
-import { add as leftOut } from "./commands/left-out.ts";
-import { add as members } from "./commands/members.ts";
-import { add as quarantine } from "./commands/quarantine.ts";
-import { add as query } from "./commands/query.ts";
-import { backup, reload } from "./commands/operator.ts";
-import { add as record } from "./commands/record.ts";
-import { add as replay } from "./commands/replay.ts";
-import { add as reseed } from "./commands/reseed.ts";
-import { add as restore } from "./commands/restore.ts";
-import { withExamples } from "./commands/shared.ts";
-import type { AddCommand, Done } from "./commands/shared.ts";
-import { add as schema } from "./commands/schema.ts";
-import { add as services } from "./commands/services.ts";
-import { add as sim } from "./commands/sim.ts";
-import { add as sql } from "./commands/sql.ts";
-import { add as tls } from "./commands/tls.ts";
-import { add as status } from "./commands/status.ts";
-import { add as subs } from "./commands/subs.ts";
-import { add as subscribe } from "./commands/subscribe.ts";
-import { add as syncState } from "./commands/sync-state.ts";
-import { add as template } from "./commands/template.ts";
-import { add as token } from "./commands/token.ts";
-import { add as types } from "./commands/types.ts";
-import { escapeForTerminal } from "../observe/terminal-escape.ts";
-import { CliError, exitCodes } from "./exit-codes.ts";
-import type { ExitCode } from "./exit-codes.ts";
-import { manualFolder, programVersion } from "./version.ts";
+import { add as agent } from "./agent/command.ts";
+import { add as canary } from "./schema/canary-command.ts";
+import { add as completion } from "./completion/command.ts";
+import { add as config } from "./config/command.ts";
+import { add as consul } from "./consul/command.ts";
+import { add as demo } from "./demo/command.ts";
+import { add as dev } from "./project/dev-command.ts";
+import { add as exec } from "./query/exec-command.ts";
+import { add as exportRows } from "./export/command.ts";
+import { add as doctor } from "./doctor/command.ts";
+import { add as experiment } from "./experiment/command.ts";
+import { add as importFile } from "./import/command.ts";
+import { add as jsonSchema } from "./config/json-schema-command.ts";
+import { add as init } from "./project/init-command.ts";
+import { add as leftOut } from "./left-out/command.ts";
+import { add as members } from "./status/members-command.ts";
+import { add as quarantine } from "./quarantine/command.ts";
+import { add as query } from "./query/command.ts";
+import { backup, reload } from "./backup/command.ts";
+import { add as record } from "./replay/record-command.ts";
+import { add as replay } from "./replay/command.ts";
+import { add as reseed } from "./backup/reseed-command.ts";
+import { add as restore } from "./backup/restore-command.ts";
+import { withExamples } from "./common/options.ts";
+import type { AddCommand, Done } from "./common/options.ts";
+import { add as schema } from "./schema/command.ts";
+import { add as services } from "./services/command.ts";
+import { add as sim } from "./sim/command.ts";
+import { add as sql } from "./shell/command.ts";
+import { add as tls } from "./tls/command.ts";
+import { add as status } from "./status/command.ts";
+import { add as subs } from "./status/subs-command.ts";
+import { add as subscribe } from "./query/subscribe-command.ts";
+import { add as syncState } from "./status/sync-state-command.ts";
+import { add as template } from "./template/command.ts";
+import { add as token } from "./token/command.ts";
+import { add as types } from "./schema/types-command.ts";
+import { escapeForTerminal } from "../engine/observe/terminal-escape.ts";
+import { CliError, exitCodes } from "./common/exit-codes.ts";
+import type { ExitCode } from "./common/exit-codes.ts";
+import { manualFolder, programVersion } from "./common/version.ts";
 
 /** One line per command, in the order of `--help`. */
 const commands: readonly AddCommand[] = [

@@ -1,16 +1,16 @@
 /** What all front ends share knows nothing of the HTTP API. */
 import { describe, expect, test } from "vitest";
-import { httpErrorStatus } from "../../runtime/http/api-error.ts";
+import { httpErrorStatus } from "../../runtime/front/http/api-error.ts";
 import { importsOf, type Rule } from "./rules.ts";
 import { codeFiles, sourceFile } from "./source-tree.ts";
 
 /** The service, and the folders whose errors reach clients through it. */
-const shared = /^runtime\/(service|rights|analysis|live|readers|writer|store)\//;
+const shared = /^runtime\/engine\/(service|rights|live|readers|writer|store)\//;
 const httpModule = /^(node:http|fastify$|ws$)|\/node-http\.ts$/;
 const routeOrParameter = /\/v1\/|\b(from|timeout)=(?!\w)/;
 
 const noHttpRule: Rule = ({ path, tokens }) => {
-  if (!shared.test(path) || path === "runtime/service/released-codes.ts") return [];
+  if (!shared.test(path) || path === "runtime/engine/service/released-codes.ts") return [];
   const imports = importsOf(tokens).filter(({ from }) => httpModule.test(from));
   const texts = tokens.filter(
     ({ kind, text }) =>
@@ -37,7 +37,7 @@ describe("the service and the floors that it calls", () => {
     'import type { IncomingMessage } from "node:http";',
     'import { STATUS_CODES } from "../process/node-http.ts";',
   ])("the rule finds %s", (text) => {
-    expect(noHttpRule(sourceFile("runtime/service/x.ts", text))).toHaveLength(1);
-    expect(noHttpRule(sourceFile("runtime/http/x.ts", text))).toEqual([]);
+    expect(noHttpRule(sourceFile("runtime/engine/service/x.ts", text))).toHaveLength(1);
+    expect(noHttpRule(sourceFile("runtime/front/http/x.ts", text))).toEqual([]);
   });
 });

@@ -6,21 +6,21 @@
 import { assert } from "../../core/base/assert.ts";
 import type { Address } from "../../core/base/ids.ts";
 import type { Plane } from "../../core/node/event.ts";
-import { parseHostPort } from "../../runtime/transport/address.ts";
-import { maxQueuedBytes } from "../../runtime/transport/limits.ts";
+import { parseHostPort } from "../../runtime/engine/transport/address.ts";
+import { maxQueuedBytes } from "../../runtime/engine/transport/limits.ts";
 import type {
   Channel,
   Transport,
   TransportEvents,
   TransportOptions,
   TransportStats,
-} from "../../runtime/transport/transport.ts";
-import { evArrive, evRtt, evUnreachable } from "../../sim/event-kinds.ts";
-import { Kernel } from "../../sim/kernel.ts";
+} from "../../runtime/engine/transport/transport.ts";
+import { evArrive, evRtt, evUnreachable } from "../../sim/kernel/event-kinds.ts";
+import { Kernel } from "../../sim/kernel/kernel.ts";
 import { createLatencyModel } from "../../sim/network/latency.ts";
 import { Network } from "../../sim/network/network.ts";
 import { type Packet, planeIndex } from "../../sim/network/packet.ts";
-import { createRng } from "../../sim/rng.ts";
+import { createRng } from "../../sim/kernel/rng.ts";
 
 const channels: readonly Channel[] = ["swim", "gossip", "sync", "host"];
 /** What travels as one message of the simulated network. */

@@ -6,11 +6,11 @@
 import { existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { runningPid } from "../../node/pid-file.ts";
-import { type NodePlan, writeCluster } from "../../cluster/cluster-files.ts";
-import { NodeProcess, NodeStartError } from "../../cluster/node-process.ts";
-import { CliError, exitCodes, usageError } from "../exit-codes.ts";
-import { formatCount, formatDuration, median, plural } from "../format.ts";
-import type { Terminal } from "../terminal.ts";
+import { type NodePlan, writeCluster } from "../../lab/cluster/cluster-files.ts";
+import { NodeProcess, NodeStartError } from "../../lab/cluster/node-process.ts";
+import { CliError, exitCodes, usageError } from "../common/exit-codes.ts";
+import { formatCount, formatDuration, median, plural } from "../common/format.ts";
+import type { Terminal } from "../common/terminal.ts";
 
 /** More processes than this would only be slow on one machine. */
 const maxProcesses = 10;

@@ -1,10 +1,10 @@
 /** What the cells of a column have in common: the type that holds them all, and how numbers and dates are written. */
 import { storageClassOf } from "../../../core/crdt/value.ts";
-import { isExact } from "../../service/value-text.ts";
+import { isExact } from "../../client/wire/value-text.ts";
 import { isIsoDate, isoDate, type Order } from "./dates.ts";
 import { Lookalikes } from "./lookalikes.ts";
 import { isSmallInteger, type Mark, plainDigits, plainNumber } from "./numbers.ts";
-import type { Cell, Line } from "./records.ts";
+import type { Cell, Line } from "./formats/records.ts";
 import type { ImportFlags } from "./source.ts";
 
 type Kind = "integer" | "long" | "real" | "boolean" | "date" | "datetime" | "blob" | "text";

@@ -2,9 +2,9 @@
 import { appendFileSync, chmodSync, statSync, readFileSync, writeFileSync } from "node:fs";
 import { homedir } from "node:os";
 import { join } from "node:path";
-import { lexemes } from "../../../core/crdt/sql-text.ts";
-import { systemReason } from "../exit-codes.ts";
-import type { Terminal } from "../terminal.ts";
+import { lexemes } from "../../../core/sql/sql-text.ts";
+import { systemReason } from "../common/exit-codes.ts";
+import type { Terminal } from "../common/terminal.ts";
 
 export const historySize = 2000;
 

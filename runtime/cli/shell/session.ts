@@ -3,7 +3,7 @@
  * collected here and sent together at COMMIT.
  */
 import { OpError } from "../../../core/crdt/op-values.ts";
-import { SchemaError } from "../../../core/crdt/sql-tokens.ts";
+import { SchemaError } from "../../../core/sql/sql-tokens.ts";
 import {
   type PatinaClient,
   PatinaError,
@@ -11,16 +11,16 @@ import {
   type Value,
 } from "../../client/client.ts";
 import { LastWrite, namesAsWritten } from "../../client/last-write.ts";
-import { isWriteVerb } from "../../sqlite/text/refused-statements.ts";
-import { firstWord, lexemes } from "../../../core/crdt/sql-text.ts";
-import { CliError, exitCodes } from "../exit-codes.ts";
-import { formatDuration, plural } from "../format.ts";
-import { exitCodeOf, hintOf } from "../node/find-node.ts";
-import type { Terminal } from "../terminal.ts";
+import { isWriteVerb } from "../../base/sqlite/text/refused-statements.ts";
+import { firstWord, lexemes } from "../../../core/sql/sql-text.ts";
+import { CliError, exitCodes } from "../common/exit-codes.ts";
+import { formatDuration, plural } from "../common/format.ts";
+import { exitCodeOf, hintOf } from "../common/find-node.ts";
+import type { Terminal } from "../common/terminal.ts";
 import { errorAt, PlacedError } from "./error-place.ts";
 import { type Mode, modeWriter, printingTo } from "./modes.ts";
-import { changeSchema, type Consent } from "./schema-change.ts";
-import { SchemaDraft, withoutPlace } from "../../sqlite/schema-draft.ts";
+import { changeSchema, type Consent } from "../schema/schema-change.ts";
+import { SchemaDraft, withoutPlace } from "../../base/sqlite/schema-draft.ts";
 import { maxRequestChars, type Statement } from "./statements.ts";
 
 export interface SessionOptions {

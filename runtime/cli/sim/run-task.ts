@@ -3,16 +3,16 @@
  * Used both on the main thread and on the threads of a sweep.
  */
 import { writeFileSync } from "node:fs";
-import { firstSqlEntry } from "../../../sim/needs-sql.ts";
-import type { RunResult } from "../../../sim/result.ts";
-import { createRun } from "../../../sim/run.ts";
-import type { Progress, Run } from "../../../sim/run.ts";
+import { firstSqlEntry } from "../../../sim/run/needs-sql.ts";
+import type { RunResult } from "../../../sim/measure/result.ts";
+import { createRun } from "../../../sim/run/run.ts";
+import type { Progress, Run } from "../../../sim/run/run.ts";
 import { ScenarioError } from "../../../sim/scenario/json-reader.ts";
 import type { Scenario } from "../../../sim/scenario/scenario.ts";
-import { guardFor } from "../../simulation/guard.ts";
-import { outsideCalls } from "../../simulation/outside-calls.ts";
-import { CliError, exitCodes, usageError } from "../exit-codes.ts";
-import { OutputFile, insertBeforeExtension } from "../output-file.ts";
+import { guardFor } from "../../lab/run/guard.ts";
+import { outsideCalls } from "../../lab/run/outside-calls.ts";
+import { CliError, exitCodes, usageError } from "../common/exit-codes.ts";
+import { OutputFile, insertBeforeExtension } from "../common/output-file.ts";
 import { setWord } from "./key-values.ts";
 import { moduleOf } from "./module-file.ts";
 import { nodesOfSeed, resolveScenario, sourceName } from "./scenario-source.ts";

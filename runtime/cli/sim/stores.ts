@@ -1,8 +1,8 @@
 /** The stores that simulated nodes can keep their data in, by the name that `--store` takes. */
 import { nearest } from "../../../core/base/nearest.ts";
-import type { StoreFactory } from "../../../sim/store-factory.ts";
+import type { StoreFactory } from "../../../sim/store/store-factory.ts";
 import { memoryStores } from "../../../sim/store/memory-disk.ts";
-import { usageError } from "../exit-codes.ts";
+import { usageError } from "../common/exit-codes.ts";
 
 interface OpenStores {
   readonly factory: StoreFactory;
@@ -16,7 +16,7 @@ const openers: Readonly<Record<string, () => Promise<OpenStores>>> = {
   memory: () => Promise.resolve({ factory: memoryStores(), clear() {}, dispose() {} }),
   async sqlite() {
     // Imported lazily, because it loads a native library.
-    const { sqliteStores } = await import("../../store/simulated/sqlite-disk.ts");
+    const { sqliteStores } = await import("../../lab/disk/sqlite-disk.ts");
     const factory = sqliteStores();
     return { factory, clear: () => factory.clear(), dispose: () => factory.dispose() };
   },

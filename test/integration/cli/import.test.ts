@@ -3,11 +3,11 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { writeFileSync } from "node:fs";
 import { afterAll, beforeAll, expect, test, vi } from "vitest";
-import { importFile } from "../../../runtime/cli/import/import-command.ts";
+import { importFile } from "../../../runtime/cli/import/import.ts";
 import type { ImportFlags } from "../../../runtime/cli/import/source.ts";
-import { processTerminal } from "../../../runtime/cli/terminal.ts";
+import { processTerminal } from "../../../runtime/cli/common/terminal.ts";
 import { PatinaClient, PatinaError } from "../../../runtime/client/client.ts";
-import { writeCluster } from "../../../runtime/cluster/cluster-files.ts";
+import { writeCluster } from "../../../runtime/lab/cluster/cluster-files.ts";
 import { TestCluster } from "../../support/node-process.ts";
 import { main, patina, temporaryFolder } from "../../support/patina-process.ts";
 

@@ -2,7 +2,7 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { parseScenario } from "../../../sim/scenario/parse.ts";
-import { buildScenario, builtIns } from "../../../sim/scenarios/built-in.ts";
+import { buildScenario, builtIns } from "../../../sim/built-in/built-in.ts";
 import { forkScenario } from "../../../visualizer/app/fork.ts";
 import { keyActions } from "../../../visualizer/app/keys.ts";
 import { grownWindow, nextDelivery, wholeWindow } from "../../../visualizer/app/navigation.ts";
@@ -21,7 +21,7 @@ import {
   formatTime,
   formatValue,
 } from "../../../visualizer/model/format.ts";
-import { shortNames } from "../../../visualizer/model/short-names.ts";
+import { shortNames } from "../../../visualizer/model/words/short-names.ts";
 import { landDots, regionPlaces } from "../../../visualizer/views/cluster/world.ts";
 import { regionNames } from "../../../sim/network/regions.ts";
 import { tickStep, tickText, timeTicks } from "../../../visualizer/views/time-axis.ts";

@@ -2,14 +2,14 @@
  * Reads rows in an order that their foreign keys allow. Tables come after those that they refer to. Where tables refer
  * to themselves or to each other, the same holds for their rows, and rows in a cycle share a transaction.
  */
-import { tokenize } from "../../../../core/crdt/sql-tokens.ts";
+import { tokenize } from "../../../../core/sql/sql-tokens.ts";
 import type { Value } from "../../../../core/crdt/value.ts";
-import type { Db } from "../../../sqlite/db.ts";
-import { fromSqlExact } from "../../../sqlite/sql-value.ts";
-import { columnsOf, type ForeignKey } from "../../../sqlite/table-info.ts";
-import { definitionsOf } from "../../../store/schema/schema-diff.ts";
-import { quoteName } from "../../../sqlite/text/quoting.ts";
-import { sameName } from "../../node/schema-model.ts";
+import type { Db } from "../../../base/sqlite/db.ts";
+import { fromSqlExact } from "../../../base/sqlite/sql-value.ts";
+import { columnsOf, type ForeignKey } from "../../../base/sqlite/table-info.ts";
+import { definitionsOf } from "../../../engine/store/schema/schema-diff.ts";
+import { quoteName } from "../../../../core/sql/quoting.ts";
+import { sameName } from "../../schema/schema-model.ts";
 import type { Group, Row } from "../source.ts";
 import { type Components, componentsOf } from "./components.ts";
 import { numberOf, numbersOf, parentOf, refersTo, type TableCopy } from "./table-copy.ts";

@@ -1,5 +1,5 @@
 /** How the rows of a table in the source become rows of a table in the cluster. Columns are matched by name. */
-import type { Db } from "../../../sqlite/db.ts";
+import type { Db } from "../../../base/sqlite/db.ts";
 import {
   allColumnsOf,
   columnsOf,
@@ -7,10 +7,10 @@ import {
   foreignKeysOf,
   keyOf,
   rowidOf,
-} from "../../../sqlite/table-info.ts";
-import { quoteName } from "../../../sqlite/text/quoting.ts";
-import { usageError } from "../../exit-codes.ts";
-import { sameName } from "../../node/schema-model.ts";
+} from "../../../base/sqlite/table-info.ts";
+import { quoteName } from "../../../../core/sql/quoting.ts";
+import { usageError } from "../../common/exit-codes.ts";
+import { sameName } from "../../schema/schema-model.ts";
 import type { Target } from "../source.ts";
 import type { Copy } from "./rewrite-schema.ts";
 import { addedKeyOf } from "./rewrite-table.ts";

@@ -1,0 +1,319 @@
+/** Splits a CREATE TABLE statement into the parts that can change independently, and joins them again. */
+import { foldCase } from "./parse-schema.ts";
+import { formerName, regionalWord, wholeRowsWords } from "./parse-table.ts";
+import type { Declared } from "./schema-rows.ts";
+import { SchemaError, type Token, tokenize, upperCase } from "../sql/sql-tokens.ts";
+
+export interface TablePart {
+  /** The column's name; null for a table constraint. */
+  readonly column: string | null;
+  /** The column's id in versions, if it was renamed. */
+  readonly was: string | null;
+  /** For a column, the text after its name; for a constraint, all of it. */
+  readonly sql: string;
+}
+
+export interface TableText {
+  readonly name: string;
+  readonly was: string | null;
+  /** Whether the table is local, so that its rows are not replicated. */
+  readonly local: boolean;
+  /** Whether the table is regional, so that its rows replicate only within a region. */
+  readonly regional: boolean;
+  readonly wholeRows: boolean;
+  /** Columns and constraints as they are declared. */
+  readonly parts: readonly TablePart[];
+  /** The text after the columns: STRICT, WITHOUT ROWID. */
+  readonly options: string;
+}
+
+/** The comment that follows the name of a regional table. */
+export const regionalMark = `/* patina: ${regionalWord} */`;
+/** Stands for `patina: whole rows` in the cluster's schema. It is an ordinary comment, which release 0.3.0 skips. */
+export const wholeRowsMark = `/* ${wholeRowsWords} */`;
+
+const constraintWords = /^(CONSTRAINT|PRIMARY|UNIQUE|CHECK|FOREIGN)$/i;
+
+/** @param sql one CREATE TABLE that has already been validated. */
+export function takeApart(sql: string): TableText {
+  const tokens = tokenize(sql);
+  const { head, parts, rest } = cut(tokens);
+  const name = head.find(isName);
+  return {
+    name: name === undefined ? "" : name.name,
+    was: formerIn(head),
+    local: says(head, "local"),
+    regional: says(head, regionalWord),
+    wholeRows: says(head, wholeRowsWords),
+    parts: parts.map((part) => partOf(sql, part)),
+    options: between(sql, rest),
+  };
+}
+
+/** Whether one of the tokens is the comment `patina: WORD`. */
+export function says(head: readonly Token[], word: string): boolean {
+  return head.some((token) => token.kind === "directive" && token.text === word);
+}
+
+/** Splits the tokens of a CREATE TABLE: the name with its comments, each column and constraint, and the rest. */
+function cut(tokens: readonly Token[]): {
+  readonly head: readonly Token[];
+  readonly parts: readonly (readonly Token[])[];
+  readonly rest: readonly Token[];
+} {
+  const words = tokens.filter(({ kind }) => kind !== "directive");
+  const at = isWord(words[2], "IF") ? 5 : 2;
+  const [named, begin] = [words[at], words[at + 1]];
+  const open = begin === undefined ? tokens.length : tokens.indexOf(begin);
+  const first = named === undefined ? 0 : tokens.indexOf(named);
+  const before = tokens.slice(0, first).filter(({ kind }) => kind === "directive");
+  const head = [...tokens.slice(first, open), ...before];
+  // A local table may be created by AS SELECT.
+  if (!isSign(begin, "(")) return { head, parts: [], rest: tokens.slice(open) };
+  const parts: Token[][] = [];
+  let depth = 0;
+  let from = open + 1;
+  for (let i = open; i < tokens.length; i++) {
+    const token = tokens[i];
+    if (isSign(token, "(")) depth++;
+    if (isSign(token, ")")) depth--;
+    if (depth > 1 || !(depth === 0 || isSign(token, ","))) continue;
+    const part = tokens.slice(from, i);
+    if (part.some(({ kind }) => kind !== "directive")) parts.push(part);
+    from = i + 1;
+    if (depth === 0) break;
+  }
+  return { head, parts, rest: tokens.slice(from) };
+}
+
+type Name = Extract<Token, { kind: "name" | "string" }>;
+
+function isName(token: Token | undefined): token is Name {
+  return token?.kind === "name" || token?.kind === "string";
+}
+
+/** The column's name; null for a constraint. */
+function nameOf(part: readonly Token[]): Name | null {
+  const first = part.find(({ kind }) => kind !== "directive");
+  if (!isName(first)) return null;
+  return first.kind === "name" && first.quote === "" && constraintWords.test(first.name)
+    ? null
+    : first;
+}
+
+function partOf(sql: string, tokens: readonly Token[]): TablePart {
+  const name = nameOf(tokens);
+  if (name === null) {
+    const at = tokens.findIndex(({ kind }) => kind !== "directive");
+    return { column: null, was: null, sql: between(sql, tokens.slice(at)) };
+  }
+  const rest = tokens.slice(tokens.indexOf(name) + 1);
+  const was = formerIn(rest.slice(0, 1));
+  return { column: name.name, was, sql: between(sql, was === null ? rest : rest.slice(1)) };
+}
+
+function formerIn(tokens: readonly Token[]): string | null {
+  for (const token of tokens) {
+    const was = token.kind === "directive" ? formerName(token.text) : null;
+    if (was !== null) return was;
+  }
+  return null;
+}
+
+/**
+ * Adds a `patina: was` comment to the table and to each column whose id differs from its name. The rest of the text is
+ * unchanged.
+ * @param ids the ids, keyed by declared column name; the key null stands for the table
+ */
+export function withIds(sql: string, ids: ReadonlyMap<string | null, string>): string {
+  const { head, parts } = cut(tokenize(sql));
+  const edits: { readonly from: number; readonly to: number; readonly text: string }[] = [];
+  const settle = (name: Name, next: Token | undefined, id: string | undefined): void => {
+    const former = next !== undefined && formerIn([next]) !== null ? next : null;
+    const text = id === undefined || id === name.name ? "" : ` ${formerComment(id)}`;
+    edits.push({ from: name.end, to: former?.end ?? name.end, text });
+  };
+  const [table] = head;
+  if (isName(table)) settle(table, head[1], ids.get(null));
+  for (const part of parts) {
+    const name = nameOf(part);
+    if (name !== null) settle(name, part[part.indexOf(name) + 1], ids.get(name.name));
+  }
+  let text = sql;
+  for (const edit of edits.toReversed())
+    text = text.slice(0, edit.from) + edit.text + text.slice(edit.to);
+  return text;
+}
+
+function formerComment(id: string): string {
+  if (/\*\/|[\n\r]/.test(id))
+    throw new SchemaError(`${id}: an object with this name cannot be renamed`, 0);
+  return `/* patina: was ${/^\S+$/.test(id) && !id.includes('"') ? id : quoted(id)} */`;
+}
+
+/**
+ * Two operators may have created the same table concurrently with different primary keys. Keeps the first one declared.
+ */
+export function withOneKey(parts: readonly TablePart[]): readonly TablePart[] {
+  let hasKey = false;
+  return parts.flatMap((part) => {
+    const tokens = /primary/i.test(part.sql) ? tokenize(part.sql) : [];
+    const at = tokens.findIndex((token) => isWord(token, "PRIMARY"));
+    if (at < 0 || !hasKey) {
+      hasKey ||= at >= 0;
+      return part;
+    }
+    if (part.column === null) return [];
+    const from = (tokens[at] as Token).at;
+    const rest = part.sql.slice(from).replace(keyClause, "");
+    return { ...part, sql: (part.sql.slice(0, from) + rest).trim() };
+  });
+}
+
+const keyClause = /^PRIMARY\s+KEY(\s+(ASC|DESC))?(\s+ON\s+CONFLICT\s+\w+)?/i;
+
+/**
+ * Whether a column is generated.
+ * @param definition the column's definition, with or without its name
+ */
+export function isGenerated(definition: string): boolean {
+  if (!/\bAS\b/i.test(definition)) return false;
+  let depth = 0;
+  return tokenize(definition).some((token) => {
+    depth += Number(isSign(token, "(")) - Number(isSign(token, ")"));
+    return depth === 0 && isWord(token, "AS");
+  });
+}
+
+/** A string that is equal for constraints that differ only in formatting. */
+export function constraintKey(sql: string): string {
+  return tokenize(sql)
+    .filter(({ kind }) => kind !== "directive")
+    .map(({ at, end }) => sql.slice(at, end))
+    .join(" ");
+}
+
+function between(sql: string, tokens: readonly Token[]): string {
+  const [first, last] = [tokens[0], tokens.at(-1)];
+  return first === undefined || last === undefined ? "" : sql.slice(first.at, last.end).trimEnd();
+}
+
+function isWord(token: Token | undefined, word: string): boolean {
+  return token?.kind === "name" && token.quote === "" && upperCase(token.name) === word;
+}
+
+function isSign(token: Token | undefined, text: string): boolean {
+  return token?.kind === "punctuation" && token.text === text;
+}
+
+/** The names to translate a table and its columns to. */
+export interface TableNames {
+  readonly name: string;
+  /** The translated column names, keyed by the current ones. */
+  readonly columns: ReadonlyMap<string, string>;
+}
+
+/**
+ * Translates between the ids and the SQL names of tables and columns. The cluster's schema stores indexes with ids,
+ * because the node that writes such a row may know older names than the others.
+ * @param to `name`: from ids to SQL names; `id`: the reverse
+ */
+export function tableNames(
+  objects: readonly Declared[],
+  to: "name" | "id",
+): (table: string) => TableNames | null {
+  const tables = new Map<string, TableNames>();
+  for (const { kind, sql } of objects) {
+    if (kind !== "table") continue;
+    const text = takeApart(sql);
+    const id = text.was ?? text.name;
+    const columns = new Map<string, string>();
+    for (const { column, was } of text.parts) {
+      if (column === null) continue;
+      if (to === "name") add(columns, was ?? column, column);
+      else add(columns, column, was ?? column);
+    }
+    if (to === "name") add(tables, id, { name: text.name, columns });
+    else add(tables, text.name, { name: id, columns });
+  }
+  return (table) => tables.get(table) ?? tables.get(foldCase(table)) ?? null;
+}
+
+/** Adds a name as written, and also in lower case unless that is taken. */
+function add<T>(map: Map<string, T>, name: string, value: T): void {
+  map.set(name, value);
+  if (!map.has(foldCase(name))) map.set(foldCase(name), value);
+}
+
+/** Renames the table and columns in a CREATE INDEX. @param find returns null for an unknown table */
+export function renameInIndex(sql: string, find: (table: string) => TableNames | null): string {
+  const tokens = tokenize(sql);
+  const on = tokens.findIndex((token) => isWord(token, "ON"));
+  const table = tokens[on + 1];
+  const other = isName(table) ? find(table.name) : null;
+  if (!isName(table) || other === null) return sql;
+  const edits: { readonly token: Token; readonly name: string }[] = [];
+  if (foldCase(other.name) !== foldCase(table.name)) edits.push({ token: table, name: other.name });
+  tokens.forEach((token, i) => {
+    if (i <= on + 1 || token.kind !== "name") return;
+    if (isSign(tokens[i + 1], "(") || isWord(tokens[i - 1], "COLLATE")) return;
+    const name = other.columns.get(token.name) ?? other.columns.get(foldCase(token.name));
+    if (name !== undefined && foldCase(name) !== foldCase(token.name)) edits.push({ token, name });
+  });
+  let text = sql;
+  for (const { token, name } of edits.toReversed())
+    text = text.slice(0, token.at) + nameInSql(name) + text.slice(token.end);
+  return text;
+}
+
+export function putTogether(table: TableText): string {
+  const { name, was, local, regional, parts, options } = table;
+  const lines = parts.map((part) => {
+    const line =
+      part.column === null
+        ? part.sql
+        : `${nameInSql(part.column)}${mark(part.column, part.was)} ${part.sql}`.trimEnd();
+    // A trailing line comment would hide the comma that follows, so end the line first.
+    return /--[^\n]*$/.test(line) ? `  ${line}\n` : `  ${line}`;
+  });
+  const rows = local ? " /* patina: local */" : regional ? ` ${regionalMark}` : "";
+  const policy = table.wholeRows ? ` /* patina: ${wholeRowsWords} */` : "";
+  const columns = lines.length === 0 ? "" : ` (\n${lines.join(",\n")}\n)`;
+  return `CREATE TABLE ${nameInSql(name)}${mark(name, was)}${rows}${policy}${columns} ${options}`.trimEnd();
+}
+
+function mark(name: string, was: string | null): string {
+  return was === null || was === name ? "" : ` ${formerComment(was)}`;
+}
+
+/** Words that SQLite may read as keywords (sqlite.org/lang_keywords.html). */
+export const keywords: ReadonlySet<string> = new Set(
+  `ABORT ACTION ADD AFTER ALL ALTER ALWAYS ANALYZE AND AS ASC ATTACH AUTOINCREMENT BEFORE BEGIN BETWEEN BY CASCADE
+CASE CAST CHECK COLLATE COLUMN COMMIT CONFLICT CONSTRAINT CREATE CROSS CURRENT CURRENT_DATE CURRENT_TIME
+CURRENT_TIMESTAMP DATABASE DEFAULT DEFERRABLE DEFERRED DELETE DESC DETACH DISTINCT DO DROP EACH ELSE END ESCAPE EXCEPT
+EXCLUDE EXCLUSIVE EXISTS EXPLAIN FAIL FILTER FIRST FOLLOWING FOR FOREIGN FROM FULL GENERATED GLOB GROUP GROUPS HAVING IF
+IGNORE IMMEDIATE IN INDEX INDEXED INITIALLY INNER INSERT INSTEAD INTERSECT INTO IS ISNULL JOIN KEY LAST LEFT LIKE LIMIT
+MATCH MATERIALIZED NATURAL NO NOT NOTHING NOTNULL NULL NULLS OF OFFSET ON OR ORDER OTHERS OUTER OVER PARTITION PLAN
+PRAGMA PRECEDING PRIMARY QUERY RAISE RANGE RECURSIVE REFERENCES REGEXP REINDEX RELEASE RENAME REPLACE RESTRICT RETURNING
+RIGHT ROLLBACK ROW ROWS SAVEPOINT SELECT SET TABLE TEMP TEMPORARY THEN TIES TO TRANSACTION TRIGGER UNBOUNDED UNION
+UNIQUE UPDATE USING VACUUM VALUES VIEW VIRTUAL WHEN WHERE WINDOW WITH WITHOUT`.split(/\s+/),
+);
+
+/** A string that is equal for tokens that differ only in layout, letter case, or quotes that a name does not need. */
+export function spellingOf(sql: string, tokens: readonly Token[]): string {
+  const words = tokens.map((token) => {
+    if (token.kind !== "name") return sql.slice(token.at, token.end);
+    return token.quote === "" ? foldCase(token.name) : nameInSql(foldCase(token.name));
+  });
+  return words.join(" ");
+}
+
+/** The name, in quotes only if it needs them. */
+export function nameInSql(name: string): string {
+  const isPlain = /^[A-Za-z_][A-Za-z0-9_]*$/.test(name) && !keywords.has(name.toUpperCase());
+  return isPlain ? name : quoted(name);
+}
+
+function quoted(name: string): string {
+  return `"${name.replaceAll('"', '""')}"`;
+}
