@@ -14,7 +14,7 @@ CREATE TABLE members (id INTEGER PRIMARY KEY, team TEXT, deleted_at TEXT);
 /** Shell commands that come before those of a page. */
 export const given: Readonly<Record<string, string>> = {
   "docs/configuration.md": `echo 'name = "edge-7"' > node.toml`,
-  "docs/from-corrosion.md": `
+  "docs/coming-from/corrosion.md": `
 cat > given.ts <<'END'
 import { DatabaseSync } from "node:sqlite";
 const file = new DatabaseSync("corrosion.db");
@@ -22,7 +22,7 @@ file.exec("CREATE TABLE apps (id INT NOT NULL PRIMARY KEY, name TEXT NOT NULL DE
 file.exec("INSERT INTO apps VALUES (1, 'one'), (9007199254740993, 'two')");
 END
 '${process.execPath}' given.ts`,
-  "docs/from-sqlite.md": `
+  "docs/coming-from/sqlite.md": `
 cat > given.ts <<'END'
 import { DatabaseSync } from "node:sqlite";
 const file = new DatabaseSync("shop.db");
@@ -61,7 +61,7 @@ const goesOn = "it goes on until Ctrl-C; test/integration/http/subscriptions.tes
 export const cannotRun: Readonly<Record<string, string>> = {
   "README.md: npm ci": installs,
   "README.md: npm cit                  # from a fresh clone: install, then npm test": searches,
-  "docs/from-consul.md: consul kv export -http-addr=127.0.0.1:8500 > kv.json":
+  "docs/coming-from/consul.md: consul kv export -http-addr=127.0.0.1:8500 > kv.json":
     "it needs Consul; test/integration/consul/sync.test.ts does the same",
   "docs/getting-started.md: npm ci": installs,
   "docs/live-queries.md: curl -sN http://127.0.0.1:8080/v1/subscriptions -H 'content-type: application/json' \\":

@@ -423,7 +423,7 @@ export const schemas = {
     response: { 200: json("Members", { type: "array", items: member }), ...failed },
   }),
   trace: described({
-    summary: "The live trace (docs/trace.md)",
+    summary: "The live trace (docs/simulator/trace.md)",
     ...querystring({
       planes: {
         type: "string",
