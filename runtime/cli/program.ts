@@ -46,45 +46,18 @@ import { CliError, exitCodes } from "./common/exit-codes.ts";
 import type { ExitCode } from "./common/exit-codes.ts";
 import { manualFolder, programVersion } from "./common/version.ts";
 
-/** One line per command, in the order of `--help`. */
-const commands: readonly AddCommand[] = [
-  demo, // (one per line, to avoid merge conflicts)
-  dev,
-  init,
-  agent,
-  config,
-  doctor,
-  reload,
-  schema,
-  canary,
-  backup,
-  restore,
-  reseed,
-  leftOut,
-  quarantine,
-  tls,
-  sim,
-  record,
-  replay,
-  experiment,
-  query,
-  subscribe,
-  exec,
-  importFile,
-  exportRows,
-  sql,
-  template,
-  services,
-  consul,
-  members,
-  status,
-  syncState,
-  subs,
-  types,
-  token,
-  jsonSchema,
-  completion,
-];
+/** The commands under their headings, in the order of `--help`. */
+const groups: Readonly<Record<string, readonly AddCommand[]>> = {
+  "Get started:": [dev, demo, init],
+  "Read and write data:": [sql, query, exec, subscribe, importFile, exportRows],
+  "Manage the schema:": [schema, canary, types],
+  "Discover services:": [services, template, consul],
+  "Run a node:": [agent, config, reload, tls, token],
+  "Inspect a cluster:": [status, members, doctor, syncState, subs],
+  "Back up and recover:": [backup, restore, reseed, leftOut, quarantine],
+  "Simulate and trace:": [sim, experiment, record, replay],
+  "Other commands:": [jsonSchema, completion],
+};
 
 /** Runs one command line (without the program's own name) and returns the exit code. */
 export async function runCommandLine(args: readonly string[]): Promise<number> {
@@ -117,16 +90,21 @@ export async function runCommandLine(args: readonly string[]): Promise<number> {
 /** The program with all its commands. */
 export function buildProgram(done: Done): Command {
   const program = withExamples(new Command("patina"), [
-    "patina demo",
+    "patina dev --nodes 3",
+    "patina sql",
     "patina sim split-heal --seed 42",
   ])
     .description("Replicated SQLite for fleets of machines, with a deterministic simulator.")
     .version(programVersion(), "--version", "print the version")
-    .addHelpText("after", () => `\nManual: ${join(manualFolder(), "getting-started.md")}`)
+    .addHelpText("after", () => `\nManual: ${join(manualFolder(), "README.md")}`)
     .exitOverride()
     // Options that follow a command's name belong to that command.
     .enablePositionalOptions()
     .showHelpAfterError("(use --help for usage)");
-  for (const add of commands) add(program, done);
-  return program;
+  for (const [heading, commands] of Object.entries(groups)) {
+    program.commandsGroup(heading);
+    for (const add of commands) add(program, done);
+  }
+  // The implicit help command would get a heading of its own.
+  return program.helpCommand(true);
 }

@@ -13,9 +13,10 @@ export interface Example {
 
 export const root = join(import.meta.dirname, "../../..");
 
-/** `README.md` and all under `docs/`, as paths from the root. */
+/** `README.md`, `CONTRIBUTING.md` and all under `docs/`, as paths from the root. */
 export const pages: readonly string[] = [
   "README.md",
+  "CONTRIBUTING.md",
   ...readdirSync(join(root, "docs"), { recursive: true, encoding: "utf8" })
     .filter((name) => name.endsWith(".md"))
     .map((name) => join("docs", name))

@@ -49,21 +49,17 @@ printf 'id,name\\n2,Bob\\n' | gzip > more.csv.gz`,
   "docs/schema-changes.md": "patina schema show > schema.sql",
 };
 
-const installs = "it installs the project";
 const service =
   "it changes the system's own folders and services; test/integration/node/service.test.ts has its like";
 const proxies = "it runs for ever; test/integration/cli/templates.test.ts does the same";
-const searches = "these are the tests and searches themselves";
-
 const goesOn = "it goes on until Ctrl-C; test/integration/http/subscriptions.test.ts has its like";
 
 /** By page and first line. Their `patina` commands are still held against the program. */
 export const cannotRun: Readonly<Record<string, string>> = {
-  "README.md: npm ci": installs,
-  "README.md: npm cit                  # from a fresh clone: install, then npm test": searches,
+  "README.md: npm ci && npm start      # install, and run the demo":
+    "it installs the project and runs these tests; test/integration/cli/demo.test.ts runs the demo",
   "docs/coming-from/consul.md: consul kv export -http-addr=127.0.0.1:8500 > kv.json":
     "it needs Consul; test/integration/consul/sync.test.ts does the same",
-  "docs/getting-started.md: npm ci": installs,
   "docs/live-queries.md: curl -sN http://127.0.0.1:8080/v1/subscriptions -H 'content-type: application/json' \\":
     goesOn,
   'docs/live-queries.md: curl -sN "http://127.0.0.1:8080/v1/subscriptions/$ID?from=3"': goesOn,

@@ -233,7 +233,7 @@ describe("the package", () => {
 
   test("its help leads to the manual", async () => {
     const [, page = ""] = /^Manual: (.+)$/m.exec(await node(program, "--help")) ?? [];
-    expect(readFileSync(page, "utf8")).toContain("# Getting started");
+    expect(readFileSync(page, "utf8")).toContain("# The Patina manual");
   });
 
   test("contains every file that its pages link to", () => {

@@ -83,7 +83,7 @@ function leavesOf(command: Command, above = ""): { name: string; command: Comman
   return command.commands.flatMap((one) => {
     const name = `${above}${one.name()}`;
     const inner = leavesOf(one, `${name} `);
-    return one.registeredArguments.length > 0 || inner.length === 0
+    return one.options.length > 0 || inner.length === 0
       ? [{ name, command: one }, ...inner]
       : inner;
   });

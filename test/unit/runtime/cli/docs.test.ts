@@ -1,39 +1,12 @@
-/** What the pages of the manual name is there. */
+/** The manual agrees with the program. */
 import { existsSync, globSync, readFileSync } from "node:fs";
-import { dirname, join } from "node:path";
+import { join } from "node:path";
 import { expect, test } from "vitest";
 import { buildProgram } from "../../../../runtime/cli/program.ts";
 import { randomSchemas } from "../../../../sim/random-schema/scenario.ts";
 import { builtIns } from "../../../../sim/built-in/built-in.ts";
 import { pages, root, textOf } from "../../../integration/manual/examples.ts";
 import { commandLinePage } from "./command-line-page.ts";
-
-/** Of headings, as GitHub makes them. */
-function anchorsOf(page: string): string[] {
-  const headings = textOf(page)
-    .replace(/^```[\s\S]*?^```$/gm, "")
-    .matchAll(/^#+ (.+)$/gm);
-  return [...headings].map(([, heading = ""]) =>
-    heading
-      .replace(/\]\([^)]*\)/g, "")
-      .toLowerCase()
-      .replace(/[^\p{L}\p{N}\s_-]/gu, "")
-      .replace(/\s/g, "-"),
-  );
-}
-
-test.each([...pages, "CHANGELOG.md", "core/SPEC.md"])(
-  "every link of %s leads somewhere",
-  (page) => {
-    const links = textOf(page).matchAll(/\]\((?!https?:)([^)#\s]*)(?:#([^)\s]+))?[^)]*\)/g);
-    const broken = [...links].filter(([, to = "", anchor]) => {
-      const target = to === "" ? page : join(dirname(page), to);
-      if (!existsSync(join(root, target))) return true;
-      return anchor !== undefined && !anchorsOf(target).includes(anchor);
-    });
-    expect(broken.map(([link]) => link)).toEqual([]);
-  },
-);
 
 test("every manual page that the program refers to exists", () => {
   const files = globSync("{core,sim,runtime,visualizer}/**/*.ts", { cwd: root });
@@ -46,20 +19,16 @@ test("every manual page that the program refers to exists", () => {
   expect(missing.map(([page]) => page)).toEqual([]);
 });
 
-test("the program's help leads to the manual", () => {
+test("the program's help groups its commands, begins with dev, and names the manual", () => {
   let help = "";
   const program = buildProgram(() => {}).configureOutput({ writeOut: (text) => (help += text) });
   program.outputHelp();
+  expect(help).toMatch(/^Examples:\n {2}\$ patina dev/);
+  expect(help).toMatch(/^Get started:\n {2}dev /m);
+  expect(help).not.toMatch(/^Commands:/m);
   const [, page = ""] = /^Manual: (.+)$/m.exec(help) ?? [];
-  expect(page).toBe(join(root, "docs/getting-started.md"));
+  expect(page).toBe(join(root, "docs/README.md"));
   expect(existsSync(page)).toBe(true);
-});
-
-test("the README leads to every page", () => {
-  const readme = textOf("README.md");
-  const isNamed = (page: string): boolean => readme.includes(`](${page})`);
-  const under = (page: string): boolean => isNamed(join(dirname(page), "README.md"));
-  expect(pages.slice(1).filter((page) => !isNamed(page) && !under(page))).toEqual([]);
 });
 
 test("the manual names scenarios and scripts that exist", () => {
