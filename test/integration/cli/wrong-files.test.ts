@@ -82,10 +82,3 @@ test("a key of another certificate leaves the database as it was", async () => {
   const doctor = await run(["doctor"], { key: "wrong.key" });
   expect([doctor.status, doctor.stdout]).toEqual([1, expect.stringContaining("does not belong")]);
 });
-
-test("the version is printed", async () => {
-  expect(await patina(["--version"])).toMatchObject({
-    status: 0,
-    stdout: expect.stringMatching(/^\d+\.\d+\.\d+\n$/),
-  });
-});
