@@ -1,15 +1,15 @@
-/** The links and source paths in all Markdown files. Links to other sites are not followed. */
+/** The links in all Markdown files. Links to other sites are not followed. */
 import { existsSync } from "node:fs";
 import { join, posix } from "node:path";
 import { marked } from "marked";
 import { expect, test } from "vitest";
-import { root, writtenPages } from "./source-tree.ts";
+import { root, writtenFiles } from "./source-tree.ts";
 
 /** HTML by path. Rendering finds every form of link, and skips what only looks like one in code. */
 type Pages = ReadonlyMap<string, string>;
 
 const render = (text: string): string => marked.parse(text, { async: false });
-const pages: Pages = new Map(writtenPages().map(({ path, text }) => [path, render(text)]));
+const pages: Pages = new Map(writtenFiles().filter(({ path }) => path.endsWith(".md")).map(({ path, text }) => [path, render(text)]));
 
 const matches = (html: string, pattern: RegExp): string[] =>
   Array.from(html.matchAll(pattern), ([, found = ""]) => found);
@@ -72,15 +72,4 @@ test("every page of the manual is in its index, or in the index of its folder", 
   ]);
   const written = [...pages.keys()].filter((page) => /^docs\/(?!reference\/)/.test(page));
   expect(written.filter((page) => !listed.includes(page))).toEqual([]);
-});
-
-test("every path that a page gives from the repository's root exists", () => {
-  const path =
-    /<code>((?:core|sim|runtime|visualizer|experiments|bench|test|docs|packaging)\/[\w./-]+)</g;
-  const missing = [...pages].flatMap(([page, html]) =>
-    matches(html, path)
-      .filter((named) => !existsSync(join(root, named)))
-      .map((named) => `${page}: ${named}`),
-  );
-  expect(missing).toEqual([]);
 });

@@ -57,10 +57,3 @@ export function writtenFiles(): SourceFile[] {
     .filter((path) => path !== "package-lock.json" && !path.endsWith("results.json"))
     .map(read);
 }
-
-/** All Markdown files. */
-export function writtenPages(): SourceFile[] {
-  return pathsUnder(root)
-    .filter((path) => path.endsWith(".md"))
-    .map(read);
-}
