@@ -9,7 +9,11 @@ import { root, writtenFiles } from "./source-tree.ts";
 type Pages = ReadonlyMap<string, string>;
 
 const render = (text: string): string => marked.parse(text, { async: false });
-const pages: Pages = new Map(writtenFiles().filter(({ path }) => path.endsWith(".md")).map(({ path, text }) => [path, render(text)]));
+const pages: Pages = new Map(
+  writtenFiles()
+    .filter(({ path }) => path.endsWith(".md"))
+    .map(({ path, text }) => [path, render(text)]),
+);
 
 const matches = (html: string, pattern: RegExp): string[] =>
   Array.from(html.matchAll(pattern), ([, found = ""]) => found);

@@ -88,7 +88,9 @@ export async function startNode(
 function commandsOf({ language, text }: Example, at: number): string {
   // Of a sweep as long as a reader's two runs tell as much.
   if (language === "sh")
-    return text.replace(/--runs \d+/g, "--runs 2").replace(/^(npx )?patina dev[^#\n]*/m, inOtherTerminal);
+    return text
+      .replace(/--runs \d+/g, "--runs 2")
+      .replace(/^(npx )?patina dev[^#\n]*/m, inOtherTerminal);
   if (language === "json") {
     const { name } = JSON.parse(text) as { name: string };
     return `cat > ${name}.json <<'END-OF-SCENARIO'\n${text}END-OF-SCENARIO\n`;
