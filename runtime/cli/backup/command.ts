@@ -1,13 +1,12 @@
-/** `patina backup` and `patina reload`: operator commands for a running node. */
+/** `patina backup`, with `list` and `verify`. */
 import type { BackupFlags } from "./backup.ts";
 import type { BackupListFlags } from "./list.ts";
 import type { BackupVerifyFlags } from "./verify.ts";
-import type { ReloadFlags } from "../agent/reload.ts";
 import { nodeOptions } from "../common/node-options.ts";
 import { common, configOptions, terminal, withExamples } from "../common/options.ts";
 import type { AddCommand, CommonFlags } from "../common/options.ts";
 
-export const backup: AddCommand = (program, done) => {
+export const add: AddCommand = (program, done) => {
   const command = nodeOptions(
     program
       .command("backup")
@@ -58,16 +57,4 @@ export const backup: AddCommand = (program, done) => {
     withExamples(verify, ["patina backup verify s3://backups/payments"]),
     "print one JSON object",
   );
-};
-
-export const reload: AddCommand = (program, done) => {
-  const command = nodeOptions(
-    program
-      .command("reload")
-      .description("Reloads a running node's schema files, tokens, certificates and log level."),
-  ).action(async (options: ReloadFlags & CommonFlags) => {
-    const { reloadCommand } = await import("../agent/reload.ts");
-    done(await reloadCommand(options, await terminal(options)));
-  });
-  common(withExamples(command, ["patina reload -c node.toml"]), "print one JSON object");
 };
