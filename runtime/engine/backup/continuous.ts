@@ -2,6 +2,7 @@
  * Makes backups at an interval, each in its own process that yields to the node. The first is due when the last one is
  * old enough, whichever process made it, so a restart does not trigger a backup. Failures are retried with backoff.
  */
+import { assert } from "../../../core/base/assert.ts";
 import type { BackupConfig, NodeConfig } from "../config/node-config.ts";
 import type { Logger } from "../observe/logger.ts";
 import { type CalledChild, callChild } from "../../base/process/child.ts";
@@ -78,6 +79,7 @@ export class ContinuousBackup {
   }
 
   #begin(): void {
+    assert(this.#child === null, "a node runs one backup process at a time");
     const { config, db, origin, unready } = this.#options;
     if (unready() !== null) {
       this.#schedule(pollMs);

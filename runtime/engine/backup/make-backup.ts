@@ -10,6 +10,7 @@ import { mkdirSync, readFileSync, rmSync, statfsSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { setImmediate as turn } from "node:timers/promises";
 import { zstdCompressSync } from "node:zlib";
+import { assert } from "../../../core/base/assert.ts";
 import { writeGently } from "../store/file/gentle-sync.ts";
 import { copyOwner } from "../store/copies/backup-access.ts";
 import { regionalOf } from "../store/copies/backup-origin.ts";
@@ -125,6 +126,7 @@ export async function makeBackup(options: MakeOptions): Promise<Made> {
       throw new BackupError("failed", `the backup to ${target.place} timed out`);
     };
     const storedBytes = await packs.store(target, goOn);
+    assert(packs.areStored, "a manifest names only packs that the target has");
     const { name } = about.node;
     const full = `${stem}-${plainName(name)}`;
     const made = new Date(timeOf(full)).toISOString();
@@ -304,6 +306,10 @@ class Packs {
     this.#spool = spool;
   }
 
+  get areStored(): boolean {
+    return this.#numbers.size + this.#stored.length === this.list.length;
+  }
+
   take(digest: string, { pack: reused, at, bytes }: PlaceOf): Block {
     const { name } = reused;
     let pack = this.#numbers.get(name);
@@ -319,6 +325,7 @@ class Packs {
     if (known !== undefined) return known;
     const piece = zstdCompressSync(content);
     if (this.#filling < 0) {
+      assert(this.#pieces.length === 0, "a new pack begins empty");
       const number = String(this.#full.length).padStart(4, "0");
       this.#filling = this.list.push({ name: `${this.#stem}-${number}`, bytes: 0 }) - 1;
     }

@@ -6,6 +6,7 @@
  * than `longestRunMs`. A collector removes a backup only `graceMs` after it expired. By then the run has written its
  * own manifest, which names the packs it needs, or has been abandoned.
  */
+import { assert } from "../../../core/base/assert.ts";
 import { type Head, readHead } from "./manifest.ts";
 import { BackupError, stemLength, type Target, timeOf } from "./target.ts";
 
@@ -89,6 +90,7 @@ export async function collect(target: Target, nowMs: number, expired = dueAt): P
     }
   }
   const due = new Set(expired(known, nowMs - graceMs));
+  assert(due.size === 0 || due.size < known.length, "the last backup never expires");
   for (const { name } of due) await target.remove("backups", name);
   if (unreadable !== null) return { backups: due.size, packs: 0, unreadable };
   const kept = known.filter((backup) => !due.has(backup));

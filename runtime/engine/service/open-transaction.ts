@@ -130,6 +130,7 @@ export class OpenTransaction {
   }
 
   rollbackTo(position: number): void {
+    assert(this.#call === null, "a transaction returns to a savepoint between calls");
     const { entries } = this.#log;
     let length = position;
     // The client may still act on what it has read, so the stricter levels keep the reads that saw no undone write.

@@ -10,6 +10,7 @@
 import { closeSync, fstatSync, openSync, readSync } from "node:fs";
 import { endianness } from "node:os";
 import Database from "better-sqlite3";
+import { assert } from "../../../../core/base/assert.ts";
 import type { Db } from "../../../base/sqlite/db.ts";
 import {
   busyTimeoutMs,
@@ -96,6 +97,7 @@ export class PageSnapshot {
 
   /** Fills `into` with pages from byte offset `from` on, and with zeros past the last page. */
   read(from: number, into: Buffer): void {
+    assert(this.#db.open, "pages are read while the snapshot holds its read transaction");
     if (this.#readPages(from, into)) return;
     // The log has restarted, so all its former pages are in the database file.
     this.#frameOffsets.clear();

@@ -4,6 +4,7 @@
  * then kills and restarts the process. Each transaction in flight is either found committed or run again. None takes
  * effect twice.
  */
+import { assert } from "../../../../core/base/assert.ts";
 import { machineMs } from "../../../base/process/clock.ts";
 import { FramePipe } from "../../../base/process/frame-pipe.ts";
 import { type SocketKey, PrivateSocket } from "../../../base/process/private-socket.ts";
@@ -71,6 +72,8 @@ export class TransactionClient {
           () => this.#gone(pipe),
         );
         this.#pipe = pipe;
+        // The end of the last process may not have been seen yet. A group sent before `hello` would be recovered too.
+        this.#ready = false;
       },
       (error) =>
         options.ended({
@@ -195,6 +198,7 @@ export class TransactionClient {
       this.#idle?.();
       return;
     }
+    assert(!next.members.some(({ answered }) => answered), "an answered transaction is never sent");
     this.#inFlight.push(next);
     const members = next.members.map(({ transaction }) => transaction);
     this.#pipe?.send({ type: "group", group: next.group, members } satisfies TransactCommand);
@@ -232,6 +236,7 @@ export class TransactionClient {
     this.#answeredMs = machineMs();
     this.#options.answering();
     if (answer.type === "group") {
+      assert(answer.results.length === members.length, "groups are answered in order, and whole");
       this.#queue.putBack(
         members.filter((member, i) => {
           const result = answer.results[i] as PlainResult;
@@ -274,6 +279,7 @@ export class TransactionClient {
 
   /** @param committed the last groups, as the database has them. */
   #onHello(committed: readonly CommittedGroup[]): void {
+    assert(!this.#ready, "a writer process says hello before it is sent a group");
     const found = recover(this.#inFlight.splice(0), committed, this.#killed, machineMs());
     this.#killed = false;
     for (const { group } of committed) this.#queue.numberAfter(group);

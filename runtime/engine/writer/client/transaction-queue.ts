@@ -1,4 +1,5 @@
 /** The queue of client transactions that wait for the store. Groups them so that they share commits. */
+import { assert } from "../../../../core/base/assert.ts";
 import type { Withdrawal } from "../../service/node-service.ts";
 import type { PlainResult } from "../../service/result.ts";
 import type { GroupTransaction } from "../messages.ts";
@@ -86,6 +87,7 @@ export class TransactionQueue {
     }
     this.#waiting.splice(0, members.length);
     this.#bytes -= bytes;
+    assert(this.#waiting.length > 0 || this.#bytes === 0, "an empty queue holds no bytes");
     return { group: this.#nextGroup++, members };
   }
 

@@ -2,6 +2,7 @@
  * Runs client transactions in groups, with one commit per group. Each transaction's outcome is written in the same
  * commit, so a transaction that was running when the process was killed is neither lost nor run twice.
  */
+import { assert } from "../../../../core/base/assert.ts";
 import { OpError } from "../../../../core/crdt/op-values.ts";
 import { WriteLimits } from "./write-limits.ts";
 import { machineMs } from "../../../base/process/clock.ts";
@@ -94,6 +95,7 @@ export class GroupRunner {
       this.#runMember(group, attempt, transaction);
     });
     const outcomes = this.#store.commitGroup(wallMs, runs);
+    assert(outcomes.length === members.length, "each member of a group has one outcome");
     this.#withdrawn.delete(group);
     const answer: GroupAnswer = { committed: [], results: [] };
     attempts.forEach((attempt, i) => {
@@ -149,6 +151,7 @@ export class GroupRunner {
     const seconds = keptSeconds(machineMs() - now);
     const result = { type: "committed", version: null, results, seconds } as const;
     attempt.result = result;
+    assert(this.#store.engine.db.inTransaction, "an outcome commits with its transaction");
     this.#outcomes.write(group, index, heads, keyed, result);
   }
 

@@ -6,6 +6,7 @@
  * A transaction cannot know whether it will get a version, since that is decided after its last statement. So it
  * records its author's head from before it ran, and a later reader compares heads.
  */
+import { assert } from "../../../../core/base/assert.ts";
 import type { Db, Statement } from "../../../base/sqlite/db.ts";
 import { LegacyAnswers } from "./legacy-answers.ts";
 import { KeptAnswers, type Keyed } from "./kept-answers.ts";
@@ -83,6 +84,7 @@ export class OutcomeTable {
     keyed: Keyed | null,
     result: Committed,
   ): void {
+    assert(member < maxGroupMembers, "an outcome stays within the slots of its group");
     const slot = (group % groupsKept) * maxGroupMembers + member;
     const kept: KeptResult = regional === null ? result : { ...result, before: regional };
     this.#put.run(slot, group, member, own, keyed?.key ?? null, packResult(kept));

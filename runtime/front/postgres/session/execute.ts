@@ -1,4 +1,4 @@
-/** Executes a portal: a query, a catalogue query, COPY, or a command that the session carries out itself. */
+/** Executes a portal: a query, a query of the system catalogs, COPY, or a command that the session carries out itself. */
 import type { Value } from "../../../../core/crdt/value.ts";
 import { PgError, notSupported } from "../errors.ts";
 import type { Command, Query } from "../sql/statement.ts";

@@ -1,4 +1,5 @@
 /** Prepared statements and portals, the named objects of the extended protocol, and how a portal's rows are sent. */
+import { assert } from "../../../../core/base/assert.ts";
 import type { Value } from "../../../../core/crdt/value.ts";
 import { withinAllowance } from "../../common/allowance.ts";
 import { TimeSlice } from "../../../base/process/time-slice.ts";
@@ -93,6 +94,7 @@ export class Portal {
   }
 
   open({ rows, ...result }: Result): void {
+    assert(this.#result === null, "a portal runs once");
     this.#result = result;
     this.#rows = rows;
     this.#batches = result.more?.batches[Symbol.asyncIterator]() ?? null;

@@ -1,5 +1,6 @@
 /** An authenticated client's messages: simple queries, and the extended protocol. */
 import { randomInt } from "node:crypto";
+import { assert } from "../../../../core/base/assert.ts";
 import type { PgConfig } from "../../../engine/config/node-config.ts";
 import { withinAllowance } from "../../common/allowance.ts";
 import { TimeSlice, turn } from "../../../base/process/time-slice.ts";
@@ -178,7 +179,11 @@ export class Session {
   }
 
   #ready(): void {
-    const { connection, settings, transaction, listening } = this.#state;
+    const { connection, settings, transaction, listening, pipeline } = this.#state;
+    // A Query stops between two statements if its client is gone.
+    if (connection.isClosed) return;
+    assert(pipeline.isEmpty, "every message is answered before ReadyForQuery");
+    assert(transaction.state !== "implicit", "an implicit transaction ends before ReadyForQuery");
     this.#isSkipping = false;
     settings.report((name, value) => connection.out.parameterStatus(name, value));
     listening.isIdle = transaction.state === "none";

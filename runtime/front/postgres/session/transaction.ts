@@ -2,6 +2,7 @@
  * A session's transaction as its client sees it: implicit or a block, its savepoints, and the settings and notifications
  * that share its fate. The statements themselves are in the service's `OpenTransaction`.
  */
+import { assert } from "../../../../core/base/assert.ts";
 import { TimeSlice } from "../../../base/process/time-slice.ts";
 import type { ClientService } from "../../../engine/service/client-service.ts";
 import type {
@@ -100,6 +101,7 @@ export class Transaction {
 
   /** The statements of an implicit transaction become part of the block. */
   begin(modes: TransactionModes): void {
+    assert(this.state !== "failed", "only a rollback ends the failure of a block");
     this.enter();
     // Later changes of the defaults are for later transactions.
     this.setModes({ readOnly: this.isReadOnly, ...modes });
@@ -143,6 +145,7 @@ export class Transaction {
 
   /** @param isLast commits in the same step, so that a transaction of one step cannot conflict. `commit` must follow. */
   run(statements: readonly Statement[], options: RunOptions, isLast: boolean): Promise<Ran> {
+    assert(this.state !== "failed", "a failed block runs no statements");
     const open = this.#statements;
     if (!isLast) return open.run(statements, options);
     return open.commit(statements, options).finally(() => (this.#open = null));
@@ -155,6 +158,8 @@ export class Transaction {
 
   /** Ends the transaction, whose statements are committed. */
   commit(): void | Promise<void> {
+    assert(this.state !== "failed", "a failed block never commits");
+    assert(this.#open === null, "statements are committed before their transaction ends");
     const actions = this.#actions;
     this.#end();
     return actions.length === 0 ? undefined : runAll(new Map(actions).values());
@@ -174,6 +179,7 @@ export class Transaction {
   }
 
   savepoint(name: string, portal: number): void {
+    assert(this.state === "block", "savepoints are set in a block that has not failed");
     if (this.#savepoints.length >= maxSavepoints)
       throw new PgError("54000", `too many savepoints: the limit is ${maxSavepoints}`);
     const position = this.#statements.savepoint();
