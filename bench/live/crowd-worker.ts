@@ -1,4 +1,4 @@
-/** The crowd of `live-crowds.ts`. It has its own thread, so that it does not delay the clients that are measured. */
+/** The crowd of `crowds.ts`. It has its own thread, so that it does not delay the clients that are measured. */
 import { once } from "node:events";
 import { connect as connectHttp2 } from "node:http2";
 import { connect } from "node:net";

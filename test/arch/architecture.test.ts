@@ -1,12 +1,13 @@
 /** The rules of the architecture hold for every file, and each rule finds what it is there to find. */
 import { readFileSync } from "node:fs";
-import { join } from "node:path";
+import { join, posix } from "node:path";
 import { describe, expect, test } from "vitest";
 import {
   finishedRule,
   importRule,
   importsOf,
   lockRule,
+  namedPathRule,
   purityRule,
   type Rule,
   selfContainedRule,
@@ -151,6 +152,11 @@ describe("shape", () => {
     expect(check(shapeRule, "test/unit/a/row-state.test.ts", "")).toEqual([]);
   });
 
+  test("no folder has more than 32 files of code", () => {
+    const folders = Map.groupBy(files, ({ path }) => posix.dirname(path));
+    expect([...folders].filter(([, own]) => own.length > 32).map(([name]) => name)).toEqual([]);
+  });
+
   test("nothing is left unfinished, skipped or singled out", () => {
     expect(writtenFiles().flatMap(finishedRule)).toEqual([]);
   });
@@ -178,17 +184,17 @@ describe("the repository by itself", () => {
     expect(check(selfContainedRule, "docs/x.md", `see /${place}/main/x`)).toHaveLength(1);
   });
 
-  test("every source file that a page names is there", () => {
-    const paths = writtenFiles().map(({ path }) => `/${path}`);
-    const named = writtenFiles()
-      .filter(({ path }) => path.endsWith(".md") && path !== "CHANGELOG.md")
-      .flatMap(({ path, text }) =>
-        Array.from(text.matchAll(/`([\w./-]+\.ts)`/g), ([, file]) => [path, file as string]),
-      );
-    expect(named.length).toBeGreaterThan(50);
-    expect(named.filter(([, file]) => !paths.some((path) => path.endsWith(`/${file}`)))).toEqual(
-      [],
-    );
+  test("every source file that a page or a comment names is there", () => {
+    const written = writtenFiles().filter(({ path }) => path !== "CHANGELOG.md");
+    expect(written.flatMap(namedPathRule(written))).toEqual([]);
+  });
+
+  test.each([
+    ["docs/x.md", "`swim/prober.ts` and `sync/prober.ts`"],
+    ["core/x.ts", "/**\n * `prober.ts` and `gone.ts`\n */\nconst text = `other.ts`;"],
+    ["core/x.ts", "  // `core/swim` and `core/gone/`"],
+  ])("it finds the one missing path in %s: %j", (path, text) => {
+    expect(check(namedPathRule(files), path, text)).toHaveLength(1);
   });
 
   test("the lock file names no registry", () => {

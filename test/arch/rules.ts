@@ -222,6 +222,22 @@ export const selfContainedRule: Rule = (file) => {
   return problems;
 };
 
+/** In backquotes: the end of a source file's path, or a folder's path from the root. */
+const namedPath = /`(\w[\w./-]*\.ts|(?:core|sim|runtime|visualizer|bench|test)(?:\/[a-z\d-]+)+)\/?`/g;
+const comment = /^\s*(?:\*|\/\*|\/\/).*/;
+
+/** The paths that pages and comments name must be among these files, so that a move leaves none behind. */
+export function namedPathRule(files: readonly SourceFile[]): Rule {
+  const paths = files.map(({ path }) => `/${path}/`).join("\n");
+  return ({ path, text }) =>
+    text.split("\n").flatMap((line, i) => {
+      const prose = path.endsWith(".md") ? line : (comment.exec(line)?.[0] ?? "");
+      return Array.from(prose.matchAll(namedPath), ([, named]) => named)
+        .filter((named) => !paths.includes(`/${named}/`))
+        .map((named) => `${path}:${i + 1} names ${named}: no such file or folder`);
+    });
+}
+
 /** @param text of package-lock.json: it names no registry, so that anybody's serves. */
 export function lockRule(text: string): string[] {
   return text

@@ -1,4 +1,4 @@
-/** Work that can be paused: a generator that yields after each row. `process/scheduling/background.ts` runs it in slices. */
+/** Work that can be paused: a generator that yields after each row. `live/process/scheduling/background.ts` runs it in slices. */
 export type Steps<T = void> = Generator<void, T, void>;
 
 /** Runs the work to its end, without a pause. */

@@ -122,7 +122,7 @@ export function fitReaders(memoryBytes: number, most: number): ReaderRoom {
   return { maxReaders: readers, maxOpen: Math.max(minOpen, Math.min(maxOpenPerReader, open)) };
 }
 
-/** The memory that live queries may keep, in bytes as `live/process/results/row-bytes.ts` estimates them. */
+/** The memory that live queries may keep, in bytes as `client/wire/row-bytes.ts` estimates them. */
 export interface LiveRoom {
   readonly allBytes: number;
   /**

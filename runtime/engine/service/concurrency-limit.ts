@@ -1,6 +1,6 @@
 /**
  * Limits the number of concurrent requests. A request over the limit is refused at once, not queued. If a node has
- * several API processes, each also counts the requests that the others report (`front/shared-limits.ts`).
+ * several API processes, each also counts the requests that the others report (`front/common/shared-limits.ts`).
  */
 import { ServiceError } from "./node-service.ts";
 

@@ -96,7 +96,7 @@ beforeAll(async () => {
 afterAll(() => rmSync(folder, { recursive: true, force: true }));
 
 describe("the package", () => {
-  // The same program as in cli-demo.test.ts; whether the package has all of it, the next test finds.
+  // The same program as in `cli/demo.test.ts`; whether the package has all of it, the next test finds.
   test("a real cluster of installed nodes survives a kill", async () => {
     const where = ["--nodes", "2", "--seed", "other", "--dir", join(folder, "demo")];
     const out = await node(program, "demo", "--once", "--json", "--quiet", ...where);

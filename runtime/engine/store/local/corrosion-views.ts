@@ -1,7 +1,7 @@
 /**
  * Emulates two Corrosion tables that its clients read to check a node's progress: each author's last version, and the
  * gaps before it. They are TEMP views on reading connections, so the file does not change. Held versions come from two
- * places, since unfolded ones are only in the log (`engine/layout.ts`).
+ * places, since unfolded ones are only in the log (`database/layout.ts`).
  */
 import { IntervalSet } from "../../../../core/base/interval-set.ts";
 import type { Db } from "../../../base/sqlite/db.ts";

@@ -1,5 +1,5 @@
 /**
- * Drops the tombstones of stable versions (`engine/collected.ts`) from the clock tables, a few thousand clocks at a
+ * Drops the tombstones of stable versions (`database/collected.ts`) from the clock tables, a few thousand clocks at a
  * time. The log id alone identifies them: all log rows up to `lastId` belong to stable versions.
  */
 import { InvariantError } from "../../../../core/base/assert.ts";

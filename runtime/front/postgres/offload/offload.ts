@@ -1,5 +1,5 @@
 /**
- * Runs the work that exceeds a message's allowance (`front/allowance.ts`) in another process. There a timeout, a cancel
+ * Runs the work that exceeds a message's allowance (`front/common/allowance.ts`) in another process. There a timeout, a cancel
  * request and the memory guard can end it.
  */
 import { PgError } from "../errors.ts";
