@@ -21,7 +21,7 @@ const research = ["runtime/lab", "sim"];
 const mayImport: Readonly<Record<string, readonly string[]>> = {
   test: ["bench", "packaging", "runtime/cli", "experiments", "visualizer", ...research, ...node],
   bench: ["runtime/cli", "experiments", "visualizer", ...research, ...node],
-  "runtime/cli": ["experiments", "visualizer", ...research, ...node],
+  "runtime/cli": ["experiments", ...research, ...node],
   experiments: research,
   visualizer: ["sim", "runtime/client"],
   "runtime/lab": ["sim", ...node.slice(2)],
