@@ -2,7 +2,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { FramePipe } from "../../../../../../runtime/base/process/frame-pipe.ts";
 import { connectPrivateSocket } from "../../../../../../runtime/base/process/private-socket.ts";
 import type { PlainResult } from "../../../../../../runtime/engine/service/result.ts";
@@ -52,7 +52,7 @@ function played(known: readonly CommittedGroup[], run: (group: GroupCommand) => 
     const statements = [{ sql: "INSERT INTO kv VALUES (1)", parameters: [] }];
     return (await client.transact({ statements, timeoutMs, idempotencyKey: null })).type;
   };
-  return { transact, restarts };
+  return { client, transact, restarts };
 }
 
 function standStill(ms: number): void {
@@ -124,4 +124,28 @@ test("many that wait are sent ahead, and each runs once if the store dies with t
   });
   for (const answer of answers) expect((await answer).type).toBe("committed");
   expect(again).toEqual(Array.from({ length: 19 }, (_, i) => i + 1));
+});
+
+test("a transaction runs once if a new process connects before the old one's end is seen", async () => {
+  const { client, transact } = played([], () => {});
+  await transact(null);
+  let runs = 0;
+  const next: FramePipe<TransactCommand> = new FramePipe(
+    connectPrivateSocket(client.key),
+    ({ type }) => {
+      if (type !== "group") return;
+      runs++;
+      next.send({ type: "group", results: [committed] } satisfies TransactAnswer);
+    },
+    () => {},
+  );
+  onTestFinished(() => next.close());
+  // This frame only shows when the client has switched to the new connection.
+  const heard = vi.spyOn(client.listeners, "take").mockImplementation(() => {});
+  next.send({ type: "changed" });
+  await expect.poll(() => heard).toHaveBeenCalled();
+  const early = transact(null);
+  next.send({ type: "hello", groups: [] } satisfies TransactAnswer);
+  expect([await early, await transact(null)]).toEqual(["committed", "committed"]);
+  expect(runs).toBe(2);
 });
