@@ -13,7 +13,7 @@ import {
   selfContainedRule,
   shapeRule,
 } from "./rules.ts";
-import { codeFiles, root, sourceFile, writtenFiles } from "./source-tree.ts";
+import { codeFiles, pathsUnder, root, sourceFile, writtenFiles } from "./source-tree.ts";
 import { tokensOf } from "./tokens.ts";
 import { wordingRule } from "./wording.ts";
 
@@ -186,7 +186,7 @@ describe("the repository by itself", () => {
 
   test("every source file that a page or a comment names is there", () => {
     const written = writtenFiles().filter(({ path }) => path !== "CHANGELOG.md");
-    expect(written.flatMap(namedPathRule(written))).toEqual([]);
+    expect(written.flatMap(namedPathRule(pathsUnder(root)))).toEqual([]);
   });
 
   test.each([
@@ -194,7 +194,7 @@ describe("the repository by itself", () => {
     ["core/x.ts", "/**\n * `prober.ts` and `gone.ts`\n */\nconst text = `other.ts`;"],
     ["core/x.ts", "  // `core/swim` and `core/gone/`"],
   ])("it finds the one missing path in %s: %j", (path, text) => {
-    expect(check(namedPathRule(files), path, text)).toHaveLength(1);
+    expect(check(namedPathRule(pathsUnder(root)), path, text)).toHaveLength(1);
   });
 
   test("the lock file names no registry", () => {

@@ -223,12 +223,13 @@ export const selfContainedRule: Rule = (file) => {
 };
 
 /** In backquotes: the end of a source file's path, or a folder's path from the root. */
-const namedPath = /`(\w[\w./-]*\.ts|(?:core|sim|runtime|visualizer|bench|test)(?:\/[a-z\d-]+)+)\/?`/g;
+const namedPath =
+  /`(\w[\w./-]*\.ts|(?:core|sim|runtime|visualizer|bench|test)(?:\/[a-z\d-]+)+)\/?`/g;
 const comment = /^\s*(?:\*|\/\*|\/\/).*/;
 
 /** The paths that pages and comments name must be among these files, so that a move leaves none behind. */
-export function namedPathRule(files: readonly SourceFile[]): Rule {
-  const paths = files.map(({ path }) => `/${path}/`).join("\n");
+export function namedPathRule(files: readonly string[]): Rule {
+  const paths = files.map((path) => `/${path}/`).join("\n");
   return ({ path, text }) =>
     text.split("\n").flatMap((line, i) => {
       const prose = path.endsWith(".md") ? line : (comment.exec(line)?.[0] ?? "");

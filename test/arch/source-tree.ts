@@ -23,7 +23,7 @@ export function sourceFile(path: string, text: string): SourceFile {
   return { path, text, tokens: code.test(path) ? tokensOf(text) : [] };
 }
 
-function pathsUnder(folder: string): string[] {
+export function pathsUnder(folder: string): string[] {
   const paths: string[] = [];
   for (const entry of readdirSync(folder, { withFileTypes: true })) {
     if (passedOver.has(entry.name)) continue;
