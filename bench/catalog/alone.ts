@@ -5,9 +5,10 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { formatBytes, formatCount, median, percentile } from "../../runtime/cli/common/format.ts";
 import { PatinaClient } from "../../runtime/client/client.ts";
+import { until } from "../../runtime/lab/cluster/until.ts";
 import { cpuOf, cpuOfTree, memoryOf, useOf } from "../common/process-use.ts";
 import { type Figure, ms, type Plan } from "./compared.ts";
-import { PatinaFleet, serviceCount, until } from "./fleets.ts";
+import { PatinaFleet, serviceCount } from "./fleets.ts";
 
 const watchers = 10_000;
 const checkCount = 1000;
@@ -179,14 +180,14 @@ export async function scale({ dir }: Plan): Promise<Figure[]> {
           const failed = results.find(({ error }) => error !== undefined);
           if (failed !== undefined) throw new Error(failed.error);
         }
-        await until(what, hasAll);
+        await until(what, hasAll, { everyMs: 20 });
       });
       if (size > 0) figures.push([`${what}: writing the last ${more}`, writing]);
       server.hangUp();
       await fleet.cluster.stop(0);
       const beganMs = performance.now();
       await fleet.start();
-      await until(what, hasAll);
+      await until(what, hasAll, { everyMs: 20 });
       const start = `${ms(performance.now() - beganMs)}, CPU ${Math.round(cpuOf(server.pid) * 1000)} ms`;
       const memory = [memoryOf(server.pid), useOf(server.pid)].map((use) =>
         formatBytes(use.pssBytes),

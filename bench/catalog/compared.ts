@@ -5,8 +5,9 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
 import { formatCount, median, percentile } from "../../runtime/cli/common/format.ts";
+import { until } from "../../runtime/lab/cluster/until.ts";
 import { cpuOfTree } from "../common/process-use.ts";
-import { type Fleet, serviceCount, until } from "./fleets.ts";
+import { type Fleet, serviceCount } from "./fleets.ts";
 
 export type Figure = readonly [label: string, value: string, aim?: string];
 
@@ -106,16 +107,16 @@ export async function twoDown(fleet: Fleet): Promise<Figure[]> {
   const tasks: Readonly<Record<string, () => Promise<unknown>>> = {
     "a registration is in DNS and health/service": async () => {
       await last.put("agent/service/register", { Name: "late" });
-      await until("DNS", async () => (await last.addresses("late")).length > 0, 10_000);
-      await until("the API", () => listed("health/service/late", '"late"'), 10_000);
+      await until("DNS", async () => (await last.addresses("late")).length > 0, { timeoutMs: 10_000 });
+      await until("the API", () => listed("health/service/late", '"late"'), { timeoutMs: 10_000 });
     },
     "a failed check leaves the answers": async () => {
       await last.put("agent/check/fail/service:s0-0");
-      await until("the API", () => listed("health/state/critical", '"s0-0"'), 10_000);
+      await until("the API", () => listed("health/state/critical", '"s0-0"'), { timeoutMs: 10_000 });
     },
     "a key is written and read": async () => {
       await last.put("kv/late", "written");
-      await until("the key", () => listed("kv/late?raw", "written"), 10_000);
+      await until("the key", () => listed("kv/late?raw", "written"), { timeoutMs: 10_000 });
     },
   };
   const beganMs = performance.now();

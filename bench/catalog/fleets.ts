@@ -5,8 +5,8 @@ import { once } from "node:events";
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { Agent, request } from "node:http";
 import { join } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
 import { freePorts } from "../../runtime/lab/cluster/free-ports.ts";
+import { until } from "../../runtime/lab/cluster/until.ts";
 import { OwnCluster } from "../common/cluster-own.ts";
 import { cpuOfTree } from "../common/process-use.ts";
 
@@ -135,18 +135,17 @@ export class PatinaFleet extends Fleet {
   static async make(dir: string, count: number): Promise<PatinaFleet> {
     return new PatinaFleet(
       await Server.onFreePorts(count),
-      await OwnCluster.make(dir, count, true),
+      await OwnCluster.make(count, { parent: dir }),
     );
   }
 
   async start(): Promise<void> {
-    await this.cluster.startAll();
+    await this.cluster.form();
     for (const [i, server] of this.servers.entries()) server.pid = this.cluster.node(i).pid;
   }
 
   async kill(i: number): Promise<void> {
-    await this.cluster.nodes[i]?.end("SIGKILL");
-    this.cluster.nodes[i] = null;
+    await this.cluster.stop(i, "SIGKILL");
   }
 
   async dispose(): Promise<void> {
@@ -216,14 +215,4 @@ export class ConsulFleet extends Fleet {
     await Promise.all(this.servers.map((_, i) => this.kill(i)));
     rmSync(this.#dir, { recursive: true, force: true });
   }
-}
-
-/** @throws Error after `limitMs` */
-export async function until(
-  what: string,
-  holds: () => Promise<boolean>,
-  limitMs = 180_000,
-): Promise<void> {
-  for (const endMs = performance.now() + limitMs; !(await holds()); await sleep(20))
-    if (performance.now() > endMs) throw new Error(`timed out waiting for ${what}`);
 }

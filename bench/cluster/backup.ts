@@ -2,14 +2,12 @@
  * `npm run bench backup`: how long writes take at a steady rate, alone and while the database is backed up: to a file, to
  * a folder that holds none yet, and again when little has changed.
  */
-import { mkdirSync, mkdtempSync, rmSync, statSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { mkdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import type { BackupCalls } from "../../runtime/engine/backup/messages.ts";
-import { writeCluster } from "../../runtime/lab/cluster/cluster-files.ts";
-import { NodeProcess } from "../../runtime/lab/cluster/node-process.ts";
+import { LocalCluster } from "../../runtime/lab/cluster/local-cluster.ts";
 import { callChild } from "../../runtime/base/process/child.ts";
 import { writeDuring } from "../common/steady-writes.ts";
 
@@ -33,12 +31,10 @@ export async function run(args: readonly string[]): Promise<void> {
     number,
     number,
   ];
-  const dir = mkdtempSync(join(tmpdir(), "patina-bench-"));
-  const [plan] = await writeCluster({ dir, names: ["n0"], schema, plaintext: true });
-  if (plan === undefined) throw new Error("no node was planned");
-  const { name, configFile, dbPath } = plan;
-  const node = await NodeProcess.start({ name, configFile, logFile: join(dir, "log") });
-  try {
+  await using cluster = await LocalCluster.create({ nodes: 1, schema, plaintext: true });
+  const { dir } = cluster;
+  const { dbPath } = cluster.plan(0);
+  const node = await cluster.start(0);
     let rows = 0;
     while (statSync(dbPath).size < mb * 1e6) {
       const numbers = `WITH RECURSIVE n(i) AS (SELECT ${rows} UNION ALL SELECT i + 1 FROM n WHERE i < ${rows + rowsAtOnce - 1})`;
@@ -69,10 +65,6 @@ export async function run(args: readonly string[]): Promise<void> {
       await during("alone", () => sleep(seconds * 1000));
       await during(what, work);
     }
-  } finally {
-    await node.end("SIGKILL");
-    rmSync(dir, { recursive: true, force: true });
-  }
 }
 
 /** Makes a backup the way a node does. */

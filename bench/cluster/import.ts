@@ -2,12 +2,10 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { appendFileSync, statSync } from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { formatBytes, formatCount } from "../../runtime/cli/common/format.ts";
 import { OwnCluster, untilStatus } from "../common/cluster-own.ts";
-import { buildProgram } from "../common/idle.ts";
 
 const usage = `npm run bench import -- [--rows N] [--no-key]
   --rows    default 1,000,000
@@ -31,16 +29,15 @@ export async function run(args: readonly string[]): Promise<void> {
     return;
   }
   const rows = Number(values.rows);
-  const cluster = await OwnCluster.make(tmpdir(), 3, true);
-  try {
+  await using cluster = await OwnCluster.make(3);
     const file = join(cluster.dir, "people.csv");
     writePeople(file, rows, values["no-key"] ? "number" : "id");
-    cluster.program = await buildProgram(join(cluster.dir, "program"));
-    await cluster.startAll();
+    const program = await cluster.build();
+    await cluster.form();
     const [beganMs, cpuBefore] = [performance.now(), cluster.cpu()];
     const seconds = (): string => ((performance.now() - beganMs) / 1000).toFixed(1);
     const words = ["import", file, "--create", "--quiet", "--api-addr", cluster.node(0).api];
-    const importer = spawn(process.execPath, ["--import", report, cluster.program, ...words], {
+    const importer = spawn(process.execPath, ["--import", report, program, ...words], {
       stdio: ["ignore", "pipe", "inherit"],
       env: { ...process.env, XDG_STATE_HOME: cluster.dir },
     });
@@ -56,9 +53,6 @@ export async function run(args: readonly string[]): Promise<void> {
         `importer: ${cpu.toFixed(1)} s of CPU, at most ${formatBytes(use.maxRSS * 1024)}\n` +
         `nodes: ${(cluster.cpu() - cpuBefore).toFixed(1)} s of CPU together\n`,
     );
-  } finally {
-    await cluster.dispose();
-  }
 }
 
 function writePeople(file: string, rows: number, first: string): void {

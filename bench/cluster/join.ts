@@ -3,11 +3,9 @@
  * process, and how long writes take on the source node meanwhile. First by versions; then, when
  * deleted rows have been purged, by a snapshot.
  */
-import { tmpdir } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
-import { fill, OwnCluster, untilStatus } from "../common/cluster-own.ts";
-import { buildProgram } from "../common/idle.ts";
+import { fill, OwnCluster, untilCollected, untilStatus } from "../common/cluster-own.ts";
 import { writeDuring } from "../common/steady-writes.ts";
 
 const usage = `npm run bench join -- [--rows N] [--rate N] [--no-sign]
@@ -32,9 +30,8 @@ export async function run(args: readonly string[]): Promise<void> {
     return;
   }
   const rows = Number(values.rows);
-  const cluster = await OwnCluster.make(tmpdir(), 2, !values["no-sign"]);
-  try {
-    cluster.program = await buildProgram(`${cluster.dir}/program`);
+  await using cluster = await OwnCluster.make(2, { settings: { "gossip.sign": !values["no-sign"] } });
+    await cluster.build();
     const giver = await cluster.start(0);
     const write = (): Promise<unknown> =>
       giver.transact([["UPDATE bench SET v = random() WHERE id = ?", [1]]]);
@@ -50,11 +47,7 @@ export async function run(args: readonly string[]): Promise<void> {
 
     await fill(giver, rows, rows + Math.max(1000, rows / 10));
     await giver.transact([["DELETE FROM bench WHERE id > ?", [rows]]]);
-    await untilStatus(giver, ({ counters }) => counters.db_tombstones > 0);
-    await untilStatus(giver, ({ counters }) => counters.db_tombstones === 0);
+    await untilCollected(giver);
     await cluster.wipe(1);
     await measure("a node joins by a snapshot");
-  } finally {
-    await cluster.dispose();
-  }
 }

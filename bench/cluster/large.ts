@@ -5,8 +5,7 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs, promisify } from "node:util";
-import { OwnCluster, untilStatus } from "../common/cluster-own.ts";
-import { buildProgram } from "../common/idle.ts";
+import { OwnCluster, untilCollected } from "../common/cluster-own.ts";
 import { cpuOf, cpuOfEnded, descendants } from "../common/process-use.ts";
 
 const usage = `npm run bench large -- [--mb N] [--row-bytes N] [--part a,b] [--dir FOLDER]
@@ -36,9 +35,9 @@ export async function run(args: readonly string[]): Promise<void> {
   });
   if (values.help) return void process.stdout.write(usage);
   const wants = (part: string): boolean => values.part.split(",").includes(part);
-  const cluster = await OwnCluster.make(values.dir, 2, true, "auto", "full", schemaWith(first));
+  const cluster = await OwnCluster.make(2, { parent: values.dir, schema: schemaWith(first) });
   try {
-    cluster.program = await buildProgram(join(cluster.dir, "program"));
+    await cluster.build();
     await cluster.start(0);
     const tasks = new Tasks(cluster);
     await tasks.fill(Number(values.mb) * 1e6, Number(values["row-bytes"]));
@@ -87,7 +86,7 @@ class Tasks {
   }
 
   async restart(): Promise<void> {
-    await this.#cluster.stopAll();
+    await this.#cluster.stopAll("SIGKILL");
     await this.#measure("start after kill -9", [], () => this.#cluster.start(0));
   }
 
@@ -113,7 +112,7 @@ class Tasks {
     return this.#measure(what, [0], async () => {
       const node = await this.#cluster.start(1);
       await until(
-        async () => (await node.get<{ db: { rows: number } }>("/v1/status")).db.rows >= this.#rows,
+        async () => (await node.status()).db.rows >= this.#rows,
       );
     });
   }
@@ -127,8 +126,7 @@ class Tasks {
       1000 + Math.ceil(this.#rows / 10),
     );
     await this.#write(0, "DELETE FROM beat WHERE id >= 10");
-    await untilStatus(this.#cluster.node(0), ({ counters }) => counters.db_tombstones > 0);
-    await untilStatus(this.#cluster.node(0), ({ counters }) => counters.db_tombstones === 0);
+    await untilCollected(this.#cluster.node(0));
     await this.#cluster.wipe(1);
     await this.join("join by a snapshot");
   }
@@ -184,7 +182,7 @@ class Tasks {
   /** Runs a command for the first node. */
   async #patina(...words: string[]): Promise<Partial<Record<"reseed_id" | "pause", number>>> {
     const all = [
-      this.#cluster.program as string,
+      this.#cluster.launch.program as string,
       ...words,
       "--json",
       "-c",

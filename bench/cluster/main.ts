@@ -18,7 +18,7 @@ import { type Caught, measureCatchUp, measureJoin, OwnCluster } from "../common/
 import { measureSwim, type SwimPhase } from "./swim.ts";
 import { type CorrosionNode, startCorrosion } from "../common/corrosion.ts";
 import { has } from "../common/installed.ts";
-import { buildProgram, measureBareProcesses, measureIdle } from "../common/idle.ts";
+import { measureBareProcesses, measureIdle } from "../common/idle.ts";
 import type { TransportKind } from "../../runtime/engine/transport/transport.ts";
 import { quantile } from "../common/http-load.ts";
 import { measurePropagation } from "../common/propagation.ts";
@@ -153,27 +153,23 @@ async function measure(part: Part, plan: Plan): Promise<readonly Row[]> {
     join: 3,
     swim: 3,
   }[part];
-  const { dir, sign, transport, synchronous, workers } = plan;
-  const cluster = await OwnCluster.make(
-    dir,
-    count,
-    sign,
-    transport,
-    synchronous,
-    benchSchema,
-    workers,
-  );
+  const settings = {
+    "db.synchronous": plan.synchronous,
+    "api.workers": plan.workers,
+    "gossip.sign": plan.sign,
+    "gossip.transport": plan.transport,
+  };
+  await using cluster = await OwnCluster.make(count, { parent: plan.dir, settings });
   cluster.argsOf = () => plan.settings.flatMap((setting) => ["--set", setting]);
-  try {
     switch (part) {
       case "three":
-        await cluster.startAll();
+        await cluster.form();
         return await propagationRows(cluster, against.slice(0, 3), 200, seconds);
       case "fleet":
-        await cluster.startAll();
+        await cluster.form();
         return await fleetRows(cluster, plan);
       case "http": {
-        await cluster.startAll();
+        await cluster.form();
         const [node] = cluster.urls as [string];
         const [url] = against;
         const own = await measureThroughput(
@@ -187,13 +183,13 @@ async function measure(part: Part, plan: Plan): Promise<readonly Row[]> {
         return [...sideBySide(own, other), ...sideBySide(await measureBareServer(32, seconds), [])];
       }
       case "thirty":
-        await cluster.startAll();
+        await cluster.form();
         return await propagationRows(cluster, against.length > 3 ? against : [], 50, seconds);
       case "idle": {
-        cluster.program = await buildProgram(join(cluster.dir, "program"));
-        await cluster.startAll();
+        await cluster.build();
+        await cluster.form();
         const idle = await measureIdle(cluster, seconds * 3);
-        await cluster.stopAll();
+        await cluster.stopAll("SIGKILL");
         const bareBytes = await measureBareProcesses(count);
         const row = (what: string, value: string, goal = ""): Row => [
           `30 nodes idle: ${what}`,
@@ -225,11 +221,8 @@ async function measure(part: Part, plan: Plan): Promise<readonly Row[]> {
       case "join":
         return caughtRows("joining 1 M rows", await measureJoin(cluster, 1_000_000), "< 60 s");
       case "swim":
-        return swimRows(await measureSwim(cluster, swimSizes));
+        return swimRows(await measureSwim(cluster, swimSizes, plan.transport));
     }
-  } finally {
-    await cluster.dispose();
-  }
 }
 
 async function propagationRows(
@@ -241,21 +234,21 @@ async function propagationRows(
   const { urls } = cluster;
   const own = await measurePropagation({ urls, perSecond, seconds, nodesCpu: () => cluster.cpu() });
   // Running nodes would compete with the other system for the cores.
-  await cluster.stopAll();
+  await cluster.stopAll("SIGKILL");
   if (against.length < 2) return sideBySide(own, []);
   return sideBySide(own, await measurePropagation({ urls: against, perSecond, seconds }));
 }
 
 async function fleetRows(cluster: OwnCluster, plan: Plan): Promise<readonly Row[]> {
   const own = await measureFleet(
-    cluster.nodes.filter((node) => node !== null),
+    cluster.nodes,
     plan,
   );
-  await cluster.stopAll();
+  await cluster.stopAll("SIGKILL");
   if (!has("corrosion")) return sideBySide(own, []);
   const others: CorrosionNode[] = [];
   try {
-    for (let i = 0; i < cluster.nodes.length; i++) {
+    for (let i = 0; i < cluster.plans.length; i++) {
       const seeds = others.map(({ gossip }) => gossip);
       others.push(await startCorrosion(join(cluster.dir, `corrosion${i}`), seeds));
     }

@@ -2,7 +2,6 @@
  * `npm run bench once`: three nodes sell the same seats at the same moments, in the ways that
  * docs/promises.md describes. Reports how many are sold twice, and how long a sale takes.
  */
-import { tmpdir } from "node:os";
 import { parseArgs } from "node:util";
 import { formatTable } from "../../runtime/cli/common/table.ts";
 import { PatinaClient, PatinaError, type TransactOptions } from "../../runtime/client/client.ts";
@@ -80,9 +79,8 @@ export async function run(args: readonly string[]): Promise<void> {
     process.exitCode = 2;
     return;
   }
-  const cluster = await OwnCluster.make(tmpdir(), 3, false, "auto", "full", schema);
-  try {
-    await cluster.startAll();
+  await using cluster = await OwnCluster.make(3, { schema, settings: { "gossip.sign": false } });
+    await cluster.form();
     const nodes = cluster.urls.map((address) => new PatinaClient({ address }));
     const rows = [["three buyers at once for each seat", "sold", "sold twice", "median ms"]];
     for (const [way, sale] of Object.entries(ways)) {
@@ -94,9 +92,6 @@ export async function run(args: readonly string[]): Promise<void> {
     }
     const lines = formatTable(rows, ["left", "right", "right", "right"]);
     process.stdout.write(`${lines.join("\n")}\n`);
-  } finally {
-    await cluster.dispose();
-  }
 }
 
 async function emptySeats(nodes: readonly PatinaClient[], seats: number): Promise<void> {

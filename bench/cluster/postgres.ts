@@ -8,9 +8,9 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs, promisify } from "node:util";
 import pg from "pg";
 import { formatTable } from "../../runtime/cli/common/table.ts";
-import { writeCluster } from "../../runtime/lab/cluster/cluster-files.ts";
 import { freePorts } from "../../runtime/lab/cluster/free-ports.ts";
-import { NodeProcess } from "../../runtime/lab/cluster/node-process.ts";
+import { LocalCluster } from "../../runtime/lab/cluster/local-cluster.ts";
+import type { NodeProcess } from "../../runtime/lab/cluster/node-process.ts";
 import { benchSchema, insert } from "../common/cluster-driver.ts";
 import { startCorrosion } from "../common/corrosion.ts";
 import { quantile } from "../common/http-load.ts";
@@ -128,31 +128,18 @@ async function prepare(port: number, ...statements: readonly string[]): Promise<
 }
 
 async function patina(plan: Plan): Promise<{ figures: string[][]; delays: string[] }> {
-  const { dir, seconds, stops } = plan;
+  const { seconds, stops } = plan;
   const settings = { "db.synchronous": "normal" };
   const [port = 0, otherPort = 0] = await freePorts(2);
-  const start = async (folder: string, ports: readonly number[]): Promise<NodeProcess[]> => {
-    const names = ports.map((_, i) => `n${i}`);
-    const files = await writeCluster({
-      dir: join(dir, folder),
-      names,
-      schema: benchSchema,
-      settings,
-    });
-    const starting = files.map(async ({ name, configFile }, i) => {
-      const args = ["--set", `api.pg.addr=127.0.0.1:${ports[i]}`];
-      const node = await NodeProcess.start({
-        name,
-        configFile,
-        args,
-        logFile: `${configFile}.log`,
-      });
-      stops.push(() => node.end("SIGKILL"));
-      return node;
-    });
-    return Promise.all(starting);
+  const start = async (ports: readonly number[]): Promise<LocalCluster> => {
+    const nodes = ports.length;
+    const cluster = await LocalCluster.create({ nodes, schema: benchSchema, settings });
+    cluster.argsOf = (i) => ["--set", `api.pg.addr=127.0.0.1:${ports[i]}`];
+    stops.push(() => cluster.dispose());
+    await cluster.startAll();
+    return cluster;
   };
-  const [node] = (await start("one", [port])) as [NodeProcess];
+  const node = (await start([port])).node(0);
   await prepare(port, fill);
   const http: Load = async (kind, firstId) => {
     const load =
@@ -171,9 +158,9 @@ async function patina(plan: Plan): Promise<{ figures: string[][]; delays: string
     await measure("Patina, HTTP", node.pid, http, plan),
   ];
   await node.end("SIGKILL");
-  const pair = await start("two", [port, otherPort]);
-  const delays = await replicationDelays(pair[0] as NodeProcess, [port, otherPort]);
-  for (const each of pair) await each.end("SIGKILL");
+  const pair = await start([port, otherPort]);
+  const delays = await replicationDelays(pair.node(0), [port, otherPort]);
+  await pair.stopAll("SIGKILL");
   return { figures, delays };
 }
 

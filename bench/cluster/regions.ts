@@ -1,10 +1,8 @@
 /** `npm run bench regions`: how much of a regional table a node holds and receives, with two nodes in each region. */
-import { tmpdir } from "node:os";
 import { parseArgs } from "node:util";
 import { formatBytes, formatCount } from "../../runtime/cli/common/format.ts";
 import { benchSchema } from "../common/cluster-driver.ts";
-import { countersOf, fill, OwnCluster, untilStatus } from "../common/cluster-own.ts";
-import { buildProgram } from "../common/idle.ts";
+import { fill, OwnCluster, receivedBytes, untilStatus } from "../common/cluster-own.ts";
 
 const usage = "npm run bench regions -- [--rows N] [--regions N]    default 1,000,000 and 10\n";
 
@@ -24,19 +22,17 @@ export async function run(args: readonly string[]): Promise<void> {
   const regions = Number(values.regions);
   const each = Math.ceil(Number(values.rows) / regions / 1000) * 1000;
   const schema = benchSchema.replace("bench", "bench /* patina: regional */");
-  const cluster = await OwnCluster.make(tmpdir(), 2 * regions, true, "auto", "normal", schema);
+  await using cluster = await OwnCluster.make(2 * regions, { schema, settings: { "db.synchronous": "normal" } });
   cluster.argsOf = (i) => ["--set", `gossip.region=r${i % regions}`];
-  try {
-    cluster.program = await buildProgram(`${cluster.dir}/program`);
-    await cluster.startAll();
+    await cluster.build();
+    await cluster.form();
     for (let i = 0; i < regions; i++) await fill(cluster.node(i), i * each, (i + 1) * each);
     const most = { rows: 0, received: 0 };
     let receivedByAll = 0;
     for (const node of cluster.nodes) {
-      if (node === null) continue;
       await untilStatus(node, ({ db }) => db.rows >= each);
       const [[rows] = []] = await node.rows("SELECT count(*) FROM bench");
-      const received = (await countersOf(node)).transport_received_bytes_total;
+      const received = await receivedBytes(node);
       most.rows = Math.max(most.rows, Number(rows));
       most.received = Math.max(most.received, received);
       receivedByAll += received;
@@ -46,7 +42,4 @@ export async function run(args: readonly string[]): Promise<void> {
       `${formatCount(all)} rows in ${regions} regions: a node holds at most ${formatCount(most.rows)} (${((100 * most.rows) / all).toFixed(1)} %), ` +
         `and has received at most ${formatBytes(most.received)} of the ${formatBytes(receivedByAll)} that all have\n`,
     );
-  } finally {
-    await cluster.dispose();
-  }
 }

@@ -1,13 +1,11 @@
 /** `npm run bench schema`: what a new column and a new name cost each of three nodes that hold many rows. */
-import { tmpdir } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { formatCount } from "../../runtime/cli/common/format.ts";
 import { formatTable } from "../../runtime/cli/common/table.ts";
 import { PatinaClient } from "../../runtime/client/client.ts";
 import { benchSchema } from "../common/cluster-driver.ts";
-import { countersOf, fill, OwnCluster, untilStatus } from "../common/cluster-own.ts";
-import { buildProgram } from "../common/idle.ts";
+import { fill, OwnCluster, receivedBytes, untilStatus } from "../common/cluster-own.ts";
 import { cpuOfTree } from "../common/process-use.ts";
 
 const usage = "npm run bench schema -- [--rows N]    default 1,000,000\n";
@@ -34,10 +32,9 @@ export async function run(args: readonly string[]): Promise<void> {
     return;
   }
   const rows = Number(values.rows);
-  const cluster = await OwnCluster.make(tmpdir(), 3, true);
-  try {
-    cluster.program = await buildProgram(`${cluster.dir}/program`);
-    await cluster.startAll();
+  await using cluster = await OwnCluster.make(3);
+    await cluster.build();
+    await cluster.form();
     await fill(cluster.node(0), 0, rows);
     for (const i of [1, 2]) await untilStatus(cluster.node(i), ({ db }) => db.rows >= rows);
     await sleep(settleMs);
@@ -45,17 +42,14 @@ export async function run(args: readonly string[]): Promise<void> {
     for (const [what, schema] of steps) table.push([what, ...(await measure(cluster, schema))]);
     const lines = formatTable(table, ["left", "right", "right", "right", "right", "right"]);
     process.stdout.write(`${lines.join("\n")}\n`);
-  } finally {
-    await cluster.dispose();
-  }
 }
 
 async function measure(cluster: OwnCluster, text: string | null): Promise<string[]> {
-  const nodes = [0, 1, 2].map((i) => cluster.node(i));
+  const { nodes } = cluster;
   const cpuMs = (): number[] => nodes.map(({ pid }) => cpuOfTree(pid) * 1000);
   const received = (): Promise<number[]> =>
     Promise.all(
-      nodes.slice(1).map(async (node) => (await countersOf(node)).transport_received_bytes_total),
+      nodes.slice(1).map(receivedBytes),
     );
   const client = new PatinaClient({ address: cluster.node(0).api });
   const bytesBefore = await received();

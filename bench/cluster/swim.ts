@@ -5,6 +5,7 @@
 import { connect } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import { setFlagsFromString } from "node:v8";
+import type { TransportKind } from "../../runtime/engine/transport/transport.ts";
 import type { OwnCluster } from "../common/cluster-own.ts";
 import { Pinger, type PingTimes } from "./swim-pinger.ts";
 
@@ -37,14 +38,12 @@ const slowEveryMs = 50;
  */
 export async function measureSwim(
   cluster: OwnCluster,
-  { seconds, rows, perTransaction }: SwimSizes,
-): Promise<SwimPhase[]> {
+  { seconds, rows, perTransaction }: SwimSizes, transport: TransportKind = "auto"): Promise<SwimPhase[]> {
   // Keeps the pinger from waiting for a garbage collector thread to get a core.
   setFlagsFromString("--single-threaded-gc");
-  await cluster.startAll(0, 2);
+  await cluster.form(2);
   const node = cluster.node(0);
   const { gossip: listen, tls } = cluster.identity(2);
-  const { transport } = cluster;
   const pinger = await Pinger.start({ target: node.gossip, listen, tls, clusterId, transport });
   const phases: SwimPhase[] = [];
   const phase = async (what: string, work: () => Promise<void>): Promise<void> => {
@@ -81,7 +80,7 @@ async function merge(cluster: OwnCluster, rows: number, perTransaction: number):
   }
   const untilMs = performance.now() + mergeTimeoutMs;
   for (;;) {
-    const { db } = await cluster.node(0).get<{ db: { rows: number } }>("/v1/status");
+    const { db } = await cluster.node(0).status();
     if (db.rows >= rows) return;
     if (performance.now() > untilMs) throw new Error(`${db.rows} of ${rows} rows were merged`);
     await sleep(50);

@@ -41,7 +41,7 @@ export async function buildProgram(folder: string): Promise<string> {
 
 /** The resources of an idle node, averaged over all nodes. */
 export async function measureIdle(cluster: OwnCluster, seconds: number): Promise<Idle> {
-  const pids = cluster.nodes.flatMap((node) => node?.pid ?? []);
+  const pids = cluster.nodes.map(({ pid }) => pid);
   await sleep(settleMs);
   const before = pids.map(useOf);
   const wakesBefore = sum(pids.map(wakesOf));

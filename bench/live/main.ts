@@ -9,7 +9,7 @@ import { parseArgs } from "node:util";
 import { formatBytes } from "../../runtime/cli/common/format.ts";
 import { formatTable } from "../../runtime/cli/common/table.ts";
 import { freshIds } from "../common/cluster-driver.ts";
-import { OwnCluster } from "../common/cluster-own.ts";
+import { OwnCluster, type OwnOptions } from "../common/cluster-own.ts";
 import { LoadConnection, quantile, steadily } from "../common/http-load.ts";
 import { crowds, crowdSchema, measureCrowd, probeNames } from "./crowds.ts";
 import { LiveStream, measureDelays } from "./load.ts";
@@ -66,28 +66,25 @@ export async function run(args: readonly string[]): Promise<void> {
     process.exitCode = 2;
     return;
   }
+  const options = { parent: values.dir, settings: { "db.synchronous": values.synchronous } };
   const rows: Row[] = [["", "Patina", against.length > 0 ? "the other" : "", "goal"]];
   for (const part of parts) {
     if (positionals.length > 0 && !positionals.includes(part)) continue;
     process.stderr.write(`${part}…\n`);
     if (part === "costly") {
-      rows.push(...(await besideCostly(values.dir, values.synchronous, seconds)));
+      rows.push(...(await besideCostly(options, seconds)));
       continue;
     }
     if (part === "crowd") {
-      rows.push(...(await besideCrowds(values, seconds)));
+      rows.push(...(await besideCrowds(options, values, seconds)));
       continue;
     }
     const count = part === "delay" ? 3 : 1;
-    const cluster = await OwnCluster.make(values.dir, count, true, "auto", values.synchronous);
-    try {
-      await cluster.startAll();
+    await using cluster = await OwnCluster.make(count, options);
+      await cluster.form();
       if (part === "delay") rows.push(...(await delays(cluster, against, seconds)));
       else if (part === "keyed") rows.push(...(await keyed(cluster, seconds)));
       else rows.push(...(await fan(cluster)));
-    } finally {
-      await cluster.dispose();
-    }
   }
   process.stdout.write(`${formatTable(rows, ["left", "right", "right", "right"]).join("\n")}\n`);
 }
@@ -123,7 +120,7 @@ async function delays(
 ): Promise<Row[]> {
   const own = await delaysOf(cluster.urls, seconds);
   // Running nodes would compete with the other system for the cores.
-  await cluster.stopAll();
+  await cluster.stopAll("SIGKILL");
   const others = against.length === 0 ? [] : await delaysOf(against, seconds);
   const text = (ms: number): string => `${ms.toFixed(1)} ms`;
   return delayCases.flatMap(({ what, goals }, i) =>
@@ -213,34 +210,29 @@ async function fan(cluster: OwnCluster): Promise<Row[]> {
   ];
 }
 
-async function besideCostly(dir: string, synchronous: string, seconds: number): Promise<Row[]> {
+async function besideCostly(options: OwnOptions, seconds: number): Promise<Row[]> {
   const rows: Row[] = [["median / longest wait by key; in full; in a reader", "", "", ""]];
   for (const [what, queries] of Object.entries(costly)) {
-    const cluster = await OwnCluster.make(dir, 1, true, "auto", synchronous, neighbourSchema);
-    try {
+    await using cluster = await OwnCluster.make(1, { ...options, schema: neighbourSchema });
       const waits = await measureNeighbours(await cluster.start(0), queries, seconds);
       const texts = waits.map(
         ([median, longest]) => `${median.toFixed(1)} / ${longest.toFixed(0)}`,
       );
       rows.push([`  beside ${what}`, `${texts.join("; ")} ms`, "", ""]);
-    } finally {
-      await cluster.dispose();
-    }
   }
   return rows;
 }
 
 async function besideCrowds(
-  options: Readonly<Record<"dir" | "synchronous" | "only" | "workers" | "memory", string>>,
+  options: OwnOptions,
+  { only, workers, memory }: Readonly<Record<"only" | "workers" | "memory", string>>,
   seconds: number,
 ): Promise<Row[]> {
-  const { dir, synchronous, only, workers, memory } = options;
   const rows: Row[] = [[`longest wait: ${probeNames.join("; ")}`, "", "", ""]];
   for (const [what, crowd] of Object.entries(crowds)) {
     if (!what.includes(only)) continue;
-    const cluster = await OwnCluster.make(dir, 1, true, "auto", synchronous, crowdSchema);
+    await using cluster = await OwnCluster.make(1, { ...options, schema: crowdSchema });
     cluster.argsOf = () => ["--set", `api.workers=${workers}`, "--set", `limits.memory=${memory}`];
-    try {
       const found = await measureCrowd(await cluster.start(0), crowd, seconds);
       const waits = found.longestMs.map((ms) => (ms === Infinity ? "failed" : ms.toFixed(0)));
       const answered = `${(found.tookMs / 1000).toFixed(1)} s, ${found.refused} refused`;
@@ -248,9 +240,6 @@ async function besideCrowds(
         [`  beside ${what}`, `${waits.join("; ")} ms`, "", ""],
         ["    their answers; peak memory", `${answered}; ${formatBytes(found.peakBytes)}`, "", ""],
       );
-    } finally {
-      await cluster.dispose();
-    }
   }
   return rows;
 }

@@ -2,13 +2,11 @@
  * The console's pictures in the manual, from three real nodes. With PATINA_SHOTS_PNG=FOLDER it also writes every page
  * there, on a laptop and a phone, light and dark, and with a member down.
  */
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { BrowserContextOptions, Page } from "playwright-core";
 import { PatinaClient } from "../../runtime/client/client.ts";
-import { writeCluster } from "../../runtime/lab/cluster/cluster-files.ts";
-import { NodeProcess } from "../../runtime/lab/cluster/node-process.ts";
+import { LocalCluster } from "../../runtime/lab/cluster/local-cluster.ts";
+import type { NodeProcess } from "../../runtime/lab/cluster/node-process.ts";
 import { ensureBundle } from "../../runtime/front/http/pages/bundle.ts";
 import { launch } from "./browser.ts";
 
@@ -86,18 +84,16 @@ const shots: Readonly<Record<string, readonly [link: string, act: (page: Page) =
   };
 
 await ensureBundle();
-const dir = mkdtempSync(join(tmpdir(), "patina-shots-"));
-const names = regions.map((region) => `${region}-1`);
-const plans = await writeCluster({ dir, names, schema, settings: { "catalog.datacenter": "dc1" } });
-const nodes: NodeProcess[] = [];
+await using cluster = await LocalCluster.create({
+  nodes: regions.map((region) => `${region}-1`),
+  schema,
+  settings: { "catalog.datacenter": "dc1" },
+});
 const browser = await launch();
 try {
-  for (const [i, { name, configFile }] of plans.entries()) {
-    const args = ["--set", `gossip.region=${regions[i]}`];
-    nodes.push(
-      await NodeProcess.start({ name, configFile, args, logFile: join(dir, `${name}.log`) }),
-    );
-  }
+  for (const [i, region] of regions.entries())
+    await cluster.start(i, ["--set", `gossip.region=${region}`]);
+  const { nodes } = cluster;
   const [first, second, third] = nodes as [NodeProcess, NodeProcess, NodeProcess];
   await second.transact([apps, machines], "?wait=2&wait_timeout=60");
   const shoot = async (name: string, look: BrowserContextOptions, path: string): Promise<void> => {
@@ -140,6 +136,4 @@ try {
   }
 } finally {
   await browser.close();
-  await Promise.all(nodes.filter(({ running }) => running).map((node) => node.end("SIGKILL")));
-  rmSync(dir, { recursive: true, force: true });
 }

@@ -1,16 +1,13 @@
 /** The console in a real browser, on one node with tokens that a proxy serves under a path. */
-import { appendFileSync, mkdtempSync, readFileSync } from "node:fs";
+import { appendFileSync, readFileSync } from "node:fs";
 import { createServer, request } from "node:http";
 import { type AddressInfo, connect } from "node:net";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import type { BrowserContextOptions, Locator, Page } from "playwright-core";
 import { afterAll, describe, expect, onTestFinished, test } from "vitest";
 import { PatinaClient } from "../../runtime/client/client.ts";
-import { type NodePlan, writeCluster } from "../../runtime/lab/cluster/cluster-files.ts";
 import { ensureBundle } from "../../runtime/front/http/pages/bundle.ts";
 import { createToken } from "../../runtime/engine/rights/token.ts";
-import { TestCluster } from "../support/node-process.ts";
+import { LocalCluster } from "../../runtime/lab/cluster/local-cluster.ts";
 import { patina } from "../support/patina-process.ts";
 import { launch, whenOpen } from "./browser.ts";
 import { eventually } from "./case.ts";
@@ -31,15 +28,13 @@ CREATE VIEW mails AS SELECT mail FROM people;`;
 const [admin, clerk] = [createToken(), createToken()];
 
 await ensureBundle();
-const dir = mkdtempSync(join(tmpdir(), "patina-console-"));
 const settings = { "catalog.datacenter": "dc1", "gossip.region": "ams" };
-const [plan] = (await writeCluster({ dir, names: ["n0"], schema, settings })) as [NodePlan];
+const cluster = await LocalCluster.create({ nodes: 1, schema, settings });
 appendFileSync(
-  plan.configFile,
+  cluster.plan(0).configFile,
   `\n[[api.tokens]]\nname = "admin"\nhash = "${admin.hash}"\nadmin = true\n` +
     `[[api.tokens]]\nname = "clerk"\nhash = "${clerk.hash}"\nread = ["items", "parts", "tickets"]\nwrite = ["parts"]\n`,
 );
-const cluster = new TestCluster(dir, [plan]);
 const node = await cluster.start(0);
 const client = new PatinaClient({ address: node.api, token: admin.token });
 await client.execute(`WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 250)

@@ -5,9 +5,10 @@
  */
 import { existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { LocalCluster } from "../../lab/cluster/local-cluster.ts";
+import { until, WaitTimeout } from "../../lab/cluster/until.ts";
 import { runningPid } from "../../node/pid-file.ts";
-import { type NodePlan, writeCluster } from "../../lab/cluster/cluster-files.ts";
-import { NodeProcess, NodeStartError } from "../../lab/cluster/node-process.ts";
+import { type NodeProcess, NodeStartError } from "../../lab/cluster/node-process.ts";
 import { CliError, exitCodes, usageError } from "../common/exit-codes.ts";
 import { formatCount, formatDuration, median, plural } from "../common/format.ts";
 import type { Terminal } from "../common/terminal.ts";
@@ -62,8 +63,7 @@ export class DemoCluster {
   readonly #terminal: Terminal;
   readonly #dir: string;
   readonly #count: number;
-  #plans: readonly NodePlan[] = [];
-  readonly #nodes: NodeProcess[] = [];
+  #cluster: LocalCluster | null = null;
   #written = 0;
   #spread: number[] = [];
 
@@ -76,17 +76,30 @@ export class DemoCluster {
 
   /** Starts the cluster, writes to it, kills and restarts a node, and checks that all agree. @throws CliError */
   async prove(): Promise<ClusterStory> {
-    await this.#prepare();
-    await this.#startAll();
-    await this.#write(firstRows, this.#nodes);
+    try {
+      this.#cluster = await this.#prepare();
+      return await this.#run(this.#cluster);
+    } catch (error) {
+      if (error instanceof NodeStartError)
+        throw new CliError(exitCodes.failure, `node ${error.node} did not start: ${error.message}`);
+      if (error instanceof WaitTimeout)
+        throw new CliError(exitCodes.timeout, `${error.message}; the logs are in ${this.#dir}`);
+      throw error;
+    }
+  }
+
+  async #run(cluster: LocalCluster): Promise<ClusterStory> {
+    await this.#startAll(cluster);
+    await this.#write(firstRows, cluster.nodes);
     this.#say(
-      `${plural(firstRows, "row")} written through ${plural(this.#nodes.length, "node")} in ` +
+      `${plural(firstRows, "row")} written through ${plural(this.#count, "node")} in ` +
         `turn; median time from acknowledgement to all nodes: ${formatDuration(median(this.#spread))}`,
     );
-    const killed = await this.#killAndRestart();
-    const nodes = await this.#waitForAgreement();
-    const [first] = this.#nodes;
-    const api = first?.api ?? "";
+    const killed = await this.#killAndRestart(cluster);
+    // Nodes that still differ are shown in the table.
+    await cluster.agree(agreeWithinMs).catch(() => {});
+    const nodes = await Promise.all(cluster.plans.map((_, i) => describeNode(cluster.node(i))));
+    const { api } = cluster.node(0);
     const agreed = nodes.every(
       ({ hash, rows }) => hash === nodes[0]?.hash && rows === this.#written,
     );
@@ -104,9 +117,7 @@ export class DemoCluster {
 
   /** Stops all processes gracefully. */
   async stop(): Promise<void> {
-    await Promise.all(
-      this.#nodes.filter(({ running }) => running).map((node) => node.end("SIGTERM")),
-    );
+    await this.#cluster?.stopAll("SIGTERM");
   }
 
   #say(text: string): void {
@@ -114,7 +125,7 @@ export class DemoCluster {
     this.#terminal.talk(`  ${text}`);
   }
 
-  async #prepare(): Promise<void> {
+  async #prepare(): Promise<LocalCluster> {
     const dir = this.#dir;
     const marker = join(dir, markerName);
     if (existsSync(dir)) {
@@ -139,11 +150,10 @@ export class DemoCluster {
       "The nodes of `patina demo`. The next demo with this folder removes it.\n",
     );
     writeFileSync(join(dir, ".gitignore"), "*\n");
-    const names = Array.from({ length: this.#count }, (_, i) => `n${i}`);
-    this.#plans = await writeCluster({ dir, names, schema, cluster: "demo" });
+    return await LocalCluster.create({ dir, nodes: this.#count, schema, cluster: "demo" });
   }
 
-  async #startAll(): Promise<void> {
+  async #startAll(cluster: LocalCluster): Promise<void> {
     const { paintTalk } = this.#terminal;
     this.#terminal.talk("");
     this.#terminal.talk(
@@ -151,27 +161,12 @@ export class DemoCluster {
     );
     this.#terminal.progress("  starting…");
     const from = performance.now();
-    this.#nodes.push(...(await Promise.all(this.#plans.map((plan) => this.#start(plan)))));
-    for (const node of this.#nodes) await this.#waitForMembers(node);
+    await cluster.startAll();
+    this.#terminal.progress("  waiting for the nodes to find each other…");
+    await cluster.meet(agreeWithinMs);
     this.#say(
       `${plural(this.#count, "node")} started and found each other in ${formatDuration(performance.now() - from)}`,
     );
-  }
-
-  async #start({ name, configFile }: NodePlan): Promise<NodeProcess> {
-    try {
-      return await NodeProcess.start({ name, configFile, logFile: join(this.#dir, `${name}.log`) });
-    } catch (error) {
-      if (!(error instanceof NodeStartError)) throw error;
-      throw new CliError(exitCodes.failure, `node ${name} did not start: ${error.message}`);
-    }
-  }
-
-  async #waitForMembers(node: NodeProcess): Promise<void> {
-    await this.#waitUntil(`${node.name} to find all other nodes`, async () => {
-      const { members } = await node.get<{ members: { alive: number } }>("/v1/status");
-      return members.alive === this.#nodes.length;
-    });
   }
 
   /** Writes rows through the nodes in turn. If all nodes are up, each write waits until all have it. */
@@ -181,7 +176,7 @@ export class DemoCluster {
       const n = this.#written;
       const row = [`service-${n}`, node.name, 8000 + n];
       const sql = "INSERT INTO services (name, node, port) VALUES (?, ?, ?)";
-      const everybody = through.length === this.#nodes.length;
+      const everybody = through.length === this.#count;
       const from = performance.now();
       const answer = await node.transact(
         [[sql, row]],
@@ -197,66 +192,31 @@ export class DemoCluster {
     }
   }
 
-  async #killAndRestart(): Promise<ClusterStory["killed"]> {
-    const at = this.#nodes.length - 1;
-    const victim = this.#nodes[at] as NodeProcess;
-    await victim.end("SIGKILL");
-    const rest = this.#nodes.slice(0, at);
-    await this.#write(missedRows, rest);
+  async #killAndRestart(cluster: LocalCluster): Promise<ClusterStory["killed"]> {
+    const at = this.#count - 1;
+    const victim = cluster.node(at);
+    await cluster.stop(at, "SIGKILL");
+    await this.#write(missedRows, cluster.nodes);
     this.#say(
       `${victim.name} was killed (kill -9 ${victim.pid}); the others accepted ` +
         `${plural(missedRows, "row")} meanwhile`,
     );
     const from = performance.now();
-    const back = await this.#start(this.#plans[at] as NodePlan);
-    this.#nodes[at] = back;
-    await this.#waitUntil(`${back.name} to catch up`, async () => {
-      const { db } = await back.get<{ db: { rows: number } }>("/v1/status");
-      return db.rows === this.#written;
-    });
+    const back = await cluster.start(at);
+    this.#terminal.progress(`  waiting for ${back.name} to catch up…`);
+    const hasAll = async () => (await back.status()).db.rows === this.#written;
+    await until(`${back.name} to catch up`, hasAll, { timeoutMs: agreeWithinMs, everyMs: 25 });
     const caughtUpMs = performance.now() - from;
     this.#say(`${back.name} was restarted and caught up ${formatDuration(caughtUpMs)} later`);
     return { name: victim.name, missed: missedRows, caughtUpMs };
   }
-
-  /** Polls each node's row count and state hash until the hashes agree or time runs out. */
-  async #waitForAgreement(): Promise<ClusterNode[]> {
-    const pollNodes = (): Promise<ClusterNode[]> =>
-      Promise.all(
-        this.#nodes.map(async (node) => {
-          const { db } = await node.get<{ db: { state_hash: string } }>("/v1/status");
-          const [[rows] = [0]] = await node.rows("SELECT count(*) FROM services");
-          const { name, actorId, gossip, api } = node;
-          return { name, actor_id: actorId, gossip, api, rows: Number(rows), hash: db.state_hash };
-        }),
-      );
-    const until = performance.now() + agreeWithinMs;
-    for (;;) {
-      const nodes = await pollNodes();
-      const same = nodes.every(({ hash }) => hash === nodes[0]?.hash);
-      if (same || performance.now() > until) return nodes;
-      await pause();
-    }
-  }
-
-  async #waitUntil(what: string, holds: () => Promise<boolean>): Promise<void> {
-    const until = performance.now() + agreeWithinMs;
-    this.#terminal.progress(`  waiting for ${what}…`);
-    while (!(await holds())) {
-      if (performance.now() > until) {
-        const seconds = agreeWithinMs / 1000;
-        throw new CliError(
-          exitCodes.timeout,
-          `timed out after ${seconds} s waiting for ${what}; the logs are in ${this.#dir}`,
-        );
-      }
-      await pause();
-    }
-  }
 }
 
-function pause(): Promise<void> {
-  return new Promise((resolve) => setTimeout(resolve, 25));
+async function describeNode(node: NodeProcess): Promise<ClusterNode> {
+  const { db } = await node.status();
+  const [[rows] = [0]] = await node.rows("SELECT count(*) FROM services");
+  const { name, actorId, gossip, api } = node;
+  return { name, actor_id: actorId, gossip, api, rows: Number(rows), hash: db.state_hash };
 }
 
 /** The result table, and suggestions for what to try next. */

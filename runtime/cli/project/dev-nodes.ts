@@ -2,9 +2,9 @@
 import { randomInt } from "node:crypto";
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { writeCluster } from "../../lab/cluster/cluster-files.ts";
 import { freePorts, isFree } from "../../lab/cluster/free-ports.ts";
-import { NodeProcess, NodeStartError } from "../../lab/cluster/node-process.ts";
+import { LocalCluster } from "../../lab/cluster/local-cluster.ts";
+import { NodeStartError } from "../../lab/cluster/node-process.ts";
 import { runningPid } from "../../node/pid-file.ts";
 import { CliError, exitCodes, systemReason, usageError } from "../common/exit-codes.ts";
 import { devFolder } from "../common/project-files.ts";
@@ -23,7 +23,7 @@ const savedFile = join(devFolder, "nodes.json");
 export async function startNodes(wanted: {
   readonly nodes?: number;
   readonly port?: number;
-}): Promise<NodeProcess[]> {
+}): Promise<LocalCluster> {
   const pid = runningPid(join(devFolder, "n1.db"));
   if (pid !== null)
     throw usageError(
@@ -47,36 +47,23 @@ export async function startNodes(wanted: {
   } catch (error) {
     throw usageError(`cannot write to ${devFolder}: ${systemReason(error)}`);
   }
-  const plans = await writeCluster({
+  const cluster = await LocalCluster.create({
     dir: devFolder,
-    names: Array.from({ length: count }, (_, i) => `n${i + 1}`),
+    nodes: Array.from({ length: count }, (_, i) => `n${i + 1}`),
     // The schema is applied to the cluster as a whole, so the nodes' own file stays empty.
     schema: "",
     plaintext: true,
     ports,
     settings: { "gossip.cluster_id": saved.clusterId },
   });
-  const started = await Promise.allSettled(
-    plans.map(({ name, configFile }) =>
-      NodeProcess.start({ name, configFile, logFile: logOf(name) }),
-    ),
-  );
-  const nodes = started.flatMap((one) => (one.status === "fulfilled" ? one.value : []));
-  for (const [i, one] of started.entries()) {
-    if (one.status === "fulfilled") continue;
-    await stopNodes(nodes);
-    if (!(one.reason instanceof NodeStartError)) throw one.reason;
-    throw new CliError(exitCodes.failure, `node n${i + 1} did not start: ${one.reason.message}`);
+  try {
+    await cluster.startAll();
+    return cluster;
+  } catch (error) {
+    await cluster.stopAll("SIGTERM");
+    if (!(error instanceof NodeStartError)) throw error;
+    throw new CliError(exitCodes.failure, `node ${error.node} did not start: ${error.message}`);
   }
-  return nodes;
-}
-
-export async function stopNodes(nodes: readonly NodeProcess[]): Promise<void> {
-  await Promise.all(nodes.map((node) => node.end("SIGTERM")));
-}
-
-export function logOf(name: string): string {
-  return join(devFolder, `${name}.log`);
 }
 
 /** The ports of the other nodes are still free, too. */

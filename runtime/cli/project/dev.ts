@@ -19,7 +19,7 @@ import { askOnce } from "../shell/prompt.ts";
 import { changeSchema } from "../schema/schema-change.ts";
 import type { Terminal } from "../common/terminal.ts";
 import { writeFiles } from "../tls/tls-files.ts";
-import { logOf, startNodes, stopNodes } from "./dev-nodes.ts";
+import { startNodes } from "./dev-nodes.ts";
 import { devFolder, exampleTable } from "../common/project-files.ts";
 import { mergeSchema } from "./schema-merge.ts";
 
@@ -56,8 +56,9 @@ export async function devCommand(
   if ("error" in initial) throw usageError(initial.error);
   terminal.progress("starting…");
   // Until the handlers are set, a signal ends this process, and the nodes follow when their input closes.
-  const nodes = await startNodes(flags);
-  const [first] = nodes as [NodeProcess];
+  const cluster = await startNodes(flags);
+  const { nodes } = cluster;
+  const first = cluster.node(0);
   const client = new PatinaClient({ address: first.api });
   const stopping = new AbortController();
   const { signal } = stopping;
@@ -68,11 +69,11 @@ export async function devCommand(
   };
   for (const name of stopSignals) process.on(name, stop);
   let code: ExitCode = exitCodes.ok;
-  for (const node of nodes) {
+  for (const [i, node] of nodes.entries()) {
     void node.exited.then(() => {
       if (signal.aborted) return;
       terminal.complain(
-        `node ${node.name} has exited${node === first ? "" : "; the others continue"} (see ${logOf(node.name)})`,
+        `node ${node.name} has exited${node === first ? "" : "; the others continue"} (see ${cluster.logFile(i)})`,
       );
       if (node !== first) return;
       code = exitCodes.failure;
@@ -80,7 +81,7 @@ export async function devCommand(
     });
   }
   try {
-    for (let i = 0; i < maxReadyPolls && !signal.aborted && !(await areReady(nodes)); i++)
+    for (let i = 0; i < maxReadyPolls && !signal.aborted && !(await cluster.isReady()); i++)
       await sleep(pollMs);
     let announce = (): void => {
       announce = () => {};
@@ -103,7 +104,7 @@ export async function devCommand(
     }
   } finally {
     stop();
-    await stopNodes(nodes);
+    await cluster.stopAll("SIGTERM");
   }
   return code;
 }
@@ -161,16 +162,6 @@ function contentOf(path: string): Content {
   } catch (error) {
     return { error: `cannot read ${path}: ${systemReason(error)}` };
   }
-}
-
-/** Whether all are ready and know each other, so that `--wait all` means all of them. */
-async function areReady(nodes: readonly NodeProcess[]): Promise<boolean> {
-  const statuses = await Promise.all(
-    nodes.map((node) =>
-      node.get<{ ready: boolean; members: { alive: number } }>("/v1/status").catch(() => null),
-    ),
-  );
-  return statuses.every((status) => status?.ready === true && status.members.alive >= nodes.length);
 }
 
 function printAddresses(

@@ -18,7 +18,7 @@ export interface ClusterPlan {
   /** For each node, its gossip port and its API port. Default: free ones. */
   readonly ports?: readonly number[];
   /** The addresses of each node, by index. Default: all on loopback. */
-  readonly place?: (index: number) => NodePlace;
+  readonly place?: (index: number) => NodePlace | undefined;
 }
 
 export interface NodePlace {

@@ -4,6 +4,7 @@ import { closeSync, openSync, readFileSync } from "node:fs";
 import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
 import { childEnvironment, mainOptions } from "../../base/process/v8-options.ts";
+import type { Status } from "../../client/wire/node-status.ts";
 
 export interface NodeProcessOptions {
   readonly name: string;
@@ -29,10 +30,12 @@ interface Ready {
 /** The process exited before it was ready. The message is the last line of its log. */
 export class NodeStartError extends Error {
   override name = "NodeStartError";
+  readonly node: string;
   readonly exitCode: number | null;
 
-  constructor(message: string, exitCode: number | null) {
+  constructor(node: string, message: string, exitCode: number | null) {
     super(message);
+    this.node = node;
     this.exitCode = exitCode;
   }
 }
@@ -87,10 +90,10 @@ export class NodeProcess {
     });
     closeSync(log);
     const ready = await new Promise<Ready>((resolve, reject) => {
-      child.once("error", (error) => reject(new NodeStartError(error.message, null)));
+      child.once("error", (error) => reject(new NodeStartError(options.name, error.message, null)));
       child.once("exit", (code) => {
         const last = readFileSync(options.logFile, "utf8").trimEnd().split("\n").at(-1) ?? "";
-        reject(new NodeStartError(last, code));
+        reject(new NodeStartError(options.name, last, code));
       });
       const lines = createInterface({ input: child.stdout as NonNullable<typeof child.stdout> });
       lines.once("line", (line) => resolve(JSON.parse(line) as Ready));
@@ -135,6 +138,10 @@ export class NodeProcess {
       if (event.row !== undefined) rows.push(event.row[1]);
     }
     return rows;
+  }
+
+  status(): Promise<Status> {
+    return this.get("/v1/status");
   }
 
   async get<T>(path: string): Promise<T> {

@@ -4,12 +4,13 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { freePorts } from "../../../runtime/lab/cluster/free-ports.ts";
-import { plannedCluster, startedCluster, type TestCluster } from "../../support/node-process.ts";
+import type { LocalCluster } from "../../../runtime/lab/cluster/local-cluster.ts";
+import { plannedCluster, startedCluster } from "../../support/node-process.ts";
 import { main, patina, printedJson } from "../../support/patina-process.ts";
 
 const fast = { "gossip.profile": "fast", "db.synchronous": "normal" };
 const at =
-  (cluster: TestCluster, i: number) =>
+  (cluster: LocalCluster, i: number) =>
   (...args: string[]) =>
     patina([...args, "-c", cluster.plans[i]!.configFile]);
 

@@ -7,8 +7,7 @@ import { importFile } from "../../../runtime/cli/import/import.ts";
 import type { ImportFlags } from "../../../runtime/cli/import/source.ts";
 import { processTerminal } from "../../../runtime/cli/common/terminal.ts";
 import { PatinaClient, PatinaError } from "../../../runtime/client/client.ts";
-import { writeCluster } from "../../../runtime/lab/cluster/cluster-files.ts";
-import { TestCluster } from "../../support/node-process.ts";
+import { LocalCluster } from "../../../runtime/lab/cluster/local-cluster.ts";
 import { main, patina, temporaryFolder } from "../../support/patina-process.ts";
 
 const schema = `
@@ -22,13 +21,13 @@ CREATE TABLE cache /* patina: local */ (k TEXT PRIMARY KEY);
 CREATE VIEW adults AS SELECT * FROM people WHERE age >= 18;`;
 
 const folder = temporaryFolder();
-let cluster: TestCluster;
+let cluster: LocalCluster;
 let client: PatinaClient;
 
 beforeAll(async () => {
   vi.stubEnv("XDG_STATE_HOME", folder.path("state"));
   const dir = folder.path("");
-  cluster = new TestCluster(dir, await writeCluster({ dir, names: ["n0"], schema }));
+  cluster = await LocalCluster.create({ dir, nodes: 1, schema });
   client = new PatinaClient({ address: (await cluster.start(0)).api });
 });
 

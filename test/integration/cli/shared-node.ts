@@ -7,19 +7,18 @@ import { importCommand } from "../../../runtime/cli/import/import.ts";
 import type { ImportFlags } from "../../../runtime/cli/import/source.ts";
 import { processTerminal } from "../../../runtime/cli/common/terminal.ts";
 import { PatinaClient } from "../../../runtime/client/client.ts";
-import { writeCluster } from "../../../runtime/lab/cluster/cluster-files.ts";
-import { TestCluster } from "../../support/node-process.ts";
+import { LocalCluster } from "../../../runtime/lab/cluster/local-cluster.ts";
 import { temporaryFolder } from "../../support/patina-process.ts";
 
 export function sharedNode(schema: string) {
   const folder = temporaryFolder();
-  let cluster: TestCluster;
+  let cluster: LocalCluster;
   let client: PatinaClient;
   let files = 0;
   beforeAll(async () => {
     const dir = folder.path("");
     vi.stubEnv("XDG_STATE_HOME", dir);
-    cluster = new TestCluster(dir, await writeCluster({ dir, names: ["n0"], schema }));
+    cluster = await LocalCluster.create({ dir, nodes: 1, schema });
     client = new PatinaClient({ address: (await cluster.start(0)).api });
   });
   afterAll(async () => {

@@ -17,8 +17,9 @@ import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { freePorts } from "../../../runtime/lab/cluster/free-ports.ts";
+import type { LocalCluster } from "../../../runtime/lab/cluster/local-cluster.ts";
 import { examplesOf } from "../manual/examples.ts";
-import { startedCluster, type TestCluster } from "../../support/node-process.ts";
+import { startedCluster } from "../../support/node-process.ts";
 import { main, patina } from "../../support/patina-process.ts";
 import { needs } from "../../support/needs.ts";
 
@@ -33,7 +34,7 @@ const checkScript =
 const slow = { timeout: 30_000 };
 
 /** `patina template` in the cluster's folder, and what it has said. */
-function templates(cluster: TestCluster, ...specs: readonly string[]) {
+function templates(cluster: LocalCluster, ...specs: readonly string[]) {
   const child = spawn(process.execPath, [main, "template", "--json", ...specs], {
     cwd: cluster.dir,
     env: { ...process.env, PATINA_API_ADDR: cluster.node(0).api, COLOUR: "blue" },

@@ -18,7 +18,7 @@ describe("a cluster of three", () => {
 
     const ended = await cluster.node(1).end("SIGTERM");
     expect(ended).toEqual({ code: 0, signal: null });
-    const { members } = await a.get<{ members: { left: number } }>("/v1/status");
+    const { members } = await a.status();
     expect(members.left).toBe(1);
   });
 });

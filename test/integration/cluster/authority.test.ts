@@ -6,7 +6,8 @@ import {
   makeAuthority,
   makeNodeCertificate,
 } from "../../../runtime/engine/security/certificates.ts";
-import { plannedCluster, type TestCluster } from "../../support/node-process.ts";
+import type { LocalCluster } from "../../../runtime/lab/cluster/local-cluster.ts";
+import { plannedCluster } from "../../support/node-process.ts";
 import { patina } from "../../support/patina-process.ts";
 
 const nowMs = Date.now();
@@ -58,7 +59,7 @@ test("rows outlive the authorities under which they were signed", async () => {
 });
 
 async function insert(
-  cluster: TestCluster,
+  cluster: LocalCluster,
   node: number,
   what: string,
   query: string,
@@ -67,17 +68,17 @@ async function insert(
   await cluster.node(node).transact([["INSERT INTO kv VALUES (?, '1')", [key]]], query);
 }
 
-async function trust(cluster: TestCluster, ca: string): Promise<void> {
+async function trust(cluster: LocalCluster, ca: string): Promise<void> {
   writeFileSync(join(cluster.dir, "ca.pem"), ca);
   await reload(cluster);
 }
 
-async function reload(cluster: TestCluster): Promise<void> {
+async function reload(cluster: LocalCluster): Promise<void> {
   for (const node of cluster.nodes) expect((await node.post("/v1/reload", {})).status).toBe(200);
 }
 
 async function certify(
-  { dir, plans }: TestCluster,
+  { dir, plans }: LocalCluster,
   authority: Parameters<typeof makeNodeCertificate>[0]["authority"],
 ): Promise<void> {
   for (const { name } of plans) {

@@ -36,10 +36,10 @@ test("a node that missed thousands of one-row versions has them soon after its s
   };
   await Promise.all(Array.from({ length: writers }, write));
   await cluster.start(1);
-  await cluster.agree(60_000);
+  await cluster.agree();
   const counted =
     "SELECT (SELECT count(*) FROM n), (SELECT count(*) FROM n WHERE v = 'changed'), (SELECT count(*) FROM kv)";
   expect(await cluster.node(1).rows(counted)).toEqual([[fresh, later, later]]);
-  const { heads } = await cluster.node(1).get<{ heads: Record<string, number> }>("/v1/status");
+  const { heads } = await cluster.node(1).status();
   expect(heads[writer.actorId]).toBe(versions);
 });

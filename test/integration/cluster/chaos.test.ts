@@ -4,10 +4,11 @@
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { describe, expect, test } from "vitest";
+import type { LocalCluster } from "../../../runtime/lab/cluster/local-cluster.ts";
 import { loadSchema } from "../../support/chaos/load.ts";
 import { Namespaces, whyNoNamespaces } from "../../support/chaos/namespaces.ts";
 import { SlowReader } from "../../support/chaos/slow-reader.ts";
-import { plannedCluster, startedCluster, type TestCluster } from "../../support/node-process.ts";
+import { plannedCluster, startedCluster } from "../../support/node-process.ts";
 import { skipFor } from "../../support/needs.ts";
 import { aliveOf, allIsWell, cutAndStorm, loadOn, moreWrites } from "./under-load.ts";
 
@@ -16,7 +17,7 @@ const pauseSeconds = Number(process.env["PATINA_TEST_PAUSE"] ?? "3");
 /** The client that does not read does so for this long: after 30 s the node would cut it off. */
 const patientMs = 10_000;
 
-async function tcpConnectionsOf(cluster: TestCluster): Promise<number[]> {
+async function tcpConnectionsOf(cluster: LocalCluster): Promise<number[]> {
   const metrics = await Promise.all(cluster.nodes.map(({ api }) => fetch(`${api}/metrics`)));
   const texts = await Promise.all(metrics.map((answer) => answer.text()));
   return texts.map((text) => Number(/^patina_transport_tcp_connections (\d+)/m.exec(text)?.[1]));

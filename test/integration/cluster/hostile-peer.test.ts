@@ -12,13 +12,14 @@ import type { Channel, Transport } from "../../../runtime/engine/transport/trans
 import { encodeCredentials } from "../../../runtime/engine/security/credential-messages.ts";
 import { makeCredential } from "../../../runtime/engine/security/credentials.ts";
 import { Signer } from "../../../runtime/engine/security/signing.ts";
-import { plannedCluster, type TestCluster } from "../../support/node-process.ts";
+import type { LocalCluster } from "../../../runtime/lab/cluster/local-cluster.ts";
+import { plannedCluster } from "../../support/node-process.ts";
 import { createRng } from "../../../sim/kernel/rng.ts";
 
 /** `writeCluster` gives its clusters this number. */
 const clusterId = 0;
 
-async function mallory(cluster: TestCluster): Promise<Transport> {
+async function mallory(cluster: LocalCluster): Promise<Transport> {
   const file = (name: string): string => readFileSync(join(cluster.dir, name), "utf8");
   return await createTransport({
     listen: cluster.plans[2]?.gossip as string,

@@ -51,7 +51,7 @@ test("a node that every seed turns away is not ready, and says why", async () =>
     set: [`api.addr=${new URL(stranger.api).host}`],
   });
   expect(await checkReady(config)).toMatchObject([{ verdict: "problem" }]);
-  const { ready } = await stranger.get<{ ready: boolean }>("/v1/status");
+  const { ready } = await stranger.status();
   expect(ready).toBe(false);
   expect(await (await fetch(`${stranger.api}/metrics`)).text()).toMatch(/^patina_ready.* 0$/m);
 });

@@ -6,11 +6,11 @@ import { copyFileSync, existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import Database from "better-sqlite3";
 import { expect, test } from "vitest";
-import type { NodePlan } from "../../../runtime/lab/cluster/cluster-files.ts";
+import type { LocalCluster } from "../../../runtime/lab/cluster/local-cluster.ts";
 import type { NodeProcess } from "../../../runtime/lab/cluster/node-process.ts";
 import { fileIdentity } from "../../../runtime/engine/store/file/file-identity.ts";
 import { readBootId } from "../../../runtime/engine/store/database/renewal.ts";
-import { plannedCluster, type TestCluster } from "../../support/node-process.ts";
+import { plannedCluster } from "../../support/node-process.ts";
 
 const parts = ["", "-wal", "-peers"];
 
@@ -29,16 +29,12 @@ function looksLikeTheOriginal(path: string, bootId: string, address: string): vo
   db.close();
 }
 
-async function started(options: { readonly plaintext?: boolean } = {}): Promise<TestCluster> {
+async function started(options: { readonly plaintext?: boolean } = {}): Promise<LocalCluster> {
   const cluster = await plannedCluster({ nodes: 4, ...options });
   await Promise.all([0, 1, 2].map((i) => cluster.start(i)));
   for (let k = 0; k < 5; k++) await insert(cluster.node(2), `before-${k}`);
   await cluster.agree();
   return cluster;
-}
-
-function planOf(cluster: TestCluster, i: number): NodePlan {
-  return cluster.plans[i] as NodePlan;
 }
 
 async function insert(node: NodeProcess, key: string): Promise<void> {
@@ -47,7 +43,7 @@ async function insert(node: NodeProcess, key: string): Promise<void> {
 }
 
 /** Each of both gives the next numbers to writes of its own. */
-async function bothWrite(cluster: TestCluster, nodes: readonly NodeProcess[]): Promise<void> {
+async function bothWrite(cluster: LocalCluster, nodes: readonly NodeProcess[]): Promise<void> {
   for (let k = 0; k < 20; k++) {
     await Promise.all(nodes.map((node) => insert(node, `after-${k}-on-${node.name}`)));
   }
@@ -56,18 +52,18 @@ async function bothWrite(cluster: TestCluster, nodes: readonly NodeProcess[]): P
     const rows = async (): Promise<unknown> => (await node.rows(count))[0]?.[0];
     await expect.poll(rows, { timeout: 60_000, interval: 100 }).toBe(20 * nodes.length);
   }
-  await cluster.agree(60_000);
+  await cluster.agree();
 }
 
 async function authorsOf(nodes: readonly NodeProcess[]): Promise<Set<string>> {
-  const all = nodes.map((node) => node.get<{ actor_id: string }>("/v1/status"));
+  const all = nodes.map((node) => node.status());
   return new Set((await Promise.all(all)).map(({ actor_id }) => actor_id));
 }
 
 test("AU04: a machine image continues as a fresh author, and no acknowledged write is lost", async () => {
   const cluster = await started();
   await cluster.node(2).end("SIGTERM");
-  const [original, image] = [planOf(cluster, 2), planOf(cluster, 3)];
+  const [original, image] = [cluster.plan(2), cluster.plan(3)];
   copyDatabase(original.dbPath, image.dbPath);
   looksLikeTheOriginal(image.dbPath, "another-run", original.gossip);
   // The image has the certificate, too.
@@ -86,7 +82,7 @@ test("AU04: a machine image continues as a fresh author, and no acknowledged wri
 test("AU01: a copy that only its peers can recognize is detected at once", async () => {
   const cluster = await started({ plaintext: true });
   await cluster.node(2).end("SIGTERM");
-  const [original, copy] = [planOf(cluster, 2), planOf(cluster, 3)];
+  const [original, copy] = [cluster.plan(2), cluster.plan(3)];
   copyDatabase(original.dbPath, copy.dbPath);
   looksLikeTheOriginal(copy.dbPath, readBootId(), copy.gossip);
   const both = await Promise.all([cluster.start(2), cluster.start(3)]);
@@ -100,7 +96,7 @@ test("AU01: a copy that only its peers can recognize is detected at once", async
 // test/unit/sim/faults/copied-disks.test.ts and author-watch.test.ts try the same in simulated time.
 test("AU02, AU03: a machine that is set back to an older image gives no number to another write", async () => {
   const cluster = await started({ plaintext: true });
-  const { dbPath, gossip } = planOf(cluster, 2);
+  const { dbPath, gossip } = cluster.plan(2);
   await cluster.node(2).end("SIGTERM");
   copyDatabase(dbPath, `${dbPath}.image`);
   const later = await cluster.start(2);

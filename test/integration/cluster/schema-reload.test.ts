@@ -31,7 +31,7 @@ test("a version counts as applied where its rows can be read, not where it waits
     return answer.json();
   };
   await expect
-    .poll(async () => (await statusOf(writer)).members.alive, { timeout: 20_000 })
+    .poll(async () => (await writer.status()).members.alive, { timeout: 20_000 })
     .toBe(2);
   const { version, actor_id: actor } = (await write("wait=all&wait_timeout=2")) as {
     version: number;
@@ -47,7 +47,7 @@ test("a version counts as applied where its rows can be read, not where it waits
     return answer.status === 200 ? JSON.parse(lines[1] as string) : answer.status;
   };
   await expect
-    .poll(async () => (await statusOf(behind)).db.quarantined, { timeout: 20_000 })
+    .poll(async () => (await behind.status()).db.quarantined, { timeout: 20_000 })
     .toBe(1);
   expect(await read(1)).not.toEqual({ row: [1, ["a"]] });
   expect(await write("wait=all&wait_timeout=1")).toMatchObject({
@@ -64,12 +64,12 @@ test("a version counts as applied where its rows can be read, not where it waits
   expect((await writer.post("/v1/reload", {})).status).toBe(200);
   await writer.transact(["INSERT INTO kv (k, more) VALUES ('b', 2)"]);
   await expect
-    .poll(async () => (await statusOf(behind)).db.quarantined, { timeout: 20_000 })
+    .poll(async () => (await behind.status()).db.quarantined, { timeout: 20_000 })
     .toBe(1);
   await behind.end("SIGTERM");
   writeFileSync(files[1] as string, grown.replace("owner", "owner TEXT, more"));
   behind = await cluster.start(1, schemaOf(1));
-  expect((await statusOf(behind)).db.quarantined).toBe(0);
+  expect((await behind.status()).db.quarantined).toBe(0);
   expect(await behind.rows("SELECT more FROM kv WHERE k = 'b'")).toEqual([["2"]]);
 });
 
@@ -84,7 +84,7 @@ test("nodes with different schema files name table and column in log, status and
   const told = async (node: NodeProcess): Promise<readonly unknown[]> => {
     const metrics = await (await fetch(`${node.api}/metrics`)).text();
     return [
-      (await statusOf(node)).schema_differences,
+      (await node.status()).schema_differences,
       /^patina_schema_differing_peers (\d+)$/m.exec(metrics)?.[1],
     ];
   };
@@ -268,13 +268,3 @@ test("rights are held against the schema that rows are read with, before its new
     }
   }
 });
-
-interface Status {
-  readonly schema_differences: readonly string[];
-  readonly members: { readonly alive: number };
-  readonly db: { readonly quarantined: number };
-}
-
-function statusOf(node: NodeProcess): Promise<Status> {
-  return node.get<Status>("/v1/status");
-}

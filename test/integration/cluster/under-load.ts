@@ -1,27 +1,27 @@
 /** Writes to every node of a cluster during a fault, and checks afterwards that none was lost. */
 import { expect, onTestFinished } from "vitest";
 import type { BadNetwork } from "../../../runtime/lab/cluster/bad-network.ts";
+import type { LocalCluster } from "../../../runtime/lab/cluster/local-cluster.ts";
 import type { NodeProcess } from "../../../runtime/lab/cluster/node-process.ts";
 import { Load } from "../../support/chaos/load.ts";
-import type { TestCluster } from "../../support/node-process.ts";
 
-export function loadOn(cluster: TestCluster): Load {
-  const nodes = cluster.plans.map((_, i) => cluster.at(i));
+export function loadOn(cluster: LocalCluster): Load {
+  const nodes = cluster.plans.map((_, i) => () => cluster.running(i));
   const load = new Load({ nodes, pauseMs: 20 });
   onTestFinished(() => load.stop());
   return load;
 }
 
 export async function aliveOf(node: NodeProcess): Promise<number> {
-  const { members } = await node.get<{ members: { alive: number } }>("/v1/status");
+  const { members } = await node.status();
   return members.alive;
 }
 
 /** Stops the load, and checks that every acknowledged write is on every node. */
-export async function allIsWell(cluster: TestCluster, load: Load): Promise<void> {
+export async function allIsWell(cluster: LocalCluster, load: Load): Promise<void> {
   await load.stop();
   expect(load.wrong).toBeNull();
-  await cluster.agree(120_000);
+  await cluster.agree();
   expect(cluster.nodes).toHaveLength(cluster.plans.length);
   for (const node of cluster.nodes) expect(await load.missingOn(node)).toBeNull();
 }
@@ -33,7 +33,7 @@ export async function moreWrites(load: Load, count: number): Promise<void> {
 }
 
 /** Writes on both sides of a partition, then with lost and delayed packets, then heals the network. */
-export async function cutAndStorm(cluster: TestCluster, network: BadNetwork): Promise<Load> {
+export async function cutAndStorm(cluster: LocalCluster, network: BadNetwork): Promise<Load> {
   const load = loadOn(cluster);
   await moreWrites(load, 10);
   const half = Math.ceil(cluster.plans.length / 2);

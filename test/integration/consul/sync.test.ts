@@ -9,7 +9,7 @@ import { PatinaClient } from "../../../runtime/client/client.ts";
 import { hashToken } from "../../../runtime/engine/rights/token.ts";
 import { mockAgent } from "../../support/mock-agent.ts";
 import { needs } from "../../support/needs.ts";
-import { plannedCluster, type TestClusterOptions } from "../../support/node-process.ts";
+import { plannedCluster } from "../../support/node-process.ts";
 import { main, patina } from "../../support/patina-process.ts";
 import { consulAt } from "../../support/small-consul.ts";
 import { examplesOf } from "../manual/examples.ts";
@@ -19,7 +19,7 @@ const corrosionSchema = examplesOf("docs/coming-from/corrosion.md").find(({ text
   text.includes("CREATE TABLE consul_services"),
 )!.text;
 
-async function oneNode(options: TestClusterOptions) {
+async function oneNode(options: LocalClusterOptions) {
   const cluster = await plannedCluster({ nodes: 1, ...options });
   const node = await cluster.start(0);
   const rows = async (sql: string) => (await node.rows(sql)).map((row) => row.join("|"));

@@ -3,15 +3,16 @@ import { appendFileSync, copyFileSync, existsSync, readFileSync, writeFileSync }
 import { createServer } from "node:net";
 import { join } from "node:path";
 import { expect, test } from "vitest";
+import type { LocalCluster } from "../../../runtime/lab/cluster/local-cluster.ts";
 import { NodeStartError } from "../../../runtime/lab/cluster/node-process.ts";
-import { plannedCluster, type TestCluster, untilWriting } from "../../support/node-process.ts";
+import { plannedCluster, untilWriting } from "../../support/node-process.ts";
 import { patina } from "../../support/patina-process.ts";
 
 const endless =
   "INSERT INTO kv SELECT 'never', max(x) FROM (WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM c) SELECT x FROM c)";
 
 async function refused(
-  cluster: TestCluster,
+  cluster: LocalCluster,
   args: readonly string[] = [],
 ): Promise<NodeStartError> {
   const failure: unknown = await cluster.start(0, args).catch((error: unknown) => error);

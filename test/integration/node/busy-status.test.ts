@@ -11,9 +11,9 @@ test("the status is answered while an endless write runs, also if that has only 
     .catch(() => {})
     .finally(() => (isRunning = false));
   // The writer's figures are kept for a second, so one of these requests has to ask it.
-  const began = (await node.get<{ uptime_seconds: number }>("/v1/status")).uptime_seconds;
+  const began = (await node.status()).uptime_seconds;
   const uptime = async () =>
-    (await node.get<{ uptime_seconds: number }>("/v1/status")).uptime_seconds;
+    (await node.status()).uptime_seconds;
   await expect.poll(uptime).toBeGreaterThan(began + 3);
   expect(isRunning).toBe(true);
 });

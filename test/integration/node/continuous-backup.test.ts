@@ -2,7 +2,8 @@
 import { mkdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { plannedCluster, type TestCluster } from "../../support/node-process.ts";
+import type { LocalCluster } from "../../../runtime/lab/cluster/local-cluster.ts";
+import { plannedCluster } from "../../support/node-process.ts";
 import { patina, printedJson } from "../../support/patina-process.ts";
 import { startS3Server } from "../../support/s3-server.ts";
 import { needs } from "../../support/needs.ts";
@@ -11,15 +12,15 @@ const rows = 3000;
 const fill = `INSERT INTO kv SELECT i, hex(randomblob(100)) FROM (
   WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < ${rows}) SELECT i FROM n)`;
 
-const settingsOf = (cluster: TestCluster, i: number): string =>
+const settingsOf = (cluster: LocalCluster, i: number): string =>
   (cluster.plans[i] as { configFile: string }).configFile;
 
-const metric = async (cluster: TestCluster, name: string): Promise<number> => {
+const metric = async (cluster: LocalCluster, name: string): Promise<number> => {
   const text = await (await fetch(`${cluster.node(0).api}/metrics`)).text();
   return Number(new RegExp(`^patina_${name} (.*)$`, "m").exec(text)?.[1]);
 };
 
-async function backedUp(cluster: TestCluster, place: readonly string[]): Promise<void> {
+async function backedUp(cluster: LocalCluster, place: readonly string[]): Promise<void> {
   const node = await cluster.start(0, place);
   await node.transact([fill]);
   await expect.poll(() => metric(cluster, "backups_total"), { timeout: 60_000 }).toBe(1);

@@ -49,16 +49,16 @@ test("a full disk stops one node's writes, not the cluster", needsSmallDisk, asy
     { ready: false, why: expect.stringContaining("could not store changes from peers") },
   ]);
   expect((await fetch(`${full.api}/v1/health`)).status).toBe(503);
-  expect((await full.get<{ gaps: number }>("/v1/status")).gaps).toBeGreaterThan(0);
+  expect((await full.status()).gaps).toBeGreaterThan(0);
 
   execFileSync("mount", ["-o", "remount,size=400m", mounted]);
-  await cluster.agree(120_000);
+  await cluster.agree();
   await expect
     .poll(() => cluster.log(1), { timeout: 60_000 })
     .toContain("changes from peers can be stored again");
   expect(await ready()).toEqual([200, { ready: true }]);
   expect((await fetch(`${full.api}/v1/health`)).status).toBe(200);
-  expect((await full.get<{ gaps: number }>("/v1/status")).gaps).toBe(0);
+  expect((await full.status()).gaps).toBe(0);
   expect(await full.rows("SELECT count(*) FROM kv")).toEqual([[41]]);
   const { version } = await full.transact(
     [["INSERT INTO kv VALUES ('room', '1')", []]],

@@ -3,13 +3,14 @@ import { spawn } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import Database from "better-sqlite3";
 import { expect, onTestFinished, test } from "vitest";
-import { startedCluster, type TestCluster } from "../../support/node-process.ts";
+import type { LocalCluster } from "../../../runtime/lab/cluster/local-cluster.ts";
+import { startedCluster } from "../../support/node-process.ts";
 
 const schema =
   "CREATE TABLE kv (k TEXT PRIMARY KEY NOT NULL, v TEXT); CREATE TABLE own /* patina: local */ (n INTEGER);";
 const program = fileURLToPath(new URL("./other-programs.ts", import.meta.url));
 
-const pathOf = ({ plans }: TestCluster): string => plans[0]?.dbPath ?? "";
+const pathOf = ({ plans }: LocalCluster): string => plans[0]?.dbPath ?? "";
 
 /** @returns what it did, line by line. */
 function otherProgram(path: string, seed: number): string[] {

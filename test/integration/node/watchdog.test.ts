@@ -1,11 +1,10 @@
 /** What is not responding in a real node: it is told, the process ends so that a service manager starts it again, and nothing is lost. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { expect, onTestFinished, test } from "vitest";
-import { NodeProcess } from "../../../runtime/lab/cluster/node-process.ts";
+import { expect, test } from "vitest";
 import { childrenOf, commandOf } from "../../support/child-processes.ts";
 import { needsLinux } from "../../support/needs.ts";
-import { plannedCluster, type TestCluster } from "../../support/node-process.ts";
+import { plannedCluster } from "../../support/node-process.ts";
 
 const watchful = { "watchdog.stuck_ms": 1000, "watchdog.restart": true };
 
@@ -20,22 +19,11 @@ if (!isMainThread && workerData?.gossip !== undefined) {
 }
 `;
 
-async function startWith(cluster: TestCluster, env: NodeJS.ProcessEnv): Promise<NodeProcess> {
-  const [plan] = cluster.plans;
-  if (plan === undefined) throw new Error("there is a plan a node");
-  const { name, configFile } = plan;
-  const node = await NodeProcess.start({ name, configFile, logFile: cluster.logFile(0), env });
-  onTestFinished(async () => {
-    if (node.running) await node.end("SIGKILL");
-  });
-  return node;
-}
-
 test("a network thread that is not responding ends the node, and its next start has everything", async () => {
   const cluster = await plannedCluster({ nodes: 1, settings: watchful });
   const [module, file] = [join(cluster.dir, "stuck.mjs"), join(cluster.dir, "now")];
   writeFileSync(module, stuckOnDemand(file));
-  const node = await startWith(cluster, { NODE_OPTIONS: `--import=${module}` });
+  const node = await cluster.start(0, [], { env: { NODE_OPTIONS: `--import=${module}` } });
   expect((await node.transact(["INSERT INTO kv VALUES ('a', '1')"])).version).toBe(1);
   writeFileSync(file, "");
   expect(await node.exited).toEqual({ code: 1, signal: null });

@@ -1,12 +1,9 @@
 /** Real nodes with PostgreSQL listeners, for all tests of a file. */
-import { appendFileSync, mkdtempSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { appendFileSync } from "node:fs";
 import { afterAll } from "vitest";
-import { writeCluster } from "../../../runtime/lab/cluster/cluster-files.ts";
 import { freePorts } from "../../../runtime/lab/cluster/free-ports.ts";
 import { createToken, scramVerifier } from "../../../runtime/engine/rights/token.ts";
-import { TestCluster } from "../../support/node-process.ts";
+import { LocalCluster } from "../../../runtime/lab/cluster/local-cluster.ts";
 
 const schema = `
 CREATE TABLE kv (k TEXT PRIMARY KEY NOT NULL, v TEXT);
@@ -20,7 +17,7 @@ CREATE TABLE samples (
 );`;
 
 export interface SharedCluster {
-  readonly cluster: TestCluster;
+  readonly cluster: LocalCluster;
   /** Of the first node: a plain listener with TLS on request, a read-only one, and one in SQLite's dialect. */
   readonly ports: { readonly plain: number; readonly readonly: number; readonly sqlite: number };
   /** An admin's token, if the nodes have one. */
@@ -28,10 +25,8 @@ export interface SharedCluster {
 }
 
 export async function sharedCluster(nodes: number, hasToken: boolean): Promise<SharedCluster> {
-  const dir = mkdtempSync(join(tmpdir(), "patina-pg-"));
-  const names = Array.from({ length: nodes }, (_, i) => `n${i}`);
   const settings = { "db.synchronous": "normal", "api.body_limit_bytes": 4 * 2 ** 20 };
-  const plans = await writeCluster({ dir, names, schema, settings });
+  const cluster = await LocalCluster.create({ nodes, schema, settings });
   const [plain = 0, readonly = 0, sqlite = 0] = await freePorts(3);
   const { token, hash } = createToken();
   const lines = [
@@ -42,9 +37,8 @@ export async function sharedCluster(nodes: number, hasToken: boolean): Promise<S
       ? `[[api.tokens]]\nname = "app"\nhash = "${hash}"\nscram = "${scramVerifier(token)}"\nadmin = true`
       : "",
   ];
-  appendFileSync(plans[0]!.configFile, `\n${lines.join("\n")}\n`);
-  const cluster = new TestCluster(dir, plans);
+  appendFileSync(cluster.plan(0).configFile, `\n${lines.join("\n")}\n`);
   afterAll(() => cluster.dispose());
-  await Promise.all(plans.map((_, i) => cluster.start(i)));
+  await cluster.startAll();
   return { cluster, ports: { plain, readonly, sqlite }, token };
 }

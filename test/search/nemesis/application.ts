@@ -9,12 +9,6 @@ import type { Services } from "./services.ts";
 import { schemaFile, type Table } from "./tables.ts";
 import { type Write, Writes } from "./writes.ts";
 
-interface Status {
-  readonly ready: boolean;
-  readonly gaps: number;
-  readonly db: { readonly state_hash: string };
-}
-
 /** A change that can be undone, and the nodes that were up when it arrived and still have that database. */
 interface Undoable {
   readonly change: Change;
@@ -89,7 +83,7 @@ export class Application {
         const heard = await process.rows(`SELECT node FROM beats WHERE beat = ${beat}`);
         if (heard.length < nodes.length)
           return `n${node} hears ${heard.join(", ")} of ${everyOther}`;
-        const { ready, gaps, db } = await process.get<Status>("/v1/status");
+        const { ready, gaps, db } = await process.status();
         if (!ready || gaps > 0) return `n${node}: ready ${ready}, ${gaps} gaps`;
         if (hashes.getOrInsert(this.#regions[node], db.state_hash) !== db.state_hash) {
           return `n${node} has another state hash than its region`;

@@ -2,8 +2,8 @@
 import { randomUUID } from "node:crypto";
 import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { type NodePlan, writeCluster } from "../../../runtime/lab/cluster/cluster-files.ts";
-import { NodeProcess } from "../../../runtime/lab/cluster/node-process.ts";
+import { LocalCluster } from "../../../runtime/lab/cluster/local-cluster.ts";
+import type { NodeProcess } from "../../../runtime/lab/cluster/node-process.ts";
 import { UdpNetwork } from "../../../runtime/lab/cluster/udp-network.ts";
 import { patienceMs, until } from "../../support/chaos/until.ts";
 import { patina } from "../../support/patina-process.ts";
@@ -35,49 +35,43 @@ export class Fleet {
   readonly all: readonly number[];
   readonly network: UdpNetwork;
   readonly #plan: FleetPlan;
-  readonly #files: readonly NodePlan[];
-  readonly #processes = new Map<number, NodeProcess>();
-  /** Set when a node ends by itself. */
-  #ended: string | null = null;
+  readonly #cluster: LocalCluster;
 
-  private constructor(plan: FleetPlan, network: UdpNetwork, files: readonly NodePlan[]) {
-    this.all = [...files.keys()];
+  private constructor(plan: FleetPlan, network: UdpNetwork, cluster: LocalCluster) {
+    this.all = [...cluster.plans.keys()];
     this.network = network;
     this.#plan = plan;
-    this.#files = files;
+    this.#cluster = cluster;
   }
 
   static async create(plan: FleetPlan): Promise<Fleet> {
     const network = await UdpNetwork.open(plan.regions.length, plan.seed);
-    const files = await writeCluster({
+    const cluster = await LocalCluster.create({
       dir: plan.dir,
-      names: plan.regions.map((_, node) => `n${node}`),
+      nodes: plan.regions.length,
       schema: "",
       settings: {
         "gossip.profile": "fast",
         "gossip.sign": plan.signed,
         ...(plan.hasCatalog && { "catalog.enabled": true }),
       },
-      place: (node) => network.place(node),
+      network,
     });
-    for (const [node, { name, configFile }] of files.entries()) {
+    for (const [node, { name, configFile }] of cluster.plans.entries()) {
       const text = readFileSync(configFile, "utf8")
         .replace("schema.sql", `${name}.sql`)
         .replace("[gossip]", `[gossip]\nregion = "${plan.regions[node]}"`);
       writeFileSync(configFile, text);
     }
-    network.connect(files.map(({ gossip }) => gossip));
-    return new Fleet(plan, network, files);
+    return new Fleet(plan, network, cluster);
   }
 
   process(node: number): NodeProcess {
-    const process = this.#processes.get(node);
-    if (process === undefined) throw new Error(`n${node} is not running`);
-    return process;
+    return this.#cluster.node(node);
   }
 
   isRunning(node: number): boolean {
-    return this.#processes.has(node);
+    return this.#cluster.running(node) !== null;
   }
 
   path(name: string): string {
@@ -85,23 +79,13 @@ export class Fleet {
   }
 
   async start(node: number, { schema, release }: Start): Promise<void> {
-    const { name, configFile } = this.#files[node] as NodePlan;
     this.giveFile(node, schema);
-    const process = await NodeProcess.start({
-      name,
-      configFile,
-      logFile: this.path(`${name}.log`),
-      // The first release does not know the setting.
-      ...(release === undefined
+    // The first release does not know the setting.
+    const launch =
+      release === undefined
         ? { env: { ...this.#plan.env(), PATINA__DB__FORGET_AFTER_MINUTES: "1" } }
-        : { program: join(release, "runtime/cli/main.ts") }),
-    });
-    this.#processes.set(node, process);
-    void process.exited.then(({ code, signal }) => {
-      if (this.#processes.get(node) === process) {
-        this.#ended ??= `${name} ended by itself: ${signal ?? `exit code ${code}`}`;
-      }
-    });
+        : { program: join(release, "runtime/cli/main.ts") };
+    await this.#cluster.start(node, [], launch);
   }
 
   /** Replaces the schema file that the node reads at its next start. */
@@ -109,14 +93,12 @@ export class Fleet {
     writeFileSync(this.path(`n${node}.sql`), schema ?? "");
   }
 
-  async stop(node: number, signal: NodeJS.Signals = "SIGTERM"): Promise<void> {
-    const process = this.#processes.get(node);
-    this.#processes.delete(node);
-    await process?.end(signal);
+  stop(node: number, signal?: NodeJS.Signals): Promise<void> {
+    return this.#cluster.stop(node, signal);
   }
 
   async close(): Promise<void> {
-    await Promise.all(this.all.map((node) => this.stop(node, "SIGKILL")));
+    await this.#cluster.stopAll("SIGKILL");
     await this.network.close();
   }
 
@@ -129,7 +111,7 @@ export class Fleet {
 
   /** Runs a command with the node's configuration. @returns its output */
   command(node: number, ...words: string[]): Promise<string> {
-    const { configFile } = this.#files[node] as NodePlan;
+    const { configFile } = this.#cluster.plan(node);
     return succeed([...words, "-c", configFile], this.#plan.env());
   }
 
@@ -154,7 +136,7 @@ export class Fleet {
 
   /** Gives up at once if a node has ended by itself. */
   until(amiss: () => Promise<string | null>): Promise<void> {
-    return until(amiss, () => this.#ended);
+    return until(amiss, () => this.#cluster.unexpectedExit);
   }
 }
 

@@ -1,6 +1,5 @@
 /** Programs that register on real nodes, and what the catalogue must list for them. */
 import type { NodeProcess } from "../../../runtime/lab/cluster/node-process.ts";
-import type { CatalogStatus } from "../../../runtime/engine/service/catalog-service.ts";
 import { Draw } from "../../../sim/random-schema/draw.ts";
 import { createRng } from "../../../sim/kernel/rng.ts";
 
@@ -81,7 +80,8 @@ export class Services {
           .sort()
           .join(", ");
         if (listed !== expected) return `n${node} lists ${listed}; not ${expected}`;
-        const { catalog } = await process.get<{ catalog: CatalogStatus }>("/v1/status");
+        const { catalog } = await process.status();
+        if (!catalog) return `n${node} reports no catalogue`;
         const agrees = Object.entries(catalog.instances).every(
           ([state, count]) => all.filter((one) => one.endsWith(state)).length === count,
         );

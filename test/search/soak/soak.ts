@@ -11,8 +11,8 @@ import { readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import seedrandom from "seedrandom";
-import { type NodePlan, writeCluster } from "../../../runtime/lab/cluster/cluster-files.ts";
-import { NodeProcess } from "../../../runtime/lab/cluster/node-process.ts";
+import { LocalCluster } from "../../../runtime/lab/cluster/local-cluster.ts";
+import type { NodeProcess } from "../../../runtime/lab/cluster/node-process.ts";
 import {
   type FileLook,
   readFileContents,
@@ -21,7 +21,6 @@ import { firstDifference } from "../../../sim/check/equal-tables.ts";
 import { Load, loadSchema } from "../../support/chaos/load.ts";
 import { Namespaces } from "../../support/chaos/namespaces.ts";
 import type { BadNetwork } from "../../../runtime/lab/cluster/bad-network.ts";
-import { stateOf } from "../../support/chaos/node-state.ts";
 import { overload } from "../../support/chaos/overload.ts";
 import { SlowReader } from "../../support/chaos/slow-reader.ts";
 import { SmallDisk, whyNoSmallDisk } from "../../support/chaos/small-disk.ts";
@@ -79,7 +78,6 @@ type NodeFault = (typeof nodeFaults)[number];
 type NetworkFault = (typeof networkFaults)[number];
 export type Fault = NodeFault | NetworkFault | typeof schemaFault;
 
-const agreeMs = 180_000;
 /** Between two transactions of random SQL through a node. */
 const randomPauseMs = 20;
 /** Slow enough that no check counts as flapping: a kill would lose its delayed recovery. */
@@ -87,10 +85,14 @@ const servicePauseMs = 1000;
 
 export async function runSoak(plan: SoakPlan): Promise<SoakResult> {
   const network = await networkOf(plan);
-  const soak = new Soak(plan, network, await filesOf(plan, network));
+  const { dir, nodes } = plan;
+  // Nodes in namespaces are asked from outside; the proxies carry UDP alone.
+  const settings = { "api.open": true, "catalog.enabled": true };
+  const cluster = await LocalCluster.create({ dir, nodes, schema: loadSchema, settings, network });
+  const soak = new Soak(plan, network, cluster);
   let wrong: string | null = "it did not come to an end";
   try {
-    await soak.startAll();
+    await cluster.startAll();
     await soak.run();
     wrong = await soak.verdict();
     return { ...soak.counts, wrong };
@@ -102,30 +104,15 @@ export async function runSoak(plan: SoakPlan): Promise<SoakResult> {
   }
 }
 
-async function networkOf({ network, nodes, seed }: SoakPlan): Promise<BadNetwork | null> {
-  if (network === "none") return null;
+async function networkOf({ network, nodes, seed }: SoakPlan): Promise<BadNetwork | undefined> {
+  if (network === "none") return undefined;
   return network === "proxies" ? await UdpNetwork.open(nodes, seed) : new Namespaces(nodes);
-}
-
-async function filesOf({ dir, nodes }: SoakPlan, network: BadNetwork | null): Promise<NodePlan[]> {
-  const names = Array.from({ length: nodes }, (_, i) => `n${i}`);
-  const plans = await writeCluster({
-    dir,
-    names,
-    schema: loadSchema,
-    // Nodes in namespaces are asked from outside; the proxies carry UDP alone.
-    settings: { "api.open": true, "catalog.enabled": true },
-    ...(network === null ? {} : { place: (i: number) => network.place(i) }),
-  });
-  network?.connect(plans.map(({ gossip }) => gossip));
-  return plans;
 }
 
 class Soak {
   readonly #plan: SoakPlan;
-  readonly #plans: readonly NodePlan[];
-  readonly #network: BadNetwork | null;
-  readonly #nodes: (NodeProcess | null)[];
+  readonly #cluster: LocalCluster;
+  readonly #network: BadNetwork | undefined;
   readonly #random: () => number;
   /** The network's faults are drawn by themselves: they run beside the others. */
   readonly #networkRandom: () => number;
@@ -137,23 +124,21 @@ class Soak {
   readonly #services: Services;
   #load: Load | null = null;
   #writers: RandomWriters | null = null;
-  /** Processes that the soak ends itself. */
-  readonly #ending = new Set<NodeProcess>();
   #wrong: string | null = null;
   #longPauseLeft: boolean;
 
-  constructor(plan: SoakPlan, network: BadNetwork | null, plans: readonly NodePlan[]) {
+  constructor(plan: SoakPlan, network: BadNetwork | undefined, cluster: LocalCluster) {
     this.#plan = plan;
     this.#network = network;
-    this.#plans = plans;
-    this.#nodes = plans.map(() => null);
+    this.#cluster = cluster;
+    cluster.argsOf = (i) => this.#args(i);
     this.#random = seedrandom.alea(plan.seed);
     this.#networkRandom = seedrandom.alea(`${plan.seed} network`);
     this.#schemaRandom = seedrandom.alea(`${plan.seed} schema`);
     this.#services = new Services(
       {
-        process: (i) => this.#nodes[i] as NodeProcess,
-        until: (amiss) => until(amiss, () => this.#wrong),
+        process: (i) => cluster.node(i),
+        until: (amiss) => until(amiss, () => this.#failure),
       },
       plan.seed,
       () => {},
@@ -172,14 +157,10 @@ class Soak {
     return { acknowledged, refused, retried, random, faults: this.#faults };
   }
 
-  async startAll(): Promise<void> {
-    await Promise.all(this.#plans.map((_, i) => this.#start(i)));
-  }
-
   /** Writes and faults side by side, until the time is over and the last fault with it. */
   async run(): Promise<void> {
     const untilMs = performance.now() + this.#plan.ms;
-    const nodes = this.#plans.map((_, i) => () => this.#nodes[i] ?? null);
+    const nodes = this.#cluster.plans.map((_, i) => () => this.#cluster.running(i));
     this.#load = new Load({ nodes, pauseMs: this.#plan.writePauseMs ?? 5 });
     this.#writers = new RandomWriters({
       seed: this.#plan.seed,
@@ -193,25 +174,26 @@ class Soak {
       this.#nodeFaults(untilMs),
       this.#networkFaults(untilMs),
       this.#schemaChanges(untilMs),
-      ...this.#plans.map((_, i) => this.#serviceChanges(i, untilMs)),
+      ...this.#cluster.plans.map((_, i) => this.#serviceChanges(i, untilMs)),
     ]);
     this.#network?.heal();
     await Promise.all([this.#load.stop(), this.#writers.stop()]);
     this.#growing.grow();
-    for (const i of this.#plans.keys()) await this.#giveSchema(i);
+    for (const i of this.#cluster.plans.keys()) await this.#giveSchema(i);
   }
 
-  get #isWrong(): boolean {
-    return [this.#wrong, this.#load?.wrong, this.#writers?.wrong].some((why) => why != null);
+  get #failure(): string | null {
+    const own = this.#cluster.unexpectedExit ?? this.#wrong;
+    return own ?? this.#load?.wrong ?? this.#writers?.wrong ?? null;
   }
 
   /** The next step of the schema reaches each node by itself, and some only with a later one. */
   async #schemaChanges(untilMs: number): Promise<void> {
     const draw = (n: number): number => Math.floor(this.#schemaRandom() * n);
-    while (performance.now() < untilMs && !this.#isWrong) {
+    while (performance.now() < untilMs && this.#failure === null) {
       await sleep(1000 + draw(15_000));
       this.#growing.grow();
-      const reached = [...this.#plans.keys()].filter(() => draw(4) > 0);
+      const reached = [...this.#cluster.plans.keys()].filter(() => draw(4) > 0);
       this.#note(schemaFault, `${this.#growing.last} for ${reached.join(",")}`);
       await Promise.all(
         reached.map(async (i) => {
@@ -223,7 +205,7 @@ class Soak {
   }
 
   async #serviceChanges(i: number, untilMs: number): Promise<void> {
-    while (performance.now() < untilMs && !this.#isWrong) {
+    while (performance.now() < untilMs && this.#failure === null) {
       await this.#services.change(i).catch((error: Error) => (this.#wrong ??= error.message));
       await sleep(servicePauseMs);
     }
@@ -231,11 +213,11 @@ class Soak {
 
   async #giveSchema(i: number): Promise<void> {
     this.#files.write(i);
-    this.#wrong ??= await this.#files.reload(this.#nodes[i] ?? null);
+    this.#wrong ??= await this.#files.reload(this.#cluster.running(i));
   }
 
   async #nodeFaults(untilMs: number): Promise<void> {
-    while (performance.now() < untilMs && !this.#isWrong) {
+    while (performance.now() < untilMs && this.#failure === null) {
       await sleep(200 + this.#below(800));
       await this.#nodeFault();
       const { acknowledged, refused } = this.counts;
@@ -248,7 +230,7 @@ class Soak {
 
   async #networkFaults(untilMs: number): Promise<void> {
     const network = this.#network;
-    if (network === null) return;
+    if (network === undefined) return;
     const draw = (n: number): number => Math.floor(this.#networkRandom() * n);
     while (performance.now() < untilMs) {
       await sleep(500 + draw(4000));
@@ -262,7 +244,8 @@ class Soak {
           "REPLACE INTO fought (k, v) VALUES (-1, hex(randomblob(?)))",
           [2 * bytesPerSec],
         ] as const;
-        this.#nodes[draw(this.#plans.length)]?.transact([large]).catch(() => {});
+        const writer = this.#cluster.running(draw(this.#plan.nodes));
+        writer?.transact([large]).catch(() => {});
         await sleep(draw(8000));
       } else if (kind === "weather") {
         const loss = 0.02 + this.#networkRandom() * 0.3;
@@ -271,7 +254,7 @@ class Soak {
       } else {
         // One node at least on each side.
         const groups: [number[], number[]] = [[0], [1]];
-        for (let i = 2; i < this.#plans.length; i++) (groups[draw(2)] as number[]).push(i);
+        for (let i = 2; i < this.#plan.nodes; i++) (groups[draw(2)] as number[]).push(i);
         this.#note("cut", groups.map((group) => group.join(",")).join(" | "));
         network.cut(groups);
       }
@@ -283,16 +266,14 @@ class Soak {
   /** What is wrong, or null: all acknowledged writes on all nodes, equal hashes, every row as it should be. */
   async verdict(): Promise<string | null> {
     const load = this.#load;
-    const wrong = this.#wrong ?? load?.wrong ?? this.#writers?.wrong ?? null;
+    const wrong = this.#failure;
     if (wrong !== null || load === null) return wrong ?? "nothing was written";
-    const untilMs = performance.now() + agreeMs;
-    for (;;) {
-      const states = await Promise.all(this.#running.map(stateOf));
-      if (new Set(states).size === 1) break;
-      if (performance.now() > untilMs) return `no agreement: ${states.join(" | ")}`;
-      await sleep(100);
+    try {
+      await this.#cluster.agree();
+    } catch (error) {
+      return (error as Error).message;
     }
-    for (const node of this.#running) {
+    for (const node of this.#cluster.nodes) {
       this.#plan.tell(`${node.name}: ${memoryOf(node)}`);
       // No fault here may make a peer look like a forger, or a version like one that cannot be merged.
       const log = readFileSync(join(this.#plan.dir, `${node.name}.log`), "utf8");
@@ -303,7 +284,7 @@ class Soak {
       const missing = await load.missingOn(node);
       if (missing !== null) return missing;
     }
-    return await this.#services.check([...this.#plans.keys()]).then(
+    return await this.#services.check([...this.#cluster.plans.keys()]).then(
       () => this.#checkFiles(),
       (error: Error) => error.message,
     );
@@ -311,8 +292,8 @@ class Soak {
 
   /** The deep check needs the nodes stopped. */
   async #checkFiles(): Promise<string | null> {
-    await Promise.all(this.#running.map((node) => this.#end(node, "SIGTERM")));
-    for (const [i, { name, configFile }] of this.#plans.entries()) {
+    await this.#cluster.stopAll("SIGTERM");
+    for (const [i, { name, configFile }] of this.#cluster.plans.entries()) {
       const words = ["doctor", "-c", configFile, "--deep", "--json"];
       const set = this.#args(i);
       const { stdout, stderr } = await patina([...words, ...set]);
@@ -326,7 +307,7 @@ class Soak {
 
   #compareFiles(): string | null {
     let first: FileLook | null = null;
-    for (const [i, { name, dbPath }] of this.#plans.entries()) {
+    for (const [i, { name, dbPath }] of this.#cluster.plans.entries()) {
       // What is kept was counted already, and is large.
       const look = readFileContents(this.#smallDiskPath(i) ?? dbPath, (table) => table !== "kept");
       if (look.damage.length > 0) return `${name}: SQLite finds ${look.damage.join("; ")}`;
@@ -338,13 +319,9 @@ class Soak {
   }
 
   async end(): Promise<void> {
-    await Promise.all(this.#running.map((node) => this.#end(node, "SIGKILL")));
+    await this.#cluster.stopAll("SIGKILL");
     await Promise.all([this.#load?.stop(), this.#writers?.stop()]);
     this.#disk?.remove();
-  }
-
-  get #running(): NodeProcess[] {
-    return this.#nodes.filter((node) => node?.running === true) as NodeProcess[];
   }
 
   #below(n: number): number {
@@ -367,34 +344,18 @@ class Soak {
     return ["--set", `db.schema_paths=${this.#files.path(i)}`, ...database];
   }
 
-  async #end(node: NodeProcess, signal: NodeJS.Signals): Promise<void> {
-    this.#ending.add(node);
-    await node.end(signal);
-  }
-
-  async #start(i: number): Promise<void> {
-    const { name, configFile } = this.#plans[i] as NodePlan;
-    const logFile = join(this.#plan.dir, `${name}.log`);
-    const under = this.#network?.under(i) ?? [];
-    const args = this.#args(i);
-    const node = await NodeProcess.start({ name, configFile, logFile, args, under });
-    this.#nodes[i] = node;
-    void node.exited.then(({ code, signal }) => {
-      if (this.#ending.has(node)) return;
-      this.#wrong ??= `${name} ended by itself: ${code === null ? signal : `exit code ${code}`}`;
-    });
-  }
-
   async #nodeFault(): Promise<void> {
     const kind = nodeFaults[this.#below(nodeFaults.length)] as NodeFault;
-    const i = kind === "full" ? 0 : this.#below(this.#plans.length);
-    const node = this.#nodes[i] as NodeProcess;
+    const i = kind === "full" ? 0 : this.#below(this.#plan.nodes);
+    const node = this.#cluster.running(i);
+    // It has ended by itself, which the verdict reports.
+    if (node === null) return;
     this.#note(kind, node.name);
     switch (kind) {
       case "kill":
-        await this.#end(node, "SIGKILL");
+        await this.#cluster.stop(i, "SIGKILL");
         await sleep(this.#below(2000));
-        await this.#start(i);
+        await this.#cluster.start(i);
         break;
       case "pause":
         node.poke("SIGSTOP");
@@ -403,13 +364,13 @@ class Soak {
         break;
       case "storm":
         for (let round = 0; round < 3; round++) {
-          await this.#end(this.#nodes[i] as NodeProcess, "SIGKILL");
-          await this.#start(i);
+          await this.#cluster.stop(i, "SIGKILL");
+          await this.#cluster.start(i);
         }
         break;
       case "stop":
-        await this.#end(node, "SIGTERM");
-        await this.#start(i);
+        await this.#cluster.stop(i, "SIGTERM");
+        await this.#cluster.start(i);
         break;
       case "rotate":
         await this.#rotate(i);
@@ -425,10 +386,10 @@ class Soak {
       }
       case "overload":
         // A start under load is what sets off a storm.
-        await this.#end(node, "SIGKILL");
+        await this.#cluster.stop(i, "SIGKILL");
         await Promise.all([
           overload(2000 + this.#below(10_000), 1 + this.#below(4)),
-          this.#start(i),
+          this.#cluster.start(i),
         ]);
         break;
       case "full":
@@ -449,7 +410,7 @@ class Soak {
 
   async #rotate(i: number): Promise<void> {
     const { dir } = this.#plan;
-    const { name, configFile } = this.#plans[i] as NodePlan;
+    const { name, configFile } = this.#cluster.plan(i);
     const words = ["tls", "rotate", "--dir", dir, "--name", name];
     // The database is where the command line says, not the file.
     const env =
