@@ -3,6 +3,7 @@
  * limits. Front ends are tested against a small stand-in node.
  */
 import type { Value } from "../../../core/crdt/value.ts";
+import type { Member, Status } from "../../client/wire/node-status.ts";
 import type { WriteLimit } from "../rights/authenticator.ts";
 import type { CellOrigin } from "../store/merge/row-origins.ts";
 import type { RowEffect } from "../store/plan/row-effects.ts";
@@ -234,7 +235,7 @@ export interface MemberInfo {
   readonly name: string;
   readonly actorId: string;
   readonly addr: string;
-  readonly state: "alive" | "suspect" | "down" | "left";
+  readonly state: Member["state"];
   readonly incarnation: number;
   /** When the member started, in ms since 1970 by its own clock, or a little later. */
   readonly epoch: number;
@@ -281,11 +282,7 @@ export interface NodeStatus {
   /** Versions known to be missing, including those that the store failed to write. */
   readonly gaps: number;
   readonly heads: Readonly<Record<string, number>>;
-  readonly queues: readonly {
-    readonly name: string;
-    readonly size: number;
-    readonly max: number;
-  }[];
+  readonly queues: Status["queues"];
   /** Changes that wait to be applied here. */
   readonly queueSize: number;
   readonly db: {
@@ -305,11 +302,7 @@ export interface NodeStatus {
     readonly quarantinedFor: readonly string[];
     /** How many of the quarantined versions failed to merge, and the first 20. */
     readonly failed?: number;
-    readonly failedVersions?: readonly {
-      readonly actor: string;
-      readonly version: number;
-      readonly why: string;
-    }[];
+    readonly failedVersions?: Status["db"]["failed_versions"];
     readonly stateHash: string;
     readonly rows: number;
   };
@@ -388,14 +381,7 @@ export interface CanaryOrder {
   readonly after?: number | null;
 }
 
-export interface CanaryInfo {
-  readonly table: string;
-  readonly first: readonly string[];
-  /** Versions that this node holds back. */
-  readonly held: number;
-  /** Seconds that each version is held back; absent: until it is released. */
-  readonly after?: number;
-}
+export type CanaryInfo = Required<Status>["canaries"][number];
 
 export interface NodeService {
   readonly actorId: string;

@@ -1,6 +1,7 @@
 /** The tables and views that a token may read, with their columns. It shows nothing of the others. */
 import { foldCase } from "../../../core/schema/parse-schema.ts";
 import type { Value } from "../../../core/crdt/value.ts";
+import type { TableList } from "../../client/wire/node-status.ts";
 import { holds, type Principal } from "../rights/authenticator.ts";
 import type { Inspections } from "../rights/inspections.ts";
 import { whyDenied } from "../rights/rights.ts";
@@ -8,30 +9,7 @@ import { quoteName } from "../../../core/sql/quoting.ts";
 import { ownPrefix } from "../../../core/schema/schema-source.ts";
 import type { NodeService } from "./node-service.ts";
 
-export interface ListedTable {
-  readonly name: string;
-  readonly kind: "replicated" | "local" | "virtual" | "view";
-  readonly writable: boolean;
-  readonly without_rowid: boolean;
-  /** How many rows stand aside. */
-  readonly aside: number;
-  readonly columns: readonly {
-    readonly name: string;
-    readonly type: string;
-    readonly not_null: boolean;
-    readonly default: string | null;
-    /** The position in the primary key, from 1; else 0. */
-    readonly key: number;
-    readonly generated: boolean;
-  }[];
-  /** Its foreign keys to listed tables. */
-  readonly references: readonly {
-    readonly columns: readonly string[];
-    readonly table: string;
-    readonly to: readonly string[];
-    readonly on_delete: string;
-  }[];
-}
+export type ListedTable = Required<TableList["tables"][number]>;
 
 const asidePrefix = `${ownPrefix}aside_`;
 const tablesSql = `SELECT name, type, wr FROM pragma_table_list

@@ -1,4 +1,5 @@
 /** Every route of the API, with its description for `/v1/openapi.json`. */
+import type { SchemaPlan } from "../../../client/wire/node-status.ts";
 import { ServiceError } from "../../../engine/service/node-service.ts";
 import { isAbsolute } from "node:path";
 import type {
@@ -197,14 +198,14 @@ function addAdminRoutes(app: FastifyInstance, ctx: ApiContext): void {
   const plan: Handler = async (request) => {
     const { files } = jsonBody(request, schemaBody);
     const { state, ...report } = await ctx.service.planSchema(callerOf(request), files);
-    return { plan: state, ...report, rewrites: report.anew };
+    return { plan: state, ...report, rewrites: report.anew } satisfies SchemaPlan;
   };
   const draft: Handler = async (request, reply) => {
     const found = await ctx.service.planScript(callerOf(request), jsonBody(request, draftBody).sql);
     if ("error" in found)
       return reply.code(statusOf(new ServiceError(found.code, found.error))).send(found);
     const { state, ...report } = found;
-    return { plan: state, ...report, rewrites: report.anew };
+    return { plan: state, ...report, rewrites: report.anew } satisfies SchemaPlan;
   };
   const operate = async (
     request: Parameters<Handler>[0],

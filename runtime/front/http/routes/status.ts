@@ -1,8 +1,9 @@
 /** `GET /v1/status` and `GET /v1/members`: the state of this node and of the cluster's members. */
+import type { Member, Status } from "../../../client/wire/node-status.ts";
 import type { MemberInfo, NodeStatus } from "../../../engine/service/node-service.ts";
 
 /** The response body, with snake_case names like the rest of the API. */
-export function statusBody(status: NodeStatus): object {
+export function statusBody(status: NodeStatus): Required<Status> {
   const { db, schema, lag } = status;
   return {
     version: status.version,
@@ -47,7 +48,7 @@ export function statusBody(status: NodeStatus): object {
   };
 }
 
-export function memberBody(member: MemberInfo): object {
+export function memberBody(member: MemberInfo): Member {
   const { name, actorId, addr, state, incarnation, region, rttMs } = member;
   return { name, actor_id: actorId, addr, state, incarnation, region, rtt_ms: rttMs };
 }

@@ -3,6 +3,7 @@ import type { FastifyRequest } from "fastify";
 import { array, unknown } from "valibot";
 import type { Value } from "../../../../core/crdt/value.ts";
 import { nodePrefixOf } from "../../../../core/node/region.ts";
+import type { TableList, ValueOrigin } from "../../../client/wire/node-status.ts";
 import { ServiceError } from "../../../engine/service/node-service.ts";
 import type { ApiContext } from "../api-context.ts";
 import { HttpError } from "../api-error.ts";
@@ -14,14 +15,14 @@ import { bodyText, queryOf } from "./request-options.ts";
 /** Keys are parsed on the thread that serves requests. */
 const maxKeyLength = 2 ** 20;
 
-export async function tables(ctx: ApiContext, request: FastifyRequest): Promise<object> {
+export async function tables(ctx: ApiContext, request: FastifyRequest): Promise<TableList> {
   const caller = callerOf(request);
   const listed = await ctx.service.tables(caller);
   const { name, admin, read } = ctx.service.permissions.principalOf(caller);
   return { token: { name, admin, reads_all: admin || read.has("*") }, tables: listed };
 }
 
-export async function origins(ctx: ApiContext, request: FastifyRequest): Promise<object> {
+export async function origins(ctx: ApiContext, request: FastifyRequest): Promise<{ origins: ValueOrigin[] }> {
   const table = queryOf(request)["table"];
   if (typeof table !== "string")
     throw new ServiceError("bad_parameter", "name one table: /v1/origins?table=NAME");

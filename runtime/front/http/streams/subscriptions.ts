@@ -1,5 +1,6 @@
 /** `/v1/subscriptions` and `/v1/updates`: compatible with Corrosion's clients, with opt-in extensions. */
 import type { FastifyReply, FastifyRequest } from "fastify";
+import type { Followed } from "../../../client/wire/node-status.ts";
 import type {
   LiveEvent,
   LiveInfo,
@@ -176,7 +177,7 @@ export async function updates(
 export async function listSubscriptions(
   ctx: ApiContext,
   request: FastifyRequest,
-): Promise<object[]> {
+): Promise<Followed[]> {
   try {
     return (await ctx.service.live.list(callerOf(request))).map(infoBody);
   } catch (error) {
@@ -188,7 +189,7 @@ export async function listSubscriptions(
   }
 }
 
-function infoBody(info: LiveInfo): object {
+function infoBody(info: LiveInfo): Followed {
   const { id, hash, sql, ordered, listeners, rows, change, lagSeconds, cost, asks, runs } = info;
   return {
     id,
