@@ -3,7 +3,7 @@
  * here. Each command loads its own code when it runs, so that `--help` and a mistyped option respond at once.
  */
 import { join } from "node:path";
-import { Command, CommanderError } from "commander";
+import { type Command, CommanderError } from "commander";
 import { add as agent } from "./agent/command.ts";
 import { add as canary } from "./schema/canary-command.ts";
 import { add as completion } from "./completion/command.ts";
@@ -28,8 +28,7 @@ import { add as record } from "./replay/record-command.ts";
 import { add as replay } from "./replay/command.ts";
 import { add as reseed } from "./backup/reseed-command.ts";
 import { add as restore } from "./backup/restore-command.ts";
-import { withExamples } from "./common/options.ts";
-import type { AddCommand, Done } from "./common/options.ts";
+import { type AddCommand, type Done, PatinaCommand } from "./common/patina-command.ts";
 import { add as schema } from "./schema/command.ts";
 import { add as services } from "./services/command.ts";
 import { add as sim } from "./sim/command.ts";
@@ -90,11 +89,8 @@ export async function runCommandLine(args: readonly string[]): Promise<number> {
 
 /** The program with all its commands. */
 export function buildProgram(done: Done): Command {
-  const program = withExamples(new Command("patina"), [
-    "patina dev --nodes 3",
-    "patina sql",
-    "patina sim split-heal --seed 42",
-  ])
+  const program = new PatinaCommand("patina", done)
+    .examples("patina dev --nodes 3", "patina sql", "patina sim split-heal --seed 42")
     .description("Replicated SQLite for fleets of machines, with a deterministic simulator.")
     .version(programVersion(), "--version", "print the version")
     .addHelpText("after", () => `\nManual: ${join(manualFolder(), "README.md")}`)
@@ -104,7 +100,7 @@ export function buildProgram(done: Done): Command {
     .showHelpAfterError("(use --help for usage)");
   for (const [heading, commands] of Object.entries(groups)) {
     program.commandsGroup(heading);
-    for (const add of commands) add(program, done);
+    for (const add of commands) add(program);
   }
   // The implicit help command would get a heading of its own.
   return program.helpCommand(true);

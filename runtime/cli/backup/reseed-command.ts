@@ -1,11 +1,11 @@
 /** `patina reseed`. */
+import type { AddCommand, CommonFlags } from "../common/patina-command.ts";
+import type { Terminal } from "../common/terminal.ts";
 import type { ReseedFlags } from "./reseed.ts";
-import { common, configOptions, terminal, wholeNumber, withExamples } from "../common/options.ts";
-import type { AddCommand, CommonFlags } from "../common/options.ts";
+import { wholeNumber } from "../common/options.ts";
 
-export const add: AddCommand = (program, done) => {
-  const reseed = configOptions(
-    program
+export const add: AddCommand = (program) => {
+  program
       .command("reseed")
       .description(
         "Resets the entire cluster to a backup, under a new reseed id; the node must be stopped.",
@@ -14,8 +14,7 @@ export const add: AddCommand = (program, done) => {
         "[source]",
         "the backup, as for patina restore; with --join, a backup of this node's region, to " +
           "restore its regional rows",
-      ),
-  )
+      ).configOptions()
     .option(
       "--at <TIME>",
       "use the newest backup made by this time (UTC unless a zone is given), or this long " +
@@ -27,17 +26,13 @@ export const add: AddCommand = (program, done) => {
       "--join <ID>",
       "on every other node: the reseed id that the first node printed",
       wholeNumber("--join", 1, 2 ** 32 - 1),
-    )
-    .action(async (source: string | undefined, options: ReseedFlags & CommonFlags) => {
-      const { reseedCommand } = await import("./reseed.ts");
-      done(await reseedCommand(source ?? null, options, await terminal(options)));
-    });
-  common(
-    withExamples(reseed, [
+    ).outputOptions().examples(
       "patina reseed s3://backups/payments --at '2026-12-24 03:00'",
       "patina reseed --join 3141592653",
       "patina reseed --join 3141592653 s3://backups/payments --at '2026-12-24 03:00'",
-    ]),
-    "print one JSON object",
-  );
+    )
+    .runs(async (source: string | undefined, options: ReseedFlags & CommonFlags, terminal: Terminal) => {
+      const { reseedCommand } = await import("./reseed.ts");
+      return await reseedCommand(source ?? null, options, terminal);
+    });
 };

@@ -1,37 +1,5 @@
-/** Helpers shared by all command definitions. */
-import type { Command } from "commander";
+/** Options and parsers of values that several commands share. */
 import { InvalidArgumentError, Option } from "commander";
-import type { ExitCode } from "./exit-codes.ts";
-import type { Terminal } from "./terminal.ts";
-
-/** Receives the exit code of the command that ran. */
-export type Done = (code: ExitCode) => void;
-
-/**
- * Adds one command to the program. Only commander is loaded here: the action loads the command's
- * own code, so that `--help` and a mistyped option answer at once.
- */
-export type AddCommand = (program: Command, done: Done) => void;
-
-/** Options that every command has; `common` adds them. */
-export interface CommonFlags {
-  readonly json?: true;
-  readonly quiet?: true;
-}
-
-/** Puts examples, complete command lines, first in `--help`. */
-export function withExamples(command: Command, examples: readonly string[]): Command {
-  const lines = examples.map((example) => `  $ ${example}`).join("\n");
-  return command.addHelpText(
-    "before",
-    `${examples.length === 1 ? "Example" : "Examples"}:\n${lines}\n`,
-  );
-}
-
-/** Adds `--json` and `--quiet`. `json` is the help text of `--json`. */
-export function common(command: Command, json: string): Command {
-  return command.option("--json", json).option("--quiet", "print only errors on standard error");
-}
 
 /** For commands that print rows. */
 export function rowFormat(): Option {
@@ -40,9 +8,9 @@ export function rowFormat(): Option {
     .default("table");
 }
 
-export async function terminal(flags: CommonFlags): Promise<Terminal> {
-  const { processTerminal } = await import("./terminal.ts");
-  return processTerminal({ quiet: flags.quiet === true });
+/** The parser of an option that may be repeated. */
+export function repeated(text: string, before: readonly string[] = []): string[] {
+  return [...before, text];
 }
 
 /** A parser for a whole number within bounds. `option` is named in the error message. */
@@ -81,17 +49,4 @@ export function shardOf(text: string): readonly [shard: number, of: number] {
 export interface ConfigFlags {
   readonly config?: string;
   readonly set?: readonly string[];
-}
-
-export function configOptions(command: Command): Command {
-  return command
-    .option(
-      "-c, --config <FILE>",
-      "configuration file; overrides ./patina.toml, which overrides /etc/patina/config.toml",
-    )
-    .option(
-      "--set <KEY=VALUE>",
-      "override a setting of the files and the environment; may be repeated",
-      (text: string, before: readonly string[] | undefined) => [...(before ?? []), text],
-    );
 }

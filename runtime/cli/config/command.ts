@@ -1,30 +1,13 @@
 /** `patina config`. */
-import type { ConfigCheckFlags, ConfigShowFlags } from "./config.ts";
-import { common, configOptions, terminal, withExamples } from "../common/options.ts";
-import type { AddCommand, CommonFlags } from "../common/options.ts";
+import type { AddCommand } from "../common/patina-command.ts";
 
-export const add: AddCommand = (program, done) => {
-  const config = withExamples(
-    program.command("config").description("Checks and shows the configuration of a node."),
-    ["patina config check -c node.toml", "patina config show --origin"],
-  );
-  const check = configOptions(
-    config
+export const add: AddCommand = (program) => {
+  const config = program.command("config").description("Checks and shows the configuration of a node.").examples("patina config check -c node.toml", "patina config show --origin");
+  config
       .command("check")
-      .description("Validates the configuration, its schema files and its certificates."),
-  ).action(async (options: ConfigCheckFlags & CommonFlags) => {
-    const { configCheck } = await import("./config.ts");
-    done(configCheck(options, await terminal(options)));
-  });
-  common(withExamples(check, ["patina config check -c node.toml"]), "print one JSON object");
-  const show = configOptions(
-    config
+      .description("Validates the configuration, its schema files and its certificates.").configOptions().outputOptions().examples("patina config check -c node.toml").loads(async () => (await import("./config.ts")).configCheck);
+  config
       .command("show")
       .description("Prints the effective value of every setting.")
-      .option("--origin", "also show where each value comes from"),
-  ).action(async (options: ConfigShowFlags & CommonFlags) => {
-    const { configShow } = await import("./config.ts");
-    done(configShow(options, await terminal(options)));
-  });
-  common(withExamples(show, ["patina config show --origin -c node.toml"]), "print one JSON object");
+      .option("--origin", "also show where each value comes from").configOptions().outputOptions().examples("patina config show --origin -c node.toml").loads(async () => (await import("./config.ts")).configShow);
 };

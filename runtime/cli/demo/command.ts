@@ -1,10 +1,9 @@
 /** `patina demo`. */
-import type { DemoFlags } from "./demo.ts";
-import { common, terminal, wholeNumber, withExamples } from "../common/options.ts";
-import type { AddCommand, CommonFlags } from "../common/options.ts";
+import type { AddCommand } from "../common/patina-command.ts";
+import { wholeNumber } from "../common/options.ts";
 
-export const add: AddCommand = (program, done) => {
-  const demo = program
+export const add: AddCommand = (program) => {
+  program
     .command("demo")
     .description(
       "Partitions and heals a simulated cluster; then starts a real one, kills a node, and " +
@@ -17,13 +16,6 @@ export const add: AddCommand = (program, done) => {
     )
     .option("--dir <DIR>", "folder for the trace, the scenario and the nodes' files", "patina-demo")
     .option("--seed <S>", "any text; the same seed gives the same run", "demo")
-    .option("--once", "exit after checking that all nodes hold the same data")
-    .action(async (options: DemoFlags & CommonFlags) => {
-      const { demoCommand } = await import("./demo.ts");
-      done(await demoCommand(options, await terminal(options)));
-    });
-  common(
-    withExamples(demo, ["patina demo", "patina demo --once --nodes 5"]),
-    "print one JSON object",
-  );
+    .option("--once", "exit after checking that all nodes hold the same data").outputOptions().examples("patina demo", "patina demo --once --nodes 5")
+    .loads(async () => (await import("./demo.ts")).demoCommand);
 };

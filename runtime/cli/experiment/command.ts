@@ -1,34 +1,27 @@
 /** `patina experiment list`, `run`, `merge` and `render`. */
-import type { Command } from "commander";
-import type { OutFlags, RunFlags } from "./experiment.ts";
-import { common, shardOf, terminal, wholeNumber, withExamples } from "../common/options.ts";
-import type { AddCommand, CommonFlags, Done } from "../common/options.ts";
+import type { AddCommand, PatinaCommand } from "../common/patina-command.ts";
+import { shardOf, wholeNumber } from "../common/options.ts";
 
 const outHelp =
   "folder for the results (default: experiments/ in a clone, otherwise ./patina-experiments)";
 
-export const add: AddCommand = (program, done) => {
+export const add: AddCommand = (program) => {
   const experiment = program
     .command("experiment")
     .description(
       "Runs experiments in the simulator and compares the results with published figures.",
-    );
-  withExamples(experiment, ["patina experiment list", "patina experiment run all --quick"]);
-  const list = experiment
+    ).examples("patina experiment list", "patina experiment run all --quick");
+  experiment
     .command("list")
-    .description("Lists the experiments.")
-    .action(async (options: CommonFlags) => {
-      const { listExperiments } = await import("./experiment.ts");
-      done(await listExperiments(options, await terminal(options)));
-    });
-  common(withExamples(list, ["patina experiment list"]), "print one JSON array");
-  addRun(experiment, done);
-  addMerge(experiment, done);
-  addRender(experiment, done);
+    .description("Lists the experiments.").outputOptions("print one JSON array").examples("patina experiment list")
+    .loads(async () => (await import("./experiment.ts")).listExperiments);
+  addRun(experiment);
+  addMerge(experiment);
+  addRender(experiment);
 };
 
-function addRun(experiment: Command, done: Done): void {
-  const run = experiment
+function addRun(experiment: PatinaCommand): void {
+  experiment
     .command("run")
     .description("Runs one experiment or all, and writes the results, table, plot and page.")
     .argument("<name>", "an experiment's name or number, or all")
@@ -40,42 +33,28 @@ function addRun(experiment: Command, done: Done): void {
       wholeNumber("--jobs", 1, 1024),
     )
     .option("--shard <I/N>", "run only every N-th cell, starting with the I-th (1 to N)", shardOf)
-    .option("--out <DIR>", outHelp)
-    .action(async (name: string, options: RunFlags & CommonFlags) => {
-      const { runExperiments } = await import("./experiment.ts");
-      done(await runExperiments(name, options, await terminal(options)));
-    });
-  withExamples(run, [
+    .option("--out <DIR>", outHelp).outputOptions("print one JSON object per experiment").examples(
     "patina experiment run 01-failure-detection --quick",
     "patina experiment run all --jobs 8 --out my-results",
     "patina experiment run 01-failure-detection --shard 3/20 --out shards",
-  ]);
-  common(run, "print one JSON object per experiment");
+  )
+    .loads(async () => (await import("./experiment.ts")).runExperiments);
 }
 
-function addMerge(experiment: Command, done: Done): void {
-  const merge = experiment
+function addMerge(experiment: PatinaCommand): void {
+  experiment
     .command("merge")
     .description("Merges the shards of one experiment into its results.")
     .argument("<file...>", "one file per shard")
-    .option("--out <DIR>", outHelp)
-    .action(async (files: string[], options: OutFlags & CommonFlags) => {
-      const { mergeExperiments } = await import("./experiment.ts");
-      done(await mergeExperiments(files, options, await terminal(options)));
-    });
-  withExamples(merge, ["patina experiment merge shards/01-failure-detection.shard-*.json"]);
-  common(merge, "print one JSON object");
+    .option("--out <DIR>", outHelp).outputOptions().examples("patina experiment merge shards/01-failure-detection.shard-*.json")
+    .loads(async () => (await import("./experiment.ts")).mergeExperiments);
 }
 
-function addRender(experiment: Command, done: Done): void {
-  const render = experiment
+function addRender(experiment: PatinaCommand): void {
+  experiment
     .command("render")
     .description("Regenerates pages, tables and plots from stored results.")
     .argument("<name>", "an experiment's name or number, or all")
-    .option("--out <DIR>", "folder with the results (default: as for experiment run)")
-    .action(async (name: string, options: OutFlags & CommonFlags) => {
-      const { renderExperiments } = await import("./experiment.ts");
-      done(await renderExperiments(name, options, await terminal(options)));
-    });
-  common(withExamples(render, ["patina experiment render all"]), "print one JSON object");
+    .option("--out <DIR>", "folder with the results (default: as for experiment run)").outputOptions().examples("patina experiment render all")
+    .loads(async () => (await import("./experiment.ts")).renderExperiments);
 }

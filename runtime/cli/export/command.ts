@@ -1,12 +1,10 @@
 /** `patina export`. */
 import { Option } from "commander";
-import type { ExportFlags } from "./export.ts";
-import { nodeOptions } from "../common/node-options.ts";
-import { common, terminal, withExamples } from "../common/options.ts";
-import type { AddCommand, CommonFlags } from "../common/options.ts";
+import type { AddCommand } from "../common/patina-command.ts";
+import { repeated } from "../common/options.ts";
 
-export const add: AddCommand = (program, done) => {
-  const command = program
+export const add: AddCommand = (program) => {
+  program
     .command("export")
     .description("Writes tables, or the result of a query, to a file through a node's API.")
     .argument("<file>", "the file to write, or - for standard output")
@@ -19,19 +17,14 @@ export const add: AddCommand = (program, done) => {
     .option(
       "--table <NAME>",
       "export this table or view; may be repeated for sqlite and sql (default: all tables)",
-      (name: string, before: readonly string[] | undefined) => [...(before ?? []), name],
+      repeated,
     )
     .option("--query <SQL>", "export the result of this SELECT; --table then names it")
     .option("--gzip", "compress the output (default: if the file's name ends in .gz)")
-    .option("--force", "replace the file if it exists")
-    .action(async (file: string, options: ExportFlags & CommonFlags) => {
-      const { exportCommand } = await import("./export.ts");
-      done(await exportCommand(file, options, await terminal(options)));
-    });
-  withExamples(nodeOptions(command), [
+    .option("--force", "replace the file if it exists").nodeOptions().outputOptions("print the number of rows of each table as JSON").examples(
     "patina export shop.db",
     "patina export orders.csv.gz --table orders",
     "patina export - --format ndjson --query 'SELECT * FROM orders WHERE due > 0'",
-  ]);
-  common(command, "print the number of rows of each table as JSON");
+  )
+    .loads(async () => (await import("./export.ts")).exportCommand);
 };

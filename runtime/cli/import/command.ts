@@ -1,15 +1,13 @@
 /** `patina import`. */
 import { Option } from "commander";
-import type { ImportFlags } from "./source.ts";
-import { nodeOptions } from "../common/node-options.ts";
-import { common, terminal, wholeNumber, withExamples } from "../common/options.ts";
-import type { AddCommand, CommonFlags } from "../common/options.ts";
+import type { AddCommand } from "../common/patina-command.ts";
+import { repeated, wholeNumber } from "../common/options.ts";
 
-export const add: AddCommand = (program, done) => {
+export const add: AddCommand = (program) => {
   const choice = (flags: string, help: string, ...choices: string[]): Option =>
     new Option(flags, help).choices(choices);
   const formats = ["csv", "tsv", "json", "ndjson", "sql", "sqlite"];
-  const command = program
+  program
     .command("import")
     .description("Loads a CSV, TSV, JSON or SQL file or a SQLite database through a node's API.")
     .argument("[file]", "the file, which may be gzipped; - is standard input", "-")
@@ -22,7 +20,7 @@ export const add: AddCommand = (program, done) => {
     .option(
       "--type <COLUMN=TYPE>",
       "the type of a column, such as zip=TEXT; may be repeated (default: detected)",
-      (pair: string, earlier?: string[]) => [...(earlier ?? []), pair],
+      repeated,
     )
     .option("--all-text", "store cells as they are written: columns without a --type are TEXT")
     .option("--dry-run", "read the whole file and show what was understood; write nothing")
@@ -65,17 +63,12 @@ export const add: AddCommand = (program, done) => {
         "text",
       ),
     )
-    .option("--keep-text", "store a cell that does not fit its column's type as text")
-    .action(async (file: string, options: ImportFlags & CommonFlags) => {
-      const { importCommand } = await import("./import.ts");
-      done(await importCommand(file, options, await terminal(options)));
-    });
-  withExamples(nodeOptions(command), [
+    .option("--keep-text", "store a cell that does not fit its column's type as text").nodeOptions().outputOptions("print the result as one JSON object").examples(
     "patina import people.csv --create",
     "patina import people.csv --dry-run",
     "patina import hosts.csv --create --all-text --type port=INTEGER",
     "patina import shop.db --create",
     "patina import orders.ndjson.gz --table orders --on-conflict update",
-  ]);
-  common(command, "print the result as one JSON object");
+  )
+    .loads(async () => (await import("./import.ts")).importCommand);
 };

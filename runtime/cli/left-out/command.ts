@@ -1,47 +1,28 @@
 /** `patina left-out`. */
-import type { LeftOutFlags } from "./left-out.ts";
-import { nodeOptions } from "../common/node-options.ts";
-import { common, terminal, withExamples } from "../common/options.ts";
-import type { AddCommand, CommonFlags } from "../common/options.ts";
+import type { AddCommand } from "../common/patina-command.ts";
 
 const orders = {
   apply: "Writes entries again as new transactions, and removes them from the list.",
   discard: "Removes entries from the list without writing them.",
 } as const;
 
-export const add: AddCommand = (program, done) => {
+export const add: AddCommand = (program) => {
   const leftOut = program
     .command("left-out")
     .description(
       "Shows or applies the writes that a rebuilt node could not bring into the cluster.",
     )
-    .enablePositionalOptions();
-  withExamples(leftOut, ["patina left-out", "patina left-out apply 3 4"]);
+    .enablePositionalOptions().examples("patina left-out", "patina left-out apply 3 4");
 
-  const list = nodeOptions(
-    leftOut
+  leftOut
       .command("list", { isDefault: true })
-      .description("Lists the writes that a rebuilt node left out, with their values."),
-  ).action(async (options: LeftOutFlags & CommonFlags) => {
-    const { leftOutListCommand } = await import("./left-out.ts");
-    done(await leftOutListCommand(options, await terminal(options)));
-  });
-  common(withExamples(list, ["patina left-out list"]), "print one JSON object");
+      .description("Lists the writes that a rebuilt node left out, with their values.").nodeOptions().outputOptions().examples("patina left-out list").loads(async () => (await import("./left-out.ts")).leftOutListCommand);
 
   for (const order of ["apply", "discard"] as const) {
-    const command = nodeOptions(
-      leftOut
+    leftOut
         .command(order)
         .description(orders[order])
         .argument("[ids...]", "entry ids, as shown by patina left-out list")
-        .option("--all", "select all entries"),
-    ).action(async (ids: string[], options: LeftOutFlags & CommonFlags) => {
-      const { leftOutCommand } = await import("./left-out.ts");
-      done(await leftOutCommand(order, ids, options, await terminal(options)));
-    });
-    common(
-      withExamples(command, [`patina left-out ${order} 3 4`, `patina left-out ${order} --all`]),
-      "print one JSON object",
-    );
+        .option("--all", "select all entries").nodeOptions().outputOptions().examples(`patina left-out ${order} 3 4`, `patina left-out ${order} --all`).loads(async () => (await import("./left-out.ts")).leftOutCommand.bind(null, order));
   }
 };

@@ -1,10 +1,9 @@
 /** `patina dev`. */
-import type { DevFlags } from "./dev.ts";
-import { common, terminal, wholeNumber, withExamples } from "../common/options.ts";
-import type { AddCommand, CommonFlags } from "../common/options.ts";
+import type { AddCommand } from "../common/patina-command.ts";
+import { wholeNumber } from "../common/options.ts";
 
-export const add: AddCommand = (program, done) => {
-  const dev = program
+export const add: AddCommand = (program) => {
+  program
     .command("dev")
     .description(
       "Runs local nodes for development, and applies the schema file whenever it is saved.",
@@ -20,11 +19,6 @@ export const add: AddCommand = (program, done) => {
       "port of the first node's API (default: as in the last run, or a free one)",
       wholeNumber("--port", 1, 65_535),
     )
-    .option("--allow-destructive", "apply changes that destroy data without asking")
-    .action(async (schema: string, options: DevFlags & CommonFlags) => {
-      const { devCommand } = await import("./dev.ts");
-      done(await devCommand(schema, options, await terminal(options)));
-    });
-  withExamples(dev, ["patina dev", "patina dev --nodes 3 --port 8080 db/schema.sql"]);
-  common(dev, "print one JSON object with the addresses when the nodes are ready");
+    .option("--allow-destructive", "apply changes that destroy data without asking").outputOptions("print one JSON object with the addresses when the nodes are ready").examples("patina dev", "patina dev --nodes 3 --port 8080 db/schema.sql")
+    .loads(async () => (await import("./dev.ts")).devCommand);
 };

@@ -1,10 +1,9 @@
 /** `patina init`. */
-import type { InitFlags } from "./init.ts";
-import { common, terminal, wholeNumber, withExamples } from "../common/options.ts";
-import type { AddCommand, CommonFlags } from "../common/options.ts";
+import type { AddCommand } from "../common/patina-command.ts";
+import { wholeNumber } from "../common/options.ts";
 
-export const add: AddCommand = (program, done) => {
-  const init = program
+export const add: AddCommand = (program) => {
+  program
     .command("init")
     .description(
       "Writes configuration, a schema, certificates and a token for one node or a cluster.",
@@ -26,11 +25,6 @@ export const add: AddCommand = (program, done) => {
       "port of the API, on loopback",
       wholeNumber("--api-port", 1, 65_535),
       8080,
-    )
-    .action(async (hosts: string[], options: InitFlags & CommonFlags) => {
-      const { initCommand } = await import("./init.ts");
-      done(await initCommand(hosts, options, await terminal(options)));
-    });
-  withExamples(init, ["patina init", "patina init iad-1=10.0.0.1 iad-2=10.0.0.2 db3.example.org"]);
-  common(init, "print one JSON object with the files written");
+    ).outputOptions("print one JSON object with the files written").examples("patina init", "patina init iad-1=10.0.0.1 iad-2=10.0.0.2 db3.example.org")
+    .loads(async () => (await import("./init.ts")).initCommand);
 };

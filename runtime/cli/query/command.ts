@@ -1,11 +1,9 @@
 /** `patina query`. */
-import type { QueryFlags } from "./query.ts";
-import { nodeOptions } from "../common/node-options.ts";
-import { common, rowFormat, seconds, terminal, withExamples } from "../common/options.ts";
-import type { AddCommand, CommonFlags } from "../common/options.ts";
+import type { AddCommand } from "../common/patina-command.ts";
+import { rowFormat, seconds } from "../common/options.ts";
 
-export const add: AddCommand = (program, done) => {
-  const query = program
+export const add: AddCommand = (program) => {
+  program
     .command("query")
     .description("Runs one read-only SQL statement through a node's API.")
     .argument("<sql>", "one SQL statement")
@@ -21,14 +19,9 @@ export const add: AddCommand = (program, done) => {
       "--timeout <SECONDS>",
       "time limit of the query; 0 for none (default: 60)",
       seconds("--timeout"),
-    )
-    .action(async (sql: string, parameters: string[], options: QueryFlags & CommonFlags) => {
-      const { queryCommand } = await import("./query.ts");
-      done(await queryCommand(sql, parameters, options, await terminal(options)));
-    });
-  withExamples(nodeOptions(query), [
+    ).nodeOptions().outputOptions("print one JSON object with columns and rows").examples(
     "patina query 'SELECT * FROM services WHERE port > ?' 8000",
     "patina query --columns --format csv 'SELECT * FROM services'",
-  ]);
-  common(query, "print one JSON object with columns and rows");
+  )
+    .loads(async () => (await import("./query.ts")).queryCommand);
 };

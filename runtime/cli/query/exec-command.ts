@@ -1,12 +1,10 @@
 /** `patina exec`. */
 import { InvalidArgumentError } from "commander";
-import type { ExecFlags } from "./query.ts";
-import { nodeOptions } from "../common/node-options.ts";
-import { common, rowFormat, seconds, terminal, withExamples } from "../common/options.ts";
-import type { AddCommand, CommonFlags } from "../common/options.ts";
+import type { AddCommand } from "../common/patina-command.ts";
+import { rowFormat, seconds } from "../common/options.ts";
 
-export const add: AddCommand = (program, done) => {
-  const exec = program
+export const add: AddCommand = (program) => {
+  program
     .command("exec")
     .description("Runs one SQL statement that writes, through a node's API.")
     .argument("<sql>", "one SQL statement")
@@ -34,18 +32,13 @@ export const add: AddCommand = (program, done) => {
       "--wait-timeout <SECONDS>",
       "time limit of --wait (default: 5)",
       seconds("--wait-timeout"),
-    )
-    .action(async (sql: string, parameters: string[], options: ExecFlags & CommonFlags) => {
-      const { execCommand } = await import("./query.ts");
-      done(await execCommand(sql, parameters, options, await terminal(options)));
-    });
-  withExamples(nodeOptions(exec), [
+    ).nodeOptions().outputOptions("print the answer as one JSON object").examples(
     "patina exec 'INSERT INTO services (name, port) VALUES (?, ?)' web 8080",
     "patina exec 'INSERT INTO orders (what) VALUES (?) RETURNING id' tea",
     "patina exec 'UPDATE services SET version = ? WHERE name = ?' 1.10 web",
     "patina exec --wait all 'DELETE FROM services WHERE name = ?' web",
-  ]);
-  common(exec, "print the answer as one JSON object");
+  )
+    .loads(async () => (await import("./query.ts")).execCommand);
 };
 
 function peers(text: string): number | "all" | "decided" {

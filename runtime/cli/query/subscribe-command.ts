@@ -1,11 +1,8 @@
 /** `patina subscribe`. */
-import type { SubscribeFlags } from "./subscribe.ts";
-import { nodeOptions } from "../common/node-options.ts";
-import { common, terminal, withExamples } from "../common/options.ts";
-import type { AddCommand, CommonFlags } from "../common/options.ts";
+import type { AddCommand } from "../common/patina-command.ts";
 
-export const add: AddCommand = (program, done) => {
-  const subscribe = program
+export const add: AddCommand = (program) => {
+  program
     .command("subscribe")
     .description(
       "Shows the rows of a query and keeps them up to date until Ctrl-C; in a pipe, prints " +
@@ -13,14 +10,9 @@ export const add: AddCommand = (program, done) => {
     )
     .argument("<sql>", "one read-only SQL statement")
     .argument("[param...]", "values for ?, as for patina query")
-    .option("--text", "treat every parameter as text")
-    .action(async (sql: string, parameters: string[], options: SubscribeFlags & CommonFlags) => {
-      const { subscribeCommand } = await import("./subscribe.ts");
-      done(await subscribeCommand(sql, parameters, options, await terminal(options)));
-    });
-  withExamples(nodeOptions(subscribe), [
+    .option("--text", "treat every parameter as text").nodeOptions().outputOptions("print each change as a line of JSON, even on a terminal").examples(
     "patina subscribe 'SELECT name, port FROM services ORDER BY name'",
     "patina subscribe 'SELECT * FROM services' | jq -c 'select(.type == \"delete\")'",
-  ]);
-  common(subscribe, "print each change as a line of JSON, even on a terminal");
+  )
+    .loads(async () => (await import("./subscribe.ts")).subscribeCommand);
 };

@@ -1,10 +1,9 @@
 /** `patina replay`. */
-import type { ReplayFlags } from "./replay.ts";
-import { common, terminal, wholeNumber, withExamples } from "../common/options.ts";
-import type { AddCommand, CommonFlags } from "../common/options.ts";
+import type { AddCommand } from "../common/patina-command.ts";
+import { wholeNumber } from "../common/options.ts";
 
-export const add: AddCommand = (program, done) => {
-  const replay = program
+export const add: AddCommand = (program) => {
+  program
     .command("replay")
     .description(
       "Shows a trace in the browser: which node had which data when, and why two nodes differ.",
@@ -26,17 +25,10 @@ export const add: AddCommand = (program, done) => {
       wholeNumber("--port", 0, 65_535),
       0,
     )
-    .option("--host <ADDRESS>", "the address to listen on", "127.0.0.1")
-    .action(async (trace: string | undefined, options: ReplayFlags & CommonFlags) => {
-      const { replayCommand } = await import("./replay.ts");
-      done(await replayCommand(trace, options, await terminal(options)));
-    });
-  common(
-    withExamples(replay, [
+    .option("--host <ADDRESS>", "the address to listen on", "127.0.0.1").outputOptions("print one JSON object with the address").examples(
       "patina sim split-heal --seed 42 --trace run.ndjson.gz && patina replay run.ndjson.gz",
       "patina replay run.ndjson.gz --out run.html",
       "patina replay --live 10.0.0.1:8080,10.0.0.2:8080",
-    ]),
-    "print one JSON object with the address",
-  );
+    )
+    .loads(async () => (await import("./replay.ts")).replayCommand);
 };

@@ -1,10 +1,9 @@
 /** `patina record`. */
-import type { RecordFlags } from "./record.ts";
-import { common, seconds, terminal, withExamples } from "../common/options.ts";
-import type { AddCommand, CommonFlags } from "../common/options.ts";
+import type { AddCommand } from "../common/patina-command.ts";
+import { seconds } from "../common/options.ts";
 
-export const add: AddCommand = (program, done) => {
-  const record = program
+export const add: AddCommand = (program) => {
+  program
     .command("record")
     .description("Records the live traces of running nodes into one file, for patina replay.")
     .argument("<addresses...>", "the nodes' HTTP addresses, separated by spaces or commas")
@@ -14,15 +13,8 @@ export const add: AddCommand = (program, done) => {
       "stop after this many seconds (default: at Ctrl-C)",
       seconds("--seconds"),
     )
-    .option("--token <TOKEN>", "API token of the nodes (default: PATINA_TOKEN)")
-    .action(async (addresses: string[], options: RecordFlags & CommonFlags) => {
-      const { recordCommand } = await import("./record.ts");
-      done(await recordCommand(addresses, options, await terminal(options)));
-    });
-  common(
-    withExamples(record, [
+    .option("--token <TOKEN>", "API token of the nodes (default: PATINA_TOKEN)").outputOptions("print one JSON object with the file and its number of events").examples(
       "patina record 10.0.0.1:8080 10.0.0.2:8080 10.0.0.3:8080 --seconds 60 --out real.ndjson.gz",
-    ]),
-    "print one JSON object with the file and its number of events",
-  );
+    )
+    .loads(async () => (await import("./record.ts")).recordCommand);
 };

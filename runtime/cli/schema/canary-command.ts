@@ -1,8 +1,5 @@
 /** `patina canary`. */
-import type { CanaryFlags } from "./canary.ts";
-import { nodeOptions } from "../common/node-options.ts";
-import { common, terminal, withExamples } from "../common/options.ts";
-import type { AddCommand, CommonFlags } from "../common/options.ts";
+import type { AddCommand } from "../common/patina-command.ts";
 
 const orders = {
   start: "Applies new writes to these tables on a few nodes only; the others hold them back.",
@@ -10,20 +7,14 @@ const orders = {
   stop: "Ends the canary: all nodes apply writes to these tables at once again.",
 } as const;
 
-export const add: AddCommand = (program, done) => {
+export const add: AddCommand = (program) => {
   const canary = program
     .command("canary")
     .description("Tests writes to selected tables on a few nodes first.")
-    .enablePositionalOptions();
-  withExamples(canary, ["patina canary start services", "patina canary release services"]);
+    .enablePositionalOptions().examples("patina canary start services", "patina canary release services");
 
   for (const order of ["start", "release", "stop"] as const) {
-    const command = nodeOptions(
-      canary.command(order).description(orders[order]).argument("<tables...>", "replicated tables"),
-    ).action(async (tables: string[], options: CanaryFlags & CommonFlags) => {
-      const { canaryCommand } = await import("./canary.ts");
-      done(await canaryCommand(order, tables, options, await terminal(options)));
-    });
+    const command = canary.command(order).description(orders[order]).argument("<tables...>", "replicated tables").nodeOptions().loads(async () => (await import("./canary.ts")).canaryCommand.bind(null, order));
     if (order === "start") {
       command.option(
         "--first <NAMES>",
@@ -39,19 +30,10 @@ export const add: AddCommand = (program, done) => {
       order === "start"
         ? ["patina canary start services --first edge-1,edge-7 --release-after 10m"]
         : [];
-    common(
-      withExamples(command, [`patina canary ${order} services`, ...more]),
-      "print one JSON object",
-    );
+    command.examples(`patina canary ${order} services`, ...more).outputOptions();
   }
 
-  const list = nodeOptions(
-    canary
+  canary
       .command("list")
-      .description("Lists canary tables, and how many versions the node holds back for each."),
-  ).action(async (options: CanaryFlags & CommonFlags) => {
-    const { canaryListCommand } = await import("./canary.ts");
-    done(await canaryListCommand(options, await terminal(options)));
-  });
-  common(withExamples(list, ["patina canary list"]), "print one JSON object");
+      .description("Lists canary tables, and how many versions the node holds back for each.").nodeOptions().outputOptions().examples("patina canary list").loads(async () => (await import("./canary.ts")).canaryListCommand);
 };

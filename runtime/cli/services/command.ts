@@ -1,48 +1,33 @@
 /** `patina services`. */
-import { Argument, type Command, Option } from "commander";
-import type { RegisterFlags } from "./changes.ts";
-import type { ServicesFlags } from "./services.ts";
-import { nodeOptions } from "../common/node-options.ts";
-import { common, terminal, wholeNumber, withExamples } from "../common/options.ts";
-import type { AddCommand, CommonFlags } from "../common/options.ts";
+import { Argument, Option } from "commander";
+import type { AddCommand, CommonFlags } from "../common/patina-command.ts";
+import type { Terminal } from "../common/terminal.ts";
+import { repeated, wholeNumber } from "../common/options.ts";
 
 const states = ["passing", "warning", "critical"];
-const repeated = (text: string, before: readonly string[] = []): string[] => [...before, text];
 const changes = () => import("./changes.ts");
 
-export const add: AddCommand = (program, done) => {
+export const add: AddCommand = (program) => {
   const services = program
     .command("services")
     .description("Lists, follows and registers the services of the catalogue.")
-    .enablePositionalOptions();
-  withExamples(services, [
+    .enablePositionalOptions().examples(
     "patina services",
     "patina services web --follow",
     "patina services register --name web --port 8080",
-  ]);
-  const finish = (command: Command, examples: string[], json = "print one JSON object"): void => {
-    common(withExamples(nodeOptions(command), examples), json);
-  };
+  );
 
-  const list = services
+  services
     .command("list", { isDefault: true })
     .description("Lists the services, or the instances of one. The word list may be left out.")
     .argument("[name]", "a service")
     .option("--tag <TAG>", "only instances with this tag; may be repeated", repeated)
     .option("--node <NAME>", "only instances on this node")
     .addOption(new Option("--state <STATE>", "only instances in this state").choices(states))
-    .option("--follow", "keep the list up to date until Ctrl-C; in a pipe, print changes as JSON")
-    .action(async (name: string | undefined, options: ServicesFlags & CommonFlags) => {
-      const { servicesCommand } = await import("./services.ts");
-      done(await servicesCommand(name, options, await terminal(options)));
-    });
-  finish(
-    list,
-    ["patina services", "patina services web --tag v2 --state critical"],
-    "print one JSON object; with --follow, one per change",
-  );
+    .option("--follow", "keep the list up to date until Ctrl-C; in a pipe, print changes as JSON").nodeOptions().outputOptions("print one JSON object; with --follow, one per change").examples("patina services", "patina services web --tag v2 --state critical")
+    .loads(async () => (await import("./services.ts")).servicesCommand);
 
-  const register = services
+  services
     .command("register")
     .description("Registers instances at the node, or replaces them together with their checks.")
     .argument("[files...]", "Consul's definition files, JSON or HCL, instead of the options")
@@ -57,61 +42,55 @@ export const add: AddCommand = (program, done) => {
     .option("--grpc <HOST:PORT>", "check with gRPC's health service")
     .option("--ttl <TIME>", "expect a heartbeat at least this often, such as 30s")
     .option("--interval <TIME>", "time between two probes (default: 10s)")
-    .option("--timeout <TIME>", "time limit of a probe (default: 10s)")
-    .action(async (files: string[], options: RegisterFlags & CommonFlags) => {
-      done(await (await changes()).registerCommand(files, options, await terminal(options)));
-    });
-  finish(register, [
+    .option("--timeout <TIME>", "time limit of a probe (default: 10s)").nodeOptions().outputOptions().examples(
     "patina services register --name web --port 8080 --http http://127.0.0.1:8080/health",
     "patina services register web.hcl db.json",
-  ]);
+  )
+    .loads(async () => (await changes()).registerCommand);
 
-  const deregister = services
+  services
     .command("deregister")
     .description("Removes an instance and its checks.")
     .argument("<id>", "the instance's id")
     .option("--node <NAME>", "remove the instance of another node for good, even if that is down")
-    .option("--check", "the id names a check: remove only that")
-    .action(async (id: string, options: { node?: string; check?: true } & CommonFlags) => {
-      const body = { id, node: options.node, check: options.check };
-      const { changeCommand } = await changes();
-      done(await changeCommand("deregister", body, options, await terminal(options)));
-    });
-  finish(deregister, [
+    .option("--check", "the id names a check: remove only that").nodeOptions().outputOptions().examples(
     "patina services deregister web",
     "patina services deregister web --node edge-7",
-  ]);
+  )
+    .runs(async (id: string, options: { node?: string; check?: true } & CommonFlags, terminal: Terminal) => {
+      const body = { id, node: options.node, check: options.check };
+      const { changeCommand } = await changes();
+      return await changeCommand("deregister", body, options, terminal);
+    });
 
-  const maintenance = services
+  services
     .command("maintenance")
     .description(
       "Marks an instance, or all instances of the node, as critical until further notice.",
     )
     .addArgument(new Argument("<switch>", "on or off").choices(["on", "off"]))
     .argument("[id]", "an instance of the node (default: the whole node)")
-    .option("--reason <TEXT>", "shown with the instance's state")
-    .action(
-      async (to: string, id: string | undefined, options: { reason?: string } & CommonFlags) => {
-        const body = { enable: to === "on", id, reason: options.reason };
-        const { changeCommand } = await changes();
-        done(await changeCommand("maintenance", body, options, await terminal(options)));
-      },
-    );
-  finish(maintenance, [
+    .option("--reason <TEXT>", "shown with the instance's state").nodeOptions().outputOptions().examples(
     "patina services maintenance on web --reason 'new release'",
     "patina services maintenance off web",
-  ]);
+  )
+    .runs(
+      async (to: string, id: string | undefined, options: { reason?: string } & CommonFlags, terminal: Terminal) => {
+        const body = { enable: to === "on", id, reason: options.reason };
+        const { changeCommand } = await changes();
+        return await changeCommand("maintenance", body, options, terminal);
+      },
+    );
 
-  const heartbeat = services
+  services
     .command("heartbeat")
     .description("Reports the status of a TTL check of the node.")
     .argument("<id>", "the check's id, or the id of an instance that has one check")
     .addOption(new Option("--status <STATUS>", "the status").choices(states).default("passing"))
-    .option("--output <TEXT>", "shown as the reason if the status is not passing")
-    .action(async (id: string, options: { status: string; output?: string } & CommonFlags) => {
+    .option("--output <TEXT>", "shown as the reason if the status is not passing").nodeOptions().outputOptions().examples("patina services heartbeat worker")
+    .runs(async (id: string, options: { status: string; output?: string } & CommonFlags, terminal: Terminal) => {
       const body = { id, status: options.status, output: options.output };
       const { changeCommand } = await changes();
-      done(await changeCommand("heartbeat", body, options, await terminal(options)));
+      return await changeCommand("heartbeat", body, options, terminal);
     });
-  finish(heartbeat, ["patina services heartbeat worker"]);
 };

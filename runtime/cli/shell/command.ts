@@ -1,9 +1,7 @@
 /** `patina sql`. */
 import { Option } from "commander";
-import type { SqlFlags } from "./shell.ts";
-import { nodeOptions } from "../common/node-options.ts";
-import { common, seconds, terminal, withExamples } from "../common/options.ts";
-import type { AddCommand, CommonFlags } from "../common/options.ts";
+import type { AddCommand } from "../common/patina-command.ts";
+import { repeated, seconds } from "../common/options.ts";
 
 export const modes = [
   "table",
@@ -16,15 +14,15 @@ export const modes = [
   "ndjson",
 ] as const;
 
-export const add: AddCommand = (program, done) => {
-  const sql = program
+export const add: AddCommand = (program) => {
+  program
     .command("sql")
     .description("Opens a SQL shell on a node, or runs scripts and stops at the first error.")
     .argument("[file...]", "scripts to run; - is standard input")
     .option(
       "-e, --execute <SQL>",
       "run these statements or dot commands, before any files; may be repeated",
-      (text: string, before: readonly string[] | undefined) => [...(before ?? []), text],
+      repeated,
     )
     .addOption(
       new Option("--format <FORMAT>", "output format, as for .mode")
@@ -40,15 +38,10 @@ export const add: AddCommand = (program, done) => {
       "--timeout <SECONDS>",
       "time limit of each statement; 0 for none (default: 60 for reads, 300 for writes)",
       seconds("--timeout"),
-    )
-    .action(async (files: string[], options: SqlFlags & CommonFlags) => {
-      const { sqlCommand } = await import("./shell.ts");
-      done(await sqlCommand(files, options, await terminal(options)));
-    });
-  withExamples(nodeOptions(sql), [
+    ).nodeOptions().outputOptions("print each row as a JSON object, as --format ndjson does").examples(
     "patina sql",
     "patina sql -e 'SELECT * FROM services'",
     "patina sql --yes migration.sql",
-  ]);
-  common(sql, "print each row as a JSON object, as --format ndjson does");
+  )
+    .loads(async () => (await import("./shell.ts")).sqlCommand);
 };

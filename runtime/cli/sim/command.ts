@@ -1,10 +1,8 @@
 /** `patina sim` and `patina sim merge`. */
 import { InvalidArgumentError } from "commander";
-import type { SimFlags } from "./sim-options.ts";
-import { common, shardOf, terminal, wholeNumber, withExamples } from "../common/options.ts";
-import type { AddCommand, CommonFlags } from "../common/options.ts";
+import type { AddCommand } from "../common/patina-command.ts";
+import { repeated, shardOf, wholeNumber } from "../common/options.ts";
 
-const listed = (text: string, before: readonly string[] = []): string[] => [...before, text];
 const measureOption = [
   "--measure <NAME,…>",
   "the CSV columns to show in the table and the plot",
@@ -13,7 +11,7 @@ const measureOption = [
 const csvOption = ["--csv <FILE>", "write one CSV row per run"] as const;
 const plotOption = ["--plot <FILE>", "write a plot of the study, as SVG"] as const;
 
-export const add: AddCommand = (program, done) => {
+export const add: AddCommand = (program) => {
   const sim = program
     .command("sim")
     .description("Runs scenarios in the deterministic simulator.")
@@ -34,12 +32,12 @@ export const add: AddCommand = (program, done) => {
     .option(
       "--set <KEY=VALUE>",
       "override a value of the scenario, such as network.loss=0.1; may be repeated",
-      listed,
+      repeated,
     )
     .option(
       "--vary <KEY=A,B,…>",
       "run every combination of these values, --runs times each (default: 10); may be repeated",
-      listed,
+      repeated,
     )
     .option(...measureOption)
     .option(...csvOption)
@@ -71,32 +69,22 @@ export const add: AddCommand = (program, done) => {
       "run only every N-th of the --runs, starting with the I-th (1 to N)",
       shardOf,
     )
-    .option("--jobs <J>", "number of threads (default: all cores)", wholeNumber("--jobs", 1, 1024))
-    .action(async (scenarios: string[], options: SimFlags & CommonFlags) => {
-      const { simCommand } = await import("./sim.ts");
-      done(await simCommand(scenarios, options, await terminal(options)));
-    });
-  withExamples(sim, [
+    .option("--jobs <J>", "number of threads (default: all cores)", wholeNumber("--jobs", 1, 1024)).outputOptions("print one JSON object per scenario; with --list, an array").examples(
     "patina sim split-heal --seed 42",
     "patina sim random-nemesis --runs 1000 --nodes 3-9",
     "patina sim my-scenario.json --seed 7 --trace run.ndjson.gz",
     "patina sim my-scenario.json --use mine.ts --runs 100",
     "patina sim split-heal --vary network.loss=0,0.1,0.3 --vary nodes=5,10 --runs 30 --csv out.csv --plot out.svg",
-  ]);
-  common(sim, "print one JSON object per scenario; with --list, an array");
-  const merge = sim
+  )
+    .loads(async () => (await import("./sim.ts")).simCommand);
+  sim
     .command("merge")
     .description("Merges the --json output of the shards of one sweep or study.")
     .argument("<file...>", "one file per shard")
     .option(...measureOption)
     .option(...csvOption)
-    .option(...plotOption)
-    .action(async (files: string[], options: SimFlags & CommonFlags) => {
-      const { mergeCommand } = await import("./sim-merge.ts");
-      done(mergeCommand(files, options, await terminal(options)));
-    });
-  withExamples(merge, ["patina sim merge shard-1.json shard-2.json shard-3.json"]);
-  common(merge, "print one JSON object, as an unsharded sweep would");
+    .option(...plotOption).outputOptions("print one JSON object, as an unsharded sweep would").examples("patina sim merge shard-1.json shard-2.json shard-3.json")
+    .loads(async () => (await import("./sim-merge.ts")).mergeCommand);
 };
 
 /** Parses a node count or a range of counts, such as "5" or "3-9". */

@@ -1,17 +1,9 @@
 /** `patina subs`. */
-import type { SubsFlags } from "./subs.ts";
-import { nodeOptions } from "../common/node-options.ts";
-import { common, terminal, withExamples } from "../common/options.ts";
-import type { AddCommand, CommonFlags } from "../common/options.ts";
+import type { AddCommand } from "../common/patina-command.ts";
 
-export const add: AddCommand = (program, done) => {
-  const subs = program
+export const add: AddCommand = (program) => {
+  program
     .command("subs")
-    .description("Lists the live queries with their subscribers, lag and cost.")
-    .action(async (options: SubsFlags & CommonFlags) => {
-      const { subsCommand } = await import("./subs.ts");
-      done(await subsCommand(options, await terminal(options)));
-    });
-  withExamples(nodeOptions(subs), ["patina subs", "patina subs --json"]);
-  common(subs, "print one JSON object");
+    .description("Lists the live queries with their subscribers, lag and cost.").nodeOptions().outputOptions().examples("patina subs", "patina subs --json")
+    .loads(async () => (await import("./subs.ts")).subsCommand);
 };

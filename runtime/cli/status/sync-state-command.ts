@@ -1,17 +1,9 @@
 /** `patina sync-state`. */
-import type { StatusFlags } from "./status.ts";
-import { nodeOptions } from "../common/node-options.ts";
-import { common, terminal, withExamples } from "../common/options.ts";
-import type { AddCommand, CommonFlags } from "../common/options.ts";
+import type { AddCommand } from "../common/patina-command.ts";
 
-export const add: AddCommand = (program, done) => {
-  const state = program
+export const add: AddCommand = (program) => {
+  program
     .command("sync-state")
-    .description("Shows which versions of each author a node holds.")
-    .action(async (options: StatusFlags & CommonFlags) => {
-      const { syncStateCommand } = await import("./status.ts");
-      done(await syncStateCommand(options, await terminal(options)));
-    });
-  withExamples(nodeOptions(state), ["patina sync-state", "patina sync-state --json"]);
-  common(state, "print one JSON object");
+    .description("Shows which versions of each author a node holds.").nodeOptions().outputOptions().examples("patina sync-state", "patina sync-state --json")
+    .loads(async () => (await import("./status.ts")).syncStateCommand);
 };

@@ -1,11 +1,9 @@
 /** `patina template`. */
-import type { TemplateFlags } from "./template.ts";
-import { nodeOptions } from "../common/node-options.ts";
-import { common, seconds, terminal, withExamples } from "../common/options.ts";
-import type { AddCommand, CommonFlags } from "../common/options.ts";
+import type { AddCommand } from "../common/patina-command.ts";
+import { repeated, seconds } from "../common/options.ts";
 
-export const add: AddCommand = (program, done) => {
-  const template = program
+export const add: AddCommand = (program) => {
+  program
     .command("template")
     .description(
       "Renders files from templates and query results, and again whenever the results change.",
@@ -24,7 +22,7 @@ export const add: AddCommand = (program, done) => {
     .option(
       "--check <[DST:]COMMAND>",
       "replace the file only if this command accepts $NEW_FILE; may be repeated",
-      (check: string, checks?: readonly string[]) => [...(checks ?? []), check],
+      repeated,
     )
     .option(
       "--command-timeout <SECONDS>",
@@ -32,14 +30,9 @@ export const add: AddCommand = (program, done) => {
       seconds("--command-timeout"),
       300,
     )
-    .option("--allow-empty", "replace files even if the node holds no data")
-    .action(async (specs: string[], options: TemplateFlags & CommonFlags) => {
-      const { templateCommand } = await import("./template.ts");
-      done(await templateCommand(specs, options, await terminal(options)));
-    });
-  withExamples(nodeOptions(template), [
+    .option("--allow-empty", "replace files even if the node holds no data").nodeOptions().outputOptions("print a line of JSON for each file").examples(
     "patina template --once web.conf.liquid:web.conf",
     "patina template 'web.conf.liquid:/etc/nginx/conf.d/web.conf:nginx -t && nginx -s reload'",
-  ]);
-  common(template, "print a line of JSON for each file");
+  )
+    .loads(async () => (await import("./template.ts")).templateCommand);
 };

@@ -1,8 +1,7 @@
 /** `docs/command-line.md`, made from the program itself, so that it always matches the help. */
-import { Command } from "commander";
-import { nodeOptions } from "../../../../runtime/cli/common/node-options.ts";
-import { common, configOptions } from "../../../../runtime/cli/common/options.ts";
+import type { Command } from "commander";
 import { exitCodes } from "../../../../runtime/cli/common/exit-codes.ts";
+import { PatinaCommand } from "../../../../runtime/cli/common/patina-command.ts";
 import { buildProgram } from "../../../../runtime/cli/program.ts";
 
 const codeMeaning: Readonly<Record<keyof typeof exitCodes, string>> = {
@@ -26,17 +25,17 @@ const groups = [
   {
     title: "Every command",
     link: "",
-    command: common(new Command(), "print the answer as JSON, for programs"),
+    command: new PatinaCommand().outputOptions("print the answer as JSON, for programs"),
   },
   {
     title: "Commands that ask a running node",
     link: "[connecting to a node](#commands-that-ask-a-running-node)",
-    command: nodeOptions(new Command()),
+    command: new PatinaCommand().nodeOptions(),
   },
   {
     title: "Commands that read a node's configuration",
     link: "[reading the configuration](#commands-that-read-a-nodes-configuration)",
-    command: configOptions(new Command()),
+    command: new PatinaCommand().configOptions(),
   },
 ] as const;
 

@@ -1,0 +1,98 @@
+/** Commander's `Command`, with what all of Patina's commands share. */
+import { Command } from "commander";
+import type { ExitCode } from "./exit-codes.ts";
+import { repeated } from "./options.ts";
+import type { Terminal } from "./terminal.ts";
+
+/** Adds one command to the program. */
+export type AddCommand = (program: PatinaCommand) => void;
+
+/** Receives the exit code of the command that ran. */
+export type Done = (code: ExitCode) => void;
+
+/** A command's code. It is called with the command's arguments, then its flags, then the terminal. */
+type Run = (...args: never[]) => ExitCode | Promise<ExitCode>;
+
+/** The flags of `outputOptions`. */
+export interface CommonFlags {
+  readonly json?: true;
+  readonly quiet?: true;
+}
+
+export class PatinaCommand extends Command {
+  readonly #done: Done;
+
+  constructor(name?: string, done: Done = () => {}) {
+    super(name);
+    this.#done = done;
+  }
+
+  override createCommand(name?: string): PatinaCommand {
+    return new PatinaCommand(name, this.#done);
+  }
+
+  /** Puts examples, complete command lines, first in `--help`. */
+  examples(...examples: readonly string[]): this {
+  const lines = examples.map((example) => `  $ ${example}`).join("\n");
+  return this.addHelpText(
+    "before",
+    `${examples.length === 1 ? "Example" : "Examples"}:\n${lines}\n`,
+  );
+  }
+
+  /** Adds `--json` and `--quiet`, which every command has. `json` is the help text of `--json`. */
+  outputOptions(json = "print one JSON object"): this {
+  return this.option("--json", json).option("--quiet", "print only errors on standard error");
+  }
+
+  /** For commands that talk to a running node. */
+  nodeOptions(): this {
+  return this
+    .option(
+      "--api-addr <ADDRESS>",
+      "the node's API address (default: PATINA_API_ADDR, or the configured one); a " +
+        "comma-separated list is tried in order",
+    )
+    .option("--token <TOKEN>", "API token (default: PATINA_TOKEN)")
+    .option("--token-file <FILE>", "read the API token from this file")
+    .option(
+      "--api-ca <FILE>",
+      "CA certificate for verifying the API's certificate (default: PATINA_API_CA)",
+    )
+    .option("-c, --config <FILE>", "read the API address from this configuration file");
+  }
+
+  /** For commands that read a node's configuration. */
+  configOptions(): this {
+  return this
+    .option(
+      "-c, --config <FILE>",
+      "configuration file; overrides ./patina.toml, which overrides /etc/patina/config.toml",
+    )
+    .option(
+      "--set <KEY=VALUE>",
+      "override a setting of the files and the environment; may be repeated",
+      repeated,
+    );
+  }
+
+  /** Loads the command's code only when it runs, so that `--help` and a mistyped option answer at once. */
+  loads(load: () => Promise<Run>): this {
+    return this.action(async () => {
+      const run = await load();
+      const flags = this.opts<CommonFlags>();
+      const args = [...this.processedArgs, flags, await terminalFor(flags)];
+      this.#done(await run(...(args as never[])));
+    });
+  }
+
+  /** For code that stands in the definition itself. */
+  runs(run: Run): this {
+    return this.loads(() => Promise.resolve(run));
+  }
+}
+
+export async function terminalFor(flags: CommonFlags): Promise<Terminal> {
+  const { processTerminal } = await import("./terminal.ts");
+  return processTerminal({ quiet: flags.quiet === true });
+}
