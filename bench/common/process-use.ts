@@ -1,5 +1,6 @@
 /** CPU and memory use of processes and their children, as reported by Linux. */
-import { readdirSync, readFileSync } from "node:fs";
+import { readFileSync } from "node:fs";
+import { childrenOf } from "../../runtime/base/process/memory-use.ts";
 
 const ticksPerSecond = 100;
 
@@ -82,14 +83,5 @@ export function memoryOf(pid: number): Pick<ProcessUse, "pssBytes" | "rssBytes">
 
 /** All descendants of a process. */
 export function descendants(pid: number): number[] {
-  const children: number[] = [];
-  try {
-    for (const task of readdirSync(`/proc/${pid}/task`)) {
-      const list = readFileSync(`/proc/${pid}/task/${task}/children`, "latin1").trim();
-      if (list !== "") children.push(...list.split(" ").map(Number));
-    }
-  } catch {
-    return [];
-  }
-  return children.flatMap((child) => [child, ...descendants(child)]);
+  return childrenOf(pid).flatMap((child) => [child, ...descendants(child)]);
 }

@@ -2,6 +2,7 @@
 import { readdirSync, readFileSync } from "node:fs";
 import chromium from "@sparticuz/chromium";
 import { type Browser, chromium as playwright, type Page } from "playwright-core";
+import { descendants } from "../common/process-use.ts";
 
 /** The few browser types used inside the page; this folder is compiled with Node's types. */
 interface PageElement {
@@ -150,7 +151,7 @@ async function measureOpening(
 function threadTime(wanted: "worker" | "page"): number | null {
   let ticks: number | null = null;
   try {
-    for (const pid of descendants())
+    for (const pid of descendants(process.pid))
       for (const thread of readdirSync(`/proc/${pid}/task`)) {
         const stat = readFileSync(`/proc/${pid}/task/${thread}/stat`, "utf8");
         const [, name = "", rest = ""] = /^\d+ \((.*)\) (.*)$/s.exec(stat) ?? [];
@@ -171,26 +172,6 @@ function threadTime(wanted: "worker" | "page"): number | null {
 
 function isRenderer(pid: number): boolean {
   return readFileSync(`/proc/${pid}/cmdline`, "utf8").includes("--type=renderer");
-}
-
-/** Process ids of everything that this process started, directly or not. */
-function descendants(): number[] {
-  const parents = new Map<number, number>();
-  for (const name of readdirSync("/proc")) {
-    if (!/^\d+$/.test(name)) continue;
-    try {
-      const stat = readFileSync(`/proc/${name}/stat`, "utf8");
-      parents.set(Number(name), Number(stat.slice(stat.lastIndexOf(")") + 2).split(" ")[1]));
-    } catch {
-      // It ended meanwhile.
-    }
-  }
-  const mine = (pid: number): boolean => {
-    for (let at: number | undefined = pid; at !== undefined && at > 1; at = parents.get(at))
-      if (parents.get(at) === process.pid) return true;
-    return false;
-  };
-  return [...parents.keys()].filter(mine);
 }
 
 /** Draws the space-time view again and again, each time moved a little. `wanted`: zoomed until about so many events are in view; null: all. */

@@ -3,6 +3,7 @@
  * rows.
  */
 import type { ColumnSchema, ConstraintSchema, TableSchema } from "../crdt/schema.ts";
+import { quoteText } from "../sql/quoting.ts";
 import { oneLine } from "../sql/sql-tokens.ts";
 import { isReal, type Value, valuesEqual } from "../crdt/value.ts";
 
@@ -129,7 +130,7 @@ function defaultOf({ hasDefault, defaultValue, defaultExpression }: ColumnSchema
 
 function literal(value: Value): string {
   if (value === null) return "NULL";
-  if (typeof value === "string") return `'${value.replaceAll("'", "''")}'`;
+  if (typeof value === "string") return quoteText(value);
   if (value instanceof Uint8Array) return "a blob";
   return String(isReal(value) ? value.real : value);
 }

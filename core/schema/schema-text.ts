@@ -1,8 +1,9 @@
 /** Splits a CREATE TABLE statement into the parts that can change independently, and joins them again. */
+import { isWord, quoteName } from "../sql/quoting.ts";
 import { foldCase } from "./parse-schema.ts";
 import { formerName, regionalWord, wholeRowsWords } from "./parse-table.ts";
 import type { Declared } from "./schema-rows.ts";
-import { SchemaError, type Token, tokenize, upperCase } from "../sql/sql-tokens.ts";
+import { SchemaError, type Token, tokenize } from "../sql/sql-tokens.ts";
 
 export interface TablePart {
   /** The column's name; null for a table constraint. */
@@ -148,7 +149,7 @@ export function withIds(sql: string, ids: ReadonlyMap<string | null, string>): s
 function formerComment(id: string): string {
   if (/\*\/|[\n\r]/.test(id))
     throw new SchemaError(`${id}: an object with this name cannot be renamed`, 0);
-  return `/* patina: was ${/^\S+$/.test(id) && !id.includes('"') ? id : quoted(id)} */`;
+  return `/* patina: was ${/^\S+$/.test(id) && !id.includes('"') ? id : quoteName(id)} */`;
 }
 
 /**
@@ -196,10 +197,6 @@ export function constraintKey(sql: string): string {
 function between(sql: string, tokens: readonly Token[]): string {
   const [first, last] = [tokens[0], tokens.at(-1)];
   return first === undefined || last === undefined ? "" : sql.slice(first.at, last.end).trimEnd();
-}
-
-function isWord(token: Token | undefined, word: string): boolean {
-  return token?.kind === "name" && token.quote === "" && upperCase(token.name) === word;
 }
 
 function isSign(token: Token | undefined, text: string): boolean {
@@ -311,9 +308,5 @@ export function spellingOf(sql: string, tokens: readonly Token[]): string {
 /** The name, in quotes only if it needs them. */
 export function nameInSql(name: string): string {
   const isPlain = /^[A-Za-z_][A-Za-z0-9_]*$/.test(name) && !keywords.has(name.toUpperCase());
-  return isPlain ? name : quoted(name);
-}
-
-function quoted(name: string): string {
-  return `"${name.replaceAll('"', '""')}"`;
+  return isPlain ? name : quoteName(name);
 }

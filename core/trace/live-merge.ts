@@ -6,6 +6,7 @@
  * receiver's event is kept, since it proves that the message arrived. Messages to a traced node that never arrived are
  * not shown.
  */
+import { isObject } from "../base/is-object.ts";
 
 type JsonObject = Readonly<Record<string, unknown>>;
 
@@ -196,10 +197,6 @@ export class LiveMerge {
   #write(t: number, event: Readonly<Record<string, unknown>>): void {
     this.#waiting.push({ t, event });
   }
-}
-
-function isObject(value: unknown): value is JsonObject {
-  return typeof value === "object" && value !== null && !Array.isArray(value);
 }
 
 function parse(text: string): JsonObject {

@@ -2,6 +2,7 @@
  * Checks that no version number is used for two transactions, by its author or in transit: what a node stores under a
  * number is what was committed under it, byte for byte.
  */
+import { bytesEqual } from "../../core/crdt/value.ts";
 import type { StoreRequest, StoreResponse } from "../../core/node/event.ts";
 import type { Chunk } from "../../core/node/store.ts";
 import type { SimNode } from "../host/node.ts";
@@ -47,8 +48,7 @@ export class VersionReuse implements Check {
 }
 
 function isSame(a: Chunk | undefined, b: Chunk): boolean {
-  if (a === undefined || a.count !== b.count || a.payload.length !== b.payload.length) return false;
+  if (a === undefined || a.count !== b.count) return false;
   if (a.hlc.ms !== b.hlc.ms || a.hlc.counter !== b.hlc.counter) return false;
-  for (let i = 0; i < a.payload.length; i++) if (a.payload[i] !== b.payload[i]) return false;
-  return true;
+  return bytesEqual(a.payload, b.payload);
 }

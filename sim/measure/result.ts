@@ -1,4 +1,5 @@
 /** The result of a run: the object that `patina sim --json` prints. */
+import { shellWord } from "../../core/base/shell-word.ts";
 import type { DropReason } from "../../core/trace/trace-event.ts";
 import type { FaultKind, Scenario } from "../scenario/scenario.ts";
 import { buildScenario, findBuiltIn } from "../built-in/built-in.ts";
@@ -146,7 +147,7 @@ export interface PartitionReport {
 
 /** The command line that reproduces a run. */
 export function reproLine(command: string, seed: string): string {
-  return `${command} --seed ${quoted(seed)}`;
+  return `${command} --seed ${shellWord(seed)}`;
 }
 
 /** The longest command-line argument generated; below the operating system's limit (Linux: 128 KiB). */
@@ -162,18 +163,14 @@ export function reproCommand(scenario: Scenario): string {
   if (builtIn !== null && nodes >= builtIn.minNodes)
     if (JSON.stringify(buildScenario(builtIn, nodes)) === text) {
       const resized = nodes === builtIn.nodes ? "" : ` --nodes ${nodes}`;
-      return `patina sim ${quoted(scenario.name)}${resized}`;
+      return `patina sim ${shellWord(scenario.name)}${resized}`;
     }
   const word = `json:${shellSafe(text)}`;
-  return `patina sim ${word.length > longestWord ? quoted(`${scenario.name}.json`) : word}`;
+  return `patina sim ${word.length > longestWord ? shellWord(`${scenario.name}.json`) : word}`;
 }
 
 /** Percent-encodes `text` so that no shell needs quotes around it. */
 function shellSafe(text: string): string {
   const hex = (sign: string): string => `%${sign.charCodeAt(0).toString(16)}`;
   return encodeURIComponent(text).replaceAll(/[!'()*~]/g, hex);
-}
-
-function quoted(word: string): string {
-  return /^[\w./:#@%+=,-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`;
 }

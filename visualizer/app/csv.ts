@@ -1,4 +1,5 @@
 /** The numbers behind the views, as CSV (RFC 4180). */
+import { csvText } from "../../runtime/client/wire/csv.ts";
 import { behind, stepAt } from "../model/convergence.ts";
 import { planeText } from "../model/words/describe.ts";
 import { comparisonAt, diffTables } from "../model/diff.ts";
@@ -81,6 +82,6 @@ export function differencesCsv(
 
 function csvOf(rows: readonly (readonly Cell[])[]): string {
   const field = (cell: Cell): Cell =>
-    typeof cell === "string" && /[",\r\n]/.test(cell) ? `"${cell.replaceAll('"', '""')}"` : cell;
+    typeof cell === "string" && cell !== "" ? csvText(cell) : cell;
   return rows.map((row) => `${row.map(field).join(",")}\n`).join("");
 }

@@ -1,5 +1,6 @@
 /** Keeps the result of a query current. */
 import { type PatinaClient, PatinaError, type Value } from "../../runtime/client/client.ts";
+import { pause } from "../../runtime/client/repeat.ts";
 
 export type Statement = readonly [sql: string, parameters: readonly Value[]];
 export type Rows = readonly (readonly Value[])[];
@@ -58,18 +59,4 @@ export function isPassing(error: unknown): boolean {
   return (
     error instanceof PatinaError && /^(?:unreachable|shutting_down|overloaded)$/.test(error.code)
   );
-}
-
-/** Resolves after the time, or as soon as the signal aborts. */
-export function pause(ms: number, signal: AbortSignal): Promise<void> {
-  return new Promise((resolve) => {
-    if (signal.aborted) return resolve();
-    const done = (): void => {
-      clearTimeout(timer);
-      signal.removeEventListener("abort", done);
-      resolve();
-    };
-    const timer = setTimeout(done, ms);
-    signal.addEventListener("abort", done);
-  });
 }

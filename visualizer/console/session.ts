@@ -7,7 +7,7 @@ import {
   type Status,
   type TableList,
 } from "../../runtime/client/client.ts";
-import { pause } from "./follow.ts";
+import { pause } from "../../runtime/client/repeat.ts";
 import { recall, remember } from "./memory.ts";
 import { messageOf } from "./widgets.ts";
 

@@ -1,4 +1,5 @@
 /** Formats numbers, times and values for display. */
+import { quoteText } from "../../core/sql/quoting.ts";
 
 /** A moment of the run, to the microsecond only where that matters: "12.345 s", "1:02.345". */
 export function formatTime(us: number, resolutionUs = 1000): string {
@@ -82,7 +83,7 @@ const maxValueCharacters = 200;
 export function formatValue(value: unknown): string {
   if (value === null || value === undefined) return "NULL";
   if (typeof value === "number" || typeof value === "bigint") return String(value);
-  if (typeof value === "string") return cut(`'${value.replaceAll("'", "''")}'`);
+  if (typeof value === "string") return cut(quoteText(value));
   if (value instanceof Uint8Array) return cut(`x'${Array.from(value, hexByte).join("")}'`);
   return cut(formatTagged(value as Readonly<Record<string, unknown>>));
 }

@@ -6,8 +6,8 @@
  * they waited for, and fully overwritten ones arrive only as a number. These count as held from the
  * first `state` that includes them.
  */
+import { isObject } from "../../core/base/is-object.ts";
 import { Kind } from "./kinds.ts";
-import { isObject } from "./ingest/line-fields.ts";
 import { isRebuild } from "./milestones.ts";
 import { buildRegions, type Regions } from "./regions.ts";
 import { pairFirst, pairSecond, sideObject, type Trace } from "./trace.ts";

@@ -1,7 +1,8 @@
 /** What a module adds to a trace: its clients' calls, its notes, and the states of its own protocol. */
+import { isObject } from "../../core/base/is-object.ts";
 import { formatValue } from "./format.ts";
 import { Kind } from "./kinds.ts";
-import { isObject, type JsonObject } from "./ingest/line-fields.ts";
+import type { JsonObject } from "./ingest/line-fields.ts";
 import { nodeName, sideObject, type Trace } from "./trace.ts";
 
 /** Node `n` had this state from `event` until `to` microseconds; Infinity if it kept it. */

@@ -3,12 +3,12 @@
  * the largest causal length, as `core/crdt/merge.ts` merges. Here the winners are looked up among
  * all writes instead of merged one by one, so that the losers can be shown as well.
  */
+import { isObject } from "../../core/base/is-object.ts";
 import { untagValue } from "../../core/trace/tagged-value.ts";
 import type { Value } from "../../core/crdt/value.ts";
 import { compareValues } from "../../core/crdt/value-order.ts";
 import { counterValue, isCount, type Tally } from "../../core/crdt/policies.ts";
 import type { MergePolicy } from "../../core/crdt/schema.ts";
-import { isObject } from "./ingest/line-fields.ts";
 import { Policies } from "./policies.ts";
 import { sideObject, type Trace } from "./trace.ts";
 

@@ -2,8 +2,8 @@
  * States that last for a while: active faults, and nodes that are down, paused, gone or not yet
  * joined.
  */
+import { isObject } from "../../core/base/is-object.ts";
 import { diskNames, Kind } from "./kinds.ts";
-import { isObject } from "./ingest/line-fields.ts";
 import { heldDownSpans, seenCuts } from "./witnesses.ts";
 import { nodeName, sideObject, type Trace } from "./trace.ts";
 

@@ -65,7 +65,7 @@ function pagesOf(pid: number): Pages | null {
 }
 
 /** Linux lists children per thread. */
-function childrenOf(pid: number): number[] {
+export function childrenOf(pid: number): number[] {
   try {
     const lists = readdirSync(`/proc/${pid}/task`).map((thread) =>
       readFileSync(`/proc/${pid}/task/${thread}/children`, "latin1"),

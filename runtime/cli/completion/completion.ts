@@ -1,5 +1,6 @@
 /** Shell completion scripts, generated from the command definitions so that they always match. */
 import type { Command } from "commander";
+import { shellQuoted } from "../../../core/base/shell-word.ts";
 
 interface Entry {
   /** The command's words, such as "sim merge"; "" for the program itself. */
@@ -61,7 +62,7 @@ complete -o default -F _patina patina`;
 
 function zsh(entries: readonly Entry[]): string {
   const cases = entries.map(({ path, words }) => {
-    const list = words.map(({ word, about }) => quoted(`${word}:${about.replaceAll(":", " ")}`));
+    const list = words.map(({ word, about }) => shellQuoted(`${word}:${about.replaceAll(":", " ")}`));
     return `    "${path}") list=(${list.join(" ")}) ;;`;
   });
   const known = entries.filter(({ path }) => path !== "").map(({ path }) => `"${path}"`);
@@ -91,13 +92,8 @@ function fish(entries: readonly Entry[]): string {
         : parts.map((part) => `__fish_seen_subcommand_from ${part}`).join("; and ");
     return words.map(({ word, about }) => {
       const what = word.startsWith("--") ? `-l ${word.slice(2)}` : `-f -a ${word}`;
-      return `complete -c patina -n ${quoted(condition)} ${what} -d ${quoted(about)}`;
+      return `complete -c patina -n ${shellQuoted(condition)} ${what} -d ${shellQuoted(about)}`;
     });
   });
   return ["# fish completion for patina", ...lines].join("\n");
-}
-
-/** Quotes text for a POSIX shell. The same quoting works in fish. */
-function quoted(text: string): string {
-  return `'${text.replaceAll("'", `'\\''`)}'`;
 }

@@ -1,3 +1,5 @@
+import { isObject } from "../../../core/base/is-object.ts";
+
 /** Reads the services and checks of one Consul agent. An answer is used only if all of it is valid. */
 import * as http from "node:http";
 import * as https from "node:https";
@@ -16,9 +18,6 @@ export interface AgentOptions {
 const defaultTimeoutMs = 5000;
 const maxAnswerMiB = 32;
 const maxQuotedChars = 200;
-
-const isObject = (value: unknown): value is Record<string, unknown> =>
-  typeof value === "object" && value !== null && !Array.isArray(value);
 
 // SQLite cannot store half of a surrogate pair.
 const text = v.pipe(

@@ -2,6 +2,7 @@
 import { existsSync } from "node:fs";
 import { isIP } from "node:net";
 import { join } from "node:path";
+import { shellQuoted } from "../../../core/base/shell-word.ts";
 import { isLoopback } from "../../engine/config/listen-guard.ts";
 import { readText } from "../../engine/config/read-text.ts";
 import { createToken } from "../../engine/rights/token.ts";
@@ -204,5 +205,5 @@ admin = true
 function shellWord(path: string): string {
   return /^[\w./][\w./-]*$/.test(path)
     ? path
-    : `'${path.replace(/^-/, "./-").replaceAll("'", "'\\''")}'`;
+    : shellQuoted(path.replace(/^-/, "./-"));
 }

@@ -3,6 +3,7 @@
  * Used both on the main thread and on the threads of a sweep.
  */
 import { writeFileSync } from "node:fs";
+import { shellWord } from "../../../core/base/shell-word.ts";
 import { firstSqlEntry } from "../../../sim/run/needs-sql.ts";
 import type { RunResult } from "../../../sim/measure/result.ts";
 import { createRun } from "../../../sim/run/run.ts";
@@ -63,11 +64,6 @@ export function commandOf(plan: RunPlan, nodes: number | null): string {
 export function ownWords({ use, store }: RunPlan): string[] {
   if (use !== null) return ["--use", use, "--store", store];
   return store === "memory" ? [] : ["--store", store];
-}
-
-/** Quotes a word for a POSIX shell, if needed. */
-export function shellWord(word: string): string {
-  return /^[\w./:#@%+=,-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`;
 }
 
 /** A single run. Its files are written whether it passes or fails. */

@@ -1,11 +1,12 @@
 /** `patina sim --shrink FILE`: from a failing run to a small scenario file that still fails. */
 import { writeFileSync } from "node:fs";
+import { shellWord } from "../../../core/base/shell-word.ts";
 import { shrink } from "../../../sim/shrink/shrink.ts";
 import type { ScenarioSize, ShrinkProgress } from "../../../sim/shrink/shrink.ts";
 import { guardFor } from "../../lab/run/guard.ts";
 import { formatCount, plural } from "../common/format.ts";
 import { moduleOf } from "./module-file.ts";
-import { ownWords, shellWord } from "./run-task.ts";
+import { ownWords } from "./run-task.ts";
 import type { RunPlan } from "./run-task.ts";
 import { nodesOfSeed, resolveScenario } from "./scenario-source.ts";
 import { withStores } from "./stores.ts";

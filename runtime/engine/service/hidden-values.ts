@@ -2,6 +2,7 @@
  * Keeps stored values out of the errors of writes. SQLite evaluates generated columns, CHECK constraints and indexes on
  * rows that the writer may have no right to read, and some of its errors quote their argument.
  */
+import { quoteText } from "../../../core/sql/quoting.ts";
 import { holds, type Principal } from "../rights/authenticator.ts";
 import { ServiceError } from "./node-service.ts";
 
@@ -36,7 +37,7 @@ export function withoutHiddenValues(
 function mayQuote({ sqlite, message, hint }: ServiceError, schema: readonly string[]): boolean {
   if (sqlite !== "SQLITE_CONSTRAINT_TRIGGER") return sqlite === "SQLITE_ERROR" && hint === null;
   // The message of RAISE may be any expression.
-  const literal = `'${message.replaceAll("'", "''")}'`;
+  const literal = quoteText(message);
   return !schema.some((sql) => sql.includes(literal));
 }
 

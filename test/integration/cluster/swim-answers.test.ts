@@ -1,6 +1,4 @@
 /** What clients ask of a node, and what it merges, keeps its membership from no answer. */
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { OwnCluster } from "../../../bench/common/cluster-own.ts";
 import { measureSwim } from "../../../bench/cluster/swim.ts";
@@ -9,7 +7,7 @@ import { measureSwim } from "../../../bench/cluster/swim.ts";
 const statementSeconds = 4;
 
 test("pings are answered while statements run, a client is slow, and rows are merged", async () => {
-  const cluster = await OwnCluster.make(join(tmpdir(), "patina-swim"), 3, true);
+  const cluster = await OwnCluster.make(3);
   onTestFinished(() => cluster.dispose());
   const phases = await measureSwim(cluster, {
     seconds: statementSeconds,

@@ -1,8 +1,9 @@
 /** One table: a live page of its rows, with search, filters, order and editing. */
 import { storageClassOf } from "../../../core/crdt/value.ts";
+import { pause } from "../../../runtime/client/repeat.ts";
 import { h, replace, setText } from "../../ui/dom.ts";
 import { exportButtons } from "../export.ts";
-import { follow, isPassing, pause, type Rows } from "../follow.ts";
+import { follow, isPassing, type Rows } from "../follow.ts";
 import { count } from "../format.ts";
 import { Grid } from "../grid.ts";
 import { linkTo } from "../route.ts";

@@ -2,21 +2,14 @@
  * Reads a trace (NDJSON, in arbitrary pieces) into columns. At the first invalid line it stops,
  * keeps everything before it, and reports the position and the reason.
  */
+import { isObject } from "../../../core/base/is-object.ts";
 import { ByteDictionary } from "./byte-dictionary.ts";
 import { Columns } from "./columns.ts";
 import { RowBuilder, VersionBuilder } from "./data-builder.ts";
 import { IntList } from "../grow.ts";
 import { IndexMap } from "./index-map.ts";
 import { diskNames, dropReasons, Kind, kindNames, stateNames, viaNames } from "../kinds.ts";
-import {
-  DamagedLine,
-  isNodeNumber,
-  isObject,
-  type JsonObject,
-  LineFields,
-  maxInt,
-  parseLine,
-} from "./line-fields.ts";
+import { DamagedLine, isNodeNumber, type JsonObject, LineFields, maxInt, parseLine } from "./line-fields.ts";
 import { Field, type FieldName, LineScanner } from "./line-scanner.ts";
 import { Labels, Nodes, TextNumbers } from "./names.ts";
 import { SideBuilder } from "./side-builder.ts";

@@ -1,6 +1,7 @@
 /**
  * Validated fields of the current line: a missing or out-of-range field marks the line as damaged.
  */
+import { isObject } from "../../../core/base/is-object.ts";
 import type { ByteDictionary } from "./byte-dictionary.ts";
 import { IndexMap } from "./index-map.ts";
 import { diskNames, dropReasons, maxNodeNumber, stateNames, viaNames } from "../kinds.ts";
@@ -74,10 +75,6 @@ export function parseLine(bytes: Uint8Array, start: number, end: number): JsonOb
   }
   if (!isObject(value)) throw new DamagedLine("the line is not a JSON object");
   return value;
-}
-
-export function isObject(value: unknown): value is JsonObject {
-  return typeof value === "object" && value !== null && !Array.isArray(value);
 }
 
 export function isNodeNumber(value: unknown): value is number {

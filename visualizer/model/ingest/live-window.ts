@@ -3,8 +3,9 @@
  * many, the oldest blocks are dropped and the rest is re-read, preceded by lines that restore each
  * node's state and membership view at that point.
  */
+import { isObject } from "../../../core/base/is-object.ts";
 import { TraceBuilder } from "./ingest.ts";
-import { isObject, type JsonObject } from "./line-fields.ts";
+import type { JsonObject } from "./line-fields.ts";
 
 const blocks = 8;
 

@@ -1,4 +1,5 @@
 /** An event in words: a title, and its fields as pairs for the inspector. */
+import { isObject } from "../../../core/base/is-object.ts";
 import {
   formatBytes,
   formatCount,
@@ -8,7 +9,7 @@ import {
   formatValue,
 } from "../format.ts";
 import { Kind, diskNames, dropReasons, kindName, stateNames, viaNames } from "../kinds.ts";
-import { isObject, type JsonObject } from "../ingest/line-fields.ts";
+import type { JsonObject } from "../ingest/line-fields.ts";
 import { isRebuild, milestoneTitle } from "../milestones.ts";
 import { moduleTitle, statementsOf, valuesText } from "../module-events.ts";
 import { orderText } from "../timeline.ts";

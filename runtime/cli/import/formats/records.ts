@@ -1,4 +1,5 @@
 /** The rows of a CSV or JSON file, before they are matched with a table. */
+import { shellQuoted } from "../../../../core/base/shell-word.ts";
 import type { Value } from "../../../../core/crdt/value.ts";
 
 /** A value whose type the file states: a JSON value, a BLOB, or a CSV cell that was quoted to mark it as text. */
@@ -60,5 +61,5 @@ export function shownText(text: string): string {
 /** The option as it would be typed. */
 export function typeOption(column: string, type: string): string {
   const pair = `${column}=${type}`;
-  return `--type ${/^\w+$/.test(column) ? pair : `'${pair.replaceAll("'", "'\\''")}'`}`;
+  return `--type ${/^\w+$/.test(column) ? pair : shellQuoted(pair)}`;
 }

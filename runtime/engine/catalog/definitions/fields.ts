@@ -1,4 +1,5 @@
 /** Reads the fields of a Consul definition. Keys match in any letter case, with or without underscores. */
+import { isObject } from "../../../../core/base/is-object.ts";
 import { nearest } from "../../../../core/base/nearest.ts";
 import { ServiceError } from "../../service/node-service.ts";
 
@@ -43,10 +44,6 @@ export function parseDuration(text: string): number | null {
 }
 
 const folded = (key: string): string => key.toLowerCase().replaceAll("_", "");
-
-export function isObject(value: unknown): value is Record<string, unknown> {
-  return typeof value === "object" && value !== null && !Array.isArray(value);
-}
 
 /** Go's clients send every field, most of them empty. */
 function isEmpty(value: unknown): boolean {

@@ -1,7 +1,7 @@
 /** The rows of `catalog_registrations`. SQL can write that table, so what is read from it is validated like a request. */
 import * as v from "valibot";
+import { isObject } from "../../../../core/base/is-object.ts";
 import type { Statement } from "../../service/node-service.ts";
-import { isObject } from "../definitions/fields.ts";
 import { maxInstanceBytes, minIntervalMs, splitTarget } from "../definitions/parse.ts";
 import type { InstanceDefinition } from "../records.ts";
 import type { CheckDefinition, Kind, Own, OwnCheck, Source } from "./definitions.ts";
