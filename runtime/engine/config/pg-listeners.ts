@@ -1,8 +1,9 @@
 /** `api.pg`, which is one table or a list of tables, as in Corrosion. */
 import { resolve } from "node:path";
+import { isObject } from "../../../core/base/is-object.ts";
 import type { PgConfig } from "./node-config.ts";
 import type { PgSetting } from "./settings.ts";
-import { type Given, isTable } from "./sources.ts";
+import type { Given } from "./sources.ts";
 
 /** Puts single keys, as in `--set api.pg.addr=…`, into the table that earlier sources give, or the first of a list. */
 export function mergePgKeys(given: readonly Given[]): Given[] {
@@ -20,15 +21,15 @@ function withKey(table: unknown, path: readonly string[], value: unknown): unkno
   if (name === undefined) return value;
   if (Array.isArray(table))
     return [withKey(table[0], path, value), ...(table as unknown[]).slice(1)];
-  const known = isTable(table) ? table : {};
+  const known = isObject(table) ? table : {};
   return { ...known, [name]: withKey(known[name], rest, value) };
 }
 
 /** Makes the paths under `tls` absolute. The value is not validated yet. */
 function withPgPaths(value: unknown, folder: string): unknown {
   if (Array.isArray(value))
-    return value.map((one: unknown) => (isTable(one) ? withPgPaths(one, folder) : one));
-  if (!isTable(value) || !isTable(value["tls"])) return value;
+    return value.map((one: unknown) => (isObject(one) ? withPgPaths(one, folder) : one));
+  if (!isObject(value) || !isObject(value["tls"])) return value;
   const entries = Object.entries(value["tls"]).map(([key, path]) => {
     const isPath = key.endsWith("_file") && typeof path === "string" && path !== "";
     return [key, isPath ? resolve(folder, path) : path] as const;

@@ -1,6 +1,7 @@
 /** Reads settings from files, the environment and the command line. Values are not validated here. */
 import { dirname, resolve } from "node:path";
 import { parse, TomlError } from "smol-toml";
+import { isObject } from "../../../core/base/is-object.ts";
 import { ownValue } from "../../../core/base/own-value.ts";
 import { nearest } from "../../../core/base/nearest.ts";
 import { oddSignIn } from "../../../core/base/confusables.ts";
@@ -49,10 +50,10 @@ export function fromFile(path: string, shown: string, complaints: ConfigErrors):
       const line = lineOf(text, key);
       const origin = line === null ? shown : `${shown}:${line}`;
       // An empty [catalog] is enough to turn the catalogue on.
-      if (key === "catalog" && isTable(value) && Object.keys(value).length === 0)
+      if (key === "catalog" && isObject(value) && Object.keys(value).length === 0)
         value["enabled"] = true;
       if (Object.hasOwn(settings, key)) given.push({ key, value, origin, folder, file: path });
-      else if (sections.has(key) && isTable(value)) walk(value, key);
+      else if (sections.has(key) && isObject(value)) walk(value, key);
       else complaints.add(unknown(key, origin, sections.has(key)), sectionOf(key));
     }
   };
@@ -154,10 +155,6 @@ function nearestByLastPart(key: string): string | null {
   const lasts = known.map((name) => name.slice(name.lastIndexOf(".") + 1));
   const near = nearest(last, lasts);
   return near === null ? null : (known[lasts.indexOf(near)] ?? null);
-}
-
-export function isTable(value: unknown): value is Record<string, unknown> {
-  return typeof value === "object" && value !== null && !Array.isArray(value);
 }
 
 /** The 1-based line of a key in TOML text; null if the key is written in a form not recognized here. */

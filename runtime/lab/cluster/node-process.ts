@@ -144,6 +144,12 @@ export class NodeProcess {
     return this.get("/v1/status");
   }
 
+  /** The first sample of a metric, whatever its labels; NaN if the node reports none. */
+  async metric(name: string): Promise<number> {
+    const text = await (await fetch(`${this.api}/metrics`)).text();
+    return Number(new RegExp(`^${name}(?:{.*})? (.*)$`, "m").exec(text)?.[1]);
+  }
+
   async get<T>(path: string): Promise<T> {
     const answer = await fetch(`${this.api}${path}`);
     return (await answer.json()) as T;

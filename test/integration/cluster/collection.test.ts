@@ -2,15 +2,9 @@
 import { rmSync, writeFileSync } from "node:fs";
 import { setTimeout } from "node:timers/promises";
 import { expect, test } from "vitest";
-import type { NodeProcess } from "../../../runtime/lab/cluster/node-process.ts";
 import { actorId } from "../../../core/base/ids.ts";
 import { SqliteStore } from "../../../runtime/engine/store/sqlite-store.ts";
 import { kvSchema, plannedCluster } from "../../support/node-process.ts";
-
-async function metric(node: NodeProcess, name: string): Promise<number> {
-  const text = await (await fetch(`${node.api}/metrics`)).text();
-  return Number(new RegExp(`^${name}(?:{.*})? (.*)$`, "m").exec(text)?.[1]);
-}
 
 const fill = `WITH RECURSIVE s(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM s WHERE i < 3000)
   INSERT INTO kv SELECT 'k' || i, 'row' FROM s`;
@@ -32,7 +26,7 @@ test.each([false, true])(
     await first.transact([["INSERT INTO kv VALUES ('k8', 'again')", []]]);
     // The node that leads a round counts it.
     const inAll = async (name: string): Promise<number> =>
-      (await metric(first, name)) + (await metric(second, name));
+      (await first.metric(name)) + (await second.metric(name));
     const isForgotten = async (): Promise<boolean> =>
       (await inAll("patina_collections_total")) > 0 && (await inAll("patina_db_tombstones")) === 0;
     await expect.poll(isForgotten, { timeout: 120_000, interval: 100 }).toBe(true);
@@ -68,7 +62,7 @@ test.each([false, true])(
     const empty = await cluster.start(0, seed);
     await empty.transact([[fill, []]]);
     await empty.transact([["DELETE FROM kv WHERE k <> 'k7'", []]]);
-    const rounds = (): Promise<number> => metric(empty, "patina_collections_total");
+    const rounds = (): Promise<number> => empty.metric("patina_collections_total");
     await expect.poll(rounds, { timeout: 120_000, interval: 100 }).toBeGreaterThan(0);
     const intact = await cluster.start(1, seed);
     for (const node of [intact, empty]) {
@@ -87,7 +81,7 @@ test("TR04: a node that is killed before it has installed its snapshot does not 
   const first = await cluster.start(0, ["--set", `gossip.bootstrap=${cluster.plans[0]?.gossip}`]);
   await first.transact([fill]);
   await first.transact(["DELETE FROM kv WHERE k <> 'k7'"]);
-  await expect.poll(() => metric(first, "patina_collections_total"), patience).toBeGreaterThan(0);
+  await expect.poll(() => first.metric("patina_collections_total"), patience).toBeGreaterThan(0);
   // Without the column v, the node cannot finish.
   const narrow = `${cluster.dir}/narrow.sql`;
   writeFileSync(narrow, "CREATE TABLE kv (k TEXT PRIMARY KEY)");
@@ -126,6 +120,6 @@ test("SY25: a node whose rows are not what its versions make heals itself", asyn
   expect(await rows()).toEqual([["a"], ["stray"]]);
   await expect.poll(rows, { timeout: 150_000, interval: 500 }).toEqual([["a"]]);
   await cluster.agree();
-  expect(await metric(again, "patina_begun_anew_total")).toBe(1);
-  expect(await metric(again, "patina_rebuilds_total")).toBe(1);
+  expect(await again.metric("patina_begun_anew_total")).toBe(1);
+  expect(await again.metric("patina_rebuilds_total")).toBe(1);
 });

@@ -45,7 +45,7 @@ test("under load, new certificates on all nodes cost no connection and no write"
   for (const [i, node] of cluster.nodes.entries())
     await node.transact([["INSERT INTO kv VALUES (?, '1')", [`first/${i}`]]], "?wait=all");
   const shaken = async (): Promise<number[]> =>
-    await Promise.all(cluster.nodes.map((node) => counterOf(node.api, "transport_handshakes")));
+    await Promise.all(cluster.nodes.map((node) => node.metric("patina_transport_handshakes_total")));
   // Two that dialled each other at the same moment may still be settling which connection they keep.
   let before = await shaken();
   for (let calm = 0; calm < 6; ) {
@@ -120,11 +120,6 @@ test("the command reports why a node cannot load new certificates", async () => 
   ]);
   expect(await shownBy(plan.gossip)).toBe(before);
 });
-
-async function counterOf(api: string, name: string): Promise<number> {
-  const text = await (await fetch(`${api}/metrics`)).text();
-  return Number(new RegExp(`^patina_${name}_total (\\d+)`, "m").exec(text)?.[1]);
-}
 
 /** The fingerprint of the certificate that a node shows to whoever connects. */
 function shownBy(gossip: string): Promise<string> {

@@ -15,17 +15,12 @@ const fill = `INSERT INTO kv SELECT i, hex(randomblob(100)) FROM (
 const settingsOf = (cluster: LocalCluster, i: number): string =>
   (cluster.plans[i] as { configFile: string }).configFile;
 
-const metric = async (cluster: LocalCluster, name: string): Promise<number> => {
-  const text = await (await fetch(`${cluster.node(0).api}/metrics`)).text();
-  return Number(new RegExp(`^patina_${name} (.*)$`, "m").exec(text)?.[1]);
-};
-
 async function backedUp(cluster: LocalCluster, place: readonly string[]): Promise<void> {
   const node = await cluster.start(0, place);
   await node.transact([fill]);
-  await expect.poll(() => metric(cluster, "backups_total"), { timeout: 60_000 }).toBe(1);
-  expect(await metric(cluster, "backup_timestamp_seconds")).toBeGreaterThan(1.7e9);
-  expect(await metric(cluster, "backup_failing")).toBe(0);
+  await expect.poll(() => cluster.node(0).metric("patina_backups_total"), { timeout: 60_000 }).toBe(1);
+  expect(await cluster.node(0).metric("patina_backup_timestamp_seconds")).toBeGreaterThan(1.7e9);
+  expect(await cluster.node(0).metric("patina_backup_failing")).toBe(0);
 }
 
 test("a node keeps backups in a folder by itself, and a new one begins with the newest", async () => {
@@ -65,8 +60,8 @@ test("a failing backup target is reported in the log and the metrics, and retrie
   const cluster = await plannedCluster({ nodes: 1 });
   const folder = join(cluster.dir, "not-there");
   await cluster.start(0, ["--set", `backup.target=${folder}`]);
-  await expect.poll(() => metric(cluster, "backup_failures_total"), { timeout: 60_000 }).toBe(1);
-  expect(await metric(cluster, "backup_failing")).toBe(1);
+  await expect.poll(() => cluster.node(0).metric("patina_backup_failures_total"), { timeout: 60_000 }).toBe(1);
+  expect(await cluster.node(0).metric("patina_backup_failing")).toBe(1);
   expect(cluster.log(0)).toMatch(
     /not-there: the folder does not exist; create it, or mount its disk/,
   );

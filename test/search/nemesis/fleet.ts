@@ -130,8 +130,7 @@ export class Fleet {
   }
 
   async metric(node: number, name: string): Promise<number> {
-    const text = await (await fetch(`${this.process(node).api}/metrics`)).text();
-    return Number(new RegExp(`^${name} (\\S+)`, "m").exec(text)?.[1] ?? 0);
+    return (await this.process(node).metric(name)) || 0;
   }
 
   /** Gives up at once if a node has ended by itself. */

@@ -112,11 +112,6 @@ export class CatalogState {
     return this.#members;
   }
 
-  /** In lower case. */
-  serviceNames(): Iterable<string> {
-    return this.#services.keys();
-  }
-
   /**
    * The instances of a service in any letter case, by node and id. The same array is returned until one of them changes,
    * so callers may cache by its identity.
