@@ -1,12 +1,12 @@
 /** Real programs for one test, on loopback, with none of the user's settings. */
 import { execFile, spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { expect, onTestFinished } from "vitest";
 import { freePorts } from "../../../runtime/lab/cluster/free-ports.ts";
+import { testFolder } from "../../support/folders.ts";
 import { consulAt } from "../../support/small-consul.ts";
 
 export async function freeAddress(): Promise<string> {
@@ -15,8 +15,7 @@ export async function freeAddress(): Promise<string> {
 
 /** A folder that programs run in. */
 export function workshop(env: Readonly<Record<string, string>> = {}) {
-  const cwd = mkdtempSync(join(tmpdir(), "patina-consul-"));
-  onTestFinished(() => rmSync(cwd, { recursive: true }));
+  const cwd = testFolder();
   const own = { PATH: process.env["PATH"], HOME: cwd, CHECKPOINT_DISABLE: "1" };
   const options = { cwd, env: { ...own, ...env } };
   return {

@@ -1,14 +1,14 @@
 /** The admin socket, asked as uncloud's client in Go and Corrosion's own command line ask it. */
 import { once } from "node:events";
-import { mkdtempSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { statSync, writeFileSync } from "node:fs";
 import { createServer } from "node:net";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { type AdminSocket, startAdminSocket } from "../../../runtime/front/admin/admin-socket.ts";
 import { createToken } from "../../../runtime/engine/rights/token.ts";
 import { ClientService } from "../../../runtime/engine/service/client-service.ts";
 import { ask, exchange, framed } from "../../support/admin-client.ts";
+import { testFolder } from "../../support/folders.ts";
 import { defaultConfig } from "../http/served.ts";
 import { smallActor, SmallNode } from "../http/small-node.ts";
 
@@ -24,13 +24,7 @@ const ann = {
 };
 const bob = { ...ann, actorId: "b".repeat(32), addr: "10.0.0.2:8787", rttMs: null };
 
-function folder(): string {
-  const made = mkdtempSync(join(tmpdir(), "patina-admin-"));
-  onTestFinished(() => rmSync(made, { recursive: true, force: true }));
-  return made;
-}
-
-async function served(path = join(folder(), "run", "admin.sock")) {
+async function served(path = join(testFolder(), "run", "admin.sock")) {
   const node = new SmallNode(["CREATE TABLE kv (k TEXT PRIMARY KEY NOT NULL, v)"]);
   const { hash } = createToken();
   // The rights of the file are enough, whatever the tokens.
@@ -129,7 +123,7 @@ describe("the admin socket", () => {
   });
 
   test("takes the place of a killed node's socket, and of nothing else", async () => {
-    const dir = folder();
+    const dir = testFolder();
     const [file, busy] = [join(dir, "file"), join(dir, "busy")];
     writeFileSync(file, "precious");
     await expect(served(file)).rejects.toThrow(/admin.path: .* exists and is not a socket/);

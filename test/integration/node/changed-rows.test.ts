@@ -1,24 +1,21 @@
 /** A running node tells the rows that its own commits and its peers' versions have changed, in their order. */
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { writeCluster } from "../../../runtime/lab/cluster/cluster-files.ts";
 import { loadConfig } from "../../../runtime/engine/config/load-config.ts";
 import { type Agent, startAgent } from "../../../runtime/node/agent.ts";
 import { silentLog } from "../../../runtime/engine/observe/logger.ts";
 import type { TableChange } from "../../../runtime/engine/service/node-service.ts";
+import { testFolder } from "../../support/folders.ts";
 
 const schema = `CREATE TABLE users (id INTEGER PRIMARY KEY, name TEXT UNIQUE);
 CREATE TABLE notes (user INTEGER REFERENCES users (id) ON DELETE CASCADE, n INTEGER, PRIMARY KEY (user, n)) WITHOUT ROWID;
 CREATE TABLE seen /* patina: local */ (id INTEGER PRIMARY KEY);`;
 
 async function agents(): Promise<Agent[]> {
-  const dir = mkdtempSync(join(tmpdir(), "patina-"));
+  const dir = testFolder();
   const running: Agent[] = [];
   onTestFinished(async () => {
     for (const agent of running) await agent.stop();
-    rmSync(dir, { recursive: true, force: true });
   });
   for (const { configFile } of await writeCluster({
     dir,

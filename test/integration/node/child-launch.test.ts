@@ -1,9 +1,9 @@
 /** How a child is started where the program that ends it with its parent is there and cannot do it. */
-import { chmodSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { chmodSync, writeFileSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { Child } from "../../../runtime/base/process/child.ts";
+import { testFolder } from "../../support/folders.ts";
 import { needsLinux } from "../../support/needs.ts";
 
 const script = new URL("../../../runtime/engine/writer/process/main.ts", import.meta.url);
@@ -12,8 +12,7 @@ test(
   "a child starts where setpriv is not allowed what it does, as under a filter of system calls",
   needsLinux,
   async () => {
-    const folder = mkdtempSync(join(tmpdir(), "patina-setpriv-"));
-    onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
+    const folder = testFolder();
     const fake = join(folder, "setpriv");
     writeFileSync(
       fake,

@@ -1,6 +1,4 @@
 /** What becomes of transactions that wait for the writer process: when it is closed, and when they are withdrawn. */
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import type { ActorId, NodeId } from "../../../core/base/ids.ts";
@@ -13,6 +11,7 @@ import {
   type StoreEnd,
 } from "../../../runtime/engine/writer/client/store-client.ts";
 import { TransactionClient } from "../../../runtime/engine/writer/client/transaction-client.ts";
+import { testFolder } from "../../support/folders.ts";
 import { needsUnix } from "../../support/needs.ts";
 import {
   commit,
@@ -32,8 +31,7 @@ interface Opened {
 const kv = "CREATE TABLE kv (k TEXT NOT NULL PRIMARY KEY)";
 
 async function open(mayRestart = false): Promise<Opened> {
-  const folder = mkdtempSync(join(tmpdir(), "patina-closing-"));
-  onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
+  const folder = testFolder();
   const path = join(folder, "a.db");
   const ends: StoreEnd[] = [];
   let committed = 0;

@@ -1,26 +1,17 @@
 /** A clone keeps its own package.json, also where `npm pack` is killed. */
 import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
-import {
-  copyFileSync,
-  existsSync,
-  mkdirSync,
-  mkdtempSync,
-  readFileSync,
-  rmSync,
-  writeFileSync,
-} from "node:fs";
-import { tmpdir } from "node:os";
+import { copyFileSync, existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, test } from "vitest";
+import { testFolder } from "../../support/folders.ts";
 import { needs } from "../../support/needs.ts";
 
 const root = join(import.meta.dirname, "../../..");
 
 /** As much of a clone as npm's scripts look at. It was built just now, so that nothing is to be built. */
 function builtClone(): string {
-  const clone = mkdtempSync(join(tmpdir(), "patina-clone-"));
-  onTestFinished(() => rmSync(clone, { recursive: true, force: true }));
+  const clone = testFolder();
   const folders = ["core", "sim", "runtime", "visualizer", "experiments", "packaging", "dist"];
   for (const name of folders) mkdirSync(join(clone, name));
   const files = ["prepare.mjs", "pinned-manifest.mjs"].map((name) => `packaging/${name}`);

@@ -1,12 +1,12 @@
 /** What comes in `packaging/`: the image, the cluster of containers, the unit of systemd. */
 import { execFileSync, spawnSync } from "node:child_process";
-import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { validate } from "dockerfile-utils";
-import { describe, expect, onTestFinished, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import { parse } from "yaml";
 import { type LoadedConfig, loadConfig } from "../../../runtime/engine/config/load-config.ts";
+import { testFolder } from "../../support/folders.ts";
 import { needs } from "../../support/needs.ts";
 
 const folder = join(import.meta.dirname, "../../../packaging");
@@ -131,8 +131,7 @@ describe("the unit", () => {
 
   test("uses the same files as a shell that reads the documented configuration", () => {
     const page = readFileSync(join(folder, "../docs/operations.md"), "utf8");
-    const place = mkdtempSync(join(tmpdir(), "patina-unit-"));
-    onTestFinished(() => rmSync(place, { recursive: true }));
+    const place = testFolder();
     const path = join(place, "config.toml");
     writeFileSync(path, /```toml\n([\s\S]+?)```/.exec(page)?.[1] ?? "");
     const { config } = loadConfig({ file: path, set: [], env: {}, cwd: place, usualFiles: [] });

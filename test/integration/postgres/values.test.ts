@@ -1,7 +1,4 @@
 /** Compares the codecs and the SQL functions with PostgreSQL's own (PGlite), on generated values. */
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import fc from "fast-check";
 import { afterAll, expect, test } from "vitest";
 import type { Value } from "../../../core/crdt/value.ts";
@@ -14,13 +11,11 @@ import { PgError } from "../../../runtime/front/postgres/errors.ts";
 import { type TypeName, typeOfOid, types } from "../../../runtime/front/postgres/types/types.ts";
 import { fromSqlExact, toSqlExact } from "../../../runtime/base/sqlite/sql-value.ts";
 import { deep } from "../../depth.ts";
+import { suiteFolder } from "../../support/folders.ts";
 
-const folder = mkdtempSync(join(tmpdir(), "patina-pg-values-"));
+const folder = suiteFolder();
 const postgres = new PgCatalog({ schema: () => ({ statements: [], version: 0 }), folder });
-afterAll(async () => {
-  await postgres.close();
-  rmSync(folder, { recursive: true, force: true });
-});
+afterAll(() => postgres.close());
 
 type Given = readonly [type: TypeName, text: string];
 

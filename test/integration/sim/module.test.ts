@@ -1,13 +1,12 @@
 /** `patina sim --use`: loading, sweeps on threads and in shards, the repeat line, and `--doublecheck`. */
 import { execFile } from "node:child_process";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterAll, expect, test } from "vitest";
+import { expect, test } from "vitest";
+import { suiteFolder } from "../../support/folders.ts";
 import { main } from "../../support/patina-process.ts";
 
-const cwd = mkdtempSync(join(tmpdir(), "patina-use-"));
-afterAll(() => rmSync(cwd, { recursive: true }));
+const cwd = suiteFolder();
 const write = (name: string, text: string): void => writeFileSync(join(cwd, name), text);
 write("package.json", '{"type":"commonjs"}');
 write("s.json", '{"nodes":2,"durationMs":500}');

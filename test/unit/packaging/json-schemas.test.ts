@@ -1,10 +1,9 @@
 /** The JSON Schemas in docs/schemas are current, and agree with the parsers. */
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Ajv } from "ajv";
 import { parse } from "smol-toml";
-import { afterAll, describe, expect, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import { configSchema } from "../../../packaging/json-schemas/config.ts";
 import { scenarioSchema } from "../../../packaging/json-schemas/scenario.ts";
 import { configSchemaLine, jsonSchemaPath } from "../../../runtime/cli/config/json-schemas.ts";
@@ -14,6 +13,7 @@ import { drawScenario } from "../../../sim/random-schema/scenario.ts";
 import { parseScenario } from "../../../sim/scenario/parse.ts";
 import { buildScenario, builtIns } from "../../../sim/built-in/built-in.ts";
 import { examplesOf, pages } from "../../integration/manual/examples.ts";
+import { suiteFolder } from "../../support/folders.ts";
 
 const examples = pages.flatMap(examplesOf);
 const ajv = new Ajv({ strictTypes: false, validateFormats: false });
@@ -33,8 +33,7 @@ test.each([
 
 describe("configuration", () => {
   const errorsOf = errorsBy(configSchema);
-  const folder = mkdtempSync(join(tmpdir(), "patina-json-schemas-"));
-  afterAll(() => rmSync(folder, { recursive: true }));
+  const folder = suiteFolder();
   const hash = `sha256:${"0f".repeat(32)}`;
   writeFileSync(join(folder, "hash"), hash);
 

@@ -1,9 +1,9 @@
 /** What systemd is told, by a program of the name of the one that tells it. */
-import { chmodSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { chmodSync, existsSync, readFileSync, writeFileSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { type ServiceManager, serviceManager } from "../../../../runtime/node/service-manager.ts";
+import { testFolder } from "../../../support/folders.ts";
 import { needsUnix } from "../../../support/needs.ts";
 
 interface Told {
@@ -15,8 +15,7 @@ interface Told {
 
 /** @param env besides PATH and NOTIFY_SOCKET. */
 function systemd(env: NodeJS.ProcessEnv): Told {
-  const folder = mkdtempSync(join(tmpdir(), "patina-systemd-"));
-  onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
+  const folder = testFolder();
   const [program, file] = [join(folder, "systemd-notify"), join(folder, "said")];
   writeFileSync(program, `#!/bin/sh\necho "$NOTIFY_SOCKET $*" >> '${file}'\n`);
   chmodSync(program, 0o755);

@@ -1,17 +1,16 @@
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { gunzipSync } from "node:zlib";
-import { afterAll, expect, test } from "vitest";
+import { expect, test } from "vitest";
 import { CliError } from "../../../../../runtime/cli/common/exit-codes.ts";
 import {
   OutputFile,
   assertWritable,
   insertBeforeExtension,
 } from "../../../../../runtime/cli/common/output-file.ts";
+import { suiteFolder } from "../../../../support/folders.ts";
 
-const dir = mkdtempSync(join(tmpdir(), "patina-output-"));
-afterAll(() => rmSync(dir, { recursive: true }));
+const dir = suiteFolder();
 
 function written(name: string, parts: readonly string[]): Buffer {
   const file = new OutputFile(join(dir, name));

@@ -1,23 +1,13 @@
 /** Every command that replaces a user's file keeps the links to it, its owner and its mode. */
-import {
-  chmodSync,
-  chownSync,
-  lstatSync,
-  mkdtempSync,
-  readFileSync,
-  rmSync,
-  statSync,
-  symlinkSync,
-  writeFileSync,
-} from "node:fs";
-import { tmpdir } from "node:os";
+import { chmodSync, chownSync, lstatSync, readFileSync, statSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, test } from "vitest";
 import { tokenRevokeCommand } from "../../../../../runtime/cli/token/token.ts";
 import { replaceFile } from "../../../../../runtime/cli/template/target-file.ts";
 import { processTerminal } from "../../../../../runtime/cli/common/terminal.ts";
 import { writeFiles } from "../../../../../runtime/cli/tls/tls-files.ts";
 import { createToken } from "../../../../../runtime/engine/rights/token.ts";
+import { testFolder } from "../../../../support/folders.ts";
 
 const terminal = { ...processTerminal({ quiet: true }), print: () => {} };
 const writers = {
@@ -27,8 +17,7 @@ const writers = {
 };
 
 function linked(): { readonly link: string; readonly file: string } {
-  const folder = mkdtempSync(join(tmpdir(), "patina-replaced-"));
-  onTestFinished(() => rmSync(folder, { recursive: true }));
+  const folder = testFolder();
   symlinkSync("file.toml", join(folder, "link.toml"));
   return { link: join(folder, "link.toml"), file: join(folder, "file.toml") };
 }

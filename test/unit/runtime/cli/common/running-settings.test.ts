@@ -1,11 +1,11 @@
 /** The settings of a node that runs with a configuration file, found by whoever names that file. */
 import { type ChildProcess, spawn, spawnSync } from "node:child_process";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { orOfRunningNode } from "../../../../../runtime/cli/common/running-settings.ts";
 import { stoppedConfigOf } from "../../../../../runtime/cli/backup/restore.ts";
+import { testFolder } from "../../../../support/folders.ts";
 import { needsLinux, skipFor } from "../../../../support/needs.ts";
 
 const isLinux = process.platform === "linux";
@@ -20,8 +20,7 @@ interface Place {
 }
 
 function place(): Place {
-  const folder = mkdtempSync(join(tmpdir(), "patina-running-"));
-  onTestFinished(() => rmSync(folder, { recursive: true }));
+  const folder = testFolder();
   const at = (name: string): string => join(folder, name);
   for (const name of ["node.toml", "other.toml"]) writeFileSync(at(name), "");
   writeFileSync(at("patina"), "echo runs; read line");

@@ -1,12 +1,11 @@
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
-import { afterAll, expect, test } from "vitest";
+import { expect, test } from "vitest";
 import { runOnThreads } from "../../../../../runtime/cli/common/thread-pool.ts";
+import { suiteFolder } from "../../../../support/folders.ts";
 
-const dir = mkdtempSync(join(tmpdir(), "patina-pool-"));
-afterAll(() => rmSync(dir, { recursive: true }));
+const dir = suiteFolder();
 
 /** Squares numbers, later ones sooner; throws at `shared.bad`, ends its thread at `shared.quit`. */
 const script = join(dir, "worker.mjs");

@@ -1,8 +1,7 @@
 /** `patina doctor` reaches an API with TLS as other commands do, and says so if it cannot. */
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { writeFileSync } from "node:fs";
 import { createServer } from "node:https";
 import type { AddressInfo } from "node:net";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { checkClock, checkReady, checkSchemas } from "../../../../../runtime/cli/doctor/node.ts";
@@ -11,6 +10,7 @@ import {
   makeAuthority,
   makeNodeCertificate,
 } from "../../../../../runtime/engine/security/certificates.ts";
+import { testFolder } from "../../../../support/folders.ts";
 
 vi.mock("../../../../../runtime/node/pid-file.ts", () => ({ runningPid: () => 1 }));
 
@@ -23,10 +23,9 @@ test("a node with a certificate of the cluster's authority is asked, and silence
     answer.writeHead(503).end(JSON.stringify(health)),
   );
   await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
-  const folder = mkdtempSync(join(tmpdir(), "doctor-"));
+  const folder = testFolder();
   onTestFinished(() => {
     server.close();
-    rmSync(folder, { recursive: true });
   });
   const caFile = join(folder, "ca.pem");
   writeFileSync(caFile, authority.cert);

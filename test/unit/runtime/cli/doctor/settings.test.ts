@@ -1,14 +1,13 @@
 /** `patina doctor` says whose settings it looks at. */
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, test } from "vitest";
 import { checkSources } from "../../../../../runtime/cli/doctor/checks.ts";
 import { loadConfig } from "../../../../../runtime/engine/config/load-config.ts";
+import { testFolder } from "../../../../support/folders.ts";
 
 test("a folder without a configuration is not reported as a healthy node", () => {
-  const cwd = mkdtempSync(join(tmpdir(), "doctor-"));
-  onTestFinished(() => rmSync(cwd, { recursive: true }));
+  const cwd = testFolder();
   const found = (...set: string[]) => {
     return checkSources(loadConfig({ file: null, set, env: {}, cwd, usualFiles: ["patina.toml"] }));
   };

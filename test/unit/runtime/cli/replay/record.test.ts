@@ -1,8 +1,7 @@
 /** `patina record`, against servers that stream what a node's `/v1/trace` does. */
-import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { createServer, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { gunzipSync } from "node:zlib";
 import { expect, onTestFinished, test } from "vitest";
@@ -10,6 +9,7 @@ import { exitCodes } from "../../../../../runtime/cli/common/exit-codes.ts";
 import { recordCommand } from "../../../../../runtime/cli/replay/record.ts";
 import { processTerminal } from "../../../../../runtime/cli/common/terminal.ts";
 import { record } from "../../../../../runtime/cli/replay/recorder.ts";
+import { testFolder } from "../../../../support/folders.ts";
 
 const quiet = processTerminal({ quiet: true });
 const state = { t: 1, k: "state", n: 0, hash: "ab", heads: {}, gaps: 0, rows: 0 };
@@ -41,9 +41,7 @@ async function node(
 }
 
 function outFile(name: string): string {
-  const folder = mkdtempSync(join(tmpdir(), "patina-record-"));
-  onTestFinished(() => rmSync(folder, { recursive: true }));
-  return join(folder, name);
+  return join(testFolder(), name);
 }
 
 test("a node that dies, stops and returns is one node of one trace, which ends cleanly when stopped", async () => {

@@ -1,9 +1,9 @@
 /** Filters give what Liquid's do, also for values that JavaScript has no plain number for. */
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, test } from "vitest";
 import { TemplateFile } from "../../../../../runtime/cli/template/template-file.ts";
+import { testFolder } from "../../../../support/folders.ts";
 
 const rows = [
   { id: 9007199254740993n, data: new Uint8Array([0, 255]), part: 0.5 },
@@ -50,8 +50,7 @@ test.each([
   ["1 | divided_by: 0", "division by zero"],
   ["1 | modulo: 0.0", "division by zero"],
 ])("{{ %s }} is %s", async (expression, text) => {
-  const folder = mkdtempSync(join(tmpdir(), "patina-filters-"));
-  onTestFinished(() => rmSync(folder, { recursive: true }));
+  const folder = testFolder();
   const path = join(folder, "a.liquid");
   writeFileSync(path, `{% sql r %}SELECT * FROM t{% endsql %}{{ ${expression} }}`);
   const rendering = new TemplateFile(path, () => Promise.resolve(rows)).render();

@@ -1,15 +1,14 @@
 /** The arguments of `patina template`, and the commands that it runs. */
-import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, test } from "vitest";
 import { FollowUps } from "../../../../../runtime/cli/template/follow-up.ts";
 import { jobsOf, parseSpec } from "../../../../../runtime/cli/template/jobs.ts";
 import { runShell } from "../../../../../runtime/cli/template/shell.ts";
+import { testFolder } from "../../../../support/folders.ts";
 
 function folder(): (name: string) => string {
-  const dir = mkdtempSync(join(tmpdir(), "patina-jobs-"));
-  onTestFinished(() => rmSync(dir, { recursive: true }));
+  const dir = testFolder();
   return (name) => join(dir, name);
 }
 

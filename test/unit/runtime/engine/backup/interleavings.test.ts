@@ -2,12 +2,11 @@
  * Several nodes keep backups in one place and collect old ones, without locks. Whatever the order in which their steps
  * meet, however slow the store is and whoever is cut off, each backup that the place lists is whole.
  */
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { rmSync } from "node:fs";
 import { join } from "node:path";
 import Database from "better-sqlite3";
 import fc from "fast-check";
-import { afterAll, expect, test } from "vitest";
+import { expect, test } from "vitest";
 import { fetchBackup } from "../../../../../runtime/engine/backup/fetch-backup.ts";
 import { listBackups } from "../../../../../runtime/engine/backup/find-backup.ts";
 import { makeBackup } from "../../../../../runtime/engine/backup/make-backup.ts";
@@ -24,9 +23,9 @@ import {
   layoutVersion,
 } from "../../../../../runtime/engine/store/database/layout.ts";
 import { deep } from "../../../../depth.ts";
+import { suiteFolder } from "../../../../support/folders.ts";
 
-const folder = mkdtempSync(join(tmpdir(), "patina-backups-"));
-afterAll(() => rmSync(folder, { recursive: true, force: true }));
+const folder = suiteFolder();
 const hourMs = 3_600_000;
 
 /** A number from 0 up to `below`, as the case has it. */

@@ -1,15 +1,14 @@
 import { execFileSync } from "node:child_process";
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { ContinuousBackup } from "../../../../../runtime/engine/backup/continuous.ts";
 import type { NodeConfig } from "../../../../../runtime/engine/config/node-config.ts";
+import { testFolder } from "../../../../support/folders.ts";
 import { needsLinux } from "../../../../support/needs.ts";
 
 test("a backup that hangs on a file is ended, and counts as failed", needsLinux, async () => {
-  const folder = mkdtempSync(join(tmpdir(), "patina-stalled-"));
+  const folder = testFolder();
   // Nobody writes to it, so reading it hangs as a dead mount does.
   const credentialsFile = join(folder, "credentials");
   execFileSync("mkfifo", [credentialsFile]);
@@ -35,7 +34,6 @@ test("a backup that hangs on a file is ended, and counts as failed", needsLinux,
   onTestFinished(() => {
     backups.close();
     vi.useRealTimers();
-    rmSync(folder, { recursive: true });
   });
   while (warn.mock.calls.length === 0) {
     vi.advanceTimersByTime(600_000);

@@ -1,8 +1,7 @@
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import fc from "fast-check";
-import { describe, expect, onTestFinished, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import { DefinitionError } from "../../../../../runtime/engine/catalog/definitions/fields.ts";
 import { readDefinitions } from "../../../../../runtime/engine/catalog/definitions/files.ts";
 import { parseHcl } from "../../../../../runtime/engine/catalog/definitions/hcl.ts";
@@ -11,10 +10,10 @@ import {
   parseService,
 } from "../../../../../runtime/engine/catalog/definitions/parse.ts";
 import { deep } from "../../../../depth.ts";
+import { testFolder } from "../../../../support/folders.ts";
 
 function read(files: Record<string, string | Buffer>, scriptChecks = false) {
-  const dir = mkdtempSync(join(tmpdir(), "patina-definitions-"));
-  onTestFinished(() => rmSync(dir, { recursive: true }));
+  const dir = testFolder();
   for (const [name, text] of Object.entries(files)) writeFileSync(join(dir, name), text);
   return readDefinitions({ definitionPaths: [dir], scriptChecks });
 }

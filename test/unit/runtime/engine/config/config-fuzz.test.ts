@@ -1,15 +1,14 @@
 /** Configuration files with anything in them: taken, or told of in one line. */
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import fc from "fast-check";
-import { afterAll, describe, expect, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import { ConfigError } from "../../../../../runtime/engine/config/config-error.ts";
 import { loadConfig } from "../../../../../runtime/engine/config/load-config.ts";
 import { settings } from "../../../../../runtime/engine/config/settings.ts";
+import { suiteFolder } from "../../../../support/folders.ts";
 
-const folder = mkdtempSync(join(tmpdir(), "patina-config-fuzz-"));
-afterAll(() => rmSync(folder, { recursive: true, force: true }));
+const folder = suiteFolder();
 
 /** The example of the documentation, with its tokens. */
 const docs = readFileSync(

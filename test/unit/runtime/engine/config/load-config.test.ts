@@ -1,14 +1,13 @@
 /** Where settings come from, what becomes of them, and what a mistake is told as. */
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join, relative } from "node:path";
-import { afterAll, beforeEach, describe, expect, test } from "vitest";
+import { beforeEach, describe, expect, test } from "vitest";
 import { ConfigError } from "../../../../../runtime/engine/config/config-error.ts";
 import { type LoadedConfig, loadConfig } from "../../../../../runtime/engine/config/load-config.ts";
 import { settings } from "../../../../../runtime/engine/config/settings.ts";
+import { suiteFolder } from "../../../../support/folders.ts";
 
-const folder = mkdtempSync(join(tmpdir(), "patina-config-"));
-afterAll(() => rmSync(folder, { recursive: true, force: true }));
+const folder = suiteFolder();
 
 interface Given {
   readonly text?: string;

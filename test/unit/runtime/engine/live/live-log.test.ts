@@ -1,13 +1,12 @@
 /** What subscriptions have told is found again after every end of their process, and never half of it. */
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import Database from "better-sqlite3";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, test } from "vitest";
 import { minKept, LiveLog } from "../../../../../runtime/engine/live/live-log.ts";
 import { finish } from "../../../../../runtime/client/wire/steps.ts";
 import type { LiveRequest } from "../../../../../runtime/engine/service/live.ts";
 import type { LiveChange } from "../../../../../runtime/client/wire/live-row.ts";
+import { testFolder } from "../../../../support/folders.ts";
 
 const request: LiveRequest = {
   statement: { sql: "SELECT a", parameters: [1n << 60n, new Uint8Array([1]), { real: 1 }, "ä"] },
@@ -19,9 +18,7 @@ const request: LiveRequest = {
 const live = { n: 3, id: "an id", request, columns: ["a"], heardMs: 5 };
 
 function logPath(): string {
-  const folder = mkdtempSync(join(tmpdir(), "patina-live-"));
-  onTestFinished(() => rmSync(folder, { recursive: true }));
-  return join(folder, "log");
+  return join(testFolder(), "log");
 }
 
 const change = (n: number, more: Partial<LiveChange>): LiveChange => {

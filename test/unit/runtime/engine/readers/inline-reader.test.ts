@@ -2,8 +2,6 @@
  * What the main thread answers by itself is short for the very values that it was asked with: SQLite
  * plans some statements anew for others. Random statements, each with several sets of values.
  */
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import Database from "better-sqlite3";
 import fc from "fast-check";
@@ -15,6 +13,7 @@ import type { Instruction } from "../../../../../runtime/base/sqlite/analysis/by
 import { lengthOf } from "../../../../../runtime/base/sqlite/analysis/bounded-query.ts";
 import { SqliteStore } from "../../../../../runtime/engine/store/sqlite-store.ts";
 import { deep } from "../../../../depth.ts";
+import { suiteFolder } from "../../../../support/folders.ts";
 
 const rows = 3000;
 const schema = [
@@ -88,7 +87,7 @@ describe.each([
   ["with a node's own", "PRAGMA analysis_limit = 4000; ANALYZE"],
   ["with another program's", "ANALYZE"],
 ] as const)("%s statistics", (_, statistics) => {
-  const folder = mkdtempSync(join(tmpdir(), "patina-near-"));
+  const folder = suiteFolder();
   const path = join(folder, "a.db");
   let near: InlineReader;
   let beside: Database.Database;
@@ -113,7 +112,6 @@ describe.each([
   afterAll(() => {
     near.close();
     beside.close();
-    rmSync(folder, { recursive: true });
   });
 
   test("queries answered inline are short for their parameters, and correct", () => {

@@ -1,6 +1,4 @@
 /** Queries that are moved, cancelled, cut off and begun again, and whole answers all the same. */
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import Database from "better-sqlite3";
 import { afterAll, expect, test } from "vitest";
@@ -9,9 +7,10 @@ import type { ServiceError } from "../../../../../runtime/engine/service/node-se
 import { ReaderPool } from "../../../../../runtime/engine/readers/reader-pool.ts";
 import { SqliteStore } from "../../../../../runtime/engine/store/sqlite-store.ts";
 import { createRng } from "../../../../../sim/kernel/rng.ts";
+import { suiteFolder } from "../../../../support/folders.ts";
 import { endless, SimulatedReaders, type Weather } from "./simulated-readers.ts";
 
-const folder = mkdtempSync(join(tmpdir(), "patina-pool-"));
+const folder = suiteFolder();
 const path = join(folder, "a.db");
 const rowCount = 1300;
 const schema = (view: number): string[] => [
@@ -33,7 +32,6 @@ changeView();
 afterAll(() => {
   looks.close();
   store.close();
-  rmSync(folder, { recursive: true });
 });
 
 interface Asked {

@@ -1,9 +1,7 @@
 /** The tables that a statement is found to read, checked against what it does on real stores. */
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import fc from "fast-check";
-import { afterAll, expect, test } from "vitest";
+import { expect, test } from "vitest";
 import { actorId } from "../../../../../core/base/ids.ts";
 import { foldCase } from "../../../../../core/schema/parse-schema.ts";
 import { LiveSchema } from "../../../../../runtime/engine/live/process/queries/live-schema.ts";
@@ -17,10 +15,10 @@ import { hashToken } from "../../../../../runtime/engine/rights/token.ts";
 import { storedStatements } from "../../../../../runtime/engine/store/file/stored-statements.ts";
 import { SqliteStore } from "../../../../../runtime/engine/store/sqlite-store.ts";
 import { deep } from "../../../../depth.ts";
+import { suiteFolder } from "../../../../support/folders.ts";
 import { type RightsCase, rightsCases } from "./rights-cases.ts";
 
-const folder = mkdtempSync(join(tmpdir(), "patina-rights-"));
-afterAll(() => rmSync(folder, { recursive: true }));
+const folder = suiteFolder();
 let files = 0;
 
 const rowsOf = (table: string): string => `(1, 'one'), (2, 'same'), (3, 'of ${table}')`;

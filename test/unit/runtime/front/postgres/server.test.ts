@@ -1,7 +1,6 @@
 /** A PostgreSQL listener in this process: its settings, startup, passwords, TLS and bad input. */
 import { once } from "node:events";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import fc from "fast-check";
 import pg from "pg";
@@ -28,17 +27,17 @@ import { ClientService } from "../../../../../runtime/engine/service/client-serv
 import { operator } from "../../../../../runtime/engine/service/permissions.ts";
 import { deep } from "../../../../depth.ts";
 import { SmallNode } from "../../../../integration/http/small-node.ts";
+import { suiteFolder } from "../../../../support/folders.ts";
 import * as wire from "../../../../support/pg-wire-client.ts";
 
 const { int32, message, startup, WireClient } = wire;
-const dir = mkdtempSync(join(tmpdir(), "patina-pg-"));
+const dir = suiteFolder();
 const node = new SmallNode([
   "CREATE TABLE kv (k TEXT PRIMARY KEY NOT NULL, v TEXT)",
   "CREATE TABLE hidden (k TEXT PRIMARY KEY NOT NULL)",
 ]);
 afterAll(() => {
   node.close();
-  rmSync(dir, { recursive: true });
 });
 
 function configOf(text: string, ...set: string[]): NodeConfig {

@@ -1,6 +1,4 @@
 /** The database has a commit before anybody tells which rows it has changed. */
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { actorId } from "../../../../../../core/base/ids.ts";
@@ -9,12 +7,13 @@ import { LiveEngine } from "../../../../../../runtime/engine/live/process/live-e
 import type { LiveAnswer, LiveCommand } from "../../../../../../runtime/engine/live/messages.ts";
 import { SqliteStore } from "../../../../../../runtime/engine/store/sqlite-store.ts";
 import { listenTo } from "../../../../../../runtime/engine/writer/change-listeners.ts";
+import { testFolder } from "../../../../../support/folders.ts";
 
 type Changed = Extract<LiveCommand, { type: "changed" }>;
 
 /** @returns sums of amounts that a client sees after each run; what is reported waits in `reports`. */
 async function followed(sql = "SELECT id, amount FROM account", wantsVersions = false) {
-  const folder = mkdtempSync(join(tmpdir(), "patina-late-"));
+  const folder = testFolder();
   const path = join(folder, "a.db");
   const schemaWith = (factor: number): string[] => [
     "CREATE TABLE account (id INTEGER PRIMARY KEY, amount INTEGER NOT NULL);" +
@@ -70,7 +69,6 @@ async function followed(sql = "SELECT id, amount FROM account", wantsVersions = 
   onTestFinished(() => {
     engine.close();
     store.close();
-    rmSync(folder, { recursive: true });
   });
   const next = (type: LiveAnswer["type"]): Promise<unknown> => {
     return new Promise((resolve) => (answered = (answer) => answer.type === type && resolve(null)));

@@ -1,11 +1,10 @@
 /** Signing at the moment of commit, credentials, and databases from before there were any. */
 import Database from "better-sqlite3";
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterAll, describe, expect, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import type { Chunk } from "../../../../../../core/node/store.ts";
 import { layoutVersion } from "../../../../../../runtime/engine/store/database/layout.ts";
+import { suiteFolder } from "../../../../../support/folders.ts";
 import { toLayout2 } from "../old-layouts.ts";
 import { sql, storeMaker } from "../stores.ts";
 
@@ -13,8 +12,7 @@ const schema = ["CREATE TABLE kv (k TEXT NOT NULL PRIMARY KEY, v TEXT)"];
 
 describe("seals of the SQLite store", () => {
   const open = storeMaker();
-  const folder = mkdtempSync(join(tmpdir(), "patina-seal-"));
-  afterAll(() => rmSync(folder, { recursive: true, force: true }));
+  const folder = suiteFolder();
 
   test("BK34: local versions are signed chunk by chunk, including each chunk's metadata", () => {
     const asked: Chunk[] = [];

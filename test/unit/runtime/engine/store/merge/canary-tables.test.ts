@@ -1,13 +1,12 @@
 /** Versions that some nodes apply first, and the others hold back until they are released. */
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { describe, expect, onTestFinished, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import type { Chunk } from "../../../../../../core/node/store.ts";
 import type { CanaryOrder } from "../../../../../../runtime/engine/service/node-service.ts";
 import { quarantinedVersions } from "../../../../../../runtime/engine/store/merge/quarantine.ts";
 import type { SqliteStore } from "../../../../../../runtime/engine/store/sqlite-store.ts";
 import { canariesOf, carryOut } from "../../../../../../runtime/engine/writer/process/canaries.ts";
+import { testFolder } from "../../../../../support/folders.ts";
 import { fullState, rows, sql, storeMaker, sync, t0 } from "../stores.ts";
 
 const schema = [
@@ -125,8 +124,7 @@ describe("canary tables", () => {
   });
 
   test("CN01: a start keeps holding back, unless the node is one of the first by now; files still change the schema", () => {
-    const dir = mkdtempSync(join(tmpdir(), "patina-canary-"));
-    onTestFinished(() => rmSync(dir, { recursive: true, force: true }));
+    const dir = testFolder();
     const a = open("a");
     const path = join(dir, "b.db");
     const b = open("b", { path });

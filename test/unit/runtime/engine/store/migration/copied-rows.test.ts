@@ -1,6 +1,4 @@
 /** Changes of the schema that copy rows: another key, another merge policy, another default, undo. */
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import Database from "better-sqlite3";
 import { expect, onTestFinished, test } from "vitest";
@@ -8,6 +6,7 @@ import { actorId } from "../../../../../../core/base/ids.ts";
 import type { Chunk } from "../../../../../../core/node/store.ts";
 import { writeUnseen } from "../../../../../../core/node/write-unseen.ts";
 import { NodeStore } from "../../../../../../runtime/engine/writer/process/node-store.ts";
+import { testFolder } from "../../../../../support/folders.ts";
 import { ask, fullState, sql, sync } from "../stores.ts";
 
 const destructive = { destructive: true };
@@ -169,8 +168,7 @@ test("SC12: a new default changes no existing row", () => {
 });
 
 test("SC13: a reader sees all rows at every moment, in whatever order the versions come, and over a crash", () => {
-  const folder = mkdtempSync(join(tmpdir(), "patina-copies-"));
-  onTestFinished(() => rmSync(folder, { recursive: true }));
+  const folder = testFolder();
   const path = join(folder, "b.db");
   const fill = `WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM c WHERE x < 5000)
     INSERT INTO t SELECT x, 'k' || x, 'v' FROM c`;

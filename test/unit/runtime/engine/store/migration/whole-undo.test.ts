@@ -1,11 +1,10 @@
 /** An undo restores everything or nothing: on nodes that were behind, and for local tables. */
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { actorId } from "../../../../../../core/base/ids.ts";
 import { NodeStore } from "../../../../../../runtime/engine/writer/process/node-store.ts";
 import { installSnapshot } from "../../../../../../runtime/engine/writer/rebuild/install-snapshot.ts";
+import { testFolder } from "../../../../../support/folders.ts";
 import { ask, fullState, sql, sync } from "../stores.ts";
 
 const destructive = { destructive: true };
@@ -284,8 +283,7 @@ describe("local tables", () => {
     ["another key", local.replace("INTEGER", "INT")],
     ["no rowids", local.replace(";", " WITHOUT ROWID;")],
   ])("SC19: in a table with %s, saved values return to their own rows", (_, before) => {
-    const folder = mkdtempSync(join(tmpdir(), "patina-undo-"));
-    onTestFinished(() => rmSync(folder, { recursive: true }));
+    const folder = testFolder();
     const path = join(folder, "state.db");
     const open = () =>
       new NodeStore({ path, actor: actorId("d".repeat(32)), schema: [] }, () => {});
@@ -370,8 +368,7 @@ describe("local tables", () => {
   test.each(["had dropped it too", "was away"])(
     "SC19: a rebuilt node that %s gets its own rows back, not those of the snapshot",
     (how) => {
-      const folder = mkdtempSync(join(tmpdir(), "patina-undo-"));
-      onTestFinished(() => rmSync(folder, { recursive: true }));
+      const folder = testFolder();
       const [path, snapshot] = [join(folder, "state.db"), join(folder, "snapshot.db")];
       const [a] = cluster(local);
       const open = () =>

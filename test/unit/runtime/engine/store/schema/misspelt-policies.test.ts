@@ -1,15 +1,13 @@
 /** A misspelt merge policy is refused in a user's files, and never in what a database has. */
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterAll, expect, test } from "vitest";
+import { expect, test } from "vitest";
 import { actorId } from "../../../../../../core/base/ids.ts";
 import { misspeltPolicies } from "../../../../../../core/schema/misspelt-policy.ts";
 import { SqliteStore } from "../../../../../../runtime/engine/store/sqlite-store.ts";
 import { refuseChange } from "../../../../../../runtime/engine/writer/process/schema-plan.ts";
+import { suiteFolder } from "../../../../../support/folders.ts";
 
-const folder = mkdtempSync(join(tmpdir(), "patina-policies-"));
-afterAll(() => rmSync(folder, { recursive: true }));
+const folder = suiteFolder();
 
 const table = (columns: string): string => `CREATE TABLE t (id INTEGER PRIMARY KEY,\n${columns}\n)`;
 const actor = actorId("a".repeat(32));

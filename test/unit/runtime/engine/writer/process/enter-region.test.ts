@@ -1,15 +1,14 @@
 /** The writer process takes a node's regional tables to another region, and may end at any moment. */
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, test } from "vitest";
 import { actorId, nodeId } from "../../../../../../core/base/ids.ts";
 import type { OpenStore } from "../../../../../../runtime/engine/writer/messages.ts";
 import { StoreServer } from "../../../../../../runtime/engine/writer/process/store-server.ts";
+import { testFolder } from "../../../../../support/folders.ts";
 
 test("RG03: a move whose answer was lost is reported when it is requested again", () => {
-  const folder = mkdtempSync(join(tmpdir(), "patina-move-"));
-  onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
+  const folder = testFolder();
   const near = "CREATE TABLE near /* patina: regional */ (k TEXT NOT NULL PRIMARY KEY)";
   const options: OpenStore = {
     path: join(folder, "state.db"),

@@ -1,16 +1,15 @@
 /** A node whose file has another author than its certificate allows goes on as a fresh one, and says why. */
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, test } from "vitest";
 import { actorId, nodeId } from "../../../../../../core/base/ids.ts";
 import { StoreServer } from "../../../../../../runtime/engine/writer/process/store-server.ts";
 import type { OpenStore } from "../../../../../../runtime/engine/writer/messages.ts";
+import { testFolder } from "../../../../../support/folders.ts";
 import { clusterId, makeFleet } from "../../security/fleet.ts";
 
 test("a file of a node that signed nothing yet", async () => {
-  const folder = mkdtempSync(join(tmpdir(), "patina-fresh-"));
-  onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
+  const folder = testFolder();
   const unsigned: OpenStore = {
     path: join(folder, "state.db"),
     name: "n",

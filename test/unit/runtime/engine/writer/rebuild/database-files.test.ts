@@ -1,17 +1,16 @@
 /** A stop amid the moment in which one database takes the place of another. */
-import { copyFileSync, mkdtempSync, renameSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { copyFileSync, renameSync } from "node:fs";
 import { join } from "node:path";
 import Database from "better-sqlite3";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, test } from "vitest";
 import {
   finishInstall,
   nextOf,
 } from "../../../../../../runtime/engine/writer/rebuild/database-files.ts";
+import { testFolder } from "../../../../../support/folders.ts";
 
 test("the log of the former file stays with it, though another program had it open", () => {
-  const folder = mkdtempSync(join(tmpdir(), "patina-next-"));
-  onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
+  const folder = testFolder();
   const path = join(folder, "state.db");
   const make = (file: string, value: string): Database.Database => {
     const db = new Database(file);

@@ -1,6 +1,4 @@
 /** Database files that take the steps of a cluster by hand: sync, collect, and rebuild from a snapshot. */
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { onTestFinished } from "vitest";
 import { isOfRegion, markOf } from "../../../../../../core/node/region.ts";
@@ -8,6 +6,7 @@ import { VersionSet } from "../../../../../../core/sync/version-set.ts";
 import { openStoreFile } from "../../../../../../runtime/engine/store/open-file.ts";
 import type { SqliteStore } from "../../../../../../runtime/engine/store/sqlite-store.ts";
 import { installSnapshot } from "../../../../../../runtime/engine/writer/rebuild/install-snapshot.ts";
+import { testFolder } from "../../../../../support/folders.ts";
 
 /** One clock for all, so that a later write has the later stamp. */
 let nowMs = Date.now();
@@ -22,7 +21,7 @@ export class FileNode {
     schema: readonly string[],
     { path, region = "" }: { path?: string | undefined; region?: string } = {},
   ) {
-    const folder = mkdtempSync(join(tmpdir(), "patina-returning-"));
+    const folder = testFolder();
     this.path = path ?? join(folder, "state.db");
     this.#schema = schema;
     this.#region = region;
@@ -30,7 +29,6 @@ export class FileNode {
     this.#schema = null;
     onTestFinished(() => {
       this.store.abandon();
-      rmSync(folder, { recursive: true });
     });
   }
 

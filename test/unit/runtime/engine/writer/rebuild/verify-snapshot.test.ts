@@ -1,9 +1,8 @@
 /** What a node takes of a snapshot whose giver may lie. */
-import { chmodSync, mkdtempSync, rmSync, statSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { chmodSync, statSync } from "node:fs";
 import { join } from "node:path";
 import Database from "better-sqlite3";
-import { beforeAll, describe, expect, onTestFinished, test } from "vitest";
+import { beforeAll, describe, expect, test } from "vitest";
 import type { Chunk } from "../../../../../../core/node/store.ts";
 import { SqliteStore } from "../../../../../../runtime/engine/store/sqlite-store.ts";
 import { installSnapshot } from "../../../../../../runtime/engine/writer/rebuild/install-snapshot.ts";
@@ -12,6 +11,7 @@ import {
   type Trust,
 } from "../../../../../../runtime/engine/writer/rebuild/verify-snapshot.ts";
 import { commit, kv, kvChange, rows, stamp, t0, version } from "../../../../../contract/authors.ts";
+import { testFolder } from "../../../../../support/folders.ts";
 import {
   clusterId,
   type Fleet,
@@ -21,12 +21,6 @@ import {
 } from "../../security/fleet.ts";
 
 const schema = [{ name: "schema.sql", text: kv }];
-
-function tempFolder(): string {
-  const folder = mkdtempSync(join(tmpdir(), "patina-snapshot-"));
-  onTestFinished(() => rmSync(folder, { recursive: true }));
-  return folder;
-}
 
 let fleet: Fleet;
 let giver: SigningNode;
@@ -73,7 +67,7 @@ function edit(snapshot: string, sql: string): void {
 }
 
 test("CT05: a node keeps the rows of its local tables, also of one that has got a column since", () => {
-  const folder = tempFolder();
+  const folder = testFolder();
   const [path, snapshot] = [join(folder, "own.db"), join(folder, "own.db.snapshot")];
   const searches = [
     "CREATE VIRTUAL TABLE words /* patina: local */ USING fts5 (text, content = '')",
@@ -103,7 +97,7 @@ test("CT05: a node keeps the rows of its local tables, also of one that has got 
 });
 
 test("CT05: a local table keeps its AUTOINCREMENT counter", () => {
-  const folder = tempFolder();
+  const folder = testFolder();
   const [path, snapshot] = [join(folder, "own.db"), join(folder, "own.db.snapshot")];
   const schema = [
     kv,
@@ -122,7 +116,7 @@ test("CT05: a local table keeps its AUTOINCREMENT counter", () => {
 });
 
 test("CT05: a table that became local while the node was away starts empty", () => {
-  const folder = tempFolder();
+  const folder = testFolder();
   const [path, snapshot] = [join(folder, "own.db"), join(folder, "own.db.snapshot")];
   const job = (scope: string) => [kv, `CREATE TABLE job ${scope} (id INTEGER PRIMARY KEY)`];
   const own = new SqliteStore({ path, actor: other.actor, schema: job("") });
@@ -139,7 +133,7 @@ test("CT05: a table that became local while the node was away starts empty", () 
 });
 
 test("a rebuilt database keeps its mode, and the verified snapshot is as private as the one received", async () => {
-  const folder = tempFolder();
+  const folder = testFolder();
   const [path, snapshot] = [join(folder, "own.db"), snapshotIn(folder)];
   open(path, other).close();
   chmodSync(path, 0o640);
@@ -152,7 +146,7 @@ test("a rebuilt database keeps its mode, and the verified snapshot is as private
 
 describe("a snapshot from an untrusted sender", () => {
   test("CT10: yields the rows of its versions, whatever else it contains", async () => {
-    const folder = tempFolder();
+    const folder = testFolder();
     const [path, snapshot] = [join(folder, "own.db"), snapshotIn(folder)];
     edit(
       snapshot,
@@ -184,7 +178,7 @@ describe("a snapshot from an untrusted sender", () => {
   });
 
   test("CT10: is refused for a version that its author has not signed", async () => {
-    const folder = tempFolder();
+    const folder = testFolder();
     const forged = version(other.actor, 1, stamp(9), [kvChange("a", 1, { n: 666 })])[0] as Chunk;
     const snapshot = snapshotIn(folder, (store) => {
       store.receive(t0, [sealed(giver.signer, forged)], []);
@@ -199,7 +193,7 @@ describe("a snapshot from an untrusted sender", () => {
   });
 
   test("CT10: is refused if it claims a later era than other members report", async () => {
-    const folder = tempFolder();
+    const folder = testFolder();
     const proof = await verifySnapshot(
       join(folder, "own.db"),
       snapshotIn(folder),
@@ -210,7 +204,7 @@ describe("a snapshot from an untrusted sender", () => {
   });
 
   test("CT06: waits where this node's schema lacks what the others have", async () => {
-    const folder = tempFolder();
+    const folder = testFolder();
     const older = "CREATE TABLE kv (k TEXT NOT NULL PRIMARY KEY, v TEXT NOT NULL DEFAULT '')";
     const files = [{ name: "schema.sql", text: older }];
     const proof = await verifySnapshot(join(folder, "own.db"), snapshotIn(folder), files, trust());

@@ -1,10 +1,9 @@
 /** Subscriptions and followers of a table while the cluster's schema changes. */
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import Database from "better-sqlite3";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { actorId } from "../../../../../../../core/base/ids.ts";
+import { testFolder } from "../../../../../../support/folders.ts";
 import { inThread } from "../../../../../../support/live-in-thread.ts";
 import { LiveProcess } from "../../../../../../../runtime/engine/live/host/live-process.ts";
 import { SubscribedQuery } from "../../../../../../../runtime/engine/live/process/queries/live-query.ts";
@@ -23,7 +22,7 @@ const table = (columns = "w TEXT", key = "k", name = "b"): string =>
   `CREATE TABLE ${name} (k INT NOT NULL, i INT NOT NULL, ${columns}, PRIMARY KEY (${key}));`;
 
 function started(schema = table()) {
-  const folder = mkdtempSync(join(tmpdir(), "patina-changing-"));
+  const folder = testFolder();
   const path = join(folder, "a.db");
   const store = new SqliteStore({ path, actor: actorId("a".repeat(32)), schema: [schema] });
   const statements = (): string[] => storedStatements(store.engine.db);
@@ -49,7 +48,6 @@ function started(schema = table()) {
   onTestFinished(() => {
     live.abandon();
     store.close();
-    rmSync(folder, { recursive: true });
   });
   let wallMs = 1_780_000_000_000;
   const write = (sql: string): void =>

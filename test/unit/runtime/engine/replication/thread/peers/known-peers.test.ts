@@ -1,8 +1,7 @@
 /** Whom a node knew, over its restarts. */
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, test } from "vitest";
 import type { AbsentMember } from "../../../../../../../core/node/event.ts";
 import type { Address, NodeId } from "../../../../../../../core/base/ids.ts";
 import type { FormerMember } from "../../../../../../../core/wait/former-members.ts";
@@ -10,11 +9,10 @@ import {
   KnownPeers,
   knownPeersPath,
 } from "../../../../../../../runtime/engine/replication/thread/peers/known-peers.ts";
+import { testFolder } from "../../../../../../support/folders.ts";
 
 function folder(): string {
-  const dir = mkdtempSync(join(tmpdir(), "patina-peers-"));
-  onTestFinished(() => rmSync(dir, { recursive: true, force: true }));
-  return join(dir, "state.db");
+  return join(testFolder(), "state.db");
 }
 
 function opened(
