@@ -107,12 +107,16 @@ export async function twoDown(fleet: Fleet): Promise<Figure[]> {
   const tasks: Readonly<Record<string, () => Promise<unknown>>> = {
     "a registration is in DNS and health/service": async () => {
       await last.put("agent/service/register", { Name: "late" });
-      await until("DNS", async () => (await last.addresses("late")).length > 0, { timeoutMs: 10_000 });
+      await until("DNS", async () => (await last.addresses("late")).length > 0, {
+        timeoutMs: 10_000,
+      });
       await until("the API", () => listed("health/service/late", '"late"'), { timeoutMs: 10_000 });
     },
     "a failed check leaves the answers": async () => {
       await last.put("agent/check/fail/service:s0-0");
-      await until("the API", () => listed("health/state/critical", '"s0-0"'), { timeoutMs: 10_000 });
+      await until("the API", () => listed("health/state/critical", '"s0-0"'), {
+        timeoutMs: 10_000,
+      });
     },
     "a key is written and read": async () => {
       await last.put("kv/late", "written");

@@ -35,36 +35,36 @@ export async function run(args: readonly string[]): Promise<void> {
   const { dir } = cluster;
   const { dbPath } = cluster.plan(0);
   const node = await cluster.start(0);
-    let rows = 0;
-    while (statSync(dbPath).size < mb * 1e6) {
-      const numbers = `WITH RECURSIVE n(i) AS (SELECT ${rows} UNION ALL SELECT i + 1 FROM n WHERE i < ${rows + rowsAtOnce - 1})`;
-      await node.transact([
-        `INSERT INTO item ${numbers} SELECT i, randomblob(${rowBytes}), 0 FROM n`,
-      ]);
-      rows += rowsAtOnce;
-    }
-    print(`${rows} rows, ${(statSync(dbPath).size / 1e6).toFixed(0)} MB; ${rate} writes a second`);
-    const write = async (): Promise<void> => {
-      const id = Math.floor(Math.random() * rows);
-      await node.transact([["UPDATE item SET n = n + 1 WHERE id = ?", [id]]]);
-    };
-    const during = (what: string, work: () => Promise<unknown>): Promise<void> =>
-      writeDuring(what, work, rate, write);
-    // Maintenance after the fill has finished by then.
-    await sleep(settleMs);
-    const kept = join(dir, "kept");
-    mkdirSync(kept);
-    const parts: Readonly<Record<string, () => Promise<unknown>>> = {
-      "patina backup FILE": () => node.post("/v1/backup", { path: join(dir, "copy.db") }),
-      "first backup to a folder": () => keep(dbPath, kept),
-      "next backup to a folder": () => keep(dbPath, kept),
-    };
-    const wanted = values.part.toLowerCase().split(",");
-    for (const [what, work] of Object.entries(parts)) {
-      if (!wanted.some((part) => what.toLowerCase().includes(part))) continue;
-      await during("alone", () => sleep(seconds * 1000));
-      await during(what, work);
-    }
+  let rows = 0;
+  while (statSync(dbPath).size < mb * 1e6) {
+    const numbers = `WITH RECURSIVE n(i) AS (SELECT ${rows} UNION ALL SELECT i + 1 FROM n WHERE i < ${rows + rowsAtOnce - 1})`;
+    await node.transact([
+      `INSERT INTO item ${numbers} SELECT i, randomblob(${rowBytes}), 0 FROM n`,
+    ]);
+    rows += rowsAtOnce;
+  }
+  print(`${rows} rows, ${(statSync(dbPath).size / 1e6).toFixed(0)} MB; ${rate} writes a second`);
+  const write = async (): Promise<void> => {
+    const id = Math.floor(Math.random() * rows);
+    await node.transact([["UPDATE item SET n = n + 1 WHERE id = ?", [id]]]);
+  };
+  const during = (what: string, work: () => Promise<unknown>): Promise<void> =>
+    writeDuring(what, work, rate, write);
+  // Maintenance after the fill has finished by then.
+  await sleep(settleMs);
+  const kept = join(dir, "kept");
+  mkdirSync(kept);
+  const parts: Readonly<Record<string, () => Promise<unknown>>> = {
+    "patina backup FILE": () => node.post("/v1/backup", { path: join(dir, "copy.db") }),
+    "first backup to a folder": () => keep(dbPath, kept),
+    "next backup to a folder": () => keep(dbPath, kept),
+  };
+  const wanted = values.part.toLowerCase().split(",");
+  for (const [what, work] of Object.entries(parts)) {
+    if (!wanted.some((part) => what.toLowerCase().includes(part))) continue;
+    await during("alone", () => sleep(seconds * 1000));
+    await during(what, work);
+  }
 }
 
 /** Makes a backup the way a node does. */

@@ -30,29 +30,29 @@ export async function run(args: readonly string[]): Promise<void> {
   }
   const rows = Number(values.rows);
   await using cluster = await OwnCluster.make(3);
-    const file = join(cluster.dir, "people.csv");
-    writePeople(file, rows, values["no-key"] ? "number" : "id");
-    const program = await cluster.build();
-    await cluster.form();
-    const [beganMs, cpuBefore] = [performance.now(), cluster.cpu()];
-    const seconds = (): string => ((performance.now() - beganMs) / 1000).toFixed(1);
-    const words = ["import", file, "--create", "--quiet", "--api-addr", cluster.node(0).api];
-    const importer = spawn(process.execPath, ["--import", report, program, ...words], {
-      stdio: ["ignore", "pipe", "inherit"],
-      env: { ...process.env, XDG_STATE_HOME: cluster.dir },
-    });
-    const [output, [code]] = await Promise.all([importer.stdout.toArray(), once(importer, "exit")]);
-    if (code !== 0) throw new Error(`the importer ended with ${code}`);
-    const onOne = seconds();
-    for (const i of [0, 1, 2]) await untilStatus(cluster.node(i), ({ db }) => db.rows >= rows);
-    const use = JSON.parse(output.join("").trim().split("\n").at(-1) ?? "") as NodeJS.ResourceUsage;
-    const cpu = (use.userCPUTime + use.systemCPUTime) / 1e6;
-    process.stdout.write(
-      `${formatCount(rows)} rows of 5 columns, ${formatBytes(statSync(file).size)}\n` +
-        `on one node after ${onOne} s, on all three after ${seconds()} s\n` +
-        `importer: ${cpu.toFixed(1)} s of CPU, at most ${formatBytes(use.maxRSS * 1024)}\n` +
-        `nodes: ${(cluster.cpu() - cpuBefore).toFixed(1)} s of CPU together\n`,
-    );
+  const file = join(cluster.dir, "people.csv");
+  writePeople(file, rows, values["no-key"] ? "number" : "id");
+  const program = await cluster.build();
+  await cluster.form();
+  const [beganMs, cpuBefore] = [performance.now(), cluster.cpu()];
+  const seconds = (): string => ((performance.now() - beganMs) / 1000).toFixed(1);
+  const words = ["import", file, "--create", "--quiet", "--api-addr", cluster.node(0).api];
+  const importer = spawn(process.execPath, ["--import", report, program, ...words], {
+    stdio: ["ignore", "pipe", "inherit"],
+    env: { ...process.env, XDG_STATE_HOME: cluster.dir },
+  });
+  const [output, [code]] = await Promise.all([importer.stdout.toArray(), once(importer, "exit")]);
+  if (code !== 0) throw new Error(`the importer ended with ${code}`);
+  const onOne = seconds();
+  for (const i of [0, 1, 2]) await untilStatus(cluster.node(i), ({ db }) => db.rows >= rows);
+  const use = JSON.parse(output.join("").trim().split("\n").at(-1) ?? "") as NodeJS.ResourceUsage;
+  const cpu = (use.userCPUTime + use.systemCPUTime) / 1e6;
+  process.stdout.write(
+    `${formatCount(rows)} rows of 5 columns, ${formatBytes(statSync(file).size)}\n` +
+      `on one node after ${onOne} s, on all three after ${seconds()} s\n` +
+      `importer: ${cpu.toFixed(1)} s of CPU, at most ${formatBytes(use.maxRSS * 1024)}\n` +
+      `nodes: ${(cluster.cpu() - cpuBefore).toFixed(1)} s of CPU together\n`,
+  );
 }
 
 function writePeople(file: string, rows: number, first: string): void {

@@ -30,24 +30,26 @@ export async function run(args: readonly string[]): Promise<void> {
     return;
   }
   const rows = Number(values.rows);
-  await using cluster = await OwnCluster.make(2, { settings: { "gossip.sign": !values["no-sign"] } });
-    await cluster.build();
-    const giver = await cluster.start(0);
-    const write = (): Promise<unknown> =>
-      giver.transact([["UPDATE bench SET v = random() WHERE id = ?", [1]]]);
-    const join = async (): Promise<void> => {
-      await untilStatus(await cluster.start(1), ({ db }) => db.rows >= rows);
-    };
-    const measure = async (what: string): Promise<void> => {
-      await writeDuring("alone", () => sleep(aloneMs), Number(values.rate), write);
-      await writeDuring(what, join, Number(values.rate), write);
-    };
-    await fill(giver, 0, rows);
-    await measure("a node joins by versions");
+  await using cluster = await OwnCluster.make(2, {
+    settings: { "gossip.sign": !values["no-sign"] },
+  });
+  await cluster.build();
+  const giver = await cluster.start(0);
+  const write = (): Promise<unknown> =>
+    giver.transact([["UPDATE bench SET v = random() WHERE id = ?", [1]]]);
+  const join = async (): Promise<void> => {
+    await untilStatus(await cluster.start(1), ({ db }) => db.rows >= rows);
+  };
+  const measure = async (what: string): Promise<void> => {
+    await writeDuring("alone", () => sleep(aloneMs), Number(values.rate), write);
+    await writeDuring(what, join, Number(values.rate), write);
+  };
+  await fill(giver, 0, rows);
+  await measure("a node joins by versions");
 
-    await fill(giver, rows, rows + Math.max(1000, rows / 10));
-    await giver.transact([["DELETE FROM bench WHERE id > ?", [rows]]]);
-    await untilCollected(giver);
-    await cluster.wipe(1);
-    await measure("a node joins by a snapshot");
+  await fill(giver, rows, rows + Math.max(1000, rows / 10));
+  await giver.transact([["DELETE FROM bench WHERE id > ?", [rows]]]);
+  await untilCollected(giver);
+  await cluster.wipe(1);
+  await measure("a node joins by a snapshot");
 }

@@ -111,9 +111,7 @@ class Tasks {
   join(what: string): Promise<void> {
     return this.#measure(what, [0], async () => {
       const node = await this.#cluster.start(1);
-      await until(
-        async () => (await node.status()).db.rows >= this.#rows,
-      );
+      await until(async () => (await node.status()).db.rows >= this.#rows);
     });
   }
 

@@ -161,68 +161,64 @@ async function measure(part: Part, plan: Plan): Promise<readonly Row[]> {
   };
   await using cluster = await OwnCluster.make(count, { parent: plan.dir, settings });
   cluster.argsOf = () => plan.settings.flatMap((setting) => ["--set", setting]);
-    switch (part) {
-      case "three":
-        await cluster.form();
-        return await propagationRows(cluster, against.slice(0, 3), 200, seconds);
-      case "fleet":
-        await cluster.form();
-        return await fleetRows(cluster, plan);
-      case "http": {
-        await cluster.form();
-        const [node] = cluster.urls as [string];
-        const [url] = against;
-        const own = await measureThroughput(
-          node,
-          32,
-          seconds,
-          () => cluster.cpu(),
-          () => cpuOf(cluster.node(0).pid),
-        );
-        const other = url === undefined ? [] : await measureThroughput(url, 32, seconds);
-        return [...sideBySide(own, other), ...sideBySide(await measureBareServer(32, seconds), [])];
-      }
-      case "thirty":
-        await cluster.form();
-        return await propagationRows(cluster, against.length > 3 ? against : [], 50, seconds);
-      case "idle": {
-        await cluster.build();
-        await cluster.form();
-        const idle = await measureIdle(cluster, seconds * 3);
-        await cluster.stopAll("SIGKILL");
-        const bareBytes = await measureBareProcesses(count);
-        const row = (what: string, value: string, goal = ""): Row => [
-          `30 nodes idle: ${what}`,
-          value,
-          "",
-          "",
-          goal,
-        ];
-        return [
-          row("CPU of a node", `${(idle.cpuPart * 100).toFixed(2)} %`, "< 1 %"),
-          row("thread wake-ups", `${idle.wakes.toFixed(0)}/s`),
-          row(
-            "memory of a node (PSS: shared pages divided)",
-            formatBytes(idle.pssBytes),
-            "< 120 MB",
-          ),
-          row("as many Node.js processes and threads that only sleep", formatBytes(bareBytes)),
-          row("RSS of its main process", formatBytes(idle.mainRssBytes)),
-          row("RSS of its processes (shared pages in each)", formatBytes(idle.rssBytes)),
-          row("processes of a node", idle.processes.toFixed(1)),
-        ];
-      }
-      case "catch-up":
-        return caughtRows(
-          "100,000 missed versions",
-          await measureCatchUp(cluster, 100_000),
-          "< 10 s",
-        );
-      case "join":
-        return caughtRows("joining 1 M rows", await measureJoin(cluster, 1_000_000), "< 60 s");
-      case "swim":
-        return swimRows(await measureSwim(cluster, swimSizes, plan.transport));
+  switch (part) {
+    case "three":
+      await cluster.form();
+      return await propagationRows(cluster, against.slice(0, 3), 200, seconds);
+    case "fleet":
+      await cluster.form();
+      return await fleetRows(cluster, plan);
+    case "http": {
+      await cluster.form();
+      const [node] = cluster.urls as [string];
+      const [url] = against;
+      const own = await measureThroughput(
+        node,
+        32,
+        seconds,
+        () => cluster.cpu(),
+        () => cpuOf(cluster.node(0).pid),
+      );
+      const other = url === undefined ? [] : await measureThroughput(url, 32, seconds);
+      return [...sideBySide(own, other), ...sideBySide(await measureBareServer(32, seconds), [])];
     }
+    case "thirty":
+      await cluster.form();
+      return await propagationRows(cluster, against.length > 3 ? against : [], 50, seconds);
+    case "idle": {
+      await cluster.build();
+      await cluster.form();
+      const idle = await measureIdle(cluster, seconds * 3);
+      await cluster.stopAll("SIGKILL");
+      const bareBytes = await measureBareProcesses(count);
+      const row = (what: string, value: string, goal = ""): Row => [
+        `30 nodes idle: ${what}`,
+        value,
+        "",
+        "",
+        goal,
+      ];
+      return [
+        row("CPU of a node", `${(idle.cpuPart * 100).toFixed(2)} %`, "< 1 %"),
+        row("thread wake-ups", `${idle.wakes.toFixed(0)}/s`),
+        row("memory of a node (PSS: shared pages divided)", formatBytes(idle.pssBytes), "< 120 MB"),
+        row("as many Node.js processes and threads that only sleep", formatBytes(bareBytes)),
+        row("RSS of its main process", formatBytes(idle.mainRssBytes)),
+        row("RSS of its processes (shared pages in each)", formatBytes(idle.rssBytes)),
+        row("processes of a node", idle.processes.toFixed(1)),
+      ];
+    }
+    case "catch-up":
+      return caughtRows(
+        "100,000 missed versions",
+        await measureCatchUp(cluster, 100_000),
+        "< 10 s",
+      );
+    case "join":
+      return caughtRows("joining 1 M rows", await measureJoin(cluster, 1_000_000), "< 60 s");
+    case "swim":
+      return swimRows(await measureSwim(cluster, swimSizes, plan.transport));
+  }
 }
 
 async function propagationRows(
@@ -240,10 +236,7 @@ async function propagationRows(
 }
 
 async function fleetRows(cluster: OwnCluster, plan: Plan): Promise<readonly Row[]> {
-  const own = await measureFleet(
-    cluster.nodes,
-    plan,
-  );
+  const own = await measureFleet(cluster.nodes, plan);
   await cluster.stopAll("SIGKILL");
   if (!has("corrosion")) return sideBySide(own, []);
   const others: CorrosionNode[] = [];

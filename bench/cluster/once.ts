@@ -80,18 +80,18 @@ export async function run(args: readonly string[]): Promise<void> {
     return;
   }
   await using cluster = await OwnCluster.make(3, { schema, settings: { "gossip.sign": false } });
-    await cluster.form();
-    const nodes = cluster.urls.map((address) => new PatinaClient({ address }));
-    const rows = [["three buyers at once for each seat", "sold", "sold twice", "median ms"]];
-    for (const [way, sale] of Object.entries(ways)) {
-      await emptySeats(nodes, Number(values.seats));
-      const { wins, ms } = await sell(nodes, Number(values.seats), sale);
-      const sold = wins.filter((n) => n > 0).length;
-      const twice = wins.filter((n) => n > 1).length;
-      rows.push([way, String(sold), String(twice), median(ms).toFixed(1)]);
-    }
-    const lines = formatTable(rows, ["left", "right", "right", "right"]);
-    process.stdout.write(`${lines.join("\n")}\n`);
+  await cluster.form();
+  const nodes = cluster.urls.map((address) => new PatinaClient({ address }));
+  const rows = [["three buyers at once for each seat", "sold", "sold twice", "median ms"]];
+  for (const [way, sale] of Object.entries(ways)) {
+    await emptySeats(nodes, Number(values.seats));
+    const { wins, ms } = await sell(nodes, Number(values.seats), sale);
+    const sold = wins.filter((n) => n > 0).length;
+    const twice = wins.filter((n) => n > 1).length;
+    rows.push([way, String(sold), String(twice), median(ms).toFixed(1)]);
+  }
+  const lines = formatTable(rows, ["left", "right", "right", "right"]);
+  process.stdout.write(`${lines.join("\n")}\n`);
 }
 
 async function emptySeats(nodes: readonly PatinaClient[], seats: number): Promise<void> {

@@ -22,24 +22,27 @@ export async function run(args: readonly string[]): Promise<void> {
   const regions = Number(values.regions);
   const each = Math.ceil(Number(values.rows) / regions / 1000) * 1000;
   const schema = benchSchema.replace("bench", "bench /* patina: regional */");
-  await using cluster = await OwnCluster.make(2 * regions, { schema, settings: { "db.synchronous": "normal" } });
+  await using cluster = await OwnCluster.make(2 * regions, {
+    schema,
+    settings: { "db.synchronous": "normal" },
+  });
   cluster.argsOf = (i) => ["--set", `gossip.region=r${i % regions}`];
-    await cluster.build();
-    await cluster.form();
-    for (let i = 0; i < regions; i++) await fill(cluster.node(i), i * each, (i + 1) * each);
-    const most = { rows: 0, received: 0 };
-    let receivedByAll = 0;
-    for (const node of cluster.nodes) {
-      await untilStatus(node, ({ db }) => db.rows >= each);
-      const [[rows] = []] = await node.rows("SELECT count(*) FROM bench");
-      const received = await receivedBytes(node);
-      most.rows = Math.max(most.rows, Number(rows));
-      most.received = Math.max(most.received, received);
-      receivedByAll += received;
-    }
-    const all = each * regions;
-    process.stdout.write(
-      `${formatCount(all)} rows in ${regions} regions: a node holds at most ${formatCount(most.rows)} (${((100 * most.rows) / all).toFixed(1)} %), ` +
-        `and has received at most ${formatBytes(most.received)} of the ${formatBytes(receivedByAll)} that all have\n`,
-    );
+  await cluster.build();
+  await cluster.form();
+  for (let i = 0; i < regions; i++) await fill(cluster.node(i), i * each, (i + 1) * each);
+  const most = { rows: 0, received: 0 };
+  let receivedByAll = 0;
+  for (const node of cluster.nodes) {
+    await untilStatus(node, ({ db }) => db.rows >= each);
+    const [[rows] = []] = await node.rows("SELECT count(*) FROM bench");
+    const received = await receivedBytes(node);
+    most.rows = Math.max(most.rows, Number(rows));
+    most.received = Math.max(most.received, received);
+    receivedByAll += received;
+  }
+  const all = each * regions;
+  process.stdout.write(
+    `${formatCount(all)} rows in ${regions} regions: a node holds at most ${formatCount(most.rows)} (${((100 * most.rows) / all).toFixed(1)} %), ` +
+      `and has received at most ${formatBytes(most.received)} of the ${formatBytes(receivedByAll)} that all have\n`,
+  );
 }

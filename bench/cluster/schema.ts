@@ -33,24 +33,21 @@ export async function run(args: readonly string[]): Promise<void> {
   }
   const rows = Number(values.rows);
   await using cluster = await OwnCluster.make(3);
-    await cluster.build();
-    await cluster.form();
-    await fill(cluster.node(0), 0, rows);
-    for (const i of [1, 2]) await untilStatus(cluster.node(i), ({ db }) => db.rows >= rows);
-    await sleep(settleMs);
-    const table = [["", "ms of CPU: n0, which is asked", "n1", "n2", "bytes to n1", "to n2"]];
-    for (const [what, schema] of steps) table.push([what, ...(await measure(cluster, schema))]);
-    const lines = formatTable(table, ["left", "right", "right", "right", "right", "right"]);
-    process.stdout.write(`${lines.join("\n")}\n`);
+  await cluster.build();
+  await cluster.form();
+  await fill(cluster.node(0), 0, rows);
+  for (const i of [1, 2]) await untilStatus(cluster.node(i), ({ db }) => db.rows >= rows);
+  await sleep(settleMs);
+  const table = [["", "ms of CPU: n0, which is asked", "n1", "n2", "bytes to n1", "to n2"]];
+  for (const [what, schema] of steps) table.push([what, ...(await measure(cluster, schema))]);
+  const lines = formatTable(table, ["left", "right", "right", "right", "right", "right"]);
+  process.stdout.write(`${lines.join("\n")}\n`);
 }
 
 async function measure(cluster: OwnCluster, text: string | null): Promise<string[]> {
   const { nodes } = cluster;
   const cpuMs = (): number[] => nodes.map(({ pid }) => cpuOfTree(pid) * 1000);
-  const received = (): Promise<number[]> =>
-    Promise.all(
-      nodes.slice(1).map(receivedBytes),
-    );
+  const received = (): Promise<number[]> => Promise.all(nodes.slice(1).map(receivedBytes));
   const client = new PatinaClient({ address: cluster.node(0).api });
   const bytesBefore = await received();
   const cpuBefore = cpuMs();

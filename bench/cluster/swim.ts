@@ -38,7 +38,9 @@ const slowEveryMs = 50;
  */
 export async function measureSwim(
   cluster: OwnCluster,
-  { seconds, rows, perTransaction }: SwimSizes, transport: TransportKind = "auto"): Promise<SwimPhase[]> {
+  { seconds, rows, perTransaction }: SwimSizes,
+  transport: TransportKind = "auto",
+): Promise<SwimPhase[]> {
   // Keeps the pinger from waiting for a garbage collector thread to get a core.
   setFlagsFromString("--single-threaded-gc");
   await cluster.form(2);

@@ -81,10 +81,10 @@ export async function run(args: readonly string[]): Promise<void> {
     }
     const count = part === "delay" ? 3 : 1;
     await using cluster = await OwnCluster.make(count, options);
-      await cluster.form();
-      if (part === "delay") rows.push(...(await delays(cluster, against, seconds)));
-      else if (part === "keyed") rows.push(...(await keyed(cluster, seconds)));
-      else rows.push(...(await fan(cluster)));
+    await cluster.form();
+    if (part === "delay") rows.push(...(await delays(cluster, against, seconds)));
+    else if (part === "keyed") rows.push(...(await keyed(cluster, seconds)));
+    else rows.push(...(await fan(cluster)));
   }
   process.stdout.write(`${formatTable(rows, ["left", "right", "right", "right"]).join("\n")}\n`);
 }
@@ -214,11 +214,9 @@ async function besideCostly(options: OwnOptions, seconds: number): Promise<Row[]
   const rows: Row[] = [["median / longest wait by key; in full; in a reader", "", "", ""]];
   for (const [what, queries] of Object.entries(costly)) {
     await using cluster = await OwnCluster.make(1, { ...options, schema: neighbourSchema });
-      const waits = await measureNeighbours(await cluster.start(0), queries, seconds);
-      const texts = waits.map(
-        ([median, longest]) => `${median.toFixed(1)} / ${longest.toFixed(0)}`,
-      );
-      rows.push([`  beside ${what}`, `${texts.join("; ")} ms`, "", ""]);
+    const waits = await measureNeighbours(await cluster.start(0), queries, seconds);
+    const texts = waits.map(([median, longest]) => `${median.toFixed(1)} / ${longest.toFixed(0)}`);
+    rows.push([`  beside ${what}`, `${texts.join("; ")} ms`, "", ""]);
   }
   return rows;
 }
@@ -233,13 +231,13 @@ async function besideCrowds(
     if (!what.includes(only)) continue;
     await using cluster = await OwnCluster.make(1, { ...options, schema: crowdSchema });
     cluster.argsOf = () => ["--set", `api.workers=${workers}`, "--set", `limits.memory=${memory}`];
-      const found = await measureCrowd(await cluster.start(0), crowd, seconds);
-      const waits = found.longestMs.map((ms) => (ms === Infinity ? "failed" : ms.toFixed(0)));
-      const answered = `${(found.tookMs / 1000).toFixed(1)} s, ${found.refused} refused`;
-      rows.push(
-        [`  beside ${what}`, `${waits.join("; ")} ms`, "", ""],
-        ["    their answers; peak memory", `${answered}; ${formatBytes(found.peakBytes)}`, "", ""],
-      );
+    const found = await measureCrowd(await cluster.start(0), crowd, seconds);
+    const waits = found.longestMs.map((ms) => (ms === Infinity ? "failed" : ms.toFixed(0)));
+    const answered = `${(found.tookMs / 1000).toFixed(1)} s, ${found.refused} refused`;
+    rows.push(
+      [`  beside ${what}`, `${waits.join("; ")} ms`, "", ""],
+      ["    their answers; peak memory", `${answered}; ${formatBytes(found.peakBytes)}`, "", ""],
+    );
   }
   return rows;
 }

@@ -23,7 +23,7 @@ export function rotOneCell(tables: Iterable<MemoryTable>): boolean {
 }
 
 /** A value that the column can hold and that is not `held`. */
-function otherValue({ affinity }: ColumnSchema, held: Value): Value {
+export function otherValue({ affinity }: ColumnSchema, held: Value): Value {
   const value = affinity === "text" || affinity === "blob" ? "rotten" : 666;
   if (!valuesEqual(value, held)) return value;
   return typeof value === "string" ? `${value} again` : value + 1;

@@ -3,17 +3,21 @@ import type { AddCommand } from "../common/patina-command.ts";
 
 export const add: AddCommand = (program) => {
   program
-      .command("agent")
-      .description("Runs a node until it is stopped by SIGINT or SIGTERM.")
-      .option(
-        "--until-stdin-ends",
-        "stop when standard input is closed; for programs that start nodes",
-      ).configOptions().outputOptions("print one JSON object with the addresses when the node is ready").examples(
+    .command("agent")
+    .description("Runs a node until it is stopped by SIGINT or SIGTERM.")
+    .option(
+      "--until-stdin-ends",
+      "stop when standard input is closed; for programs that start nodes",
+    )
+    .configOptions()
+    .outputOptions("print one JSON object with the addresses when the node is ready")
+    .examples(
       "patina agent -c node.toml",
       "PATINA__LOG__LEVEL=debug patina agent -c node.toml --set gossip.addr=127.0.0.1:8788",
-    ).loads(async () => {
-    // First, because it replaces the process: whatever was loaded before is loaded twice.
-    (await import("../../base/process/v8-options.ts")).limitMemory();
-    return (await import("./agent.ts")).agentCommand;
-  });
+    )
+    .loads(async () => {
+      // First, because it replaces the process: whatever was loaded before is loaded twice.
+      (await import("../../base/process/v8-options.ts")).limitMemory();
+      return (await import("./agent.ts")).agentCommand;
+    });
 };

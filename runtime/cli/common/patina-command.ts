@@ -33,43 +33,40 @@ export class PatinaCommand extends Command {
 
   /** Puts examples, complete command lines, first in `--help`. */
   examples(...examples: readonly string[]): this {
-  const lines = examples.map((example) => `  $ ${example}`).join("\n");
-  return this.addHelpText(
-    "before",
-    `${examples.length === 1 ? "Example" : "Examples"}:\n${lines}\n`,
-  );
+    const lines = examples.map((example) => `  $ ${example}`).join("\n");
+    return this.addHelpText(
+      "before",
+      `${examples.length === 1 ? "Example" : "Examples"}:\n${lines}\n`,
+    );
   }
 
   /** Adds `--json` and `--quiet`, which every command has. `json` is the help text of `--json`. */
   outputOptions(json = "print one JSON object"): this {
-  return this.option("--json", json).option("--quiet", "print only errors on standard error");
+    return this.option("--json", json).option("--quiet", "print only errors on standard error");
   }
 
   /** For commands that talk to a running node. */
   nodeOptions(): this {
-  return this
-    .option(
+    return this.option(
       "--api-addr <ADDRESS>",
       "the node's API address (default: PATINA_API_ADDR, or the configured one); a " +
         "comma-separated list is tried in order",
     )
-    .option("--token <TOKEN>", "API token (default: PATINA_TOKEN)")
-    .option("--token-file <FILE>", "read the API token from this file")
-    .option(
-      "--api-ca <FILE>",
-      "CA certificate for verifying the API's certificate (default: PATINA_API_CA)",
-    )
-    .option("-c, --config <FILE>", "read the API address from this configuration file");
+      .option("--token <TOKEN>", "API token (default: PATINA_TOKEN)")
+      .option("--token-file <FILE>", "read the API token from this file")
+      .option(
+        "--api-ca <FILE>",
+        "CA certificate for verifying the API's certificate (default: PATINA_API_CA)",
+      )
+      .option("-c, --config <FILE>", "read the API address from this configuration file");
   }
 
   /** For commands that read a node's configuration. */
   configOptions(): this {
-  return this
-    .option(
+    return this.option(
       "-c, --config <FILE>",
       "configuration file; overrides ./patina.toml, which overrides /etc/patina/config.toml",
-    )
-    .option(
+    ).option(
       "--set <KEY=VALUE>",
       "override a setting of the files and the environment; may be repeated",
       repeated,

@@ -7,10 +7,12 @@ export const add: AddCommand = (program) => {
   program
     .command("completion")
     .description("Prints a shell completion script.")
-    .argument("<shell>", "bash, zsh or fish").outputOptions("print one JSON object with the shell and the script").examples(
-    "source <(patina completion bash)",
-    "patina completion fish > ~/.config/fish/completions/patina.fish",
-  )
+    .argument("<shell>", "bash, zsh or fish")
+    .outputOptions("print one JSON object with the shell and the script")
+    .examples(
+      "source <(patina completion bash)",
+      "patina completion fish > ~/.config/fish/completions/patina.fish",
+    )
     .runs(async (shell: string, flags: CommonFlags, terminal: Terminal) => {
       const { completionFor } = await import("./completion.ts");
       const script = completionFor(shell, program);

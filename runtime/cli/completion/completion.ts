@@ -62,7 +62,9 @@ complete -o default -F _patina patina`;
 
 function zsh(entries: readonly Entry[]): string {
   const cases = entries.map(({ path, words }) => {
-    const list = words.map(({ word, about }) => shellQuoted(`${word}:${about.replaceAll(":", " ")}`));
+    const list = words.map(({ word, about }) =>
+      shellQuoted(`${word}:${about.replaceAll(":", " ")}`),
+    );
     return `    "${path}") list=(${list.join(" ")}) ;;`;
   });
   const known = entries.filter(({ path }) => path !== "").map(({ path }) => `"${path}"`);

@@ -9,10 +9,12 @@ export const add: AddCommand = (program) => {
   program
     .command("json-schema")
     .description("Prints the JSON Schema of configuration or scenario files, for editors.")
-    .argument("<format>", "config or scenario").outputOptions("print it on one line").examples(
-    "patina json-schema config > config.schema.json",
-    "patina json-schema scenario > scenario.schema.json",
-  )
+    .argument("<format>", "config or scenario")
+    .outputOptions("print it on one line")
+    .examples(
+      "patina json-schema config > config.schema.json",
+      "patina json-schema scenario > scenario.schema.json",
+    )
     .runs((format: string, flags: CommonFlags, terminal: Terminal) => {
       if (format !== "config" && format !== "scenario")
         throw usageError(`unknown format: ${format}; use config or scenario`);

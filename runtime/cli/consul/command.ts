@@ -2,7 +2,10 @@
 import type { AddCommand } from "../common/patina-command.ts";
 
 export const add: AddCommand = (program) => {
-  const consul = program.command("consul").description("Works with a Consul agent.").examples("patina consul sync");
+  const consul = program
+    .command("consul")
+    .description("Works with a Consul agent.")
+    .examples("patina consul sync");
   consul
     .command("sync")
     .description(
@@ -11,9 +14,9 @@ export const add: AddCommand = (program) => {
         "The agent's token is read from CONSUL_HTTP_TOKEN or CONSUL_HTTP_TOKEN_FILE.",
     )
     .option("--consul-addr <HOST:PORT>", "the agent's address (default: consul.client.address)")
-    .option("--once", "mirror once and exit").nodeOptions().outputOptions("print a line of JSON for each transaction and each error").examples(
-    "patina consul sync",
-    "patina consul sync --once --consul-addr 127.0.0.1:8500",
-  )
+    .option("--once", "mirror once and exit")
+    .nodeOptions()
+    .outputOptions("print a line of JSON for each transaction and each error")
+    .examples("patina consul sync", "patina consul sync --once --consul-addr 127.0.0.1:8500")
     .loads(async () => (await import("./sync.ts")).syncCommand);
 };

@@ -16,6 +16,8 @@ export const add: AddCommand = (program) => {
     )
     .option("--dir <DIR>", "folder for the trace, the scenario and the nodes' files", "patina-demo")
     .option("--seed <S>", "any text; the same seed gives the same run", "demo")
-    .option("--once", "exit after checking that all nodes hold the same data").outputOptions().examples("patina demo", "patina demo --once --nodes 5")
+    .option("--once", "exit after checking that all nodes hold the same data")
+    .outputOptions()
+    .examples("patina demo", "patina demo --once --nodes 5")
     .loads(async () => (await import("./demo.ts")).demoCommand);
 };

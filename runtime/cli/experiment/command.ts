@@ -10,10 +10,13 @@ export const add: AddCommand = (program) => {
     .command("experiment")
     .description(
       "Runs experiments in the simulator and compares the results with published figures.",
-    ).examples("patina experiment list", "patina experiment run all --quick");
+    )
+    .examples("patina experiment list", "patina experiment run all --quick");
   experiment
     .command("list")
-    .description("Lists the experiments.").outputOptions("print one JSON array").examples("patina experiment list")
+    .description("Lists the experiments.")
+    .outputOptions("print one JSON array")
+    .examples("patina experiment list")
     .loads(async () => (await import("./experiment.ts")).listExperiments);
   addRun(experiment);
   addMerge(experiment);
@@ -33,11 +36,13 @@ function addRun(experiment: PatinaCommand): void {
       wholeNumber("--jobs", 1, 1024),
     )
     .option("--shard <I/N>", "run only every N-th cell, starting with the I-th (1 to N)", shardOf)
-    .option("--out <DIR>", outHelp).outputOptions("print one JSON object per experiment").examples(
-    "patina experiment run 01-failure-detection --quick",
-    "patina experiment run all --jobs 8 --out my-results",
-    "patina experiment run 01-failure-detection --shard 3/20 --out shards",
-  )
+    .option("--out <DIR>", outHelp)
+    .outputOptions("print one JSON object per experiment")
+    .examples(
+      "patina experiment run 01-failure-detection --quick",
+      "patina experiment run all --jobs 8 --out my-results",
+      "patina experiment run 01-failure-detection --shard 3/20 --out shards",
+    )
     .loads(async () => (await import("./experiment.ts")).runExperiments);
 }
 
@@ -46,7 +51,9 @@ function addMerge(experiment: PatinaCommand): void {
     .command("merge")
     .description("Merges the shards of one experiment into its results.")
     .argument("<file...>", "one file per shard")
-    .option("--out <DIR>", outHelp).outputOptions().examples("patina experiment merge shards/01-failure-detection.shard-*.json")
+    .option("--out <DIR>", outHelp)
+    .outputOptions()
+    .examples("patina experiment merge shards/01-failure-detection.shard-*.json")
     .loads(async () => (await import("./experiment.ts")).mergeExperiments);
 }
 
@@ -55,6 +62,8 @@ function addRender(experiment: PatinaCommand): void {
     .command("render")
     .description("Regenerates pages, tables and plots from stored results.")
     .argument("<name>", "an experiment's name or number, or all")
-    .option("--out <DIR>", "folder with the results (default: as for experiment run)").outputOptions().examples("patina experiment render all")
+    .option("--out <DIR>", "folder with the results (default: as for experiment run)")
+    .outputOptions()
+    .examples("patina experiment render all")
     .loads(async () => (await import("./experiment.ts")).renderExperiments);
 }

@@ -21,10 +21,13 @@ export const add: AddCommand = (program) => {
     )
     .option("--query <SQL>", "export the result of this SELECT; --table then names it")
     .option("--gzip", "compress the output (default: if the file's name ends in .gz)")
-    .option("--force", "replace the file if it exists").nodeOptions().outputOptions("print the number of rows of each table as JSON").examples(
-    "patina export shop.db",
-    "patina export orders.csv.gz --table orders",
-    "patina export - --format ndjson --query 'SELECT * FROM orders WHERE due > 0'",
-  )
+    .option("--force", "replace the file if it exists")
+    .nodeOptions()
+    .outputOptions("print the number of rows of each table as JSON")
+    .examples(
+      "patina export shop.db",
+      "patina export orders.csv.gz --table orders",
+      "patina export - --format ndjson --query 'SELECT * FROM orders WHERE due > 0'",
+    )
     .loads(async () => (await import("./export.ts")).exportCommand);
 };

@@ -63,12 +63,15 @@ export const add: AddCommand = (program) => {
         "text",
       ),
     )
-    .option("--keep-text", "store a cell that does not fit its column's type as text").nodeOptions().outputOptions("print the result as one JSON object").examples(
-    "patina import people.csv --create",
-    "patina import people.csv --dry-run",
-    "patina import hosts.csv --create --all-text --type port=INTEGER",
-    "patina import shop.db --create",
-    "patina import orders.ndjson.gz --table orders --on-conflict update",
-  )
+    .option("--keep-text", "store a cell that does not fit its column's type as text")
+    .nodeOptions()
+    .outputOptions("print the result as one JSON object")
+    .examples(
+      "patina import people.csv --create",
+      "patina import people.csv --dry-run",
+      "patina import hosts.csv --create --all-text --type port=INTEGER",
+      "patina import shop.db --create",
+      "patina import orders.ndjson.gz --table orders --on-conflict update",
+    )
     .loads(async () => (await import("./import.ts")).importCommand);
 };

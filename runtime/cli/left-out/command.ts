@@ -12,17 +12,26 @@ export const add: AddCommand = (program) => {
     .description(
       "Shows or applies the writes that a rebuilt node could not bring into the cluster.",
     )
-    .enablePositionalOptions().examples("patina left-out", "patina left-out apply 3 4");
+    .enablePositionalOptions()
+    .examples("patina left-out", "patina left-out apply 3 4");
 
   leftOut
-      .command("list", { isDefault: true })
-      .description("Lists the writes that a rebuilt node left out, with their values.").nodeOptions().outputOptions().examples("patina left-out list").loads(async () => (await import("./left-out.ts")).leftOutListCommand);
+    .command("list", { isDefault: true })
+    .description("Lists the writes that a rebuilt node left out, with their values.")
+    .nodeOptions()
+    .outputOptions()
+    .examples("patina left-out list")
+    .loads(async () => (await import("./left-out.ts")).leftOutListCommand);
 
   for (const order of ["apply", "discard"] as const) {
     leftOut
-        .command(order)
-        .description(orders[order])
-        .argument("[ids...]", "entry ids, as shown by patina left-out list")
-        .option("--all", "select all entries").nodeOptions().outputOptions().examples(`patina left-out ${order} 3 4`, `patina left-out ${order} --all`).loads(async () => (await import("./left-out.ts")).leftOutCommand.bind(null, order));
+      .command(order)
+      .description(orders[order])
+      .argument("[ids...]", "entry ids, as shown by patina left-out list")
+      .option("--all", "select all entries")
+      .nodeOptions()
+      .outputOptions()
+      .examples(`patina left-out ${order} 3 4`, `patina left-out ${order} --all`)
+      .loads(async () => (await import("./left-out.ts")).leftOutCommand.bind(null, order));
   }
 };

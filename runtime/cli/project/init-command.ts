@@ -25,6 +25,8 @@ export const add: AddCommand = (program) => {
       "port of the API, on loopback",
       wholeNumber("--api-port", 1, 65_535),
       8080,
-    ).outputOptions("print one JSON object with the files written").examples("patina init", "patina init iad-1=10.0.0.1 iad-2=10.0.0.2 db3.example.org")
+    )
+    .outputOptions("print one JSON object with the files written")
+    .examples("patina init", "patina init iad-1=10.0.0.1 iad-2=10.0.0.2 db3.example.org")
     .loads(async () => (await import("./init.ts")).initCommand);
 };

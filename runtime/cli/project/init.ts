@@ -203,7 +203,5 @@ admin = true
 }
 
 function shellWord(path: string): string {
-  return /^[\w./][\w./-]*$/.test(path)
-    ? path
-    : shellQuoted(path.replace(/^-/, "./-"));
+  return /^[\w./][\w./-]*$/.test(path) ? path : shellQuoted(path.replace(/^-/, "./-"));
 }

@@ -19,9 +19,12 @@ export const add: AddCommand = (program) => {
       "--timeout <SECONDS>",
       "time limit of the query; 0 for none (default: 60)",
       seconds("--timeout"),
-    ).nodeOptions().outputOptions("print one JSON object with columns and rows").examples(
-    "patina query 'SELECT * FROM services WHERE port > ?' 8000",
-    "patina query --columns --format csv 'SELECT * FROM services'",
-  )
+    )
+    .nodeOptions()
+    .outputOptions("print one JSON object with columns and rows")
+    .examples(
+      "patina query 'SELECT * FROM services WHERE port > ?' 8000",
+      "patina query --columns --format csv 'SELECT * FROM services'",
+    )
     .loads(async () => (await import("./query.ts")).queryCommand);
 };

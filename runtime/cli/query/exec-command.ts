@@ -32,12 +32,15 @@ export const add: AddCommand = (program) => {
       "--wait-timeout <SECONDS>",
       "time limit of --wait (default: 5)",
       seconds("--wait-timeout"),
-    ).nodeOptions().outputOptions("print the answer as one JSON object").examples(
-    "patina exec 'INSERT INTO services (name, port) VALUES (?, ?)' web 8080",
-    "patina exec 'INSERT INTO orders (what) VALUES (?) RETURNING id' tea",
-    "patina exec 'UPDATE services SET version = ? WHERE name = ?' 1.10 web",
-    "patina exec --wait all 'DELETE FROM services WHERE name = ?' web",
-  )
+    )
+    .nodeOptions()
+    .outputOptions("print the answer as one JSON object")
+    .examples(
+      "patina exec 'INSERT INTO services (name, port) VALUES (?, ?)' web 8080",
+      "patina exec 'INSERT INTO orders (what) VALUES (?) RETURNING id' tea",
+      "patina exec 'UPDATE services SET version = ? WHERE name = ?' 1.10 web",
+      "patina exec --wait all 'DELETE FROM services WHERE name = ?' web",
+    )
     .loads(async () => (await import("./query.ts")).execCommand);
 };
 

@@ -10,9 +10,12 @@ export const add: AddCommand = (program) => {
     )
     .argument("<sql>", "one read-only SQL statement")
     .argument("[param...]", "values for ?, as for patina query")
-    .option("--text", "treat every parameter as text").nodeOptions().outputOptions("print each change as a line of JSON, even on a terminal").examples(
-    "patina subscribe 'SELECT name, port FROM services ORDER BY name'",
-    "patina subscribe 'SELECT * FROM services' | jq -c 'select(.type == \"delete\")'",
-  )
+    .option("--text", "treat every parameter as text")
+    .nodeOptions()
+    .outputOptions("print each change as a line of JSON, even on a terminal")
+    .examples(
+      "patina subscribe 'SELECT name, port FROM services ORDER BY name'",
+      "patina subscribe 'SELECT * FROM services' | jq -c 'select(.type == \"delete\")'",
+    )
     .loads(async () => (await import("./subscribe.ts")).subscribeCommand);
 };

@@ -25,7 +25,9 @@ export const add: AddCommand = (program) => {
       wholeNumber("--port", 0, 65_535),
       0,
     )
-    .option("--host <ADDRESS>", "the address to listen on", "127.0.0.1").outputOptions("print one JSON object with the address").examples(
+    .option("--host <ADDRESS>", "the address to listen on", "127.0.0.1")
+    .outputOptions("print one JSON object with the address")
+    .examples(
       "patina sim split-heal --seed 42 --trace run.ndjson.gz && patina replay run.ndjson.gz",
       "patina replay run.ndjson.gz --out run.html",
       "patina replay --live 10.0.0.1:8080,10.0.0.2:8080",

@@ -13,7 +13,9 @@ export const add: AddCommand = (program) => {
       "stop after this many seconds (default: at Ctrl-C)",
       seconds("--seconds"),
     )
-    .option("--token <TOKEN>", "API token of the nodes (default: PATINA_TOKEN)").outputOptions("print one JSON object with the file and its number of events").examples(
+    .option("--token <TOKEN>", "API token of the nodes (default: PATINA_TOKEN)")
+    .outputOptions("print one JSON object with the file and its number of events")
+    .examples(
       "patina record 10.0.0.1:8080 10.0.0.2:8080 10.0.0.3:8080 --seconds 60 --out real.ndjson.gz",
     )
     .loads(async () => (await import("./record.ts")).recordCommand);

@@ -11,10 +11,16 @@ export const add: AddCommand = (program) => {
   const canary = program
     .command("canary")
     .description("Tests writes to selected tables on a few nodes first.")
-    .enablePositionalOptions().examples("patina canary start services", "patina canary release services");
+    .enablePositionalOptions()
+    .examples("patina canary start services", "patina canary release services");
 
   for (const order of ["start", "release", "stop"] as const) {
-    const command = canary.command(order).description(orders[order]).argument("<tables...>", "replicated tables").nodeOptions().loads(async () => (await import("./canary.ts")).canaryCommand.bind(null, order));
+    const command = canary
+      .command(order)
+      .description(orders[order])
+      .argument("<tables...>", "replicated tables")
+      .nodeOptions()
+      .loads(async () => (await import("./canary.ts")).canaryCommand.bind(null, order));
     if (order === "start") {
       command.option(
         "--first <NAMES>",
@@ -34,6 +40,10 @@ export const add: AddCommand = (program) => {
   }
 
   canary
-      .command("list")
-      .description("Lists canary tables, and how many versions the node holds back for each.").nodeOptions().outputOptions().examples("patina canary list").loads(async () => (await import("./canary.ts")).canaryListCommand);
+    .command("list")
+    .description("Lists canary tables, and how many versions the node holds back for each.")
+    .nodeOptions()
+    .outputOptions()
+    .examples("patina canary list")
+    .loads(async () => (await import("./canary.ts")).canaryListCommand);
 };

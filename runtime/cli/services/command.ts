@@ -11,11 +11,12 @@ export const add: AddCommand = (program) => {
   const services = program
     .command("services")
     .description("Lists, follows and registers the services of the catalogue.")
-    .enablePositionalOptions().examples(
-    "patina services",
-    "patina services web --follow",
-    "patina services register --name web --port 8080",
-  );
+    .enablePositionalOptions()
+    .examples(
+      "patina services",
+      "patina services web --follow",
+      "patina services register --name web --port 8080",
+    );
 
   services
     .command("list", { isDefault: true })
@@ -24,7 +25,10 @@ export const add: AddCommand = (program) => {
     .option("--tag <TAG>", "only instances with this tag; may be repeated", repeated)
     .option("--node <NAME>", "only instances on this node")
     .addOption(new Option("--state <STATE>", "only instances in this state").choices(states))
-    .option("--follow", "keep the list up to date until Ctrl-C; in a pipe, print changes as JSON").nodeOptions().outputOptions("print one JSON object; with --follow, one per change").examples("patina services", "patina services web --tag v2 --state critical")
+    .option("--follow", "keep the list up to date until Ctrl-C; in a pipe, print changes as JSON")
+    .nodeOptions()
+    .outputOptions("print one JSON object; with --follow, one per change")
+    .examples("patina services", "patina services web --tag v2 --state critical")
     .loads(async () => (await import("./services.ts")).servicesCommand);
 
   services
@@ -42,10 +46,13 @@ export const add: AddCommand = (program) => {
     .option("--grpc <HOST:PORT>", "check with gRPC's health service")
     .option("--ttl <TIME>", "expect a heartbeat at least this often, such as 30s")
     .option("--interval <TIME>", "time between two probes (default: 10s)")
-    .option("--timeout <TIME>", "time limit of a probe (default: 10s)").nodeOptions().outputOptions().examples(
-    "patina services register --name web --port 8080 --http http://127.0.0.1:8080/health",
-    "patina services register web.hcl db.json",
-  )
+    .option("--timeout <TIME>", "time limit of a probe (default: 10s)")
+    .nodeOptions()
+    .outputOptions()
+    .examples(
+      "patina services register --name web --port 8080 --http http://127.0.0.1:8080/health",
+      "patina services register web.hcl db.json",
+    )
     .loads(async () => (await changes()).registerCommand);
 
   services
@@ -53,15 +60,21 @@ export const add: AddCommand = (program) => {
     .description("Removes an instance and its checks.")
     .argument("<id>", "the instance's id")
     .option("--node <NAME>", "remove the instance of another node for good, even if that is down")
-    .option("--check", "the id names a check: remove only that").nodeOptions().outputOptions().examples(
-    "patina services deregister web",
-    "patina services deregister web --node edge-7",
-  )
-    .runs(async (id: string, options: { node?: string; check?: true } & CommonFlags, terminal: Terminal) => {
-      const body = { id, node: options.node, check: options.check };
-      const { changeCommand } = await changes();
-      return await changeCommand("deregister", body, options, terminal);
-    });
+    .option("--check", "the id names a check: remove only that")
+    .nodeOptions()
+    .outputOptions()
+    .examples("patina services deregister web", "patina services deregister web --node edge-7")
+    .runs(
+      async (
+        id: string,
+        options: { node?: string; check?: true } & CommonFlags,
+        terminal: Terminal,
+      ) => {
+        const body = { id, node: options.node, check: options.check };
+        const { changeCommand } = await changes();
+        return await changeCommand("deregister", body, options, terminal);
+      },
+    );
 
   services
     .command("maintenance")
@@ -70,12 +83,20 @@ export const add: AddCommand = (program) => {
     )
     .addArgument(new Argument("<switch>", "on or off").choices(["on", "off"]))
     .argument("[id]", "an instance of the node (default: the whole node)")
-    .option("--reason <TEXT>", "shown with the instance's state").nodeOptions().outputOptions().examples(
-    "patina services maintenance on web --reason 'new release'",
-    "patina services maintenance off web",
-  )
+    .option("--reason <TEXT>", "shown with the instance's state")
+    .nodeOptions()
+    .outputOptions()
+    .examples(
+      "patina services maintenance on web --reason 'new release'",
+      "patina services maintenance off web",
+    )
     .runs(
-      async (to: string, id: string | undefined, options: { reason?: string } & CommonFlags, terminal: Terminal) => {
+      async (
+        to: string,
+        id: string | undefined,
+        options: { reason?: string } & CommonFlags,
+        terminal: Terminal,
+      ) => {
         const body = { enable: to === "on", id, reason: options.reason };
         const { changeCommand } = await changes();
         return await changeCommand("maintenance", body, options, terminal);
@@ -87,10 +108,19 @@ export const add: AddCommand = (program) => {
     .description("Reports the status of a TTL check of the node.")
     .argument("<id>", "the check's id, or the id of an instance that has one check")
     .addOption(new Option("--status <STATUS>", "the status").choices(states).default("passing"))
-    .option("--output <TEXT>", "shown as the reason if the status is not passing").nodeOptions().outputOptions().examples("patina services heartbeat worker")
-    .runs(async (id: string, options: { status: string; output?: string } & CommonFlags, terminal: Terminal) => {
-      const body = { id, status: options.status, output: options.output };
-      const { changeCommand } = await changes();
-      return await changeCommand("heartbeat", body, options, terminal);
-    });
+    .option("--output <TEXT>", "shown as the reason if the status is not passing")
+    .nodeOptions()
+    .outputOptions()
+    .examples("patina services heartbeat worker")
+    .runs(
+      async (
+        id: string,
+        options: { status: string; output?: string } & CommonFlags,
+        terminal: Terminal,
+      ) => {
+        const body = { id, status: options.status, output: options.output };
+        const { changeCommand } = await changes();
+        return await changeCommand("heartbeat", body, options, terminal);
+      },
+    );
 };

@@ -38,10 +38,13 @@ export const add: AddCommand = (program) => {
       "--timeout <SECONDS>",
       "time limit of each statement; 0 for none (default: 60 for reads, 300 for writes)",
       seconds("--timeout"),
-    ).nodeOptions().outputOptions("print each row as a JSON object, as --format ndjson does").examples(
-    "patina sql",
-    "patina sql -e 'SELECT * FROM services'",
-    "patina sql --yes migration.sql",
-  )
+    )
+    .nodeOptions()
+    .outputOptions("print each row as a JSON object, as --format ndjson does")
+    .examples(
+      "patina sql",
+      "patina sql -e 'SELECT * FROM services'",
+      "patina sql --yes migration.sql",
+    )
     .loads(async () => (await import("./shell.ts")).sqlCommand);
 };

@@ -1,7 +1,7 @@
 /** The shell's own commands, and the loop that runs a script. */
 import { createReadStream } from "node:fs";
 import { resolve } from "node:path";
-import { Command, CommanderError } from "commander";
+import { type Command, CommanderError } from "commander";
 import { nearest } from "../../../core/base/nearest.ts";
 import { ownValue } from "../../../core/base/own-value.ts";
 import { foldCase } from "../../../core/schema/parse-schema.ts";
@@ -10,6 +10,7 @@ import { type PatinaClient, PatinaError } from "../../client/client.ts";
 import { objectText } from "../../client/wire/row-writer.ts";
 import { shownLine } from "../../engine/observe/terminal-escape.ts";
 import { ownPrefix, type SchemaObject, targetOf } from "../../../core/schema/schema-source.ts";
+import { PatinaCommand } from "../common/patina-command.ts";
 import { add as addImport } from "../import/command.ts";
 import { modes } from "./command.ts";
 import { CliError, exitCodes, usageError } from "../common/exit-codes.ts";
@@ -258,8 +259,8 @@ async function listed(
 
 /** Reads the options with the definition of `patina import`. @throws CliError */
 function importArguments(words: readonly string[]): [path: string, flags: ImportFlags] {
-  const program = new Command().exitOverride().configureOutput({ writeErr() {} });
-  addImport(program, () => {});
+  const program = new PatinaCommand().exitOverride().configureOutput({ writeErr() {} });
+  addImport(program);
   const [command] = program.commands as [Command];
   try {
     const { operands, unknown } = command.parseOptions([...words]);

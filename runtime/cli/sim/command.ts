@@ -69,13 +69,15 @@ export const add: AddCommand = (program) => {
       "run only every N-th of the --runs, starting with the I-th (1 to N)",
       shardOf,
     )
-    .option("--jobs <J>", "number of threads (default: all cores)", wholeNumber("--jobs", 1, 1024)).outputOptions("print one JSON object per scenario; with --list, an array").examples(
-    "patina sim split-heal --seed 42",
-    "patina sim random-nemesis --runs 1000 --nodes 3-9",
-    "patina sim my-scenario.json --seed 7 --trace run.ndjson.gz",
-    "patina sim my-scenario.json --use mine.ts --runs 100",
-    "patina sim split-heal --vary network.loss=0,0.1,0.3 --vary nodes=5,10 --runs 30 --csv out.csv --plot out.svg",
-  )
+    .option("--jobs <J>", "number of threads (default: all cores)", wholeNumber("--jobs", 1, 1024))
+    .outputOptions("print one JSON object per scenario; with --list, an array")
+    .examples(
+      "patina sim split-heal --seed 42",
+      "patina sim random-nemesis --runs 1000 --nodes 3-9",
+      "patina sim my-scenario.json --seed 7 --trace run.ndjson.gz",
+      "patina sim my-scenario.json --use mine.ts --runs 100",
+      "patina sim split-heal --vary network.loss=0,0.1,0.3 --vary nodes=5,10 --runs 30 --csv out.csv --plot out.svg",
+    )
     .loads(async () => (await import("./sim.ts")).simCommand);
   sim
     .command("merge")
@@ -83,7 +85,9 @@ export const add: AddCommand = (program) => {
     .argument("<file...>", "one file per shard")
     .option(...measureOption)
     .option(...csvOption)
-    .option(...plotOption).outputOptions("print one JSON object, as an unsharded sweep would").examples("patina sim merge shard-1.json shard-2.json shard-3.json")
+    .option(...plotOption)
+    .outputOptions("print one JSON object, as an unsharded sweep would")
+    .examples("patina sim merge shard-1.json shard-2.json shard-3.json")
     .loads(async () => (await import("./sim-merge.ts")).mergeCommand);
 };
 

@@ -4,6 +4,9 @@ import type { AddCommand } from "../common/patina-command.ts";
 export const add: AddCommand = (program) => {
   program
     .command("sync-state")
-    .description("Shows which versions of each author a node holds.").nodeOptions().outputOptions().examples("patina sync-state", "patina sync-state --json")
+    .description("Shows which versions of each author a node holds.")
+    .nodeOptions()
+    .outputOptions()
+    .examples("patina sync-state", "patina sync-state --json")
     .loads(async () => (await import("./status.ts")).syncStateCommand);
 };

@@ -30,9 +30,12 @@ export const add: AddCommand = (program) => {
       seconds("--command-timeout"),
       300,
     )
-    .option("--allow-empty", "replace files even if the node holds no data").nodeOptions().outputOptions("print a line of JSON for each file").examples(
-    "patina template --once web.conf.liquid:web.conf",
-    "patina template 'web.conf.liquid:/etc/nginx/conf.d/web.conf:nginx -t && nginx -s reload'",
-  )
+    .option("--allow-empty", "replace files even if the node holds no data")
+    .nodeOptions()
+    .outputOptions("print a line of JSON for each file")
+    .examples(
+      "patina template --once web.conf.liquid:web.conf",
+      "patina template 'web.conf.liquid:/etc/nginx/conf.d/web.conf:nginx -t && nginx -s reload'",
+    )
     .loads(async () => (await import("./template.ts")).templateCommand);
 };

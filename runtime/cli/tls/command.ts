@@ -6,9 +6,10 @@ const maxDays = 36_500;
 
 export const add: AddCommand = (program) => {
   const tls = program
-      .command("tls")
-      .description("Creates the certificates with which nodes authenticate each other.")
-      .enablePositionalOptions().examples(
+    .command("tls")
+    .description("Creates the certificates with which nodes authenticate each other.")
+    .enablePositionalOptions()
+    .examples(
       "patina tls init --dir certs --cluster payments",
       "patina tls node --dir certs --name iad-1 --address 10.0.0.1,iad-1.example.org",
       "patina tls rotate --dir certs --name iad-1 -c /etc/patina/config.toml",
@@ -28,7 +29,9 @@ export const add: AddCommand = (program) => {
       "--force",
       "overwrite an existing authority; certificates of the old and the new one do not accept " +
         "each other",
-    ).outputOptions("print one JSON object with the files and when they expire").examples("patina tls init --dir certs --cluster payments")
+    )
+    .outputOptions("print one JSON object with the files and when they expire")
+    .examples("patina tls init --dir certs --cluster payments")
     .loads(async () => (await import("./tls.ts")).tlsInit);
 
   tls
@@ -41,10 +44,12 @@ export const add: AddCommand = (program) => {
       "IP addresses and DNS names, without ports, that peers connect to",
     )
     .option("--days <N>", "validity in days (default: 365)", wholeNumber("--days", 1, maxDays))
-    .option("--force", "overwrite existing files").outputOptions("print one JSON object with the files and when they expire").examples(
-    "patina tls node --dir certs --name iad-1 --address 10.0.0.1",
-    "patina tls node --dir certs --name iad-1 --address 10.0.0.1,2001:db8::1,iad-1.example.org",
-  )
+    .option("--force", "overwrite existing files")
+    .outputOptions("print one JSON object with the files and when they expire")
+    .examples(
+      "patina tls node --dir certs --name iad-1 --address 10.0.0.1",
+      "patina tls node --dir certs --name iad-1 --address 10.0.0.1,2001:db8::1,iad-1.example.org",
+    )
     .loads(async () => (await import("./tls.ts")).tlsNode);
 
   tls
@@ -57,9 +62,11 @@ export const add: AddCommand = (program) => {
     .option(
       "-c, --config <FILE>",
       "the node's configuration: replace the files that it names, and reload the running node",
-    ).outputOptions("print one JSON object with the files and when they expire").examples(
-    "patina tls rotate --dir certs --name iad-1",
-    "patina tls rotate --dir certs --name iad-1 -c /etc/patina/config.toml",
-  )
+    )
+    .outputOptions("print one JSON object with the files and when they expire")
+    .examples(
+      "patina tls rotate --dir certs --name iad-1",
+      "patina tls rotate --dir certs --name iad-1 -c /etc/patina/config.toml",
+    )
     .loads(async () => (await import("./tls.ts")).tlsRotate);
 };

@@ -5,7 +5,8 @@ export const add: AddCommand = (program) => {
   const token = program
     .command("token")
     .description("Creates, lists and revokes API tokens.")
-    .enablePositionalOptions().examples("patina token create deployer --read '*' --write services,checks");
+    .enablePositionalOptions()
+    .examples("patina token create deployer --read '*' --write services,checks");
 
   token
     .command("create")
@@ -15,21 +16,25 @@ export const add: AddCommand = (program) => {
     .argument("<name>", "a name that says what the token is for")
     .option("--read <TABLES>", "comma-separated tables that it may read; * for all")
     .option("--write <TABLES>", "comma-separated tables that it may write; * for all")
-    .option("--admin", "allow everything").outputOptions("print one JSON object with token and hash").examples(
-    "patina token create deployer --read '*' --write services,checks 2>> patina.toml",
-  )
+    .option("--admin", "allow everything")
+    .outputOptions("print one JSON object with token and hash")
+    .examples("patina token create deployer --read '*' --write services,checks 2>> patina.toml")
     .loads(async () => (await import("./token.ts")).tokenCreateCommand);
 
   token
     .command("list")
     .description("Lists the tokens of a configuration and their rights.")
-    .option("-c, --config <FILE>", "the node's configuration").outputOptions().examples("patina token list -c patina.toml")
+    .option("-c, --config <FILE>", "the node's configuration")
+    .outputOptions()
+    .examples("patina token list -c patina.toml")
     .loads(async () => (await import("./token.ts")).tokenListCommand);
 
   token
     .command("revoke")
     .description("Removes a token from a configuration file.")
     .argument("<name>", "the token's name")
-    .option("-c, --config <FILE>", "the node's configuration").outputOptions().examples("patina token revoke deployer -c patina.toml && patina reload")
+    .option("-c, --config <FILE>", "the node's configuration")
+    .outputOptions()
+    .examples("patina token revoke deployer -c patina.toml && patina reload")
     .loads(async () => (await import("./token.ts")).tokenRevokeCommand);
 };

@@ -2,7 +2,8 @@
 import type { Origin } from "../../../core/crdt/origin.ts";
 import { setCell } from "../../../core/crdt/row.ts";
 import type { ColumnSchema } from "../../../core/crdt/schema.ts";
-import { type Value, valuesEqual } from "../../../core/crdt/value.ts";
+import type { Value } from "../../../core/crdt/value.ts";
+import { otherValue } from "../../../sim/store/rot.ts";
 import type { Engine } from "../../engine/store/database/engine.ts";
 import { KeyRange } from "../../engine/store/merge/key-range.ts";
 
@@ -30,11 +31,4 @@ export function corruptOneCell(engine: Engine): boolean {
     }
   }
   return false;
-}
-
-/** A valid value for the column that differs from `held`. */
-function otherValue({ affinity }: ColumnSchema, held: Value): Value {
-  const value = affinity === "text" || affinity === "blob" ? "rotten" : 666;
-  if (!valuesEqual(value, held)) return value;
-  return typeof value === "string" ? `${value} again` : value + 1;
 }

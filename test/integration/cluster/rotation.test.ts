@@ -45,7 +45,9 @@ test("under load, new certificates on all nodes cost no connection and no write"
   for (const [i, node] of cluster.nodes.entries())
     await node.transact([["INSERT INTO kv VALUES (?, '1')", [`first/${i}`]]], "?wait=all");
   const shaken = async (): Promise<number[]> =>
-    await Promise.all(cluster.nodes.map((node) => node.metric("patina_transport_handshakes_total")));
+    await Promise.all(
+      cluster.nodes.map((node) => node.metric("patina_transport_handshakes_total")),
+    );
   // Two that dialled each other at the same moment may still be settling which connection they keep.
   let before = await shaken();
   for (let calm = 0; calm < 6; ) {

@@ -30,9 +30,7 @@ test("a version counts as applied where its rows can be read, not where it waits
     const answer = await fetch(url, { method: "POST", headers: json, body: insert });
     return answer.json();
   };
-  await expect
-    .poll(async () => (await writer.status()).members.alive, { timeout: 20_000 })
-    .toBe(2);
+  await expect.poll(async () => (await writer.status()).members.alive, { timeout: 20_000 }).toBe(2);
   const { version, actor_id: actor } = (await write("wait=all&wait_timeout=2")) as {
     version: number;
     actor_id: string;

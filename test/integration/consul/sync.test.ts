@@ -7,6 +7,7 @@ import { ConsulAgent } from "../../../runtime/cli/consul/consul-agent.ts";
 import { ConsulSync } from "../../../runtime/cli/consul/consul-sync.ts";
 import { PatinaClient } from "../../../runtime/client/client.ts";
 import { hashToken } from "../../../runtime/engine/rights/token.ts";
+import type { ClusterOptions } from "../../../runtime/lab/cluster/local-cluster.ts";
 import { mockAgent } from "../../support/mock-agent.ts";
 import { needs } from "../../support/needs.ts";
 import { plannedCluster } from "../../support/node-process.ts";
@@ -19,7 +20,7 @@ const corrosionSchema = examplesOf("docs/coming-from/corrosion.md").find(({ text
   text.includes("CREATE TABLE consul_services"),
 )!.text;
 
-async function oneNode(options: LocalClusterOptions) {
+async function oneNode(options: Partial<ClusterOptions>) {
   const cluster = await plannedCluster({ nodes: 1, ...options });
   const node = await cluster.start(0);
   const rows = async (sql: string) => (await node.rows(sql)).map((row) => row.join("|"));

@@ -12,8 +12,7 @@ test("the status is answered while an endless write runs, also if that has only 
     .finally(() => (isRunning = false));
   // The writer's figures are kept for a second, so one of these requests has to ask it.
   const began = (await node.status()).uptime_seconds;
-  const uptime = async () =>
-    (await node.status()).uptime_seconds;
+  const uptime = async () => (await node.status()).uptime_seconds;
   await expect.poll(uptime).toBeGreaterThan(began + 3);
   expect(isRunning).toBe(true);
 });

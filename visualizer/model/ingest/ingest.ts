@@ -9,7 +9,14 @@ import { RowBuilder, VersionBuilder } from "./data-builder.ts";
 import { IntList } from "../grow.ts";
 import { IndexMap } from "./index-map.ts";
 import { diskNames, dropReasons, Kind, kindNames, stateNames, viaNames } from "../kinds.ts";
-import { DamagedLine, isNodeNumber, type JsonObject, LineFields, maxInt, parseLine } from "./line-fields.ts";
+import {
+  DamagedLine,
+  isNodeNumber,
+  type JsonObject,
+  LineFields,
+  maxInt,
+  parseLine,
+} from "./line-fields.ts";
 import { Field, type FieldName, LineScanner } from "./line-scanner.ts";
 import { Labels, Nodes, TextNumbers } from "./names.ts";
 import { SideBuilder } from "./side-builder.ts";

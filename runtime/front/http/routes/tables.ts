@@ -22,7 +22,10 @@ export async function tables(ctx: ApiContext, request: FastifyRequest): Promise<
   return { token: { name, admin, reads_all: admin || read.has("*") }, tables: listed };
 }
 
-export async function origins(ctx: ApiContext, request: FastifyRequest): Promise<{ origins: ValueOrigin[] }> {
+export async function origins(
+  ctx: ApiContext,
+  request: FastifyRequest,
+): Promise<{ origins: ValueOrigin[] }> {
   const table = queryOf(request)["table"];
   if (typeof table !== "string")
     throw new ServiceError("bad_parameter", "name one table: /v1/origins?table=NAME");

@@ -1,5 +1,13 @@
 /** Every command that replaces a user's file keeps the links to it, its owner and its mode. */
-import { chmodSync, chownSync, lstatSync, readFileSync, statSync, symlinkSync, writeFileSync } from "node:fs";
+import {
+  chmodSync,
+  chownSync,
+  lstatSync,
+  readFileSync,
+  statSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { tokenRevokeCommand } from "../../../../../runtime/cli/token/token.ts";

@@ -1,6 +1,7 @@
 /** What is on the disk when, and what is not kept in memory. */
 import fs, { mkdtempSync, rmSync } from "node:fs";
 import { syncBuiltinESMExports } from "node:module";
+import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { actorId, type NodeId } from "../../../../../../core/base/ids.ts";
@@ -8,10 +9,9 @@ import type { Db } from "../../../../../../runtime/base/sqlite/db.ts";
 import { openDatabase } from "../../../../../../runtime/engine/store/database/open-database.ts";
 import { openReader } from "../../../../../../runtime/engine/store/local/reader.ts";
 import { syncFile } from "../../../../../../runtime/engine/store/file/sync.ts";
-import { testFolder } from "../../../../../support/folders.ts";
 
 function opened(): { readonly path: string; readonly writer: Db; readonly reader: Db } {
-  const folder = testFolder();
+  const folder = mkdtempSync(join(tmpdir(), "patina-disk-"));
   const path = join(folder, "state.db");
   const ids = { actor: actorId("a".repeat(32)), node: "b".repeat(32) as NodeId };
   const writer = openDatabase({
@@ -25,6 +25,7 @@ function opened(): { readonly path: string; readonly writer: Db; readonly reader
   onTestFinished(() => {
     reader.close();
     writer.close();
+    rmSync(folder, { recursive: true });
   });
   return { path, writer, reader };
 }
