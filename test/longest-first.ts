@@ -2,11 +2,11 @@
 import { BaseSequencer, type TestSpecification } from "vitest/node";
 
 /** Begun last, one of them would run on alone. Those that wait much stand beside those that compute. */
-const longest = [
+export const longest = [
   "test/e2e/visualizer",
   "test/integration/sim/stores",
   "test/integration/cluster/nemesis",
-  "test/property/thresholds",
+  "test/property/store/thresholds",
   "test/contract/sqlite-store",
   "test/integration/cluster/partition",
   "test/integration/cluster/collection",

@@ -1,5 +1,5 @@
 /** Each mutant of `npm run sim:mutants` still fits the source: its text is there once, and what comes out is a program. */
-import { existsSync, readFileSync } from "node:fs";
+import { globSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { mutants } from "../search/mutants/list.ts";
@@ -13,10 +13,8 @@ describe("mutants", () => {
     expect(mutate(mutant, source)).not.toBe(source);
     expect(mutant.sim.length + mutant.tests.length).toBeGreaterThan(0);
     for (const { scenario } of mutant.sim) expect(scenarioNames).toContain(scenario);
-    for (const path of mutant.tests) {
-      const folder = path.slice(0, path.lastIndexOf("/"));
-      expect(existsSync(join(root, path)) || existsSync(join(root, folder))).toBe(true);
-    }
+    for (const path of mutant.tests)
+      expect(globSync(`${path}*`, { cwd: root }), path).not.toEqual([]);
   });
 
   test("there are at least thirty, each with a name of its own", () => {

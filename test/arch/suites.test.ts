@@ -1,12 +1,14 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
+import { longest } from "../longest-first.ts";
 import { exceptions, suiteOf } from "../suites.ts";
 
-test("every exception to the suites names a test file", () => {
+test("the lists of exceptions and of the longest tests name files that exist", () => {
   const exists = (path: string): boolean =>
-    existsSync(join(import.meta.dirname, "..", `${path}.test.ts`));
-  expect(Object.keys(exceptions).filter((path) => !exists(path))).toEqual([]);
+    existsSync(join(import.meta.dirname, "../..", `${path}.test.ts`));
+  const listed = [...Object.keys(exceptions).map((path) => `test/${path}`), ...longest];
+  expect(listed.filter((path) => !exists(path))).toEqual([]);
 });
 
 test("a new test file is in a suite, whatever its folder", () => {

@@ -8,7 +8,7 @@ import { needsLinux } from "../../support/needs.ts";
 
 /** The processes that a node has started to answer its clients. */
 const workersOf = (pid: number): number[] =>
-  childrenOf(pid).filter((child) => commandOf(child).includes("runtime/front/workers/"));
+  childrenOf(pid).filter((child) => /runtime\/(front\/)?workers\//.test(commandOf(child)));
 
 describe("a node with API workers", needsLinux, () => {
   test("knows a new schema on each of them once the reload has answered, and ends with all of them", async () => {

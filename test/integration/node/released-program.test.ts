@@ -15,6 +15,7 @@ afterAll(() => {
   if (released !== null) rmSync(released, { recursive: true, force: true });
 });
 
+/** @param path in the layout of the release, which differs from today's. */
 async function releasedModule<T>(path: string): Promise<T> {
   return (await import(pathToFileURL(join(released as string, path)).href)) as T;
 }
@@ -46,12 +47,12 @@ test(
   async () => {
     const dir = mkdtempSync(join(tmpdir(), "patina-mixed-"));
     const names = ["a", "b", "c"];
-    const files = "runtime/lab/cluster/cluster-files.ts";
+    const files = "runtime/cluster/cluster-files.ts";
     const { writeCluster } = await releasedModule<{ writeCluster: typeof WriteCluster }>(files);
     const plans = await writeCluster({ dir, names, schema });
     const { NodeProcess: ReleasedProcess } = await releasedModule<{
       NodeProcess: typeof NodeProcess;
-    }>("runtime/lab/cluster/node-process.ts");
+    }>("runtime/cluster/node-process.ts");
     const nodes: NodeProcess[] = [];
     const start = async (i: number, program: typeof NodeProcess): Promise<void> => {
       const { name, configFile } = plans[i] as (typeof plans)[number];

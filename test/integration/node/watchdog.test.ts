@@ -43,7 +43,7 @@ test(
     const node = await cluster.start(0);
     expect((await node.transact(["INSERT INTO kv VALUES ('a', '1')"])).version).toBe(1);
     const store = childrenOf(node.pid).find((pid) =>
-      commandOf(pid).includes("runtime/engine/writer"),
+      /runtime\/(engine\/)?writer\//.test(commandOf(pid)),
     );
     if (store === undefined) throw new Error("the node has a writer process");
     process.kill(store, "SIGSTOP");

@@ -20,7 +20,7 @@ describe("odd values of an earlier version", () => {
   const files = storeFiles(schema);
 
   function openOld(name: "writer" | "peer", letter: string): SqliteStore {
-    const old = new URL(`../../../../golden/stores/odd-values-${name}.db.gz`, import.meta.url);
+    const old = new URL(`../../../../../golden/stores/odd-values-${name}.db.gz`, import.meta.url);
     const path = files.path(`${name}.db`);
     writeFileSync(path, gunzipSync(readFileSync(old)));
     return files.open(letter, { path });
