@@ -64,7 +64,7 @@ export function transportContract(kind: TransportKind): void {
       lengths.forEach((length, i) => {
         a.transport.send(b.address, "sync", true, numbered(i, length));
       });
-      await until("all came", () => b.heard.length === lengths.length, 60_000);
+      await until("all came", () => b.heard.length === lengths.length);
       expect(b.heard.map((heard) => heard.bytes.length)).toEqual(lengths);
       b.heard.forEach((heard, i) => {
         expect(Buffer.compare(heard.bytes, numbered(i, lengths[i]))).toBe(0);
@@ -182,8 +182,8 @@ export function transportContract(kind: TransportKind): void {
       expect(a.transport.stats().queuedBytes).toBeGreaterThan(30 * mebibyte);
       await until("the rest is told", () => a.unreachable.length > 0);
       expect(a.unreachable).toHaveLength(1);
-      await until("all left", () => a.transport.queuedBytes(b.address) === 0, 60_000);
-      await until("those kept arrived", () => b.heard.length >= 31, 60_000);
+      await until("all left", () => a.transport.queuedBytes(b.address) === 0);
+      await until("those kept arrived", () => b.heard.length >= 31);
       b.heard.forEach((heard, i) => expect(numberOf(heard.bytes)).toBe(i));
     });
 
@@ -197,7 +197,7 @@ export function transportContract(kind: TransportKind): void {
         a.transport.send(b.address, "swim", false, numbered(3));
         return b.heard.some((heard) => heard.channel === "swim");
       });
-      await until("it came", () => b.heard.some((heard) => heard.channel === "sync"), 60_000);
+      await until("it came", () => b.heard.some((heard) => heard.channel === "sync"));
       const first = (channel: Channel): number =>
         b.heard.findIndex((heard) => heard.channel === channel);
       expect(first("swim")).toBeLessThan(first("sync"));

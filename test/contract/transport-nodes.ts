@@ -132,8 +132,8 @@ export class TestNodes {
 }
 
 /** Waits until something is so; the time is long because the machine may be busy. */
-export async function until(what: string, so: () => boolean, withinMs = 60_000): Promise<void> {
-  const endMs = performance.now() + withinMs;
+export async function until(what: string, so: () => boolean): Promise<void> {
+  const endMs = performance.now() + 60_000;
   while (!so()) {
     if (performance.now() > endMs) throw new Error(`it never came to this: ${what}`);
     await pause(2);

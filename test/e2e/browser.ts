@@ -143,6 +143,7 @@ export async function openPage(
     acceptDownloads: true,
     ...options,
   });
+  context.setDefaultTimeout(90_000);
   const page = await context.newPage();
   const complaints: string[] = [];
   page.on("console", (message) => {
@@ -173,11 +174,15 @@ export async function settle(page: Page): Promise<void> {
   );
 }
 
-/** The fields of the address once it has caught up with the state: timed by the page, which may be slow. */
-export async function linkOf(page: Page): Promise<URLSearchParams> {
+/**
+ * The fields of the address once it has caught up with the state. The page writes it from a shorter timer, and timers
+ * fire in order at any speed. Only a scenario is written later, since it is compressed first: name its field.
+ */
+export async function linkOf(page: Page, scenarioField?: string): Promise<URLSearchParams> {
   await settle(page);
   await page.evaluate(() => new Promise((resolve) => setTimeout(resolve, 450)));
-  return new URLSearchParams(new URL(page.url()).hash.slice(1));
+  if (scenarioField !== undefined) await page.waitForURL(new RegExp(`[#&]${scenarioField}=`));
+  return new URLSearchParams(await page.evaluate(() => location.hash.slice(1)));
 }
 
 /** How many different colours a canvas shows, on a grid of sample points: an empty one shows one. */

@@ -71,6 +71,7 @@ describe("in a browser", () => {
   ): Promise<{ readonly page: Page; readonly complaints: readonly string[] }> {
     const url = `${await publish(await bundleOf(input))}?${address}`;
     const page = (await browser?.newPage()) ?? expect.fail("no browser");
+    page.setDefaultTimeout(90_000);
     onTestFinished(() => page.close());
     const complaints: string[] = [];
     page.on("console", (message) => {

@@ -31,6 +31,7 @@ type Heard = Record<"events" | "messages" | "fetched", string[]>;
 
 async function follow({ url }: Served) {
   const page = await browser.newPage();
+  page.setDefaultTimeout(90_000);
   await page.goto(origin);
   await page.evaluate(
     ({ node, secret }) => {

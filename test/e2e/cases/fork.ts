@@ -24,7 +24,7 @@ export function forkCases(here: Here): void {
         );
         await eventually(() => page.locator(".panel").count()).toBe(2);
         await eventually(() => page.locator(".metrics tbody tr").count()).toBe(2);
-        const link = await linkOf(page);
+        const link = await linkOf(page, "b-scenario");
         expect(link.get("b-scenario")).toMatch(/^[\w-]+$/);
         await page.keyboard.press("x");
         await settle(page);

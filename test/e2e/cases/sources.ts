@@ -191,7 +191,7 @@ export function sourceCases(here: Here): void {
         await eventually(() => dialog.getByRole("alert").isVisible()).toBe(false);
         await dialog.getByRole("button", { name: "Run", exact: true }).click();
         await whenOpen(one);
-        expect((await linkOf(one)).get("scenario")).toMatch(/^[\w-]+$/);
+        expect((await linkOf(one, "scenario")).get("scenario")).toMatch(/^[\w-]+$/);
       },
       { empty: true },
     );

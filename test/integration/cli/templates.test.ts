@@ -31,7 +31,6 @@ const [schema = ""] = examplesOf("docs/templates.md")
   .map(({ text }) => text);
 const checkScript =
   examplesOf("docs/templates.md").find(({ text }) => text.includes("mktemp"))?.text ?? "";
-const slow = { timeout: 30_000 };
 
 /** `patina template` in the cluster's folder, and what it has said. */
 function templates(cluster: LocalCluster, ...specs: readonly string[]) {
@@ -75,18 +74,18 @@ test("files follow rows, templates and parts of these, over restarts of the node
     cluster,
     "all.liquid:all.txt:cat all.txt >> runs; echo >> runs",
   );
-  await expect.poll(() => text("runs"), slow).toBe("blue\n");
+  await expect.poll(() => text("runs")).toBe("blue\n");
   await write(
     "INSERT INTO backends (service, address, port) VALUES ('b', '::1', 1), ('c', '::1', 1)",
   );
-  await expect.poll(() => text("runs"), slow).toBe("blue\nblue b=1 c=1\n");
+  await expect.poll(() => text("runs")).toBe("blue\nblue b=1 c=1\n");
   await write("INSERT INTO backends (service, address, port) VALUES ('d', '::1', 1)");
   await write("INSERT INTO backends (service, address, port) VALUES ('a', '::1', 1)");
-  await expect.poll(() => text("all.txt"), slow).toBe("blue a=1 b=1");
+  await expect.poll(() => text("all.txt")).toBe("blue a=1 b=1");
 
   writeFileSync(at("row.liquid"), "\n{{ row.service }}\n{{ row.wait }}");
   await expect
-    .poll(() => said.at(-1), slow)
+    .poll(() => said.at(-1))
     .toEqual({
       file: "all.txt",
       changed: false,
@@ -94,23 +93,23 @@ test("files follow rows, templates and parts of these, over restarts of the node
     });
   expect(text("all.txt")).toBe("blue a=1 b=1");
   writeFileSync(at("row.liquid"), "-{{ row.service }}");
-  await expect.poll(() => text("all.txt"), slow).toBe("blue-a-b");
+  await expect.poll(() => text("all.txt")).toBe("blue-a-b");
 
   await cluster.node(0).end("SIGKILL");
   await cluster.start(0);
   await write("DELETE FROM backends WHERE service = 'a'");
-  await expect.poll(() => text("all.txt"), slow).toBe("blue-b-c");
+  await expect.poll(() => text("all.txt")).toBe("blue-b-c");
 
   // Without its database the node is ready at once, and has no rows.
   await cluster.node(0).end("SIGKILL");
   for (const file of globSync(at("*.db*"))) rmSync(file, { recursive: true });
   await cluster.start(0);
-  await expect.poll(() => said.at(-1)?.error ?? "", slow).toContain("is empty");
+  await expect.poll(() => said.at(-1)?.error ?? "").toContain("is empty");
   expect(text("all.txt")).toBe("blue-b-c");
   await write("INSERT INTO backends (service, address, port) VALUES ('e', '::1', 1)");
-  await expect.poll(() => text("all.txt"), slow).toBe("blue-e");
+  await expect.poll(() => text("all.txt")).toBe("blue-e");
   child.kill("SIGTERM");
-  await expect.poll(() => child.exitCode, slow).toBe(0);
+  await expect.poll(() => child.exitCode).toBe(0);
   expect(readdirSync(cluster.dir).filter((name) => name.startsWith("."))).toEqual([]);
 });
 
@@ -217,7 +216,7 @@ async function follows(port: number, write: (sql: string) => Promise<unknown>): 
     const to = await backend(name);
     await write("DELETE FROM backends");
     await write(`INSERT INTO backends (service, address, port) VALUES ('web', '127.0.0.1', ${to})`);
-    await expect.poll(answer, slow).toBe(name);
+    await expect.poll(answer).toBe(name);
   }
 }
 
@@ -243,13 +242,13 @@ describe("the templates of the manual", () => {
       "--check=sh check-upstreams.sh",
       `upstreams.liquid:upstreams.conf:${nginx} -t && if test -s nginx.pid; then ${nginx} -s reload; fi`,
     );
-    await expect.poll(() => said.at(0), slow).toMatchObject({ changed: true, error: null });
+    await expect.poll(() => said.at(0)).toMatchObject({ changed: true, error: null });
     proxy("nginx", nginx.split(" ").slice(1));
-    await expect.poll(() => text("nginx.pid"), slow).not.toBe("");
+    await expect.poll(() => text("nginx.pid")).not.toBe("");
     await follows(port, write);
     const good = text("upstreams.conf");
     await write("INSERT INTO backends VALUES ('web', '127.0.0.1', 99999, 1, 1)");
-    await expect.poll(() => said.at(-1)?.error ?? "", slow).toContain("check of the new file");
+    await expect.poll(() => said.at(-1)?.error ?? "").toContain("check of the new file");
     expect(text("upstreams.conf")).toBe(good);
   });
 
@@ -275,7 +274,7 @@ frontend in
       cluster,
       `backends.liquid:backends.cfg:haproxy -c -q ${files.join(" ")} && ${reload}`,
     );
-    await expect.poll(() => said.at(0), slow).toMatchObject({ changed: true, error: null });
+    await expect.poll(() => said.at(0)).toMatchObject({ changed: true, error: null });
     const { pid } = proxy("haproxy", ["-W", ...files]);
     writeFileSync(at("haproxy.pid"), String(pid));
     await follows(port, write);

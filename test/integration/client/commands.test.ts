@@ -39,7 +39,7 @@ describe("commands that ask a node", () => {
     const first =
       '{"type":"insert","row":{"k":"a","v":1.0}}\n' +
       '{"type":"insert","row":{"k":"b","v":9007199254740993}}\n{"ready":true}\n';
-    await expect.poll(out, { timeout: 20_000 }).toBe(first);
+    await expect.poll(out).toBe(first);
     await write(served, "UPDATE kv SET v = x'00ff' WHERE k = 'a'");
     const second = '{"type":"update","row":{"k":"a","v":[0,255]},"old":{"k":"a","v":1.0}}\n';
     await expect.poll(out).toBe(first + second);
@@ -53,7 +53,7 @@ describe("commands that ask a node", () => {
       env: envOf(served),
     });
     const { out, err, ended } = watch(child);
-    await expect.poll(out, { timeout: 20_000 }).toBe('{"ready":true}\n');
+    await expect.poll(out).toBe('{"ready":true}\n');
     child.stdout.destroy();
     await write(served, "INSERT INTO kv VALUES ('a', 1)");
     expect([await ended, err()]).toEqual([0, ""]);
@@ -86,7 +86,7 @@ describe("commands that ask a node", () => {
     });
     const { out, ended } = watch(child);
     const lines = () => stripVTControlCharacters(out()).split(/\r?\n/);
-    await expect.poll(lines, { timeout: 20_000 }).toEqual(["k  v", "0 rows", ""]);
+    await expect.poll(lines).toEqual(["k  v", "0 rows", ""]);
     await write(served, "INSERT INTO kv VALUES ('a', 1), ('b', 2), ('c', 3)");
     const shown = ["k  v", "a  1", "b  2", "3 rows, the first 2 shown", ""];
     await expect.poll(lines).toEqual(["k  v", "0 rows", ...shown]);

@@ -202,7 +202,7 @@ describe("over cuts and restarts", () => {
         const fresh = new PatinaClient({ address: scene.nodes[0]?.served.address ?? "" });
         const expected = await fresh.query(sql).objects<Account>().all();
         fresh.close();
-        await expect.poll(() => failed ?? seen, { timeout: 20_000, interval: 5 }).toEqual(expected);
+        await expect.poll(() => failed ?? seen, { interval: 5 }).toEqual(expected);
         client.close();
         await reading;
         for (const node of scene.nodes) {

@@ -120,7 +120,7 @@ describe.each(rounds)("through a failing proxy, round %i", (round) => {
         const behind = () =>
           trials.map(({ name }) => name).filter((name) => shown.get(name) !== state);
         await expect
-          .poll(() => (wrong.length > 0 ? [] : behind()), { timeout: 60_000 })
+          .poll(() => (wrong.length > 0 ? [] : behind()))
           .toEqual([]);
         expect(wrong).toEqual([]);
       };
@@ -157,7 +157,7 @@ describe.each(rounds)("through a failing proxy, round %i", (round) => {
         trials.map(({ name }) => name).filter((name) => known.get(name)?.size !== written.size);
       const reach = async (): Promise<void> => {
         await expect
-          .poll(() => (wrong.length > 0 ? [] : behind()), { timeout: 60_000 })
+          .poll(() => (wrong.length > 0 ? [] : behind()))
           .toEqual([]);
         expect(wrong).toEqual([]);
       };

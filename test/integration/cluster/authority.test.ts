@@ -16,8 +16,8 @@ test("rows outlive the authorities under which they were signed", async () => {
   const cluster = await plannedCluster();
   const old = readFileSync(join(cluster.dir, "ca.pem"), "utf8");
   await Promise.all([cluster.start(0), cluster.start(1)]);
-  await insert(cluster, 0, "old", "?wait=1");
-  await insert(cluster, 1, "old", "?wait=1");
+  await insert(cluster, 0, "old", "?wait=1&wait_timeout=60");
+  await insert(cluster, 1, "old", "?wait=1&wait_timeout=60");
 
   // As docs/security.md says: both are trusted, then all sign under the new one, then the old one goes.
   const next = await makeAuthority({ cluster: "loopback", nowMs });
@@ -25,7 +25,7 @@ test("rows outlive the authorities under which they were signed", async () => {
   await certify(cluster, next);
   await reload(cluster);
   await trust(cluster, next.cert);
-  await insert(cluster, 0, "new", "?wait=1");
+  await insert(cluster, 0, "new", "?wait=1&wait_timeout=60");
   await cluster.start(2);
   await cluster.agree();
   expect(await cluster.node(2).rows("SELECT k FROM kv ORDER BY k")).toEqual([

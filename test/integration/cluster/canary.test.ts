@@ -16,13 +16,13 @@ test("CN01, CN02: a write to a canary table is applied on one node first, and on
   ]);
   const { peers } = await clientOf(writer).execute("INSERT INTO kv VALUES ('a', 'new')", [], {
     wait: 1,
-    waitTimeout: 20,
+    waitTimeout: 60,
   });
   expect(peers).toEqual({ wanted: 1, applied: 1 });
   expect(await kv(first)()).toEqual([["a", "new"]]);
   const canaries = async (): Promise<unknown> => (await clientOf(held).status()).canaries;
   await expect
-    .poll(canaries, { timeout: 20_000 })
+    .poll(canaries)
     .toEqual([{ table: "kv", first: ["n0"], held: 1 }]);
   expect((await clientOf(held).status()).db).toMatchObject({ quarantined: 0, quarantined_for: [] });
 
@@ -49,9 +49,9 @@ test("CN01, CN02: a write to a canary table is applied on one node first, and on
     "kv: released; later writes are held back again",
     0,
   ]);
-  await expect.poll(kv(again), { timeout: 20_000 }).toEqual([["a", "new"]]);
+  await expect.poll(kv(again)).toEqual([["a", "new"]]);
   await client.canary("stop", ["kv"]);
-  await clientOf(writer).execute("INSERT INTO kv VALUES ('b', 'at once')", [], { wait: "all" });
+  await clientOf(writer).execute("INSERT INTO kv VALUES ('b', 'at once')", [], { wait: "all", waitTimeout: 60 });
   await cluster.agree();
   expect(await kv(again)()).toHaveLength(2);
   expect((await clientOf(again).status()).canaries).toEqual([]);

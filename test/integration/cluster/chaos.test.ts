@@ -31,7 +31,7 @@ describe("network namespaces", skipFor(whyNoNamespaces()), () => {
     const load = await cutAndStorm(cluster, network);
     await allIsWell(cluster, load);
     // The others reach it by TCP, and each other by QUIC.
-    await expect.poll(() => tcpConnectionsOf(cluster), { timeout: 60_000 }).toEqual([1, 2, 1]);
+    await expect.poll(() => tcpConnectionsOf(cluster)).toEqual([1, 2, 1]);
   });
 
   test("a name that means another machine than at the start is looked up again", async () => {
@@ -45,8 +45,8 @@ describe("network namespaces", skipFor(whyNoNamespaces()), () => {
     // The other knows nobody: it has to be found.
     await cluster.start(0, ["--set", "gossip.bootstrap="]);
     network.hosts(1, `${network.place(0).gossip} seed.patina.test\n`);
-    await expect.poll(() => aliveOf(alone), { timeout: 60_000 }).toBe(2);
-    await alone.transact([["INSERT INTO kept VALUES ('a', 1)", []]], "?wait=1");
+    await expect.poll(() => aliveOf(alone)).toBe(2);
+    await alone.transact([["INSERT INTO kept VALUES ('a', 1)", []]], "?wait=1&wait_timeout=60");
     expect(await cluster.node(0).rows("SELECT k FROM kept")).toEqual([["a"]]);
   });
 });
@@ -79,7 +79,7 @@ describe("five nodes", () => {
     expect(answer).toContain('"eoq"');
     await allIsWell(cluster, load);
     for (const node of cluster.nodes) {
-      await expect.poll(() => aliveOf(node), { timeout: 60_000 }).toBe(5);
+      await expect.poll(() => aliveOf(node)).toBe(5);
     }
   }, 400_000);
 });

@@ -26,9 +26,7 @@ test("SC02: a schema applied on one node is followed by all, one that was down a
   const fresh = await cluster.start(2, withoutFiles);
   for (const node of [one, again, fresh]) {
     await expect
-      .poll(async () => await node.rows("SELECT k, owner FROM kv").catch(() => []), {
-        timeout: 20_000,
-      })
+      .poll(async () => await node.rows("SELECT k, owner FROM kv").catch(() => []))
       .toEqual([["a", "nobody"]]);
     const { schema, db, schema_differences: differences } = await clientOf(node).status();
     expect([schema.tables, db.quarantined, differences]).toEqual([["kv"], 0, []]);
@@ -84,11 +82,11 @@ async function keyAndBack(one: NodeProcess, two: NodeProcess, three: NodeProcess
   await clientOf(one).applySchema(files, { plan: plan.plan, allowDestructive: true });
   const keyOn = (node: NodeProcess) => () =>
     node.rows("SELECT k, name FROM kv, pragma_table_info('kv') WHERE pk = 1").catch(() => []);
-  await expect.poll(keyOn(three), { timeout: 20_000 }).toEqual([["a", "owner"]]);
+  await expect.poll(keyOn(three)).toEqual([["a", "owner"]]);
   following.abort();
   await clientOf(three).undoSchema({ allowDestructive: true });
   for (const node of [one, two])
-    await expect.poll(keyOn(node), { timeout: 20_000 }).toEqual([["a", "k"]]);
+    await expect.poll(keyOn(node)).toEqual([["a", "k"]]);
 }
 
 test("SC11: rows written before a node learned of a new primary key appear under that key after sync", async () => {
@@ -100,7 +98,7 @@ test("SC11: rows written before a node learned of a new primary key appear under
   await clientOf(one).applySchema([{ name: "s.sql", text: kvSchema }]);
   await clientOf(one).execute("INSERT INTO kv VALUES ('a', 'x'), ('b', 'y')");
   const rowsOn = (node: NodeProcess, sql: string) => () => node.rows(sql).catch(() => []);
-  await expect.poll(rowsOn(two, "SELECT count(*) FROM kv"), { timeout: 20_000 }).toEqual([[2]]);
+  await expect.poll(rowsOn(two, "SELECT count(*) FROM kv")).toEqual([[2]]);
   await one.end("SIGTERM");
   await clientOf(two).execute("INSERT INTO kv VALUES ('c', 'z')");
   await clientOf(two).execute("UPDATE kv SET v = 'new' WHERE k = 'a'");
@@ -111,7 +109,7 @@ test("SC11: rows written before a node learned of a new primary key appear under
   await clientOf(maker).applySchema([{ name: "s.sql", text }], { allowDestructive: true });
   const late = await start(1);
   for (const node of [maker, late]) {
-    await expect.poll(rowsOn(node, "SELECT v, k FROM kv ORDER BY v"), { timeout: 20_000 }).toEqual([
+    await expect.poll(rowsOn(node, "SELECT v, k FROM kv ORDER BY v")).toEqual([
       ["new", "a"],
       ["z", "c"],
     ]);

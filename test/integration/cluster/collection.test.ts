@@ -22,7 +22,7 @@ test.each([false, true])(
     await second.transact([["DELETE FROM kv WHERE k <> 'k7'", []]]);
     await cluster.agree();
     const left = (): Promise<unknown> => first.rows("SELECT count(*) FROM kv");
-    await expect.poll(left, { timeout: 60_000, interval: 50 }).toEqual([[1]]);
+    await expect.poll(left, { interval: 50 }).toEqual([[1]]);
     await first.transact([["INSERT INTO kv VALUES ('k8', 'again')", []]]);
     // The node that leads a round counts it.
     const inAll = async (name: string): Promise<number> =>
@@ -94,7 +94,7 @@ test("TR04: a node that is killed before it has installed its snapshot does not 
     .toEqual([["k7", "row"]]);
   expect(cluster.log(1)).toContain("resuming with the snapshot");
   expect(cluster.log(1)).not.toContain("was refused");
-}, 300_000);
+});
 
 /** Puts a row into a database that none of its versions makes. */
 function spoil(path: string): void {

@@ -89,7 +89,7 @@ test("garbage brings no node down, and nothing in another's name is taken or pas
     .poll(logAfterForgeries, { interval: 1000 })
     .toContain("rejected data without a valid signature");
 
-  const answer = await b.transact([["INSERT INTO kv VALUES ('after', '1')", []]], "?wait=1");
+  const answer = await b.transact([["INSERT INTO kv VALUES ('after', '1')", []]], "?wait=1&wait_timeout=60");
   expect(answer.version).toBe(1);
   await cluster.agree();
   for (const node of [a, b]) {

@@ -13,7 +13,7 @@ async function readyz(node: NodeProcess): Promise<{ status: number; why: string 
 
 async function untilReady(node: NodeProcess): Promise<void> {
   const status = async (): Promise<number> => (await readyz(node)).status;
-  await expect.poll(status, { timeout: 60_000, interval: 20 }).toBe(200);
+  await expect.poll(status, { interval: 20 }).toBe(200);
 }
 
 const fill = `WITH RECURSIVE s(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM s WHERE i < 2000)
@@ -44,7 +44,7 @@ test("a node that every seed turns away is not ready, and says why", async () =>
   const stranger = await cluster.start(1, ["--set", "gossip.cluster_id=99"]);
   const why = async (): Promise<string | undefined> => (await readyz(stranger)).why;
   await expect
-    .poll(why, { timeout: 30_000 })
+    .poll(why)
     .toMatch(/the node cannot join through .* cluster with id/);
   const { config } = runningConfigOf({
     config: cluster.plans[1]?.configFile ?? "",

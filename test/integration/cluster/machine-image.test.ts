@@ -50,7 +50,7 @@ async function bothWrite(cluster: LocalCluster, nodes: readonly NodeProcess[]): 
   const count = "SELECT count(*) FROM kv WHERE k LIKE 'after-%'";
   for (const node of cluster.nodes) {
     const rows = async (): Promise<unknown> => (await node.rows(count))[0]?.[0];
-    await expect.poll(rows, { timeout: 60_000, interval: 100 }).toBe(20 * nodes.length);
+    await expect.poll(rows, { interval: 100 }).toBe(20 * nodes.length);
   }
   await cluster.agree();
 }

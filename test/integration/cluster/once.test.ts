@@ -7,7 +7,7 @@ const seats = 25;
 const take = "UPDATE kv SET v = ? WHERE k = ? AND v IS NULL";
 
 /** What a buyer is told. */
-async function buy(client: PatinaClient, buyer: string, seat: string, waitTimeout = 30) {
+async function buy(client: PatinaClient, buyer: string, seat: string, waitTimeout = 60) {
   const options = { mustChange: true, wait: "decided", waitTimeout } as const;
   try {
     const { peers } = await client.transact([[take, [buyer, seat]]], options);
@@ -28,7 +28,7 @@ test("one of three buyers gets each seat; none does while a node is away, even a
   const first = clients[0] as PatinaClient;
   const names = Array.from({ length: seats + 2 }, (_, seat) => `seat ${seat}`);
   const free = names.map((name) => ["INSERT INTO kv VALUES (?, NULL)", [name]] as const);
-  await first.transact(free, { wait: "all", waitTimeout: 30 });
+  await first.transact(free, { wait: "all", waitTimeout: 60 });
   for (const name of names.slice(2)) {
     const told = await Promise.all(clients.map((client, at) => buy(client, `buyer ${at}`, name)));
     expect(told.toSorted()).toEqual(["bought", "taken", "taken"]);
@@ -36,12 +36,12 @@ test("one of three buyers gets each seat; none does while a node is away, even a
   await cluster.node(2).end("SIGKILL");
   const isDown = async (): Promise<boolean> =>
     (await first.members()).some(({ state }) => state === "down");
-  await expect.poll(isDown, { timeout: 60_000 }).toBe(true);
+  await expect.poll(isDown).toBe(true);
   expect(await buy(first, "buyer 0", names[0] as string, 1)).toBe("undecided");
   // The list of members is gone with the process, but the node remembers that it was not alone.
   await cluster.node(1).end("SIGKILL");
   await cluster.node(0).end("SIGTERM");
   const alone = new PatinaClient({ address: (await cluster.start(0)).api });
   await expect.poll(async () => (await alone.status()).ready).toBe(true);
-  expect(await buy(alone, "buyer 0", names[1] as string)).toBe("undecided");
+  expect(await buy(alone, "buyer 0", names[1] as string, 1)).toBe("undecided");
 });

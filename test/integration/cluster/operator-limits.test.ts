@@ -18,7 +18,7 @@ test("CT15: once a lost member is forgotten, wait=decided is met on every node, 
       .node(1)
       .transact([["INSERT INTO kv VALUES (?, '')", [`k${n++}`]]], "?wait=decided&wait_timeout=2");
   expect(await decide()).toMatchObject({ peers: { wanted: 2 } });
-  const slowly = { timeout: 60_000, interval: 2000 };
+  const slowly = { interval: 2000 };
   await expect.poll(() => forget("n2"), slowly).toMatchObject({ status: 0 });
   await expect.poll(decide, slowly).toMatchObject({ peers: { wanted: 1, applied: 1 } });
   await cluster.node(1).end("SIGTERM");
@@ -28,7 +28,7 @@ test("CT15: once a lost member is forgotten, wait=decided is met on every node, 
   });
   await cluster.start(1);
   await expect.poll(decide, slowly).toMatchObject({ peers: { wanted: 1, applied: 1 } });
-}, 300_000);
+});
 
 test("a token's writes are limited in size and rate, and counted by table on each node", async () => {
   const cluster = await plannedCluster({ nodes: 2 });
@@ -59,4 +59,4 @@ test("a token's writes are limited in size and rate, and counted by table on eac
       .poll(() => ask(node, "/metrics", "free"), { interval: 500 })
       .toContain(`patina_table_writes_total{table="kv",source="${source}"} 2\n`);
   }
-}, 200_000);
+});

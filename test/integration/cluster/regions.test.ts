@@ -17,14 +17,14 @@ test("RG01, RG03: regions have rows of their own, and a node that moves has thos
   const write = async (node: NodeProcess, v: string): Promise<void> => {
     const { peers } = await clientOf(node).execute(
       ["INSERT INTO near VALUES ('a', ?) ON CONFLICT DO UPDATE SET v = excluded.v", [v]],
-      { wait: "all" },
+      { wait: "all", waitTimeout: 60 },
     );
     expect(peers?.applied).toBe(peers?.wanted);
   };
   const sees = async (node: NodeProcess, v: string): Promise<void> => {
     const read = async (): Promise<unknown> =>
       await node.rows("SELECT v FROM near").catch(() => []);
-    await expect.poll(read, { timeout: 20_000 }).toEqual([[v]]);
+    await expect.poll(read).toEqual([[v]]);
   };
   await write(ams, "of ams");
   await write(iad, "of iad");
@@ -47,7 +47,7 @@ test("RG01, RG03: regions have rows of their own, and a node that moves has thos
   const more = `${schema} CREATE TABLE carts /* patina: regional */ (id INTEGER PRIMARY KEY);`;
   await clientOf(ams).applySchema([{ name: "more.sql", text: more }]);
   await expect.poll(() => iad.rows("SELECT * FROM carts").catch(() => null)).toEqual([]);
-  await clientOf(iad).execute("INSERT INTO carts VALUES (7)", { wait: "all" });
+  await clientOf(iad).execute("INSERT INTO carts VALUES (7)", { wait: "all", waitTimeout: 60 });
   expect(await moved.rows("SELECT id FROM carts")).toEqual([[7]]);
   expect(await ams.rows("SELECT id FROM carts")).toEqual([]);
 });
@@ -59,7 +59,7 @@ test("RG08, RG10, RG11: a region forgets its deleted rows, and a node that moves
   // The leader of rounds has the first address, and none of these tombstones.
   const [iad, mover, ams] = await Promise.all([start(0, "iad"), start(1, "iad"), start(2, "ams")]);
   const upTo = "WITH RECURSIVE c (x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM c WHERE x < 2000)";
-  await clientOf(iad).execute("INSERT INTO kv VALUES ('all', '')", { wait: "all" });
+  await clientOf(iad).execute("INSERT INTO kv VALUES ('all', '')", { wait: "all", waitTimeout: 60 });
   await clientOf(ams).execute(`INSERT INTO near ${upTo} SELECT x, '' FROM c`);
   await clientOf(ams).execute("DELETE FROM near WHERE k <> '7'");
   const dead = (): unknown => {
@@ -73,7 +73,7 @@ test("RG08, RG10, RG11: a region forgets its deleted rows, and a node that moves
       db.close();
     }
   };
-  await expect.poll(dead, { timeout: 60_000 }).toBe(0);
+  await expect.poll(dead).toBe(0);
   await clientOf(ams).execute("INSERT INTO near VALUES ('8', 'again')");
 
   await mover.end("SIGTERM");

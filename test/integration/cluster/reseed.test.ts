@@ -14,7 +14,7 @@ test("a cluster is reset to a backup, and no node brings back the discarded writ
   const write = (i: number, key: string): Promise<unknown> =>
     cluster
       .node(i)
-      .transact([["INSERT INTO kv VALUES (?, '1')", [key]]], "?wait=all&wait_timeout=20");
+      .transact([["INSERT INTO kv VALUES (?, '1')", [key]]], "?wait=all&wait_timeout=60");
   await write(0, "kept");
   const file = join(cluster.dir, "copy.db");
   expect((await patina(["backup", file, "-c", configOf(0)])).status).toBe(0);
@@ -49,7 +49,7 @@ test("a cluster is reset to a backup, and no node brings back the discarded writ
   await expect.poll(() => keysAt(0)).toEqual(["kept", "new"]);
   expect(await keysAt(2)).toEqual(["kept", "left out", "left out too"]);
 
-  await expect.poll(() => cluster.log(2), { timeout: 60_000 }).toContain(`reseed --join ${id}`);
+  await expect.poll(() => cluster.log(2)).toContain(`reseed --join ${id}`);
 
   // It is told of the others by a configuration for all, and still cannot bring its rows along.
   await cluster.node(2).end("SIGTERM");

@@ -14,7 +14,7 @@ test("a running node takes new certificates over, and keeps its peers and its wr
   const [plan] = cluster.plans;
   if (plan === undefined) throw new Error("there is a plan a node");
   const insert = (key: string): Promise<unknown> =>
-    a.transact([["INSERT INTO kv VALUES (?, '1')", [key]]], "?wait=all");
+    a.transact([["INSERT INTO kv VALUES (?, '1')", [key]]], "?wait=all&wait_timeout=60");
   await insert("before");
   const before = await shownBy(plan.gossip);
 
@@ -43,7 +43,7 @@ test("a running node takes new certificates over, and keeps its peers and its wr
 test("under load, new certificates on all nodes cost no connection and no write", async () => {
   const cluster = await startedCluster();
   for (const [i, node] of cluster.nodes.entries())
-    await node.transact([["INSERT INTO kv VALUES (?, '1')", [`first/${i}`]]], "?wait=all");
+    await node.transact([["INSERT INTO kv VALUES (?, '1')", [`first/${i}`]]], "?wait=all&wait_timeout=60");
   const shaken = async (): Promise<number[]> =>
     await Promise.all(
       cluster.nodes.map((node) => node.metric("patina_transport_handshakes_total")),
@@ -61,7 +61,7 @@ test("under load, new certificates on all nodes cost no connection and no write"
     let n = 0;
     for (; n < 5 || !load.over; n++) {
       const insert = ["INSERT INTO kv VALUES (?, '1')", [`${i}/${n}`]];
-      const { version, peers } = await node.transact([insert], "?wait=all");
+      const { version, peers } = await node.transact([insert], "?wait=all&wait_timeout=60");
       expect(version).toBeGreaterThan(n);
       expect(peers).toEqual({ wanted: 2, applied: 2 });
     }

@@ -104,7 +104,7 @@ test("nodes with different schema files name table and column in log, status and
   };
   const over = async (): Promise<void> => {
     for (const node of nodes)
-      await expect.poll(() => told(node), { timeout: 60_000 }).toEqual([[], "0"]);
+      await expect.poll(() => told(node)).toEqual([[], "0"]);
   };
   // They were started with different files.
   await expect

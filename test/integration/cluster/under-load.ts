@@ -29,7 +29,7 @@ export async function allIsWell(cluster: LocalCluster, load: Load): Promise<void
 /** Waits until `count` more writes have been acknowledged. */
 export async function moreWrites(load: Load, count: number): Promise<void> {
   const goal = load.acknowledged + count;
-  await expect.poll(() => load.acknowledged, { timeout: 60_000 }).toBeGreaterThanOrEqual(goal);
+  await expect.poll(() => load.acknowledged).toBeGreaterThanOrEqual(goal);
 }
 
 /** Writes on both sides of a partition, then with lost and delayed packets, then heals the network. */
@@ -45,7 +45,7 @@ export async function cutAndStorm(cluster: LocalCluster, network: BadNetwork): P
   const seenOn = (node: NodeProcess): Promise<unknown> =>
     node.rows("SELECT k FROM kept WHERE k IN ('across', 'back') ORDER BY k");
   // The partition lasts until failure detection has noticed it.
-  await expect.poll(() => aliveOf(first), { timeout: 60_000 }).toBeLessThan(all.length);
+  await expect.poll(() => aliveOf(first)).toBeLessThan(all.length);
   await moreWrites(load, 40);
   expect([await seenOn(first), await seenOn(last)]).toEqual([[["across"]], [["back"]]]);
   network.heal();

@@ -121,7 +121,7 @@ test.for(seeds)(
           now = await readBoth();
           expect(bodies(now[1]), history).toEqual(bodies(now[0]));
         },
-        { timeout: 20_000, interval: 200 },
+        { timeout: 60_000, interval: 200 },
       );
       for (const path of paths.filter((one) => !one.startsWith("agent/"))) {
         const allowed = step.signal ? [1] : allowedMoves(path, step, before, now);

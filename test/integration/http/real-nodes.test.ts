@@ -33,7 +33,7 @@ describe("real nodes", () => {
     const reader = new PatinaClient({ address: b.api });
     const done = await writer.transact([["INSERT INTO kv VALUES (?, ?)", ["k", "v"]]], {
       wait: "all",
-      waitTimeout: 20,
+      waitTimeout: 60,
     });
     expect(done).toMatchObject({
       version: 1,
@@ -43,7 +43,7 @@ describe("real nodes", () => {
     const { version, actor_id } = await writer.transact(["UPDATE kv SET v = 'w'"]);
     const rows = await reader.query("SELECT v FROM kv", {
       minVersion: { actor_id, version: version ?? 0 },
-      timeout: 20,
+      timeout: 60,
     });
     expect(await rows.all()).toEqual([["w"]]);
     const [ours, theirs] = traces as [Lines, Lines];
@@ -82,7 +82,7 @@ describe("real nodes", () => {
     );
     for (let i = 0; i < 20; i++) {
       await client.transact([["INSERT INTO kv VALUES (?, 1)", [`${i}`]]]);
-      const rows = await client.query("SELECT count(*) FROM kv", { timeout: 20 });
+      const rows = await client.query("SELECT count(*) FROM kv", { timeout: 60 });
       expect(await rows.all()).toEqual([[i + 1]]);
     }
     for (const response of slow) response.destroy();

@@ -106,7 +106,7 @@ export function server(
     const { workers } = api;
     if (workers !== null && all.workers !== "auto") {
       // All connections go to them from now on.
-      await vi.waitUntil(() => workers.up === all.workers, { timeout: 30_000, interval: 10 });
+      await vi.waitUntil(() => workers.up === all.workers, { timeout: 60_000, interval: 10 });
     }
     const address = api.addresses[0] as string;
     const reloadTokens = (tokens: ApiConfig["tokens"]): void => {

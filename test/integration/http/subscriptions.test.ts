@@ -237,7 +237,7 @@ describe.each(wires)("live queries over %s", (_name, open) => {
     await new Promise((resolve) => setTimeout(resolve, 300));
     stream.pause();
     await write(served, "INSERT INTO kv VALUES ('a', hex(zeroblob(5000000)))");
-    await expect.poll(() => metric(served, "patina_http_streams"), { timeout: 20_000 }).toBe(0);
+    await expect.poll(() => metric(served, "patina_http_streams")).toBe(0);
   });
 
   test("count as requests that are answered once their headers are sent", async () => {

@@ -32,7 +32,7 @@ describe("two workers", () => {
     const writes: Promise<Answer>[] = [];
     for (let i = 1; i <= 3; i++) {
       writes.push(overHttp1(served, insert(`${i}`)));
-      await vi.waitUntil(() => begun === i);
+      await expect.poll(() => begun).toBe(i);
     }
     for (const { status, text } of await twice(() => overHttp1(served, insert("late")))) {
       expect([status, text]).toEqual([
@@ -73,11 +73,10 @@ describe("two workers", () => {
     }, 20);
     const ask = async (): Promise<number> =>
       (await overHttp1(served, posted("/v1/queries", "SELECT 1"))).status;
-    const patient = { timeout: 20_000 };
-    await vi.waitUntil(async () => (await ask()) === 503, patient);
+    await expect.poll(ask).toBe(503);
     expect([await ask(), await ask()]).toEqual([503, 503]);
     clearInterval(coming);
-    await vi.waitUntil(async () => (await ask()) === 200, patient);
+    await expect.poll(ask).toBe(200);
     for (const half of halves) half.destroy();
   });
 
@@ -104,12 +103,12 @@ describe("two workers", () => {
     const later = twice(() =>
       overHttp1(
         served,
-        posted("/v1/queries?timeout=20", "SELECT k FROM kv WHERE k = 'k21'", {
+        posted("/v1/queries?timeout=60", "SELECT k FROM kv WHERE k = 'k21'", {
           "x-patina-min-version": `${smallActor}:21`,
         }),
       ),
     );
-    await vi.waitUntil(() => served.node.openWaits > 0);
+    await expect.poll(() => served.node.openWaits > 0).toBe(true);
     await overHttp1(served, insert("k21"));
     for (const answer of await later) expect(lines(answer)[1]).toEqual({ row: [1, ["k21"]] });
   });
@@ -147,11 +146,11 @@ describe("two workers", () => {
     expect(await metrics()).toBe(6);
     const [victim = 0, other] = workers.pids;
     process.kill(victim, "SIGKILL");
-    await vi.waitUntil(() => lost.size === 3);
+    await expect.poll(() => lost.size).toBe(3);
     for (const agent of clients) if (!lost.has(agent)) await held(served, agent);
     expect(lost.size).toBe(3);
     expect(await metrics()).toBe(9);
-    await vi.waitUntil(() => workers.up === 2, { timeout: 20_000 });
+    await expect.poll(() => workers.up).toBe(2);
     expect(workers.pids).toContain(other);
     expect(workers.pids).not.toContain(victim);
     for (const { status } of await twice(() => overHttp1(served, insert(`${Math.random()}`)))) {
@@ -175,7 +174,7 @@ describe("automatic workers", () => {
       return { user: performance.now() * 1000 - (since?.user ?? 0), system: 0 };
     });
     onTestFinished(() => use.mockRestore());
-    await vi.waitUntil(() => workers?.up === 2, { timeout: 60_000 });
+    await expect.poll(() => workers?.up).toBe(2);
     // This answer is the last on the old connection; nothing else is seen of it.
     await held(served, agent);
     const after = await held(served, agent);

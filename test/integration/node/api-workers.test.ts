@@ -1,7 +1,7 @@
 /** A real node whose clients are answered by workers: what a reload changes, and how it ends. */
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { describe, expect, test, vi } from "vitest";
+import { describe, expect, test } from "vitest";
 import { childrenOf, commandOf } from "../../support/child-processes.ts";
 import { startedCluster } from "../../support/node-process.ts";
 import { needsLinux } from "../../support/needs.ts";
@@ -16,7 +16,7 @@ describe("a node with API workers", needsLinux, () => {
     const node = cluster.node(0);
     const up = (): number =>
       cluster.log(0).split("an API worker is accepting connections").length - 1;
-    await vi.waitUntil(() => up() === 2, { timeout: 60_000 });
+    await expect.poll(() => up()).toBe(2);
     /** Each on a connection of its own: they meet both workers. */
     const both = async (sql: string): Promise<number[]> => {
       const headers = { "content-type": "application/json", connection: "close" };

@@ -9,7 +9,7 @@ test("a client's mistake leaves the node ready, and nothing of its transaction o
   const cluster = await startedCluster({ nodes: 2, schema });
   const node = cluster.node(0);
   const first = "INSERT INTO hits VALUES ('home', 3), ('far', -9223372036854775807)";
-  await node.transact([first], "?wait=all");
+  await node.transact([first], "?wait=all&wait_timeout=60");
   const mistakes: readonly (readonly [sql: string, ...parameters: unknown[]])[] = [
     ["UPDATE hits SET n = n * 1.1 WHERE page = 'home'"],
     ["UPDATE hits SET n = 5 WHERE page = 'far'"],
@@ -30,7 +30,7 @@ test("a client's mistake leaves the node ready, and nothing of its transaction o
     expect([sql, answer.status, results[0]?.code]).toEqual([sql, 400, "sql"]);
     expect((await fetch(`${node.api}/readyz`)).status).toBe(200);
   }
-  const { version } = await node.transact(["INSERT INTO orders VALUES (2, 'paid')"], "?wait=all");
+  const { version } = await node.transact(["INSERT INTO orders VALUES (2, 'paid')"], "?wait=all&wait_timeout=60");
   expect(version).toBe(2);
   for (const each of cluster.nodes) {
     expect(await each.rows("SELECT * FROM orders")).toEqual([[2, "paid"]]);

@@ -23,7 +23,7 @@ test("a full disk stops one node's writes, not the cluster", needsSmallDisk, asy
     cluster.start(1, ["--set", `db.path=${join(mounted, "n1.db")}`]),
     cluster.start(2),
   ]);
-  await a.transact([["INSERT INTO kv VALUES ('first', '1')", []]], "?wait=all");
+  await a.transact([["INSERT INTO kv VALUES ('first', '1')", []]], "?wait=all&wait_timeout=60");
   const half = "x".repeat(512 * 1024);
   for (let i = 0; i < 40; i++) {
     const { version } = await a.transact([["INSERT INTO kv VALUES (?, ?)", [`big${i}`, half]]]);
@@ -33,12 +33,12 @@ test("a full disk stops one node's writes, not the cluster", needsSmallDisk, asy
     const answer = await fetch(`${full.api}/metrics`);
     return /^patina_store_failures_total (\d+)/m.exec(await answer.text())?.[1] ?? "0";
   };
-  await expect.poll(async () => Number(await failures()), { timeout: 60_000 }).toBeGreaterThan(0);
+  await expect.poll(async () => Number(await failures())).toBeGreaterThan(0);
   expect(await full.rows("SELECT count(*) > 0 FROM kv")).toEqual([[1]]);
   expect(await cluster.node(2).rows("SELECT count(*) > 0 FROM kv")).toEqual([[1]]);
 
   const told = "could not store changes from peers; retrying";
-  await expect.poll(() => cluster.log(1), { timeout: 60_000 }).toContain("disk is full");
+  await expect.poll(() => cluster.log(1)).toContain("disk is full");
   expect(cluster.log(1)).toContain(told);
   const ready = async (): Promise<unknown> => {
     const answer = await fetch(`${full.api}/readyz`);
@@ -54,7 +54,7 @@ test("a full disk stops one node's writes, not the cluster", needsSmallDisk, asy
   execFileSync("mount", ["-o", "remount,size=400m", mounted]);
   await cluster.agree();
   await expect
-    .poll(() => cluster.log(1), { timeout: 60_000 })
+    .poll(() => cluster.log(1))
     .toContain("changes from peers can be stored again");
   expect(await ready()).toEqual([200, { ready: true }]);
   expect((await fetch(`${full.api}/v1/health`)).status).toBe(200);
@@ -62,7 +62,7 @@ test("a full disk stops one node's writes, not the cluster", needsSmallDisk, asy
   expect(await full.rows("SELECT count(*) FROM kv")).toEqual([[41]]);
   const { version } = await full.transact(
     [["INSERT INTO kv VALUES ('room', '1')", []]],
-    "?wait=all",
+    "?wait=all&wait_timeout=60",
   );
   expect(version).toBe(1);
 });
@@ -151,7 +151,7 @@ test(
     mkdirSync(kept);
     const node = await cluster.start(0, ["--set", `backup.target=${kept}`]);
     await node.transact(["INSERT INTO kv VALUES ('large', hex(randomblob(2000000)))"]);
-    await expect.poll(() => cluster.log(0), { timeout: 60_000 }).toContain("a backup was made");
+    await expect.poll(() => cluster.log(0)).toContain("a backup was made");
     const file = join(cluster.dir, "copy.db");
     expect((await node.post("/v1/backup", { path: file })).status).toBe(200);
     await node.end("SIGTERM");
@@ -166,7 +166,7 @@ test(
     expect(readdirSync(disk.path).filter((name) => !name.endsWith(".partial"))).toEqual([]);
     const full = await cluster.start(0, ["--set", `backup.target=${disk.path}`]);
     await expect
-      .poll(() => cluster.log(0), { timeout: 60_000 })
+      .poll(() => cluster.log(0))
       .toMatch(/no backup could be made.*the disk is full; free some space/);
     await full.end("SIGTERM");
     disk.makeRoom();

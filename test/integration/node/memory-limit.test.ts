@@ -64,7 +64,7 @@ test(
     expect(most / limit).toBeLessThan(1.5);
     // It has room again, and everything that it has acknowledged.
     await expect
-      .poll(async () => (await post("queries", "SELECT count(*) FROM t"))[1], { timeout: 30_000 })
+      .poll(async () => (await post("queries", "SELECT count(*) FROM t"))[1])
       .toContain(`[${taken}]`);
   },
 );

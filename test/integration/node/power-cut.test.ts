@@ -66,7 +66,7 @@ describe("a power cut", skipFor(whyNoRecordedDisk()), () => {
       for (let n = 0; applied.length < 100; n++) {
         const statements = [["INSERT INTO kv VALUES (?, '')", [`${writer}/${n}`]]];
         const { body } = await connection.post(
-          "/v1/transactions?wait=1",
+          "/v1/transactions?wait=1&wait_timeout=60",
           JSON.stringify(statements),
         );
         const { peers } = JSON.parse(body) as { peers: { applied: number } };

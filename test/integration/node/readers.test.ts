@@ -376,11 +376,11 @@ test("of readers with nothing to do all but one are ended soon, and the last one
   let most = 0;
   const asked = Promise.all([1, 2, 3, 4].map(() => all(readers, long)));
   await expect
-    .poll(() => (most = Math.max(most, readers.size)), { timeout: 30_000, interval: 20 })
+    .poll(() => (most = Math.max(most, readers.size)), { interval: 20 })
     .toBeGreaterThan(1);
   expect(await asked).toEqual([1, 2, 3, 4].map(() => [[2_000_000]]));
   const restSince = performance.now();
   await expect.poll(() => readers.size).toBe(1);
-  await expect.poll(() => readers.size, { timeout: 30_000 }).toBe(0);
+  await expect.poll(() => readers.size).toBe(0);
   expect(performance.now() - restSince).toBeGreaterThan(2000);
 });

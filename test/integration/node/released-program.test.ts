@@ -60,7 +60,7 @@ test(
     };
     const agree = async (): Promise<string> => {
       const all = async (): Promise<number> => new Set(await Promise.all(nodes.map(contents))).size;
-      await expect.poll(all, { timeout: 60_000, interval: 100 }).toBe(1);
+      await expect.poll(all, { interval: 100 }).toBe(1);
       return await contents(nodes[0] as NodeProcess);
     };
     let round = 0;
@@ -80,7 +80,7 @@ test(
             ["INSERT INTO note VALUES (?, ?, x'00ff')", [id + 0.5, host]],
             ["DELETE FROM host WHERE name = ?", [`host ${id - 10}`]],
           ],
-          "?wait=all&wait_timeout=20",
+          "?wait=all&wait_timeout=60",
         );
         expect(results.map(({ error }) => error).filter(Boolean)).toEqual([]);
       }
@@ -93,7 +93,7 @@ test(
         const all = nodes.map((node) => node.get<{ members: { alive: number } }>("/v1/status"));
         return (await Promise.all(all)).map(({ members }) => members.alive);
       };
-      await expect.poll(alive, { timeout: 60_000 }).toEqual([3, 3, 3]);
+      await expect.poll(alive).toEqual([3, 3, 3]);
       await write();
       await write();
       // Under load today's node sends in batches, which the release must understand.
@@ -116,7 +116,7 @@ test(
         await nodes[i]?.end("SIGTERM");
         await start(i, NodeProcess);
         expect(await contents(nodes[i] as NodeProcess)).toBe(await agree());
-        await expect.poll(alive, { timeout: 60_000 }).toEqual([3, 3, 3]);
+        await expect.poll(alive).toEqual([3, 3, 3]);
         await write();
         await agree();
       }

@@ -169,7 +169,7 @@ describe("a node without tokens", () => {
     async (workers) => {
       const { ask, fronts } = await served([lines(), exposed, httpApi], { workers });
       const api = fronts.running(httpApi);
-      await vi.waitUntil(() => (api?.workers?.up ?? 0) === workers, { timeout: 60_000 });
+      await expect.poll(() => (api?.workers?.up ?? 0)).toBe(workers);
       fronts.reload(configOf({ tokens: [] }), true);
       await fronts.settled();
       expect(await ask("SELECT 1")).toBe("who are you?");
@@ -315,7 +315,7 @@ describe("clients", () => {
     socket.write("HOLD\n");
     await expect.poll(() => service.streams.inside).toBe(1);
     socket.write(`${token} SELECT hex(zeroblob(1000000))\n`.repeat(12));
-    await expect.poll(() => service.streams.inside, { timeout: 60_000 }).toBe(0);
+    await expect.poll(() => service.streams.inside).toBe(0);
   });
 
   test("new streams are refused while memory is short", async () => {

@@ -37,9 +37,7 @@ test("every node reports the last version of each author, as 16 bytes and a numb
   const bytes = [...Buffer.from(cluster.node(0).actorId, "hex")];
   for (const node of [0, 1]) {
     await expect
-      .poll(async () => lines(await ask(node, "/v1/queries", versions)).slice(0, -1), {
-        timeout: 20_000,
-      })
+      .poll(async () => lines(await ask(node, "/v1/queries", versions)).slice(0, -1))
       .toEqual([{ columns: ["site_id", "db_version"] }, { row: [1, [bytes, 1]] }]);
     expect(lines(await ask(node, "/v1/queries", gaps)).slice(0, -1)).toEqual([
       { columns: ["actor_id", "start", "end"] },

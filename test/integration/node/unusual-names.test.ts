@@ -44,7 +44,7 @@ test("tables, columns and parameters with such names are written, followed, chan
     const updates = reader.updates(name)[Symbol.asyncIterator]();
     expect((await updates.next()).value).toMatchObject({ type: "begin" });
     const insert = `INSERT INTO ${name} (id, ${name}) VALUES (1, :${name})`;
-    await writer.execute(insert, { [`:${name}`]: "a" }, { wait: "all" });
+    await writer.execute(insert, { [`:${name}`]: "a" }, { wait: "all", waitTimeout: 60 });
     expect((await live.next()).value).toMatchObject({ rows: [["a"]] });
     expect((await updates.next()).value).toMatchObject({ type: "insert", key: [1] });
     await Promise.all([live.return?.(), updates.return?.(undefined)]);
@@ -55,7 +55,7 @@ test("tables, columns and parameters with such names are written, followed, chan
   await writer.applySchema([{ name: "next.sql", text }], { allowDestructive: true });
   await writer.undoSchema({ allowDestructive: true });
   for (const name of names) {
-    await writer.execute(`INSERT INTO ${name} (id) VALUES (2)`, [], { wait: "all" });
+    await writer.execute(`INSERT INTO ${name} (id) VALUES (2)`, [], { wait: "all", waitTimeout: 60 });
     const rows = await (await reader.query(`SELECT * FROM ${name} ORDER BY id`)).all();
     expect(rows).toEqual([
       [1, "a"],

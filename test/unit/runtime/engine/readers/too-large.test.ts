@@ -22,7 +22,7 @@ test(
     const others = readerPids();
     await node.readers.query({ sql: "SELECT 1", parameters: [], timeoutMs: null });
     const pid = readerPids().find((one) => !others.includes(one)) as number;
-    const result = node.readers.query({ sql: endless, parameters: [], timeoutMs: 5000 });
+    const result = node.readers.query({ sql: endless, parameters: [], timeoutMs: null });
     node.take({ type: "readerTooLarge", pid });
     signal(pid, "SIGKILL");
     await expect(result).rejects.toMatchObject({ code: "refused" });

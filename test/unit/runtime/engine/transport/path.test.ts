@@ -108,7 +108,7 @@ describe("a path that does not carry long packets", () => {
       a.transport.send(b.address, "sync", true, numbered(i, 100_000));
       b.transport.send(a.address, "sync", true, numbered(i, 100_000));
     }
-    await until("all came", () => b.heard.length === 6 && a.heard.length === 5, 30_000);
+    await until("all came", () => b.heard.length === 6 && a.heard.length === 5);
     expect(a.heard.map(({ bytes }) => numberOf(bytes))).toEqual([1, 2, 3, 4, 5]);
     expect(a.unreachable.concat(b.unreachable)).toEqual([]);
     await until("it is told", () => (a.datagramBytes.at(-1) ?? 0) < 1400);
@@ -124,7 +124,7 @@ test("a silent peer is given up, and reported for each channel in use", async ()
   await until("they are connected", () => b.heard.length === 1);
   proxy.passes = () => false;
   a.transport.send(b.address, "sync", true, numbered(1));
-  await until("it is told", () => a.unreachable.length > 0, 15_000);
+  await until("it is told", () => a.unreachable.length > 0);
   const names = a.unreachable.map(({ to, channel }) => `${to} ${channel}`);
   expect(names).toContain(`${b.address} sync`);
   expect(names).toContain(`${b.address} gossip`);
@@ -143,7 +143,7 @@ test("a tenth of all packets lost, each way: everything arrives in order", async
     a.transport.send(b.address, "sync", true, numbered(i, 2000));
     b.transport.send(a.address, "gossip", true, numbered(i, 2000));
   }
-  await until("all came", () => b.heard.length === 201 && a.heard.length === 200, 60_000);
+  await until("all came", () => b.heard.length === 201 && a.heard.length === 200);
   expect(a.heard.map(({ bytes }) => numberOf(bytes))).toEqual([...Array(200).keys()]);
   expect(a.unreachable.concat(b.unreachable)).toEqual([]);
   proxy.close();

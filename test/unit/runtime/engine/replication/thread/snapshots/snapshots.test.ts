@@ -151,7 +151,7 @@ test("TR04: a download that is not needed after a restart is removed", async () 
   expect(world.files).toEqual(["self.snapshot"]);
   world.nowMs += 600_000;
   world.taker.idle();
-  await expect.poll(() => world.files, { timeout: 30_000 }).toEqual([]);
+  await expect.poll(() => world.files).toEqual([]);
 });
 
 test("CT11, TR01: when the sender is gone, nothing of its longer snapshot stays in the next one", async () => {
