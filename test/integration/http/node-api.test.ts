@@ -1,6 +1,6 @@
 /** What the API has beyond Corrosion's: waiting, keys, limits, health. */
 import { connect as connectTcp } from "node:net";
-import { describe, expect, test } from "vitest";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { checkClock, checkSchemas } from "../../../runtime/cli/doctor/node.ts";
 import type { NodeConfig } from "../../../runtime/engine/config/node-config.ts";
 import { json, lines, overHttp1, overHttp2, posted, server } from "./served.ts";
@@ -143,18 +143,20 @@ describe("queries", () => {
 
   test("a timeout before the first row is 504, later a last line", async () => {
     const served = await start();
-    served.node.beforeBatch = () => new Promise((resolve) => setTimeout(resolve, 30));
-    const early = await overHttp1(served, posted("/v1/queries?timeout=0.01", endless));
+    vi.useFakeTimers({ toFake: ["performance"] });
+    onTestFinished(() => void vi.useRealTimers());
+    const pass = async (ms: number): Promise<void> => void vi.advanceTimersByTime(ms);
+    served.node.beforeBatch = () => pass(200_000);
+    const early = await overHttp1(served, posted("/v1/queries?timeout=100", endless));
     expect([early.status, json(early)["code"]]).toEqual([504, "timeout"]);
     let batches = 0;
-    served.node.beforeBatch = () =>
-      batches++ < 3 ? Promise.resolve() : new Promise((resolve) => setTimeout(resolve, 300));
-    const late = await overHttp1(served, posted("/v1/queries?timeout=0.2", endless));
+    served.node.beforeBatch = () => pass(batches++ < 3 ? 0 : 200_000);
+    const late = await overHttp1(served, posted("/v1/queries?timeout=100", endless));
     expect(late.status).toBe(200);
     // Corrosion's clients read an object with one key.
     expect(lines(late).at(-1)).toEqual({ error: expect.any(String) });
     batches = 0;
-    const full = posted("/v1/queries?timeout=0.2", endless, { "x-patina-errors": "full" });
+    const full = posted("/v1/queries?timeout=100", endless, { "x-patina-errors": "full" });
     const asked = lines(await overHttp1(served, full)).at(-1);
     expect(asked).toEqual({ error: expect.any(String), code: "timeout" });
     expect(served.node.openQueries).toBe(0);

@@ -73,11 +73,12 @@ describe.each(ways)("%s", (_way, cert) => {
 
   test("half a body over HTTP/2 is 408, and a session without requests ends", async () => {
     const { address } = await start({}, undefined, soon);
+    const ask = async (): Promise<unknown> => {
     const session = connectHttp2(`${secure ? "https" : "http"}://${address}`, {
       rejectUnauthorized: false,
     });
     const ended = new Promise((resolve) => {
-      session.on("close", resolve);
+      session.on("error", () => {}).on("close", resolve);
     });
     const stream = session.request({
       ":method": "POST",
@@ -88,10 +89,14 @@ describe.each(ways)("%s", (_way, cert) => {
     stream.write('"SELECT');
     const status = await new Promise((resolve) => {
       stream.on("response", (headers) => resolve(headers[":status"]));
+      stream.on("close", resolve);
     });
-    expect(status).toBe(408);
     stream.close();
     await ended;
+    return status;
+    };
+    // A session that is ended as idle before its request arrives has no status.
+    await expect.poll(ask).toBe(408);
   });
 
   test("a client that writes all of an oversized body before it reads still gets the error", async () => {

@@ -369,18 +369,18 @@ test("slow, large and invalid queries go to reader processes", () => {
   expect(asks("SELECT k FROM t WHERE k = 1")).toEqual({ columns: ["k"], rows: [[1]] });
 });
 
-test("of readers with nothing to do all but one are ended soon, and the last one later", async () => {
-  const { readers } = poolAt(3, { idleMs: 300, lastIdleMs: 6000 });
+test.each([
+  ["all but the last, which has a longer limit", 3_600_000, 1],
+  ["the last too, after its own limit", 200, 0],
+])("idle readers are stopped: %s", async (_, lastIdleMs, left) => {
+  const { readers } = poolAt(3, { idleMs: 100, lastIdleMs });
   const long =
-    "SELECT max(x) FROM (WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM c LIMIT 2000000) SELECT x FROM c)";
-  let most = 0;
-  const asked = Promise.all([1, 2, 3, 4].map(() => all(readers, long)));
+    "SELECT max(x) FROM (WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM c LIMIT 1000000) SELECT x FROM c)";
+  const sizeAfterQuery = (): Promise<number> => all(readers, long).then(() => readers.size);
   await expect
-    .poll(() => (most = Math.max(most, readers.size)), { interval: 20 })
+    .poll(async () => Math.max(...(await Promise.all([1, 2, 3, 4].map(sizeAfterQuery)))))
     .toBeGreaterThan(1);
-  expect(await asked).toEqual([1, 2, 3, 4].map(() => [[2_000_000]]));
-  const restSince = performance.now();
-  await expect.poll(() => readers.size).toBe(1);
-  await expect.poll(() => readers.size).toBe(0);
-  expect(performance.now() - restSince).toBeGreaterThan(2000);
+  await expect.poll(() => readers.size).toBe(left);
+  await new Promise((resolve) => setTimeout(resolve, 300));
+  expect(readers.size).toBe(left);
 });

@@ -1,7 +1,12 @@
 /** The watchdog tells once of what is not responding, and again when it goes on. */
 import { pino } from "pino";
-import { expect, test, vi } from "vitest";
+import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { Watchdog } from "../../../../runtime/node/watchdog.ts";
+
+const stuckMs = 60;
+
+beforeEach(() => void vi.useFakeTimers());
+afterEach(() => void vi.useRealTimers());
 
 function watched(restart: boolean): {
   readonly lines: string[];
@@ -27,7 +32,7 @@ function watched(restart: boolean): {
     stop: () => {},
   };
   const watchdog = new Watchdog({
-    stuckMs: 60,
+    stuckMs,
     restart,
     log,
     everyMs: null,
@@ -42,15 +47,17 @@ function watched(restart: boolean): {
 
 test("a stuck writer process is logged once, and again when it recovers", async () => {
   const state = watched(false);
-  await expect.poll(() => state.alive(), { interval: 20 }).toBeGreaterThan(2);
+  await vi.advanceTimersByTimeAsync(2 * stuckMs);
+  expect(state.alive()).toBeGreaterThan(2);
   state.busyMs = 100;
-  await expect
-    .poll(() => state.lines, { interval: 20 })
-    .toEqual(["the writer process is not responding"]);
+  await vi.advanceTimersByTimeAsync(2 * stuckMs);
+  expect(state.lines).toEqual(["the writer process is not responding"]);
   const told = state.alive();
-  await expect.poll(() => state.alive(), { interval: 20 }).toBeGreaterThan(told + 2);
+  await vi.advanceTimersByTimeAsync(2 * stuckMs);
+  expect(state.alive()).toBeGreaterThan(told + 2);
   state.busyMs = 0;
-  await expect.poll(() => state.lines, { interval: 20 }).toHaveLength(2);
+  await vi.advanceTimersByTimeAsync(2 * stuckMs);
+  expect(state.lines).toHaveLength(2);
   expect(state.lines[1]).toBe("the writer process is responding again");
   expect(state.gaveUp).toEqual([]);
   state.stop();
@@ -58,11 +65,13 @@ test("a stuck writer process is logged once, and again when it recovers", async 
 
 test("an unresponsive network thread stops the node if so configured", async () => {
   const state = watched(true);
-  await expect.poll(() => state.alive(), { interval: 20 }).toBeGreaterThan(0);
+  await vi.advanceTimersByTimeAsync(2 * stuckMs);
+  expect(state.alive()).toBeGreaterThan(0);
   state.hangs = true;
-  await expect.poll(() => state.gaveUp, { interval: 20 }).toEqual(["the network thread"]);
+  await vi.advanceTimersByTimeAsync(2 * stuckMs);
+  expect(state.gaveUp).toEqual(["the network thread"]);
   const told = state.alive();
-  await new Promise((resolve) => setTimeout(resolve, 60));
+  await vi.advanceTimersByTimeAsync(2 * stuckMs);
   expect(state.alive()).toBe(told);
   state.stop();
 });

@@ -114,11 +114,7 @@ describe("an S3 store", () => {
   });
 
   test("that stalls times out in every kind of request, whatever the expected size", async () => {
-    const {
-      impatient: target,
-      asked,
-      told,
-    } = await storeWith((request, response) => {
+    const { impatient: target, told } = await storeWith((request, response) => {
       if (request.headers.range !== undefined) response.writeHead(206).write("con");
     });
     const failures = [
@@ -131,7 +127,8 @@ describe("an S3 store", () => {
     for (const failure of await Promise.all(failures)) {
       expect(failure).toContain("timed out; gave up after 3 attempts");
     }
-    expect([asked.length, told.length]).toEqual([12, 8]);
+    // Retries are counted at the client: a request may time out before the server has seen it.
+    expect(told).toHaveLength(8);
   });
 
   test("that is slow but steady is waited for", async () => {

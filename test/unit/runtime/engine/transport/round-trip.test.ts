@@ -77,20 +77,16 @@ test("a lost last packet is sent again at once where QUIC's round trip is far to
     expect(sent).toBeLessThan(600);
   }
   await pause(100);
-  let looked = 0;
-  const looks = setInterval(() => {
-    looked++;
-    there.poll();
-  }, 1000);
-  onTestFinished(() => clearInterval(looks));
   member.losing = true;
   pipe.write(gossipLane, Buffer.from("the last"));
   await until("it got lost", () => member.lost > 0);
   member.losing = false;
-  looked = 0;
-  await until("it came", () => member.read(gossipStream).endsWith("the last"));
-  // QUIC's own timer is longer than its round trip, which is more than 2.5 s.
-  expect(looked).toBeLessThanOrEqual(2);
+  // A poll every 20 steps, or each second on an idle machine. QUIC's own timer would take more than 2.5 s.
+  for (let step = 1; !member.read(gossipStream).endsWith("the last"); step++) {
+    expect(step).toBeLessThan(60);
+    if (step % 20 === 0) there.poll();
+    await pause(50);
+  }
 });
 
 test("a dialling node's id tells how long its packets will be, or a little less", () => {
