@@ -9,10 +9,11 @@ const shared = /^runtime\/engine\/(service|rights|live|readers|writer|store)\//;
 const httpModule = /^(node:http|fastify$|ws$)|\/node-http\.ts$/;
 const routeOrParameter = /\/v1\/|\b(from|timeout)=(?!\w)/;
 
-const noHttpRule: Rule = ({ path, tokens }) => {
+const noHttpRule: Rule = (file) => {
+  const { path } = file;
   if (!shared.test(path) || path === "runtime/engine/service/released-codes.ts") return [];
-  const imports = importsOf(tokens).filter(({ from }) => httpModule.test(from));
-  const texts = tokens.filter(
+  const imports = importsOf(file.tokens).filter(({ from }) => httpModule.test(from));
+  const texts = file.tokens.filter(
     ({ kind, text }) =>
       (kind === "string" || kind === "template") &&
       (routeOrParameter.test(text) || Object.hasOwn(httpErrorStatus, text)),

@@ -20,7 +20,14 @@ const passedOver = new Set(["node_modules", "dist", "coverage", ".git", ".vite"]
 const code = /\.(ts|tsx|js|mjs)$/;
 
 export function sourceFile(path: string, text: string): SourceFile {
-  return { path, text, tokens: code.test(path) ? tokensOf(text) : [] };
+  let tokens: Token[] | undefined;
+  return {
+    path,
+    text,
+    get tokens() {
+      return (tokens ??= code.test(path) ? tokensOf(text) : []);
+    },
+  };
 }
 
 export function pathsUnder(folder: string): string[] {
@@ -34,8 +41,13 @@ export function pathsUnder(folder: string): string[] {
   return paths.sort();
 }
 
+/** Each file is scanned once in a process, unless it changes while files are watched. */
+const known = new Map<string, SourceFile>();
+
 function read(path: string): SourceFile {
-  return sourceFile(path, readFileSync(join(root, path), "utf8"));
+  const text = readFileSync(join(root, path), "utf8");
+  if (known.get(path)?.text !== text) known.set(path, sourceFile(path, text));
+  return known.get(path) as SourceFile;
 }
 
 /** TypeScript and JavaScript of all rooms. */

@@ -10,7 +10,7 @@ export interface Token {
 }
 
 const wordStart = /[\p{ID_Start}$_#]/u;
-const wordPart = /[\p{ID_Continue}$]/u;
+const wordRest = /[\p{ID_Continue}$]*/uy;
 
 export function tokensOf(source: string): Token[] {
   const tokens: Token[] = [];
@@ -43,7 +43,7 @@ export function tokensOf(source: string): Token[] {
   while (i < source.length) {
     const c = source[i] as string;
     const before = i;
-    if (/\s/.test(c)) {
+    if (c === " " || /\s/.test(c)) {
       i++;
     } else if (source.startsWith("//", i) || (i === 0 && source.startsWith("#!"))) {
       while (i < source.length && source[i] !== "\n") i++;
@@ -65,8 +65,9 @@ export function tokensOf(source: string): Token[] {
       while (i < source.length && /[0-9a-zA-Z_.]/.test(source[i] as string)) i++;
       push("number", source.slice(before, i));
     } else if (wordStart.test(c)) {
-      i++;
-      while (i < source.length && wordPart.test(source[i] as string)) i++;
+      wordRest.lastIndex = i + 1;
+      wordRest.test(source);
+      i = wordRest.lastIndex;
       push("word", source.slice(before, i));
     } else {
       if (c === "{") depth++;

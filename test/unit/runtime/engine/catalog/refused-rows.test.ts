@@ -1,5 +1,5 @@
 /** The user's schema may add indexes, triggers and foreign keys that refuse the catalogue's rows. */
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { instance, ttlCheck } from "../../../../support/small-catalog.ts";
 import { idsOf, smallConsul } from "../../../../support/small-consul.ts";
 
@@ -65,12 +65,15 @@ test("changes that share a transaction with a refused one are written", async ()
 
 test("a refused definition from a file is reported, holds nothing else back, and is written when it fits", async () => {
   const { catalog, put, passing } = await withTwo();
+  vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"], shouldAdvanceTime: true });
+  onTestFinished(() => void vi.useRealTimers());
   const checks = [ttlCheck("beat", "f", { status: "passing" })];
   catalog.registry.registerFiles({ instances: [instance("f", { port: 2 })], checks });
   expect((await put("agent/check/fail/service:a")).status).toBe(200);
   expect(await passing()).toEqual(["b"]);
   expect(catalog.failure).toContain("the schema refuses instance:f: UNIQUE");
   await put("agent/service/deregister/b");
+  await vi.advanceTimersByTimeAsync(5000);
   await expect.poll(passing).toEqual(["f"]);
   expect(catalog.failure).toBeNull();
 });
