@@ -23,13 +23,13 @@ describe("mutants", () => {
     for (const { name } of mutants) expect(name).toMatch(/^[a-z]+(-[a-z]+)+$/);
   });
 
-  test("their scenarios are scenarios", () => {
+  test("every scenario that they name can be built", () => {
     for (const name of scenarioNames) expect(mutantScenario(name).name).toBe(name);
     expect(() => mutantScenario("none")).toThrow("no scenario none");
   });
 });
 
-describe("putting a fault in", () => {
+describe("applying a mutant", () => {
   const example: Mutant = {
     name: "example-fault",
     file: "core/example.ts",
@@ -40,11 +40,11 @@ describe("putting a fault in", () => {
     tests: [],
   };
 
-  test("it replaces the text that is there once", () => {
+  test("it replaces text that occurs exactly once", () => {
     expect(mutate(example, "const x: boolean = a < b;")).toBe("const x: boolean = a > b;");
   });
 
-  test("it refuses a text that is missing, that is there twice, and what is no program afterwards", () => {
+  test("it refuses missing text, ambiguous text, and a result that does not parse", () => {
     expect(() => mutate(example, "const x = a <= b;")).toThrow("does not hold");
     expect(() => mutate(example, "const x = a < b || a < b;")).toThrow("more than once");
     expect(() => mutate({ ...example, replace: "a >" }, "const x = a < b;")).toThrow("no program");

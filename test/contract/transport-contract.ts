@@ -72,7 +72,7 @@ export function transportContract(kind: TransportKind): void {
     });
   });
 
-  describe("who cannot be reached", () => {
+  describe("an unreachable peer", () => {
     test("is reported for each channel, and for later sends", async () => {
       const [a, gone] = [await nodes.node(), await nodes.node()];
       await gone.transport.close(0);
@@ -95,7 +95,7 @@ export function transportContract(kind: TransportKind): void {
       },
     );
 
-    test("this very node is not dialled", async () => {
+    test("a node does not dial itself", async () => {
       const a = await nodes.node();
       a.transport.send(a.address, "sync", true, numbered(1));
       await until("it is told", () => a.unreachable.length === 1);
@@ -107,7 +107,7 @@ export function transportContract(kind: TransportKind): void {
   });
 
   describe("connections", () => {
-    test("two that dial each other at once end with one, and no message is lost", async () => {
+    test("two nodes that dial each other at once keep one connection, and no message is lost", async () => {
       const all = await Promise.all(Array.from({ length: 6 }, () => nodes.node()));
       const count = 20;
       for (let i = 0; i < count; i++) {

@@ -117,7 +117,7 @@ describe("in a browser", () => {
     expect(await call((there) => there.refused("SELEC"))).toBe("sql");
   });
 
-  test("components of React show the rows of their queries, and share what is the same", async () => {
+  test("React components show the rows of their queries, and share equal queries", async () => {
     const served = await start();
     const { page, complaints } = await open(pageOf("react"), served);
     const call = async <T>(work: (there: ReactPage) => T): Promise<Awaited<T>> =>
@@ -161,7 +161,7 @@ describe("in a browser", () => {
     expect(await searched()).toEqual([" loading", "ab", "ab error", "ab loading", "b"]);
   });
 
-  test("the component of the manual works as it stands there", async () => {
+  test("the manual's component works unchanged", async () => {
     const served = await start();
     await new PatinaClient({ address: served.address }).transaction([
       "INSERT INTO services VALUES ('api', 8081), ('ssh', 22), ('web', 8080)",

@@ -91,7 +91,7 @@ describe("a page of another origin", () => {
     await page.close();
   });
 
-  test("that is not named in the configuration hears nothing", async () => {
+  test("gets no data unless the configuration allows its origin", async () => {
     const page = await follow(await start());
     await eventually(async () => (await page.heard()).messages).toEqual(["closed 1006"]);
     await eventually(async () => (await page.heard()).fetched).toEqual([

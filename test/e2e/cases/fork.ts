@@ -34,7 +34,7 @@ export function forkCases(here: Here): void {
 
     pageTest(
       here,
-      "a write added at the cursor appears in the other future only; a mistake is told before anything runs",
+      "a write added at the cursor appears only in the fork; an invalid one is reported before the run",
       (world) => splitUrl(world, "view=data&t=1500000"),
       async (page) => {
         await page.keyboard.press("k");

@@ -86,7 +86,7 @@ export function sourceCases(here: Here): void {
 
     pageTest(
       here,
-      "what is no trace is refused in words, and the page stays usable",
+      "a file that is not a trace gets an error message, and the page stays usable",
       page,
       async (one, world) => {
         const path = join(world.folder, "no-trace.txt");
@@ -171,7 +171,7 @@ export function sourceCases(here: Here): void {
 
     pageTest(
       here,
-      "the form of the run dialog changes the scenario, and mistakes are told as they are typed",
+      "the run dialog changes the scenario, and reports mistakes as they are typed",
       page,
       async (one) => {
         await one.keyboard.press("r");

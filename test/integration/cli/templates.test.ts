@@ -62,7 +62,7 @@ async function oneNode(tables = schema) {
   return { cluster, at, text, write: (sql: string) => cluster.node(0).transact([sql]) };
 }
 
-test("files follow rows, templates and parts of these, over restarts of the node", async () => {
+test("files are rewritten when rows, templates or partials change, also after the node restarts", async () => {
   const { cluster, at, text, write } = await oneNode();
   writeFileSync(
     at("all.liquid"),

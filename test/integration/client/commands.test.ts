@@ -166,7 +166,7 @@ export interface ServiceChecks {
   const { token, hash } = createToken();
   const reader = { name: "reader", hash, read: ["*"], write: [], admin: false };
   const start = server({ tokens: [reader] }, [kv]);
-  test("asks a node where no files are named, and needs no more than to read", async () => {
+  test("asks a node if no files are given, and needs only the right to read", async () => {
     const { address } = await start();
     const args = [main, "types", "--api-addr", address, "--token", token];
     const child = spawn(process.execPath, args);

@@ -120,7 +120,7 @@ type Happening = typeof happening extends fc.Arbitrary<infer T> ? T : never;
 
 const pause = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms));
 
-describe("over cuts and restarts", () => {
+describe("across lost connections and restarts", () => {
   const start = server({}, [accounts]);
   const write = async ({ node }: Served, sql: string): Promise<void> => {
     const request = { timeoutMs: null, idempotencyKey: null, mustChange: false };

@@ -34,7 +34,7 @@ describe("network namespaces", skipFor(whyNoNamespaces()), () => {
     await expect.poll(() => tcpConnectionsOf(cluster)).toEqual([1, 2, 1]);
   });
 
-  test("a name that means another machine than at the start is looked up again", async () => {
+  test("a host name that has moved to another machine is resolved again", async () => {
     const network = new Namespaces(2);
     const cluster = await plannedCluster({ nodes: 2, schema: loadSchema, network });
     const port = cluster.plans[0]?.gossip.split(":")[1];

@@ -8,7 +8,7 @@ import { kvSchema, plannedCluster } from "../../support/node-process.ts";
 
 const wide = "CREATE TABLE kv (k TEXT PRIMARY KEY NOT NULL, v TEXT, owner TEXT DEFAULT 'nobody');";
 
-test("SC02: a schema applied on one node is followed by all, one that was down and one without schema files among them", async () => {
+test("SC02: a schema applied on one node reaches all, including one that was down and one without schema files", async () => {
   const cluster = await plannedCluster({ nodes: 3 });
   const none = join(cluster.dir, "none.sql");
   writeFileSync(none, "");

@@ -11,7 +11,7 @@ const fill = `WITH RECURSIVE s(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM s WHE
 
 /** With TLS versions are signed, and the snapshot has to prove its rows. */
 test.each([false, true])(
-  "CT01, CT05, CT10: rows deleted are forgotten everywhere, and who joins later starts from a snapshot (plaintext: %s)",
+  "CT01, CT05, CT10: deleted rows are forgotten everywhere, and a new node starts from a snapshot (plaintext: %s)",
   async (plaintext) => {
     const cluster = await plannedCluster({ plaintext });
     const seed = ["--set", `gossip.bootstrap=${cluster.plans[0]?.gossip}`];
@@ -108,7 +108,7 @@ function spoil(path: string): void {
   stray.close();
 }
 
-test("SY25: a node whose rows are not what its versions make heals itself", async () => {
+test("SY25: a node whose rows disagree with its versions repairs itself", async () => {
   const cluster = await plannedCluster();
   const [, , odd] = [await cluster.start(0), await cluster.start(1), await cluster.start(2)];
   await odd.transact([["INSERT INTO kv VALUES ('a', 'b')", []]]);

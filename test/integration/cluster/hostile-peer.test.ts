@@ -50,7 +50,7 @@ function write(actor: string, version: number, key: string): Chunk {
   };
 }
 
-test("garbage brings no node down, and nothing in another's name is taken or passed on", async () => {
+test("garbage crashes no node, and forged writes are neither applied nor forwarded", async () => {
   const cluster = await plannedCluster();
   const [a, b] = await Promise.all([cluster.start(0), cluster.start(1)]);
   await a.transact([["INSERT INTO kv VALUES ('good', '1')", []]]);
@@ -108,7 +108,7 @@ test("garbage brings no node down, and nothing in another's name is taken or pas
   await transport.close(0);
 });
 
-test("a node that signs does not take up a database that was written without signatures", async () => {
+test("a node that signs refuses a database that was written without signatures", async () => {
   const cluster = await plannedCluster({ nodes: 1 });
   const plain = await cluster.start(0, ["--set", "gossip.sign=false"]);
   await plain.transact([["INSERT INTO kv VALUES ('a', '1')", []]]);

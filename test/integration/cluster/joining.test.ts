@@ -19,7 +19,7 @@ async function untilReady(node: NodeProcess): Promise<void> {
 const fill = `WITH RECURSIVE s(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM s WHERE i < 2000)
   INSERT INTO kv SELECT ? || i, 'row' FROM s`;
 
-test("a seed that all name alone finds them again after an orderly restart, and one that joins is ready with all rows", async () => {
+test("the only seed finds its peers after a clean restart, and a new node has all rows when it is ready", async () => {
   const cluster = await plannedCluster({ plaintext: true });
   const seed = ["--set", `gossip.bootstrap=${cluster.plans[0]?.gossip}`];
   const first = await cluster.start(0, seed);

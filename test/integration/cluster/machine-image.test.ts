@@ -94,7 +94,7 @@ test("AU01: a copy that only its peers can recognize is detected at once", async
 }, 400_000);
 
 // test/unit/sim/faults/copied-disks.test.ts and author-watch.test.ts try the same in simulated time.
-test("AU02, AU03: a machine that is set back to an older image gives no number to another write", async () => {
+test("AU02, AU03: a machine that is rolled back to an older image reuses no version number", async () => {
   const cluster = await started({ plaintext: true });
   const { dbPath, gossip } = cluster.plan(2);
   await cluster.node(2).end("SIGTERM");

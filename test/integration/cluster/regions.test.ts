@@ -9,7 +9,7 @@ import { plannedCluster } from "../../support/node-process.ts";
 const schema = `CREATE TABLE kv (k TEXT PRIMARY KEY NOT NULL, v TEXT);
 CREATE TABLE near /* patina: regional */ (k TEXT PRIMARY KEY NOT NULL, v TEXT);`;
 
-test("RG01, RG03: regions have rows of their own, and a node that moves has those of where it is", async () => {
+test("RG01, RG03: each region has its own rows, and a node that moves gets those of its new region", async () => {
   const cluster = await plannedCluster({ nodes: 3, schema });
   const start = (i: number, region: string): Promise<NodeProcess> =>
     cluster.start(i, ["--set", `gossip.region=${region}`]);

@@ -8,7 +8,7 @@ import { readCertificate } from "../../../runtime/engine/security/certificate-in
 import { startedCluster } from "../../support/node-process.ts";
 import { patina, printedJson } from "../../support/patina-process.ts";
 
-test("a running node takes new certificates over, and keeps its peers and its writes", async () => {
+test("a running node loads new certificates, and keeps its peers and its writes", async () => {
   const cluster = await startedCluster({ nodes: 2 });
   const [a, b] = [cluster.node(0), cluster.node(1)];
   const [plan] = cluster.plans;

@@ -17,7 +17,7 @@ const grown = "CREATE TABLE kv (k TEXT PRIMARY KEY NOT NULL, v TEXT, owner TEXT)
 const insert = JSON.stringify(["INSERT OR REPLACE INTO kv VALUES ('a', '1', 'x')"]);
 const json = { "content-type": "application/json" };
 
-test("a version counts as applied where its rows can be read, not where it waits for a schema", async () => {
+test("a version that waits for a schema does not count as applied until its rows can be read", async () => {
   const cluster = await plannedCluster({ nodes: 2 });
   const files = [0, 1].map((i) => join(cluster.dir, `schema-${i}.sql`));
   const schemaOf = (i: number): string[] => ["--set", `db.schema_paths=${files[i] as string}`];
@@ -71,7 +71,7 @@ test("a version counts as applied where its rows can be read, not where it waits
   expect(await behind.rows("SELECT more FROM kv WHERE k = 'b'")).toEqual([["2"]]);
 });
 
-test("nodes with different schema files name table and column in log, status and metric, and say when it is over", async () => {
+test("log, status and metrics report how the schemas of nodes differ, and when they agree again", async () => {
   const cluster = await plannedCluster({ nodes: 2 });
   const other = join(cluster.dir, "other.sql");
   writeFileSync(other, grown);
@@ -178,7 +178,7 @@ test("a writer process that is started again keeps the schema of the last reload
   expect(await node.rows("SELECT * FROM kv, more")).toEqual([["a", "b", "c", "a"]]);
 });
 
-test("a write that waits for its turn is not done when its token is revoked meanwhile", async () => {
+test("a queued write does not run if its token is revoked while it waits", async () => {
   const tokens = ["boss", "team"].map((name) => ({ name, ...createToken() }));
   const [boss, team] = tokens.map(({ token }) => ({ ...json, authorization: `Bearer ${token}` }));
   const cluster = await plannedCluster({ nodes: 1 });
@@ -225,7 +225,7 @@ test("a write that waits for its turn is not done when its token is revoked mean
   expect(told).not.toContain("late");
 });
 
-test("rights are held against the schema that rows are read with, before its news have come", async () => {
+test("rights are checked against the schema that a query runs on, even before its change is announced", async () => {
   const { token, hash } = createToken();
   const tables =
     "CREATE TABLE a (id INTEGER PRIMARY KEY, v TEXT); CREATE TABLE b (id INTEGER PRIMARY KEY, v TEXT);";

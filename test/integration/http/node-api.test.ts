@@ -14,7 +14,7 @@ const endless =
 describe("transactions", () => {
   const start = server();
 
-  test("wait answers with how many peers have it: 200 when all asked have, else 202", async () => {
+  test("wait reports how many peers applied the write: 200 if enough did, otherwise 202", async () => {
     const served = await start();
     served.node.peersApplied = 2;
     served.node.peersWanted = 3;
@@ -74,7 +74,7 @@ describe("transactions", () => {
     expect(lines(count)[1]).toEqual({ row: [1, [0]] });
   });
 
-  test("a transaction with a key runs once, and is answered as the first time", async () => {
+  test("a transaction with an idempotency key runs once, and a repeat gets the same answer", async () => {
     const served = await start();
     const send = (key: string, k: string) =>
       overHttp1(served, posted("/v1/transactions", insert(k), { "idempotency-key": key }));
@@ -88,7 +88,7 @@ describe("transactions", () => {
     expect(bad.status).toBe(400);
   });
 
-  test("a compressed body is refused as such", async () => {
+  test("a compressed body is refused, and the error says why", async () => {
     const served = await start();
     for (const [encoding, status] of [
       ["gzip", 415],
@@ -100,7 +100,7 @@ describe("transactions", () => {
     }
   });
 
-  test("past the cap the answer is 503 at once", async () => {
+  test("a request over the concurrency limit gets 503 at once", async () => {
     const served = await start({ maxConcurrent: 1 });
     let go = (): void => {};
     const gate = new Promise<void>((resolve) => {
@@ -141,7 +141,7 @@ describe("transactions", () => {
 describe("queries", () => {
   const start = server();
 
-  test("a timeout before the first row is 504, later a last line", async () => {
+  test("a timeout is a 504 before the first row, and an error line after it", async () => {
     const served = await start();
     vi.useFakeTimers({ toFake: ["performance"] });
     onTestFinished(() => void vi.useRealTimers());
@@ -245,7 +245,7 @@ describe("requests", () => {
     expect((await overHttp1(plain, { path: "/v1/status", headers })).status).toBe(200);
   });
 
-  test("an unknown path is 404, a wrong method 405 with the right ones", async () => {
+  test("an unknown path gets 404; a wrong method gets 405 and the allowed methods", async () => {
     const served = await start();
     const unknown = await overHttp1(served, { path: "/v1/nope?x=1" });
     expect([unknown.status, json(unknown)]).toEqual([
@@ -262,7 +262,7 @@ describe("requests", () => {
     expect([other.status, other.headers["allow"]]).toEqual([405, "GET, HEAD"]);
   });
 
-  test("a preface that comes in pieces is understood, and so is a request", async () => {
+  test("an HTTP/2 preface or an HTTP/1.1 request may arrive in pieces", async () => {
     const served = await start();
     const [host, port] = served.address.split(":") as [string, string];
     const pieces = async (...texts: string[]) => {
@@ -302,7 +302,7 @@ describe("health", () => {
     ]);
   });
 
-  test("past a bound it answers the status that was asked for, with the same body", async () => {
+  test("a node past a threshold answers with the requested failure status and the usual body", async () => {
     const served = await start();
     served.node.statusChanges = { gaps: 2, p99Lag: 1.5, queueSize: 10 };
     const ask = async (query: string) =>

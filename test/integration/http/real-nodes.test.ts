@@ -95,7 +95,7 @@ describe("real nodes", () => {
     client.close();
   });
 
-  test("a transaction that is sent again after a kill is answered as the first time", async () => {
+  test("a transaction that is repeated after a kill gets its original answer", async () => {
     const cluster = await startedCluster({ nodes: 1 });
     const send = async () => {
       const client = new PatinaClient({ address: cluster.node(0).api });

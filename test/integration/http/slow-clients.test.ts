@@ -62,7 +62,7 @@ describe.each(ways)("%s", (_way, cert) => {
     checkEveryMs: 50,
   };
 
-  test("half the headers and half a body are 408, and the connection ends", async () => {
+  test("incomplete headers or an incomplete body get 408, and the connection is closed", async () => {
     const served = await start({}, undefined, soon);
     for (const half of ["GET /livez HTTP/1.1\r\nhost: localhost\r\n", `${head(100)}"SELECT`]) {
       const socket = dial(served, secure);
@@ -71,7 +71,7 @@ describe.each(ways)("%s", (_way, cert) => {
     }
   });
 
-  test("half a body over HTTP/2 is 408, and a session without requests ends", async () => {
+  test("an incomplete body over HTTP/2 gets 408, and an idle session is closed", async () => {
     const { address } = await start({}, undefined, soon);
     const ask = async (): Promise<unknown> => {
     const session = connectHttp2(`${secure ? "https" : "http"}://${address}`, {
@@ -110,7 +110,7 @@ describe.each(ways)("%s", (_way, cert) => {
     expect(await heard(socket)).toMatch(/^HTTP\/1\.1 413 [^]*"code":"body_too_large"[^]*\}\n$/);
   });
 
-  test("headers that are too long are refused by name", async () => {
+  test("headers that are too long get 431", async () => {
     const socket = dial(await start(), secure);
     socket.write(`GET /livez HTTP/1.1\r\nhost: x\r\n${"x: y\r\n".repeat(10_000)}\r\n`);
     expect(await heard(socket)).toMatch(/^HTTP\/1\.1 431 [^]*"code":"headers_too_large"/);

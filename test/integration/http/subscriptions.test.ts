@@ -104,7 +104,7 @@ describe.each(wires)("live queries over %s", (_name, open) => {
     expect(await over()).toBe("broken");
   });
 
-  test("errors are one line with one key, and code and hint for those who ask", async () => {
+  test("send an error as one line with one key, and add code and hint on request", async () => {
     const served = await start();
     const id = "01234567-89ab-cdef-0123-456789abcdef";
     const asked = [
@@ -172,7 +172,7 @@ describe.each(wires)("live queries over %s", (_name, open) => {
     });
   });
 
-  test("end with an error when the right to them ends", async () => {
+  test("end with an error when the client loses the right to read", async () => {
     const secret = createToken();
     const token = { name: "team", hash: secret.hash, read: ["kv"], write: [], admin: false };
     const served = await start({ tokens: [token] });
@@ -230,7 +230,7 @@ describe.each(wires)("live queries over %s", (_name, open) => {
     expect(await stream.over()).toBe("broken");
   });
 
-  test("are broken off where a client stops reading after a long silence", async () => {
+  test("are aborted if the client stops reading after a long time without changes", async () => {
     const served = await start({}, undefined, { stalledMs: 200 });
     const stream = await subscribe(served);
     await stream.next();

@@ -11,7 +11,7 @@ const workersOf = (pid: number): number[] =>
   childrenOf(pid).filter((child) => /runtime\/(front\/)?workers\//.test(commandOf(child)));
 
 describe("a node with API workers", needsLinux, () => {
-  test("knows a new schema on each of them once the reload has answered, and ends with all of them", async () => {
+  test("has a new schema in every worker when the reload returns, and stops them all when it exits", async () => {
     const cluster = await startedCluster({ nodes: 1, settings: { "api.workers": 2 } });
     const node = cluster.node(0);
     const up = (): number =>

@@ -25,7 +25,7 @@ async function backedUp(cluster: LocalCluster, place: readonly string[]): Promis
   expect(await cluster.node(0).metric("patina_backup_failing")).toBe(0);
 }
 
-test("a node keeps backups in a folder by itself, and a new one begins with the newest", async () => {
+test("a node backs up to a folder by itself, and a new node is restored from the latest backup", async () => {
   const cluster = await plannedCluster({ nodes: 1, settings: { "gossip.cluster_id": 7 } });
   const folder = join(cluster.dir, "kept");
   mkdirSync(folder);
@@ -74,7 +74,7 @@ test("a failing backup target is reported in the log and the metrics, and retrie
 });
 
 test(
-  "a node keeps backups in an S3 store, and a new one begins with them",
+  "a node backs up to an S3 store, and a new node is restored from it",
   needs("weed"),
   async () => {
     const cluster = await plannedCluster({ nodes: 1 });

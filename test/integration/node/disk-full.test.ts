@@ -68,7 +68,7 @@ test("a full disk stops one node's writes, not the cluster", needsSmallDisk, asy
 });
 
 test(
-  "a node alone whose disk is full says so until a write fits again",
+  "a single node reports a full disk until a write succeeds again",
   needsSmallDisk,
   async () => {
     const cluster = await plannedCluster({ nodes: 1 });
@@ -111,7 +111,7 @@ test(
 );
 
 test(
-  "a backup onto a full disk is 507, and leaves nothing there; the node is well",
+  "a backup to a full disk gets 507 and leaves no file; the node stays healthy",
   needsSmallDisk,
   async () => {
     const cluster = await plannedCluster({ nodes: 1 });
@@ -141,7 +141,7 @@ test(
 );
 
 test(
-  "backups and restores onto a full disk say so, change nothing, and go well when there is room",
+  "backup and restore report a full disk, change nothing, and succeed once there is room",
   needsSmallDisk,
   async () => {
     const cluster = await plannedCluster({ nodes: 1 });

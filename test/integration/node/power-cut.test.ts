@@ -35,19 +35,19 @@ describe("a power cut", skipFor(whyNoRecordedDisk()), () => {
   };
   const tell = (): void => {};
 
-  test("takes no acknowledged write from a node that nobody configured", async () => {
+  test("loses no acknowledged write with the default settings", async () => {
     const { acknowledged, cuts, lost, wrong } = await cutPower(plan());
     expect([lost, wrong]).toEqual([0, []]);
     expect(acknowledged).toBeGreaterThanOrEqual(400);
     expect(cuts).toBeGreaterThanOrEqual(14);
   });
 
-  test("takes the last ones where the disk is not waited for", async () => {
+  test("loses the latest writes if commits do not wait for the disk", async () => {
     const { lost } = await cutPower(plan({ settings: { "db.synchronous": "normal" } }));
     expect(lost).toBeGreaterThan(0);
   });
 
-  test("takes no write from a peer that was waited for", async () => {
+  test("loses no write on a peer that has confirmed it", async () => {
     const disk = new RecordedDisk(join(ownFolder(), "machine"));
     const names = ["n0", "n1"];
     const plans = await writeCluster({ dir: disk.path, names, schema: kvSchema });
@@ -87,7 +87,7 @@ describe("a power cut", skipFor(whyNoRecordedDisk()), () => {
     }
   });
 
-  test("takes nothing of what a command has written", async () => {
+  test("loses no file that a command has written", async () => {
     const disk = new RecordedDisk(join(ownFolder(), "machine"));
     const file = (name: string): string => join(disk.path, name);
     const [node] = await writeCluster({ dir: disk.path, names: ["n0"], schema: kvSchema });

@@ -63,7 +63,7 @@ async function all(
   }
 }
 
-test("a query past its time is cut off, and those behind it are answered", async () => {
+test("a query that times out is stopped, and the queries behind it are answered", async () => {
   const readers = pool(1);
   expect(await all(readers, "SELECT 1")).toEqual([[1]]);
   const slow = all(readers, endless, 300);
@@ -88,7 +88,7 @@ test("explaining a write returns its plan and writes nothing", async () => {
   expect(await all(readers, "SELECT v FROM t WHERE k = 7")).toEqual([["v"]]);
 });
 
-test("rows go on in another reader where one is cut off, unless they are others by then", async () => {
+test("a query resumes in another reader if its own is killed, unless its rows have changed", async () => {
   const { path, readers } = poolAt(1);
   const begin = async (): Promise<AsyncIterator<readonly (readonly unknown[])[]>> => {
     const sql = "SELECT k, v FROM t ORDER BY k";
@@ -132,7 +132,7 @@ test("queries that are moved from busy readers, and come back, are answered whol
   for (const answer of answers) expect(answer).toEqual(whole);
 });
 
-test("two backups at once do not meet in one file, and one that is cut off leaves nothing", async () => {
+test("two backups cannot write to one file at once, and an interrupted backup leaves no file", async () => {
   const { path, readers } = poolAt(1);
   const copy = `${path}.copy`;
   const first = readers.backup(copy);
@@ -241,7 +241,7 @@ test("a signal cancels an abandoned query", async () => {
   expect(await all(readers, "SELECT 1", 60_000)).toEqual([[1]]);
 });
 
-test("columns are called as the client wrote them, whatever the variables are called here", async () => {
+test("columns keep the names that the client wrote, even if parameters are renamed", async () => {
   const { path, readers } = poolAt(1);
   const near = new InlineReader(path);
   onTestFinished(() => near.close());
@@ -314,7 +314,7 @@ test("short queries are answered at once, as a reader process answers them", asy
   }
 });
 
-test("short queries of one turn read from one snapshot, and see what was committed before the next or before news", async () => {
+test("short queries share a snapshot until the next turn of the event loop or the next reported commit", async () => {
   const { path } = poolAt(1);
   const near = new InlineReader(path);
   const store = new SqliteStore({

@@ -42,7 +42,7 @@ async function contents(node: NodeProcess): Promise<string> {
 const needsRelease = skipFor(released === null ? `needs git, tar and the commit ${release}` : null);
 
 test(
-  "nodes of the release run beside those of today, and go on as such with all that they have",
+  "released nodes run beside current ones, and keep all their data when they are upgraded",
   needsRelease,
   async () => {
     const dir = mkdtempSync(join(tmpdir(), "patina-mixed-"));

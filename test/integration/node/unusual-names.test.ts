@@ -20,7 +20,7 @@ test.each(Object.getOwnPropertyNames(Object.prototype))(
   },
 );
 
-test.each(names)("a schema with the pragma or the module %s is refused in words", (name) => {
+test.each(names)("a schema with the pragma or the module %s gets a clear error", (name) => {
   for (const text of [`PRAGMA ${name};`, `CREATE VIRTUAL TABLE v USING ${name}(a);`]) {
     const open = () =>
       new SqliteStore({ path: ":memory:", actor: actorId("a".repeat(32)), schema: [text] });

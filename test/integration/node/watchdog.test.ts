@@ -36,7 +36,7 @@ test("a network thread that is not responding ends the node, and its next start 
 });
 
 test(
-  "a writer process that is not responding ends the node; the next start is not kept out by it",
+  "a hung writer process stops the node, and does not block its restart",
   needsLinux,
   async () => {
     const cluster = await plannedCluster({ nodes: 1, settings: watchful });

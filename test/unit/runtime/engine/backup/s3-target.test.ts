@@ -167,7 +167,7 @@ describe("an S3 store", () => {
     expect(asked).toHaveLength(3);
   });
 
-  test("has nothing after the end of a file", async () => {
+  test("returns no bytes for a range past the end of a file", async () => {
     const { target } = await storeWith(refuse(416, "InvalidRange"));
     expect(await target.read("packs", name, 9, 1)).toHaveLength(0);
   });
@@ -195,7 +195,7 @@ describe("an S3 store", () => {
     expect(asked[1]).toContain("continuation-token=a%26b%3D");
   });
 
-  test("gets the digest of what is sent, signed", async () => {
+  test("receives a signed digest of each upload", async () => {
     const { target } = await storeWith((request, response, body) => {
       const { authorization = "", "x-amz-content-sha256": sum } = request.headers;
       const isRight =
@@ -213,7 +213,7 @@ describe("the address of a bucket", () => {
   const urlOf = (address: string, more: NodeJS.ProcessEnv = {}): string =>
     s3Place(address, { ...env, ...more }, null).url.href;
 
-  test("is completed as the tools of S3 do", () => {
+  test("gets the same defaults as in other S3 tools", () => {
     expect(urlOf("s3://keep/a")).toBe("https://keep.s3.us-east-1.amazonaws.com/a/");
     expect(urlOf("s3://keep", { AWS_REGION: "eu-west-1" })).toBe(
       "https://keep.s3.eu-west-1.amazonaws.com/",

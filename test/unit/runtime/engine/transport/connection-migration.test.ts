@@ -70,7 +70,7 @@ describe("a connection that fell back to TCP", () => {
     }
   });
 
-  test("is one of many where a crowd starts: all of them move, and no message is lost", async () => {
+  test("moves to QUIC also when all connections of a cluster move at once, and no message is lost", async () => {
     const all = await Promise.all(Array.from({ length: 4 }, () => nodes.node()));
     const links = all.length * (all.length - 1);
     // No packet gets through, and nobody is told.
@@ -105,7 +105,7 @@ describe("a connection that fell back to TCP", () => {
     expect(sum(({ connections }) => connections)).toBe(links);
   });
 
-  test("is tried again ever less often where UDP does not pass", async () => {
+  test("retries QUIC with a growing delay while UDP is blocked", async () => {
     const world = new World();
     const [a] = world.transports;
     const [, b] = world.names;

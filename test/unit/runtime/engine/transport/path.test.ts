@@ -33,7 +33,7 @@ describe("probes", () => {
     expect(await measured(1400)).toBe(1350);
   });
 
-  test("what the machine's own interface would cut into fragments is not sent", async () => {
+  test("none is longer than the MTU of the local interface", async () => {
     expect(await measured(9000)).toBe(8952);
     expect(await measured(9000, "192.0.2.7", 1500 - 28)).toBe(1452);
     expect(await measured(9000, "192.0.2.7", 1420 - 28)).toBe(1350);
@@ -41,7 +41,7 @@ describe("probes", () => {
     expect(await measured(9000, "192.0.2.7", 576)).toBe(1200);
   });
 
-  test("on this machine there is nothing to ask", async () => {
+  test("loopback needs none", async () => {
     expect(await measured(0, "127.0.0.1")).toBe(16_383);
   });
 
@@ -70,7 +70,7 @@ describe("probes", () => {
     expect(await found).toBe(1452);
   });
 
-  test("what is no probe is left alone", () => {
+  test("other packets are ignored", () => {
     const sent: Uint8Array[] = [];
     const probes = new PathProbes(16_383, (packet) => sent.push(packet));
     for (const packet of [
@@ -84,7 +84,7 @@ describe("probes", () => {
     expect(sent).toEqual([]);
   });
 
-  test("an answer is shorter than its probe, and there are only so many a second", () => {
+  test("answers are shorter than their probes, and limited in rate", () => {
     const sent: Uint8Array[] = [];
     const probes = new PathProbes(16_383, (packet) => sent.push(packet));
     const probe = Buffer.alloc(1400);

@@ -54,7 +54,7 @@ describe("on a connection of short packets to a node that could send long ones",
   });
 });
 
-test("a lost last packet is sent again at once where QUIC's round trip is far too long", async () => {
+test("a lost last packet is resent early if QUIC overestimates the round trip", async () => {
   let accepted: QuicPipe | null = null;
   const there = await listener((pipe) => {
     accepted = pipe;
@@ -89,7 +89,7 @@ test("a lost last packet is sent again at once where QUIC's round trip is far to
   }
 });
 
-test("a dialling node's id tells how long its packets will be, or a little less", () => {
+test("a connection id encodes the dialling node's packet size, rounded down", () => {
   for (const [packetBytes, told] of [
     [16_383, 16_383],
     [9000, 8952],

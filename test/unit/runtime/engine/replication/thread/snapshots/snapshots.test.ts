@@ -154,7 +154,7 @@ test("TR04: a download that is not needed after a restart is removed", async () 
   await expect.poll(() => world.files).toEqual([]);
 });
 
-test("CT11, TR01: when the sender is gone, nothing of its longer snapshot stays in the next one", async () => {
+test("CT11, TR01: a download that changes to another sender keeps no bytes of the first, longer snapshot", async () => {
   const world = new World();
   world.loses = ({ from }) => from === near && world.parts >= 9;
   await world.run(12);
