@@ -26,8 +26,8 @@ export const exceptions: Readonly<Record<string, Suite>> = {
   "property/store/verified-snapshots": "long",
   "releases/exports": "long",
   "unit/core/swim/pitfalls-dissemination": "long",
-  "unit/runtime/engine/backup/chosen-backup": "long",
-  "unit/runtime/engine/backup/restored-schema": "long",
+  "unit/runtime/cli/backup/chosen-backup": "long",
+  "unit/runtime/cli/backup/restored-schema": "long",
   "unit/runtime/engine/live/process/scheduling/neighbours": "long",
   "unit/runtime/engine/store/merge/forgotten-rows": "long",
   "unit/runtime/engine/store/merge/large-merges": "long",
@@ -39,11 +39,11 @@ export const exceptions: Readonly<Record<string, Suite>> = {
   "unit/runtime/engine/store/schema/many-tables": "long",
   "unit/runtime/engine/writer/process/schema-plan": "long",
   "unit/runtime/engine/writer/rebuild/returning-nodes": "long",
-  "unit/visualizer/milestones": "long",
-  "unit/visualizer/simulated": "long",
+  "unit/visualizer/model/milestones": "long",
+  "unit/visualizer/worker/simulated": "long",
 };
 
-/** @param file such as `test/unit/sim/run.test.ts` */
+/** @param file such as `test/unit/sim/run/run.test.ts` */
 export function suiteOf(file: string): Suite {
   const path = file.replaceAll("\\", "/").replace(/^test\/|\.test\.ts$/g, "");
   const isLong = longFolders.some((folder) => path.startsWith(`${folder}/`));

@@ -14,7 +14,7 @@ import { SchemaRefusedError } from "../../../runtime/engine/store/schema/schema-
 import { StoreOpenError } from "../../../runtime/engine/store/database/open-database.ts";
 import { SqliteStore } from "../../../runtime/engine/store/sqlite-store.ts";
 import { InconsistencyError, StoreError } from "../../../runtime/base/sqlite/store-error.ts";
-import { chunkBytes, here, History, schema } from "../../integration/store/store-history.ts";
+import { chunkBytes, here, History, schema } from "../../search/store-faults/store-history.ts";
 
 type Damage =
   | { readonly kind: "cut"; readonly at: number }

@@ -4,7 +4,7 @@ import { describe, expect, test } from "vitest";
 import type { ActorId } from "../../../../../core/base/ids.ts";
 import { checkConfig } from "../../../../../runtime/cli/config/config-refusals.ts";
 import { NodeStore } from "../../../../../runtime/engine/writer/process/node-store.ts";
-import { backupCommands } from "../../engine/backup/commands.ts";
+import { backupCommands } from "../backup/commands.ts";
 import { storeFiles } from "../../engine/store/files.ts";
 
 const t = (rest: string, name = "t"): string =>

@@ -10,7 +10,7 @@ import {
   removeLeftovers,
 } from "../../../../../runtime/engine/store/copies/backup-leftovers.ts";
 import { storeFiles } from "../store/files.ts";
-import { backupCommands } from "./commands.ts";
+import { backupCommands } from "../../cli/backup/commands.ts";
 
 /** Above the largest process id of any system. */
 const dead = 2 ** 31 - 1;

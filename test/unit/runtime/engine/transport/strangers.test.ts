@@ -24,7 +24,7 @@ import {
   until,
   type TransportKind,
 } from "../../../../contract/transport-nodes.ts";
-import { firstPacket, rawMember } from "./raw-member.ts";
+import { firstPacket, rawMember } from "./quic/raw-member.ts";
 import { type Damage, damage, mutated } from "../../../../property/hostile-bytes.ts";
 
 const credentials = new Credentials(await certificates(), Date.now());
