@@ -22,7 +22,10 @@ export function nodeCases(here: Here): void {
       await eventually(() => page.locator(".live-badge").textContent()).toBe("live");
       await eventually(() => page.locator(".trace-detail").textContent()).toBe("3 nodes");
       await page.keyboard.press("End");
-      await node.transact([["INSERT INTO kv VALUES (?, ?)", ["a", "1"]]], "?wait=all&wait_timeout=60");
+      await node.transact(
+        [["INSERT INTO kv VALUES (?, ?)", ["a", "1"]]],
+        "?wait=all&wait_timeout=60",
+      );
       await page.keyboard.press("5");
       await eventually(() => page.locator(".data-shown").textContent()).toMatch(/^kv/);
       await page.getByRole("button", { name: "only differing" }).click();
@@ -72,7 +75,10 @@ export function nodeCases(here: Here): void {
       await page.keyboard.press("5");
       await page.keyboard.press("End");
       const writes = cluster.nodes.map((node, i) =>
-        node.transact([["INSERT INTO kv VALUES (?, ?)", [`k${i}`, `of n${i}`]]], "?wait=all&wait_timeout=60"),
+        node.transact(
+          [["INSERT INTO kv VALUES (?, ?)", [`k${i}`, `of n${i}`]]],
+          "?wait=all&wait_timeout=60",
+        ),
       );
       await Promise.all(writes);
       await page.keyboard.press("End");

@@ -119,9 +119,7 @@ describe.each(rounds)("through a failing proxy, round %i", (round) => {
       const reach = async (state: string): Promise<void> => {
         const behind = () =>
           trials.map(({ name }) => name).filter((name) => shown.get(name) !== state);
-        await expect
-          .poll(() => (wrong.length > 0 ? [] : behind()))
-          .toEqual([]);
+        await expect.poll(() => (wrong.length > 0 ? [] : behind())).toEqual([]);
         expect(wrong).toEqual([]);
       };
       await reach("50,50,0,0");
@@ -156,9 +154,7 @@ describe.each(rounds)("through a failing proxy, round %i", (round) => {
       const behind = () =>
         trials.map(({ name }) => name).filter((name) => known.get(name)?.size !== written.size);
       const reach = async (): Promise<void> => {
-        await expect
-          .poll(() => (wrong.length > 0 ? [] : behind()))
-          .toEqual([]);
+        await expect.poll(() => (wrong.length > 0 ? [] : behind())).toEqual([]);
         expect(wrong).toEqual([]);
       };
       await reach();

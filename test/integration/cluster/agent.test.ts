@@ -6,7 +6,10 @@ describe("a cluster of three", () => {
   test("a commit reaches all nodes, and a killed node catches up after its restart", async () => {
     const cluster = await startedCluster();
     const [a, b] = [cluster.node(0), cluster.node(1)];
-    const first = await a.transact([["INSERT INTO kv VALUES (?, ?)", ["a", "1"]]], "?wait=all&wait_timeout=60");
+    const first = await a.transact(
+      [["INSERT INTO kv VALUES (?, ?)", ["a", "1"]]],
+      "?wait=all&wait_timeout=60",
+    );
     expect(first).toMatchObject({ version: 1, peers: { wanted: 2, applied: 2 } });
     expect(await b.rows("SELECT k, v FROM kv")).toEqual([["a", "1"]]);
 

@@ -21,9 +21,7 @@ test("CN01, CN02: a write to a canary table is applied on one node first, and on
   expect(peers).toEqual({ wanted: 1, applied: 1 });
   expect(await kv(first)()).toEqual([["a", "new"]]);
   const canaries = async (): Promise<unknown> => (await clientOf(held).status()).canaries;
-  await expect
-    .poll(canaries)
-    .toEqual([{ table: "kv", first: ["n0"], held: 1 }]);
+  await expect.poll(canaries).toEqual([{ table: "kv", first: ["n0"], held: 1 }]);
   expect((await clientOf(held).status()).db).toMatchObject({ quarantined: 0, quarantined_for: [] });
 
   // It is no secret of the running process.
@@ -51,7 +49,10 @@ test("CN01, CN02: a write to a canary table is applied on one node first, and on
   ]);
   await expect.poll(kv(again)).toEqual([["a", "new"]]);
   await client.canary("stop", ["kv"]);
-  await clientOf(writer).execute("INSERT INTO kv VALUES ('b', 'at once')", [], { wait: "all", waitTimeout: 60 });
+  await clientOf(writer).execute("INSERT INTO kv VALUES ('b', 'at once')", [], {
+    wait: "all",
+    waitTimeout: 60,
+  });
   await cluster.agree();
   expect(await kv(again)()).toHaveLength(2);
   expect((await clientOf(again).status()).canaries).toEqual([]);

@@ -85,8 +85,7 @@ async function keyAndBack(one: NodeProcess, two: NodeProcess, three: NodeProcess
   await expect.poll(keyOn(three)).toEqual([["a", "owner"]]);
   following.abort();
   await clientOf(three).undoSchema({ allowDestructive: true });
-  for (const node of [one, two])
-    await expect.poll(keyOn(node)).toEqual([["a", "k"]]);
+  for (const node of [one, two]) await expect.poll(keyOn(node)).toEqual([["a", "k"]]);
 }
 
 test("SC11: rows written before a node learned of a new primary key appear under that key after sync", async () => {

@@ -89,7 +89,10 @@ test("garbage crashes no node, and forged writes are neither applied nor forward
     .poll(logAfterForgeries, { interval: 1000 })
     .toContain("rejected data without a valid signature");
 
-  const answer = await b.transact([["INSERT INTO kv VALUES ('after', '1')", []]], "?wait=1&wait_timeout=60");
+  const answer = await b.transact(
+    [["INSERT INTO kv VALUES ('after', '1')", []]],
+    "?wait=1&wait_timeout=60",
+  );
   expect(answer.version).toBe(1);
   await cluster.agree();
   for (const node of [a, b]) {

@@ -43,9 +43,7 @@ test("a node that every seed turns away is not ready, and says why", async () =>
   await cluster.start(0);
   const stranger = await cluster.start(1, ["--set", "gossip.cluster_id=99"]);
   const why = async (): Promise<string | undefined> => (await readyz(stranger)).why;
-  await expect
-    .poll(why)
-    .toMatch(/the node cannot join through .* cluster with id/);
+  await expect.poll(why).toMatch(/the node cannot join through .* cluster with id/);
   const { config } = runningConfigOf({
     config: cluster.plans[1]?.configFile ?? "",
     set: [`api.addr=${new URL(stranger.api).host}`],

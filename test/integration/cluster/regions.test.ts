@@ -59,7 +59,10 @@ test("RG08, RG10, RG11: a region forgets its deleted rows, and a node that moves
   // The leader of rounds has the first address, and none of these tombstones.
   const [iad, mover, ams] = await Promise.all([start(0, "iad"), start(1, "iad"), start(2, "ams")]);
   const upTo = "WITH RECURSIVE c (x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM c WHERE x < 2000)";
-  await clientOf(iad).execute("INSERT INTO kv VALUES ('all', '')", { wait: "all", waitTimeout: 60 });
+  await clientOf(iad).execute("INSERT INTO kv VALUES ('all', '')", {
+    wait: "all",
+    waitTimeout: 60,
+  });
   await clientOf(ams).execute(`INSERT INTO near ${upTo} SELECT x, '' FROM c`);
   await clientOf(ams).execute("DELETE FROM near WHERE k <> '7'");
   const dead = (): unknown => {

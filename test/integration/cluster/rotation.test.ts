@@ -43,7 +43,10 @@ test("a running node loads new certificates, and keeps its peers and its writes"
 test("under load, new certificates on all nodes cost no connection and no write", async () => {
   const cluster = await startedCluster();
   for (const [i, node] of cluster.nodes.entries())
-    await node.transact([["INSERT INTO kv VALUES (?, '1')", [`first/${i}`]]], "?wait=all&wait_timeout=60");
+    await node.transact(
+      [["INSERT INTO kv VALUES (?, '1')", [`first/${i}`]]],
+      "?wait=all&wait_timeout=60",
+    );
   const shaken = async (): Promise<number[]> =>
     await Promise.all(
       cluster.nodes.map((node) => node.metric("patina_transport_handshakes_total")),

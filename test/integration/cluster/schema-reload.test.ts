@@ -103,8 +103,7 @@ test("log, status and metrics report how the schemas of nodes differ, and when t
     expect((await nodes[i]?.post("/v1/reload", {}))?.status).toBe(200);
   };
   const over = async (): Promise<void> => {
-    for (const node of nodes)
-      await expect.poll(() => told(node)).toEqual([[], "0"]);
+    for (const node of nodes) await expect.poll(() => told(node)).toEqual([[], "0"]);
   };
   // They were started with different files.
   await expect

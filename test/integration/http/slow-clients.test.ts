@@ -74,26 +74,26 @@ describe.each(ways)("%s", (_way, cert) => {
   test("an incomplete body over HTTP/2 gets 408, and an idle session is closed", async () => {
     const { address } = await start({}, undefined, soon);
     const ask = async (): Promise<unknown> => {
-    const session = connectHttp2(`${secure ? "https" : "http"}://${address}`, {
-      rejectUnauthorized: false,
-    });
-    const ended = new Promise((resolve) => {
-      session.on("error", () => {}).on("close", resolve);
-    });
-    const stream = session.request({
-      ":method": "POST",
-      ":path": "/v1/queries",
-      "content-type": "application/json",
-    });
-    stream.on("error", () => {});
-    stream.write('"SELECT');
-    const status = await new Promise((resolve) => {
-      stream.on("response", (headers) => resolve(headers[":status"]));
-      stream.on("close", resolve);
-    });
-    stream.close();
-    await ended;
-    return status;
+      const session = connectHttp2(`${secure ? "https" : "http"}://${address}`, {
+        rejectUnauthorized: false,
+      });
+      const ended = new Promise((resolve) => {
+        session.on("error", () => {}).on("close", resolve);
+      });
+      const stream = session.request({
+        ":method": "POST",
+        ":path": "/v1/queries",
+        "content-type": "application/json",
+      });
+      stream.on("error", () => {});
+      stream.write('"SELECT');
+      const status = await new Promise((resolve) => {
+        stream.on("response", (headers) => resolve(headers[":status"]));
+        stream.on("close", resolve);
+      });
+      stream.close();
+      await ended;
+      return status;
     };
     // A session that is ended as idle before its request arrives has no status.
     await expect.poll(ask).toBe(408);

@@ -30,7 +30,10 @@ test("a client's mistake leaves the node ready, and nothing of its transaction o
     expect([sql, answer.status, results[0]?.code]).toEqual([sql, 400, "sql"]);
     expect((await fetch(`${node.api}/readyz`)).status).toBe(200);
   }
-  const { version } = await node.transact(["INSERT INTO orders VALUES (2, 'paid')"], "?wait=all&wait_timeout=60");
+  const { version } = await node.transact(
+    ["INSERT INTO orders VALUES (2, 'paid')"],
+    "?wait=all&wait_timeout=60",
+  );
   expect(version).toBe(2);
   for (const each of cluster.nodes) {
     expect(await each.rows("SELECT * FROM orders")).toEqual([[2, "paid"]]);

@@ -67,48 +67,43 @@ test("a full disk stops one node's writes, not the cluster", needsSmallDisk, asy
   expect(version).toBe(1);
 });
 
-test(
-  "a single node reports a full disk until a write succeeds again",
-  needsSmallDisk,
-  async () => {
-    const cluster = await plannedCluster({ nodes: 1 });
-    const disk = new SmallDisk(join(cluster.dir, "small"));
-    onTestFinished(() => disk.remove());
-    const node = await cluster.start(0, ["--set", `db.path=${join(disk.path, "n0.db")}`]);
-    const write = async (k: string, bytes: number): Promise<number> => {
-      const answer = await node.post("/v1/transactions", [
-        ["INSERT INTO kv VALUES (?, ?)", [k, "x".repeat(bytes)]],
-      ]);
-      return answer.status;
-    };
-    const get = async (path: string): Promise<[number, string]> => {
-      const answer = await fetch(node.api + path);
-      return [answer.status, await answer.text()];
-    };
-    expect(await write("before", 10)).toBe(200);
-    disk.fill();
-    expect(await write("large", 8 << 20)).toBe(507);
-    const why =
-      /"why":"could not store writes from clients: [^"]*the disk is full; free some space/;
-    expect(await get("/readyz")).toEqual([503, expect.stringMatching(why)]);
-    expect(await get("/v1/health")).toEqual([
-      503,
-      expect.stringMatching(/"store_failing":"[^"]*the disk is full; free some space/),
+test("a single node reports a full disk until a write succeeds again", needsSmallDisk, async () => {
+  const cluster = await plannedCluster({ nodes: 1 });
+  const disk = new SmallDisk(join(cluster.dir, "small"));
+  onTestFinished(() => disk.remove());
+  const node = await cluster.start(0, ["--set", `db.path=${join(disk.path, "n0.db")}`]);
+  const write = async (k: string, bytes: number): Promise<number> => {
+    const answer = await node.post("/v1/transactions", [
+      ["INSERT INTO kv VALUES (?, ?)", [k, "x".repeat(bytes)]],
     ]);
-    expect((await get("/metrics"))[1]).toMatch(/^patina_ready 0$/m);
-    expect(cluster.log(0)).toContain("could not store a client transaction");
-    // What is to blame on its statement says nothing of the disk.
-    expect(await write("before", 10)).toBe(400);
-    expect((await get("/readyz"))[0]).toBe(503);
+    return answer.status;
+  };
+  const get = async (path: string): Promise<[number, string]> => {
+    const answer = await fetch(node.api + path);
+    return [answer.status, await answer.text()];
+  };
+  expect(await write("before", 10)).toBe(200);
+  disk.fill();
+  expect(await write("large", 8 << 20)).toBe(507);
+  const why = /"why":"could not store writes from clients: [^"]*the disk is full; free some space/;
+  expect(await get("/readyz")).toEqual([503, expect.stringMatching(why)]);
+  expect(await get("/v1/health")).toEqual([
+    503,
+    expect.stringMatching(/"store_failing":"[^"]*the disk is full; free some space/),
+  ]);
+  expect((await get("/metrics"))[1]).toMatch(/^patina_ready 0$/m);
+  expect(cluster.log(0)).toContain("could not store a client transaction");
+  // What is to blame on its statement says nothing of the disk.
+  expect(await write("before", 10)).toBe(400);
+  expect((await get("/readyz"))[0]).toBe(503);
 
-    disk.makeRoom();
-    expect(await write("large", 8 << 20)).toBe(200);
-    expect(await get("/readyz")).toEqual([200, '{"ready":true}']);
-    expect((await get("/v1/health"))[0]).toBe(200);
-    expect((await get("/metrics"))[1]).toMatch(/^patina_ready 1$/m);
-    expect(cluster.log(0)).toContain("client transactions can be stored again");
-  },
-);
+  disk.makeRoom();
+  expect(await write("large", 8 << 20)).toBe(200);
+  expect(await get("/readyz")).toEqual([200, '{"ready":true}']);
+  expect((await get("/v1/health"))[0]).toBe(200);
+  expect((await get("/metrics"))[1]).toMatch(/^patina_ready 1$/m);
+  expect(cluster.log(0)).toContain("client transactions can be stored again");
+});
 
 test(
   "a backup to a full disk gets 507 and leaves no file; the node stays healthy",

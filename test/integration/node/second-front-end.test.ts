@@ -169,7 +169,7 @@ describe("a node without tokens", () => {
     async (workers) => {
       const { ask, fronts } = await served([lines(), exposed, httpApi], { workers });
       const api = fronts.running(httpApi);
-      await expect.poll(() => (api?.workers?.up ?? 0)).toBe(workers);
+      await expect.poll(() => api?.workers?.up ?? 0).toBe(workers);
       fronts.reload(configOf({ tokens: [] }), true);
       await fronts.settled();
       expect(await ask("SELECT 1")).toBe("who are you?");

@@ -55,7 +55,10 @@ test("tables, columns and parameters with such names are written, followed, chan
   await writer.applySchema([{ name: "next.sql", text }], { allowDestructive: true });
   await writer.undoSchema({ allowDestructive: true });
   for (const name of names) {
-    await writer.execute(`INSERT INTO ${name} (id) VALUES (2)`, [], { wait: "all", waitTimeout: 60 });
+    await writer.execute(`INSERT INTO ${name} (id) VALUES (2)`, [], {
+      wait: "all",
+      waitTimeout: 60,
+    });
     const rows = await (await reader.query(`SELECT * FROM ${name} ORDER BY id`)).all();
     expect(rows).toEqual([
       [1, "a"],

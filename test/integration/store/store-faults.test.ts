@@ -19,7 +19,13 @@ import { SqliteStore } from "../../../runtime/engine/store/sqlite-store.ts";
 import { StoreError } from "../../../runtime/base/sqlite/store-error.ts";
 import { MemoryStore } from "../../../sim/store/memory-store.ts";
 import { deep } from "../../depth.ts";
-import { chunkBytes, here, History, schema, stepsOf } from "../../search/store-faults/store-history.ts";
+import {
+  chunkBytes,
+  here,
+  History,
+  schema,
+  stepsOf,
+} from "../../search/store-faults/store-history.ts";
 import { Kills } from "../../search/store-faults/store-kills.ts";
 
 let directory = "";

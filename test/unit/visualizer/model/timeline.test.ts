@@ -3,7 +3,13 @@ import { describe, expect, test } from "vitest";
 import { Loaded } from "../../../../visualizer/app/loaded.ts";
 import { freshState } from "../../../../visualizer/app/navigation.ts";
 import { initialState } from "../../../../visualizer/app/state.ts";
-import { buildHeld, heldSince, holds, lostAt, neverLost } from "../../../../visualizer/model/held.ts";
+import {
+  buildHeld,
+  heldSince,
+  holds,
+  lostAt,
+  neverLost,
+} from "../../../../visualizer/model/held.ts";
 import { nextMark } from "../../../../visualizer/model/marks.ts";
 import { MembershipMatrix, stateOf, viewOf } from "../../../../visualizer/model/members.ts";
 import {

@@ -1,10 +1,7 @@
 /** The changes that make one list of rows another are true, in their order, and as few as can be. */
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import {
-  ResultList,
-  type ResultChange,
-} from "../../../../../runtime/client/wire/result-list.ts";
+import { ResultList, type ResultChange } from "../../../../../runtime/client/wire/result-list.ts";
 import type { LiveRow } from "../../../../../runtime/client/wire/live-row.ts";
 import { deep } from "../../../../depth.ts";
 

@@ -91,9 +91,7 @@ test("CA04: a node whose name is in use refuses registrations, and takes over wh
   expect(listed(catalog)).toEqual([]);
   node.changeMember(member("n0", "down"));
   expect(catalog.failure).toBeNull();
-  await expect
-    .poll(() => listed(catalog))
-    .toEqual(["n0/web1:80 alive", "n0/web2:80 "]);
+  await expect.poll(() => listed(catalog)).toEqual(["n0/web1:80 alive", "n0/web2:80 "]);
   expect(catalog.state.nodes.get("n0")?.record?.member).toBe(smallSelf.addr);
 });
 

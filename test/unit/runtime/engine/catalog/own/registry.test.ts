@@ -1,6 +1,11 @@
 import { expect, test, vi } from "vitest";
 import { putKey } from "../../../../../../runtime/engine/catalog/statements.ts";
-import { instance, smallCatalog, smallSelf, ttlCheck } from "../../../../../support/small-catalog.ts";
+import {
+  instance,
+  smallCatalog,
+  smallSelf,
+  ttlCheck,
+} from "../../../../../support/small-catalog.ts";
 
 const web = { instances: [instance("web-1")], checks: [ttlCheck("beat", "web-1")] };
 

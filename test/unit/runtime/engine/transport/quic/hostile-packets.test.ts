@@ -6,7 +6,12 @@ import {
   maxHandshakeBytes,
   maxIdleBytes,
 } from "../../../../../../runtime/engine/transport/quic/unaccounted-bytes.ts";
-import { certificates, numbered, TestNodes, until } from "../../../../../contract/transport-nodes.ts";
+import {
+  certificates,
+  numbered,
+  TestNodes,
+  until,
+} from "../../../../../contract/transport-nodes.ts";
 import type { TestNode } from "../../../../../contract/transport-nodes.ts";
 import { rawMember } from "./raw-member.ts";
 import type { RawMember } from "./raw-member.ts";

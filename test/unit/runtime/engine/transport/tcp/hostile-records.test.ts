@@ -3,10 +3,18 @@ import { connect as connectTls } from "node:tls";
 import type { TLSSocket } from "node:tls";
 import { afterEach, describe, expect, onTestFinished, test } from "vitest";
 import type { Address } from "../../../../../../core/base/ids.ts";
-import { encodeControl, protocolVersion } from "../../../../../../runtime/engine/transport/control.ts";
+import {
+  encodeControl,
+  protocolVersion,
+} from "../../../../../../runtime/engine/transport/control.ts";
 import type { Control, Introduction } from "../../../../../../runtime/engine/transport/control.ts";
 import { recordHeader } from "../../../../../../runtime/engine/transport/tcp/records.ts";
-import { certificates, numbered, TestNodes, until } from "../../../../../contract/transport-nodes.ts";
+import {
+  certificates,
+  numbered,
+  TestNodes,
+  until,
+} from "../../../../../contract/transport-nodes.ts";
 import type { TestNode } from "../../../../../contract/transport-nodes.ts";
 
 const nodes = new TestNodes("tcp");

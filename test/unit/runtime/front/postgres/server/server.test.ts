@@ -7,7 +7,10 @@ import pg from "pg";
 import { pino } from "pino";
 import { afterAll, describe, expect, onTestFinished, test, vi } from "vitest";
 import { loadConfig } from "../../../../../../runtime/engine/config/load-config.ts";
-import type { NodeConfig, TokenConfig } from "../../../../../../runtime/engine/config/node-config.ts";
+import type {
+  NodeConfig,
+  TokenConfig,
+} from "../../../../../../runtime/engine/config/node-config.ts";
 import { whyExposed } from "../../../../../../runtime/front/common/listener.ts";
 import { postgres } from "../../../../../../runtime/node/front-end-list.ts";
 import { NodeMetrics } from "../../../../../../runtime/engine/observe/metrics.ts";
