@@ -3,7 +3,7 @@ import type { Mutant, SimTry } from "./mutant.ts";
 
 const sim: readonly SimTry[] = [{ scenario: "schema-changes", seeds: 60 }];
 const tests = ["cluster-schema", "destructive-schema", "schema-undo"].map(
-  (name) => `test/unit/runtime/engine/store/${name}.test.ts`,
+  (name) => `test/unit/runtime/engine/store/migration/${name}.test.ts`,
 );
 
 export const schemaMutants: readonly Mutant[] = [
