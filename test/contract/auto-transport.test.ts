@@ -258,7 +258,7 @@ describe("limits on strangers", () => {
   test.each([
     ["tcp", {}],
     ["plaintext", { tls: null }],
-  ] as const)("one address cannot have any number of TCP handshakes (%s)", async (_, more) => {
+  ] as const)("TCP handshakes from one address are limited (%s)", async (_, more) => {
     const a = await nodes.node({ kind: "tcp", ...more });
     const port = Number(a.address.split(":")[1]);
     const sockets: Socket[] = [];
@@ -269,7 +269,8 @@ describe("limits on strangers", () => {
     }
     await until("some are turned away", () => a.transport.stats().handshakesRefused >= 50);
     for (const socket of sockets) socket.destroy();
-    expect(a.rejected.some(({ why }) => /too many handshakes/.test(why))).toBe(true);
+    // A node that accepts slowly reaches the limit on their number before the limit on their rate.
+    expect(a.rejected.some(({ why }) => /too many .* from one address/.test(why))).toBe(true);
   });
 });
 
