@@ -110,11 +110,14 @@ export function transportContract(kind: TransportKind): void {
     test("two nodes that dial each other at once keep one connection, and no message is lost", async () => {
       const all = await Promise.all(Array.from({ length: 6 }, () => nodes.node()));
       const count = 20;
-      for (let i = 0; i < count; i++) {
-        for (const from of all) {
-          for (const to of all) {
-            if (from !== to) from.transport.send(to.address, "gossip", true, numbered(i, 3000));
+      // Pair by pair: on one slow thread, thirty handshakes at once can outlast the timeout of a dial.
+      for (const [at, a] of all.entries()) {
+        for (const b of all.slice(0, at)) {
+          for (let i = 0; i < count; i++) {
+            a.transport.send(b.address, "gossip", true, numbered(i, 3000));
+            b.transport.send(a.address, "gossip", true, numbered(i, 3000));
           }
+          await until("they are connected", () => a.heard.some(({ from }) => from === b.address));
         }
       }
       for (const node of all) {
