@@ -21,8 +21,7 @@ describe("a cluster of three", () => {
 
     const ended = await cluster.node(1).end("SIGTERM");
     expect(ended).toEqual({ code: 0, signal: null });
-    const { members } = await a.status();
-    expect(members.left).toBe(1);
+    await expect.poll(() => a.status()).toMatchObject({ members: { left: 1 } });
   });
 });
 

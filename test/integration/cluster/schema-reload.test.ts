@@ -30,7 +30,7 @@ test("a version that waits for a schema does not count as applied until its rows
     const answer = await fetch(url, { method: "POST", headers: json, body: insert });
     return answer.json();
   };
-  await expect.poll(async () => (await writer.status()).members.alive, { timeout: 20_000 }).toBe(2);
+  await expect.poll(async () => (await writer.status()).members.alive).toBe(2);
   const { version, actor_id: actor } = (await write("wait=all&wait_timeout=2")) as {
     version: number;
     actor_id: string;
@@ -44,9 +44,7 @@ test("a version that waits for a schema does not count as applied until its rows
     const lines = (await answer.text()).trim().split("\n");
     return answer.status === 200 ? JSON.parse(lines[1] as string) : answer.status;
   };
-  await expect
-    .poll(async () => (await behind.status()).db.quarantined, { timeout: 20_000 })
-    .toBe(1);
+  await expect.poll(async () => (await behind.status()).db.quarantined).toBe(1);
   expect(await read(1)).not.toEqual({ row: [1, ["a"]] });
   expect(await write("wait=all&wait_timeout=1")).toMatchObject({
     peers: { wanted: 1, applied: 0 },
@@ -61,9 +59,7 @@ test("a version that waits for a schema does not count as applied until its rows
   writeFileSync(files[0] as string, grown.replace("owner", "owner TEXT, more"));
   expect((await writer.post("/v1/reload", {})).status).toBe(200);
   await writer.transact(["INSERT INTO kv (k, more) VALUES ('b', 2)"]);
-  await expect
-    .poll(async () => (await behind.status()).db.quarantined, { timeout: 20_000 })
-    .toBe(1);
+  await expect.poll(async () => (await behind.status()).db.quarantined).toBe(1);
   await behind.end("SIGTERM");
   writeFileSync(files[1] as string, grown.replace("owner", "owner TEXT, more"));
   behind = await cluster.start(1, schemaOf(1));

@@ -1,4 +1,6 @@
-/** What clients ask of a node, and what it merges, keeps its membership from no answer. */
+/** Membership does not wait for the database. How quick its answers are is measured by `bench/cluster/swim.ts`. */
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { Pinger } from "../../../bench/cluster/swim-pinger.ts";
 import type { NodePlan } from "../../../runtime/lab/cluster/cluster-files.ts";
@@ -6,13 +8,18 @@ import { plannedCluster, untilWriting } from "../../support/node-process.ts";
 
 const counting = "WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM c)";
 
-test("pings are answered while statements run, a client is slow, and rows are merged", async () => {
-  const cluster = await OwnCluster.make(3);
-  onTestFinished(() => cluster.dispose());
-  const phases = await measureSwim(cluster, {
-    seconds: statementSeconds,
-    rows: 100_000,
-    perTransaction: 20_000,
+test("pings are answered while statements never end, a client reads nothing, and rows wait to be merged", async () => {
+  const cluster = await plannedCluster();
+  const [node, peer] = await Promise.all([cluster.start(0), cluster.start(1)]);
+  // The pinger takes the address and the certificate of the third node, which does not run.
+  const [pinged, , third] = cluster.plans as [NodePlan, NodePlan, NodePlan];
+  const read = (name: string): string => readFileSync(join(cluster.dir, name), "utf8");
+  const pinger = await Pinger.start({
+    target: pinged.gossip,
+    listen: third.gossip,
+    tls: { ca: read("ca.pem"), cert: read(`${third.name}.pem`), key: read(`${third.name}.key`) },
+    clusterId: 0,
+    transport: "auto",
   });
   onTestFinished(() => pinger.stop());
 

@@ -18,9 +18,7 @@ const settingsOf = (cluster: LocalCluster, i: number): string =>
 async function backedUp(cluster: LocalCluster, place: readonly string[]): Promise<void> {
   const node = await cluster.start(0, place);
   await node.transact([fill]);
-  await expect
-    .poll(() => cluster.node(0).metric("patina_backups_total"), { timeout: 60_000 })
-    .toBe(1);
+  await expect.poll(() => cluster.node(0).metric("patina_backups_total")).toBe(1);
   expect(await cluster.node(0).metric("patina_backup_timestamp_seconds")).toBeGreaterThan(1.7e9);
   expect(await cluster.node(0).metric("patina_backup_failing")).toBe(0);
 }
@@ -62,9 +60,7 @@ test("a failing backup target is reported in the log and the metrics, and retrie
   const cluster = await plannedCluster({ nodes: 1 });
   const folder = join(cluster.dir, "not-there");
   await cluster.start(0, ["--set", `backup.target=${folder}`]);
-  await expect
-    .poll(() => cluster.node(0).metric("patina_backup_failures_total"), { timeout: 60_000 })
-    .toBe(1);
+  await expect.poll(() => cluster.node(0).metric("patina_backup_failures_total")).toBe(1);
   expect(await cluster.node(0).metric("patina_backup_failing")).toBe(1);
   expect(cluster.log(0)).toMatch(
     /not-there: the folder does not exist; create it, or mount its disk/,

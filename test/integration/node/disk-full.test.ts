@@ -53,9 +53,7 @@ test("a full disk stops one node's writes, not the cluster", needsSmallDisk, asy
 
   execFileSync("mount", ["-o", "remount,size=400m", mounted]);
   await cluster.agree();
-  await expect
-    .poll(() => cluster.log(1))
-    .toContain("changes from peers can be stored again");
+  await expect.poll(() => cluster.log(1)).toContain("changes from peers can be stored again");
   expect(await ready()).toEqual([200, { ready: true }]);
   expect((await fetch(`${full.api}/v1/health`)).status).toBe(200);
   expect((await full.status()).gaps).toBe(0);
