@@ -19,7 +19,7 @@ if (!isMainThread && workerData?.gossip !== undefined) {
 }
 `;
 
-test("a network thread that is not responding ends the node, and its next start has everything", async () => {
+test("a hung network thread stops the node, which has all its rows after a restart", async () => {
   const cluster = await plannedCluster({ nodes: 1, settings: watchful });
   const [module, file] = [join(cluster.dir, "stuck.mjs"), join(cluster.dir, "now")];
   writeFileSync(module, stuckOnDemand(file));

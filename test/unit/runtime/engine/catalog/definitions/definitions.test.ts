@@ -2,15 +2,15 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { DefinitionError } from "../../../../../runtime/engine/catalog/definitions/fields.ts";
-import { readDefinitions } from "../../../../../runtime/engine/catalog/definitions/files.ts";
-import { parseHcl } from "../../../../../runtime/engine/catalog/definitions/hcl.ts";
+import { DefinitionError } from "../../../../../../runtime/engine/catalog/definitions/fields.ts";
+import { readDefinitions } from "../../../../../../runtime/engine/catalog/definitions/files.ts";
+import { parseHcl } from "../../../../../../runtime/engine/catalog/definitions/hcl.ts";
 import {
   parseCheck,
   parseService,
-} from "../../../../../runtime/engine/catalog/definitions/parse.ts";
-import { deep } from "../../../../depth.ts";
-import { testFolder } from "../../../../support/folders.ts";
+} from "../../../../../../runtime/engine/catalog/definitions/parse.ts";
+import { deep } from "../../../../../depth.ts";
+import { testFolder } from "../../../../../support/folders.ts";
 
 function read(files: Record<string, string | Buffer>, scriptChecks = false) {
   const dir = testFolder();

@@ -25,13 +25,13 @@ import { hashToken, scramVerifier } from "../../../../../../runtime/engine/right
 import {
   makeAuthority,
   makeNodeCertificate,
-} from "../../../../../runtime/engine/security/certificates.ts";
-import { ClientService } from "../../../../../runtime/engine/service/client-service.ts";
-import { operator } from "../../../../../runtime/engine/service/permissions.ts";
-import { deep } from "../../../../depth.ts";
-import { SmallNode } from "../../../../integration/http/small-node.ts";
-import { suiteFolder } from "../../../../support/folders.ts";
-import * as wire from "../../../../support/pg-wire-client.ts";
+} from "../../../../../../runtime/engine/security/certificates.ts";
+import { ClientService } from "../../../../../../runtime/engine/service/client-service.ts";
+import { operator } from "../../../../../../runtime/engine/service/permissions.ts";
+import { deep } from "../../../../../depth.ts";
+import { SmallNode } from "../../../../../integration/http/small-node.ts";
+import { suiteFolder } from "../../../../../support/folders.ts";
+import * as wire from "../../../../../support/pg-wire-client.ts";
 
 const { int32, message, startup, WireClient } = wire;
 const dir = suiteFolder();
