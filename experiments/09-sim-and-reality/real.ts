@@ -1,17 +1,19 @@
 /** The same scenarios with real processes on loopback: QUIC with certificates, one SQLite file each. */
 import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { cpus, tmpdir } from "node:os";
 import { join } from "node:path";
 import Database from "better-sqlite3";
 import { type NodePlan, writeCluster } from "../../runtime/lab/cluster/cluster-files.ts";
 import { NodeProcess } from "../../runtime/lab/cluster/node-process.ts";
 import { UdpNetwork } from "../../runtime/lab/cluster/udp-network.ts";
-import { halvesOf, quietMs, writeAfterMs } from "./cut.ts";
+import { halvesOf, link, type Measured, quietMs, timedPerSec, writeAfterMs } from "./setup.ts";
 
 const schema = "CREATE TABLE kv (k TEXT PRIMARY KEY NOT NULL, v TEXT);\n";
 const patienceMs = 60_000;
 const pollMs = 50;
 const filePollMs = 5;
+/** Unmeasured load before that on the shared core, since code is compiled late. */
+const warmUp = { perSec: 200, seconds: 10 };
 
 interface Member {
   readonly name: string;
@@ -24,14 +26,14 @@ interface Member {
 async function withCluster<Result>(
   nodes: number,
   work: (cluster: Cluster) => Promise<Result>,
-  network?: UdpNetwork,
+  { network, under = [] }: { network?: UdpNetwork; under?: readonly string[] } = {},
 ): Promise<Result> {
   const dir = mkdtempSync(join(tmpdir(), "patina-experiment-"));
   const names = Array.from({ length: nodes }, (_, i) => `n${i}`);
   const places = network === undefined ? {} : { place: (i: number) => network.place(i) };
   const plans = await writeCluster({ dir, names, schema, ...places });
   network?.connect(plans.map(({ gossip }) => gossip));
-  const cluster = new Cluster(dir, plans);
+  const cluster = new Cluster(dir, plans, under);
   try {
     await cluster.startAll();
     return await work(cluster);
@@ -45,8 +47,10 @@ class Cluster {
   readonly nodes: NodeProcess[] = [];
   readonly #dir: string;
   readonly #plans: readonly NodePlan[];
+  readonly #under: readonly string[];
 
-  constructor(dir: string, plans: readonly NodePlan[]) {
+  constructor(dir: string, plans: readonly NodePlan[], under: readonly string[]) {
+    this.#under = under;
     this.#dir = dir;
     this.#plans = plans;
   }
@@ -95,7 +99,12 @@ class Cluster {
 
   #start(i: number): Promise<NodeProcess> {
     const { name, configFile } = this.#plans[i] as NodePlan;
-    return NodeProcess.start({ name, configFile, logFile: join(this.#dir, `${name}.log`) });
+    return NodeProcess.start({
+      name,
+      configFile,
+      logFile: join(this.#dir, `${name}.log`),
+      under: this.#under,
+    });
   }
 }
 
@@ -177,10 +186,76 @@ export async function realCuts(nodes: number, cuts: number, cutMs: number): Prom
     return times;
   };
   try {
-    return await withCluster(nodes, measure, network);
+    return await withCluster(nodes, measure, { network });
   } finally {
     await network.close();
   }
+}
+
+/** Large transactions over a slow link between two nodes: from each commit until the other node has it. */
+export async function realLink(transactions: number): Promise<Measured> {
+  const network = await UdpNetwork.open(2, "link");
+  const measure = async (cluster: Cluster): Promise<Measured> => {
+    const ms: number[] = [];
+    network.weather({ loss: 0, delayMs: [link.delayMs, link.delayMs], bytesPerSec: link.bytesPerSec });
+    network.carriedBytes = 0;
+    for (let i = 0; i < transactions; i++) {
+      await (cluster.nodes[0] as NodeProcess).transact(
+        Array.from({ length: link.rows }, (_, row) => [
+          "INSERT INTO kv (k, v) VALUES (?, ?)",
+          [`k${i}/${row}`, `${"x".repeat(link.characters)}${row}`],
+        ]),
+      );
+      const committedMs = performance.now();
+      await cluster.untilRow([1], `k${i}/0`);
+      ms.push(performance.now() - committedMs);
+      await pause(quietMs);
+    }
+    return { ms, used: network.carriedBytes / 1000 / transactions };
+  };
+  try {
+    return await withCluster(2, measure, { network });
+  } finally {
+    await network.close();
+  }
+}
+
+/** All nodes share the first core and write in turn: from a write's request until the others have it. */
+export async function realCore(nodes: number, timed: number, perSec: number): Promise<Measured> {
+  const idleMs = (): number => cpus()[0]?.times.idle ?? NaN;
+  const measure = async (cluster: Cluster): Promise<Measured> => {
+    let keys = 0;
+    const write = async (n: number): Promise<string> => {
+      const key = `k${keys++}`;
+      const insert = ["INSERT INTO kv (k, v) VALUES (?, ?)", [key, "x".repeat(100)]];
+      await (cluster.nodes[n % nodes] as NodeProcess).transact([insert]);
+      return key;
+    };
+    await steadily(warmUp.perSec, warmUp.seconds, write);
+    await pause(1000);
+    const ms: number[] = [];
+    const [begunMs, idleBeforeMs] = [performance.now(), idleMs()];
+    const seconds = timed / timedPerSec;
+    await Promise.all([
+      steadily(perSec - timedPerSec, seconds, write),
+      steadily(timedPerSec, seconds, async (n) => {
+        const askedMs = performance.now();
+        await cluster.untilRow([...cluster.nodes.keys()], await write(n));
+        ms.push(performance.now() - askedMs);
+      }),
+    ]);
+    return { ms, used: 100 * (1 - (idleMs() - idleBeforeMs) / (performance.now() - begunMs)) };
+  };
+  return await withCluster(nodes, measure, { under: ["taskset", "--cpu-list", "0"] });
+}
+
+/** Begins `work` at a fixed rate, whether or not earlier calls have ended. */
+async function steadily(perSec: number, seconds: number, work: (n: number) => Promise<unknown>) {
+  await Promise.all(
+    Array.from({ length: perSec * seconds }, (_, n) =>
+      pause((1000 * n) / perSec).then(() => work(n)),
+    ),
+  );
 }
 
 async function membersOf(node: NodeProcess): Promise<readonly Member[]> {

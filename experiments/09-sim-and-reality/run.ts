@@ -5,16 +5,25 @@ import { rangeText } from "../../runtime/lab/plot/figure-text.ts";
 import { markdownTable } from "../framework/page.ts";
 import { type Estimate, estimate, rounded } from "../../runtime/lab/plot/statistics.ts";
 import { plot } from "./plot.ts";
-import { realCrashes, realCuts, realSpread } from "./real.ts";
-import { simulatedCrashes, simulatedCuts, simulatedSpread } from "./simulated.ts";
+import { realCore, realCrashes, realCuts, realLink, realSpread } from "./real.ts";
+import { scarcityClaims, scarcityTable } from "./scarcity.ts";
+import type { Measured } from "./setup.ts";
+import {
+  simulatedCore,
+  simulatedCrashes,
+  simulatedCuts,
+  simulatedLink,
+  simulatedSpread,
+} from "./simulated.ts";
 
 /** `quic`: the simulator with `network.connections` set so. */
 export type World = "simulated" | "quic" | "real";
 /**
  * `crash`: a node is killed, until all others declare it down. `spread`: a commit, until all have
  * it. `cut`: from the end of a cut until a row that was written during it is on the other side.
+ * `link` and `core`: a write, until all have it, over a slow link and on one shared core.
  */
-export type What = "crash" | "spread" | "cut";
+export type What = "crash" | "spread" | "cut" | "link" | "core";
 
 export type Cell = Readonly<{
   world: World;
@@ -22,6 +31,8 @@ export type Cell = Readonly<{
   nodes: number;
   /** 0 where nothing is cut. */
   cutSec: number;
+  /** Writes a second; 0 except on the shared core. */
+  perSec: number;
   samples: number;
   seed: string;
 }>;
@@ -29,6 +40,8 @@ export type Cell = Readonly<{
 export type Row = Readonly<{
   /** Milliseconds, ascending, separated by spaces. */
   values: string;
+  /** See `Measured`. */
+  used: number | null;
   /** Why there are none: processes that cannot run on this machine. */
   skipped: string | null;
 }>;
@@ -37,6 +50,7 @@ export interface Line extends Omit<Cell, "seed" | "samples"> {
   readonly values: readonly number[];
   /** Null without values. */
   readonly ms: Estimate | null;
+  readonly used: number | null;
   readonly skipped: string | null;
 }
 
@@ -45,59 +59,75 @@ export interface Summary {
 }
 
 const cutSecs = [0, 1, 3, 5, 8, 15];
+/** Single versions, batches, and a core that is full. */
+const coreRates = [20, 100, 400];
 
 function cells(size: Size, seed: string): Cell[] {
   const full = size === "full";
+  const usual = full ? 5 : 3;
   const cell = (world: World, what: What, samples: number, cutSec = 0): Cell => {
-    const nodes = what === "cut" ? 4 : full ? 5 : 3;
-    return { world, what, nodes, cutSec, samples, seed };
+    const nodes = { crash: usual, spread: usual, cut: 4, link: 2, core: 3 }[what];
+    return { world, what, nodes, cutSec, perSec: 0, samples, seed };
   };
   const cuts = (world: World, samples: number): Cell[] =>
     cutSecs.map((cutSec) => cell(world, "cut", samples, cutSec));
+  const scarce = (world: World): Cell[] => [
+    cell(world, "link", full ? 6 : 1),
+    ...coreRates.map((perSec) => ({ ...cell(world, "core", full ? 40 : 5), perSec })),
+  ];
   const simulated = [
     cell("simulated", "crash", full ? 60 : 6),
     cell("simulated", "spread", full ? 200 : 20),
     ...cuts("simulated", full ? 100 : 2),
     ...cuts("quic", full ? 100 : 2),
+    ...scarce("simulated"),
   ];
   // Real crashes and cuts take seconds each: not for a quick run.
-  const slow = full ? [cell("real", "crash", 12), ...cuts("real", 12)] : [];
+  const slow = full ? [cell("real", "crash", 12), ...cuts("real", 8), ...scarce("real")] : [];
   return [...simulated, ...slow, cell("real", "spread", full ? 200 : 20)];
 }
 
-async function measure({ world, what, nodes, cutSec, samples, seed }: Cell): Promise<number[]> {
-  if (world === "real") {
-    if (what === "cut") return await realCuts(nodes, samples, cutSec * 1000);
-    return await (what === "crash" ? realCrashes : realSpread)(nodes, samples);
-  }
+async function measure(cell: Cell): Promise<Measured> {
+  const { world, what, nodes, cutSec, perSec, samples, seed } = cell;
+  const isReal = world === "real";
+  if (what === "link") return await (isReal ? realLink : simulatedLink)(samples, seed);
+  if (what === "core")
+    return await (isReal ? realCore : simulatedCore)(nodes, samples, perSec, seed);
   if (what === "cut") {
-    return simulatedCuts(nodes, samples, cutSec * 1000, world === "quic" ? "quic" : "simple", seed);
+    const connections = world === "quic" ? "quic" : "simple";
+    const cuts = isReal ? realCuts : simulatedCuts;
+    return { ms: await cuts(nodes, samples, cutSec * 1000, connections, seed) };
   }
-  return (what === "crash" ? simulatedCrashes : simulatedSpread)(nodes, samples, seed);
+  const [real, simulated] =
+    what === "crash" ? [realCrashes, simulatedCrashes] : [realSpread, simulatedSpread];
+  return { ms: await (isReal ? real : simulated)(nodes, samples, seed) };
 }
 
 async function runCell(cell: Cell): Promise<Row> {
-  let values: readonly number[];
+  let measured: Measured;
   try {
-    values = await measure(cell);
+    measured = await measure(cell);
   } catch (error) {
-    // Without a QUIC library for this platform, or without ports, the real runs are skipped and the
+    // Without a QUIC library for this platform, ports or `taskset`, the real runs are skipped and the
     // page says why.
     if (!(error instanceof NodeStartError)) throw error;
-    return { values: "", skipped: error.message };
+    return { values: "", used: null, skipped: error.message };
   }
-  const sorted = values.map((ms) => rounded(ms, 3)).toSorted((a, b) => a - b);
-  return { values: sorted.join(" "), skipped: null };
+  const sorted = measured.ms.map((ms) => rounded(ms, 3)).toSorted((a, b) => a - b);
+  const used = measured.used === undefined ? null : rounded(measured.used, 3);
+  return { values: sorted.join(" "), used, skipped: null };
 }
 
 function summarise(rows: readonly (Cell & Row)[]): Summary {
-  const lines = rows.map(({ world, what, nodes, cutSec, values, skipped }): Line => {
+  const lines = rows.map(({ world, what, nodes, cutSec, perSec, values, used, skipped }): Line => {
     const list = values === "" ? [] : values.split(" ").map(Number);
     return {
       world,
       what,
       nodes,
       cutSec,
+      perSec,
+      used,
       values: list,
       ms: list.length === 0 ? null : estimate(list),
       skipped,
@@ -121,7 +151,9 @@ export function distance(a: readonly number[], b: readonly number[]): number {
 }
 
 function claims(summary: Summary, size: Size): Claim[] {
-  const skipped = summary.lines.find((line) => line.skipped !== null)?.skipped ?? null;
+  // Only Linux can pin nodes to a core; the other scenarios are judged without it.
+  const skipped =
+    summary.lines.find((line) => line.skipped !== null && line.what !== "core")?.skipped ?? null;
   if (skipped !== null)
     return [{ text: `Real processes cannot run here: ${skipped}`, holds: true }];
   const both = (what: What) =>
@@ -152,6 +184,7 @@ function claims(summary: Summary, size: Size): Claim[] {
     },
     spread,
     ...cutClaims(summary),
+    ...scarcityClaims(summary),
   ];
 }
 
@@ -194,7 +227,7 @@ function values({ lines }: Summary): Record<string, string> {
   const table = markdownTable([
     ["scenario, world", "nodes", "observations", "median, ms", "95 % interval", "least", "most"],
     ...lines
-      .filter(({ what }) => what !== "cut")
+      .filter(({ what }) => what === "crash" || what === "spread")
       .map(({ world, what, nodes, values: list, ms }) => [
         `${what}, ${world}`,
         String(nodes),
@@ -220,7 +253,7 @@ function values({ lines }: Summary): Record<string, string> {
       ...(["simulated", "quic", "real"] as const).map((world) => healed(world, cutSec)),
     ]),
   ]);
-  return { table, cuts };
+  return { table, cuts, scarcity: scarcityTable({ lines }) };
 }
 
 export default experiment<Cell, Row, Summary>({
@@ -228,7 +261,7 @@ export default experiment<Cell, Row, Summary>({
   title: "Simulation and reality",
   question:
     "Does the same scenario take the same time in the simulator and with real processes on loopback?",
-  measured: ["values", "skipped"],
+  measured: ["values", "used", "skipped"],
   cells,
   weight: ({ world }) => (world === "real" ? 50 : 1),
   runCell,

@@ -1,9 +1,11 @@
 /** The scenarios in the simulator. */
 import { assert } from "../../core/base/assert.ts";
 import { createRng } from "../../sim/kernel/rng.ts";
+import { runScenario } from "../../sim/run/run.ts";
+import { defineScenario } from "../../sim/scenario/parse.ts";
 import { SwimLab } from "../../sim/labs/swim/lab.ts";
 import { Fleet } from "../framework/fleet.ts";
-import { halvesOf, quietMs, writeAfterMs } from "./cut.ts";
+import { halvesOf, link, type Measured, quietMs, timedPerSec, writeAfterMs } from "./setup.ts";
 
 /** Loopback: a tenth of a millisecond or so, with the work of two processes. */
 const latencyMs = { min: 0.05, max: 0.2 };
@@ -82,4 +84,68 @@ export function simulatedCuts(
     assert(lastUs !== undefined, "the row reaches all nodes");
     return lastUs / 1000 - healMs;
   });
+}
+
+/** Large transactions over a slow link between two nodes: from each commit until the other node has it. */
+export function simulatedLink(transactions: number, seed: string): Measured {
+  const row = { k: "k$i", v: `${"x".repeat(link.characters)}$i` };
+  const scenario = defineScenario({
+    nodes: 2,
+    start: "warm",
+    signed: true,
+    durationMs: quietMs,
+    network: { latencyMs: link.delayMs, bandwidthBytesPerSec: link.bytesPerSec },
+    workload: [{ kind: "ops", atMs: 2000, node: 0, ops: [["fill", "kv", 1, link.rows, row]] }],
+  });
+  const runs = Array.from({ length: transactions }, (_, i) =>
+    runScenario(scenario, { seed: `${seed}/${i}` }),
+  );
+  return {
+    ms: runs.map(({ convergedAfterMs }) => convergedAfterMs ?? Infinity),
+    used: runs.reduce((sum, { bytes }) => sum + bytes, 0) / 1000 / transactions,
+  };
+}
+
+/** All nodes share one core and write in turn: from a write's request until the others have it. */
+export function simulatedCore(
+  nodes: number,
+  timed: number,
+  perSec: number,
+  seed: string,
+): Measured {
+  const scenario = {
+    nodes,
+    start: "warm",
+    signed: true,
+    durationMs: 3_600_000,
+    network: { latencyMs },
+    cpu: { cores: 1, nodesPerMachine: nodes },
+    // As real nodes have them (`real-profile.ts`).
+    settings: { gossip: { ihaveDelayMs: 500, shortcutMs: 50, nearLinks: 0 } },
+  };
+  const fleet = new Fleet(scenario, seed);
+  const usedUs = (): number =>
+    fleet.nodes.reduce((us, node) => us + (node.processor?.usedUs ?? 0), 0);
+  const askedMs: number[][] = fleet.nodes.map(() => []);
+  const write = (fromMs: number, rate: number, seconds: number): void => {
+    for (let i = 0; i < rate * seconds; i++) {
+      fleet.runUntil(Math.round(fromMs + (1000 * i) / rate));
+      if (fleet.write(i % nodes)) askedMs[i % nodes]?.push(fleet.nowMs);
+    }
+  };
+  // The first writes shape the tree.
+  write(1000, 10, 2);
+  fleet.runUntil(quietMs);
+  const [uncounted, beforeUs] = [fleet.writes.length, usedUs()];
+  write(quietMs, perSec, timed / timedPerSec);
+  const used = (100 * (usedUs() - beforeUs)) / (1000 * (fleet.nowMs - quietMs));
+  fleet.runUntil(fleet.nowMs + 120_000);
+  const ms = fleet.writes.map(({ node, appliedUs }) => {
+    const lastUs = appliedUs[nodes - 2];
+    assert(lastUs !== undefined, "the row reaches all nodes");
+    return lastUs / 1000 - (askedMs[node]?.shift() as number);
+  });
+  const rng = createRng(seed).fork("timed");
+  const pick = (): number => ms[uncounted + rng.below(ms.length - uncounted)] as number;
+  return { ms: Array.from({ length: timed }, pick), used };
 }

@@ -25,6 +25,7 @@ export class UdpNetwork implements BadNetwork {
   readonly hasWeather = true;
   /** Packets that were dropped. */
   dropped = 0;
+  carriedBytes = 0;
   readonly #doors: readonly Door[];
   readonly #random: () => number;
   #ports: readonly number[] = [];
@@ -100,6 +101,7 @@ export class UdpNetwork implements BadNetwork {
       this.dropped++;
       return;
     }
+    this.carriedBytes += bytes;
     const [least, most] = delayMs;
     const sentMs = queuedMs + (1000 * bytes) / bytesPerSec;
     this.#freeAtMs.set(link, nowMs + sentMs);

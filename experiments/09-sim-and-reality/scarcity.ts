@@ -1,0 +1,50 @@
+/** The claims and the table for the slow link and the shared core. */
+import type { Claim } from "../framework/experiment.ts";
+import { markdownTable } from "../framework/page.ts";
+import type { Line, Summary } from "./run.ts";
+import { link } from "./setup.ts";
+
+/** A median time, and the use of the resource. */
+type Figures = readonly [ms: number, used: number];
+
+function figuresOf({ ms, used }: Line): Figures {
+  return [ms?.median ?? NaN, used ?? NaN];
+}
+
+/** The scenarios that were measured in both worlds. */
+function pairsOf({ lines }: Summary) {
+  return lines.flatMap((real) => {
+    const { world, what, nodes, perSec, used } = real;
+    const simulated = lines.find(
+      (one) => one !== real && one.what === what && one.perSec === perSec,
+    );
+    if (world !== "real" || used === null || simulated === undefined) return [];
+    const kb = (link.rows * link.characters) / 1000;
+    const [name, unit, factor] =
+      what === "link"
+        ? [`${kb} kB over ${link.bytesPerSec / 1000} kB/s`, "kB on the link", 1.5]
+        : [`${nodes} nodes on one core, ${perSec} writes a second`, "% of the core", 2];
+    return [{ name, unit, factor, simulated: figuresOf(simulated), real: figuresOf(real) }];
+  });
+}
+
+export function scarcityClaims(summary: Summary): Claim[] {
+  return pairsOf(summary).flatMap(({ name, unit, factor, simulated, real }) =>
+    ([0, 1] as const).map((i) => ({
+      text:
+        `${name}: ${simulated[i].toFixed(0)} ${i === 0 ? "ms until all have a write" : unit} in the ` +
+        `simulator and ${real[i].toFixed(0)} in reality, within a factor of ${factor}.`,
+      holds: Math.max(real[i] / simulated[i], simulated[i] / real[i]) < factor,
+    })),
+  );
+}
+
+export function scarcityTable(summary: Summary): string {
+  return markdownTable([
+    ["scenario", "simulated, ms", "real, ms", "use", "simulated", "real"],
+    ...pairsOf(summary).map(({ name, unit, simulated, real }) => {
+      const both = (i: 0 | 1): string[] => [simulated[i].toFixed(0), real[i].toFixed(0)];
+      return [name, ...both(0), unit, ...both(1)];
+    }),
+  ]);
+}
