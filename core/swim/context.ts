@@ -12,6 +12,7 @@ import { Writer } from "../wire/writer.ts";
 import type { SwimConfig } from "./config.ts";
 import type { Directory } from "./directory.ts";
 import type { Identity } from "./identity.ts";
+import { GossipPartners } from "./gossip-partners.ts";
 import { Pace } from "./pace.ts";
 import { Roster } from "./roster.ts";
 import { Rumors } from "./rumors.ts";
@@ -77,6 +78,7 @@ export class Context {
   readonly roster: Roster;
   readonly suspicions = new Suspicions();
   readonly rumors: Rumors;
+  readonly partners = new GossipPartners();
   readonly pace: Pace;
   readonly writer = writer;
   readonly probeRng: Rng;
@@ -185,6 +187,11 @@ export class Context {
   get sparesSilent(): boolean {
     const { suspects, downs, size } = this.roster;
     return (this.config.paceMax ?? 1) > 1 && areFew(suspects + downs, size);
+  }
+
+  /** Whether the cluster is too large for every member to stay connected to all others (SW36, SW37). */
+  get isLarge(): boolean {
+    return (this.config.paceMax ?? 1) > 1 && this.roster.size > 64;
   }
 
   /** How many times this member sends one rumor. */

@@ -15,6 +15,9 @@ const questionsEach = 3;
  */
 const fewestQuestions = 15;
 
+/** About how many members of a large cluster ping each of a few suspects. An answer to one reaches the others by gossip. */
+const askers = 16;
+
 export class FinalProbes {
   readonly #context: Context;
   /** The suspects being pinged. */
@@ -79,8 +82,11 @@ export class FinalProbes {
   /** Appends the slots to ping now to `out`. */
   questions(now: Now, out: number[]): void {
     if (now.monoMs < this.#nextMs - 0.001) return;
-    for (let i = 0; i < this.#perRound && this.open; i++)
-      out.push(this.#slots[this.#turn++ % this.#slots.length] as number);
+    const { isLarge, sparesSilent, roster, probeRng } = this.#context;
+    for (let i = 0; i < this.#perRound && this.open; i++) {
+      const slot = this.#slots[this.#turn++ % this.#slots.length] as number;
+      if (!(isLarge && sparesSilent) || probeRng.below(roster.size) < askers) out.push(slot);
+    }
     this.#nextMs = now.monoMs + this.#gapMs;
   }
 

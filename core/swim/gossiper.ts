@@ -88,7 +88,7 @@ export class Gossiper {
 
   /** Picks distinct peers. */
   #pickTargets(count: number, except: number): void {
-    const { roster, gossipRng } = this.#context;
+    const { roster, gossipRng, partners, isLarge } = this.#context;
     const targets = this.#targets;
     targets.length = 0;
     const peers = roster.peers;
@@ -100,7 +100,9 @@ export class Gossiper {
       return;
     }
     while (targets.length < count) {
-      const slot = roster.peerAt(gossipRng.below(peers));
+      const slot = isLarge
+        ? partners.next(roster, gossipRng, targets)
+        : roster.peerAt(gossipRng.below(peers));
       if (slot !== except && !targets.includes(slot)) targets.push(slot);
     }
   }

@@ -115,6 +115,7 @@ export class Prober {
   acked(seq: number, tag: number): boolean {
     if (this.#slot < 0 || seq !== this.#probeSeq) return false;
     if (this.#context.directory.tagLo(this.#entry) !== tag) return false;
+    this.#context.partners.probed(this.#slot);
     this.#done();
     this.#context.health = Math.max(0, this.#context.health - 1);
     return true;

@@ -114,3 +114,30 @@ test("SW35: a lone suspect in a large cluster gets a final ping and at most a pr
   expect(solo.stateOf(peer(0))).toBe("down");
   expect([1, 2]).toContain(sent.filter(({ to }) => to === "p0").length);
 });
+
+test("SW36: among hundreds, gossip goes only to members that answered a probe lately", () => {
+  const solo = among(300);
+  const pass = answering(solo, () => 0);
+  const targets = (sent: Sent[], kind: string) =>
+    sent.filter(({ message }) => message.kind === kind).map(({ to }) => to);
+  solo.hear(peer(1), record(peer(0), "alive", 1));
+  const before = pass(40_000);
+  solo.hear(peer(1), record(peer(0), "alive", 2));
+  const after = pass(2000);
+  const told = targets(after, "gossip");
+  expect(new Set(told).size).toBeGreaterThanOrEqual(9);
+  expect(targets([...before, ...after], "ping")).toEqual(expect.arrayContaining(told));
+});
+
+test("SW37: among 160 members, about one in ten gives a suspect its final ping", () => {
+  const askers = range(0, 50).filter((seed) => {
+    const solo = among(160, `asker ${seed}`).hear(peer(1), accusation(0));
+    const pass = answering(solo, (to) => (to === "p0" ? Infinity : 0));
+    pass(8000);
+    const sent = pass(1500);
+    expect(solo.stateOf(peer(0))).toBe("down");
+    return sent.some(({ to }) => to === "p0");
+  });
+  expect(askers.length).toBeGreaterThan(1);
+  expect(askers.length).toBeLessThan(13);
+});

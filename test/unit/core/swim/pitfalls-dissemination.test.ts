@@ -6,10 +6,10 @@ import { SwimLab } from "../../../../sim/labs/swim/lab.ts";
 import { calmWithin, countNotices, expectCalm, isDown, range } from "./lab-checks.ts";
 
 describe("pitfall 6: members that news missed learn it much later", () => {
-  test("SW14, SW17: over 30 crashes in a hundred, from the first that knows to the last it takes under 0.6 s", () => {
+  test("SW14, SW17: over 30 crashes in a hundred, from the first that knows to the last it takes under 0.7 s", () => {
     const spreads = range(0, 30).map((seed) => crash({ nodes: 100, seed: `pitfall-6-${seed}` }, 0));
     for (const { lastSec } of spreads) expect(lastSec).toBeGreaterThan(0);
-    expect(Math.max(...spreads.map(({ spreadSec }) => spreadSec))).toBeLessThan(0.6);
+    expect(Math.max(...spreads.map(({ spreadSec }) => spreadSec))).toBeLessThan(0.7);
   });
 
   test("SW07, SW11: a tenth of a hundred crashes; all know of all within 16 s", () => {

@@ -1,0 +1,36 @@
+/**
+ * Whom a member of a large cluster gossips to (rule SW36). A member that is picked at random among hundreds needs a
+ * handshake first, which costs both sides as much as seven datagrams. Those that were probed last are just as random,
+ * and connected. It also follows that a member that has just started is sent gossip only by degrees.
+ */
+import type { Rng } from "../base/rng.ts";
+import type { Roster } from "./roster.ts";
+
+/** The number of times that a rumor is told among 10,000 members, so that each telling goes to another partner. */
+const partners = 20;
+
+export class GossipPartners {
+  readonly #slots = new Int32Array(partners).fill(-1);
+  #oldest = 0;
+  #turn = 0;
+  /** How many peers there were when the partners were last drawn. */
+  #drawnAmong = 0;
+
+  probed(slot: number): void {
+    if (!this.#slots.includes(slot)) this.#slots[this.#oldest++ % partners] = slot;
+  }
+
+  /** The next partner in turn. One that is gone, or among `taken`, is replaced by a random peer. */
+  next(roster: Roster, rng: Rng, taken: readonly number[]): number {
+    // After a mass join or a partition, too many members would be nobody's partner.
+    if (roster.peers > this.#drawnAmong * 1.125) {
+      this.#slots.fill(-1);
+      this.#drawnAmong = roster.peers;
+    }
+    this.#drawnAmong = Math.min(this.#drawnAmong, roster.peers);
+    const at = this.#turn++ % partners;
+    const slot = this.#slots[at] as number;
+    if (roster.entryAt(slot) >= 0 && roster.isPeer(slot) && !taken.includes(slot)) return slot;
+    return (this.#slots[at] = roster.peerAt(rng.below(roster.peers)));
+  }
+}
