@@ -10,9 +10,11 @@ import { parseArgs } from "node:util";
 import { type NodePlan, writeCluster } from "../../runtime/lab/cluster/cluster-files.ts";
 import { NodeProcess } from "../../runtime/lab/cluster/node-process.ts";
 import { benchSchema } from "../common/cluster-driver.ts";
+import { startCorrosion } from "../common/corrosion.ts";
 import { cpuOfTree } from "../common/process-use.ts";
 
-const usage = "npm run bench storm -- [--nodes 48] [--program dist/runtime/cli/main.js] [--keep]";
+const usage =
+  "npm run bench storm -- [--nodes 48] [--program dist/runtime/cli/main.js] [--corrosion] [--keep]";
 /** The fleet is calm when it uses less than this share of the machine, and every node sees all others alive. */
 const calmShare = 0.7;
 const sampleMs = 5000;
@@ -28,6 +30,7 @@ export async function run(args: readonly string[]): Promise<void> {
     options: {
       nodes: { type: "string", default: "48" },
       program: { type: "string" },
+      corrosion: { type: "boolean" },
       keep: { type: "boolean" },
       help: { type: "boolean" },
     },
@@ -35,51 +38,108 @@ export async function run(args: readonly string[]): Promise<void> {
   if (values.help === true || !(Number(values.nodes) >= 5)) return void print(usage);
   const dir = mkdtempSync(join(tmpdir(), "patina-storm-"));
   const names = Array.from({ length: Number(values.nodes) }, (_, n) => `n${n}`);
-  const fleet = new Fleet(await writeCluster({ dir, names, schema: benchSchema }), values.program);
+  const plans = await writeCluster({ dir, names, schema: benchSchema });
+  const fleet = new Fleet(
+    plans,
+    values.corrosion === true ? corrosion(plans) : patina(values.program),
+  );
   try {
     await fleet.recover("all start at once", () => fleet.start());
     await fleet.measureWrites();
     await fleet.kill(Math.floor(names.length / 5));
     await fleet.recover("they restart together", () => fleet.start());
-    for (const node of fleet.nodes) node.poke("SIGSTOP");
+    for (const node of fleet.nodes) process.kill(node.pid, "SIGSTOP");
     await sleep(pauseMs);
     await fleet.recover("all were paused", () =>
-      fleet.nodes.forEach((node) => node.poke("SIGCONT")),
+      fleet.nodes.forEach((node) => process.kill(node.pid, "SIGCONT")),
     );
   } finally {
-    await Promise.all(fleet.nodes.map((node) => node.end("SIGKILL")));
+    await Promise.all(fleet.nodes.map((node) => node.stop()));
     if (values.keep === true) print(`the logs are in ${dir}`);
     else rmSync(dir, { recursive: true, force: true, maxRetries: 5 });
   }
 }
 
+interface Running {
+  readonly pid: number;
+  readonly api: string;
+  readonly stop: () => Promise<unknown>;
+}
+
+/** A system under test. Each node logs to its database's path with `.node.log`. */
+interface System {
+  start(plan: NodePlan): Promise<Running>;
+  /** What its log says of a death. */
+  readonly death: string;
+  /** The query strings of the writes to measure. */
+  readonly writes: readonly string[];
+  /** How many members the node takes for alive, itself included. */
+  alive(node: Running, log: string): Promise<number> | number;
+}
+
+function patina(program: string | undefined): System {
+  return {
+    async start({ name, configFile, dbPath }) {
+      const node = await NodeProcess.start({
+        name,
+        configFile,
+        logFile: `${dbPath}.node.log`,
+        program,
+      });
+      return { pid: node.pid, api: node.api, stop: () => node.end("SIGKILL") };
+    },
+    death: "a member is down",
+    writes: ["", "?wait=1"],
+    async alive({ api }) {
+      const status = (await (await fetch(`${api}/v1/status`)).json()) as {
+        members: { alive: number };
+      };
+      return status.members.alive;
+    },
+  };
+}
+
+function corrosion(plans: readonly NodePlan[]): System {
+  const seeds = plans.slice(0, 2).map(({ gossip }) => gossip);
+  return {
+    start: ({ dbPath, gossip }) => startCorrosion(`${dbPath}.node`, seeds, gossip),
+    death: "Member Down",
+    writes: [""],
+    alive(_, log) {
+      const reports = log.matchAll(/Member (Up|Down) .*?addr: (\S+)/g);
+      const states = new Map(reports.map(([, state, address]) => [address, state]));
+      return 1 + [...states.values()].filter((state) => state === "Up").length;
+    },
+  };
+}
+
+async function post({ api }: Running, path: string, body: unknown): Promise<string> {
+  const headers = { "content-type": "application/json" };
+  return await (
+    await fetch(api + path, { method: "POST", headers, body: JSON.stringify(body) })
+  ).text();
+}
+
 class Fleet {
-  readonly nodes: NodeProcess[] = [];
+  readonly nodes: Running[] = [];
   readonly #plans: readonly NodePlan[];
-  readonly #program: string | undefined;
+  readonly #system: System;
   #rows = 0;
 
-  constructor(plans: readonly NodePlan[], program: string | undefined) {
+  constructor(plans: readonly NodePlan[], system: System) {
     this.#plans = plans;
-    this.#program = program;
+    this.#system = system;
   }
 
   /** Starts the nodes that are not running. */
   async start(): Promise<void> {
-    const starts = this.#plans.slice(this.nodes.length).map(({ name, configFile }) =>
-      NodeProcess.start({
-        name,
-        configFile,
-        logFile: `${configFile}.log`,
-        program: this.#program,
-      }),
-    );
+    const starts = this.#plans.slice(this.nodes.length).map((plan) => this.#system.start(plan));
     this.nodes.push(...(await Promise.all(starts)));
   }
 
   async kill(count: number): Promise<void> {
     const [before, begunMs] = [this.#deaths(), performance.now()];
-    await Promise.all(this.nodes.splice(-count).map((node) => node.end("SIGKILL")));
+    await Promise.all(this.nodes.splice(-count).map((node) => node.stop()));
     const all = before + count * this.nodes.length;
     while (this.#deaths() < all && performance.now() - begunMs < giveUpMs) await sleep(500);
     print(`${count} killed: known to all after ${secondsSince(begunMs)} s`);
@@ -111,7 +171,7 @@ class Fleet {
     await sleep(15_000);
     const idle = await this.#use(() => sleep(10_000));
     print(`idle: ${((100 * idle.cpuMs) / idle.ms).toFixed(2)} % of a core at each node`);
-    for (const query of ["", "?wait=1"]) {
+    for (const query of this.#system.writes) {
       const tookMs: number[] = [];
       const { cpuMs, ms } = await this.#use(async () => {
         for (let i = 0; i < loneWrites; i++) {
@@ -130,7 +190,9 @@ class Fleet {
   /** @returns how long it took, in ms */
   async #write(node: number, query: string): Promise<number> {
     const begunMs = performance.now();
-    await this.nodes[node]?.transact([`INSERT INTO bench (id) VALUES (${++this.#rows})`], query);
+    await post(this.nodes[node] as Running, `/v1/transactions${query}`, [
+      `INSERT INTO bench (id) VALUES (${++this.#rows})`,
+    ]);
     return performance.now() - begunMs;
   }
 
@@ -143,19 +205,23 @@ class Fleet {
   }
 
   async #agrees(): Promise<boolean> {
-    for (const { api } of this.nodes.toReversed()) {
-      const status = await (await fetch(`${api}/v1/status`)).json();
-      const { members, db } = status as { members: { alive: number }; db: { rows: number } };
-      if (members.alive < this.nodes.length || db.rows < this.#rows) return false;
+    const logs = this.#logs();
+    for (const [n, node] of [...this.nodes.entries()].reverse()) {
+      if ((await this.#system.alive(node, logs[n] ?? "")) < this.nodes.length) return false;
+      const answer = await post(node, "/v1/queries", "SELECT count(*) FROM bench");
+      if (!answer.includes(`[${this.#rows}]`)) return false;
     }
     return true;
   }
 
-  #deaths(): number {
-    const logs = this.#plans.map(({ configFile }) =>
-      readFileSync(`${configFile}.log`, { encoding: "utf8", flag: "a+" }),
+  #logs(): string[] {
+    return this.#plans.map(({ dbPath }) =>
+      readFileSync(`${dbPath}.node.log`, { encoding: "utf8", flag: "a+" }),
     );
-    return logs.join("").split("a member is down").length - 1;
+  }
+
+  #deaths(): number {
+    return this.#logs().join("").split(this.#system.death).length - 1;
   }
 }
 

@@ -1,7 +1,7 @@
 /** Corrosion nodes on loopback, without TLS, to measure beside Patina's. Needs `corrosion` on the PATH. */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdirSync, writeFileSync } from "node:fs";
+import { closeSync, mkdirSync, openSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { freePorts } from "../../runtime/lab/cluster/free-ports.ts";
@@ -17,13 +17,18 @@ export interface CorrosionNode {
 
 const startMs = 30_000;
 
-/** Resolves when the node answers queries. @param seeds the gossip addresses of nodes to join */
+/**
+ * Resolves when the node answers queries. Its log is `${dir}.log`.
+ * @param seeds the gossip addresses of nodes to join
+ * @param gossip its own, for a node that has to keep it over a restart
+ */
 export async function startCorrosion(
   dir: string,
   seeds: readonly string[] = [],
+  gossip?: string,
 ): Promise<CorrosionNode> {
   const [postgresPort = 0, apiPort, gossipPort] = await freePorts(3);
-  const gossip = `127.0.0.1:${gossipPort}`;
+  gossip ??= `127.0.0.1:${gossipPort}`;
   mkdirSync(join(dir, "schema"), { recursive: true });
   writeFileSync(join(dir, "schema", "bench.sql"), benchSchema);
   const config = [
@@ -33,7 +38,12 @@ export async function startCorrosion(
     '[admin]\npath = "./admin.sock"',
   ];
   writeFileSync(join(dir, "config.toml"), config.join("\n"));
-  const child = spawn("corrosion", ["agent", "-c", "config.toml"], { cwd: dir, stdio: "ignore" });
+  const log = openSync(`${dir}.log`, "a");
+  const child = spawn("corrosion", ["agent", "-c", "config.toml"], {
+    cwd: dir,
+    stdio: ["ignore", log, log],
+  });
+  closeSync(log);
   const exited = once(child, "exit");
   const stop = async (): Promise<unknown> => child.kill("SIGKILL") && (await exited);
   const api = `http://127.0.0.1:${apiPort}`;
