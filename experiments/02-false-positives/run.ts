@@ -23,9 +23,9 @@ function runCell(cell: Cell): Row {
 }
 
 function claims(summary: Summary, size: Size): Claim[] {
-  const goal = patinaClaim(summary);
-  if (size === "quick") return [goal];
-  return [...stallClaims(summary), ...waitClaims(summary), goal, weighClaim(summary)];
+  const own = patinaClaim(summary);
+  if (size === "quick") return [own];
+  return [...stallClaims(summary), ...waitClaims(summary), own, weighClaim(summary)];
 }
 
 function patinaClaim(summary: Summary): Claim {
@@ -35,7 +35,7 @@ function patinaClaim(summary: Summary): Claim {
     text:
       `With Patina's own settings, the worst run has ${count(patina("stalls"))} false positives at healthy members ` +
       `when activities stall and ${count(patina("waits"))} when messages wait; plain SWIM has ` +
-      `${count(swim("stalls"))} and ${count(swim("waits"))} (the goal: at most 0.1 % of that).`,
+      `${count(swim("stalls"))} and ${count(swim("waits"))} (predicted: at most 0.1 % of that).`,
     holds: (["stalls", "waits"] as const).every((io) => patina(io) <= swim(io) / 1000),
   };
 }

@@ -117,7 +117,7 @@ function claims(summary: Summary, size: Size): Claim[] {
     {
       text:
         `Without loss the tree sends ${rangeText(least, most, 2)} copies per node and message ` +
-        `(the goal: 1.5, and 1.1 once settled); with packet loss, at most ${Math.max(...trees.map(({ copies }) => copies.most)).toFixed(2)}.`,
+        `(predicted: 1.5, and 1.1 once settled); with packet loss, at most ${Math.max(...trees.map(({ copies }) => copies.most)).toFixed(2)}.`,
       holds: most < 1.5,
     },
     {

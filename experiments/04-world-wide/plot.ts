@@ -42,14 +42,14 @@ export function plot({ lines }: Summary): string {
           bars("pairs of commit and node, 99th percentile", colours.fifth, (line) => line.pairP99),
           bars("all nodes, 99th percentile", colours.second, (line) => line.allP99),
         ],
-        limits: [{ axis: "y", at: 400, label: "goal for the 99th percentile" }],
+        limits: [{ axis: "y", at: 400, label: "prediction for the 99th percentile" }],
       },
       {
         title: "Copies received per node and commit",
         x,
         y: { label: "copies", scale: "linear" },
         series: [bars("copies", colours.fourth, (line) => line.copies)],
-        limits: [{ axis: "y", at: 1.3, label: "goal" }],
+        limits: [{ axis: "y", at: 1.3, label: "prediction" }],
       },
     ],
   });

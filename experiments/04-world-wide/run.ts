@@ -31,9 +31,9 @@ export interface Summary {
   readonly lines: readonly Line[];
 }
 
-/** The goals: p99 over commits of the time to every node, and copies per node and commit. */
-const goalMs = 400;
-const goalCopies = 1.3;
+/** The predictions: p99 over commits of the time to every node, and copies per node and commit. */
+const predictedMs = 400;
+const predictedCopies = 1.3;
 
 /** Loss of the main rows. */
 const usual = 0.01;
@@ -114,10 +114,10 @@ function claims(summary: Summary, size: Size): Claim[] {
     {
       text:
         "At 1 % loss and 200 commits per second, a commit reaches the last of 800 nodes " +
-        `within ${ms(tree.allP50)} (median) and ${ms(tree.allP99)} (99th percentile; the goal ` +
-        `is ${goalMs} ms), with ${tree.copies.median.toFixed(2)} copies per node and commit ` +
-        `(the goal is ${goalCopies}).`,
-      holds: tree.allP99.median < goalMs && copies <= goalCopies,
+        `within ${ms(tree.allP50)} (median) and ${ms(tree.allP99)} (99th percentile; predicted: ` +
+        `${predictedMs} ms), with ${tree.copies.median.toFixed(2)} copies per node and commit ` +
+        `(predicted: ${predictedCopies}).`,
+      holds: tree.allP99.median < predictedMs && copies <= predictedCopies,
     },
     {
       text:
@@ -129,8 +129,8 @@ function claims(summary: Summary, size: Size): Claim[] {
     {
       text:
         `99 % of all deliveries (one commit to one node) take at most ${ms(tree.pairP99)} of ` +
-        `simulated time, which is under ${goalMs} ms.`,
-      holds: tree.pairP99.median < goalMs,
+        `simulated time, which is under ${predictedMs} ms.`,
+      holds: tree.pairP99.median < predictedMs,
     },
     {
       text: `Half of the nodes have a commit after ${ms(tree.halfP50)}, 99 % of them after ${ms(tree.mostP50)} (medians over commits).`,
@@ -147,9 +147,9 @@ function claims(summary: Summary, size: Size): Claim[] {
     },
     {
       text:
-        "The same goals are met at 5 % loss: the last node has 99 % of the commits within " +
+        "The prediction holds too at 5 % loss: the last node has 99 % of the commits within " +
         `${ms(lossy.allP99)}, with ${lossy.copies.median.toFixed(2)} copies.`,
-      holds: lossy.allP99.median < goalMs && lossy.copies.most <= goalCopies,
+      holds: lossy.allP99.median < predictedMs && lossy.copies.most <= predictedCopies,
     },
     {
       text:

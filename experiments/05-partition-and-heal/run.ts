@@ -58,7 +58,7 @@ const quickSettings: readonly Setting[] = [
 ];
 
 /** By members: how soon all lists are to agree after a cut of 120 s, in seconds. */
-const goals: Readonly<Record<number, number>> = { 100: 10, 1000: 30 };
+const predictions: Readonly<Record<number, number>> = { 100: 10, 1000: 30 };
 
 function cells(size: Size, seed: string): Cell[] {
   if (size === "quick") return withSeeds(quickSettings, seed, () => 1);
@@ -151,13 +151,13 @@ function claims({ lines }: Summary, size: Size): Claim[] {
     ...ofMembers
       .filter(({ cutSec }) => cutSec === members.cutSec)
       .map(({ nodes, healedMs }): Claim => {
-        const goal = goals[nodes] as number;
+        const predicted = predictions[nodes] as number;
         return {
           text:
             `With ${nodes.toLocaleString("en")} members split into halves for 120 s, all ` +
             `member lists agree ${(healedMs.median / 1000).toFixed(1)} s after the heal (the ` +
-            `goal is ${goal} s).`,
-          holds: healedMs.median / 1000 <= goal,
+            `prediction is ${predicted} s).`,
+          holds: healedMs.median / 1000 <= predicted,
         };
       }),
   ];

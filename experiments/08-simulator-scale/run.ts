@@ -46,8 +46,8 @@ export interface Summary {
   readonly lines: readonly Line[];
 }
 
-/** Goals: messages a second on one core; times real time at 1,000; memory and real time at 10,000. */
-const goals = { rate: 300_000, speedAt1000: 20, speedAt10000: 1, peakMbAt10000: 8000 };
+/** Predictions: messages a second on one core; times real time at 1,000; memory and real time at 10,000. */
+const predictions = { rate: 300_000, speedAt1000: 20, speedAt10000: 1, peakMbAt10000: 8000 };
 /** For 14,000 nodes. */
 const maxOldSpaceMb = 12_000;
 
@@ -128,12 +128,14 @@ function claims({ lines }: Summary, size: Size): Claim[] {
   const nemesis = find("random-nemesis", 50) as Line;
   return [
     {
-      text: `1,000 nodes run ${thousand.speed.median.toFixed(1)} times as fast as real time on one core (the goal: ${goals.speedAt1000}).`,
-      holds: thousand.speed.median >= goals.speedAt1000,
+      text: `1,000 nodes run ${thousand.speed.median.toFixed(1)} times as fast as real time on one core (predicted: ${predictions.speedAt1000}).`,
+      holds: thousand.speed.median >= predictions.speedAt1000,
     },
     {
-      text: `10,000 nodes run ${ten.speed.median.toFixed(1)} times as fast as real time, in ${(ten.peakMb.median / 1000).toFixed(1)} GB (the goal: ${goals.speedAt10000}, in ${goals.peakMbAt10000 / 1000} GB).`,
-      holds: ten.speed.median >= goals.speedAt10000 && ten.peakMb.median <= goals.peakMbAt10000,
+      text: `10,000 nodes run ${ten.speed.median.toFixed(1)} times as fast as real time, in ${(ten.peakMb.median / 1000).toFixed(1)} GB (predicted: ${predictions.speedAt10000}, in ${predictions.peakMbAt10000 / 1000} GB).`,
+      holds:
+        ten.speed.median >= predictions.speedAt10000 &&
+        ten.peakMb.median <= predictions.peakMbAt10000,
     },
     {
       text: `14,000 nodes run too, ${most.speed.median.toFixed(1)} times as fast as real time in ${(most.peakMb.median / 1000).toFixed(1)} GB.`,
@@ -142,8 +144,8 @@ function claims({ lines }: Summary, size: Size): Claim[] {
     {
       text:
         `50 nodes with data under random faults handle ${readable(nemesis.rate.median)} ` +
-        `messages per second of CPU time, each encoded and decoded (the goal: ${readable(goals.rate)}).`,
-      holds: nemesis.rate.median >= goals.rate,
+        `messages per second of CPU time, each encoded and decoded (predicted: ${readable(predictions.rate)}).`,
+      holds: nemesis.rate.median >= predictions.rate,
     },
   ];
 }

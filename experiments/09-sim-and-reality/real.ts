@@ -197,7 +197,11 @@ export async function realLink(transactions: number): Promise<Measured> {
   const network = await UdpNetwork.open(2, "link");
   const measure = async (cluster: Cluster): Promise<Measured> => {
     const ms: number[] = [];
-    network.weather({ loss: 0, delayMs: [link.delayMs, link.delayMs], bytesPerSec: link.bytesPerSec });
+    network.weather({
+      loss: 0,
+      delayMs: [link.delayMs, link.delayMs],
+      bytesPerSec: link.bytesPerSec,
+    });
     network.carriedBytes = 0;
     for (let i = 0; i < transactions; i++) {
       await (cluster.nodes[0] as NodeProcess).transact(
