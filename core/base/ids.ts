@@ -18,18 +18,19 @@ export function isHexId(text: string): boolean {
   return hex32.test(text);
 }
 
+/** Returns `text` as an `Address`, without checking it. */
 export function address(text: string): Address {
   return text as Address;
 }
 
-/** @throws RangeError unless `text` is 32 lower-case hex digits. */
+/** Returns `text` as an `ActorId`. @throws RangeError unless `text` is 32 lower-case hex digits. */
 export function actorId(text: string): ActorId {
   if (!hex32.test(text))
     throw new RangeError(`actor id must be 32 hex digits, not ${JSON.stringify(text)}`);
   return text as ActorId;
 }
 
-/** @throws RangeError unless `text` is 32 lower-case hex digits. */
+/** Returns `text` as a `NodeId`. @throws RangeError unless `text` is 32 lower-case hex digits. */
 export function nodeId(text: string): NodeId {
   if (!hex32.test(text))
     throw new RangeError(`node id must be 32 hex digits, not ${JSON.stringify(text)}`);

@@ -1,5 +1,5 @@
 /**
- * Randomness is injected. Each purpose uses its own fork, so adding a draw in one place does not change the numbers
+ * A source of random numbers. Each purpose uses its own fork, so adding a draw in one place does not change the numbers
  * elsewhere, and a seed still gives the same run.
  */
 export interface Rng {

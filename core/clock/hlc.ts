@@ -12,7 +12,7 @@ export function compareHlc(a: Hlc, b: Hlc): number {
   return a.ms !== b.ms ? a.ms - b.ms : a.counter - b.counter;
 }
 
-/** 16 hex digits, sorting as text in stamp order. */
+/** Formats a stamp as 16 hex digits, which sort as text in stamp order. */
 export function formatHlc(stamp: Hlc): string {
   return stamp.ms.toString(16).padStart(12, "0") + stamp.counter.toString(16).padStart(4, "0");
 }

@@ -19,8 +19,10 @@ export interface CollectConfig {
   readonly witnesses: number;
 }
 
+/** The name of a set of protocol timings; see `profileConfig`. */
 export type Profile = "lan" | "wan" | "fast";
 
+/** All settings of membership, broadcast, anti-entropy and the collection of tombstones. */
 export interface ReplicaConfig {
   readonly swim: SwimConfig;
   readonly gossip: GossipConfig;
@@ -28,7 +30,7 @@ export interface ReplicaConfig {
   readonly collect: CollectConfig;
 }
 
-/** A configuration supplied by a program; `patina/core` exports it as `ReplicaConfig`. */
+/** The settings that a program gives to a `Replica`. Start from `defaultConfig` or `profileConfig`. */
 export interface GivenConfig {
   readonly swim: Optional<SwimConfig, "lastWordMs">;
   readonly gossip: GossipConfig;
@@ -48,7 +50,10 @@ export function completeConfig({ swim, gossip, sync, collect }: GivenConfig): Re
   };
 }
 
-/** `lan`: round trips of milliseconds. `wan`: up to some 300 ms. `fast`: a LAN that finds crashes sooner. */
+/**
+ * Returns the settings of a profile. `lan`: round trips of milliseconds. `wan`: up to some 300 ms. `fast`: a LAN that
+ * finds crashes sooner.
+ */
 export function profileConfig(profile: Profile): ReplicaConfig {
   return {
     swim: swimProfiles[profile],
@@ -58,4 +63,5 @@ export function profileConfig(profile: Profile): ReplicaConfig {
   };
 }
 
+/** The settings of the `lan` profile. */
 export const defaultConfig: ReplicaConfig = profileConfig("lan");

@@ -28,6 +28,7 @@ export interface Now {
  */
 export type Plane = "swim" | "gossip" | "sync";
 
+/** An input of `Replica.handle`. */
 export type Event =
   /**
    * A replica's first event: it starts its timers and contacts `seeds` and `known`, the members that this node knew
@@ -94,6 +95,7 @@ export type Event =
   /** The operator asks for a graceful leave; `{notice: left}` follows once it has been announced. */
   | { readonly type: "leave" };
 
+/** A command from a replica to its host. Effects must be carried out in order. */
 export type Effect =
   | {
       readonly type: "send";
@@ -136,6 +138,7 @@ export type Effect =
   | { readonly type: "handedOver"; readonly upTo: number }
   | { readonly type: "notify"; readonly notice: Notice };
 
+/** Asks the host to write under a new actor id. */
 export interface FreshAuthor {
   /** Why a fresh author is needed, for the log. */
   readonly why: string;
@@ -143,6 +146,7 @@ export interface FreshAuthor {
   readonly sinceMs: number;
 }
 
+/** The work that a `store` effect asks for. `runStore` does it. */
 export type StoreRequest = StoreOrder & {
   /** Set if the request is about this region's tables; absent for all other tables. */
   readonly region?: string;
@@ -174,6 +178,7 @@ type StoreOrder =
   | { readonly type: "mergeRows"; readonly rows: readonly RowState[] }
   | { readonly type: "keepCollection"; readonly collection: Collection };
 
+/** The answer to a `StoreRequest`, which the host hands back in a `stored` event. */
 export type StoreResponse =
   | ({ readonly type: "receive" } & ReceiveOutcome)
   | ({ readonly type: "serve" } & Served)
@@ -197,6 +202,7 @@ export type StoreResponse =
   /** The request failed (disk full, I/O error). Nothing changed, and the protocol may retry later. */
   | { readonly type: "failed"; readonly why: string };
 
+/** A member's state in SWIM. `left` means that it announced its departure. */
 export type MemberState = "alive" | "suspect" | "down" | "left";
 
 /** A member that rounds of collection wait for, or that still counts for their majority. */
@@ -266,4 +272,5 @@ export type Notice =
   | { readonly type: "synced"; readonly peer: Address; readonly versions: number }
   | { readonly type: "left" };
 
+/** The event that reports messages queued behind a full link. */
 export type Backlog = Extract<Event, { type: "backlog" }>;

@@ -32,6 +32,7 @@ import { RegionalGroup } from "./regional-group.ts";
 import { type Collection, nothingCollected } from "./collection.ts";
 import type { ActorHoldings, StoreSummary } from "./store.ts";
 
+/** What a `Replica` starts from: its identity, its store's state and its settings. */
 export interface ReplicaOptions {
   readonly self: Identity;
   /** The author of this node's versions: its store's actor. */
@@ -68,6 +69,26 @@ export interface ReplicaStats {
 
 const noSchema = "0000000000000000";
 
+/**
+ * One node's protocol as a state machine, without clock, network or disk. The host passes each `Event` to `handle`, and
+ * carries out each `Effect` that it gets back.
+ * @example
+ * ```ts
+ * import { actorId, address, defaultConfig, Directory, nodeId, Replica } from "patina/core";
+ * import type { Effect, Rng } from "patina/core";
+ *
+ * const below = (bound: number) => Math.floor(Math.random() * bound);
+ * const rng: Rng = { fork: () => rng, unit: Math.random, below, uint32: () => below(2 ** 32) };
+ * const actor = actorId("a".repeat(32));
+ * const self = { address: address("n0"), nodeId: nodeId("b".repeat(32)), epoch: 1, actor, name: "n0", region: "" };
+ * const empty = { holdings: [], summary: { hash: "0".repeat(16), rows: 0 } };
+ * const replica = new Replica({ self, actor, ...empty, config: defaultConfig, rng, directory: new Directory() });
+ *
+ * const effects: Effect[] = [];
+ * replica.handle({ monoMs: 0, wallMs: Date.now() }, { type: "start", seeds: [address("n1")] }, effects);
+ * console.log(effects.find((effect) => effect.type === "send")?.to); // => n1
+ * ```
+ */
 export class Replica {
   #actor: ActorId;
   readonly membership: Membership;

@@ -10,7 +10,10 @@ import { schemaTable } from "../schema/schema-rows.ts";
 import type { StoreRequest, StoreResponse } from "./event.ts";
 import type { GivenStore } from "./store.ts";
 
-/** @param wallMs the local wall clock, for the drift bound of remote stamps. */
+/**
+ * Runs the request of a `store` effect. Hand the answer back in a `stored` event.
+ * @param wallMs the local wall clock, for the drift bound of remote stamps.
+ */
 export function runStore(store: GivenStore, wallMs: number, request: StoreRequest): StoreResponse {
   const { region } = request;
   if (region !== undefined && region !== store.region) return tooLate(store, region, request);

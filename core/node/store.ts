@@ -56,6 +56,7 @@ export interface ActorHoldings {
   readonly partial: readonly PartialHolding[];
 }
 
+/** A version of `count` chunks, of which a store holds the index ranges in `have`. */
 export interface PartialHolding {
   readonly version: number;
   readonly count: number;
@@ -87,6 +88,7 @@ export type Op =
     ]
   | readonly ["delete", table: string, key: Readonly<Record<string, Value>>];
 
+/** The result of a local transaction. */
 export type CommitOutcome =
   /** `chunks` is empty when nothing replicated changed: then there is no version. */
   | {
@@ -103,6 +105,7 @@ export type CommitOutcome =
       readonly hint?: string;
     };
 
+/** What a store did with one received version. */
 export type VersionOutcome =
   /** The version was applied in full. `won` counts the cells that changed the table, `lost` those that did not. */
   | {
@@ -136,6 +139,7 @@ export type VersionOutcome =
       readonly why: string;
     };
 
+/** The result of `Store.receive`: an outcome for each version, and the store's state afterwards. */
 export interface ReceiveOutcome {
   readonly versions: readonly VersionOutcome[];
   /** Quarantined versions that were applied now, because the schema has changed. For traces. */
@@ -148,6 +152,7 @@ export interface ReceiveOutcome {
   readonly summary: StoreSummary;
 }
 
+/** The result of `Store.serve`: what to send to a peer that asked for versions. */
 export interface Served {
   /** Newest version first per actor, chunks of a version in order. */
   readonly chunks: readonly Chunk[];
@@ -170,6 +175,7 @@ export interface RowState {
   readonly cells: Uint8Array;
 }
 
+/** The row count and hash of a range of keys. Repair compares them to find the rows that differ. */
 export interface RangeDigest {
   /** First key of the range, included; empty = from the beginning. */
   readonly from: Uint8Array;
@@ -177,6 +183,7 @@ export interface RangeDigest {
   readonly hash: string;
 }
 
+/** A node's rows and versions. All methods are synchronous. Patina's own stores have all these members. */
 export interface Store {
   /** Payload bytes to read at a time when this store is copied into another. Tests lower it. */
   readonly copyBytes?: number;
@@ -286,6 +293,7 @@ export interface Store {
   close(): void;
 }
 
+/** The names of the members that a custom store must have. */
 export type RequiredOfStore =
   | "actor"
   | "tables"
@@ -303,14 +311,12 @@ export type RequiredOfStore =
   | "rows"
   | "close";
 
-/**
- * A custom store supplied by a program; `patina/core` exports it as `Store`. Without the optional members it has no
- * regional tables and collects no tombstones.
- */
+/** A custom store. Without the optional members it has no regional tables and collects no tombstones. */
 export interface GivenStore
   extends Pick<Store, RequiredOfStore>,
     Partial<Omit<Store, RequiredOfStore>> {}
 
+/** The rows that a node inserted itself. A rebuild needs them to tell new rows from those deleted elsewhere. */
 export interface OwnInserts {
   /** Whether one of the versions inserted the row at this causal length. @param table the table's id */
   has(table: string, key: readonly Value[], causalLength: number): boolean;

@@ -20,6 +20,7 @@ interface RememberedList {
   readonly drops: number;
 }
 
+/** Stores each identity once for all replicas that share it. A host only creates one and passes it to them. */
 export class Directory {
   // These arrays are indexed by entry.
   readonly #identities: (Identity | undefined)[] = [];

@@ -9,6 +9,7 @@ import { Reader } from "../wire/reader.ts";
 import { WireError } from "../wire/wire-error.ts";
 import type { Writer } from "../wire/writer.ts";
 
+/** Who a member is. Of two identities at one address, the one with the larger epoch wins, then the larger node id. */
 export interface Identity {
   readonly address: Address;
   readonly nodeId: NodeId;

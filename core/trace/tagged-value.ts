@@ -5,6 +5,7 @@
  */
 import type { Value } from "../crdt/value.ts";
 
+/** A SQLite value as JSON, without loss. Large integers, whole or infinite reals, and blobs (in hex) are tagged. */
 export type TaggedValue =
   | null
   | number
@@ -13,6 +14,16 @@ export type TaggedValue =
   | { readonly real: number | "inf" | "-inf" }
   | { readonly blob: string };
 
+/**
+ * Converts a SQLite value to its JSON form.
+ * @example
+ * ```ts
+ * import { tagValue, untagValue } from "patina/trace";
+ *
+ * console.log(tagValue(2n ** 60n)); // => { int: '1152921504606846976' }
+ * console.log(untagValue({ int: "7" })); // => { ok: true, value: 7 }
+ * ```
+ */
 export function tagValue(value: Value): TaggedValue {
   if (value === null || typeof value === "number" || typeof value === "string") return value;
   if (typeof value === "bigint") return { int: value.toString() };

@@ -5,8 +5,10 @@
 import type { MemberState, Plane } from "../node/event.ts";
 import type { TaggedValue } from "./tagged-value.ts";
 
+/** The version of the trace format. */
 export const traceFormat = 1;
 
+/** The first line of a trace. */
 export interface TraceHeader {
   readonly trace: typeof traceFormat;
   readonly source: "sim" | "live";
@@ -24,6 +26,7 @@ export interface TraceHeader {
   };
 }
 
+/** A node in a trace's header. Events refer to it by its number, `n`. */
 export interface TraceNode {
   readonly n: number;
   readonly name: string;
@@ -31,12 +34,13 @@ export interface TraceNode {
   readonly actor: string;
 }
 
+/** Why a message was not delivered. */
 export type DropReason = "loss" | "partition" | "cut" | "dead" | "corrupt" | "overflow" | "filter";
 
 /** Why a node needs a snapshot: the others forgot tombstones without it, or its rows differ from theirs. */
 export type OutdatedReason = "forgotten" | "outlier";
 
-/** `[table, primary key, causal length, cells written]`. */
+/** A row that a commit changed: `[table, primary key, causal length, cells written]`. */
 export type TraceChange = readonly [
   table: string,
   pk: readonly TaggedValue[],
@@ -53,6 +57,7 @@ interface At {
   readonly n: number;
 }
 
+/** A line of a trace after the header. `k` is its kind; skip the kinds that you do not know. */
 export type TraceEvent =
   | (At & {
       readonly k: "send";
@@ -189,12 +194,22 @@ export type TraceEvent =
     }
   | { readonly t: number; readonly k: "end"; readonly converged: boolean; readonly hash: string };
 
-/** A line with its newline. Fields are written in the order in which they were given. */
+/** Formats a line of a trace, with its newline. Fields are written in the order in which they were given. */
 export function traceLine(event: TraceEvent | TraceHeader): string {
   return `${JSON.stringify(event)}\n`;
 }
 
-/** Parses a line; null if it is not a JSON object, such as a truncated last line. */
+/**
+ * Parses a line; null if it is not a JSON object, such as a truncated last line.
+ * @example
+ * ```ts
+ * import { parseTraceLine } from "patina/trace";
+ *
+ * const line = parseTraceLine('{"t":1500,"n":2,"k":"crash","disk":"kept"}');
+ * if (line !== null && "k" in line) console.log(line.k, line.t); // => crash 1500
+ * console.log(parseTraceLine('{"t":16')); // => null
+ * ```
+ */
 export function parseTraceLine(line: string): TraceEvent | TraceHeader | null {
   try {
     const parsed: unknown = JSON.parse(line);

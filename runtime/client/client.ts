@@ -51,11 +51,13 @@ export type { Parameters, Sql } from "./statement-text.ts";
 export type { TableUpdate, UpdatesOptions } from "./table-updates.ts";
 export { objectsOf, type RowObject, type Value } from "./values.ts";
 
+/** Which nodes a `PatinaClient` talks to, and how. */
 export interface ClientOptions extends ConnectionOptions {
   /** How many times to retry a request when the node is unreachable or overloaded. Default: 3. */
   readonly retries?: number;
 }
 
+/** The options of `PatinaClient.execute` and `PatinaClient.transaction`. */
 export interface TransactOptions extends ValueOptions {
   /** Reads an infinite REAL as `Infinity` instead of `null`. */
   readonly infinity?: boolean;
@@ -76,6 +78,7 @@ export interface TransactOptions extends ValueOptions {
   readonly idempotencyKey?: string;
 }
 
+/** The result of one statement of a transaction. `time` is in seconds. */
 export interface StatementAnswer {
   readonly rows_affected: number;
   /** Column names of a RETURNING clause or a SELECT. Absent, like `rows`, if the statement gives no rows. */
@@ -92,13 +95,16 @@ interface Written {
   readonly peers?: { readonly wanted: number; readonly applied: number };
 }
 
+/** A committed transaction, with the result of each statement. */
 export interface Transacted extends Written {
   readonly results: readonly StatementAnswer[];
   readonly time: number;
 }
 
+/** The result of `PatinaClient.execute`. */
 export interface Executed extends StatementAnswer, Written {}
 
+/** The options of `PatinaClient.query`. */
 export interface QueryOptions extends ValueOptions {
   /** Reads an infinite REAL as `Infinity` instead of `null`. */
   readonly infinity?: boolean;
@@ -113,6 +119,19 @@ const defaultRetries = 3;
 /** The node's own defaults for `timeout` and for waits, in seconds. */
 const usualSeconds = { query: 60, transaction: 300, wait: 5 };
 
+/**
+ * A client for the HTTP API of one or more nodes. It retries a request when that is safe.
+ * @example
+ * ```ts
+ * import { PatinaClient } from "patina/client";
+ *
+ * const client = new PatinaClient({ address: "127.0.0.1:8080" });
+ * await client.execute("INSERT INTO services (name, port) VALUES (?, ?)", ["web", 80]);
+ * const rows = await client.query("SELECT name, port FROM services").objects().all();
+ * console.log(rows); // => [ { name: 'web', port: 80 } ]
+ * client.close();
+ * ```
+ */
 export class PatinaClient {
   readonly #connection: Connection;
   readonly #once: OnceSender;
@@ -238,10 +257,12 @@ export class PatinaClient {
     return tableUpdates(this.#connection, table, this.#retries, options);
   }
 
+  /** Returns the status of the node that answers. */
   async status(): Promise<Status> {
     return (await this.#get("/v1/status")) as Status;
   }
 
+  /** Lists the members of the cluster that the node knows. */
   async members(): Promise<readonly Member[]> {
     return (await this.#get("/v1/members")) as readonly Member[];
   }

@@ -13,6 +13,7 @@ import {
 
 type List = readonly Value[];
 
+/** The options of `PatinaClient.subscribe`. */
 export interface SubscribeOptions extends ValueOptions {
   /** Ends the subscription. A loop that is waiting for rows throws the signal's reason. */
   readonly signal?: AbortSignal;
@@ -30,6 +31,20 @@ export interface LiveRequest {
 /**
  * A query whose result stays up to date. Each loop over it opens its own subscription, which ends with the loop. A slow
  * loop skips intermediate results and always gets the latest rows.
+ * @example
+ * ```ts
+ * import { PatinaClient } from "patina/client";
+ *
+ * const client = new PatinaClient({ address: "127.0.0.1:8080" });
+ * for await (const { rows } of client.subscribe("SELECT name FROM services")) {
+ *   console.log(rows);
+ *   if (rows.length > 0) break;
+ *   await client.execute("INSERT INTO services (name) VALUES ('web')");
+ * }
+ * // => []
+ * // => [ [ 'web' ] ]
+ * client.close();
+ * ```
  */
 export class LiveQuery<Row = List> implements AsyncIterable<LiveResult<Row>> {
   readonly #connection: Connection;

@@ -6,7 +6,10 @@ import { ResultList } from "./wire/result-list.ts";
 import type { LiveRow } from "./wire/live-row.ts";
 import type { ChangeLine } from "./live-lines.ts";
 
-/** `at` is the row's 0-based index after the change. For a delete, it is the index the row had. */
+/**
+ * A change to one row of a live query. `at` is the row's 0-based index after the change. For a delete, it is the index
+ * the row had.
+ */
 export type RowChange<Row> =
   | { readonly type: "insert"; readonly row: Row; readonly at: number }
   | {
@@ -20,6 +23,7 @@ export type RowChange<Row> =
     }
   | { readonly type: "delete"; readonly row: Row; readonly at: number };
 
+/** What a `LiveQuery` yields: its current rows, and how they changed. */
 export interface LiveResult<Row> {
   readonly columns: readonly string[];
   /** All rows, in ORDER BY order. An unchanged row is the same object as in the previous result. */

@@ -9,6 +9,7 @@ type Named = Readonly<Record<string, Parameter>>;
 /** Positional parameters, or named ones including their prefix: `{ ":name": value }`. */
 export type Parameters = List | Named;
 
+/** A SQL statement, alone or with its parameters. */
 export type Sql =
   | string
   | readonly [sql: string, parameters: List | Named]

@@ -15,12 +15,14 @@ import {
 import { shouldReconnect, pause, failOverAndBackOff } from "./repeat.ts";
 import { type ValueOptions, valueReader } from "./values.ts";
 
+/** What `PatinaClient.updates` yields: `begin`, then the primary key of each row that is written. */
 export type TableUpdate =
   /** Every write from now on is reported. Earlier writes, made while disconnected, are not: re-read any cached rows. */
   | { readonly type: "begin" }
   /** Older nodes report an insert as an update. */
   | { readonly type: "insert" | "update" | "delete"; readonly key: readonly Value[] };
 
+/** The options of `PatinaClient.updates`. */
 export interface UpdatesOptions extends ValueOptions {
   readonly signal?: AbortSignal;
 }

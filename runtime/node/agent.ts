@@ -58,6 +58,7 @@ export class AgentError extends Error {
   }
 }
 
+/** The options of `startAgent`. */
 export interface AgentOptions {
   readonly loaded: GivenConfig;
   /** Reads the configuration again. @throws ConfigError */
@@ -75,6 +76,7 @@ interface StartOptions extends AgentOptions {
   readonly bound: BoundAddresses;
 }
 
+/** A running node, as `startAgent` returns it. */
 export interface Agent {
   readonly node: LocalNode;
   readonly started: Started;
@@ -98,7 +100,22 @@ const maxReaders = 8;
 const expiryCheckMs = 12 * 3_600_000;
 const dayMs = 86_400_000;
 
-/** @throws AgentError, ConfigError, ListenError */
+/**
+ * Starts a node in this program. It handles no signals: call `stop` before the program exits.
+ * @throws AgentError, ConfigError, ListenError
+ * @example
+ * ```ts
+ * import { loadConfig, startAgent, startLog } from "patina";
+ *
+ * const set = ["db.path=app.db", "gossip.addr=127.0.0.1:0", "api.addr=127.0.0.1:0"];
+ * const load = () => loadConfig({ file: null, usualFiles: [], set, env: {}, cwd: process.cwd() });
+ * const log = startLog({ name: "app", format: "text", level: "warn" });
+ * const agent = await startAgent({ loaded: load(), loadAgain: load, log, version: "1.0", failed: console.error });
+ * const { batches } = await agent.node.query({ sql: "SELECT 1 + ?", parameters: [2], timeoutMs: null });
+ * for await (const rows of batches) console.log(rows); // => [ [ 3 ] ]
+ * await agent.stop();
+ * ```
+ */
 export async function startAgent(given: AgentOptions): Promise<Agent> {
   const loadAgain = (): LoadedConfig => completeConfig(given.loadAgain());
   const bound: BoundAddresses = new Map();

@@ -10,7 +10,10 @@ import type {
 } from "../engine/service/node-service.ts";
 import type { SchemaSource } from "../../core/schema/schema-source.ts";
 
-/** The methods do what the `OperatorCommand` of the same name does, and return one line per change made. */
+/**
+ * The interface of a running node: transactions, queries, status and administration. The four methods below do what the
+ * `OperatorCommand` of the same name does, and return one line per change made.
+ */
 export interface NodeService extends Omit<Service, "operate"> {
   changeSchema(
     schema: readonly SchemaSource[],

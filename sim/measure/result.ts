@@ -5,6 +5,7 @@ import type { FaultKind, Scenario } from "../scenario/scenario.ts";
 import { buildScenario, findBuiltIn } from "../built-in/built-in.ts";
 import type { CheckName } from "../host/check.ts";
 
+/** The verdict and measurements of a run: the object that `patina sim --json` prints. */
 export interface RunResult {
   readonly scenario: string;
   readonly seed: string;
@@ -69,6 +70,7 @@ export interface RunResult {
   readonly sometimes?: Readonly<Record<string, boolean>>;
 }
 
+/** The measurements within a scenario's `window`. */
 export interface WindowReport {
   readonly fromMs: number;
   readonly toMs: number;
@@ -103,6 +105,7 @@ export interface ErrorReport {
   readonly nodeName: string;
 }
 
+/** How many calls a module's clients made, how they ended and how long they took. */
 export interface CallCounts {
   readonly made: number;
   readonly ok: number;
@@ -113,6 +116,7 @@ export interface CallCounts {
   readonly p99Ms: number | null;
 }
 
+/** A check or property that failed in a run. */
 export interface ViolationReport {
   readonly check: CheckName;
   readonly atMs: number;
@@ -124,11 +128,13 @@ export interface ViolationReport {
   readonly repro: string;
 }
 
+/** The traffic of one protocol: membership, broadcast or anti-entropy. */
 export interface PlaneTraffic {
   readonly messages: number;
   readonly bytes: number;
 }
 
+/** A partition in a run, and how far its sides had diverged when it ended. */
 export interface PartitionReport {
   readonly fromMs: number;
   readonly toMs: number;

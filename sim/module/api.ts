@@ -8,6 +8,7 @@ import type { MessageKind } from "../../core/wire/kinds.ts";
 import type { Any, Protocol, ProtocolNode, Random } from "../protocol/api.ts";
 import type { Fault, OfFile, Scenario, Settings } from "../scenario/scenario.ts";
 
+/** Your own code in a simulated run: clients, faults, properties, metrics or a protocol. Pass it as `use`. */
 export interface SimModule<Params = Any, State = Any, Local = Any> {
   /** `CREATE` statements that are added to the scenario's schema. */
   readonly schema?: readonly string[];
@@ -46,7 +47,25 @@ export interface SimModule<Params = Any, State = Any, Local = Any> {
   readonly protocol?: (node: ProtocolNode<Any, Params>) => Protocol<Any, Local>;
 }
 
-/** Returns the module unchanged, so that TypeScript can infer its types. */
+/**
+ * Returns the module unchanged, so that TypeScript can infer its types.
+ * @example
+ * ```ts
+ * import { defineModule, defineScenario, runScenario } from "patina/sim";
+ *
+ * const use = defineModule({
+ *   schema: ["CREATE TABLE seat (id INTEGER PRIMARY KEY, buyer TEXT)"],
+ *   clients: {
+ *     *buyer(client) {
+ *       yield* client.execute(0, "INSERT INTO seat VALUES (1, 'ada')");
+ *     },
+ *   },
+ *   eventually: { sold: (_sim, node) => node.rows("seat").length === 1 },
+ * });
+ * const scenario = defineScenario({ nodes: 3, durationMs: 1000, start: "warm" });
+ * console.log(runScenario(scenario, { seed: 1, use }).ok); // => true
+ * ```
+ */
 export function defineModule<Params = Record<string, never>, State = undefined, Local = Any>(
   module: SimModule<Params, State, Local>,
 ): SimModule<Params, State, Local> {
@@ -64,10 +83,12 @@ export type Property<Params = Any, State = Any, Local = Any> = (
 /** An operation that takes virtual time. `yield*` waits for it and returns its result. */
 export type Steps<Result = void> = Generator<unknown, Result, unknown>;
 
+/** A generator function that acts as a client or injects faults. */
 export type Script<Params = Any, State = Any, Local = Any> = (
   client: Client<Params, State, Local>,
 ) => Steps<unknown>;
 
+/** A client script that runs as `count` concurrent clients. */
 export interface Copies<Params = Any, State = Any, Local = Any> {
   readonly count: number;
   readonly run: Script<Params, State, Local>;
@@ -90,6 +111,7 @@ export interface Sim<Params = Any, State = Any, Local = Any> {
   log(text: string): void;
 }
 
+/** A simulated node, as properties and scripts see it. */
 export interface NodeView<Local = Any> {
   readonly n: number;
   readonly name: string;
@@ -143,14 +165,19 @@ export interface Client<Params = Any, State = Any, Local = Any> extends Sim<Para
   release(which?: (message: Message) => boolean): number;
 }
 
+/** A node, given by its number or its view. */
 export type NodeRef = number | NodeView;
 
+/** A SQLite value in a script's parameters and results. */
 export type SqlValue = null | number | bigint | string | Uint8Array;
+/** A row, keyed by column name. */
 export type SqlRow = Readonly<Record<string, SqlValue>>;
 /** Statement parameters: by position, or by name such as `{ ":id": 1 }`. */
 export type SqlParams = readonly (SqlValue | boolean)[] | Named<SqlValue | boolean>;
+/** A SQL statement, alone or with its parameters. */
 export type Statement = string | readonly [sql: string, params?: SqlParams];
 
+/** The options of `Client.execute` and `Client.transaction`. */
 export interface WriteOptions {
   /** If set and a statement changes no row, the transaction is rolled back with status 409, `nothing_changed`. */
   readonly mustChange?: boolean;
@@ -163,6 +190,7 @@ export interface WriteOptions {
   readonly tag?: unknown;
 }
 
+/** The options of `Client.query`. */
 export interface ReadOptions extends Pick<WriteOptions, "timeoutMs" | "tag"> {
   /** The result of an earlier write. The node answers only once it has applied that write. */
   readonly minVersion?: Written;
@@ -170,6 +198,7 @@ export interface ReadOptions extends Pick<WriteOptions, "timeoutMs" | "tag"> {
   readonly waitTimeoutMs?: number;
 }
 
+/** The options of `Client.request`. */
 export interface RequestOptions extends Pick<WriteOptions, "timeoutMs" | "tag"> {
   /**
    * Declares that the request changes nothing, even if it causes messages. It then does not restart the time to
@@ -178,19 +207,22 @@ export interface RequestOptions extends Pick<WriteOptions, "timeoutMs" | "tag"> 
   readonly readOnly?: boolean;
 }
 
+/** Identifies a write. Pass it as `minVersion` to read that write. */
 export interface Written {
   readonly actor: string;
   /** The version that the write created; null if nothing replicated changed. */
   readonly version: number | null;
 }
 
+/** The result of a script's query or transaction. Test `ok` to tell which kind it is. */
 export type Answer<R = SqlRow> = Success<R> | Failure;
 
+/** The result of `Client.request`. */
 export type Reply<Value = Any> =
   | { readonly ok: true; readonly status: 200; readonly value: Value }
   | Failure;
 
-/** `rows` and `rowsAffected` are those of the last statement. */
+/** The answer to a call that succeeded. `rows` and `rowsAffected` are those of the last statement. */
 export interface Success<R = SqlRow> extends Written, StatementResult<R> {
   readonly ok: true;
   /** 202: committed, but `wait` ran out of time. */
@@ -202,11 +234,13 @@ export interface Success<R = SqlRow> extends Written, StatementResult<R> {
   readonly peers?: { readonly wanted: number; readonly applied: number };
 }
 
+/** The result of one statement of a call. */
 export interface StatementResult<R = SqlRow> {
   readonly rows: readonly R[];
   readonly rowsAffected: number;
 }
 
+/** The answer to a call that was refused, failed or got no response. */
 export interface Failure {
   readonly ok: false;
   /** The HTTP status that a real node would return; 0 if the node did not answer. */
@@ -220,6 +254,7 @@ export interface Failure {
   readonly mayHaveRun: boolean;
 }
 
+/** A client's call and its answer, as recorded in `Sim.history`. */
 export interface Call {
   /** The call's position in the history. */
   readonly id: number;
@@ -236,6 +271,7 @@ export interface Call {
   readonly answer: Answer | null;
 }
 
+/** The argument of `Client.fault`: a fault as in a scenario file, without `atMs`. */
 export type FaultInput = WithNodes<OfFile<Exclude<Fault, { kind: "random" }>, "atMs">>;
 
 /** Lets a script identify a node by its `NodeView` as well as by number. */
@@ -246,6 +282,7 @@ type WithNodes<Entry> = {
     | (Key extends "groups" ? readonly (readonly NodeRef[])[] : never);
 };
 
+/** The result of `Client.fault`, with which the script ends the fault. */
 export interface BegunFault {
   /** False if the fault did not apply, such as a crash of a node that is down. */
   readonly begun: boolean;
@@ -253,6 +290,7 @@ export interface BegunFault {
   lift(): void;
 }
 
+/** A message between two nodes, as a filter sees it. */
 export interface Message {
   /** The message's id, shown as `m` in the trace. */
   readonly id: number;
@@ -280,6 +318,7 @@ export interface Update {
   readonly bytes: number;
 }
 
+/** The handlers of a custom broadcast algorithm on one node. */
 export interface Dissemination {
   /** Called when an update is new on this node. Patina merges it; this handler forwards it. */
   spread(update: Update): void;

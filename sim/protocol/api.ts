@@ -62,6 +62,7 @@ export interface ProtocolNode<Message extends ProtocolMessage = Any, Params = An
   log(text: string): void;
 }
 
+/** The options of `ProtocolNode.send`. */
 export interface SendOptions {
   /** If set, the message arrives once and in order, or `unreachable` is called. Otherwise it is sent as a datagram. */
   readonly reliable?: boolean;
@@ -69,7 +70,7 @@ export interface SendOptions {
   readonly bytes?: number;
 }
 
-/** Values by key, stored as JSON. */
+/** The simulated disk of a custom protocol: values by key, stored as JSON. */
 export interface ProtocolDisk {
   // oxlint-disable-next-line typescript/no-unnecessary-type-parameters -- the caller knows what it has stored
   get<T = Any>(key: string): T | undefined;

@@ -53,6 +53,7 @@ import { SimTrace } from "../measure/trace.ts";
 import { WindowMeter } from "./window.ts";
 import { type RanTask, SimWorld } from "../world/world.ts";
 
+/** The options of a simulated run. Only `seed` is required. */
 export interface RunOptions {
   /** The random seed. A number is equivalent to the string of its digits. */
   readonly seed: string | number;
@@ -104,16 +105,19 @@ const progressUs = 250_000;
 /** How many events are handled in one call of `guard`. */
 const guardedEvents = 1000;
 
+/** Runs a scenario to its end. */
 export function runScenario(scenario: Scenario, options: RunOptions): RunResult {
   const run = createRun(scenario, options);
   run.step(Infinity);
   return run.result();
 }
 
+/** Returns a run that has not begun. */
 export function createRun(scenario: Scenario, options: RunOptions): Run {
   return new Run(scenario, options);
 }
 
+/** A simulated run, which `step` advances in virtual time. */
 export class Run {
   readonly scenario: Scenario;
   readonly world: SimWorld;

@@ -4,6 +4,7 @@
  */
 import { nearest } from "../../core/base/nearest.ts";
 
+/** A scenario, a module or the options of a run are invalid. */
 export class ScenarioError extends Error {
   override name = "ScenarioError";
   /** Where the mistake is, such as `faults[0].groups`. */

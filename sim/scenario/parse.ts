@@ -65,7 +65,10 @@ export function isScenarioKey(key: string): boolean {
   return keys.includes(key);
 }
 
-/** `file` is named in errors; its last part without extension is the default name. */
+/**
+ * Does what `parseScenario` does, for the text of a JSON file. `file` is named in errors; its last part without
+ * extension is the default name.
+ */
 export function parseScenarioText(text: string, file: string): ParsedScenario {
   let json: unknown;
   try {
@@ -79,6 +82,7 @@ export function parseScenarioText(text: string, file: string): ParsedScenario {
   return parseScenario(json, file);
 }
 
+/** Checks a scenario given as parsed JSON. Returns it with its defaults, or an error that names `file`. */
 export function parseScenario(json: unknown, file: string): ParsedScenario {
   try {
     return { ok: true, scenario: readScenario(json, file) };
@@ -88,7 +92,7 @@ export function parseScenario(json: unknown, file: string): ParsedScenario {
   }
 }
 
-/** A scenario written in code. @throws ScenarioError with the key and how to fix it */
+/** Checks a scenario written in code and fills in its defaults. @throws ScenarioError with the key and how to fix it */
 export function defineScenario(scenario: ScenarioFile): Scenario {
   return readScenario(scenario, "scenario");
 }

@@ -10,6 +10,7 @@ import type { SyncConfig } from "../../core/sync/config.ts";
 import type { LatencySpec } from "../network/latency.ts";
 import type { TaggedValue } from "../../core/trace/tagged-value.ts";
 
+/** The nodes, network, workload and faults of a run, checked and with the defaults filled in. */
 export interface Scenario {
   readonly name: string;
   /** A one-sentence description, shown in lists of scenarios. */
@@ -57,6 +58,7 @@ export interface Scenario {
   readonly seed: string | null;
 }
 
+/** Protocol settings that override those of a scenario's profile. */
 export interface Settings {
   readonly swim?: Partial<Omit<SwimConfig, "profile">>;
   readonly gossip?: Partial<Omit<GossipConfig, "mode" | "spreading">>;
@@ -97,11 +99,13 @@ export type OfFile<Entry, Without extends string = never> = Entry extends { kind
 /** The groups of a partition as shares of the nodes, such as `[0.3, "rest"]`. */
 export type Shares = readonly (number | "rest")[];
 
+/** A span of virtual time that is measured separately. */
 export interface WindowSpec {
   readonly fromMs: number;
   readonly toMs: number;
 }
 
+/** The delays between regions or nodes, in milliseconds. */
 export interface LatencyMatrix {
   /** The region of each row. If absent, node n has row n, starting over if there are more nodes than rows. */
   readonly regions?: readonly string[];
@@ -109,6 +113,7 @@ export interface LatencyMatrix {
   readonly ms: readonly (readonly number[])[];
 }
 
+/** One of a scenario's initial nodes. */
 export interface NodeSpec {
   readonly name: string;
   readonly region: string;
@@ -116,6 +121,7 @@ export interface NodeSpec {
   readonly bandwidthBytesPerSec?: number | null;
 }
 
+/** The processors of the simulated machines, and what work costs on them. */
 export interface CpuSpec {
   /** The cores of each machine; may be a fraction. */
   readonly cores: number;
@@ -141,6 +147,7 @@ export interface CpuCosts {
   readonly startUs: number;
 }
 
+/** When a scenario's nodes collect tombstones. */
 export interface CollectSpec {
   readonly everyMs: number;
   /** A member that is down for longer than this no longer blocks collection. */
@@ -149,6 +156,7 @@ export interface CollectSpec {
   readonly snapshotBytes?: number;
 }
 
+/** The settings and workload of the service catalogue in a scenario. */
 export interface CatalogSpec {
   /** How long the rows of a dead node stay. */
   readonly reapAfterMs: number;
@@ -156,6 +164,7 @@ export interface CatalogSpec {
   readonly ratePerSec: number;
 }
 
+/** The simulated network. `loss`, `duplicate` and `corrupt` are probabilities from 0 to 1. */
 export interface NetworkSpec {
   readonly latencyMs: LatencySpec;
   /** With a matrix, `latencyMs` is added to its delays. */
@@ -176,8 +185,10 @@ export interface NetworkSpec {
 
 /** A row as written in the scenario file. */
 export type RowJson = Readonly<Record<string, TaggedValue>>;
+/** A row of a workload with its values decoded, keyed by column name. */
 export type Row = Readonly<Record<string, Value>>;
 
+/** One operation of an `ops` workload, as written in the scenario file. */
 export type OpJson =
   | readonly ["insert" | "upsert", table: string, row: RowJson]
   | readonly ["update", table: string, key: RowJson, set: RowJson]
@@ -190,6 +201,7 @@ export type OpJson =
       row: Readonly<Record<string, unknown>>,
     ];
 
+/** The writes of a scenario: random transactions at a rate, or one transaction of operations or SQL. */
 export type Workload =
   | {
       readonly kind: "random";
@@ -218,6 +230,7 @@ export type Workload =
       readonly statements: readonly unknown[];
     };
 
+/** What a crash does to a disk. `torn` loses everything since the store's last checkpoint. */
 export type DiskFate = "kept" | "torn" | "lost";
 
 /** The fault kinds that the nemesis can start. */
@@ -244,9 +257,10 @@ export const usualKinds = nemesisKinds.filter(
   (kind) => !["alter", "move", "canary", "branch", "replace"].includes(kind),
 );
 
+/** A kind of fault that a `random` fault (the nemesis) can start. */
 export type NemesisKind = (typeof nemesisKinds)[number];
 
-/** A fault with `stays` set is permanent: neither `heal` nor the end of the first phase lifts it. */
+/** A fault in a scenario. With `stays` it is permanent: neither `heal` nor the end of the first phase lifts it. */
 export type Fault = FaultOfKind & { readonly stays?: boolean };
 
 type FaultOfKind =
@@ -355,6 +369,7 @@ type FaultOfKind =
       readonly disks?: readonly DiskFate[];
     };
 
+/** The `kind` of a `Fault`. */
 export type FaultKind = Fault["kind"];
 
 export const defaultSchema: readonly string[] = [

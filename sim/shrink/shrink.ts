@@ -14,7 +14,7 @@ import { reduceList } from "./reduce.ts";
 import { linesOf, objectsOf, withLines, withObjects } from "./schema.ts";
 import { withoutNode } from "./without-node.ts";
 
-/** `seed` is the one with which the scenario fails. */
+/** The options of `shrink`. */
 export interface ShrinkOptions
   extends Pick<RunOptions, "seed" | "storeFactory" | "use" | "guard" | "checks"> {
   /** Called when a run is over, and its disks are no longer needed. */
@@ -38,6 +38,7 @@ export interface ScenarioSize {
   readonly clients?: number;
 }
 
+/** The smallest failing scenario that `shrink` found, and how many runs that took. */
 export interface Shrunk {
   /** The shrunk scenario. It includes its seed, so `patina sim FILE` fails without further options. */
   readonly scenario: Scenario;

@@ -10,6 +10,7 @@ import { MemoryStore, type MemoryStoreOptions } from "./memory-store.ts";
 /** Options for every store created, except those that `open` supplies. */
 export type MemoryDiskOptions = Omit<MemoryStoreOptions, "actor" | "schema">;
 
+/** Returns a `storeFactory` whose stores keep their rows in memory and run no SQL. */
 export function memoryStores(options: MemoryDiskOptions = {}): StoreFactory {
   return {
     name: "memory",

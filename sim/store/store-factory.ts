@@ -12,6 +12,7 @@ import type {
   Store,
 } from "../../core/node/store.ts";
 
+/** Creates the disks of a run's nodes. Patina's own factories have all these members. */
 export interface StoreFactory {
   readonly name: "memory" | "sqlite";
   disk(node: number): Disk;
@@ -22,6 +23,7 @@ export interface StoreFactory {
   copy(node: number, of: GivenDisk, wallMs: number, lies?: boolean): Disk;
 }
 
+/** A simulated node's storage, which outlives its processes. Patina's own disks have all these members. */
 export interface Disk {
   /**
    * A new or lost disk takes `freshActor` and `freshNodeId`. A disk that may have lost commits takes only the actor.
@@ -55,28 +57,32 @@ interface Opened<Kind> {
 }
 
 /**
- * The store types for programs that bring their own store; `patina/sim` exports them without
- * "Given". Without the optional members no tombstones are purged, and a scenario that needs such a
- * member fails with its name.
+ * Creates custom disks for a run; pass it as `storeFactory`. Without the optional members of its disks and stores no
+ * tombstones are purged, and a scenario that needs such a member fails with its name.
  */
 export interface GivenStoreFactory extends Pick<StoreFactory, "name"> {
   disk(node: number): GivenDisk;
   copy?(node: number, of: GivenDisk, wallMs: number, lies?: boolean): GivenDisk;
 }
 
+/** A custom disk, which opens a store whenever its node starts. */
 export interface GivenDisk extends Optional<Omit<Disk, "open">, "adopt"> {
   open(options: Parameters<Disk["open"]>[0]): Optional<Opened<GivenSimStore>, "aside">;
 }
 
+/** The store that a custom disk opens. */
 export type GivenSimStore = Optional<SimStore, Exclude<keyof SimStore, RequiredOfStore>>;
 
+/** A custom store that also takes SQL, for the workload kind `sql`. */
 export type GivenSqlStore = Optional<
   SqlStore,
   Exclude<keyof SqlStore, RequiredOfStore | "commitSql">
 >;
 
+/** Returns the `CREATE` statements of a new schema, given those of the current one. */
 export type SchemaEdit = (statements: readonly string[]) => readonly string[];
 
+/** A store with the operations that simulated schema changes and canary tables need. */
 export interface SimStore extends Store {
   /** How many versions wait for a schema that has their tables and columns. */
   readonly quarantined: number;
@@ -115,8 +121,10 @@ export interface ClientStore extends SqlStore {
   ): (SqlRows & { readonly type: "rows" }) | Extract<CommitOutcome, { type: "failed" }>;
 }
 
+/** Receives the result of each statement of `ClientStore.commitSql`. */
 export type EachResult = (rowsAffected: number, rows: SqlRows) => void;
 
+/** The column names and rows that a statement returned. */
 export interface SqlRows {
   readonly columns: readonly string[];
   readonly rows: readonly (readonly Value[])[];
@@ -134,10 +142,12 @@ export interface FileLook {
   readonly damage: readonly string[];
 }
 
+/** Whether the store runs SQL and lets checks read its file. */
 export function takesSql(store: GivenSimStore): store is SqlStore {
   return "look" in store;
 }
 
+/** Whether the store can answer a module's clients. */
 export function takesClients(store: SimStore): store is ClientStore {
   return "query" in store;
 }

@@ -17,6 +17,7 @@ export interface DrizzleQuery<Result> {
   };
 }
 
+/** A Drizzle database with batches and live queries. */
 export interface PatinaDrizzle<Tables extends Schema = Record<string, never>>
   extends BaseSQLiteDatabase<"async", Executed, Tables> {
   /** Runs the queries in one transaction: all or nothing. */
@@ -25,7 +26,22 @@ export interface PatinaDrizzle<Tables extends Schema = Record<string, never>>
   live<Result>(query: DrizzleQuery<Result>, options?: LiveOptions): AsyncGenerator<Result, void>;
 }
 
-/** `transaction` of the returned database rejects without running anything; use `batch`. */
+/**
+ * Returns a Drizzle database on the client. Its `transaction` rejects without running anything; use `batch`.
+ * @example
+ * ```ts
+ * import { integer, sqliteTable, text } from "drizzle-orm/sqlite-core";
+ * import { PatinaClient } from "patina/client";
+ * import { drizzle } from "patina/drizzle";
+ *
+ * const services = sqliteTable("services", { name: text().primaryKey(), port: integer() });
+ * const client = new PatinaClient({ address: "127.0.0.1:8080" });
+ * const db = drizzle(client);
+ * await db.insert(services).values({ name: "web", port: 80 });
+ * console.log(await db.select().from(services)); // => [ { name: 'web', port: 80 } ]
+ * client.close();
+ * ```
+ */
 export function drizzle<Tables extends Schema = Record<string, never>>(
   client: PatinaClient,
   config: DrizzleConfig<Tables> = {},

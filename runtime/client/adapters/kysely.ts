@@ -17,6 +17,7 @@ import { objectsOf, type ValueOptions } from "../values.ts";
 
 type Values = Pick<ValueOptions, "integers">;
 
+/** Kysely's configuration without `dialect`, and how integers are returned. */
 export interface PatinaKyselyConfig extends Omit<KyselyConfig, "dialect">, Values {}
 
 type Results<Queries> = {
@@ -30,7 +31,21 @@ interface Answered<Row> extends CompiledQuery<Row> {
   readonly answer?: Answer;
 }
 
-/** `transaction` and `startTransaction` reject without running anything; use `batch`. `destroy` leaves the client open. */
+/**
+ * A Kysely database on a client. `transaction` and `startTransaction` reject without running anything; use `batch`.
+ * `destroy` leaves the client open.
+ * @example
+ * ```ts
+ * import { PatinaClient } from "patina/client";
+ * import { PatinaKysely } from "patina/kysely";
+ *
+ * const client = new PatinaClient({ address: "127.0.0.1:8080" });
+ * const db = new PatinaKysely<{ services: { name: string; port: number } }>(client);
+ * await db.insertInto("services").values({ name: "web", port: 80 }).execute();
+ * console.log(await db.selectFrom("services").select("port").execute()); // => [ { port: 80 } ]
+ * client.close();
+ * ```
+ */
 export class PatinaKysely<Tables> extends Kysely<Tables> {
   readonly #client: PatinaClient;
   readonly #values: Values;

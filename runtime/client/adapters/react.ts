@@ -20,6 +20,7 @@ import type { RowObject } from "../values.ts";
 
 export type { QueryState } from "./shared-queries.ts";
 
+/** The options of `useQuery`. */
 export interface UseQueryOptions<Row> {
   /** Rows to show until the first result arrives, for example from server-side rendering. */
   readonly initialRows?: readonly Row[];
@@ -29,6 +30,7 @@ export interface UseQueryOptions<Row> {
   readonly integers?: "bigint" | "number";
 }
 
+/** The result of `useQuery`. */
 export interface UseQueryResult<Row = RowObject> extends QueryState<Row> {
   /** Resubscribes, and keeps the rows meanwhile. Resolves once the query has rows or an error. */
   readonly refetch: () => Promise<void>;
@@ -70,7 +72,7 @@ function textOrError(statement: Sql): string | Error {
 
 /**
  * Returns the rows of a query and keeps them up to date. Components with the same query share one subscription. No
- * query runs during server-side rendering.
+ * query runs during server-side rendering. `docs/client.md` has an example.
  * @param sql null to run no query yet.
  */
 export function useQuery<Row = RowObject>(

@@ -9,6 +9,7 @@ import type { PatinaError } from "../patina-error.ts";
 import type { Sql } from "../statement-text.ts";
 import type { RowObject, ValueOptions } from "../values.ts";
 
+/** The rows of a component's live query, and the state of its connection. */
 export interface QueryState<Row = RowObject> {
   /** The rows, in ORDER BY order. An unchanged row is the same object as before. */
   readonly rows: readonly Row[];

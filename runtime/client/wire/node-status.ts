@@ -1,5 +1,6 @@
 /** Types for what a node reports about itself and the other members. */
 
+/** A member of the cluster, as the node that answered sees it. */
 export interface Member {
   readonly name: string;
   readonly actor_id: string;
@@ -10,6 +11,7 @@ export interface Member {
   readonly rtt_ms: number | null;
 }
 
+/** A node's identity, readiness, replication lag and database statistics. */
 export interface Status {
   readonly version: string;
   readonly name: string;

@@ -41,6 +41,7 @@ export interface SettingInForce {
   readonly file: string | null;
 }
 
+/** A checked configuration, and where each setting came from. */
 export interface LoadedConfig {
   readonly config: NodeConfig;
   /** The files that were read, highest precedence first. */
@@ -78,7 +79,10 @@ export function completeConfig(given: GivenConfig): LoadedConfig {
 
 export const usualFiles: readonly string[] = ["patina.toml", "/etc/patina/config.toml"];
 
-/** @throws ConfigError listing all errors */
+/**
+ * Reads and checks a node's configuration from files, environment variables and `KEY=VALUE` pairs.
+ * @throws ConfigError listing all errors
+ */
 export function loadConfig(sources: ConfigSources): LoadedConfig {
   const complaints = new ConfigErrors();
   const loaded = gatherConfig(sources, complaints);

@@ -18,11 +18,13 @@ export interface LogOptions {
   readonly destination?: DestinationStream;
 }
 
+/** A node's pino logger, whose level can be changed while the node runs. */
 export interface NodeLog {
   readonly log: Logger;
   setLevel(level: LogLevel): void;
 }
 
+/** Creates the log for `startAgent`. By default it writes to standard error. */
 export function startLog({ format, level, name, destination }: LogOptions): NodeLog {
   const out = destination ?? pino.destination({ fd: 2, sync: true });
   const log = pino(

@@ -18,6 +18,7 @@ import type { OperatorCommand } from "./operator-command.ts";
 /** Bound parameters: by position for plain `?`, or by name with the prefix that SQLite shows (`:a`, `@a`, `$a`, `?1`). */
 export type Parameters = readonly Value[] | Readonly<Record<string, Value>>;
 
+/** One SQL statement with its parameters. */
 export interface Statement {
   readonly sql: string;
   /** The client's text, if variables were renamed in `sql`. Column names come from this text. */
@@ -25,6 +26,7 @@ export interface Statement {
   readonly parameters: Parameters;
 }
 
+/** The codes of a `ServiceError`. Later releases may add more. */
 export type ServiceErrorCode =
   /** The statement is invalid or violates a constraint. `sqlite` holds SQLite's error code. */
   | "sql"
@@ -60,6 +62,7 @@ export type ServiceErrorCode =
   | "slow_consumer"
   | ReleasedErrorCode;
 
+/** A request that the node refused or could not complete. `code` says why. */
 export class ServiceError extends Error {
   override name = "ServiceError";
   readonly code: ServiceErrorCode;
@@ -106,6 +109,7 @@ export interface ChangeFilter {
   readonly exact?: boolean;
 }
 
+/** The statements and options of one transaction, for `NodeService.transact`. */
 export interface TransactRequest {
   readonly statements: readonly Statement[];
   /** After this time the statement is interrupted and the transaction rolled back. Null: no limit. */
@@ -132,6 +136,7 @@ export interface StatementRecord {
   readonly digest: string;
 }
 
+/** A statement that has run in an open transaction, with what is needed to run it again. */
 export type LoggedStatement = Statement & StatementRecord;
 
 /** The earlier round trips of a transaction (`open-transaction.ts`). They run before the request's statements. */
@@ -180,6 +185,7 @@ export class Withdrawal {
   }
 }
 
+/** The result of one statement of a transaction. */
 export interface StatementResult {
   readonly rowsAffected: number;
   readonly seconds: number;
@@ -187,6 +193,7 @@ export interface StatementResult {
   readonly answer?: WholeResult;
 }
 
+/** The result of `NodeService.transact`. */
 export type TransactResult =
   | {
       readonly type: "committed";
@@ -207,6 +214,7 @@ export type TransactResult =
       readonly replay?: ReplayReport;
     };
 
+/** A read-only statement and its limits, for `NodeService.query`. */
 export interface QueryRequest extends Statement {
   readonly timeoutMs: number | null;
   /** Cancels the statement, even before its first row, when the client stops waiting. */
@@ -216,7 +224,9 @@ export interface QueryRequest extends Statement {
   readonly maxRowBytes?: number;
 }
 
-/** Rows come in batches. The next batch is read only when the last was consumed, so a slow client blocks nothing. */
+/**
+ * A query's rows, in batches. The next batch is read only when the last was consumed, so a slow client blocks nothing.
+ */
 export interface QueryResult {
   readonly columns: readonly string[];
   /** Throws ServiceError if the query fails midway. Ending the iteration early (`return`) cancels the statement. */
@@ -231,6 +241,7 @@ export interface WholeResult {
   readonly rows: readonly (readonly Value[])[];
 }
 
+/** A member of the cluster, as this node sees it. */
 export interface MemberInfo {
   readonly name: string;
   readonly actorId: string;
@@ -244,6 +255,7 @@ export interface MemberInfo {
   readonly rttMs: number | null;
 }
 
+/** How far this node is behind the writes of one actor. */
 export interface PeerLag {
   readonly actorId: string;
   /** Seconds from commit to apply here: median and 99th percentile of the last minutes. 0 where nothing was measured. */
@@ -252,6 +264,7 @@ export interface PeerLag {
   readonly versionsBehind: number;
 }
 
+/** A node's identity, readiness, replication lag and database statistics. */
 export interface NodeStatus {
   readonly version: string;
   readonly name: string;
@@ -354,6 +367,7 @@ export interface SchemaPlan {
   };
 }
 
+/** The conditions under which a schema change is applied. */
 export interface SchemaChangeOptions {
   /** The plan's `state`: the change is refused if the schema or the files differ. Null skips the check. */
   readonly state: string | null;
@@ -361,6 +375,7 @@ export interface SchemaChangeOptions {
   readonly destructive: boolean;
 }
 
+/** The conditions under which the last schema change is undone. */
 export interface SchemaUndoOptions {
   /** Allows dropping the tables and columns that the change added. */
   readonly destructive: boolean;
@@ -381,8 +396,10 @@ export interface CanaryOrder {
   readonly after?: number | null;
 }
 
+/** The state of a canary table on this node. */
 export type CanaryInfo = Required<Status>["canaries"][number];
 
+/** The operations of a running node. */
 export interface NodeService {
   readonly actorId: string;
   /**

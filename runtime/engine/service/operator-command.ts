@@ -5,6 +5,7 @@
 import type { SchemaSource } from "../../../core/schema/schema-source.ts";
 import type { CanaryOrder, SchemaChangeOptions, SchemaUndoOptions } from "./node-service.ts";
 
+/** An administrative command, for `Agent.node.operate`. */
 export type OperatorCommand =
   | {
       readonly type: "changeSchema";

@@ -74,6 +74,23 @@ import { GuardedWork } from "./guarded-work.ts";
 import { StoreFile } from "./store-file.ts";
 import { thresholds as ofProcess } from "../../base/process/thresholds.ts";
 
+/**
+ * A node's database without the network. It records local transactions as versions, and merges those of other stores.
+ * @example
+ * ```ts
+ * import { SqliteStore } from "patina";
+ * import { actorId } from "patina/core";
+ *
+ * const schema = ["CREATE TABLE kv (k TEXT NOT NULL PRIMARY KEY, v TEXT)"];
+ * const a = new SqliteStore({ path: "a.db", actor: actorId("a".repeat(32)), schema });
+ * const b = new SqliteStore({ path: "b.db", actor: actorId("b".repeat(32)), schema });
+ * const outcome = a.commit(Date.now(), [["insert", "kv", { k: "colour", v: "green" }]]);
+ * if (outcome.type === "committed") b.receive(Date.now(), outcome.chunks, []);
+ * console.log([...b.rows("kv")]); // => [ [ 'colour', 'green' ] ]
+ * a.close();
+ * b.close();
+ * ```
+ */
 export class SqliteStore implements Store {
   readonly #engine: Engine;
   readonly #capture: Capture;

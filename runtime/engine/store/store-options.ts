@@ -9,6 +9,7 @@ import type { SchemaSource } from "../../../core/schema/schema-source.ts";
 import type { MergeJournal } from "./database/isolation.ts";
 import type { Thresholds } from "../../base/process/thresholds.ts";
 
+/** The file, author and schema with which a `SqliteStore` is opened. */
 export interface SqliteStoreOptions {
   readonly path: string;
   /** The author id for a new database; an existing one keeps its own. */

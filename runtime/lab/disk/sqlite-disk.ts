@@ -60,6 +60,7 @@ export interface OpenedDisk {
   readonly aside: DiskStore | null;
 }
 
+/** A `storeFactory` on SQLite files. Call `dispose` to remove them. */
 export interface SqliteStores {
   readonly name: "sqlite";
   disk(node: number): SqliteDisk;
@@ -70,7 +71,7 @@ export interface SqliteStores {
   dispose(): void;
 }
 
-/** Keeps the files in a new directory under `parent`. */
+/** Returns a `storeFactory` with the store of real nodes. Its files are in a new directory under `parent`. */
 export function sqliteStores(options: SqliteDiskOptions = {}, parent = tmpdir()): SqliteStores {
   const directory = mkdtempSync(join(parent, "patina-"));
   const disks: SqliteDisk[] = [];

@@ -8,14 +8,19 @@ import {
 } from "../../../sim/scenario/json-reader.ts";
 import type { Fault, OfFile, ScenarioFile } from "../../../sim/scenario/scenario.ts";
 
+/** The `network` of a scenario file. */
 export type Network = NonNullable<ScenarioFile["network"]>;
 
 const harmlessKinds = ["partition", "link", "pause", "crash", "clock"] as const;
 const faultKinds = [...harmlessKinds, "power-loss", "disk-loss"] as const;
 
-/** `crash` keeps the disk. The last two may lose acknowledged writes, and must be asked for. */
+/**
+ * A kind of fault to draw. `crash` keeps the disk. `power-loss` and `disk-loss` may lose acknowledged writes, and must
+ * be asked for.
+ */
 export type FaultName = (typeof faultKinds)[number];
 
+/** Limits on what `faults` draws. */
 export interface FaultConstraints {
   /** The kinds of faults to draw. Default: all but `power-loss` and `disk-loss`. */
   readonly kinds?: readonly FaultName[];
@@ -25,6 +30,7 @@ export interface FaultConstraints {
   readonly durationMs?: number;
 }
 
+/** Limits on what `clusters` draws. */
 export interface ClusterConstraints extends FaultConstraints {
   /** The minimum number of nodes. Default: 2. */
   readonly minNodes?: number;
@@ -74,7 +80,10 @@ export function faults(
   return plans(constraints, nodes).map((all) => faultsOf(all, nodes, durationMs));
 }
 
-/** Scenarios without schema and workload: nodes that know each other, a network, faults and a seed. @throws ScenarioError */
+/**
+ * Draws scenarios without schema and workload: nodes that know each other, a network, faults and a seed.
+ * @throws ScenarioError
+ */
 export function clusters(constraints: ClusterConstraints = {}): fc.Arbitrary<ScenarioFile> {
   readObject(constraints, "clusters", ["minNodes", "maxNodes", "network", ...faultKeys]);
   const { network = networks(), maxNodes } = constraints;

@@ -72,7 +72,7 @@ export interface ClusterCase {
   }[];
 }
 
-/** The types of properties differ between fast-check 4 and 5. */
+/** The result of `clusterProperty`, in the type that the installed version of fast-check has for properties. */
 export type ClusterProperty = ReturnType<typeof fc.property<[ClusterCase]>>;
 
 const testKeys = ["transactions", "maxTransactions", "cluster", "checks", "trace"];
@@ -89,7 +89,21 @@ export function clusterProperty<Params = Record<string, never>, State = undefine
   return propertyOf(test, () => {});
 }
 
-/** `fc.assert` of `clusterProperty`. It also fails if a `sometimes` was true in no case. */
+/**
+ * Runs `fc.assert` on the test's `clusterProperty`. It also fails if a `sometimes` was true in no case.
+ * @example
+ * ```ts
+ * import * as fc from "fast-check";
+ * import { assertCluster } from "patina/testing";
+ *
+ * const sql = "INSERT OR REPLACE INTO seat VALUES (1, ?)";
+ * await assertCluster({
+ *   schema: "CREATE TABLE seat (id INTEGER PRIMARY KEY, buyer TEXT)",
+ *   transactions: fc.constantFrom("ada", "bob").map((buyer) => ({ sql, params: [buyer] })),
+ *   always: { "one-row": (_sim, node) => node.rows("seat").length <= 1 },
+ * }, { numRuns: 5, seed: 1 });
+ * ```
+ */
 export async function assertCluster<Params = Record<string, never>, State = undefined>(
   test: ClusterTest<Params, State>,
   parameters?: fc.Parameters<[ClusterCase]>,

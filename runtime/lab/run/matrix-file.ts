@@ -25,7 +25,7 @@ const blank = /^(|[-–—]+|x|n\/?a|nan|null|none)$/i;
 const numeric = /^[-+−]?[\d.,][\d.,\s'’]*(e[-+]?\d+)?\s*(ms)?$/i;
 const isValue = (text: string): boolean => numeric.test(text) || blank.test(text);
 
-/** @throws ScenarioError that names the file and the line */
+/** Reads a latency matrix from a CSV file. @throws ScenarioError that names the file and the line */
 export function readLatencyMatrix(file: string): LatencyMatrix {
   let bytes: Buffer;
   try {

@@ -50,6 +50,7 @@ function completed<Options extends RunOptions>(
   return { guard, ...options, ...(stores === null ? {} : { storeFactory: stores }) };
 }
 
+/** A simulated run, which `step` advances in virtual time. It uses SQLite files if the scenario or module needs SQL. */
 export class Run extends PortableRun {
   readonly #stores: SqliteStores | null;
 
@@ -74,10 +75,41 @@ export class Run extends PortableRun {
   }
 }
 
+/**
+ * Returns a run that has not begun, to advance and inspect step by step.
+ * @example
+ * ```ts
+ * import { createRun, defineScenario } from "patina/sim";
+ *
+ * const run = createRun(defineScenario({ nodes: 3, durationMs: 2000 }), { seed: 1 });
+ * run.step(500_000); // microseconds
+ * console.log(run.done); // => false
+ * run.step(Infinity);
+ * console.log(run.result().converged); // => true
+ * run.close();
+ * ```
+ */
 export function createRun(scenario: Scenario, options: RunOptions): Run {
   return new Run(scenario, options);
 }
 
+/**
+ * Runs a scenario to its end. The same scenario, module and seed give the same run. A failed check is reported in the
+ * result, not thrown.
+ * @example
+ * ```ts
+ * import { defineScenario, runScenario } from "patina/sim";
+ *
+ * const scenario = defineScenario({
+ *   nodes: 3,
+ *   durationMs: 3000,
+ *   workload: [{ kind: "random", ratePerSec: 10 }],
+ *   faults: [{ kind: "partition", atMs: 500, groups: [[0], [1, 2]] }],
+ * });
+ * const { converged, violations } = runScenario(scenario, { seed: 1 });
+ * console.log(converged, violations); // => true []
+ * ```
+ */
 export function runScenario(scenario: Scenario, options: RunOptions): RunResult {
   const run = new Run(scenario, options);
   try {
@@ -88,6 +120,7 @@ export function runScenario(scenario: Scenario, options: RunOptions): RunResult 
   }
 }
 
+/** The result of `runSweep`. */
 export interface Sweep {
   /** Whether no run failed, and every `sometimes` property was true at least once. */
   readonly ok: boolean;
@@ -119,7 +152,7 @@ export function runSweep(given: Scenario, options: RunOptions & { readonly runs:
   return { ok: failed.length === 0 && never.length === 0, results, failed, never, idleFilters };
 }
 
-/** A smaller scenario that fails the same check; null if the run breaks none. */
+/** Searches for a smaller scenario that fails the same check. Returns null if the run fails none. */
 export function shrink(given: Scenario, options: ShrinkOptions): Shrunk | null {
   const scenario = completeScenario(given, true);
   const { progress: _, ...ofRun } = options;

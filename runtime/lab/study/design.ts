@@ -17,7 +17,7 @@ export interface StudyDesign {
 }
 
 /**
- * The varied keys, `run` (from 1, across all cells), `seed`, and the measures; null where a run has
+ * One run of a study: the varied keys, `run` (from 1, across all cells), `seed`, and the measures; null where a run has
  * none.
  */
 export type StudyRow = Readonly<Record<string, unknown>>;

@@ -16,6 +16,7 @@ import { cellsOf, cellText, designOf, rowOf, type StudyDesign, type StudyRow } f
 import { studyPlot } from "./plot.ts";
 import { type StudyData, studyCsv, summed } from "./summary.ts";
 
+/** What `runStudy` varies, and how often it runs each combination. */
 export interface StudyOptions {
   /** The values to try for each key, such as `{ "network.loss": [0, 0.1], nodes: [10, 30] }`. */
   readonly vary: StudyDesign["vary"];
@@ -30,6 +31,7 @@ export interface StudyOptions {
   readonly progress?: (done: number, total: number) => void;
 }
 
+/** The result of `runStudy`: a row for each run, and estimates for each combination. */
 export interface Study extends StudyData {
   /** Whether no run failed, and every `sometimes` property was true at least once. */
   readonly ok: boolean;
@@ -42,7 +44,17 @@ export interface Study extends StudyData {
   plot(): string;
 }
 
-/** @throws ScenarioError for a wrong key or value, before anything runs */
+/**
+ * Runs a scenario with every combination of the values in `vary`.
+ * @throws ScenarioError for a wrong key or value, before anything runs
+ * @example
+ * ```ts
+ * import { runStudy } from "patina/sim";
+ *
+ * const study = runStudy({ nodes: 3, durationMs: 1000 }, { vary: { "network.loss": [0, 0.1] }, runs: 3, seed: 1 });
+ * console.log(study.ok, study.cells.length, study.rows.length); // => true 2 6
+ * ```
+ */
 export function runStudy(file: ScenarioFile | Scenario, options: StudyOptions): Study {
   readObject(options, "", ["vary", "runs", "seed", "use", "measures", "progress"]);
   const use = options.use === undefined ? undefined : readModule(options.use);

@@ -10,6 +10,7 @@ export interface StudyData extends StudyDesign {
   readonly cells: readonly StudyCell[];
 }
 
+/** One combination of a study's values, and the estimates from its runs. */
 export interface StudyCell {
   readonly values: Changes;
   readonly runs: number;
@@ -18,6 +19,7 @@ export interface StudyCell {
   readonly measures: Readonly<Record<string, StudyEstimate | null>>;
 }
 
+/** A measure's median or share over the runs of a cell, with a confidence interval from `low` to `high`. */
 export interface StudyEstimate {
   /** `share` is the fraction of runs in which a measure is true. */
   readonly of: "median" | "share";
