@@ -372,6 +372,7 @@ type FaultOfKind =
 /** The `kind` of a `Fault`. */
 export type FaultKind = Fault["kind"];
 
+/** The schema of a scenario that gives none. */
 export const defaultSchema: readonly string[] = [
   "CREATE TABLE kv (k TEXT NOT NULL PRIMARY KEY, v TEXT NOT NULL DEFAULT '', n INTEGER)",
 ];

@@ -20,7 +20,8 @@ import { ownHost, runExamples, shape, startNode } from "./shell-run.ts";
 const folder = mkdtempSync(join(tmpdir(), "patina-manual-"));
 afterAll(() => rmSync(folder, { recursive: true, force: true }));
 
-const all = pages.flatMap(examplesOf);
+// reference.test.ts runs the examples of the API reference.
+const all = pages.filter((page) => !page.startsWith("docs/reference/")).flatMap(examplesOf);
 const titleOf = ({ page, text }: Example): string => `${page}: ${text.split("\n")[0]}`;
 const running = all.filter((example) => !Object.hasOwn(cannotRun, titleOf(example)));
 const inLanguage = (language: string): [string, Example][] =>

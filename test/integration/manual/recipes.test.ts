@@ -1,5 +1,4 @@
 /** The programs of docs/recipes.md print what the page shows. They and the tests of the adapters share one node. */
-import { execFile } from "node:child_process";
 import { once } from "node:events";
 import { mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { createServer, request } from "node:http";
@@ -7,7 +6,6 @@ import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
-import { promisify } from "node:util";
 import { eq, relations, sql } from "drizzle-orm";
 import { integer, sqliteTable, text } from "drizzle-orm/sqlite-core";
 import { CamelCasePlugin, type Generated, sql as raw } from "kysely";
@@ -18,6 +16,7 @@ import { PatinaKysely } from "../../../packaging/exports/kysely.ts";
 import type { NodeProcess } from "../../../runtime/lab/cluster/node-process.ts";
 import { needs } from "../../support/needs.ts";
 import { examplesOf, root } from "./examples.ts";
+import { inClone, outputOf, typeErrors } from "./programs.ts";
 import { startNode } from "./shell-run.ts";
 
 const blocks = examplesOf("docs/recipes.md");
@@ -47,17 +46,8 @@ afterAll(async () => {
 /** Saves the program that contains `part`, for a node at `address`. @returns the output that the page shows. */
 function save(part: string, file: string, address = api): string | undefined {
   const at = blocks.findIndex(({ text: code }) => code.includes(part));
-  const program = (blocks[at]?.text ?? "")
-    .replaceAll("127.0.0.1:8080", address)
-    .replace('from "patina"', 'from "patina/main"')
-    .replace(/"patina\/(\w+)"/g, `"${root}/packaging/exports/$1.ts"`);
-  writeFileSync(join(folder, file), program);
+  writeFileSync(join(folder, file), inClone(blocks[at]?.text ?? "", address));
   return blocks[at + 1]?.text;
-}
-
-async function run(program: string, ...args: string[]): Promise<string> {
-  const env = { ...process.env, no_proxy: "*", NO_COLOR: "1", FORCE_COLOR: undefined };
-  return (await promisify(execFile)(program, args, { cwd: folder, env })).stdout;
 }
 
 describe("TypeScript", () => {
@@ -65,19 +55,12 @@ describe("TypeScript", () => {
 
   test.each(Object.entries(programs))("%s", async (name, part) => {
     const shown = save(part, `${name}.ts`);
-    expect(await run(process.execPath, `${name}.ts`)).toBe(shown);
+    expect(await outputOf(folder, process.execPath, `${name}.ts`)).toBe(shown);
   });
 
   test("the programs compile with strict types", async () => {
     for (const [name, part] of Object.entries(programs)) save(part, `${name}.ts`);
-    const project = {
-      extends: join(root, "tsconfig.base.json"),
-      compilerOptions: { types: ["node"] },
-      include: ["*.ts", join(root, "runtime/**/*.d.ts")],
-    };
-    writeFileSync(join(folder, "tsconfig.json"), JSON.stringify(project));
-    const checked = run(process.execPath, join(root, "node_modules/typescript/bin/tsc"));
-    expect(await checked.catch((error: { stdout: string }) => error.stdout || error)).toBe("");
+    expect(await typeErrors(folder)).toBe("");
   });
 });
 
@@ -126,7 +109,7 @@ describe("other languages", () => {
         [seen, hasExpired] = [[], expired];
         const address = `127.0.0.1:${(proxy.address() as AddressInfo).port}`;
         const shown = save(part, args.at(-1) as string, address);
-        expect(await run(program, ...args)).toBe(shown);
+        expect(await outputOf(folder, program, ...args)).toBe(shown);
         expect(seen).toEqual(requests);
       });
     }

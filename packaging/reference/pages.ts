@@ -1,0 +1,124 @@
+/** Lays out the reference: a page for each entry point, with each export's docstring and declaration. */
+import type { Declaration, Entry } from "./entries.ts";
+
+const groups = {
+  Functions: ["function"],
+  Classes: ["class"],
+  Constants: ["const"],
+  Types: ["interface", "type"],
+};
+
+/** The text of each page, by file name. */
+export function referencePages(entries: readonly Entry[]): Map<string, string> {
+  return new Map(entries.map((entry) => [`${entry.name}.md`, pageOf(entry, entries)]));
+}
+
+function pageOf(entry: Entry, entries: readonly Entry[]): string {
+  const { declarations, values } = entry;
+  const byName = new Map(declarations.map((one) => [one.name, one]));
+  const exported = declarations.filter(({ exportedAs }) => exportedAs.length > 0);
+  const sections = Object.entries(groups)
+    .map(([title, kinds]) => {
+      const kindOf = (one: Declaration) => (values.includes(nameOf(one)) ? one.kind : "type");
+      return { title, members: exported.filter((one) => kinds.includes(kindOf(one))) };
+    })
+    .filter(({ members }) => members.length > 0);
+
+  // Declarations that are shown on this page. Those that are not exported join as they are mentioned.
+  const shown = new Set(exported.filter((one) => homeOf(one, entries)?.entry === entry));
+  function link(one: Declaration, text = nameOf(one)): string {
+    const home = homeOf(one, entries);
+    if (home === undefined) shown.add(one);
+    const page = home === undefined || home.entry === entry ? "" : `${home.entry.name}.md`;
+    return `[${text}](${page}#${anchorOf(home?.declaration ?? one, home?.entry ?? entry)})`;
+  }
+
+  function describe(one: Declaration): string {
+    const words = new Set(one.code.replace(/\/\*[^]*?\*\/|"[^"]*"/g, "").match(/\b[A-Z]\w*/g));
+    const used = [...words]
+      .flatMap((word) => byName.get(word) ?? [])
+      .filter((other) => other !== one && !isInternal(other, one));
+    const isTypeOnly = !groups.Types.includes(one.kind) && !values.includes(nameOf(one));
+    const [, ...aliases] = one.exportedAs;
+    const code = one.code
+      .replace(/^ +(#private;|private .*)\n/gm, "")
+      .replace(/^ +/gm, (indent) => indent.replaceAll("    ", "  "))
+      .replace(/\b[A-Z]\w*_\d\b/g, (word) => byName.get(word)?.exportedAs[0] ?? word);
+    const [prose = "", example] = one.docstring.split("\n@example\n");
+    return paragraphs(
+      `### ${nameOf(one)}`,
+      markdownOf(prose),
+      isTypeOnly && exported.includes(one) && "Only its type is exported.",
+      aliases.length > 0 && `Also exported as \`${aliases.join("`, `")}\`.`,
+      example !== undefined && example,
+      `\`\`\`typescript\n${code}\n\`\`\``,
+      used.length > 0 && `See ${used.map((other) => link(other)).join(", ")}.`,
+    );
+  }
+
+  /** A class that no entry point exports is internal, unless an export inherits from it. */
+  function isInternal(one: Declaration, user: Declaration): boolean {
+    const isBase = user.code.includes(` extends ${one.name} `);
+    return one.kind === "class" && !isBase && homeOf(one, entries) === undefined;
+  }
+
+  const texts = new Map<Declaration, string>();
+  for (const one of shown) texts.set(one, describe(one));
+  const section = (title: string, members: readonly Declaration[]) =>
+    members.some((one) => shown.has(one)) &&
+    paragraphs(`## ${title}`, ...members.flatMap((one) => texts.get(one) ?? []));
+  const index = sections.map(({ title, members }) => {
+    const links = members.flatMap((one) => one.exportedAs.map((name) => link(one, name)));
+    return `**${title}:** ${links.join(", ")}`;
+  });
+  return `${paragraphs(
+    "<!-- Generated from the docstrings by `npm run docs:reference`. Do not edit. -->",
+    `# ${entry.specifier}`,
+    `The exports of \`${entry.specifier}\`. [Patina as a library](../library.md) lists the entry points and their guides.`,
+    ...index,
+    ...sections.map(({ title, members }) => section(title, members)),
+    section(
+      "Types that are not exported",
+      declarations.filter((one) => !exported.includes(one)),
+    ),
+  )}\n`;
+}
+
+function nameOf({ name, exportedAs }: Declaration): string {
+  return exportedAs[0] ?? name;
+}
+
+/** Of two headings that differ only in case, the second gets a number. Functions come first. */
+function anchorOf(one: Declaration, { values }: Entry): string {
+  const name = nameOf(one);
+  const anchor = name.toLowerCase();
+  const isSecond = !values.includes(name) && values.some((value) => value.toLowerCase() === anchor);
+  return isSecond ? `${anchor}-1` : anchor;
+}
+
+/** The first entry point that exports a declaration. Type names are ignored, since entry points rename types. */
+function homeOf(one: Declaration, entries: readonly Entry[]) {
+  const shapeOf = ({ code }: Declaration): string => code.replace(/\b[A-Z]\w*/g, "");
+  for (const entry of entries) {
+    const declaration = entry.declarations.find(
+      (other) =>
+        other.exportedAs.length > 0 &&
+        other.docstring === one.docstring &&
+        shapeOf(other) === shapeOf(one),
+    );
+    if (declaration !== undefined) return { entry, declaration };
+  }
+  return undefined;
+}
+
+function markdownOf(docstring: string): string {
+  return docstring
+    .replace(/\s*@param (\w+)/g, "\n\n`$1`:")
+    .replace(/\s*@returns/g, "\n\n**Returns**")
+    .replace(/\s*@throws/g, "\n\n**Throws**")
+    .replace(/`?docs\/([\w/-]+\.md)`?/g, "[$1](../$1)");
+}
+
+function paragraphs(...texts: readonly (string | false)[]): string {
+  return texts.filter(Boolean).join("\n\n");
+}
