@@ -1,16 +1,15 @@
 /** The same scenarios with real processes on loopback: QUIC with certificates, one SQLite file each. */
-import { mkdtempSync, rmSync } from "node:fs";
-import { cpus, tmpdir } from "node:os";
-import { join } from "node:path";
+import { cpus } from "node:os";
+import { setTimeout as pause } from "node:timers/promises";
 import Database from "better-sqlite3";
-import { type NodePlan, writeCluster } from "../../runtime/lab/cluster/cluster-files.ts";
-import { NodeProcess } from "../../runtime/lab/cluster/node-process.ts";
+import { LocalCluster } from "../../runtime/lab/cluster/local-cluster.ts";
+import type { NodeProcess } from "../../runtime/lab/cluster/node-process.ts";
 import { UdpNetwork } from "../../runtime/lab/cluster/udp-network.ts";
+import { until } from "../../runtime/lab/cluster/until.ts";
 import { halvesOf, link, type Measured, quietMs, timedPerSec, writeAfterMs } from "./setup.ts";
 
 const schema = "CREATE TABLE kv (k TEXT PRIMARY KEY NOT NULL, v TEXT);\n";
 const patienceMs = 60_000;
-const pollMs = 50;
 const filePollMs = 5;
 /** Unmeasured load before that on the shared core, since code is compiled late. */
 const warmUp = { perSec: 200, seconds: 10 };
@@ -25,86 +24,30 @@ interface Member {
  */
 async function withCluster<Result>(
   nodes: number,
-  work: (cluster: Cluster) => Promise<Result>,
+  work: (cluster: LocalCluster) => Promise<Result>,
   { network, under = [] }: { network?: UdpNetwork; under?: readonly string[] } = {},
 ): Promise<Result> {
-  const dir = mkdtempSync(join(tmpdir(), "patina-experiment-"));
-  const names = Array.from({ length: nodes }, (_, i) => `n${i}`);
-  const places = network === undefined ? {} : { place: (i: number) => network.place(i) };
-  const plans = await writeCluster({ dir, names, schema, ...places });
-  network?.connect(plans.map(({ gossip }) => gossip));
-  const cluster = new Cluster(dir, plans, under);
-  try {
-    await cluster.startAll();
-    return await work(cluster);
-  } finally {
-    await cluster.stop();
-    rmSync(dir, { recursive: true, force: true });
-  }
+  await using cluster = await LocalCluster.create({ nodes, schema, network });
+  cluster.launch = { under };
+  await cluster.startAll();
+  await cluster.meet();
+  return await work(cluster);
 }
 
-class Cluster {
-  readonly nodes: NodeProcess[] = [];
-  readonly #dir: string;
-  readonly #plans: readonly NodePlan[];
-  readonly #under: readonly string[];
-
-  constructor(dir: string, plans: readonly NodePlan[], under: readonly string[]) {
-    this.#under = under;
-    this.#dir = dir;
-    this.#plans = plans;
-  }
-
-  async startAll(): Promise<void> {
-    const started = await Promise.allSettled(this.#plans.map((_, i) => this.#start(i)));
-    for (const each of started) if (each.status === "fulfilled") this.nodes.push(each.value);
-    for (const each of started) if (each.status === "rejected") throw each.reason as Error;
-    await this.everybodyKnown();
-  }
-
-  async restart(i: number): Promise<void> {
-    this.nodes[i] = await this.#start(i);
-    await this.everybodyKnown();
-  }
-
-  async everybodyKnown(): Promise<void> {
-    for (const node of this.nodes) {
-      await until(
-        async () =>
-          (await membersOf(node)).filter(({ state }) => state === "alive").length ===
-          this.#plans.length,
-      );
+/** Reads the nodes' files, because a query through the API takes long on a busy machine. */
+async function untilRow(
+  cluster: LocalCluster,
+  nodes: readonly number[],
+  key: string,
+): Promise<void> {
+  for (const i of nodes) {
+    const db = new Database(cluster.plan(i).dbPath, { readonly: true, timeout: patienceMs });
+    try {
+      const row = db.prepare("SELECT 1 FROM kv WHERE k = ?");
+      await until(`row ${key}`, () => row.get(key) !== undefined, { everyMs: filePollMs });
+    } finally {
+      db.close();
     }
-  }
-
-  /** Reads the nodes' files, because a query through the API takes long on a busy machine. */
-  async untilRow(nodes: readonly number[], key: string): Promise<void> {
-    for (const i of nodes) {
-      const { dbPath } = this.#plans[i] as NodePlan;
-      const db = new Database(dbPath, { readonly: true, timeout: patienceMs });
-      try {
-        const row = db.prepare("SELECT 1 FROM kv WHERE k = ?");
-        await until(() => row.get(key) !== undefined, filePollMs);
-      } finally {
-        db.close();
-      }
-    }
-  }
-
-  async stop(): Promise<void> {
-    await Promise.all(
-      this.nodes.filter(({ running }) => running).map((node) => node.end("SIGKILL")),
-    );
-  }
-
-  #start(i: number): Promise<NodeProcess> {
-    const { name, configFile } = this.#plans[i] as NodePlan;
-    return NodeProcess.start({
-      name,
-      configFile,
-      logFile: join(this.#dir, `${name}.log`),
-      under: this.#under,
-    });
   }
 }
 
@@ -114,16 +57,18 @@ export async function realCrashes(nodes: number, kills: number): Promise<number[
     const times: number[] = [];
     for (let kill = 0; kill < kills; kill++) {
       const at = kill % nodes;
-      const victim = cluster.nodes[at] as NodeProcess;
+      const victim = cluster.node(at);
       const others = cluster.nodes.filter((node) => node !== victim);
       const killedMs = performance.now();
       await victim.end("SIGKILL");
       const down = async (node: NodeProcess): Promise<number> => {
-        await until(async () => stateOf(await membersOf(node), victim.name) === "down");
+        const knows = async () => stateOf(await membersOf(node), victim.name) === "down";
+        await until(`${node.name} to declare ${victim.name} down`, knows);
         return performance.now() - killedMs;
       };
       times.push(Math.max(...(await Promise.all(others.map(down)))));
-      await cluster.restart(at);
+      await cluster.start(at);
+      await cluster.meet();
       // Vary the moment within the others' protocol periods.
       await pause(500 + ((kill * 379) % 1000));
     }
@@ -136,7 +81,7 @@ export async function realSpread(nodes: number, commits: number): Promise<number
   return await withCluster(nodes, async (cluster) => {
     const times: number[] = [];
     const write = async (i: number): Promise<number> => {
-      const node = cluster.nodes[i % nodes] as NodeProcess;
+      const node = cluster.node(i % nodes);
       const from = performance.now();
       const sql = "INSERT INTO kv (k, v) VALUES (?, ?)";
       const answer = await node.transact(
@@ -165,13 +110,13 @@ export async function realSpread(nodes: number, commits: number): Promise<number
 export async function realCuts(nodes: number, cuts: number, cutMs: number): Promise<number[]> {
   const network = await UdpNetwork.open(nodes, "cuts");
   const halves = halvesOf(nodes);
-  const measure = async (cluster: Cluster): Promise<number[]> => {
+  const measure = async (cluster: LocalCluster): Promise<number[]> => {
     const times: number[] = [];
     const write = (key: string) =>
-      (cluster.nodes[0] as NodeProcess).transact([["INSERT INTO kv (k) VALUES (?)", [key]]]);
+      cluster.node(0).transact([["INSERT INTO kv (k) VALUES (?)", [key]]]);
     // The first write compiles code.
     await write("first");
-    await cluster.untilRow(halves[1], "first");
+    await untilRow(cluster, halves[1], "first");
     for (let cut = 0; cut < cuts; cut++) {
       await pause(quietMs + ((cut * 379) % 1000));
       if (cutMs > 0) network.cut(halves);
@@ -179,9 +124,9 @@ export async function realCuts(nodes: number, cuts: number, cutMs: number): Prom
       if (cutMs > 0) await Promise.all([pause(cutMs), written]);
       network.heal();
       const healedMs = performance.now();
-      await Promise.all([cluster.untilRow(halves[1], `k${cut}`), written]);
+      await Promise.all([untilRow(cluster, halves[1], `k${cut}`), written]);
       times.push(performance.now() - healedMs);
-      await cluster.everybodyKnown();
+      await cluster.meet();
     }
     return times;
   };
@@ -195,7 +140,7 @@ export async function realCuts(nodes: number, cuts: number, cutMs: number): Prom
 /** Large transactions over a slow link between two nodes: from each commit until the other node has it. */
 export async function realLink(transactions: number): Promise<Measured> {
   const network = await UdpNetwork.open(2, "link");
-  const measure = async (cluster: Cluster): Promise<Measured> => {
+  const measure = async (cluster: LocalCluster): Promise<Measured> => {
     const ms: number[] = [];
     network.weather({
       loss: 0,
@@ -204,14 +149,16 @@ export async function realLink(transactions: number): Promise<Measured> {
     });
     network.carriedBytes = 0;
     for (let i = 0; i < transactions; i++) {
-      await (cluster.nodes[0] as NodeProcess).transact(
-        Array.from({ length: link.rows }, (_, row) => [
-          "INSERT INTO kv (k, v) VALUES (?, ?)",
-          [`k${i}/${row}`, `${"x".repeat(link.characters)}${row}`],
-        ]),
-      );
+      await cluster
+        .node(0)
+        .transact(
+          Array.from({ length: link.rows }, (_, row) => [
+            "INSERT INTO kv (k, v) VALUES (?, ?)",
+            [`k${i}/${row}`, `${"x".repeat(link.characters)}${row}`],
+          ]),
+        );
       const committedMs = performance.now();
-      await cluster.untilRow([1], `k${i}/0`);
+      await untilRow(cluster, [1], `k${i}/0`);
       ms.push(performance.now() - committedMs);
       await pause(quietMs);
     }
@@ -227,12 +174,12 @@ export async function realLink(transactions: number): Promise<Measured> {
 /** All nodes share the first core and write in turn: from a write's request until the others have it. */
 export async function realCore(nodes: number, timed: number, perSec: number): Promise<Measured> {
   const idleMs = (): number => cpus()[0]?.times.idle ?? NaN;
-  const measure = async (cluster: Cluster): Promise<Measured> => {
+  const measure = async (cluster: LocalCluster): Promise<Measured> => {
     let keys = 0;
     const write = async (n: number): Promise<string> => {
       const key = `k${keys++}`;
       const insert = ["INSERT INTO kv (k, v) VALUES (?, ?)", [key, "x".repeat(100)]];
-      await (cluster.nodes[n % nodes] as NodeProcess).transact([insert]);
+      await cluster.node(n % nodes).transact([insert]);
       return key;
     };
     await steadily(warmUp.perSec, warmUp.seconds, write);
@@ -244,7 +191,7 @@ export async function realCore(nodes: number, timed: number, perSec: number): Pr
       steadily(perSec - timedPerSec, seconds, write),
       steadily(timedPerSec, seconds, async (n) => {
         const askedMs = performance.now();
-        await cluster.untilRow([...cluster.nodes.keys()], await write(n));
+        await untilRow(cluster, [...cluster.nodes.keys()], await write(n));
         ms.push(performance.now() - askedMs);
       }),
     ]);
@@ -269,17 +216,4 @@ async function membersOf(node: NodeProcess): Promise<readonly Member[]> {
 function stateOf(members: readonly Member[], name: string): string {
   // A member that is not listed has been forgotten, which also counts as down.
   return members.find((member) => member.name === name)?.state ?? "down";
-}
-
-async function until(holds: () => boolean | Promise<boolean>, everyMs = pollMs): Promise<void> {
-  const end = performance.now() + patienceMs;
-  while (!(await holds())) {
-    if (performance.now() > end)
-      throw new Error(`a cluster of processes took more than ${patienceMs / 1000} s`);
-    await pause(everyMs);
-  }
-}
-
-function pause(ms: number): Promise<void> {
-  return new Promise((resolve) => setTimeout(resolve, ms));
 }
