@@ -120,7 +120,13 @@ export class Rebuilds implements Check {
             one.change.causalLength > causalLength ||
             (one.change.causalLength === causalLength && isHeld(one.version)),
         );
-        if (!isSettled)
+        // Or it was written again, and then lost to a concurrent delete, which may have an earlier time.
+        const isOutlived =
+          length > causalLength &&
+          later.some(
+            (one) => one.version !== version && compareHlc(one.version.hlc, version.hlc) === 0,
+          );
+        if (!isSettled && !isOutlived)
           this.#report(
             node,
             change,
