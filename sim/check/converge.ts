@@ -62,7 +62,7 @@ function compare(first: SimNode, reference: View, node: SimNode): string | null 
   const own = view(node);
   const rows = firstDifference(reference.rows, own.rows);
   if (rows !== null) {
-    return `differs from ${first.name}: ${rows.replace("the versions held make", "there")}`;
+    return `differs from ${first.name}: ${rows.replace("the versions held", `the versions of ${first.name}`)}`;
   }
   if (own.hash !== reference.hash) {
     return `shows the same rows as ${first.name} with other metadata: hash ${own.hash}, there ${reference.hash}`;

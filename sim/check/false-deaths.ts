@@ -27,7 +27,7 @@ export class FalseDeaths implements Check {
     if (this.#context.apart(observer.n, subject.n)) return;
     this.count++;
     if (this.count <= this.#allowed) return;
-    const detail = `holds ${subject.name} for dead, which runs and can be reached; ${this.count} such, ${this.#allowed} allowed`;
+    const detail = `declares ${subject.name} down, although it runs and can be reached; ${this.count} false deaths, ${this.#allowed} allowed`;
     this.#context.report("false-deaths", observer.n, detail);
   }
 }

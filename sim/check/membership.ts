@@ -55,14 +55,14 @@ function problemOf(observer: SimNode, nodes: readonly SimNode[]): string | null 
     const state = member?.state ?? "unknown";
     if (subject.live) {
       if (member === undefined || state !== "alive") {
-        return `holds ${subject.name}, which is alive, for ${state}`;
+        return `lists ${subject.name} as ${state}, but it is alive`;
       }
       if (member.epoch !== subject.epoch || member.nodeId !== subject.nodeId) {
         return `knows an old identity of ${subject.name}: epoch ${member.epoch}, not ${subject.epoch}`;
       }
     } else if ((state === "alive" || state === "suspect") && member?.nodeId === subject.nodeId) {
       // The node id must match too, because another node may share the address.
-      return `holds ${subject.name}, which is ${subject.life}, for ${state}`;
+      return `lists ${subject.name} as ${state}, but it is ${subject.life}`;
     }
   }
   return null;

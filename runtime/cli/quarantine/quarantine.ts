@@ -33,5 +33,7 @@ export async function quarantineCommand(
     for (const line of formatTable(all, ["left", "right", "left"])) terminal.print(line);
     if (failed > rows.length) terminal.talk(`and ${formatCount(failed - rows.length)} more`);
   }
+  if (db.quarantined > failed)
+    terminal.talk("other versions wait for a schema change: see patina status");
   return flags.retry === true && failed > 0 ? exitCodes.failure : exitCodes.ok;
 }

@@ -95,6 +95,10 @@ export async function execCommand(
       // If there are rows, standard output carries only them.
       if (results.some(({ columns }) => columns !== undefined)) terminal.talk(summary);
       else terminal.print(summary);
+      if (undecided !== "")
+        terminal.talk(
+          "all members must answer: see patina members, and patina members forget for a lost host",
+        );
     }
     return peers !== undefined && peers.applied < peers.wanted ? exitCodes.timeout : exitCodes.ok;
   });

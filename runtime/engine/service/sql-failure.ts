@@ -36,7 +36,8 @@ export function sqlFailure(error: {
   };
   if (error.code === nothingChanged) return plain("nothing_changed", null);
   if (error.code === limitCodes.rate) return plain("overloaded", null);
-  if (error.code === limitCodes.size || sqlite === "SQLITE_AUTH") return plain("refused", null);
+  if (error.code === limitCodes.size) return { ...plain("refused", null), sqlite: "SQLITE_TOOBIG" };
+  if (sqlite === "SQLITE_AUTH") return plain("refused", null);
   if (sqlite === "SQLITE_CORRUPT_VTAB") return plain("sql", searchHint);
   switch (classOfCode(sqlite)) {
     case "full":

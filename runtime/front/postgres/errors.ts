@@ -71,7 +71,7 @@ export function toPgError(error: unknown, schema: readonly string[] = []): PgErr
   }
   if (error.code !== "sql") {
     const isFatal = error.code === "unauthorized" || error.code === "shutting_down";
-    const code = ofService[error.code] ?? "XX000";
+    const code = ofSqlite[error.sqlite ?? ""] ?? ofService[error.code] ?? "XX000";
     return new PgError(code, error.message, isFatal ? { ...hint, severity: "FATAL" } : hint);
   }
   const { code, message, fields } = statementError(error, schema);

@@ -111,6 +111,7 @@ function columnsOf(module: SimModule | undefined): string[] {
     ...ofPatina(planes),
     ..."virtualMs events".split(" "),
     ...under("dropped", noDrops),
+    "cpuMs",
   ];
 }
 

@@ -349,7 +349,7 @@ describe("the command line", () => {
     node.peersApplied = 1;
     expect(await write()).toEqual({
       code: 8,
-      err: "",
+      err: expect.stringContaining("patina members forget"),
       out: "1 row affected, version 1, on 1 of 2 peers: not decided yet\n",
     });
   });

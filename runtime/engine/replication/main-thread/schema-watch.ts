@@ -43,7 +43,7 @@ const maxCompared = 64;
 const maxListed = 12;
 
 const faultHint =
-  "a reload does not correct this: on each node with the wrong schema, install the right schema files, move the database away and restart; the node then copies the data from its peers";
+  "this passes if a node is still applying a schema change, which can take minutes for a large table; if the nodes were created from different schema files, a reload does not correct it: on each node with the wrong schema, install the right schema files, move the database away and restart; the node then copies the data from its peers";
 const rolloutHint = "put the same schema files on all nodes and reload";
 
 interface Other {

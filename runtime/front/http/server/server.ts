@@ -175,7 +175,7 @@ async function addHandlers(app: FastifyInstance, ctx: ApiContext): Promise<void>
         ctx,
         reply,
         new ServiceError("not_found", `no such route: ${request.url.replace(/[?#].*$/s, "")}`, {
-          hint: "/v1/openapi.json lists the routes",
+          hint: "/v1/openapi.json lists the routes of this node's release",
         }),
       );
     }

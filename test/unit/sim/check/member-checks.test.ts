@@ -126,14 +126,14 @@ const right = { state: "alive", epoch: 101, nodeId: "1".repeat(32) };
 
 test("SI23: a wrong view of a member after healing is a violation", () => {
   expect(sees(right)).toEqual([]);
-  expect(sees(undefined).join()).toContain("holds n1, which is alive, for unknown");
-  expect(sees({ ...right, state: "suspect" }).join()).toContain("for suspect");
-  expect(sees({ ...right, state: "down" }).join()).toContain("for down");
+  expect(sees(undefined).join()).toContain("lists n1 as unknown, but it is alive");
+  expect(sees({ ...right, state: "suspect" }).join()).toContain("as suspect");
+  expect(sees({ ...right, state: "down" }).join()).toContain("as down");
   expect(sees({ ...right, epoch: 100 }).join()).toContain("an old identity of n1");
   const gone = { live: false, life: "left" };
   expect(sees({ ...right, state: "left" }, gone)).toEqual([]);
   expect(sees(undefined, gone)).toEqual([]);
-  expect(sees(right, gone).join()).toContain("holds n1, which is left, for alive");
+  expect(sees(right, gone).join()).toContain("lists n1 as alive, but it is left");
 });
 
 describe("false deaths", () => {
@@ -158,7 +158,7 @@ describe("false deaths", () => {
   }
 
   test("SI30: a reachable member may be declared down up to the allowed number of times", () => {
-    expect(deaths(1, 0)).toEqual([expect.stringContaining("false-deaths 0: holds n1 for dead")]);
+    expect(deaths(1, 0)).toEqual([expect.stringContaining("false-deaths 0: declares n1 down")]);
     expect(deaths(2, 2)).toEqual([]);
     expect(deaths(3, 2)).toHaveLength(1);
   });

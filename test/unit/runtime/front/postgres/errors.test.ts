@@ -3,7 +3,7 @@ import { describe, expect, test } from "vitest";
 import { toPgError } from "../../../../../runtime/front/postgres/errors.ts";
 import { SqlInspector } from "../../../../../runtime/engine/rights/sql-inspector.ts";
 import { errorOf } from "../../../../../runtime/engine/service/result.ts";
-import { sqlFailure } from "../../../../../runtime/engine/service/sql-failure.ts";
+import { limitCodes, sqlFailure } from "../../../../../runtime/engine/service/sql-failure.ts";
 import { ask, sql, storeMaker, trySql } from "../../engine/store/stores.ts";
 
 const schema = [
@@ -76,4 +76,11 @@ describe("the SQL functions", () => {
     const store = open("a", ["CREATE TABLE t /* patina: local */ (v DEFAULT (pg_lower('A')))"]);
     expect(() => sql(store, "INSERT INTO t DEFAULT VALUES")).toThrow("pg_lower");
   });
+});
+
+test.each([
+  [limitCodes.size, "54000"],
+  [limitCodes.rate, "53000"],
+])("a write beyond a token's %s has the SQLSTATE %s", (code, state) => {
+  expect(toPgError(errorOf(sqlFailure({ code }))).code).toBe(state);
 });
