@@ -17,3 +17,4 @@ export {
   type Transaction,
 } from "../../runtime/lab/run/cluster-property.ts";
 export type * from "../../sim/module/api.ts";
+export type { Any, Random } from "../../sim/protocol/api.ts";
