@@ -75,5 +75,5 @@ test("SI23: an address reused by another node does not count as an undetected fa
       epoch: { value: node.epoch },
     }) as typeof node;
   });
-  expect(membershipProblems(swapped)[0]?.detail).toMatch(/n1, which is|old identity of n6/);
+  expect(membershipProblems(swapped)[0]?.detail).toMatch(/lists n1 as|old identity of n6/);
 });
