@@ -34,6 +34,8 @@ export class Rebuilds implements Check {
   readonly #writes = new Map<string, Write[]>();
   /** By key, the time of the latest write that any node has listed as left out. */
   readonly #listed = new Map<string, number>();
+  /** Writes that had lost an ordinary merge on a node that was then rebuilt. Its receipts settle them for all nodes. */
+  readonly #superseded = new Set<Write>();
 
   constructor(context: CheckContext) {
     this.#context = context;
@@ -61,6 +63,11 @@ export class Rebuilds implements Check {
   rebuilding(node: SimNode, former: Store, snapshot: Store): (carried: CarriedOver) => void {
     const [ours, theirs] = [statesOf(former), statesOf(snapshot)];
     const [weHeld, theyHeld] = [heldBy(former), heldBy(snapshot)];
+    for (const [name, { causalLength }] of ours) {
+      for (const write of this.#writesOf(name))
+        if (write.change.causalLength < causalLength && weHeld(write.version))
+          this.#superseded.add(write);
+    }
     // Rows of quarantined versions are not visible, and a hostile peer's snapshot may lack any row.
     const isClear =
       !this.#context.hostile && !this.#context.rotted && snapshot.waitingVersions().length === 0;
@@ -95,7 +102,9 @@ export class Rebuilds implements Check {
     for (const [name, state] of ours) {
       const { causalLength, key } = state;
       const length = now.get(name)?.causalLength ?? 0;
-      for (const { version, change, inserts } of this.#sourcesOf(name, state)) {
+      for (const write of this.#sourcesOf(name, state)) {
+        if (length > causalLength && this.#superseded.has(write)) continue;
+        const { version, change, inserts } = write;
         // A delete needs no tombstone if the insert can no longer arrive, or was left out.
         const isOver =
           length > 0 || inserts.length === 0 || inserts.some((one) => one.some(isHeld));
