@@ -1,6 +1,7 @@
 /** `patina/sim` in a browser: the simulator without SQLite. */
 export * from "../../sim/module/api.ts";
 export type * from "../../sim/protocol/api.ts";
+export { refusal, unknownOutcome } from "../../sim/protocol/replies.ts";
 export { createRun, Run, type RunOptions, runScenario } from "../../sim/run/run.ts";
 export type * from "../../sim/measure/result.ts";
 export { ScenarioError } from "../../sim/scenario/json-reader.ts";

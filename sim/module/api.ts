@@ -5,7 +5,7 @@
 import type { Plane } from "../../core/node/event.ts";
 import type { TraceEvent } from "../../core/trace/trace-event.ts";
 import type { MessageKind } from "../../core/wire/kinds.ts";
-import type { Any, Protocol, ProtocolNode, Random } from "../protocol/api.ts";
+import type { Any, FullProtocolNode, Protocol, ProtocolNode, Random } from "../protocol/api.ts";
 import type { Fault, OfFile, Scenario, Settings } from "../scenario/scenario.ts";
 
 /** Your own code in a simulated run: clients, faults, properties, metrics or a protocol. Pass it as `use`. */
@@ -44,7 +44,15 @@ export interface SimModule<Params = Any, State = Any, Local = Any> {
   /** Replaces the broadcast tree, unless it returns null. Called whenever a node starts. */
   readonly dissemination?: (node: Gossiper<Params>) => Dissemination | null;
   /** Replaces all of Patina on the nodes. Called whenever a node starts. */
-  readonly protocol?: (node: ProtocolNode<Any, Params>) => Protocol<Any, Local>;
+  // A method, so that a function of a `FullProtocolNode` fits too.
+  protocol?(this: void, node: ProtocolNode<Any, Params>): Protocol<Any, Local>;
+}
+
+/** A module as it is written for `defineModule`. */
+export interface ModuleDefinition<Params = Any, State = Any, Local = Any>
+  extends Omit<SimModule<Params, State, Local>, "protocol"> {
+  /** Replaces all of Patina on the nodes. Called whenever a node starts. */
+  readonly protocol?: (node: FullProtocolNode<Any, Params>) => Protocol<Any, Local>;
 }
 
 /**
@@ -67,7 +75,7 @@ export interface SimModule<Params = Any, State = Any, Local = Any> {
  * ```
  */
 export function defineModule<Params = Record<string, never>, State = undefined, Local = Any>(
-  module: SimModule<Params, State, Local>,
+  module: ModuleDefinition<Params, State, Local>,
 ): SimModule<Params, State, Local> {
   return module;
 }
@@ -252,6 +260,8 @@ export interface Failure {
   readonly sqlite?: string;
   /** Whether the transaction may have been committed despite the failure. */
   readonly mayHaveRun: boolean;
+  /** The node to ask instead, if a protocol's `refusal` names one. */
+  readonly redirect?: number;
 }
 
 /** A client's call and its answer, as recorded in `Sim.history`. */

@@ -6,8 +6,9 @@ import type { TraceEvent } from "../../core/trace/trace-event.ts";
 import { commitUs } from "../host/costs.ts";
 import type { SimNode } from "../host/node.ts";
 import type { TaskFailure } from "../host/task.ts";
-import { traced } from "../scenario/json-values.ts";
+import { exactJson, parseExact, traced } from "../scenario/json-values.ts";
 import { OwnNode } from "../protocol/node.ts";
+import { Unserved } from "../protocol/replies.ts";
 import type { CallCounts } from "../measure/result.ts";
 import {
   at,
@@ -23,7 +24,7 @@ import type { SimWorld } from "../world/world.ts";
 import type { Answer, Call, Failure, StatementResult, Success } from "./api.ts";
 import { objectsOf, storeForm, tagged } from "./statements.ts";
 import type { UserCode } from "../protocol/user-code.ts";
-import { sqlStoreOf } from "./views.ts";
+import { nodeOf, sqlStoreOf } from "./views.ts";
 
 export type Request = Pick<Call, "client" | "op" | "data" | "statements" | "options">;
 
@@ -106,13 +107,18 @@ export class Calls {
   }
 
   #request(pending: Pending, node: OwnNode): void {
-    const reply = (json: string): void => {
+    const reply = (value: unknown): void => {
+      if (value instanceof Unserved) {
+        if (value.redirect !== undefined) nodeOf(this.#world, value.redirect, "refusal.redirect");
+        this.#answer(pending, unserved(value, pending.call));
+        return;
+      }
       const nothing = success([{ rows: [], rowsAffected: 0 }], node.actor, null);
-      this.#answer(pending, { ...nothing, value: JSON.parse(json) });
+      this.#answer(pending, { ...nothing, value: parseExact(exactJson(value, "reply")) });
     };
     const { data, options } = pending.call;
     const readOnly = options.readOnly === true;
-    if (node.request({ data: JSON.stringify(data), readOnly, reply })) return;
+    if (node.request({ data: exactJson(data, "request"), readOnly, reply })) return;
     this.#answer(pending, overloaded(node), refusalUs);
   }
 
@@ -254,6 +260,11 @@ function failure(status: number, code: string, error: string, lost?: Call): Fail
   return { ok: false, status, code, error, mayHaveRun };
 }
 
+function unserved({ code, error, redirect }: Unserved, call: Call): Failure {
+  if (code !== "refused") return failure(500, "unknown", error, call);
+  return { ...failure(503, code, error), ...(redirect === undefined ? {} : { redirect }) };
+}
+
 function overloaded(node: SimNode): Failure {
   return failure(503, "overloaded", `too many requests wait on ${node.name}`);
 }
@@ -285,7 +296,7 @@ function callLine(
     statements: statements.map(({ sql, params }) =>
       params === undefined ? { sql } : { sql, params: tagged(params) },
     ),
-    ...(op === "request" ? { data: traced(JSON.stringify(data)) } : {}),
+    ...(op === "request" ? { data: traced(exactJson(data, "request")) } : {}),
     ...(mustChange === true ? { mustChange } : {}),
     ...(wait === undefined ? {} : { wait }),
     ...(version === null ? {} : { minVersion: { actor, version } }),
@@ -295,7 +306,7 @@ function callLine(
 function answerLine(t: number, { node, id, client, op }: Call, answer: Answer): TraceEvent {
   const line = { t, k: "answer", n: node, id, client, status: answer.status } as const;
   if (!answer.ok) return { ...line, code: answer.code, error: answer.error };
-  if (op === "request") return { ...line, value: traced(JSON.stringify(answer.value)) };
+  if (op === "request") return { ...line, value: traced(exactJson(answer.value, "reply")) };
   const { rows, rowsAffected, actor, version } = answer;
   return {
     ...line,

@@ -2,6 +2,7 @@
 import type { Plane } from "../../core/node/event.ts";
 import { type Packet, Payload, planes } from "../network/packet.ts";
 import { readNumber, readObject, readOneOf } from "../scenario/json-reader.ts";
+import { parseExact } from "../scenario/json-values.ts";
 import type { SimWorld } from "../world/world.ts";
 import type { Fate, Message } from "./api.ts";
 import type { UserCode } from "../protocol/user-code.ts";
@@ -124,7 +125,7 @@ function readFate(given: unknown): Fate | undefined {
 
 function messageOf({ m, from, to, plane, kind, bytes, sentUs }: Packet): Message {
   const sentMs = sentUs / 1000;
-  const own = bytes instanceof Payload ? { data: JSON.parse(bytes.json) as unknown } : {};
+  const own = bytes instanceof Payload ? { data: parseExact(bytes.json) as unknown } : {};
   return {
     id: m,
     from,

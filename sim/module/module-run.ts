@@ -6,6 +6,8 @@ import { encodePush } from "../../core/wire/gossip-messages.ts";
 import type { Check } from "../host/check.ts";
 import type { Faults } from "../faults/faults.ts";
 import type { SimNode } from "../host/node.ts";
+import { KeyValueService } from "../protocol/key-value-service.ts";
+import { Topologies } from "../protocol/topology.ts";
 import { OwnNode } from "../protocol/node.ts";
 import type { ProtocolRun } from "../protocol/process.ts";
 import { Settling } from "./settling.ts";
@@ -39,7 +41,7 @@ export class ModuleRun implements Check {
 
   constructor(module: SimModule, world: SimWorld, faults: Faults, rng: Rng) {
     const { clients: counts = {}, off = [] } = world.scenario;
-    const code = new UserCode(world);
+    const code = new UserCode(world, rng.fork("libraries"));
     const seen: Seen = { world, views: [], history: [], state: undefined };
     const isOn = ([path]: readonly [string, unknown]): boolean => !off.includes(path);
     const filters = Object.entries(module.filters ?? {}).map(([name, filter]): Filter => {
@@ -81,7 +83,9 @@ export class ModuleRun implements Check {
     this.settling = protocol === undefined ? null : new Settling(world, this.#properties);
     if (protocol !== undefined) {
       const handled = (n: number, isNew: boolean): void => this.changed(n, isNew);
-      const run: ProtocolRun = { world, code, make: protocol, handled };
+      const kv = new KeyValueService(world, rng.fork("kv"));
+      const topologies = new Topologies(world.scenario.nodes.length, rng.fork("topology"));
+      const run: ProtocolRun = { world, code, kv, topologies, make: protocol, handled };
       world.makeNode = (...parts) => new OwnNode(run, parts);
     }
     if (dissemination === undefined) return;

@@ -3,7 +3,7 @@ import type { Rng } from "../../core/base/rng.ts";
 import type { Faults } from "../faults/faults.ts";
 import type { SimNode } from "../host/node.ts";
 import { checkOwnFault } from "../protocol/fit.ts";
-import { exactJson } from "../scenario/json-values.ts";
+import { exactJson, parseExact } from "../scenario/json-values.ts";
 import { OwnNode } from "../protocol/node.ts";
 import { readNumber, ScenarioError, show } from "../scenario/json-reader.ts";
 import { readFaultNow } from "../scenario/parse-faults.ts";
@@ -153,7 +153,7 @@ export class RunningScript extends SimView implements Client {
     return this.#ask("request", node, {
       client: this.name,
       op: "request",
-      data: JSON.parse(exactJson(given, "request")),
+      data: parseExact(exactJson(given, "request")),
       statements: [],
       options: readOptions(options, "request", "request"),
     });

@@ -58,7 +58,7 @@ export class Network {
   messages = 0;
   readonly #kernel: Kernel;
   readonly #config: NetworkConfig;
-  readonly #latency: LatencyModel;
+  readonly latency: LatencyModel;
   readonly #port: NetworkPort;
   readonly #rng: Rng;
   /** One random stream per sender, so that removing a node does not change the draws of the others. */
@@ -77,7 +77,7 @@ export class Network {
   ) {
     this.#kernel = kernel;
     this.#config = config;
-    this.#latency = latency;
+    this.latency = latency;
     this.#rng = rng;
     this.#port = port;
     this.#quic = config.quic === true ? this.#quicConnections() : null;
@@ -300,12 +300,12 @@ export class Network {
   }
 
   #delayUs(from: number, to: number, rng: Rng): number {
-    const us = this.#latency.sampleUs(from, to, rng);
+    const us = this.latency.sampleUs(from, to, rng);
     return this.cuts.active ? Math.max(us, this.cuts.delayUs(from, to, rng)) : us;
   }
 
   #typicalUs(from: number, to: number): number {
-    const us = this.#latency.typicalUs(from, to);
+    const us = this.latency.typicalUs(from, to);
     return this.cuts.active ? Math.max(us, this.cuts.typicalUs(from, to)) : us;
   }
 

@@ -60,12 +60,21 @@ export class Packet {
   }
 }
 
+/** Marks a message of a module's protocol as a call, or as the reply to one. */
+export interface Envelope {
+  readonly id: string;
+  readonly isReply: boolean;
+  readonly reliable: boolean;
+}
+
 /** The bytes of a message of a module's protocol. Only their number counts; the content travels as text. */
 export class Payload extends Uint8Array {
   readonly json: string;
+  readonly envelope: Envelope | undefined;
 
-  constructor(size: number, json: string) {
+  constructor(size: number, json: string, envelope?: Envelope) {
     super(size);
+    this.envelope = envelope;
     this.json = json;
   }
 }

@@ -25,13 +25,15 @@ export interface ProtocolMessage {
   readonly kind: string;
 }
 
-/** The handlers of one process. Each runs to its end without virtual time passing. */
+/** The handlers of one process. All but `state` may be async; virtual time passes only at an `await`. */
 export interface Protocol<Message extends ProtocolMessage = Any, Local = Any> {
   start?(): void;
   message?(from: number, message: Message): void;
   timer?(name: string, data: Any): void;
-  /** Handles a client's request. `reply` may be called later, from another handler. */
+  /** Handles a client's request. `reply` may be called later, from another handler. An async handler may return the reply instead. */
   request?(data: Any, reply: (value?: unknown) => void): void;
+  /** Serves another node's `call`. Returns the reply, or a promise of it. */
+  answer?(from: number, message: Message): unknown;
   /** Called when reliable messages to `to` were lost because the connection broke. */
   unreachable?(to: number): void;
   /** Called just before the process ends permanently. */
@@ -40,7 +42,7 @@ export interface Protocol<Message extends ProtocolMessage = Any, Local = Any> {
   state?(): Local;
 }
 
-/** What a process knows and can do. */
+/** The part of `FullProtocolNode` that a protocol of messages and timers needs. */
 export interface ProtocolNode<Message extends ProtocolMessage = Any, Params = Any> {
   readonly n: number;
   readonly name: string;
@@ -62,6 +64,30 @@ export interface ProtocolNode<Message extends ProtocolMessage = Any, Params = An
   log(text: string): void;
 }
 
+/** What a process knows and can do. */
+export interface FullProtocolNode<Message extends ProtocolMessage = Any, Params = Any>
+  extends ProtocolNode<Message, Params> {
+  /** The nodes that this one was told to contact first: the `bootstrap` of its `join`, or the scenario's seeds. */
+  readonly bootstrap: readonly number[];
+  /** Asks the `answer` handler of a node. The promise is never rejected: a timeout is a result. */
+  call<Value = Any>(
+    to: number,
+    message: Message,
+    options?: PeerCallOptions,
+  ): Promise<CallResult<Value>>;
+  /** Calls all of `to`, and waits until `count` of them have replied with a value, or too many have failed. */
+  quorum<Value = Any>(
+    to: readonly number[],
+    message: Message,
+    count: number,
+    options?: QuorumOptions<Value>,
+  ): Promise<Quorum<Value>>;
+  sleep(ms: number): Promise<void>;
+  readonly kv: KeyValueStore;
+  /** This node's neighbors in a graph of the initial nodes. `degree`: children in a tree (2), or edges at random (4). */
+  neighbors(topology: Topology, degree?: number): number[];
+}
+
 /** The options of `ProtocolNode.send`. */
 export interface SendOptions {
   /** If set, the message arrives once and in order, or `unreachable` is called. Otherwise it is sent as a datagram. */
@@ -69,6 +95,47 @@ export interface SendOptions {
   /** The size on the wire, if it is not that of the JSON. */
   readonly bytes?: number;
 }
+
+/** The options of `FullProtocolNode.call`. */
+export interface PeerCallOptions extends SendOptions {
+  /** Default: 1000. */
+  readonly timeoutMs?: number;
+}
+
+/** The result of `FullProtocolNode.call`. */
+export type CallResult<Value = Any> = { readonly ok: true; readonly value: Value } | CallFailure;
+
+/** A reply without a value. Only `refused` is certain to have had no effect. It may be passed on as a reply. */
+export interface CallFailure {
+  readonly ok: false;
+  readonly code: "refused" | "unknown" | "timeout";
+  readonly error: string;
+  /** The node to ask instead. */
+  readonly redirect?: number;
+}
+
+/** The options of `FullProtocolNode.quorum`. */
+export interface QuorumOptions<Value = Any> extends PeerCallOptions {
+  /** Whether a reply counts; by default all do. Also called for replies that come after the decision. */
+  readonly accept?: (value: Value, from: number) => boolean;
+}
+
+/** The result of `FullProtocolNode.quorum`: whether it was reached, and the replies that counted, as they arrived. */
+export interface Quorum<Value = Any> {
+  readonly ok: boolean;
+  readonly values: Value[];
+}
+
+/** A linearizable store that all nodes share. Each operation takes a round trip, and never fails. */
+export interface KeyValueStore {
+  read<Value = Any>(key: string): Promise<Value | undefined>;
+  write(key: string, value: unknown): Promise<void>;
+  /** Writes `value` if the key has the value `expected`; undefined stands for a missing key. Returns whether it did. */
+  cas(key: string, expected: unknown, value: unknown): Promise<boolean>;
+}
+
+/** The graphs of `FullProtocolNode.neighbors`. */
+export type Topology = "line" | "ring" | "grid" | "tree" | "random" | "full";
 
 /** The simulated disk of a custom protocol: values by key, stored as JSON. */
 export interface ProtocolDisk {

@@ -1,5 +1,6 @@
 /** A node that runs a module's protocol. It has neither replica nor store, and a disk of its own kind. */
 import { assert } from "../../core/base/assert.ts";
+import type { Address } from "../../core/base/ids.ts";
 import type { Rng } from "../../core/base/rng.ts";
 import { checkpointUs, timerUs } from "../host/costs.ts";
 import { type NodeParts, SimNode } from "../host/node.ts";
@@ -36,8 +37,8 @@ export class OwnNode extends SimNode {
     this.launch(this.#process);
   }
 
-  override begin(): void {
-    this.handle({ type: "start", seeds: [] }, timerUs);
+  override begin(seeds: readonly Address[]): void {
+    this.handle({ type: "start", seeds }, timerUs);
   }
 
   override crash(fate: DiskFate): void {

@@ -1,14 +1,13 @@
 /** One process of a module's protocol: turns the host's events into calls of its handlers, and their calls into effects. */
 import type { Rng } from "../../core/base/rng.ts";
-import { utf8Length } from "../../core/base/utf8.ts";
 import type { Effect, Event, Now } from "../../core/node/event.ts";
 import type { MessageKind } from "../../core/wire/kinds.ts";
 import type { Program } from "../host/host.ts";
+import { evTimer } from "../kernel/event-kinds.ts";
 import { randomOf } from "./random.ts";
 import type { UserCode } from "./user-code.ts";
-import { Payload } from "../network/packet.ts";
+import { type Envelope, Payload } from "../network/packet.ts";
 import {
-  at,
   readBoolean,
   readInteger,
   readNumber,
@@ -19,27 +18,40 @@ import {
 } from "../scenario/json-reader.ts";
 import { readNodeNumber } from "../scenario/parse-workload.ts";
 import type { SimWorld } from "../world/world.ts";
-import type { Protocol, ProtocolMessage, ProtocolNode } from "./api.ts";
-import { exactJson, isPlain, readableJson, traced } from "../scenario/json-values.ts";
+import type { Protocol, ProtocolMessage, FullProtocolNode } from "./api.ts";
+import {
+  exactJson,
+  parseExact,
+  readableJson,
+  traced,
+  wireLength,
+} from "../scenario/json-values.ts";
+import { Sources } from "./ambient.ts";
+import { missing, readHandlers } from "./handlers.ts";
+import type { KeyValueService } from "./key-value-service.ts";
 import type { OwnNode } from "./node.ts";
+import { PeerCalls, replyTo } from "./peer-calls.ts";
+import type { Topologies } from "./topology.ts";
+import { Turns } from "./turns.ts";
 
 /** What the processes of a run have in common. */
 export interface ProtocolRun {
   readonly world: SimWorld;
   readonly code: UserCode;
-  make(node: ProtocolNode): Protocol;
+  readonly kv: KeyValueService;
+  readonly topologies: Topologies;
+  make(node: FullProtocolNode): Protocol;
   /** Called after a handler of node `n` has run. */
   handled(n: number, hasNewState: boolean): void;
 }
 
-/** A client's request. `data` and the reply are JSON. */
+/** A client's request. `data` is JSON. */
 export interface OwnRequest {
   readonly data: string;
   readonly readOnly: boolean;
-  readonly reply: (value: string) => void;
+  readonly reply: (value: unknown) => void;
 }
 
-const handlerNames = ["start", "message", "timer", "request", "unreachable", "leave", "state"];
 const maxMessageBytes = 16 * 1024 * 1024;
 const longestTimerMs = 365 * 86_400_000;
 
@@ -50,6 +62,9 @@ export class Process implements Program {
   readonly #run: ProtocolRun;
   readonly #node: OwnNode;
   readonly #rng: Rng;
+  readonly #sources: Sources;
+  readonly #turns: Turns;
+  readonly #calls: PeerCalls;
   #handlers: Protocol = {};
   #stateJson = "";
   /** The effects of the handler that is running; null between handlers. */
@@ -63,6 +78,15 @@ export class Process implements Program {
     this.#run = run;
     this.#node = node;
     this.#rng = rng;
+    this.#sources = new Sources(run.world.kernel, rng.fork("libraries"), node.clock);
+    this.#turns = new Turns(run.code, node.name, this.#sources);
+    this.#calls = new PeerCalls(node.boot, {
+      send: (to, message, options, id) => this.#send(to, message, options, { id, isReply: false }),
+      timeout: (ms, due) => {
+        const token = this.#wake("call", ms, due);
+        return () => this.#due.delete(token);
+      },
+    });
   }
 
   handle(_now: Now, event: Event, out: Effect[]): void {
@@ -70,12 +94,13 @@ export class Process implements Program {
     switch (event.type) {
       case "start":
         this.#call("start", out, () => {
-          this.#handlers = readHandlers(this.#run.make(this.#api()));
-          this.#handlers.start?.();
+          const bootstrap = event.seeds.map((seed) => world.numberOf(seed));
+          this.#handlers = readHandlers(this.#run.make(this.#api(bootstrap)));
+          return this.#handlers.start?.();
         });
         return;
       case "message":
-        this.#receive(world.numberOf(event.from), (event.bytes as Payload).json, out);
+        this.#receive(world.numberOf(event.from), event.bytes as Payload, out);
         return;
       case "timer": {
         const due = this.#due.get(event.token);
@@ -100,34 +125,44 @@ export class Process implements Program {
     const before = this.#stateJson;
     this.#call("request", out, () => {
       if (this.#handlers.request === undefined) throw missing("a client has sent a request");
-      this.#handlers.request(JSON.parse(data), (value = null) => {
+      const answer = (value: unknown = null): void => {
         this.#effects("reply");
-        reply(exactJson(value, "reply"));
-      });
+        reply(value);
+      };
+      const result: unknown = this.#handlers.request(parseExact(data), answer);
+      if (!(result instanceof Promise)) return undefined;
+      return result.then((value) => (value === undefined ? undefined : answer(value)));
     });
     // A write that is passed on to another node changes nothing here yet.
     const hasEffect = this.#stateJson !== before || out.length > 0;
     if (hasEffect && !readOnly) this.#run.world.disturbed();
   }
 
-  #receive(from: number, json: string, out: Effect[]): void {
-    this.#call("message", out, () => {
-      if (this.#handlers.message === undefined) throw missing("a message has arrived");
-      this.#handlers.message(from, JSON.parse(json));
-    });
+  #receive(from: number, { json, envelope }: Payload, out: Effect[]): void {
+    const message = parseExact(json);
+    if (envelope === undefined) {
+      this.#call("message", out, () => {
+        if (this.#handlers.message === undefined) throw missing("a message has arrived");
+        return this.#handlers.message(from, message);
+      });
+    } else if (envelope.isReply)
+      this.#call("call", out, () => this.#calls.end(envelope.id, message));
+    else this.#call("answer", out, () => this.#answer(from, message, envelope));
   }
 
-  #call(handler: string, out: Effect[], work: () => void): void {
+  async #answer(from: number, message: ProtocolMessage, { id, reliable }: Envelope): Promise<void> {
+    if (typeof this.#handlers.answer !== "function") throw missing("a node has called");
+    const reply = replyTo(message, await this.#handlers.answer(from, message));
+    this.#send(from, reply, { reliable }, { id, isReply: true });
+  }
+
+  #call(handler: string, out: Effect[], work: () => unknown): void {
     const { code, world } = this.#run;
     const { n, name } = this.#node;
     this.#out = out;
-    code.attempt(`protocol.${handler} on ${name}`, work);
+    this.#turns.run(handler, work);
     this.#out = null;
-    const json = code.attempt(`protocol.state on ${name}`, () => {
-      if (this.#handlers.state === undefined) return "";
-      this.state = this.#handlers.state() ?? null;
-      return readableJson(this.state);
-    });
+    const json = code.attempt(`protocol.state on ${name}`, () => this.#readState(), this.#sources);
     if (json === undefined) return;
     const isNew = json !== this.#stateJson || !this.started;
     this.#stateJson = json;
@@ -138,13 +173,19 @@ export class Process implements Program {
     this.#run.handled(n, isNew);
   }
 
+  #readState(): string {
+    if (this.#handlers.state === undefined) return "";
+    this.state = this.#handlers.state() ?? null;
+    return readableJson(this.state);
+  }
+
   /** @throws ScenarioError unless a handler of this process is running */
   #effects(path: string): Effect[] {
     if (this.#out !== null) return this.#out;
     throw new ScenarioError(path, `only a handler that runs on ${this.#node.name} may call it`);
   }
 
-  #api(): ProtocolNode {
+  #api(bootstrap: readonly number[]): FullProtocolNode {
     const { world } = this.#run;
     const node = this.#node;
     const { n, name, region, ownDisk: disk } = node;
@@ -158,6 +199,7 @@ export class Process implements Program {
       n,
       name,
       region,
+      bootstrap,
       params: world.scenario.params,
       rng: randomOf(this.#rng),
       get peers() {
@@ -173,7 +215,7 @@ export class Process implements Program {
       disk: {
         get(key) {
           const json = disk.get(readString(key, "disk.get"));
-          return json === undefined ? undefined : JSON.parse(json);
+          return json === undefined ? undefined : parseExact(json);
         },
         set: (key, value) => write("disk.set", key, exactJson(value, "disk.set")),
         delete: (key) => write("disk.delete", key),
@@ -184,6 +226,15 @@ export class Process implements Program {
         },
       },
       send: (to, message, options) => this.#send(to, message, options),
+      call: (to, message, options) => this.#calls.call(to, message, options),
+      quorum: (to, message, count, options) => this.#calls.quorum(to, message, count, options),
+      sleep: (ms) => {
+        const { promise, resolve } = Promise.withResolvers<void>();
+        this.#wake("sleep", ms, resolve);
+        return promise;
+      },
+      kv: this.#run.kv.clientOf(n, (...trip) => this.#roundTrip(...trip)),
+      neighbors: (topology, degree) => this.#run.topologies.neighbors(n, topology, degree),
       setTimer: (timer, ms, data) => this.#setTimer(timer, ms, data),
       clearTimer: (timer) => this.#clearTimer(timer, "clearTimer"),
       log(text) {
@@ -192,7 +243,12 @@ export class Process implements Program {
     };
   }
 
-  #send(to: number | readonly number[], message: ProtocolMessage, options: unknown): void {
+  #send(
+    to: number | readonly number[],
+    message: ProtocolMessage,
+    options: unknown,
+    call?: Omit<Envelope, "reliable">,
+  ): void {
     const { world } = this.#run;
     const out = this.#effects("send");
     const kind: unknown = (message as ProtocolMessage | null)?.kind;
@@ -203,13 +259,13 @@ export class Process implements Program {
     const json = exactJson(message, "send");
     const o = readObject(options ?? {}, "send", ["reliable", "bytes"]);
     const reliable = readBoolean(o["reliable"] ?? false, "send.reliable");
-    const size = readInteger(o["bytes"] ?? utf8Length(json), "send.bytes", 1, maxMessageBytes);
-    const bytes = new Payload(size, json);
+    const size = readInteger(o["bytes"] ?? wireLength(json), "send.bytes", 1, maxMessageBytes);
+    const bytes = new Payload(size, json, call && { ...call, reliable });
     // Filters keep the order of messages on the sync plane.
     const plane = reliable ? "sync" : "gossip";
     for (const one of Array.isArray(to) ? to : [to]) {
       const peer = readNodeNumber(one, "send", world.nodes.length);
-      if (peer === this.#node.n) this.#after(0, out, (later) => this.#receive(peer, json, later));
+      if (peer === this.#node.n) this.#after(0, out, (later) => this.#receive(peer, bytes, later));
       else {
         const address = world.addressOf(peer);
         out.push({ type: "send", to: address, plane, reliable, kind: kind as MessageKind, bytes });
@@ -224,7 +280,7 @@ export class Process implements Program {
       this.#tokens.delete(name);
       this.#call("timer", out, () => {
         if (this.#handlers.timer === undefined) throw missing(`the timer ${show(name)} is due`);
-        this.#handlers.timer(name, data);
+        return this.#handlers.timer(name, data);
       });
     });
     this.#tokens.set(name, token);
@@ -239,35 +295,39 @@ export class Process implements Program {
     this.#tokens.delete(name);
   }
 
+  /** Calls `resume`, which settles a promise, after `ms`. Returns the timer's token. */
+  #wake(path: string, ms: unknown, resume: () => void): number {
+    const delayMs = readNumber(ms, path, 0, longestTimerMs, "a number of milliseconds");
+    const out = this.#effects(path);
+    this.#turns.awaits();
+    return this.#after(delayMs, out, (later) => this.#call(path, later, resume));
+  }
+
+  /** A request to a service. It takes effect even if this process ends while it is on its way. */
+  #roundTrip(
+    path: string,
+    thereUs: number,
+    backUs: number,
+    apply: () => unknown,
+  ): Promise<unknown> {
+    const { world } = this.#run;
+    const node = this.#node;
+    const { boot } = node;
+    this.#effects(path);
+    this.#turns.awaits();
+    return new Promise((resolve) => {
+      world.after(thereUs, () => {
+        const [result, token] = [apply(), this.#nextToken++];
+        this.#due.set(token, (out) => this.#call(path, out, () => resolve(result)));
+        world.kernel.schedule(world.kernel.nowUs + backUs, evTimer, node.n, token, boot, null);
+      });
+    });
+  }
+
   #after(delayMs: number, out: Effect[], due: (out: Effect[]) => void): number {
     const token = this.#nextToken++;
     this.#due.set(token, due);
     out.push({ type: "timer", token, delayMs });
     return token;
   }
-}
-
-function missing(when: string): ScenarioError {
-  return new ScenarioError("", `is missing, and ${when}`);
-}
-
-function readHandlers(given: unknown): Protocol {
-  if (typeof given !== "object" || given === null) {
-    const problem = `must return handlers such as { start, message, timer }, not ${show(given)}`;
-    throw new ScenarioError("protocol", problem);
-  }
-  // Only a plain object is checked for unknown keys: a class instance may have fields of its own.
-  if (isPlain(given)) readObject(given, "protocol", handlerNames);
-  for (const name of handlerNames) {
-    const handler = (given as Record<string, unknown>)[name];
-    if (handler === undefined) continue;
-    if (typeof handler !== "function") {
-      throw new ScenarioError(at("protocol", name), `must be a function, not ${show(handler)}`);
-    }
-    if (/Async|Generator/.test(handler.constructor.name)) {
-      const problem = "must not be async or a generator: to wait, set a timer";
-      throw new ScenarioError(at("protocol", name), problem);
-    }
-  }
-  return given;
 }

@@ -1,21 +1,28 @@
 /** Runs a module's functions. What they throw is the module's fault, never the protocol's, and ends the run. */
+import type { Rng } from "../../core/base/rng.ts";
 import type { SimWorld } from "../world/world.ts";
+import { ambient, Sources } from "./ambient.ts";
 
 export class UserCode {
   /** The name of the function that is running, such as `clients.buyer`; null between them. */
   running: string | null = null;
   failed = false;
   readonly #world: SimWorld;
+  readonly #rng: Rng;
+  readonly #sources = new Map<string, Sources>();
 
-  constructor(world: SimWorld) {
+  constructor(world: SimWorld, rng: Rng) {
+    this.#rng = rng;
     this.#world = world;
   }
 
   /** @returns undefined if `work` throws, or if something has thrown before */
-  attempt<T>(name: string, work: () => T): T | undefined {
+  attempt<T>(name: string, work: () => T, sources = this.#sourcesOf(name)): T | undefined {
     if (this.failed) return undefined;
     const outer = this.running;
+    const outerSources = ambient.sources;
     this.running = name;
+    ambient.sources = sources;
     let result: T | undefined;
     try {
       result = work();
@@ -24,7 +31,17 @@ export class UserCode {
     }
     // Not restored in `finally`: a watchdog that aborts the function reads the name afterwards.
     this.running = outer;
+    ambient.sources = outerSources;
     return result;
+  }
+
+  #sourcesOf(name: string): Sources {
+    let sources = this.#sources.get(name);
+    if (sources === undefined) {
+      sources = new Sources(this.#world.kernel, this.#rng.fork(name));
+      this.#sources.set(name, sources);
+    }
+    return sources;
   }
 
   fail(detail: string): void {

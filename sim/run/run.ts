@@ -32,6 +32,7 @@ import { ModuleRun } from "../module/module-run.ts";
 import { readModule, withModule } from "../module/read-module.ts";
 import { firstSqlEntry } from "./needs-sql.ts";
 import type { Packet } from "../network/packet.ts";
+import { ambient } from "../protocol/ambient.ts";
 import { Partitions } from "../faults/partitions.ts";
 import type { Settling } from "../module/settling.ts";
 import {
@@ -228,6 +229,7 @@ export class Run {
       // The guard may abort a handler halfway; discard its effects, or the next run would carry
       // them out.
       forgetEffects();
+      ambient.sources = null;
       throw error;
     }
   }

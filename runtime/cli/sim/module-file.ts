@@ -8,7 +8,7 @@ import { readModule } from "../../../sim/module/read-module.ts";
 import { describeError } from "../../../sim/protocol/user-code.ts";
 import { ScenarioError } from "../../../sim/scenario/json-reader.ts";
 import { ownEntry } from "../../lab/run/own-entry.ts";
-import { watchOutsideCalls } from "../../lab/run/outside-calls.ts";
+import { interceptOutsideCalls, watchOutsideCalls } from "../../lab/run/outside-calls.ts";
 import { CliError, exitCodes, systemReason, usageError } from "../common/exit-codes.ts";
 
 const loaded = new Map<string, Promise<SimModule>>();
@@ -19,6 +19,7 @@ export async function moduleOf(plan: {
   readonly doublecheck: boolean;
 }): Promise<SimModule | undefined> {
   if (plan.use === null) return undefined;
+  interceptOutsideCalls();
   if (plan.doublecheck) watchOutsideCalls();
   if (!loaded.has(plan.use)) loaded.set(plan.use, load(plan.use));
   return await loaded.get(plan.use);

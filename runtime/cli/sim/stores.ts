@@ -2,6 +2,7 @@
 import { nearest } from "../../../core/base/nearest.ts";
 import type { StoreFactory } from "../../../sim/store/store-factory.ts";
 import { memoryStores } from "../../../sim/store/memory-disk.ts";
+import { allowAwait } from "../../lab/run/allow-await.ts";
 import { usageError } from "../common/exit-codes.ts";
 
 interface OpenStores {
@@ -40,7 +41,7 @@ export async function withStores<T>(
   checkStoreName(name);
   const stores = await (openers[name] as () => Promise<OpenStores>)();
   try {
-    return work(stores.factory, () => stores.clear());
+    return await allowAwait(() => work(stores.factory, () => stores.clear()));
   } finally {
     stores.dispose();
   }

@@ -26,7 +26,7 @@ export function guardFor(nodes: number, limitMs = usualLimitMs): NonNullable<Run
       throw new ScenarioError(
         running() ?? "the module",
         `has blocked the run for ${seconds} s of real time; a loop that waits must call ` +
-          "yield* client.sleep(ms)",
+          (running()?.startsWith("protocol") ? "await node.sleep(ms)" : "yield* client.sleep(ms)"),
       );
     } finally {
       delete context.work;

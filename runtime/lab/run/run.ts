@@ -15,6 +15,10 @@ import {
 } from "../../../sim/shrink/shrink.ts";
 import { type SqliteStores, sqliteStores } from "../disk/sqlite-disk.ts";
 import { guardFor } from "./guard.ts";
+import { interceptOutsideCalls } from "./outside-calls.ts";
+
+// On import, so that libraries that a program imports afterwards bind the wrapped functions.
+interceptOutsideCalls();
 
 /**
  * Stores of runs that have not been closed. Their files are removed when the run is

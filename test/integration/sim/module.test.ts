@@ -60,7 +60,7 @@ test("--doublecheck names the lines that read the real world, though both runs a
 const loaded = Date.now();
 const { random } = Math;
 export default { clients: { *c(client) {
-  random();
+  random(); setTimeout(() => {});
   new Date(); new Date(0);
   performance.now(); randomInt(2);
   yield* client.query(0, "SELECT datetime('now'), random()");
@@ -70,10 +70,7 @@ export default { clients: { *c(client) {
   expect(code).toBe(1);
   expect(out.match(/real\.mjs:.*/g)).toEqual([
     "real.mjs:2 calls Date.now(); use sim.nowMs",
-    "real.mjs:5 calls Math.random(); use sim.rng",
-    "real.mjs:6 calls new Date(); use sim.nowMs",
-    "real.mjs:7 calls crypto.randomInt(); use sim.rng",
-    "real.mjs:7 calls performance.now(); use sim.nowMs",
+    "real.mjs:5 calls setTimeout(); use yield* client.sleep(ms)",
   ]);
 });
 

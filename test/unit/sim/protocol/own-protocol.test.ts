@@ -332,7 +332,7 @@ describe("mistakes", () => {
     [{ ...returning({}), always: { a: (_, node) => node.state } }, /has no handler state/],
     [returning(undefined), /must return handlers/],
     [returning({ mesage() {} }), /did you mean "message"/],
-    [returning({ async start() {} }), /must not be async/],
+    [returning({ async start() {} }), /write await allowAwait/],
     [calling((client) => client.request(0, 1)), /protocol.request on n0: is missing/],
     [calling((client) => client.query(0, "SELECT 1")), /use client.request/],
     [{ clients: { c: (client) => client.request(0, 1) } }, /is for a module's protocol/],

@@ -1,0 +1,47 @@
+/**
+ * What the simulator shares with the JavaScript engine around it. Promises, `Date` and `Math.random` are global to a
+ * thread, and so is this. `runtime/lab/run` has the other side; in a browser there is none.
+ */
+import type { Rng } from "../../core/base/rng.ts";
+import { epochWallMs, type WallClock } from "../host/wall-clock.ts";
+import type { Kernel } from "../kernel/kernel.ts";
+
+/** The time and the random numbers of one process, or of one of a module's other functions. */
+export class Sources {
+  readonly #kernel: Kernel;
+  readonly #rng: Rng;
+  readonly #clock: WallClock | undefined;
+  readonly #streams = new Map<string, Rng>();
+
+  constructor(kernel: Kernel, rng: Rng, clock?: WallClock) {
+    this.#kernel = kernel;
+    this.#rng = rng;
+    this.#clock = clock;
+  }
+
+  get monotonicMs(): number {
+    return this.#kernel.nowUs / 1000;
+  }
+
+  get wallMs(): number {
+    return Math.floor(this.#clock?.read(this.#kernel.nowUs) ?? epochWallMs + this.monotonicMs);
+  }
+
+  stream(purpose: string): Rng {
+    const stream = this.#streams.get(purpose) ?? this.#rng.fork(purpose);
+    this.#streams.set(purpose, stream);
+    return stream;
+  }
+}
+
+interface Ambient {
+  /** Those of the module's function that is running; null between them. */
+  sources: Sources | null;
+  /**
+   * Runs `work` and every promise continuation that it leads to, and throws a rejection that nothing handles. Returns a
+   * description of the real timer or I/O that they have started, if any. Null where that cannot be done.
+   */
+  runTurn: ((work: () => void) => string | null) | null;
+}
+
+export const ambient: Ambient = { sources: null, runTurn: null };
