@@ -17,4 +17,5 @@ export {
 export type { StudyRow } from "../../runtime/lab/study/design.ts";
 export type { StudyCell, StudyEstimate } from "../../runtime/lab/study/summary.ts";
 export { type SqliteStores, sqliteStores } from "../../runtime/lab/disk/sqlite-disk.ts";
+export { swarmScenario } from "../../sim/built-in/swarm.ts";
 export { allowAwait } from "../../runtime/lab/run/allow-await.ts";

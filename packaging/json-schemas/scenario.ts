@@ -4,11 +4,18 @@
  */
 import { measuredCosts } from "../../sim/scenario/cpu-costs.ts";
 import { maxDurationMs } from "../../sim/scenario/parse.ts";
-import { diskFates, faultKeys } from "../../sim/scenario/parse-faults.ts";
+import { faultKeys } from "../../sim/scenario/parse-faults.ts";
 import { maxLatencyMs, maxNameLength } from "../../sim/scenario/parse-network.ts";
 import { settingRules } from "../../sim/scenario/parse-settings.ts";
 import { randomKeys } from "../../sim/scenario/parse-workload.ts";
-import { maxCopies, maxNodes, nemesisKinds } from "../../sim/scenario/scenario.ts";
+import {
+  diskFates,
+  maxCopies,
+  maxNodes,
+  nemesisKinds,
+  stepKinds,
+  triggerActions,
+} from "../../sim/scenario/scenario.ts";
 
 type Schema = Readonly<Record<string, unknown>>;
 type Fields = Readonly<Record<string, Schema>>;
@@ -104,9 +111,25 @@ const faultFields: Fields = {
   everyMs: about("interval between faults", integer(1, 1e9), 1000),
   kinds: about("the kinds of faults to start", list(choice(...nemesisKinds), 1)),
   disks: about("what crashes may do to a disk", list(choice(...diskFates), 1)),
+  spare: about("the nodes that are left alone", list(node)),
+  actions: about("the actions to draw from", list(choice(...triggerActions), 1)),
+};
+const triggerFields: Fields = {
+  ...faultFields,
+  on: about("the step of a node that it waits for", choice(...stepKinds)),
+  name: about("the step's name, such as a message's kind or role=leader; default: any", text),
+  action: about("what happens to that node", choice(...triggerActions)),
+  forMs: about("how long the fault lasts", time, 1000),
+  afterMs: about("delay between the step and the fault", time, 0),
+  skip: about("how many such steps pass first", integer(0, 1e9), 0),
+  times: about("how often it fires", integer(1, 1e9), 1),
+  disk: about("what a crash does to the disk", choice(...diskFates), "torn"),
+  heals: about("it ends the faults of earlier triggers", flag, false),
 };
 const requiredOfFaults = "atMs node groups from to jumpMs factor schema change seconds".split(" ");
 const faults = Object.entries(faultKeys).map(([kind, keys]) => {
+  if (kind === "trigger") return [kind, object(pick(triggerFields, keys), "on", "action")] as const;
+  if (kind === "swarm") return [kind, object(pick(faultFields, keys))] as const;
   const required = keys.filter((key) => kind === "move" || requiredOfFaults.includes(key));
   return [kind, object(pick(faultFields, keys), ...required)] as const;
 });
@@ -195,6 +218,7 @@ const fields: Fields = {
     object({
       skewMsMax: about("how far each may be off", number(0, 1e11), 0),
       driftPpmMax: about("how fast each may drift", number(0, 100_000), 0),
+      timerDriftPpmMax: about("how fast timers and both clocks may drift", number(0, 500_000), 0),
     }),
   ),
   workload: about(
@@ -266,6 +290,8 @@ const fields: Fields = {
     object({ swim: settingsOf("swim"), gossip: settingsOf("gossip"), sync: settingsOf("sync") }),
   ),
   window: about("a period whose traffic and times are reported separately", object(span)),
+  syncMs: about("mean time of a sync in the module's protocol", number(0, 60_000)),
+  idle: about("periods in which the module's clients begin no call", list(object(span))),
   params: about("parameters of the module", { type: "object" }),
   clients: about("how many of each of the module's clients run", {
     type: "object",

@@ -176,7 +176,7 @@ export class KeeperHost {
   }
 
   #soon(afterUs: number, run: () => void): void {
-    this.#world.after(afterUs, () => {
+    this.#world.after(afterUs / this.#node.clock.rate, () => {
       const node = this.#node;
       if (node.boot !== this.#boot || !node.up) return;
       if (!node.submit({ type: "read", run })) this.#soon(againUs, run);

@@ -9,9 +9,11 @@ import { evLift } from "../kernel/event-kinds.ts";
 import type { SimNode } from "../host/node.ts";
 import { Hostile } from "../world/hostile.ts";
 import { createLatencyModel } from "../network/latency.ts";
-import type { Fault, FaultKind } from "../scenario/scenario.ts";
+import type { Fault, FaultKind, Swarm } from "../scenario/scenario.ts";
 import { endedBy } from "../scenario/timeline.ts";
 import type { Partitions } from "./partitions.ts";
+import { SwarmNemesis } from "./swarm.ts";
+import { Triggers, watcherOf } from "./triggers.ts";
 import { schemaEdit } from "../store/schema-edits.ts";
 import type { SimWorld } from "../world/world.ts";
 
@@ -34,6 +36,7 @@ export class Faults {
   readonly ran: { readonly id: number; fault: Fault }[] = [];
   /** Notified when a partition ends. */
   watch: Partitions | null = null;
+  readonly triggers: Triggers;
   readonly #world: SimWorld;
   readonly #rng: Rng;
   readonly #active = new Map<number, ActiveFault>();
@@ -44,6 +47,11 @@ export class Faults {
   constructor(world: SimWorld, rng: Rng) {
     this.#world = world;
     this.#rng = rng;
+    this.triggers = new Triggers(world, {
+      inject: (fault) => this.inject(fault),
+      lift: (id) => this.lift(id),
+      struck: () => this.#count("trigger"),
+    });
     this.#reserved = world.scenario.faults.filter((fault) => fault.kind === "join").length;
   }
 
@@ -62,7 +70,7 @@ export class Faults {
   carryOut(fault: Fault): boolean {
     const before = this.#nextId;
     if (!this.#carryOut(fault)) return false;
-    if (fault.kind === "random") return true;
+    if (fault.kind === "random" || fault.kind === "swarm") return true;
     const atMs = this.#world.kernel.nowUs / 1000;
     // Records the id of a fault that started, so that its end time can be filled in later.
     const id = this.#nextId > before ? before : 0;
@@ -75,6 +83,7 @@ export class Faults {
    * @returns the id that lifts it; null if it does not apply now
    */
   inject(fault: Fault): number | null {
+    if (fault.kind === "join" && !this.joinerReady) return null;
     const before = this.#nextId;
     if (!this.#carryOut(fault)) return null;
     return this.#nextId > before ? before : 0;
@@ -109,11 +118,28 @@ export class Faults {
       case "join":
         this.#join(fault);
         return true;
+      case "trigger":
+        this.triggers.arm(this.#nextId++, watcherOf(fault));
+        return true;
+      case "swarm":
+        this.#beginSwarm(fault);
+        return true;
       case "random":
         return false;
       default:
         return this.#carryOutOn(fault, world.nodes[fault.node]);
     }
+  }
+
+  #beginSwarm(plan: Swarm): void {
+    const { nodes, kernel } = this.#world;
+    const id = this.#nextId++;
+    const nemesis = new SwarmNemesis(plan, nodes.length, kernel, this.#rng.fork(`swarm/${id}`));
+    this.triggers.arm(id, (step, inForce) => {
+      const fault = nemesis.consider(step, inForce);
+      if (fault !== null) this.ran.push({ id: 0, fault });
+      return fault;
+    });
   }
 
   #carryOutOn(fault: Extract<Fault, { node: number }>, node: SimNode | undefined): boolean {
@@ -247,6 +273,7 @@ export class Faults {
   }
 
   lift(id: number): void {
+    this.triggers.disarm(id);
     const active = this.#active.get(id);
     if (active === undefined) return;
     const { fault, fromUs } = active;
@@ -269,6 +296,7 @@ export class Faults {
 
   /** Lifts all faults except the permanent ones. */
   liftAll(): void {
+    this.triggers.stop();
     for (const { id, fault } of this.active) if (fault.stays !== true) this.lift(id);
   }
 

@@ -39,6 +39,10 @@ export class Nemesis {
     this.#rng = rng;
   }
 
+  get #targets(): SimNode[] {
+    return this.#world.nodes.filter(({ n }) => this.plan.spare?.includes(n) !== true);
+  }
+
   /** One step: ends one of its active faults or starts a new one. */
   act(): void {
     const active = this.#faults.active.filter(({ id }) => this.#ownFaultIds.has(id));
@@ -99,18 +103,20 @@ export class Nemesis {
   #invent(kind: NemesisKind): Fault | null {
     const atMs = this.#world.kernel.nowUs / 1000;
     const rng = this.#rng;
-    const up = this.#world.nodes.filter((node) => node.live && node.life === "running");
+    const up = this.#targets.filter((node) => node.live && node.life === "running");
     const one = up[rng.below(Math.max(1, up.length))];
     if (one === undefined) return null;
     // Keeps about half of the nodes running, so that the other faults have something to act on.
-    const spare = up.length > Math.max(1, Math.floor(this.#world.nodes.length / 2));
+    // The only node of a module's protocol, which has no replica, must be able to crash too.
+    const { length } = this.#targets;
+    const mayStop = up.length > Math.max(one.replica === null ? 0 : 1, Math.floor(length / 2));
     const fates = this.plan.disks ?? usualFates;
     switch (kind) {
       case "partition":
         return this.#inventPartition(atMs);
       case "branch": {
         // Cut off the largest possible minority, so that the other nodes can still collect tombstones.
-        const numbers = this.#world.nodes.map((node) => node.n);
+        const numbers = this.#targets.map((node) => node.n);
         shuffle(numbers, rng);
         this.#branch = numbers.slice(0, Math.max(1, Math.floor((numbers.length - 1) / 2)));
         return numbers.length < 2 ? null : this.#cutBranch();
@@ -121,7 +127,7 @@ export class Nemesis {
         const numbers = up.map((node) => node.n);
         shuffle(numbers, rng);
         const replaced = numbers.slice(0, 2 + rng.below(up.length - 2));
-        const others = this.#world.nodes.map(({ n }) => n).filter((n) => !replaced.includes(n));
+        const others = this.#targets.map(({ n }) => n).filter((n) => !replaced.includes(n));
         return {
           kind: "partition",
           atMs,
@@ -133,12 +139,12 @@ export class Nemesis {
       case "link":
         return this.#inventLink(atMs, up);
       case "crash":
-        if (!spare) return null;
+        if (!mayStop) return null;
         return { kind, atMs, node: one.n, disk: fates[rng.below(fates.length)] as DiskFate };
       case "pause":
-        return spare ? { kind, atMs, node: one.n } : null;
+        return mayStop ? { kind, atMs, node: one.n } : null;
       case "block":
-        return spare && !one.blocked ? { kind, atMs, node: one.n } : null;
+        return mayStop && !one.blocked ? { kind, atMs, node: one.n } : null;
       case "clock":
         return {
           kind,
@@ -169,7 +175,7 @@ export class Nemesis {
       case "alter":
         return { kind, atMs, node: one.n, change: rng.below(84) };
       case "move": {
-        const regions = [...new Set(this.#world.nodes.map(({ region }) => region))];
+        const regions = [...new Set(this.#targets.map(({ region }) => region))];
         const region = regions[rng.below(regions.length)] as string;
         return region === one.region ? null : { kind, atMs, node: one.n, region };
       }
@@ -180,16 +186,16 @@ export class Nemesis {
   }
 
   #cutBranch(): Fault {
-    const { nodes, kernel } = this.#world;
+    const { kernel } = this.#world;
     const branch = [...this.#branch];
-    const groups = [nodes.map(({ n }) => n).filter((n) => !branch.includes(n)), branch];
+    const groups = [this.#targets.map(({ n }) => n).filter((n) => !branch.includes(n)), branch];
     const atMs = kernel.nowUs / 1000;
     this.#branchCut = { kind: "partition", atMs, groups, oneway: false, untilMs: null };
     return this.#branchCut;
   }
 
   #inventPartition(atMs: number): Fault | null {
-    const numbers = this.#world.nodes.map((node) => node.n);
+    const numbers = this.#targets.map((node) => node.n);
     if (numbers.length < 2) return null;
     const rng = this.#rng;
     shuffle(numbers, rng);

@@ -25,6 +25,8 @@ interface NodeState {
 }
 
 export class EventLoop {
+  /** While set, nothing is handled: the process waits for its disk, or is about to crash. */
+  isHeld = false;
   readonly #node: NodeState;
   readonly #handle: (item: Item) => void;
   readonly #kernel: Kernel;
@@ -51,12 +53,14 @@ export class EventLoop {
     const node = this.#node;
     return (
       node.life === "running" &&
+      !this.isHeld &&
       this.#kernel.nowUs >= this.busyUntilUs &&
       (this.#queued === 0 || this.#waiting.isIdle(node.blocked))
     );
   }
 
   start(): void {
+    this.isHeld = false;
     this.#busyUntilUs[this.#node.n] = this.#kernel.nowUs;
     this.#freeScheduled = false;
   }
@@ -117,7 +121,7 @@ export class EventLoop {
   drain(last = false): void {
     const node = this.#node;
     const { blocked } = node;
-    while (node.life === "running") {
+    while (node.life === "running" && !this.isHeld) {
       const { busyUntilUs } = this;
       if (this.#kernel.nowUs < busyUntilUs) {
         if (this.#freeScheduled || this.#waiting.isIdle(blocked)) return;

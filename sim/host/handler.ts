@@ -28,7 +28,7 @@ class HandlerNow implements Now {
   #clock: WallClock | null = null;
 
   set(nowUs: number, clock: WallClock): void {
-    this.monoMs = nowUs / 1000;
+    this.monoMs = clock.monotonicMs(nowUs);
     this.#nowUs = nowUs;
     this.#clock = clock;
   }

@@ -31,6 +31,7 @@ export abstract class Host {
   boot = 0;
   life: Life = "crashed";
   slowFactor = 1;
+  isDoomed = false;
   /** Null unless the scenario has finite processors. */
   processor: Processor | null = null;
   protected readonly loop: EventLoop;
@@ -72,6 +73,11 @@ export abstract class Host {
 
   get blocked(): boolean {
     return this.sender.blocked;
+  }
+
+  /** Stops the process where it is, even within a handler. Its crash must follow. */
+  doom(): void {
+    this.isDoomed = this.loop.isHeld = true;
   }
 
   pause(): void {
@@ -142,6 +148,7 @@ export abstract class Host {
     assert(!this.up, "only a node that is down can boot");
     this.#program = program;
     this.life = "running";
+    this.isDoomed = false;
     this.loop.start();
     this.processor?.start();
   }
@@ -252,7 +259,7 @@ export abstract class Host {
       const effect = out[i] as Effect;
       if (effect.type === "send") this.sender.send(effect, this.loop.busyUntilUs);
       else if (effect.type === "timer") {
-        const atUs = kernel.nowUs + effect.delayMs * 1000;
+        const atUs = kernel.nowUs + (effect.delayMs * 1000) / this.clock.rate;
         kernel.schedule(atUs, evTimer, this.n, effect.token, this.boot, null);
       } else this.carryOut(effect);
     }

@@ -57,7 +57,7 @@ export class NodeWaits {
   }
 
   get #nowMs(): number {
-    return this.#world.kernel.nowUs / 1000;
+    return this.#node.clock.monotonicMs(this.#world.kernel.nowUs);
   }
 
   /** What `/readyz` would answer. */
@@ -106,7 +106,7 @@ export class NodeWaits {
   }
 
   #soon(afterUs: number, work: (out: WaitEffect[]) => void): void {
-    this.#world.after(afterUs, () => {
+    this.#world.after(afterUs / this.#node.clock.rate, () => {
       if (this.#node.waits !== this) return;
       if (!this.#node.submit({ type: "read", run: () => this.#run(work) }))
         this.#soon(againUs, work);

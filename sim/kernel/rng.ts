@@ -100,3 +100,7 @@ export function randomHexId(rng: Rng): string {
   for (let i = 0; i < 4; i++) text += rng.uint32().toString(16).padStart(8, "0");
   return text;
 }
+
+export function pick<T>(rng: Rng, items: readonly T[]): T {
+  return items[rng.below(items.length)] as T;
+}

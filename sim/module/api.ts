@@ -30,7 +30,9 @@ export interface SimModule<Params = Any, State = Any, Local = Any> {
    * Called in order for each message that arrives while faults last. The first to return a fate
    * decides.
    */
-  readonly filters?: Named<(message: Message, sim: Sim<Params, State, Local>) => Fate | undefined>;
+  readonly filters?: Named<
+    (message: Message, sim: Observer<Params, State, Local>) => Fate | undefined
+  >;
   /** Properties that must hold on a node whenever its data changes, it starts, or it has answered a client. */
   readonly always?: Named<Property<Params, State, Local>>;
   /** Properties that must hold on every live node at the end. */
@@ -40,7 +42,7 @@ export interface SimModule<Params = Any, State = Any, Local = Any> {
   /** Metrics, computed once at the end of the run. Return null if the run has no value. */
   readonly metrics?: Named<(sim: Sim<Params, State, Local>) => number | null>;
   /** Called with every event of the trace. */
-  readonly observe?: (event: TraceEvent, sim: Sim<Params, State, Local>) => void;
+  readonly observe?: (event: TraceEvent, sim: Observer<Params, State, Local>) => void;
   /** Replaces the broadcast tree, unless it returns null. Called whenever a node starts. */
   readonly dissemination?: (node: Gossiper<Params>) => Dissemination | null;
   /** Replaces all of Patina on the nodes. Called whenever a node starts. */
@@ -117,6 +119,13 @@ export interface Sim<Params = Any, State = Any, Local = Any> {
   readonly history: readonly Call[];
   /** Writes a `note` to the trace. */
   log(text: string): void;
+}
+
+/** The run as filters and `observe` see it. */
+export interface Observer<Params = Any, State = Any, Local = Any>
+  extends Sim<Params, State, Local> {
+  /** Begins a fault, and lifts it after `forMs`. A filter's fault begins before the message arrives. */
+  fault(fault: FaultInput, forMs?: number): void;
 }
 
 /** A simulated node, as properties and scripts see it. */
@@ -282,7 +291,7 @@ export interface Call {
 }
 
 /** The argument of `Client.fault`: a fault as in a scenario file, without `atMs`. */
-export type FaultInput = WithNodes<OfFile<Exclude<Fault, { kind: "random" }>, "atMs">>;
+export type FaultInput = WithNodes<OfFile<Exclude<Fault, { kind: "random" | "swarm" }>, "atMs">>;
 
 /** Lets a script identify a node by its `NodeView` as well as by number. */
 type WithNodes<Entry> = {

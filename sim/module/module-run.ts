@@ -18,11 +18,12 @@ import type { Call, Script, SimModule } from "./api.ts";
 import { Calls } from "./calls.ts";
 import { OwnSpreading } from "./dissemination.ts";
 import { type Filter, Filters } from "./filters.ts";
+import { ObserverView } from "./injection.ts";
 import { Properties } from "./properties.ts";
 import { RunningScript, type Stage } from "./scripts.ts";
 import { readStatements, storeForm } from "./statements.ts";
 import { UserCode } from "../protocol/user-code.ts";
-import { type Seen, SimView, sqlStoreOf } from "./views.ts";
+import { type Seen, sqlStoreOf } from "./views.ts";
 
 export class ModuleRun implements Check {
   readonly code: UserCode;
@@ -31,7 +32,7 @@ export class ModuleRun implements Check {
   readonly settling: Settling | null;
   readonly #module: SimModule;
   readonly #world: SimWorld;
-  readonly #sim: SimView;
+  readonly #sim: ObserverView;
   readonly #stage: Stage;
   readonly #properties: Properties;
   readonly #scripts: (readonly [RunningScript, Script])[] = [];
@@ -45,7 +46,7 @@ export class ModuleRun implements Check {
     const seen: Seen = { world, views: [], history: [], state: undefined };
     const isOn = ([path]: readonly [string, unknown]): boolean => !off.includes(path);
     const filters = Object.entries(module.filters ?? {}).map(([name, filter]): Filter => {
-      const sim = new SimView(seen, rng.fork(`filters/${name}`));
+      const sim = new ObserverView(seen, rng.fork(`filters/${name}`), faults, false);
       return [`filters.${name}`, (message) => filter(message, sim)];
     });
     world.hasClients = true;
@@ -53,7 +54,7 @@ export class ModuleRun implements Check {
     this.filters = new Filters(world, code, filters.filter(isOn));
     this.#module = module;
     this.#world = world;
-    this.#sim = new SimView(seen, rng.fork("sim"));
+    this.#sim = new ObserverView(seen, rng.fork("sim"), faults, true);
     this.#properties = new Properties(world, code, this.#sim, module);
     this.#stage = {
       seen,

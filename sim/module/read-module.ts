@@ -1,5 +1,5 @@
 /** Checks a module before anything runs, and fills its defaults into a scenario. */
-import { checkOwnModule, forOwnProtocol } from "../protocol/fit.ts";
+import { checkOwnModule, checkPatinasFault, forOwnProtocol } from "../protocol/fit.ts";
 import {
   at,
   readArray,
@@ -122,6 +122,8 @@ const scriptForm =
  * @throws ScenarioError if the scenario names something that the module does not have
  */
 export function withModule(given: Scenario, module: SimModule | undefined): Scenario {
+  if (module?.protocol === undefined)
+    given.faults.forEach((fault, i) => checkPatinasFault(fault, `faults[${i}]`));
   if (module === undefined) {
     const key = (["clients", "params", "off"] as const).find((one) => given[one] !== undefined);
     if (key === undefined) return given;

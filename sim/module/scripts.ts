@@ -2,11 +2,10 @@
 import type { Rng } from "../../core/base/rng.ts";
 import type { Faults } from "../faults/faults.ts";
 import type { SimNode } from "../host/node.ts";
-import { checkOwnFault } from "../protocol/fit.ts";
 import { exactJson, parseExact } from "../scenario/json-values.ts";
 import { OwnNode } from "../protocol/node.ts";
 import { readNumber, ScenarioError, show } from "../scenario/json-reader.ts";
-import { readFaultNow } from "../scenario/parse-faults.ts";
+import { readInjected } from "./injection.ts";
 import type {
   Answer,
   BegunFault,
@@ -29,7 +28,7 @@ import type { Filters } from "./filters.ts";
 import { readScript } from "./read-module.ts";
 import { readStatement, readStatements } from "./statements.ts";
 import { describeError, type UserCode } from "../protocol/user-code.ts";
-import { nodeOf, type Seen, SimView, sqlStoreOf, withNodeNumbers } from "./views.ts";
+import { nodeOf, type Seen, SimView, sqlStoreOf } from "./views.ts";
 
 /** What the scripts of one run act on. */
 export interface Stage {
@@ -161,12 +160,8 @@ export class RunningScript extends SimView implements Client {
 
   fault(given: FaultInput): BegunFault {
     const { seen, faults, over } = this.#checkedStage("fault");
-    const { scenario, nodes } = seen.world;
     if (over) return { begun: false, lift() {} };
-    const fault = readFaultNow(withNodeNumbers(given), this.nowMs, scenario, nodes.length);
-    if (nodes[0] instanceof OwnNode) checkOwnFault(fault, "fault");
-    if (fault.kind === "join" && !faults.joinerReady) return { begun: false, lift() {} };
-    const id = faults.inject(fault);
+    const id = faults.inject(readInjected(given, seen.world));
     return {
       begun: id !== null,
       lift: () => {
@@ -208,12 +203,20 @@ export class RunningScript extends SimView implements Client {
 
   #ask<T>(name: string, node: SimNode, request: Request): Steps<T> {
     const stage = this.#stage;
-    return this.#step(name, (resume) =>
+    const { world } = stage.seen;
+    const begin: Step["begin"] = (resume) => {
+      const { nowMs } = this;
+      const idle = world.scenario.idle?.find(({ fromMs, toMs }) => fromMs <= nowMs && nowMs < toMs);
+      if (idle !== undefined && !stage.over) {
+        world.after(Math.max(1, (idle.toMs - nowMs) * 1000), () => stage.over || begin(resume));
+        return;
+      }
       stage.calls.begin(node, request, (answer) => {
         resume(answer);
         stage.answered(node.n);
-      }),
-    );
+      });
+    };
+    return this.#step(name, begin);
   }
 
   #step<T>(name: string, begin: Step["begin"]): Steps<T> {

@@ -20,7 +20,7 @@ export class Sources {
   }
 
   get monotonicMs(): number {
-    return this.#kernel.nowUs / 1000;
+    return this.#clock?.monotonicMs(this.#kernel.nowUs) ?? this.#kernel.nowUs / 1000;
   }
 
   get wallMs(): number {

@@ -69,6 +69,8 @@ export interface FullProtocolNode<Message extends ProtocolMessage = Any, Params 
   extends ProtocolNode<Message, Params> {
   /** The nodes that this one was told to contact first: the `bootstrap` of its `join`, or the scenario's seeds. */
   readonly bootstrap: readonly number[];
+  /** Milliseconds by the clock that drives this node's timers. It drifts, but never jumps. */
+  readonly monotonicMs: number;
   /** Asks the `answer` handler of a node. The promise is never rejected: a timeout is a result. */
   call<Value = Any>(
     to: number,

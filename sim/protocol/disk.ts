@@ -6,6 +6,8 @@ export class KeyValueDisk {
   readonly #values = new Map<string, string>();
   /** For each write since the last sync, what it replaced. */
   #undo: (readonly [key: string, before: string | undefined])[] = [];
+  /** How many of these have reached the operating system. Only the process sees the others (`outbox.ts`). */
+  #issued = 0;
 
   get(key: string): string | undefined {
     return this.#values.get(key);
@@ -21,8 +23,13 @@ export class KeyValueDisk {
     this.#put(key, value);
   }
 
+  issue(): void {
+    this.#issued++;
+  }
+
   sync(): void {
-    this.#undo = [];
+    this.#undo.splice(0, this.#issued);
+    this.#issued = 0;
   }
 
   /**
@@ -30,14 +37,19 @@ export class KeyValueDisk {
    * undo them.
    */
   crash(fate: DiskFate, rng: Rng): void {
+    this.#keep(this.#issued);
     if (fate === "kept") return;
     if (fate === "lost") this.#values.clear();
     else {
       // Losing all unsynced writes finds the most bugs, so it is chosen half of the time.
-      const surviving = rng.below(2) === 0 ? 0 : rng.below(this.#undo.length + 1);
-      for (const [key, before] of this.#undo.slice(surviving).reverse()) this.#put(key, before);
+      this.#keep(rng.below(2) === 0 ? 0 : rng.below(this.#undo.length + 1));
     }
-    this.#undo = [];
+    this.sync();
+  }
+
+  /** Undoes all but the first `count` writes since the last sync. */
+  #keep(count: number): void {
+    for (const [key, before] of this.#undo.splice(count).reverse()) this.#put(key, before);
   }
 
   #put(key: string, value: string | undefined): void {

@@ -40,6 +40,13 @@ export function checkOwnFault(fault: Fault, path: string): void {
   }
 }
 
+/** @throws ScenarioError for a trigger that Patina's nodes would never fire */
+export function checkPatinasFault(fault: Fault, path: string): void {
+  if (fault.kind !== "trigger" || ["receive", "send", "write"].includes(fault.on)) return;
+  const problem = `"${fault.on}" needs a module's protocol; Patina's steps are receive, send and write`;
+  throw new ScenarioError(`${path}.on`, problem);
+}
+
 /** @throws ScenarioError if a module has a protocol, and keys that concern Patina's */
 export function checkOwnModule(module: Readonly<Record<string, unknown>>): void {
   if (module["protocol"] === undefined) return;

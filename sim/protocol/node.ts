@@ -6,12 +6,17 @@ import { checkpointUs, timerUs } from "../host/costs.ts";
 import { type NodeParts, SimNode } from "../host/node.ts";
 import type { DiskFate } from "../scenario/scenario.ts";
 import { KeyValueDisk } from "./disk.ts";
+import { Outbox } from "./outbox.ts";
 import { type OwnRequest, Process, type ProtocolRun } from "./process.ts";
 
 export class OwnNode extends SimNode {
   readonly ownDisk = new KeyValueDisk();
+  outbox = new Outbox(this);
   readonly #run: ProtocolRun;
   readonly #rng: Rng;
+  readonly #syncRng: Rng;
+  /** Set if a sync has completed while the process was paused. */
+  #isSyncDone = false;
   #process: Process | null = null;
 
   constructor(run: ProtocolRun, parts: NodeParts) {
@@ -19,6 +24,7 @@ export class OwnNode extends SimNode {
     const [, , , , , , , rng] = parts;
     this.#run = run;
     this.#rng = rng;
+    this.#syncRng = rng.fork("sync");
   }
 
   /** False until its first handler has run, because properties would find no state before that. */
@@ -48,12 +54,43 @@ export class OwnNode extends SimNode {
 
   override stop(): void {
     this.#end("left");
+    this.ownDisk.crash("kept", this.#rng);
   }
 
-  /** Messages sent by the running handler leave only after the disk sync has completed. */
+  override resume(): void {
+    super.resume();
+    if (this.#isSyncDone) this.#endSync();
+  }
+
+  /** Blocks the process until its writes are safe. */
   sync(): void {
-    this.ownDisk.sync();
-    this.loop.spend(checkpointUs);
+    const { world } = this.#run;
+    const { syncMs } = world.scenario;
+    const { outbox } = this;
+    const complete = (): void => {
+      this.ownDisk.sync();
+      world.stepped?.({ n: this.n, on: "sync", name: "" });
+    };
+    if (syncMs === undefined) {
+      complete();
+      this.loop.spend(checkpointUs);
+      return;
+    }
+    outbox.hold(complete);
+    this.loop.isHeld = true;
+    world.after(2000 * syncMs * this.#syncRng.unit() * this.slowFactor, () => {
+      if (outbox === this.outbox) this.#endSync();
+    });
+  }
+
+  #endSync(): void {
+    this.#isSyncDone = this.life === "paused";
+    if (this.#isSyncDone) return;
+    this.act((_now, out) =>
+      this.#run.code.attempt(`protocol on ${this.name}`, () => this.outbox.release(out)),
+    );
+    this.loop.isHeld = this.isDoomed || this.outbox.isWaiting;
+    this.loop.drain();
   }
 
   /** Queues a client's request. Returns false if the node is down or the queue is full. */
@@ -70,6 +107,8 @@ export class OwnNode extends SimNode {
     this.life = life;
     this.leaving = false;
     this.#process = null;
+    this.outbox = new Outbox(this);
+    this.#isSyncDone = false;
     this.halt();
   }
 }

@@ -31,6 +31,9 @@ import { missing, readHandlers } from "./handlers.ts";
 import type { KeyValueService } from "./key-value-service.ts";
 import type { OwnNode } from "./node.ts";
 import { PeerCalls, replyTo } from "./peer-calls.ts";
+import { Unserved } from "./replies.ts";
+import { StateChanges } from "./state-changes.ts";
+import type { StepKind } from "../scenario/scenario.ts";
 import type { Topologies } from "./topology.ts";
 import { Turns } from "./turns.ts";
 
@@ -65,6 +68,7 @@ export class Process implements Program {
   readonly #sources: Sources;
   readonly #turns: Turns;
   readonly #calls: PeerCalls;
+  readonly #changes = new StateChanges();
   #handlers: Protocol = {};
   #stateJson = "";
   /** The effects of the handler that is running; null between handlers. */
@@ -115,7 +119,7 @@ export class Process implements Program {
         return;
       case "leave":
         this.#call("leave", out, () => this.#handlers.leave?.());
-        out.push({ type: "notify", notice: { type: "left" } });
+        this.#node.outbox.add(out, (now) => now.push({ type: "notify", notice: { type: "left" } }));
         return;
       default:
     }
@@ -123,18 +127,26 @@ export class Process implements Program {
 
   request({ data, readOnly, reply }: OwnRequest, out: Effect[]): void {
     const before = this.#stateJson;
+    const request = parseExact(data);
+    const op: string = typeof request?.op === "string" ? request.op : "";
+    this.#stepped("request", op);
     this.#call("request", out, () => {
       if (this.#handlers.request === undefined) throw missing("a client has sent a request");
       const answer = (value: unknown = null): void => {
-        this.#effects("reply");
-        reply(value);
+        // The handler may change the value while the reply waits for a sync.
+        const isKept = this.#node.outbox.isWaiting && !(value instanceof Unserved);
+        const copy: unknown = isKept ? parseExact(exactJson(value, "reply")) : value;
+        this.#perform("reply", () => {
+          reply(copy);
+          this.#stepped("reply", value instanceof Unserved ? "refusal" : op);
+        });
       };
-      const result: unknown = this.#handlers.request(parseExact(data), answer);
+      const result: unknown = this.#handlers.request(request, answer);
       if (!(result instanceof Promise)) return undefined;
       return result.then((value) => (value === undefined ? undefined : answer(value)));
     });
     // A write that is passed on to another node changes nothing here yet.
-    const hasEffect = this.#stateJson !== before || out.length > 0;
+    const hasEffect = this.#stateJson !== before || out.length > 0 || this.#node.outbox.isWaiting;
     if (hasEffect && !readOnly) this.#run.world.disturbed();
   }
 
@@ -157,18 +169,26 @@ export class Process implements Program {
   }
 
   #call(handler: string, out: Effect[], work: () => unknown): void {
-    const { code, world } = this.#run;
-    const { n, name } = this.#node;
     this.#out = out;
     this.#turns.run(handler, work);
     this.#out = null;
+    // Properties must not see a state that a crash keeps the node from reaching.
+    this.#node.outbox.add(out, () => this.#publishState());
+  }
+
+  #publishState(): void {
+    const { code, world } = this.#run;
+    const { n, name } = this.#node;
     const json = code.attempt(`protocol.state on ${name}`, () => this.#readState(), this.#sources);
     if (json === undefined) return;
     const isNew = json !== this.#stateJson || !this.started;
+    const isFirst = !this.started;
     this.#stateJson = json;
     this.started = true;
     if (isNew && json !== "") {
       world.trace.write({ t: world.kernel.nowUs, k: "local", n, state: traced(json) });
+      for (const change of this.#changes.next(this.state))
+        if (!isFirst) this.#stepped("state", change);
     }
     this.#run.handled(n, isNew);
   }
@@ -185,6 +205,15 @@ export class Process implements Program {
     throw new ScenarioError(path, `only a handler that runs on ${this.#node.name} may call it`);
   }
 
+  /** Does something that can be seen outside the process, once all that the handler did before has been done. */
+  #perform(path: string, action: (out: Effect[]) => void): void {
+    this.#node.outbox.add(this.#effects(path), action);
+  }
+
+  #stepped(on: StepKind, name: string, peer?: number): void {
+    this.#run.world.stepped?.({ n: this.#node.n, on, name, peer });
+  }
+
   #api(bootstrap: readonly number[]): FullProtocolNode {
     const { world } = this.#run;
     const node = this.#node;
@@ -192,6 +221,10 @@ export class Process implements Program {
     const write = (path: string, key: string, json?: string): void => {
       this.#effects(path);
       disk.write(readString(key, path), json);
+      this.#perform(path, () => {
+        disk.issue();
+        this.#stepped("write", key.replace(/\d+/g, ""));
+      });
     };
     // Built on demand: otherwise ten thousand nodes would each hold ten thousand numbers.
     let peers: readonly number[] | undefined;
@@ -209,6 +242,9 @@ export class Process implements Program {
       get nowMs() {
         return world.kernel.nowUs / 1000;
       },
+      get monotonicMs() {
+        return node.clock.monotonicMs(world.kernel.nowUs);
+      },
       get wallMs() {
         return node.clock.read(world.kernel.nowUs);
       },
@@ -220,10 +256,7 @@ export class Process implements Program {
         set: (key, value) => write("disk.set", key, exactJson(value, "disk.set")),
         delete: (key) => write("disk.delete", key),
         keys: () => disk.keys(),
-        sync: () => {
-          this.#effects("disk.sync");
-          node.sync();
-        },
+        sync: () => this.#perform("disk.sync", () => node.sync()),
       },
       send: (to, message, options) => this.#send(to, message, options),
       call: (to, message, options) => this.#calls.call(to, message, options),
@@ -268,7 +301,17 @@ export class Process implements Program {
       if (peer === this.#node.n) this.#after(0, out, (later) => this.#receive(peer, bytes, later));
       else {
         const address = world.addressOf(peer);
-        out.push({ type: "send", to: address, plane, reliable, kind: kind as MessageKind, bytes });
+        this.#perform("send", (now) => {
+          now.push({
+            type: "send",
+            to: address,
+            plane,
+            reliable,
+            kind: kind as MessageKind,
+            bytes,
+          });
+          this.#stepped("send", kind, peer);
+        });
       }
     }
   }
@@ -316,10 +359,14 @@ export class Process implements Program {
     this.#effects(path);
     this.#turns.awaits();
     return new Promise((resolve) => {
-      world.after(thereUs, () => {
+      const arrive = (): void => {
         const [result, token] = [apply(), this.#nextToken++];
         this.#due.set(token, (out) => this.#call(path, out, () => resolve(result)));
         world.kernel.schedule(world.kernel.nowUs + backUs, evTimer, node.n, token, boot, null);
+      };
+      this.#perform(path, () => {
+        world.after(thereUs, arrive);
+        this.#stepped("write", path);
       });
     });
   }

@@ -305,7 +305,10 @@ export class Run {
     const { a, b, c, ref } = kernel;
     switch (kernel.kind) {
       case ev.evArrive:
-        if (this.#module?.filters.takes(ref as Packet) !== true)
+        if (
+          this.#module?.filters.takes(ref as Packet) !== true &&
+          !this.faults.triggers.takes(ref as Packet)
+        )
           world.network.arrive(ref as Packet);
         break;
       case ev.evTimer: {

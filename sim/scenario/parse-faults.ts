@@ -12,10 +12,11 @@ import {
   ScenarioError,
 } from "./json-reader.ts";
 import { readLatency, readName, readProbability, readRegion } from "./parse-network.ts";
+import { readChoices, readSpare, readSwarm, readTrigger } from "./parse-triggers.ts";
 import { readSchema } from "./parse-schemas.ts";
 import { readNodeNumber, readSpan, readTime } from "./parse-workload.ts";
-import type { Fault, NemesisKind, NetworkSpec, Scenario } from "./scenario.ts";
-import { nemesisKinds, usualKinds } from "./scenario.ts";
+import type { Fault, NetworkSpec, Scenario } from "./scenario.ts";
+import { diskFates, nemesisKinds, usualKinds } from "./scenario.ts";
 import { groupsOfShares } from "./shares.ts";
 
 export interface FaultContext {
@@ -48,10 +49,23 @@ export const faultKeys: Readonly<Record<Fault["kind"], readonly string[]>> = {
   canary: ["atMs", "node", "seconds"],
   forget: ["atMs", "node"],
   bitrot: ["atMs", "node"],
-  random: ["fromMs", "toMs", "everyMs", "kinds", "disks"],
+  random: ["fromMs", "toMs", "everyMs", "kinds", "disks", "spare"],
+  trigger: [
+    "atMs",
+    "on",
+    "name",
+    "action",
+    "forMs",
+    "afterMs",
+    "skip",
+    "times",
+    "disk",
+    "heals",
+    "spare",
+  ],
+  swarm: ["atMs", "toMs", "actions", "disks", "spare"],
 };
 
-export const diskFates = ["kept", "torn", "lost"] as const;
 const faultKinds = Object.keys(faultKeys) as Fault["kind"][];
 
 /** Counts the joins before validation, because they determine which node numbers are valid. */
@@ -83,7 +97,7 @@ export function readFaultNow(
   { network, nodes, durationMs }: Scenario,
   nodeCount: number,
 ): Fault {
-  const kinds = faultKinds.filter((kind) => kind !== "random");
+  const kinds = faultKinds.filter((kind) => kind !== "random" && kind !== "swarm");
   const every = Object.values(faultKeys).flat();
   const o = readObject(json, "fault", ["kind", ...every.filter((key) => key !== "atMs")]);
   readOneOf(required(o["kind"], "fault.kind"), "fault.kind", kinds);
@@ -129,7 +143,11 @@ function readOfKind(
   next: number,
   nodesAt: (atMs: number) => number,
 ): Fault {
-  const every = [...new Set(Object.values(faultKeys).flat())];
+  // Once the kind is known, only its own keys are suggested for a wrong one.
+  const hasKind = (json as JsonObject | null)?.["kind"] !== undefined;
+  const every = hasKind
+    ? Object.keys(json as JsonObject)
+    : new Set(Object.values(faultKeys).flat());
   const kindOnly = readObject(json, path, ["kind", ...every]);
   const kind = readOneOf(
     required(kindOnly["kind"], at(path, "kind")),
@@ -139,7 +157,9 @@ function readOfKind(
   const o = readObject(json, path, ["kind", ...faultKeys[kind]]);
   if (kind === "random") return readNemesis(o, path, context);
   const atMs = readTime(
-    required(o["atMs"], at(path, "atMs")),
+    kind === "trigger" || kind === "swarm"
+      ? (o["atMs"] ?? 0)
+      : required(o["atMs"], at(path, "atMs")),
     at(path, "atMs"),
     context.durationMs,
   );
@@ -161,6 +181,12 @@ function readOfKind(
       };
     case "link":
       return readLink(o, path, atMs, context);
+    case "trigger":
+      return readTrigger(o, path, atMs, context.nodeCount);
+    case "swarm": {
+      const toMs = readEnd(o["toMs"], at(path, "toMs"), atMs, context.durationMs);
+      return { kind, atMs, toMs, ...readSwarm(o, path, context.nodeCount) };
+    }
     case "heal":
       return { kind, atMs };
     case "crash":
@@ -349,25 +375,14 @@ function readNemesis(
   path: string,
   context: FaultContext,
 ): Fault {
-  const kinds = o["kinds"] ?? null;
-  const kindsPath = at(path, "kinds");
-  const list: readonly NemesisKind[] =
-    kinds === null
-      ? usualKinds
-      : readArray(kinds, kindsPath).map((kind, i) =>
-          readOneOf(kind, `${kindsPath}[${i}]`, nemesisKinds),
-        );
-  if (list.length === 0) throw new ScenarioError(kindsPath, "must not be empty");
-  const disksPath = at(path, "disks");
-  const disks = readArray(o["disks"] ?? diskFates, disksPath).map((fate, i) =>
-    readOneOf(fate, `${disksPath}[${i}]`, diskFates),
-  );
-  if (disks.length === 0) throw new ScenarioError(disksPath, "must not be empty");
+  const kinds = readChoices(o["kinds"] ?? usualKinds, at(path, "kinds"), nemesisKinds);
+  const disks = readChoices(o["disks"] ?? diskFates, at(path, "disks"), diskFates);
   return {
     kind: "random",
     ...readSpan(o, path, context.durationMs),
     everyMs: readInteger(o["everyMs"] ?? 1000, at(path, "everyMs"), 1, 1e9),
-    kinds: list,
+    kinds,
     ...((o["disks"] ?? null) === null ? {} : { disks }),
+    ...readSpare(o, path, context.nodeCount),
   };
 }

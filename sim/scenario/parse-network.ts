@@ -16,7 +16,7 @@ import {
 } from "./json-reader.ts";
 import { nearest } from "../../core/base/nearest.ts";
 import { readMatrix } from "./parse-matrix.ts";
-import type { NetworkSpec, NodeSpec } from "./scenario.ts";
+import type { NetworkSpec, NodeSpec, Scenario } from "./scenario.ts";
 import { maxNodes } from "./scenario.ts";
 
 /** The largest latency, one hour: a longer one is probably in the wrong unit. */
@@ -193,11 +193,15 @@ function regionsOf({ latencyMs, latencyMatrix }: NetworkSpec): readonly string[]
   return "geo" in latencyMs ? regionNames : latencyMatrix?.regions;
 }
 
-export function readClocks(json: unknown): { skewMsMax: number; driftPpmMax: number } {
+export function readClocks(json: unknown): Scenario["clocks"] {
   const path = "clocks";
-  const o = readObject(json ?? {}, path, ["skewMsMax", "driftPpmMax"]);
+  const o = readObject(json ?? {}, path, ["skewMsMax", "driftPpmMax", "timerDriftPpmMax"]);
+  const timers = o["timerDriftPpmMax"];
   return {
     skewMsMax: readNumber(o["skewMsMax"] ?? 0, at(path, "skewMsMax"), 0, 1e11),
     driftPpmMax: readNumber(o["driftPpmMax"] ?? 0, at(path, "driftPpmMax"), 0, 100_000),
+    ...(timers !== undefined && {
+      timerDriftPpmMax: readNumber(timers, at(path, "timerDriftPpmMax"), 0, 500_000),
+    }),
   };
 }

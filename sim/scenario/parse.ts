@@ -40,6 +40,8 @@ const keys = [
   "schema",
   "network",
   "clocks",
+  "syncMs",
+  "idle",
   "workload",
   "faults",
   "expect",
@@ -154,6 +156,8 @@ function readScenario(json: unknown, file: string): Scenario {
     ...(o["cpu"] === undefined ? {} : { cpu: readCpu(o["cpu"]) }),
     ...(settings === undefined ? {} : { settings }),
     ...((o["window"] ?? null) === null ? {} : { window: readWindow(o["window"], durationMs) }),
+    ...(o["syncMs"] === undefined ? {} : { syncMs: readNumber(o["syncMs"], "syncMs", 0, 60_000) }),
+    ...(o["idle"] === undefined ? {} : { idle: readIdle(o["idle"]) }),
     ...readForModule(o),
     seed: seed === null ? null : readSeed(seed),
   };
@@ -195,6 +199,12 @@ function readWindow(json: unknown, durationMs: number): WindowSpec {
   const span = readSpan(readObject(json, "window", ["fromMs", "toMs"]), "window", durationMs);
   if (span.fromMs < span.toMs) return span;
   throw new ScenarioError("window", `is empty: fromMs and toMs are both ${span.toMs}`);
+}
+
+function readIdle(json: unknown): WindowSpec[] {
+  return readArray(json, "idle").map((span, i) =>
+    readSpan(readObject(span, `idle[${i}]`, ["fromMs", "toMs"]), `idle[${i}]`, maxDurationMs),
+  );
 }
 
 function readCollect(json: unknown): NonNullable<Scenario["collect"]> {

@@ -4,7 +4,17 @@ import type { Scenario } from "./scenario.ts";
 import { grow } from "./shares.ts";
 
 /** The keys of faults and workloads that hold node numbers. */
-const nodeKeys = ["node", "nodes", "from", "to", "groups", "bootstrap", "address", "copyOf"];
+const nodeKeys = [
+  "node",
+  "nodes",
+  "from",
+  "to",
+  "groups",
+  "bootstrap",
+  "address",
+  "copyOf",
+  "spare",
+];
 
 /** @param file a valid scenario file. The result may be invalid, if it has fewer nodes. */
 export function resized(file: JsonObject, nodes: number): JsonObject {

@@ -20,7 +20,16 @@ export interface Scenario {
   /** `CREATE` statements. Anything but a replicated table applies only to SQL stores. */
   readonly schema: readonly string[];
   readonly network: NetworkSpec;
-  readonly clocks: { readonly skewMsMax: number; readonly driftPpmMax: number };
+  readonly clocks: {
+    readonly skewMsMax: number;
+    readonly driftPpmMax: number;
+    /** How much faster or slower a node's timers and both its clocks may run. 0 if absent. */
+    readonly timerDriftPpmMax?: number;
+  };
+  /** For a module's protocol: the mean time of `disk.sync()`. If absent, writes are safe as soon as it is called. */
+  readonly syncMs?: number;
+  /** For a module: the spans in which its clients begin no call. */
+  readonly idle?: readonly WindowSpec[];
   readonly workload: readonly Workload[];
   readonly faults: readonly Fault[];
   readonly expect: {
@@ -232,6 +241,58 @@ export type Workload =
 
 /** What a crash does to a disk. `torn` loses everything since the store's last checkpoint. */
 export type DiskFate = "kept" | "torn" | "lost";
+export const diskFates = ["kept", "torn", "lost"] as const;
+
+export const stepKinds = ["receive", "request", "send", "reply", "write", "sync", "state"] as const;
+export type StepKind = (typeof stepKinds)[number];
+
+export const triggerActions = [
+  "crash",
+  "blackout",
+  "pause",
+  "block",
+  "clock",
+  "isolate",
+  "mute",
+  "deafen",
+  "split",
+  "unlink",
+  "drop",
+  "delay",
+  "duplicate",
+] as const;
+export type TriggerAction = (typeof triggerActions)[number];
+/** The actions on the messages of one kind that arrive at the node. */
+export const messageActions: readonly TriggerAction[] = ["drop", "delay", "duplicate"];
+
+/** A fault that waits, from `atMs` on, for a step of any node, and strikes that node. */
+export interface Trigger {
+  readonly kind: "trigger";
+  readonly atMs: number;
+  readonly on: StepKind;
+  /** A message's kind, a request's `op`, a key on disk without its digits, or `field` or `field=value` of the state. */
+  readonly name?: string;
+  readonly action: TriggerAction;
+  readonly forMs: number;
+  readonly afterMs?: number;
+  /** How many such steps pass first, and at how many it then fires. */
+  readonly skip?: number;
+  readonly times?: number;
+  readonly disk?: DiskFate;
+  /** Whether it ends the faults of earlier triggers. */
+  readonly heals?: boolean;
+  readonly spare?: readonly number[];
+}
+
+/** A nemesis that draws triggers. */
+export interface Swarm {
+  readonly kind: "swarm";
+  readonly atMs: number;
+  readonly toMs: number;
+  readonly actions: readonly TriggerAction[];
+  readonly disks: readonly DiskFate[];
+  readonly spare?: readonly number[];
+}
 
 /** The fault kinds that the nemesis can start. */
 export const nemesisKinds = [
@@ -264,6 +325,8 @@ export type NemesisKind = (typeof nemesisKinds)[number];
 export type Fault = FaultOfKind & { readonly stays?: boolean };
 
 type FaultOfKind =
+  | Trigger
+  | Swarm
   | {
       readonly kind: "partition";
       readonly atMs: number;
@@ -367,6 +430,8 @@ type FaultOfKind =
       readonly kinds: readonly NemesisKind[];
       /** What the nemesis's crashes may do to a disk. If absent, all outcomes are possible. */
       readonly disks?: readonly DiskFate[];
+      /** The nodes that it leaves alone. They keep all their links. */
+      readonly spare?: readonly number[];
     };
 
 /** The `kind` of a `Fault`. */

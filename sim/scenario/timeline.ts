@@ -124,6 +124,8 @@ function stepFault(fault: Fault, index: number, nodes: NodeLife[]): void {
     case "heal":
     case "join":
     case "random":
+    case "trigger":
+    case "swarm":
       return;
     default:
       stepNode(fault, `${path}.node`, index, existing(nodes, fault.node, fault, `${path}.node`));

@@ -62,8 +62,12 @@ function withoutNodeInFault(
       };
     }
     case "heal":
-    case "random":
       return fault;
+    case "random":
+    case "trigger":
+    case "swarm":
+      if (fault.spare === undefined) return fault;
+      return { ...fault, spare: fault.spare.filter((n) => n !== node).map(moved) };
     default:
       return fault.node === node ? null : { ...fault, node: moved(fault.node) };
   }

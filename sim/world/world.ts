@@ -34,7 +34,7 @@ import { createLatencyModel, withMatrix } from "../network/latency.ts";
 import { Network, type NetworkPort } from "../network/network.ts";
 import { type Packet, planeIndex, planes } from "../network/packet.ts";
 import { regionIndex } from "../network/regions.ts";
-import type { DiskFate, NodeSpec, Scenario } from "../scenario/scenario.ts";
+import type { DiskFate, NodeSpec, Scenario, StepKind } from "../scenario/scenario.ts";
 import type { GivenDisk, GivenStoreFactory } from "../store/store-factory.ts";
 import { SqlErrors } from "../measure/sql-errors.ts";
 import type { SimTrace } from "../measure/trace.ts";
@@ -60,6 +60,15 @@ export interface RanTask {
   readonly atUs: number;
   readonly node: number;
   readonly ops: readonly Op[];
+}
+
+/** Something that node `n` does, at which a trigger can strike. */
+export interface NodeStep {
+  readonly n: number;
+  readonly on: StepKind;
+  readonly name: string;
+  /** The other end of a message. */
+  readonly peer?: number;
 }
 
 /** A copy of a node's disk. */
@@ -98,6 +107,8 @@ export class SimWorld implements World, NetworkPort, CheckContext {
   /** Set when the first phase ends, if permanent faults block messages. */
   sides: readonly (readonly SimNode[])[] | null = null;
   meter: { sent(packet: Packet): void } | null = null;
+  /** Null unless a trigger is armed. */
+  stepped: ((step: NodeStep) => void) | null = null;
   /** Whether a handler threw, which ends the run. */
   broken = false;
   rotted = false;
@@ -196,10 +207,12 @@ export class SimWorld implements World, NetworkPort, CheckContext {
   addNode(spec: NodeSpec, twin: number | null = null, original: number | null = null): SimNode {
     const n = this.nodes.length;
     const rng = this.#rng.fork(`node/${n}`);
-    const { skewMsMax, driftPpmMax } = this.scenario.clocks;
+    const { skewMsMax, driftPpmMax, timerDriftPpmMax = 0 } = this.scenario.clocks;
     const clockRng = rng.fork("clock");
     const skew = (2 * clockRng.unit() - 1) * skewMsMax;
     const drift = (2 * clockRng.unit() - 1) * driftPpmMax;
+    // Two clocks in three are at a bound, where a margin that is too small shows.
+    const rate = 1 + (Math.max(-1, Math.min(1, 6 * clockRng.unit() - 3)) * timerDriftPpmMax) / 1e6;
     const disk = original === null ? this.#stores.disk(n) : this.#imageOf(original, n);
     this.busyUntilUs.push(0);
     const bytesPerSec = spec.bandwidthBytesPerSec ?? this.scenario.network.nodeBandwidthBytesPerSec;
@@ -211,7 +224,7 @@ export class SimWorld implements World, NetworkPort, CheckContext {
       at,
       spec,
       disk,
-      new WallClock(skew, drift),
+      new WallClock(skew, drift, rate),
       this.#schema,
       rng,
     );
@@ -381,6 +394,9 @@ export class SimWorld implements World, NetworkPort, CheckContext {
 
   sending(node: SimNode, effect: SendEffect): void {
     for (const check of this.#sendingChecks) check.sending?.(node, effect);
+    // A module's protocol reports its own steps, while its handler runs.
+    if (node.replica !== null)
+      this.stepped?.({ n: node.n, on: "send", name: effect.kind, peer: this.numberOf(effect.to) });
   }
 
   received(packet: Packet): void {
@@ -445,6 +461,7 @@ export class SimWorld implements World, NetworkPort, CheckContext {
     again: boolean,
   ): void {
     this.trace.commit(this.kernel.nowUs, node.n, chunks);
+    this.stepped?.({ n: node.n, on: "write", name: "" });
     if (this.#checks.length > 0) this.history.record(node.n, this.kernel.nowUs, chunks);
     for (const check of this.checks) check.committed?.(node, chunks, again);
     node.dirtied();

@@ -57,7 +57,7 @@ export const add: AddCommand = (program) => {
     )
     .option(
       "--shrink <FILE>",
-      "if a run fails, find and write a smaller scenario that still fails; in a study, for " +
+      "if a run fails, find and write a smaller scenario that still fails; in a sweep or study, for " +
         "the first failed run",
     )
     .option(

@@ -5,6 +5,7 @@
 import { statSync } from "node:fs";
 import { dirname } from "node:path";
 import { drawScenario, randomSchemas } from "../../../sim/random-schema/scenario.ts";
+import { swarm, swarmScenario } from "../../../sim/built-in/swarm.ts";
 import { createRng } from "../../../sim/kernel/rng.ts";
 import { ScenarioError } from "../../../sim/scenario/json-reader.ts";
 import { parseScenarioText } from "../../../sim/scenario/parse.ts";
@@ -37,7 +38,7 @@ export type NodeRange = readonly [least: number, most: number] | null;
 /** @throws CliError (exit 2) for an unknown name or a missing file. */
 export function openScenario(word: string): ScenarioSource {
   if (findBuiltIn(word) !== null) return { kind: "builtIn", name: word };
-  if (word === randomSchemas.name) return { kind: "drawn", name: word };
+  if (word === randomSchemas.name || word === swarm.name) return { kind: "drawn", name: word };
   if (word.startsWith(inCommand))
     return { kind: "file", path: word, text: textOf(word), title: "scenario" };
   const looksLikePath = /[/\\]|\.json$/.test(word);
@@ -87,7 +88,8 @@ export function resolveScenario(
   }
   const isPlain = Object.keys(set).length === 0;
   if (source.kind === "drawn") {
-    const drawn = withNodes(nodes, () => drawScenario(seed, nodes ?? randomSchemas.nodes));
+    const draw = source.name === swarm.name ? swarmScenario : drawScenario;
+    const drawn = withNodes(nodes, () => draw(seed, nodes ?? undefined));
     return isPlain ? drawn : changed(new ScenarioBase(drawn, source.name), set);
   }
   const builtIn = findBuiltIn(source.name);

@@ -2,6 +2,7 @@
 import { randomInt } from "node:crypto";
 import type { SimModule } from "../../../sim/module/api.ts";
 import { withModule } from "../../../sim/module/read-module.ts";
+import { swarm } from "../../../sim/built-in/swarm.ts";
 import { storeFor } from "../../../sim/run/needs-sql.ts";
 import { ScenarioError } from "../../../sim/scenario/json-reader.ts";
 import { bridges } from "../../../sim/scenario/resize.ts";
@@ -64,7 +65,7 @@ export async function planScenarios(
   words: readonly string[],
   flags: SimFlags,
 ): Promise<PlannedScenario[]> {
-  if (words.length === 0)
+  if (words.length === 0 && flags.use === undefined)
     throw usageError("no scenario given; see `patina sim --list` for the built-in ones");
   const isStudy = (flags.vary ?? flags.csv ?? flags.measure) !== undefined;
   if (flags.vary === undefined) {
@@ -77,19 +78,13 @@ export async function planScenarios(
     throw usageError("--plot needs all runs: give it to patina sim merge, not to a shard");
   if (flags.shard !== undefined && flags.runs === undefined && !isStudy)
     throw usageError("--shard needs --runs: it selects a part of the runs");
-  if (flags.shrink !== undefined && flags.runs !== undefined && !isStudy) {
-    throw usageError(
-      "--shrink works on a single run: repeat a failing run of the sweep with its own seed " +
-        "and --shrink",
-    );
-  }
   if (flags.store !== undefined) checkStoreName(flags.store);
   const drawn = flags.seed === undefined ? String(randomInt(1_000_000_000)) : null;
   const module = await moduleOf({
     use: flags.use ?? null,
     doublecheck: flags.doublecheck === true,
   });
-  const planned = words.map((word) =>
+  const planned = (words.length === 0 ? [swarm.name] : words).map((word) =>
     planScenario(word, words.length > 1, isStudy, flags, drawn, module),
   );
   for (const { plan, shrink, study, seedDrawn } of planned) {

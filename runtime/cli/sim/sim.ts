@@ -89,6 +89,12 @@ async function runSweep(
   );
   if (flags.json === true) terminal.print(JSON.stringify(report));
   else for (const line of sweepText(report, terminal.paint)) terminal.print(line);
+  if (planned.shrink !== null) {
+    const first = report.failed.find(({ violations }) => violations.length > 0);
+    const { shrinkRun } = await import("./sim-shrink.ts");
+    if (first === undefined) terminal.talk("nothing to shrink: no check failed");
+    else await shrinkRun(plan, first.seed, planned.shrink, terminal);
+  }
   return report.ok;
 }
 

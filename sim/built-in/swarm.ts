@@ -1,0 +1,51 @@
+/** The default scenario for a protocol of one's own. */
+import { createRng, pick } from "../kernel/rng.ts";
+import { defineScenario } from "../scenario/parse.ts";
+import { maxNodes, type Scenario, type WindowSpec } from "../scenario/scenario.ts";
+
+export const swarm = {
+  name: "swarm",
+  summary: "Each seed draws a network, and faults that strike at the protocol's rare steps.",
+  nodes: 3,
+};
+
+const durationMs = 10_000;
+/** The rest of the run is calm, so that clients get to see what the faults have done. */
+const faultsMs = 8000;
+
+/**
+ * The scenario that `patina sim --use FILE` runs with this seed if none is named: 3 to 5 nodes, a network, disks and
+ * clocks drawn from the seed, and the `swarm` nemesis. No node joins, leaves or loses its disk.
+ */
+export function swarmScenario(seed: string | number, nodes?: number): Scenario {
+  if ((nodes ?? 0) > maxNodes) throw new RangeError(`a run has at most ${maxNodes} nodes`);
+  const rng = createRng(String(seed)).fork("swarm");
+  const drawnNodes = pick(rng, [3, 3, 3, 3, 3, 4, 5, 5]);
+  // Steady writes cover up some bugs, because each repairs what the one before has left.
+  const idle: WindowSpec[] = [];
+  const idleMs = pick(rng, [0, 0, 500, 1500]);
+  for (let fromMs = 500; idleMs > 0 && fromMs < faultsMs; ) {
+    const toMs = Math.min(faultsMs, fromMs + 1 + rng.below(idleMs));
+    idle.push({ fromMs, toMs });
+    fromMs = toMs + 1 + rng.below(300);
+  }
+  return defineScenario({
+    ...swarm,
+    nodes: nodes ?? drawnNodes,
+    durationMs,
+    network: {
+      latencyMs: pick(rng, [
+        { min: 0.2, max: 1 },
+        { min: 1, max: 5 },
+        { min: 1, max: 30 },
+        { median: 5, p99: 150 },
+      ]),
+      loss: pick(rng, [0, 0, 0.02, 0.1]),
+      duplicate: pick(rng, [0, 0, 0.1]),
+    },
+    clocks: { skewMsMax: pick(rng, [0, 500]), timerDriftPpmMax: pick(rng, [0, 100_000]) },
+    syncMs: pick(rng, [0.2, 1, 4]),
+    idle,
+    faults: [{ kind: "swarm", toMs: faultsMs }],
+  });
+}

@@ -1,0 +1,21 @@
+/** Names what has changed in a protocol's `state()`, for triggers and stories. */
+import { isPlain, readableJson } from "../scenario/json-values.ts";
+
+export class StateChanges {
+  readonly #fields = new Map<string, unknown>();
+
+  /** `role` and `role=leader` for each field that differs from the last call. A collection counts by its size. */
+  next(state: unknown): string[] {
+    const hasFields = typeof state === "object" && state !== null && isPlain(state);
+    const names: string[] = [];
+    for (const [key, value] of Object.entries(hasFields ? state : { state })) {
+      const isObject = typeof value === "object" && value !== null;
+      const mark: unknown = isObject ? (value.length ?? value.size ?? readableJson(value)) : value;
+      if (this.#fields.get(key) === mark) continue;
+      this.#fields.set(key, mark);
+      names.push(key);
+      if (!isObject) names.push(`${key}=${value}`);
+    }
+    return names;
+  }
+}
