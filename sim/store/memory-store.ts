@@ -582,10 +582,16 @@ export class MemoryStore implements Store {
     const store = new MemoryStore({ ...this.#options, actor, schema, region: this.region });
     store.nodeName = this.#canaries.name;
     const { forgotten } = this.#state;
+    const heldBack: Chunk[] = [];
     store.#source = this;
     for (const log of this.#logs.values()) {
       const { chunks, overwritten } = log.contents(lostOf(log), hidden);
-      store.receive(wallMs, chunks, overwritten);
+      const others: Chunk[] = [];
+      for (const chunk of chunks) {
+        const why = log.versions.get(chunk.version)?.quarantined ?? "";
+        (heldFor(why) === null ? others : heldBack).push(chunk);
+      }
+      store.receive(wallMs, others, overwritten);
     }
     store.#source = null;
     store.#collection = this.#collection;
@@ -593,6 +599,8 @@ export class MemoryStore implements Store {
     for (const [author, versions] of this.#inherited) store.#inherited.set(author, versions);
     store.#state.arrivals = this.#state.arrivals.slice();
     store.#state.forgotten = forgotten?.clone() ?? null;
+    // Last, since the canary's order must hold them again, and CT02 must apply once they are released.
+    if (heldBack.length > 0) store.receive(wallMs, heldBack, []);
     store.checkpoint();
     return store;
   }
