@@ -191,6 +191,8 @@ export type TraceEvent =
       readonly n?: number;
       readonly check: string;
       readonly detail: string;
+      /** The ids of the calls that conflict. */
+      readonly calls?: readonly number[];
     }
   | { readonly t: number; readonly k: "end"; readonly converged: boolean; readonly hash: string };
 

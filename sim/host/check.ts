@@ -37,7 +37,10 @@ export const builtInChecks = [
 export type BuiltInCheck = (typeof builtInChecks)[number];
 
 /** `module`: a module's code threw, or misused the simulator. */
-export type CheckName = BuiltInCheck | "module" | `${"always" | "eventually"}:${string}`;
+export type CheckName =
+  | BuiltInCheck
+  | "module"
+  | `${"always" | "eventually" | "finally"}:${string}`;
 
 export interface CheckContext {
   readonly kernel: Kernel;

@@ -124,6 +124,10 @@ export interface ViolationReport {
   /** The node's name, if the violation concerns one node. */
   readonly nodeName?: string;
   readonly detail: string;
+  /** The ids of the calls that conflict. */
+  readonly calls?: readonly number[];
+  /** The sort of failure, without values or times. */
+  readonly kind?: string;
   /** The command that repeats the run. */
   readonly repro: string;
 }

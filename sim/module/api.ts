@@ -6,6 +6,7 @@ import type { Plane } from "../../core/node/event.ts";
 import type { TraceEvent } from "../../core/trace/trace-event.ts";
 import type { MessageKind } from "../../core/wire/kinds.ts";
 import type { Any, FullProtocolNode, Protocol, ProtocolNode, Random } from "../protocol/api.ts";
+import type { Finding, Verdict } from "../history/operation.ts";
 import type { Fault, OfFile, Scenario, Settings } from "../scenario/scenario.ts";
 
 /** Your own code in a simulated run: clients, faults, properties, metrics or a protocol. Pass it as `use`. */
@@ -37,6 +38,10 @@ export interface SimModule<Params = Any, State = Any, Local = Any> {
   readonly always?: Named<Property<Params, State, Local>>;
   /** Properties that must hold on every live node at the end. */
   readonly eventually?: Named<Property<Params, State, Local>>;
+  /** Properties of the whole run, such as of its history. Each is evaluated once, at the end. */
+  readonly finally?: Named<
+    (sim: Sim<Params, State, Local>) => boolean | string | Finding | Verdict
+  >;
   /** Conditions that must be true at least once in a sweep. Evaluated whenever `always` is. */
   readonly sometimes?: Named<(sim: Sim<Params, State, Local>, node: NodeView<Local>) => boolean>;
   /** Metrics, computed once at the end of the run. Return null if the run has no value. */

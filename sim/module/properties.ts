@@ -1,4 +1,5 @@
-/** Evaluates a module's `always`, `eventually` and `sometimes`. */
+/** Evaluates a module's `always`, `eventually`, `finally` and `sometimes`. */
+import type { Finding } from "../history/operation.ts";
 import { ScenarioError, show } from "../scenario/json-reader.ts";
 import type { SimWorld } from "../world/world.ts";
 import type { NodeView, Property, Sim, SimModule } from "./api.ts";
@@ -20,6 +21,7 @@ export class Properties {
   readonly #always: Map<string, Property>;
   readonly #eventually: Map<string, Property>;
   readonly #sometimes: Map<string, Property>;
+  readonly #finally: NonNullable<SimModule["finally"]>;
 
   constructor(world: SimWorld, code: UserCode, sim: Sim, module: SimModule) {
     this.#world = world;
@@ -28,6 +30,7 @@ export class Properties {
     this.#always = new Map(Object.entries(module.always ?? {}));
     this.#eventually = new Map(Object.entries(module.eventually ?? {}));
     this.#sometimes = new Map(Object.entries(module.sometimes ?? {}));
+    this.#finally = module.finally ?? {};
     this.happened = Object.fromEntries(Array.from(this.#sometimes.keys(), (name) => [name, false]));
   }
 
@@ -73,6 +76,30 @@ export class Properties {
 
   atEnd(): void {
     for (const node of this.#sim.live) this.#judge("eventually", this.#eventually, node);
+    for (const [name, property] of Object.entries(this.#finally)) {
+      this.#code.attempt(`finally.${name}`, () => {
+        const finding = this.#finding(catchAssertion(() => property(this.#sim)));
+        if (finding === null) return;
+        const { text, ...more } = finding;
+        this.#world.report(`finally:${name}`, null, text, more);
+      });
+    }
+  }
+
+  /** Reads what a `finally` has returned; null if it holds. */
+  #finding(result: unknown): Finding | null {
+    if (result === false || typeof result === "string") return { text: result || "does not hold" };
+    const { verdict, text, calls, kind = verdict } = (result ?? {}) as Record<string, unknown>;
+    if (result === true || verdict === "ok") return null;
+    if (typeof text !== "string") {
+      const forms = "true, false, a string, { text, calls } or a checker's verdict";
+      throw new ScenarioError("", `must return ${forms}, not ${show(result)}`);
+    }
+    const finding = typeof kind === "string" ? { text, kind } : { text };
+    if (calls === undefined) return finding;
+    const isCall = (id: unknown) => typeof id === "number" && id in this.#sim.history;
+    if (Array.isArray(calls) && calls.every(isCall)) return { ...finding, calls };
+    throw new ScenarioError("", `calls must list ids of sim.history, not ${show(calls)}`);
   }
 
   #judge(kind: "always" | "eventually", properties: Map<string, Property>, node: NodeView): void {
@@ -85,18 +112,22 @@ export class Properties {
   }
 
   #verdict(property: Property, node: NodeView): boolean | string {
-    let result: unknown;
-    try {
-      result = property(this.#sim, node);
-    } catch (error) {
-      // `node:assert`, Chai and Vitest all use this error name.
-      if ((error as Error | null)?.name === "AssertionError") return describeError(error);
-      throw error;
-    }
+    const result = catchAssertion(() => property(this.#sim, node));
     if (typeof result === "boolean" || typeof result === "string") return result;
     throw new ScenarioError(
       "",
       `must return true, false or a string that describes the failure, not ${show(result)}`,
     );
+  }
+}
+
+/** The result of a property, or the message of its failed assertion. */
+function catchAssertion(property: () => unknown): unknown {
+  try {
+    return property();
+  } catch (error) {
+    // `node:assert`, Chai and Vitest all use this error name.
+    if ((error as Error | null)?.name === "AssertionError") return describeError(error);
+    throw error;
   }
 }

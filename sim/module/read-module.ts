@@ -16,7 +16,14 @@ import { maxCopies, type Scenario } from "../scenario/scenario.ts";
 import type { SimModule, Steps } from "./api.ts";
 import { readStatements } from "./statements.ts";
 
-const namedFunctions = ["filters", "always", "eventually", "sometimes", "metrics"] as const;
+const namedFunctions = [
+  "filters",
+  "always",
+  "eventually",
+  "finally",
+  "sometimes",
+  "metrics",
+] as const;
 const singleFunctions = ["state", "observe", "dissemination", "protocol"] as const;
 export const moduleKeys = [
   "schema",

@@ -53,6 +53,10 @@ export interface Violation {
   readonly node?: number;
   readonly nodeName?: string;
   readonly detail: string;
+  /** The ids of the calls that conflict. */
+  readonly calls?: readonly number[];
+  /** The sort of failure, without values or times. */
+  readonly kind?: string;
 }
 
 /** A random transaction that ran: the input for shrinking. */
@@ -629,20 +633,28 @@ export class SimWorld implements World, NetworkPort, CheckContext {
     node.statePending = false;
   }
 
-  report(check: CheckName, node: number | null, detail: string): void {
+  report(
+    check: CheckName,
+    node: number | null,
+    detail: string,
+    more: Pick<Violation, "calls" | "kind"> = {},
+  ): void {
     const key = `${check}/${node}`;
     if (this.#reported.has(key) || this.violations.length >= maxViolations) return;
     this.#reported.add(key);
     const atMs = this.kernel.nowUs / 1000;
     const nodeName = node === null ? "" : (this.nodes[node]?.name ?? "");
     this.violations.push(
-      node === null ? { check, atMs, detail } : { check, atMs, node, nodeName, detail },
+      node === null
+        ? { check, atMs, detail, ...more }
+        : { check, atMs, node, nodeName, detail, ...more },
     );
     const t = this.kernel.nowUs;
+    const calls = more.calls === undefined ? {} : { calls: more.calls };
     this.trace.write(
       node === null
-        ? { t, k: "violation", check, detail }
-        : { t, k: "violation", n: node, check, detail },
+        ? { t, k: "violation", check, detail, ...calls }
+        : { t, k: "violation", n: node, check, detail, ...calls },
     );
   }
 
