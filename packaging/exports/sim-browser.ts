@@ -18,3 +18,13 @@ export type {
   StoreFactory as FullStoreFactory,
 } from "../../sim/store/store-factory.ts";
 export { memoryStores } from "../../sim/store/memory-disk.ts";
+export {
+  checkConvergence,
+  checkMonotonicReads,
+  checkReadYourWrites,
+} from "../../sim/history/eventual.ts";
+export { checkLinearizable, type LinearizableOptions } from "../../sim/history/linearizable.ts";
+export type { Model, Transition } from "../../sim/history/model.ts";
+export type { ModelName } from "../../sim/history/models.ts";
+export type { Finding, Operation, Verdict } from "../../sim/history/operation.ts";
+export { operationsOf } from "../../sim/module/operations.ts";
