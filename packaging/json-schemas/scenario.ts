@@ -291,7 +291,6 @@ const fields: Fields = {
   ),
   window: about("a period whose traffic and times are reported separately", object(span)),
   syncMs: about("mean time of a sync in the module's protocol", number(0, 60_000)),
-  idle: about("periods in which the module's clients begin no call", list(object(span))),
   params: about("parameters of the module", { type: "object" }),
   clients: about("how many of each of the module's clients run", {
     type: "object",

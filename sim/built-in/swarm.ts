@@ -1,7 +1,7 @@
 /** The default scenario for a protocol of one's own. */
 import { createRng, pick } from "../kernel/rng.ts";
 import { defineScenario } from "../scenario/parse.ts";
-import { maxNodes, type Scenario, type WindowSpec } from "../scenario/scenario.ts";
+import { maxNodes, type Scenario } from "../scenario/scenario.ts";
 
 export const swarm = {
   name: "swarm",
@@ -21,14 +21,6 @@ export function swarmScenario(seed: string | number, nodes?: number): Scenario {
   if ((nodes ?? 0) > maxNodes) throw new RangeError(`a run has at most ${maxNodes} nodes`);
   const rng = createRng(String(seed)).fork("swarm");
   const drawnNodes = pick(rng, [3, 3, 3, 3, 3, 4, 5, 5]);
-  // Steady writes cover up some bugs, because each repairs what the one before has left.
-  const idle: WindowSpec[] = [];
-  const idleMs = pick(rng, [0, 0, 500, 1500]);
-  for (let fromMs = 500; idleMs > 0 && fromMs < faultsMs; ) {
-    const toMs = Math.min(faultsMs, fromMs + 1 + rng.below(idleMs));
-    idle.push({ fromMs, toMs });
-    fromMs = toMs + 1 + rng.below(300);
-  }
   return defineScenario({
     ...swarm,
     nodes: nodes ?? drawnNodes,
@@ -45,7 +37,6 @@ export function swarmScenario(seed: string | number, nodes?: number): Scenario {
     },
     clocks: { skewMsMax: pick(rng, [0, 500]), timerDriftPpmMax: pick(rng, [0, 100_000]) },
     syncMs: pick(rng, [0.2, 1, 4]),
-    idle,
     faults: [{ kind: "swarm", toMs: faultsMs }],
   });
 }

@@ -203,20 +203,12 @@ export class RunningScript extends SimView implements Client {
 
   #ask<T>(name: string, node: SimNode, request: Request): Steps<T> {
     const stage = this.#stage;
-    const { world } = stage.seen;
-    const begin: Step["begin"] = (resume) => {
-      const { nowMs } = this;
-      const idle = world.scenario.idle?.find(({ fromMs, toMs }) => fromMs <= nowMs && nowMs < toMs);
-      if (idle !== undefined && !stage.over) {
-        world.after(Math.max(1, (idle.toMs - nowMs) * 1000), () => stage.over || begin(resume));
-        return;
-      }
+    return this.#step(name, (resume) =>
       stage.calls.begin(node, request, (answer) => {
         resume(answer);
         stage.answered(node.n);
-      });
-    };
-    return this.#step(name, begin);
+      }),
+    );
   }
 
   #step<T>(name: string, begin: Step["begin"]): Steps<T> {

@@ -41,7 +41,6 @@ const keys = [
   "network",
   "clocks",
   "syncMs",
-  "idle",
   "workload",
   "faults",
   "expect",
@@ -157,7 +156,6 @@ function readScenario(json: unknown, file: string): Scenario {
     ...(settings === undefined ? {} : { settings }),
     ...((o["window"] ?? null) === null ? {} : { window: readWindow(o["window"], durationMs) }),
     ...(o["syncMs"] === undefined ? {} : { syncMs: readNumber(o["syncMs"], "syncMs", 0, 60_000) }),
-    ...(o["idle"] === undefined ? {} : { idle: readIdle(o["idle"]) }),
     ...readForModule(o),
     seed: seed === null ? null : readSeed(seed),
   };
@@ -199,12 +197,6 @@ function readWindow(json: unknown, durationMs: number): WindowSpec {
   const span = readSpan(readObject(json, "window", ["fromMs", "toMs"]), "window", durationMs);
   if (span.fromMs < span.toMs) return span;
   throw new ScenarioError("window", `is empty: fromMs and toMs are both ${span.toMs}`);
-}
-
-function readIdle(json: unknown): WindowSpec[] {
-  return readArray(json, "idle").map((span, i) =>
-    readSpan(readObject(span, `idle[${i}]`, ["fromMs", "toMs"]), `idle[${i}]`, maxDurationMs),
-  );
 }
 
 function readCollect(json: unknown): NonNullable<Scenario["collect"]> {

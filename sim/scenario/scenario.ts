@@ -28,8 +28,6 @@ export interface Scenario {
   };
   /** For a module's protocol: the mean time of `disk.sync()`. If absent, writes are safe as soon as it is called. */
   readonly syncMs?: number;
-  /** For a module: the spans in which its clients begin no call. */
-  readonly idle?: readonly WindowSpec[];
   readonly workload: readonly Workload[];
   readonly faults: readonly Fault[];
   readonly expect: {
