@@ -28,3 +28,4 @@ export type { Model, Transition } from "../../sim/history/model.ts";
 export type { ModelName } from "../../sim/history/models.ts";
 export type { Finding, Operation, Verdict } from "../../sim/history/operation.ts";
 export { operationsOf } from "../../sim/module/operations.ts";
+export type { WorkloadName, WorkloadOptions } from "../../sim/workloads/workload.ts";

@@ -297,6 +297,24 @@ const fields: Fields = {
     additionalProperties: integer(0, maxCopies),
   }),
   off: about('what to leave out of the module: "faults.NAME", "filters.NAME"', list(text)),
+  calls: about(
+    "the calls of the module's workload, instead of random ones",
+    list(
+      object(
+        {
+          atMs: time,
+          client: text,
+          node,
+          request: { type: "object", required: ["op"] },
+          timeoutMs: number(1, maxDurationMs),
+        },
+        "atMs",
+        "client",
+        "node",
+        "request",
+      ),
+    ),
+  ),
   seed: about("used if the run is given no seed", orNull(either(text, { type: "number" }))),
   $schema: about("where editors find this schema; a run ignores it", text),
 };

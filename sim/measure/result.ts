@@ -62,6 +62,7 @@ export interface RunResult {
   readonly ownProtocol?: true;
   // This and the following fields are present if a module has clients, filters, metrics or `sometimes`.
   readonly calls?: CallCounts;
+  readonly workload?: WorkloadReport;
   readonly filtered?: { readonly dropped: number; readonly held: number; readonly delayed: number };
   /** How many messages each enabled filter has dropped, held or delayed. */
   readonly filteredBy?: Readonly<Record<string, number>>;
@@ -114,6 +115,26 @@ export interface CallCounts {
   /** The median duration of the successful calls; null if there were none. */
   readonly medianMs: number | null;
   readonly p99Ms: number | null;
+}
+
+/** How calls of a workload ended. The times are those of the successful calls alone. */
+export interface OperationCounts extends Times {
+  readonly made: number;
+  readonly ok: number;
+  /** How many calls were refused with a redirect to another node. */
+  readonly redirected: number;
+  /** The share of the calls that succeeded, of those that were not redirected; null if there were none. */
+  readonly availability: number | null;
+}
+
+/** The measurements of a module's `workload`, over the calls that began within `durationMs`. */
+export interface WorkloadReport extends OperationCounts {
+  readonly name: string;
+  /** All messages between nodes in that time, divided by the successful calls. */
+  readonly messagesPerOp: number | null;
+  /** For `broadcast`: the time from a broadcast to the last read that lacked its value. */
+  readonly stable?: Times;
+  readonly ops: Readonly<Record<string, OperationCounts>>;
 }
 
 /** A check or property that failed in a run. */

@@ -8,6 +8,7 @@ import type { MessageKind } from "../../core/wire/kinds.ts";
 import type { Any, FullProtocolNode, Protocol, ProtocolNode, Random } from "../protocol/api.ts";
 import type { Finding, Verdict } from "../history/operation.ts";
 import type { Fault, OfFile, Scenario, Settings } from "../scenario/scenario.ts";
+import type { WorkloadName, WorkloadOptions } from "../workloads/workload.ts";
 
 /** Your own code in a simulated run: clients, faults, properties, metrics or a protocol. Pass it as `use`. */
 export interface SimModule<Params = Any, State = Any, Local = Any> {
@@ -24,6 +25,11 @@ export interface SimModule<Params = Any, State = Any, Local = Any> {
    * run.
    */
   readonly state?: () => State;
+  /** Ready clients and a checker for the module's `protocol`. A function can take options from the parameters. */
+  readonly workload?:
+    | WorkloadName
+    | WorkloadOptions
+    | ((params: Params) => WorkloadName | WorkloadOptions);
   readonly clients?: Named<Script<Params, State, Local> | Copies<Params, State, Local>>;
   /** Scripts that begin and lift faults. */
   readonly faults?: Named<Script<Params, State, Local>>;

@@ -24,12 +24,16 @@ import { RunningScript, type Stage } from "./scripts.ts";
 import { readStatements, storeForm } from "./statements.ts";
 import { UserCode } from "../protocol/user-code.ts";
 import { type Seen, sqlStoreOf } from "./views.ts";
+import { WorkloadRun } from "./workload-run.ts";
+import { readWorkloadOptions } from "../workloads/read-workload.ts";
+import type { DiskFate } from "../scenario/scenario.ts";
 
 export class ModuleRun implements Check {
   readonly code: UserCode;
   readonly filters: Filters;
   /** Tracks when the module's protocol has converged; null unless it has its own protocol. */
   readonly settling: Settling | null;
+  readonly workload: WorkloadRun | null = null;
   readonly #module: SimModule;
   readonly #world: SimWorld;
   readonly #sim: ObserverView;
@@ -80,8 +84,14 @@ export class ModuleRun implements Check {
     for (const [name, script] of Object.entries(module.faults ?? {})) {
       if (!off.includes(`faults.${name}`)) add(`faults.${name}`, name, 0, script);
     }
+    if (module.workload !== undefined) {
+      const options = readWorkloadOptions(module.workload, world.scenario.params);
+      this.workload = new WorkloadRun(options, this.#stage, rng.fork("workload"));
+      this.#clientNames.push(...this.workload.clientNames);
+    }
     const { dissemination, protocol } = module;
-    this.settling = protocol === undefined ? null : new Settling(world, this.#properties);
+    this.settling =
+      protocol === undefined ? null : new Settling(world, this.#properties, this.workload);
     if (protocol !== undefined) {
       const handled = (n: number, isNew: boolean): void => this.changed(n, isNew);
       const kv = new KeyValueService(world, rng.fork("kv"));
@@ -129,12 +139,14 @@ export class ModuleRun implements Check {
     this.#isStarted = true;
     this.sample();
     for (const [running, script] of this.#scripts) running.start(script);
+    this.workload?.start();
   }
 
   /** Call when the faults end. Stops scripts and filters. */
   stop(): void {
     this.#stage.over = true;
     this.filters.lift();
+    this.workload?.stop();
   }
 
   /** Call when something has happened on a node that properties may depend on. */
@@ -156,7 +168,8 @@ export class ModuleRun implements Check {
     this.changed(node.n);
   }
 
-  dying(node: SimNode): void {
+  dying(node: SimNode, fate: DiskFate | "left"): void {
+    if (fate === "lost") this.workload?.lostDisk(node);
     this.#stage.calls.disconnect(node);
     const { settling } = this;
     // The node is still up at this point, so evaluate the properties in a later event.
@@ -170,6 +183,7 @@ export class ModuleRun implements Check {
 
   atEnd(): void {
     this.#reportMistake();
+    this.workload?.atEnd();
     this.#properties.atEnd();
     for (const [name, metric] of Object.entries(this.#module.metrics ?? {})) {
       this.code.attempt(`metrics.${name}`, () => {
@@ -185,7 +199,7 @@ export class ModuleRun implements Check {
 
   result(): Pick<
     RunResult,
-    "calls" | "filtered" | "filteredBy" | "metrics" | "sometimes" | "ownProtocol"
+    "calls" | "workload" | "filtered" | "filteredBy" | "metrics" | "sometimes" | "ownProtocol"
   > {
     const { clients, filters, metrics, sometimes } = this.#module;
     const values = Object.keys(metrics ?? {}).map((name) => [name, this.#metrics[name] ?? null]);
@@ -193,6 +207,7 @@ export class ModuleRun implements Check {
     return {
       ...(this.settling === null ? {} : { ownProtocol: true }),
       ...(hasCalls ? { calls: this.#stage.calls.counts() } : {}),
+      ...(this.workload && { workload: this.workload.result() }),
       ...(filters === undefined
         ? {}
         : { filtered: { ...this.filters.counts }, filteredBy: this.filters.countsByName }),

@@ -13,6 +13,7 @@ import {
 import { readSchema } from "../scenario/parse-schemas.ts";
 import { mergeSettings, readSettings } from "../scenario/parse-settings.ts";
 import { maxCopies, type Scenario } from "../scenario/scenario.ts";
+import { readWorkloadOptions } from "../workloads/read-workload.ts";
 import type { SimModule, Steps } from "./api.ts";
 import { readStatements } from "./statements.ts";
 
@@ -30,6 +31,7 @@ export const moduleKeys = [
   "setup",
   "params",
   "settings",
+  "workload",
   "clients",
   "faults",
   ...namedFunctions,
@@ -65,6 +67,11 @@ export function readModule(given: unknown): SimModule {
   if (o["settings"] !== undefined) readSettings(o["settings"]);
   if (o["setup"] !== undefined) readStatements(o["setup"], "setup");
   readArray(o["schema"] ?? [], "schema").forEach((sql, i) => readString(sql, `schema[${i}]`));
+  if (o["workload"] !== undefined) {
+    if (o["protocol"] === undefined)
+      throw new ScenarioError("workload", "needs a protocol that answers its requests");
+    readWorkloadOptions(o["workload"], o["params"] ?? {});
+  }
   return o as SimModule;
 }
 
@@ -132,7 +139,9 @@ export function withModule(given: Scenario, module: SimModule | undefined): Scen
   if (module?.protocol === undefined)
     given.faults.forEach((fault, i) => checkPatinasFault(fault, `faults[${i}]`));
   if (module === undefined) {
-    const key = (["clients", "params", "off"] as const).find((one) => given[one] !== undefined);
+    const key = (["clients", "params", "off", "calls"] as const).find(
+      (one) => given[one] !== undefined,
+    );
     if (key === undefined) return given;
     throw new ScenarioError(key, "requires a module, but none was given: add --use FILE");
   }
@@ -146,6 +155,10 @@ export function withModule(given: Scenario, module: SimModule | undefined): Scen
   checkNames(scenario.params, "params", params);
   checkTypes(scenario.params ?? {}, params, "params");
   scenario.off?.forEach((name, i) => readOneOf(name, `off[${i}]`, switchesOf(module)));
+  if (module.workload !== undefined)
+    readWorkloadOptions(module.workload, { ...params, ...scenario.params });
+  else if (scenario.calls !== undefined)
+    throw new ScenarioError("calls", "the module has no workload: add --workload NAME");
   const settings = mergeSettings(module.settings, scenario.settings, scenario.profile);
   const added = (schema: readonly string[]): readonly string[] => {
     const more = module.schema?.filter((sql) => !schema.includes(sql)) ?? [];

@@ -4,6 +4,7 @@
  */
 import type { Failed, Properties } from "./properties.ts";
 import type { SimWorld } from "../world/world.ts";
+import type { WorkloadRun } from "./workload-run.ts";
 
 /** How long the properties must hold, after the faults are over, before the run ends. */
 const steadyUs = 5_000_000;
@@ -13,10 +14,12 @@ export class Settling {
   sinceUs = -1;
   readonly #world: SimWorld;
   readonly #properties: Properties;
+  readonly #workload: WorkloadRun | null;
   /** The latest failure. Its node is checked first, so that one evaluation is usually enough. */
   #failed: Failed | null = null;
 
-  constructor(world: SimWorld, properties: Properties) {
+  constructor(world: SimWorld, properties: Properties, workload: WorkloadRun | null) {
+    this.#workload = workload;
     this.#world = world;
     this.#properties = properties;
   }
@@ -44,6 +47,8 @@ export class Settling {
   isOver(deadlineUs: number): boolean {
     const { kernel, scenario } = this.#world;
     this.look();
+    if (this.#workload?.isDone === false) return false;
+    if (this.#workload !== null && !this.isDefined) return true;
     if (this.sinceUs >= 0 && this.sinceUs <= deadlineUs) {
       return kernel.nowUs >= Math.max(this.sinceUs, scenario.durationMs * 1000) + steadyUs;
     }

@@ -206,6 +206,11 @@ export class Run {
     return this.world.ranTasks ?? [];
   }
 
+  /** The calls of a module's workload as they ran; undefined without a workload. */
+  get ranCalls(): Scenario["calls"] {
+    return this.#module?.workload?.made;
+  }
+
   /** Runs on until `untilUs` of virtual time, or to the end; true when the run is over. */
   step(untilUs: number): boolean {
     if (this.#module === null) return this.#step(untilUs, Infinity) === true;

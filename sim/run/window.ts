@@ -6,7 +6,8 @@ import type { Check } from "../host/check.ts";
 import type { SimNode } from "../host/node.ts";
 import type { Call } from "../module/api.ts";
 import type { Packet } from "../network/packet.ts";
-import type { Times, WindowReport } from "../measure/result.ts";
+import type { WindowReport } from "../measure/result.ts";
+import { timesOf } from "../measure/times.ts";
 import type { WindowSpec } from "../scenario/scenario.ts";
 import { Traffic } from "../network/traffic.ts";
 import type { SimWorld } from "../world/world.ts";
@@ -90,10 +91,4 @@ export class WindowMeter implements Check {
       ...(made && { calls: { made: made.length, ok: ok.length, ...timesOf(callUs) } }),
     };
   }
-}
-
-function timesOf(us: number[]): Times {
-  const sorted = us.sort((a, b) => a - b).map((one) => one / 1000);
-  const rank = (share: number) => sorted[Math.ceil(share * sorted.length) - 1] ?? null;
-  return { medianMs: rank(0.5), p99Ms: rank(0.99), maxMs: rank(1) };
 }

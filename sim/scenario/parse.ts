@@ -18,9 +18,9 @@ import {
 import { countJoins, readFaults } from "./parse-faults.ts";
 import { readSchema } from "./parse-schemas.ts";
 import { readClocks, readNetwork, readNodes } from "./parse-network.ts";
-import { readSpan, readWorkload } from "./parse-workload.ts";
+import { readNodeNumber, readSpan, readWorkload } from "./parse-workload.ts";
 import { mergeSettings, readSettings } from "./parse-settings.ts";
-import type { Scenario, ScenarioFile, WindowSpec } from "./scenario.ts";
+import type { PlannedCall, Scenario, ScenarioFile, WindowSpec } from "./scenario.ts";
 import { defaultSchema, maxCopies } from "./scenario.ts";
 import { checkTimeline } from "./timeline.ts";
 
@@ -57,6 +57,7 @@ const keys = [
   "params",
   "clients",
   "off",
+  "calls",
   "seed",
   // For editors; it is not part of the parsed scenario.
   "$schema",
@@ -157,6 +158,7 @@ function readScenario(json: unknown, file: string): Scenario {
     ...((o["window"] ?? null) === null ? {} : { window: readWindow(o["window"], durationMs) }),
     ...(o["syncMs"] === undefined ? {} : { syncMs: readNumber(o["syncMs"], "syncMs", 0, 60_000) }),
     ...readForModule(o),
+    ...(o["calls"] === undefined ? {} : { calls: readCalls(o["calls"], nodeCount) }),
     seed: seed === null ? null : readSeed(seed),
   };
 }
@@ -174,6 +176,23 @@ function readForModule({ params, clients, off }: JsonObject): Partial<Scenario> 
     ...(clients === undefined ? {} : { clients: Object.fromEntries(counts) }),
     ...(off === undefined ? {} : { off: names }),
   };
+}
+
+function readCalls(json: unknown, nodes: number): PlannedCall[] {
+  return readArray(json, "calls").map((call, i) => {
+    const path = `calls[${i}]`;
+    const o = readObject(call, path, ["atMs", "client", "node", "request", "timeoutMs"]);
+    const request = readObject(o["request"], at(path, "request"), Object.keys(o["request"] ?? {}));
+    const time = (key: string, least: number) =>
+      readNumber(o[key], at(path, key), least, maxDurationMs);
+    return {
+      atMs: time("atMs", 0),
+      client: readString(o["client"], at(path, "client")),
+      node: readNodeNumber(o["node"], at(path, "node"), nodes),
+      request: { ...request, op: readString(request["op"], at(path, "request.op")) },
+      ...(o["timeoutMs"] === undefined ? {} : { timeoutMs: time("timeoutMs", 1) }),
+    };
+  });
 }
 
 function readExpect(json: unknown): Scenario["expect"] {

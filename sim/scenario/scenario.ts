@@ -61,8 +61,19 @@ export interface Scenario {
   readonly clients?: Readonly<Record<string, number>>;
   /** For a module: its fault scripts and filters that are left out, such as `faults.cut`. */
   readonly off?: readonly string[];
+  /** For a module's `workload`: the calls to make instead of random ones, as in a shrunk scenario. */
+  readonly calls?: readonly PlannedCall[];
   /** The default seed for runs. A shrunk scenario carries the seed with which it fails. */
   readonly seed: string | null;
+}
+
+/** A request of a workload's client at a fixed time. */
+export interface PlannedCall {
+  readonly atMs: number;
+  readonly client: string;
+  readonly node: number;
+  readonly request: { readonly op: string; readonly [key: string]: unknown };
+  readonly timeoutMs?: number;
 }
 
 /** Protocol settings that override those of a scenario's profile. */

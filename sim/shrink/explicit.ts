@@ -18,6 +18,7 @@ export function explicitScenario(run: Run): Scenario {
   return {
     ...scenario,
     workload: [...planned, ...writes],
+    ...(run.ranCalls && { calls: run.ranCalls }),
     faults: run.faults.ran.map(({ fault }) => fault),
   };
 }

@@ -12,6 +12,7 @@ const floors: Readonly<Record<string, readonly string[]>> = {
     "labs shrink random-schema",
     "run",
     "module catalog",
+    "workloads",
     "history",
     "protocol faults",
     "world",

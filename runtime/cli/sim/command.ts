@@ -22,6 +22,10 @@ export const add: AddCommand = (program) => {
     )
     .option("--list", "list the built-in scenarios")
     .option("--use <FILE>", "load a module with your own clients, properties, faults and more")
+    .option(
+      "--workload <NAME>",
+      "clients and a checker for the module's protocol: unique-ids, broadcast, counter, set, log, kv or lock",
+    )
     .option("--seed <S>", "any text (default: a random seed, which is printed)")
     .option("--runs <K>", "run K seeds derived from the seed", wholeNumber("--runs", 1, 1e9))
     .option(

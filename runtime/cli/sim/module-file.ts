@@ -7,6 +7,7 @@ import type { SimModule } from "../../../sim/module/api.ts";
 import { readModule } from "../../../sim/module/read-module.ts";
 import { describeError } from "../../../sim/protocol/user-code.ts";
 import { ScenarioError } from "../../../sim/scenario/json-reader.ts";
+import { readWorkloadOptions } from "../../../sim/workloads/read-workload.ts";
 import { ownEntry } from "../../lab/run/own-entry.ts";
 import { interceptOutsideCalls, watchOutsideCalls } from "../../lab/run/outside-calls.ts";
 import { CliError, exitCodes, systemReason, usageError } from "../common/exit-codes.ts";
@@ -16,13 +17,29 @@ const loaded = new Map<string, Promise<SimModule>>();
 /** @throws CliError if the file does not exist (exit 2), or is not a valid module (exit 3) */
 export async function moduleOf(plan: {
   readonly use: string | null;
+  readonly workload?: string;
   readonly doublecheck: boolean;
 }): Promise<SimModule | undefined> {
-  if (plan.use === null) return undefined;
+  if (plan.use === null) {
+    if (plan.workload === undefined) return undefined;
+    throw usageError("--workload needs a protocol to test: add --use FILE");
+  }
   interceptOutsideCalls();
   if (plan.doublecheck) watchOutsideCalls();
   if (!loaded.has(plan.use)) loaded.set(plan.use, load(plan.use));
-  return await loaded.get(plan.use);
+  const module = await (loaded.get(plan.use) as Promise<SimModule>);
+  return plan.workload === undefined ? module : withWorkload(module, plan.workload);
+}
+
+/** If the module names the same workload, its options stay. */
+function withWorkload(module: SimModule, name: string): SimModule {
+  const { workload, params = {} } = module;
+  if (workload !== undefined && readWorkloadOptions(workload, params).name === name) return module;
+  try {
+    return readModule({ ...module, workload: name });
+  } catch (error) {
+    throw error instanceof ScenarioError ? usageError(`--${error.message}`) : error;
+  }
 }
 
 async function load(path: string): Promise<SimModule> {

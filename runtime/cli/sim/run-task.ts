@@ -27,6 +27,7 @@ export interface RunPlan {
   readonly store: string;
   /** The module's path as typed. */
   readonly use: string | null;
+  readonly workload?: string;
   readonly trace: string | null;
   readonly dump: string | null;
   readonly doublecheck: boolean;
@@ -61,8 +62,9 @@ export function commandOf(plan: RunPlan, nodes: number | null): string {
 }
 
 /** The options that name the module and the store. With a module, the store is always named. */
-export function ownWords({ use, store }: RunPlan): string[] {
-  if (use !== null) return ["--use", use, "--store", store];
+export function ownWords({ use, workload, store }: RunPlan): string[] {
+  const chosen = workload === undefined ? [] : ["--workload", workload];
+  if (use !== null) return ["--use", use, ...chosen, "--store", store];
   return store === "memory" ? [] : ["--store", store];
 }
 

@@ -32,6 +32,7 @@ export interface SimFlags {
   readonly plot?: string;
   readonly store?: string;
   readonly use?: string;
+  readonly workload?: string;
   readonly trace?: string;
   readonly dump?: string;
   readonly shrink?: string;
@@ -82,6 +83,7 @@ export async function planScenarios(
   const drawn = flags.seed === undefined ? String(randomInt(1_000_000_000)) : null;
   const module = await moduleOf({
     use: flags.use ?? null,
+    workload: flags.workload,
     doublecheck: flags.doublecheck === true,
   });
   const planned = (words.length === 0 ? [swarm.name] : words).map((word) =>
@@ -131,6 +133,7 @@ function planScenario(
       nodes,
       store: flags.store ?? storeFor(scenario, module),
       use: flags.use ?? null,
+      workload: flags.workload,
       trace: own(flags.trace),
       dump: own(flags.dump),
       doublecheck: flags.doublecheck === true,

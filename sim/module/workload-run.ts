@@ -1,0 +1,194 @@
+/** Runs a module's `workload`: its clients or the scenario's `calls`, then the final client, then its checker. */
+import type { Rng } from "../../core/base/rng.ts";
+import { brief, type Operation, type Verdict } from "../history/operation.ts";
+import type { SimNode } from "../host/node.ts";
+import type { WorkloadReport } from "../measure/result.ts";
+import { randomOf } from "../protocol/random.ts";
+import { readOneOf } from "../scenario/json-reader.ts";
+import type { PlannedCall } from "../scenario/scenario.ts";
+import { type Asked, clientsOf, type Cluster, usualTimeoutMs } from "../workloads/clients.ts";
+import { FinalClient, finalName } from "../workloads/final-client.ts";
+import { workloadOf } from "../workloads/read-workload.ts";
+import { reportOf } from "../workloads/report.ts";
+import type { Waits, Workload, WorkloadOptions } from "../workloads/workload.ts";
+import type { SimWorld } from "../world/world.ts";
+import type { Call } from "./api.ts";
+import { operationsOf } from "./operations.ts";
+import type { Stage } from "./scripts.ts";
+
+export class WorkloadRun {
+  /** The calls made while faults lasted, as a scenario lists them. */
+  readonly made: PlannedCall[] = [];
+  readonly warnings: string[] = [];
+  readonly clientNames: readonly string[];
+  readonly #options: WorkloadOptions;
+  readonly #workload: Workload;
+  readonly #stage: Stage;
+  readonly #world: SimWorld;
+  readonly #rng: Rng;
+  readonly #cluster: Cluster;
+  readonly #clients: Waits<unknown>[];
+  readonly #ended: Operation[] = [];
+  /** When each node last lost its disk, in milliseconds. */
+  readonly #wipedMs = new Map<unknown, number>();
+  #lastValue = 0;
+  #messages: number | null = null;
+  #recovery: Verdict | null = null;
+
+  /** @throws ScenarioError if the scenario lists calls of another workload */
+  constructor(options: WorkloadOptions, stage: Stage, rng: Rng) {
+    const { world } = stage.seen;
+    const { calls } = world.scenario;
+    this.#options = options;
+    this.#workload = workloadOf(options);
+    this.#stage = stage;
+    this.#world = world;
+    this.#rng = rng;
+    this.#cluster = {
+      ended: this.#ended,
+      nowMs: () => world.kernel.nowUs / 1000,
+      unique: () => ++this.#lastValue,
+      call: (call) => this.#call(call),
+      *sleep(ms) {
+        yield (resume) => world.after(Math.max(1, Math.round(ms * 1000)), resume);
+      },
+    };
+    const clients = clientsOf(this.#workload, options, this.#cluster, world.scenario, rng);
+    this.#clients = calls?.map((call) => this.#replay(call)) ?? [...clients.values()];
+    this.clientNames = [
+      ...new Set(calls?.map(({ client }) => client) ?? clients.keys()),
+      finalName,
+    ];
+    calls?.forEach(({ request }, i) => {
+      readOneOf(request.op, `calls[${i}].request.op`, Object.keys(this.#workload.replies));
+      // The final client's values must differ from these.
+      for (const digits of JSON.stringify(request).match(/\d{1,15}/g) ?? [])
+        this.#lastValue = Math.max(this.#lastValue, Number(digits));
+    });
+  }
+
+  get isDone(): boolean {
+    return this.#recovery !== null;
+  }
+
+  start(): void {
+    for (const client of this.#clients) this.#resume(client, () => !this.#stage.over);
+  }
+
+  /** Call when the faults end. */
+  stop(): void {
+    this.#messages = this.#world.traffic.totalMessages;
+    this.#resume(this.#finish(), () => true);
+  }
+
+  lostDisk({ n }: SimNode): void {
+    this.#wipedMs.set(n, this.#cluster.nowMs());
+  }
+
+  atEnd(): void {
+    const operations = this.#operations();
+    if (this.#stage.code.failed) return;
+    const safety = this.#workload.check(operations);
+    const recovery = this.#recovery ?? safety;
+    if (safety.verdict !== "ok") this.#report(safety);
+    else if (this.#isHealed()) this.#report(recovery);
+    else if (recovery.verdict !== "ok")
+      this.warnings.push(
+        `not a failure, since faults are permanent: ${recovery.text.split("\n")[0]}`,
+      );
+  }
+
+  result(): WorkloadReport {
+    const calls = this.#operations().filter(({ client }) => client !== finalName);
+    return reportOf(this.#options.name, calls, this.#messages ?? this.#world.traffic.totalMessages);
+  }
+
+  #report(found: Verdict): void {
+    if (found.verdict === "ok") return;
+    const { verdict, text, ...more } = found;
+    const finding = { kind: verdict as string, ...more };
+    const name = finding.kind === "progress" ? "progress" : this.#options.name;
+    this.#world.report(`finally:${name}`, null, text, finding);
+  }
+
+  /** Whether a majority of the nodes is up, and no fault but a crash is permanent. */
+  #isHealed(): boolean {
+    const isCut = this.#stage.faults.active.some(({ fault }) => fault.kind !== "crash");
+    return !isCut && 2 * this.#liveNodes().length > this.#world.scenario.nodes.length;
+  }
+
+  #liveNodes(): number[] {
+    return [...this.#world.scenario.nodes.keys()].filter((n) => this.#world.nodes[n]?.live);
+  }
+
+  #resume(waits: Waits<unknown>, isOn: () => boolean): void {
+    if (this.#stage.code.failed || !isOn()) return;
+    const step = waits.next();
+    if (step.done !== true) step.value(() => this.#resume(waits, isOn));
+  }
+
+  *#replay({ atMs, ...call }: PlannedCall): Waits {
+    yield* this.#cluster.sleep(atMs);
+    if (call.node < this.#world.nodes.length) yield* this.#call(call);
+  }
+
+  *#call(call: Omit<PlannedCall, "atMs">): Waits<Asked> {
+    const stage = this.#stage;
+    const {
+      client,
+      node,
+      request: data,
+      timeoutMs = this.#options.timeoutMs ?? usualTimeoutMs,
+    } = call;
+    const options = { timeoutMs, readOnly: data.op === "read" };
+    const request = { client, op: "request", data, statements: [], options } as const;
+    const id = stage.seen.history.length;
+    if (!stage.over) this.made.push({ atMs: this.#cluster.nowMs(), ...call });
+    let asked!: Asked;
+    yield (resume) =>
+      stage.calls.begin(this.#world.nodes[node] as SimNode, request, () => {
+        [asked] = this.#operations(stage.seen.history.slice(id, id + 1)) as [Asked];
+        this.#ended.push(asked);
+        stage.answered(node);
+        resume();
+      });
+    return asked;
+  }
+
+  *#finish(): Waits {
+    const { timeoutMs = usualTimeoutMs, leaseMs = 0 } = this.#options;
+    do yield* this.#cluster.sleep(10);
+    while (this.#ended.length < this.made.length);
+    const isAtRisk = ({ node, start, outcome }: Operation): boolean =>
+      this.#workload.isLocal === true &&
+      outcome === "ok" &&
+      (start <= (this.#wipedMs.get(node) ?? -1) ||
+        this.#world.nodes[node as number]?.live !== true);
+    this.#recovery = yield* new FinalClient(this.#workload, this.#cluster, {
+      rng: randomOf(this.#rng.fork(finalName)),
+      timeoutMs,
+      withinMs: this.#world.scenario.expect.convergeWithinMs + leaseMs,
+      nodes: () => this.#liveNodes(),
+      operations: () =>
+        this.#operations().map((one) => (isAtRisk(one) ? { ...one, outcome: "unknown" } : one)),
+    }).run();
+  }
+
+  /** The calls with the workload's ops, also those of the module's own clients. A reply of the wrong shape ends the run. */
+  #operations(calls: readonly Call[] = this.#stage.seen.history): Asked[] {
+    const { replies } = this.#workload;
+    return operationsOf(calls, ({ data, answer, node }): Partial<Asked> | null => {
+      const shape = Object.hasOwn(replies, data?.op) ? replies[data.op] : undefined;
+      if (shape === undefined) return null;
+      const [wanted, fits] = shape;
+      const owner = data.owner === undefined ? {} : { value: data.owner };
+      if (answer?.ok === false) return { ...owner, error: answer.error, redirect: answer.redirect };
+      if (answer === null || fits(answer.value)) return owner;
+      this.#stage.code.fail(
+        `workload ${this.#options.name}: the reply to ${brief(data)} must be ${wanted}, but ` +
+          `${this.#world.nodes[node]?.name} replied ${brief(answer.value)}; to refuse a request, reply with refusal("why")`,
+      );
+      return null;
+    });
+  }
+}
