@@ -109,12 +109,12 @@ export function readModel(given: unknown, initial?: unknown): Model {
 }
 
 function intervalOf(call: Operation, name: ModelName | null): Interval {
-  const { start, end, outcome, client = "" } = call;
+  const { start, end, outcome } = call;
   const op = name === null ? call.op : opOf(name, call);
   if (!Number.isFinite(start)) throw new CallError(call, "start must be a number");
   if (outcome === "unknown") return { ...call, op, end: Infinity, result: undefined };
   if (outcome !== "ok") throw new CallError(call, "outcome must be ok, fail or unknown");
   if (end === null || !Number.isFinite(end) || end < start)
     throw new CallError(call, "end must be a number, and not before start");
-  return { ...call, client, op, end };
+  return { ...call, op, end };
 }

@@ -45,7 +45,7 @@ export function textOf(value: unknown): string {
   if (Array.isArray(value)) return `[${value.map(textOf).join(", ")}]`;
   if (value instanceof Set || value instanceof Map)
     return `{${Array.from<unknown, string>(value, textOf).sort().join(", ")}}`;
-  if (value instanceof Date) return value.toISOString();
+  if ("toISOString" in value) return JSON.stringify(value);
   const entries = Object.entries(value).filter(([, inner]) => inner !== undefined);
   const texts = entries.map(([key, inner]) => `${JSON.stringify(key)}: ${textOf(inner)}`);
   return `{${texts.sort().join(", ")}}`;

@@ -88,7 +88,7 @@ export class Orders {
     this.#isRead = ended.map((call) => model.readOnly?.(call) === true);
     const lastOf = new Map<string, number>();
     ended.forEach(({ client, start, outcome }, i) => {
-      if (client === "" || outcome !== "ok") return;
+      if (!client || outcome !== "ok") return;
       const last = lastOf.get(client);
       if (last !== undefined && this.#at(last).end === start) this.#follows.set(i, last);
       lastOf.set(client, i);

@@ -70,6 +70,8 @@ function sweep(
 ): boolean | null {
   let isExact = true;
   orders.furthest = 0;
+  // Merging lets a call be used again, so a state that grows, such as a list, may grow without end.
+  const lastStep = excess === "merge" ? 4 * meter.steps : Infinity;
   const newLayer = () => ({ table: new Table(orders, meter), prefixes: new Set<Prefix>() });
   const add = (to: ReturnType<typeof newLayer>, prefix: Prefix): void => {
     const rivals = to.table.rivalsOf(prefix);
@@ -98,6 +100,7 @@ function sweep(
     const next = newLayer();
     // The loop also visits the prefixes that it adds to this layer.
     for (const prefix of layer.prefixes) {
+      if (meter.steps > lastStep) break;
       const candidates = orders.candidates(prefix);
       const read = orders.withRead(prefix, candidates);
       if (read !== null) {
@@ -113,6 +116,7 @@ function sweep(
     layer = next;
   }
   layer.table.release();
+  if (meter.steps > lastStep) return null;
   const isFound = layer.prefixes.size > 0;
   return isExact || isFound === (excess === "drop") ? isFound : null;
 }
