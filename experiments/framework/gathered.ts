@@ -6,7 +6,7 @@ import { marked } from "marked";
 import type { Experiment } from "./experiment.ts";
 import { faint, ink, paper, soft } from "../../runtime/lab/plot/palette.ts";
 import type { Results } from "./results.ts";
-import { escaped } from "../../runtime/lab/plot/svg.ts";
+import { escaped } from "../../sim/picture/svg.ts";
 
 export interface Part {
   readonly experiment: Experiment;

@@ -9,7 +9,7 @@ import type { SourceFile } from "./source-tree.ts";
 /** From the top down; "." stands for the folder's own files. Folders on one floor know nothing of each other. */
 const floors: Readonly<Record<string, readonly string[]>> = {
   sim: [
-    "labs shrink random-schema",
+    "labs shrink random-schema picture",
     "run",
     "module catalog",
     "workloads",

@@ -2,7 +2,7 @@
 import { type ScaleBand, scaleBand, scaleLinear, scaleLog } from "d3-scale";
 import type { Axis, Panel } from "./figure.ts";
 import { faint, ink, soft } from "./palette.ts";
-import { element, words } from "./svg.ts";
+import { element, words } from "../../../sim/picture/svg.ts";
 
 /** From a value to a pixel. */
 export interface Scale {

@@ -3,7 +3,7 @@ import { type Box, drawAxes, type Scale, xScale, yScale } from "./axes.ts";
 import type { Figure, Limit, Panel, Series } from "./figure.ts";
 import { drawSeries, symbolAt } from "./marks.ts";
 import { ink, paper, soft } from "./palette.ts";
-import { element, escaped, words } from "./svg.ts";
+import { element, escaped, words } from "../../../sim/picture/svg.ts";
 
 const width = 980;
 const margin = 28;

@@ -13,7 +13,7 @@ import {
 import type { Scale } from "./axes.ts";
 import type { Point, Series } from "./figure.ts";
 import { ink, paper, type Shape } from "./palette.ts";
-import { element, short } from "./svg.ts";
+import { element, short } from "../../../sim/picture/svg.ts";
 
 const symbols = {
   circle: symbolCircle,
