@@ -15,6 +15,7 @@ import {
   nemesisKinds,
   stepKinds,
   triggerActions,
+  untestedReasons,
 } from "../../sim/scenario/scenario.ts";
 
 type Schema = Readonly<Record<string, unknown>>;
@@ -235,6 +236,7 @@ const fields: Fields = {
     object({
       convergeWithinMs: about("time allowed after the last fault is lifted", time, 30_000),
       violations: about("for a scenario that is meant to fail", integer(0, 1e9), 0),
+      allow: about("intended ways of testing nothing", list(choice(...untestedReasons))),
       falseDeaths: about("how often a reachable node may be declared down", integer(0, 1e9)),
     }),
   ),

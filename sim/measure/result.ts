@@ -1,7 +1,7 @@
 /** The result of a run: the object that `patina sim --json` prints. */
 import { shellWord } from "../../core/base/shell-word.ts";
 import type { DropReason } from "../../core/trace/trace-event.ts";
-import type { FaultKind, Scenario } from "../scenario/scenario.ts";
+import type { FaultKind, Scenario, UntestedReason } from "../scenario/scenario.ts";
 import { buildScenario, findBuiltIn } from "../built-in/built-in.ts";
 import type { CheckName } from "../host/check.ts";
 
@@ -12,8 +12,12 @@ export interface RunResult {
   readonly store: "memory" | "sqlite";
   /** The number of nodes at the start. */
   readonly nodes: number;
-  /** Whether the run had exactly the expected number of violations and, if none were expected, converged. */
+  /** Whether the run had exactly the expected number of violations and, if none were expected, converged and tested something. */
   readonly ok: boolean;
+  /** Why a run without violations tested nothing. Among the runs of a sweep or study, it is `ok` all the same. */
+  readonly untested?: Readonly<Partial<Record<UntestedReason, string>>>;
+  /** What may have gone unchecked; absent if nothing. */
+  readonly warnings?: readonly string[];
   /** Whether the live nodes ended with the same data and correct member lists. */
   readonly converged: boolean;
   /** The time from the last disturbance until all live nodes held the same data; null if they never did. */

@@ -22,6 +22,8 @@ import {
 import { isMistake } from "../measure/sql-errors.ts";
 import type { SimWorld } from "../world/world.ts";
 import type { Answer, Call, Failure, StatementResult, Success } from "./api.ts";
+import { timesOf } from "../measure/times.ts";
+import { frozenCopy, type GrowingList } from "./read-only.ts";
 import { objectsOf, storeForm, tagged } from "./statements.ts";
 import type { UserCode } from "../protocol/user-code.ts";
 import { nodeOf, sqlStoreOf } from "./views.ts";
@@ -48,10 +50,10 @@ export class Calls {
   mistake: { readonly call: Call; readonly error: string } | null = null;
   readonly #world: SimWorld;
   readonly #code: UserCode;
-  readonly #history: Call[];
+  readonly #history: GrowingList<Call>;
   readonly #pending = new Set<Pending>();
 
-  constructor(world: SimWorld, code: UserCode, history: Call[]) {
+  constructor(world: SimWorld, code: UserCode, history: GrowingList<Call>) {
     this.#world = world;
     this.#code = code;
     this.#history = history;
@@ -60,11 +62,11 @@ export class Calls {
   /** Starts a call. `deliver` is called once, in a later event. */
   begin(node: SimNode, request: Request, deliver: (answer: Answer) => void): void {
     const { kernel, trace } = this.#world;
-    const id = this.#history.length;
+    const id = this.#history.items.length;
     const startMs = kernel.nowUs / 1000;
-    const call = { id, node: node.n, ...request, startMs, endMs: null, answer: null };
+    const call = { id, node: node.n, ...frozenCopy(request), startMs, endMs: null, answer: null };
     const pending: Pending = { call, node, deliver };
-    this.#history.push(call);
+    this.#history.add(call);
     this.#pending.add(pending);
     trace.write(callLine(kernel.nowUs, call));
     const { timeoutMs } = call.options;
@@ -89,15 +91,14 @@ export class Calls {
   }
 
   counts(): CallCounts {
-    const history = this.#history;
+    const history = this.#history.items;
     const times = history
       .filter(({ answer }) => answer?.ok === true)
-      .map(({ startMs, endMs }) => Math.round(((endMs as number) - startMs) * 1000) / 1000)
-      .sort((a, b) => a - b);
-    const rank = (share: number) => times[Math.ceil(share * times.length) - 1] ?? null;
+      .map(({ startMs, endMs }) => Math.round(((endMs as number) - startMs) * 1000));
+    const { medianMs, p99Ms } = timesOf(times);
     const [made, ok, unanswered] = [history.length, times.length, this.#pending.size];
     const failed = made - ok - unanswered;
-    return { made, ok, failed, unanswered, medianMs: rank(0.5), p99Ms: rank(0.99) };
+    return { made, ok, failed, unanswered, medianMs, p99Ms };
   }
 
   /** Why the node refuses requests now; null if it accepts them. */
@@ -219,7 +220,9 @@ export class Calls {
     if (!this.#pending.delete(pending)) return;
     const { kernel, trace } = this.#world;
     pending.call.endMs = kernel.nowUs / 1000;
-    pending.call.answer = answer;
+    // The client may change the answer that it gets.
+    pending.call.answer = frozenCopy(answer);
+    Object.freeze(pending.call);
     trace.write(answerLine(kernel.nowUs, pending.call, answer));
     pending.deliver(answer);
   }

@@ -20,6 +20,9 @@ import { OwnSpreading } from "./dissemination.ts";
 import { type Filter, Filters } from "./filters.ts";
 import { ObserverView } from "./injection.ts";
 import { Properties } from "./properties.ts";
+import { failedCalls } from "./failed-calls.ts";
+import { GrowingList } from "./read-only.ts";
+import { reasonTexts, type Untested } from "../measure/untested.ts";
 import { RunningScript, type Stage } from "./scripts.ts";
 import { readStatements, storeForm } from "./statements.ts";
 import { UserCode } from "../protocol/user-code.ts";
@@ -47,7 +50,12 @@ export class ModuleRun implements Check {
   constructor(module: SimModule, world: SimWorld, faults: Faults, rng: Rng) {
     const { clients: counts = {}, off = [] } = world.scenario;
     const code = new UserCode(world, rng.fork("libraries"));
-    const seen: Seen = { world, views: [], history: [], state: undefined };
+    const seen: Seen = {
+      world,
+      views: new GrowingList("sim.nodes"),
+      history: new GrowingList("sim.history"),
+      state: undefined,
+    };
     const isOn = ([path]: readonly [string, unknown]): boolean => !off.includes(path);
     const filters = Object.entries(module.filters ?? {}).map(([name, filter]): Filter => {
       const sim = new ObserverView(seen, rng.fork(`filters/${name}`), faults, false);
@@ -104,7 +112,7 @@ export class ModuleRun implements Check {
   }
 
   get history(): readonly Call[] {
-    return this.#stage.seen.history;
+    return this.#stage.seen.history.shown;
   }
 
   /** What the module changes in the header of the trace. */
@@ -191,21 +199,89 @@ export class ModuleRun implements Check {
         if (value !== null && typeof value !== "number") {
           throw new ScenarioError("", `must return a number or null, not ${show(value)}`);
         }
-        // A metric may not be finite, for example 0 divided by 0.
-        this.#metrics[name] = Number.isFinite(value) ? value : null;
+        // 0 divided by 0 is no value. Infinity is one: it often stands for "never".
+        this.#metrics[name] = Number.isNaN(value) ? null : value;
       });
     }
+    const { history, views } = this.#stage.seen;
+    for (const list of [history, views]) this.code.attempt("module", () => list.verify());
+  }
+
+  /** Whether fault scripts are on, and have no filtered messages to look after. */
+  get wantsFaults(): boolean {
+    const hasScripts = this.#scripts.some(([{ path }]) => path.startsWith("faults."));
+    return hasScripts && Object.values(this.filters.counts).every((count) => count === 0);
+  }
+
+  /** @param isMeasured whether the run has a window or belongs to a study, and so has a purpose without properties */
+  untested(isMeasured: boolean): Untested {
+    // Listed calls are what shrinking has left of a failure. A mended protocol may refuse them all.
+    const isListed = this.#world.scenario.calls !== undefined;
+    const failed = isListed ? null : failedCalls(this.history, this.workload !== null);
+    const isBare = !this.#hasProperties && this.settling !== null && this.#scripts.length === 0;
+    const [cutOff] = this.#hasProperties && this.history.length > 0 ? [] : this.#cutOff();
+    return {
+      ...(failed !== null && { "failed-calls": failed }),
+      ...(isBare && !isMeasured && { "no-properties": reasonTexts["no-properties"] }),
+      ...(cutOff !== undefined && { "unfinished-clients": cutOff }),
+    };
+  }
+
+  /** Whether anything but the assertions of its scripts looks at the run. */
+  get #hasProperties(): boolean {
+    const {
+      always,
+      eventually,
+      finally: atEnd,
+      sometimes,
+      metrics,
+      observe,
+      workload,
+    } = this.#module;
+    const names = Object.keys({ ...always, ...eventually, ...atEnd, ...sometimes, ...metrics });
+    return names.length > 0 || (observe ?? workload) !== undefined;
+  }
+
+  /** Describes the clients of which no copy has returned or gone round a loop. */
+  #cutOff(): string[] {
+    return Object.keys(this.#module.clients ?? {}).flatMap((name) => {
+      const copies = this.#scripts.filter(([{ path }]) => path === `clients.${name}`);
+      const [first] = copies[0] ?? [];
+      if (first === undefined || copies.some(([{ cutOffAt }]) => cutOffAt === null)) return [];
+      return `clients.${name} was cut off at ${first.cutOffAt}, and the code after it never ran; raise durationMs`;
+    });
+  }
+
+  #warnings(): string[] {
+    if (this.#world.violations.length > 0) return [];
+    const { allow = [] } = this.#world.scenario.expect;
+    const isUnchecked =
+      !this.#hasProperties && this.settling !== null && !allow.includes("no-properties");
+    return [
+      ...(this.workload?.warnings ?? []),
+      ...(isUnchecked ? [reasonTexts["no-properties"]] : []),
+      ...(allow.includes("unfinished-clients") ? [] : this.#cutOff()),
+    ];
   }
 
   result(): Pick<
     RunResult,
-    "calls" | "workload" | "filtered" | "filteredBy" | "metrics" | "sometimes" | "ownProtocol"
+    | "calls"
+    | "workload"
+    | "warnings"
+    | "filtered"
+    | "filteredBy"
+    | "metrics"
+    | "sometimes"
+    | "ownProtocol"
   > {
     const { clients, filters, metrics, sometimes } = this.#module;
     const values = Object.keys(metrics ?? {}).map((name) => [name, this.#metrics[name] ?? null]);
+    const warnings = this.#warnings();
     const hasCalls = clients !== undefined || this.history.length > 0;
     return {
       ...(this.settling === null ? {} : { ownProtocol: true }),
+      ...(warnings.length > 0 && { warnings }),
       ...(hasCalls ? { calls: this.#stage.calls.counts() } : {}),
       ...(this.workload && { workload: this.workload.result() }),
       ...(filters === undefined

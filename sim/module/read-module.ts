@@ -15,6 +15,7 @@ import { mergeSettings, readSettings } from "../scenario/parse-settings.ts";
 import { maxCopies, type Scenario } from "../scenario/scenario.ts";
 import { readWorkloadOptions } from "../workloads/read-workload.ts";
 import type { SimModule, Steps } from "./api.ts";
+import { frozenCopy } from "./read-only.ts";
 import { readStatements } from "./statements.ts";
 
 const namedFunctions = [
@@ -171,7 +172,7 @@ export function withModule(given: Scenario, module: SimModule | undefined): Scen
       fault.kind === "schema" ? { ...fault, schema: added(fault.schema) } : fault,
     ),
     ...(settings === undefined ? {} : { settings }),
-    params: { ...params, ...scenario.params },
+    params: frozenCopy({ ...params, ...scenario.params }),
     clients: { ...clients, ...scenario.clients },
   };
 }

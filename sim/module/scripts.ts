@@ -46,6 +46,9 @@ export interface Stage {
 /** A script that is resumed this often without time passing is assumed to be in an endless loop. */
 const maxStepsAtOnce = 100_000;
 
+/** How far back to look for the previous round of a loop. */
+const recentSteps = 100;
+
 class Forgotten extends ScenarioError {}
 
 /** What a script waits for. */
@@ -58,6 +61,16 @@ class Step {
   constructor(name: string, begin: Step["begin"]) {
     this.name = name;
     this.begin = begin;
+  }
+
+  /** Identifies the place in the script, without the frames of whatever resumed it. */
+  get place(): string {
+    return this.#origin.stack?.split("#next")[0] ?? "";
+  }
+
+  /** Such as `sleep() (shop.ts:12)`. */
+  get text(): string {
+    return describeError(Object.assign(new Error(`${this.name}()`), { stack: this.#origin.stack }));
   }
 
   /**
@@ -79,23 +92,35 @@ export class RunningScript extends SimView implements Client {
   readonly index: number;
   readonly #stage: Stage;
   /** The script's name in error messages, such as `clients.buyer`. */
-  readonly #path: string;
+  readonly path: string;
   /** The step that the script has created but not yet waited for. */
   #made: Step | null = null;
+  /** The latest steps; empty once the script has returned. */
+  #recent: Step[] = [];
   #stepUs = -1;
   #stepsAtOnce = 0;
 
   constructor(stage: Stage, rng: Rng, path: string, name: string, index: number) {
     super(stage.seen, rng, name);
     this.#stage = stage;
-    this.#path = path;
+    this.path = path;
     this.name = name;
     this.index = index;
   }
 
   start(script: Script): void {
-    const steps = this.#stage.code.attempt(this.#path, () => readScript(script(this)));
+    const steps = this.#stage.code.attempt(this.path, () => readScript(script(this)));
     if (steps !== undefined) this.#stage.seen.world.after(0, () => this.#resume(steps));
+  }
+
+  /**
+   * The wait in which the run's end found the script, if the code after it has never run. Null for a script that
+   * has returned, or that goes round a loop.
+   */
+  get cutOffAt(): string | null {
+    const last = this.#recent.at(-1);
+    if (last === undefined) return null;
+    return this.#recent.find(({ place }) => place === last.place) === last ? last.text : null;
   }
 
   sleep(ms: number): Steps {
@@ -222,7 +247,7 @@ export class RunningScript extends SimView implements Client {
 
   #resume(steps: Steps<unknown>, result?: unknown): void {
     const stage = this.#stage;
-    const step = stage.code.attempt(this.#path, () => {
+    const step = stage.code.attempt(this.path, () => {
       const { done, value } = this.#next(steps, result);
       if (value === this.#made) this.#made = null;
       if (this.#made !== null) throw this.#made.forgotten();
@@ -236,6 +261,8 @@ export class RunningScript extends SimView implements Client {
       this.#countStep();
       return value;
     });
+    if (step === undefined) this.#recent = [];
+    else if (this.#recent.push(step) > recentSteps) this.#recent.shift();
     if (step !== undefined && !stage.over) step.begin((next) => this.#resume(steps, next));
   }
 

@@ -10,13 +10,16 @@ import type { SimWorld } from "../world/world.ts";
 import type { Call, NodeRef, NodeView, Sim, SqlParams } from "./api.ts";
 import type { Random } from "../protocol/api.ts";
 import { randomOf } from "../protocol/random.ts";
+import { frozenCopy, type GrowingList } from "./read-only.ts";
 import { objectsOf, readStatement, storeForm } from "./statements.ts";
 
 /** What all views of one run have in common. */
 export interface Seen {
   readonly world: SimWorld;
-  readonly views: NodeView[];
-  readonly history: Call[];
+  readonly views: GrowingList<NodeView>;
+  readonly history: GrowingList<Call>;
+  /** A frozen copy, made when it is first asked for. */
+  scenario?: Scenario;
   state: unknown;
 }
 
@@ -36,11 +39,12 @@ export class SimView implements Sim {
   }
 
   get scenario(): Scenario {
-    return this.#seen.world.scenario;
+    this.#seen.scenario ??= frozenCopy(this.#seen.world.scenario);
+    return this.#seen.scenario;
   }
 
   get params(): unknown {
-    return this.scenario.params;
+    return this.#seen.world.scenario.params;
   }
 
   get state(): unknown {
@@ -49,10 +53,10 @@ export class SimView implements Sim {
 
   get nodes(): readonly NodeView[] {
     const { world, views } = this.#seen;
-    while (views.length < world.nodes.length) {
-      views.push(new ViewOfNode(world, world.nodes[views.length] as SimNode));
+    while (views.items.length < world.nodes.length) {
+      views.add(new ViewOfNode(world, world.nodes[views.items.length] as SimNode));
     }
-    return views;
+    return views.shown;
   }
 
   get live(): readonly NodeView[] {
@@ -60,7 +64,7 @@ export class SimView implements Sim {
   }
 
   get history(): readonly Call[] {
-    return this.#seen.history;
+    return this.#seen.history.shown;
   }
 
   log(text: string): void {

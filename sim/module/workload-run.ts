@@ -94,7 +94,7 @@ export class WorkloadRun {
     else if (this.#isHealed()) this.#report(recovery);
     else if (recovery.verdict !== "ok")
       this.warnings.push(
-        `not a failure, since faults are permanent: ${recovery.text.split("\n")[0]}`,
+        "the nodes did not recover or agree, which is not required under permanent faults",
       );
   }
 
@@ -142,12 +142,12 @@ export class WorkloadRun {
     } = call;
     const options = { timeoutMs, readOnly: data.op === "read" };
     const request = { client, op: "request", data, statements: [], options } as const;
-    const id = stage.seen.history.length;
+    const id = stage.seen.history.items.length;
     if (!stage.over) this.made.push({ atMs: this.#cluster.nowMs(), ...call });
     let asked!: Asked;
     yield (resume) =>
       stage.calls.begin(this.#world.nodes[node] as SimNode, request, () => {
-        [asked] = this.#operations(stage.seen.history.slice(id, id + 1)) as [Asked];
+        [asked] = this.#operations(stage.seen.history.items.slice(id, id + 1)) as [Asked];
         this.#ended.push(asked);
         stage.answered(node);
         resume();
@@ -175,7 +175,7 @@ export class WorkloadRun {
   }
 
   /** The calls with the workload's ops, also those of the module's own clients. A reply of the wrong shape ends the run. */
-  #operations(calls: readonly Call[] = this.#stage.seen.history): Asked[] {
+  #operations(calls: readonly Call[] = this.#stage.seen.history.items): Asked[] {
     const { replies } = this.#workload;
     return operationsOf(calls, ({ data, answer, node }): Partial<Asked> | null => {
       const shape = Object.hasOwn(replies, data?.op) ? replies[data.op] : undefined;

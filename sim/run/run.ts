@@ -51,6 +51,7 @@ import type { GivenStoreFactory } from "../store/store-factory.ts";
 import { memoryStores } from "../store/memory-disk.ts";
 import { forgetPrepared } from "../store/prepared.ts";
 import { SimTrace } from "../measure/trace.ts";
+import { judged, reasonTexts, type Untested } from "../measure/untested.ts";
 import { WindowMeter } from "./window.ts";
 import { type RanTask, SimWorld } from "../world/world.ts";
 
@@ -555,7 +556,7 @@ export class Run {
     const ofModule = this.#module?.result();
     const window = this.#meter?.report(ofModule?.calls === undefined ? null : this.history);
     const sides = world.sides?.length ?? 1;
-    return {
+    const result: RunResult = {
       scenario: scenario.name,
       seed: this.#seed,
       store: this.#options.storeFactory?.name ?? "memory",
@@ -589,6 +590,21 @@ export class Run {
       ...(window && { window }),
       ...(errors.length === 0 ? {} : { errors }),
       ...ofModule,
+    };
+    return judged(result, scenario, this.#untested(result));
+  }
+
+  #untested({ writes, calls, faults, errors }: RunResult): Untested {
+    const wantsFaults = this.scenario.faults.length > 0 || this.#module?.wantsFaults === true;
+    const hasWritten = writes.acked + (writes.unchanged ?? 0) + (calls?.ok ?? 0) > 0;
+    const error = errors?.[0]?.error ?? "the node was down";
+    return {
+      ...(writes.failed > 0 &&
+        !hasWritten && { "failed-calls": `every transaction failed: ${error}` }),
+      ...(wantsFaults &&
+        Object.keys(faults).length === 0 && { "no-faults": reasonTexts["no-faults"] }),
+      ...(!this.world.nodes.some(({ live }) => live) && { "no-nodes": reasonTexts["no-nodes"] }),
+      ...this.#module?.untested(this.#meter !== null),
     };
   }
 

@@ -21,7 +21,7 @@ import { readClocks, readNetwork, readNodes } from "./parse-network.ts";
 import { readNodeNumber, readSpan, readWorkload } from "./parse-workload.ts";
 import { mergeSettings, readSettings } from "./parse-settings.ts";
 import type { PlannedCall, Scenario, ScenarioFile, WindowSpec } from "./scenario.ts";
-import { defaultSchema, maxCopies } from "./scenario.ts";
+import { defaultSchema, maxCopies, untestedReasons } from "./scenario.ts";
 import { checkTimeline } from "./timeline.ts";
 
 export type ParsedScenario =
@@ -196,7 +196,15 @@ function readCalls(json: unknown, nodes: number): PlannedCall[] {
 }
 
 function readExpect(json: unknown): Scenario["expect"] {
-  const o = readObject(json ?? {}, "expect", ["convergeWithinMs", "violations", "falseDeaths"]);
+  const o = readObject(json ?? {}, "expect", [
+    "convergeWithinMs",
+    "violations",
+    "falseDeaths",
+    "allow",
+  ]);
+  const allow = readArray(o["allow"] ?? [], "expect.allow").map((reason, i) =>
+    readOneOf(reason, `expect.allow[${i}]`, untestedReasons),
+  );
   const falseDeaths = o["falseDeaths"] ?? null;
   return {
     convergeWithinMs: readNumber(
@@ -206,6 +214,7 @@ function readExpect(json: unknown): Scenario["expect"] {
       maxDurationMs,
     ),
     violations: readInteger(o["violations"] ?? 0, at("expect", "violations"), 0, 1e9),
+    ...(allow.length > 0 && { allow }),
     ...(falseDeaths === null
       ? {}
       : { falseDeaths: readInteger(falseDeaths, at("expect", "falseDeaths"), 0, 1e9) }),

@@ -35,6 +35,8 @@ export interface Scenario {
     readonly violations: number;
     /** How many times a node may declare a running, reachable node down. Not checked if absent. */
     readonly falseDeaths?: number;
+    /** The ways of testing nothing that are intended, and do not fail the run. */
+    readonly allow?: readonly UntestedReason[];
   };
   /** Timing of membership: `core/swim`'s profiles. */
   readonly profile: "lan" | "wan" | "fast";
@@ -66,6 +68,18 @@ export interface Scenario {
   /** The default seed for runs. A shrunk scenario carries the seed with which it fails. */
   readonly seed: string | null;
 }
+
+/** The values of `UntestedReason`. */
+export const untestedReasons = [
+  "failed-calls",
+  "no-faults",
+  "no-nodes",
+  "no-properties",
+  "unfinished-clients",
+] as const;
+
+/** Why a run tested nothing. */
+export type UntestedReason = (typeof untestedReasons)[number];
 
 /** A request of a workload's client at a fixed time. */
 export interface PlannedCall {

@@ -1,4 +1,5 @@
 /** The part of a sweep's report about SQL errors and a module. It does not depend on the order of the runs. */
+import { countUntested, type UntestedCounts } from "../../../sim/measure/untested.ts";
 import type { RunResult } from "../../../sim/measure/result.ts";
 import { median } from "../common/format.ts";
 
@@ -12,6 +13,12 @@ export interface ModuleTotals {
   readonly sometimes?: Readonly<Record<string, number>>;
   /** Computed over the runs that have a value; null if none has. A shard also has the `values`. */
   readonly metrics?: Readonly<Record<string, MetricSummary | null>>;
+  /** The measures of a workload, as `metrics`. */
+  readonly workload?: Readonly<Record<string, MetricSummary | null>>;
+  /** How many runs tested nothing, by reason. */
+  readonly untested?: UntestedCounts;
+  /** How many runs had each warning. */
+  readonly warned?: Readonly<Record<string, number>>;
 }
 
 interface ErrorTotal {
@@ -24,10 +31,13 @@ interface MetricSummary {
   readonly median: number;
   readonly least: number;
   readonly most: number;
+  /** How many runs have no value; absent if all have one. */
+  readonly leftOut?: number;
   readonly values?: readonly number[];
 }
 
 const maxErrors = 20;
+const workloadMeasures = ["availability", "medianMs", "p99Ms", "messagesPerOp"] as const;
 
 export class ModuleTally {
   readonly #errors = new Map<string, ErrorTotal>();
@@ -35,17 +45,21 @@ export class ModuleTally {
   readonly #filteredBy = new Map<string, number>();
   readonly #metrics = new Map<string, number[]>();
   #calls: ModuleTotals["calls"];
+  readonly #workload = new Map<string, number[]>();
+  readonly #warned = new Map<string, number>();
+  #untested: UntestedCounts = {};
   #isOwn = false;
 
   /** Adds a run, or the report of a shard. */
-  add({
-    errors,
-    calls,
-    filteredBy,
-    sometimes,
-    metrics,
-    ownProtocol,
-  }: RunResult | ModuleTotals): void {
+  add(part: RunResult | ModuleTotals): void {
+    const { errors, calls, filteredBy, sometimes, metrics, workload, ownProtocol } = part;
+    this.#untested = countUntested(this.#untested, part.untested);
+    const warned =
+      "traceHash" in part
+        ? part.warnings?.map((text) => [text, 1] as const)
+        : Object.entries(part.warned ?? {});
+    for (const [text, runs] of warned ?? [])
+      this.#warned.set(text, (this.#warned.get(text) ?? 0) + runs);
     this.#isOwn ||= ownProtocol === true;
     for (const { error, code, count } of errors ?? []) {
       this.#errors.set(error, {
@@ -71,22 +85,16 @@ export class ModuleTally {
       this.#sometimes.set(name, (this.#sometimes.get(name) ?? 0) + Number(runs));
     }
     for (const [name, value] of Object.entries<number | MetricSummary | null>(metrics ?? {})) {
-      const values = this.#metrics.get(name) ?? [];
-      for (const one of typeof value === "number" ? [value] : (value?.values ?? []))
-        values.push(one);
-      this.#metrics.set(name, values);
+      gather(this.#metrics, name, value);
     }
+    if (workload === undefined) return;
+    for (const name of workloadMeasures) gather(this.#workload, name, workload[name] ?? null);
   }
 
-  totals(isShard: boolean): ModuleTotals {
+  totals(isShard: boolean, runs: number): ModuleTotals {
     const errors = [...this.#errors.values()]
       .toSorted((a, b) => b.count - a.count || (a.error < b.error ? -1 : 1))
       .slice(0, isShard ? undefined : maxErrors);
-    const metrics = Array.from(this.#metrics, ([name, all]) => {
-      const values = all.toSorted((a, b) => a - b);
-      const summary = { median: median(values), least: values[0], most: values.at(-1) };
-      return [name, values.length === 0 ? null : { ...summary, ...(isShard ? { values } : {}) }];
-    });
     return {
       ...(this.#isOwn ? { ownProtocol: true } : {}),
       ...(errors.length === 0 ? {} : { errors }),
@@ -99,9 +107,39 @@ export class ModuleTally {
             ),
           }),
       ...(this.#sometimes.size === 0 ? {} : { sometimes: Object.fromEntries(this.#sometimes) }),
-      ...(metrics.length === 0 ? {} : { metrics: Object.fromEntries(metrics) }),
+      ...(this.#metrics.size > 0 && { metrics: summaries(this.#metrics, isShard, runs) }),
+      ...(this.#workload.size > 0 && { workload: summaries(this.#workload, isShard, runs) }),
+      ...(Object.keys(this.#untested).length > 0 && { untested: this.#untested }),
+      ...(this.#warned.size > 0 && {
+        warned: Object.fromEntries([...this.#warned].toSorted(([a], [b]) => (a < b ? -1 : 1))),
+      }),
     };
   }
+}
+
+function gather(
+  all: Map<string, number[]>,
+  name: string,
+  value: number | MetricSummary | null,
+): void {
+  const values = all.get(name) ?? [];
+  for (const one of typeof value === "number" ? [value] : (value?.values ?? [])) values.push(one);
+  all.set(name, values);
+}
+
+function summaries(
+  all: Map<string, number[]>,
+  isShard: boolean,
+  runs: number,
+): ModuleTotals["metrics"] {
+  const entries = Array.from(all, ([name, unsorted]) => {
+    if (unsorted.length === 0) return [name, null];
+    const values = unsorted.toSorted((a, b) => a - b);
+    const summary = { median: median(values), least: values[0], most: values.at(-1) };
+    const leftOut = runs - values.length;
+    return [name, { ...summary, ...(leftOut > 0 && { leftOut }), ...(isShard && { values }) }];
+  });
+  return Object.fromEntries(entries);
 }
 
 /** The names of the `sometimes` properties that were never true in any run. */

@@ -1,5 +1,11 @@
 /** The lines of `patina sim` about SQL errors and a module. */
-import type { RunResult } from "../../../sim/measure/result.ts";
+import { reasonTexts, type Untested, type UntestedCounts } from "../../../sim/measure/untested.ts";
+import type {
+  CallCounts,
+  OperationCounts,
+  RunResult,
+  WorkloadReport,
+} from "../../../sim/measure/result.ts";
 import { isMistake } from "../../../sim/measure/sql-errors.ts";
 import { escapeForTerminal } from "../../engine/observe/terminal-escape.ts";
 import { formatCount, formatDuration, plural } from "../common/format.ts";
@@ -11,19 +17,27 @@ type Fact = readonly [name: string, text: string];
 const maxErrors = 5;
 
 export function runFacts(result: RunResult, paint: Paint): Fact[] {
-  const { calls, filtered, sometimes = {}, metrics = {} } = result;
+  const {
+    calls,
+    filtered,
+    sometimes = {},
+    metrics = {},
+    workload,
+    untested,
+    warnings = [],
+  } = result;
+  const others = warnings.filter((text) => !Object.values(untested ?? {}).includes(text));
   const facts: Fact[] = [];
-  if (calls !== undefined) {
-    const { medianMs, p99Ms } = calls;
-    const times =
-      medianMs === null || p99Ms === null
-        ? ""
-        : `; median ${formatDuration(medianMs)}, 99th percentile ${formatDuration(p99Ms)}`;
-    facts.push(["calls", callsText(calls) + times]);
-  }
+  if (workload !== undefined) facts.push(...workloadFacts(workload));
+  else if (calls !== undefined) facts.push(["calls", callsText(calls) + timesText(calls)]);
   if (filtered !== undefined) facts.push(["filtered", countsText(filtered)]);
   return [
     ...facts,
+    ...untestedFacts(untested, paint),
+    ...listed(
+      "warning",
+      others.map((text) => paint("yellow", text)),
+    ),
     ...idleFilterFacts(result, paint),
     ...errorFacts(result, paint),
     ...listed(
@@ -38,7 +52,7 @@ export function runFacts(result: RunResult, paint: Paint): Fact[] {
 }
 
 export function sweepFacts(totals: ModuleTotals, paint: Paint): Fact[] {
-  const { calls, sometimes = {}, metrics = {} } = totals;
+  const { calls, sometimes = {}, metrics = {}, workload = {}, warned = {} } = totals;
   return [
     ...listed("calls", calls === undefined ? [] : [callsText(calls)]),
     ...idleFilterFacts(totals, paint),
@@ -50,15 +64,60 @@ export function sweepFacts(totals: ModuleTotals, paint: Paint): Fact[] {
           `${name}: ${runs === 0 ? paint("red", "never") : `in ${plural(runs, "run")}`}`,
       ),
     ),
+    ...listed("metrics", summaryLines(metrics)),
+    ...listed("workload", summaryLines(workload)),
+    ...listed("", "medianMs" in workload ? ["times leave out calls that failed or timed out"] : []),
     ...listed(
-      "metrics",
-      Object.entries(metrics).map(([name, all]) =>
-        all === null
-          ? `${name}: none`
-          : `${name}: median ${numberText(all.median)}, from ${numberText(all.least)} to ${numberText(all.most)}`,
+      "warning",
+      Object.entries(warned).map(([text, runs]) =>
+        paint("yellow", `in ${plural(runs, "run")}: ${text}`),
       ),
     ),
+    ...untestedFacts(totals.untested, paint),
   ];
+}
+
+function summaryLines(summaries: NonNullable<ModuleTotals["metrics"]>): string[] {
+  return Object.entries(summaries).map(([name, all]) => {
+    if (all === null) return `${name}: none`;
+    const leftOut = all.leftOut === undefined ? "" : `; no value in ${plural(all.leftOut, "run")}`;
+    return `${name}: median ${numberText(all.median)}, from ${numberText(all.least)} to ${numberText(all.most)}${leftOut}`;
+  });
+}
+
+function workloadFacts({ name, availability, messagesPerOp, stable, ops }: WorkloadReport): Fact[] {
+  const share = availability === null ? "none" : `${Math.floor(availability * 1000) / 10} %`;
+  const cost =
+    messagesPerOp === null ? "" : `, ${messagesPerOp.toFixed(1)} messages per successful call`;
+  const lines = Object.entries(ops).map(([op, counts]) => {
+    const { made, ok, redirected } = counts;
+    const ends = { ok, ...(redirected > 0 && { redirected }), failed: made - ok - redirected };
+    return `${op}: ${countsText(ends)}${timesText(counts)}`;
+  });
+  const { medianMs = null, maxMs = null } = stable ?? {};
+  if (medianMs !== null && maxMs !== null)
+    lines.push(
+      `in every read after ${formatDuration(medianMs)} (median), ${formatDuration(maxMs)} at worst`,
+    );
+  return listed("workload", [`${name}: availability ${share}${cost}`, ...lines]);
+}
+
+function timesText({ made, ok, medianMs, p99Ms }: CallCounts | OperationCounts): string {
+  if (medianMs === null || p99Ms === null) return "";
+  const of = ok === made ? "" : ` (of the ${formatCount(ok)} ok only)`;
+  return `; median ${formatDuration(medianMs)}, 99th percentile ${formatDuration(p99Ms)}${of}`;
+}
+
+/** @param untested the texts of a run, or the counts of a sweep */
+function untestedFacts(untested: Untested | UntestedCounts | undefined, paint: Paint): Fact[] {
+  if (untested === undefined) return [];
+  const lines = Object.entries<string | number>(untested).map(([reason, found]) =>
+    typeof found === "string"
+      ? escapeForTerminal(found)
+      : `in ${plural(found, "run")}: ${reasonTexts[reason as keyof Untested]}`,
+  );
+  const remedy = `if that is intended: --set 'expect.allow=${JSON.stringify(Object.keys(untested))}'`;
+  return listed("untested", [...lines.map((line) => paint("yellow", line)), remedy]);
 }
 
 /** How a run of a module's own protocol ended. */

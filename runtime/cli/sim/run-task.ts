@@ -5,6 +5,7 @@
 import { writeFileSync } from "node:fs";
 import { shellWord } from "../../../core/base/shell-word.ts";
 import { firstSqlEntry } from "../../../sim/run/needs-sql.ts";
+import { excused } from "../../../sim/measure/untested.ts";
 import type { RunResult } from "../../../sim/measure/result.ts";
 import { createRun } from "../../../sim/run/run.ts";
 import type { Progress, Run } from "../../../sim/run/run.ts";
@@ -80,7 +81,7 @@ export async function runAlone(
 
 /** A run of a sweep. It writes its files only if it fails, with its number before the extension. */
 export async function runOfSweep(plan: RunPlan, seed: string, run: number): Promise<TaskResult> {
-  const first = await runOnce(plan, seed, { trace: null, dump: null });
+  const first = excused(await runOnce(plan, seed, { trace: null, dump: null }));
   const result: TaskResult = {
     run,
     ...withRepro(plan, seed, plan.doublecheck ? await withDoublecheck(plan, seed, first) : first),
@@ -176,5 +177,5 @@ function withRepro(plan: RunPlan, seed: string, result: TaskResult): TaskResult 
 
 /** The result without its wall-clock time: everything that must be the same in a repeated run. */
 function withoutWallTime(result: RunResult): string {
-  return JSON.stringify({ ...result, wallMs: 0 });
+  return JSON.stringify({ ...excused(result), wallMs: 0 });
 }

@@ -8,6 +8,7 @@ import { sweepText } from "./sim-text.ts";
 import { mergeStudies, printStudy } from "./study.ts";
 import { mergeReports } from "./sweep-report.ts";
 import type { SweepReport } from "./sweep-report.ts";
+import { resultJson } from "./result-json.ts";
 import type { Terminal } from "../common/terminal.ts";
 
 /**
@@ -26,7 +27,7 @@ export function mergeCommand(
     checkStudyFiles({ csv, plot });
     const study = mergeStudies(merged, parts, measure);
     asUsage(() => printStudy(study, { csv, plot }, flags.json === true, terminal));
-  } else if (flags.json === true) terminal.print(JSON.stringify(merged));
+  } else if (flags.json === true) terminal.print(resultJson(merged));
   else for (const line of sweepText(merged, terminal.paint)) terminal.print(line);
   return merged.ok ? exitCodes.ok : exitCodes.failure;
 }

@@ -1,5 +1,6 @@
 /** What `patina sim` prints for people. */
 import type { RunResult, Times } from "../../../sim/measure/result.ts";
+import { failingReasons } from "../../../sim/measure/untested.ts";
 import { disagreement, type Outcome } from "../../../sim/measure/verdict.ts";
 import { formatBytes, formatCount, formatDuration, plural } from "../common/format.ts";
 import { formatTable } from "../common/table.ts";
@@ -116,7 +117,7 @@ function verdict(result: TaskResult, paint: Paint): string {
         : `${result.sides === undefined ? "all agree" : `each of ${result.sides} sides agrees`} ${formatDuration(result.convergedAfterMs)} after the last disturbance`;
   const found =
     result.violations.length === 0 ? "" : `; ${plural(result.violations.length, "violation")}`;
-  return `${mark(result.ok, paint)} ${title}: ${agreement}${found}${twice}`;
+  return `${mark(result.ok, paint)} ${title}: ${result.untested === undefined ? agreement : "tested nothing"}${found}${twice}`;
 }
 
 /** The part of a result that `disagreement` needs. */
@@ -164,9 +165,12 @@ export function sweepVerdict(report: SweepReport, paint: Paint): string {
   const failed = report.failed.length;
   const shard =
     report.shard === undefined ? "" : ` (shard ${report.shard.index} of ${report.shard.of})`;
+  const isUntested =
+    report.shard === undefined && failingReasons(report.untested ?? {}, report.runs).length > 0;
   const never = report.shard === undefined ? neverHappened(report) : [];
   const found =
     (failed === 0 ? "none failed" : `${formatCount(failed)} failed`) +
+    (isUntested ? "; too many runs tested nothing" : "") +
     (never.length === 0 ? "" : `; never happened: ${never.join(", ")}`);
   const nodes = report.nodes === "default" ? "" : ` of ${report.nodes} nodes`;
   return `${mark(report.ok, paint)} ${report.scenario}: ${plural(report.runs, "run")}${nodes}${shard}, ${found}`;

@@ -11,6 +11,7 @@ import { planScenarios } from "./sim-options.ts";
 import type { PlannedScenario, SimFlags } from "./sim-options.ts";
 import { runText, sweepText } from "./sim-text.ts";
 import { sweep } from "./sweep.ts";
+import { resultJson } from "./result-json.ts";
 import type { Terminal } from "../common/terminal.ts";
 
 /** @throws CliError for a usage error or an invalid scenario, before anything runs. */
@@ -67,7 +68,7 @@ async function runSingle(
   );
   terminal.clearProgress();
   const files = [plan.trace, plan.dump].filter((path) => path !== null);
-  if (flags.json === true) terminal.print(JSON.stringify(result));
+  if (flags.json === true) terminal.print(resultJson(result));
   else for (const line of runText(result, files, terminal.paint)) terminal.print(line);
   if (planned.shrink !== null) {
     const { shrinkRun } = await import("./sim-shrink.ts");
@@ -87,7 +88,7 @@ async function runSweep(
     { name, plans: [plan], seed, runs, shard: flags.shard ?? null, jobs: flags.jobs ?? null },
     terminal,
   );
-  if (flags.json === true) terminal.print(JSON.stringify(report));
+  if (flags.json === true) terminal.print(resultJson(report));
   else for (const line of sweepText(report, terminal.paint)) terminal.print(line);
   if (planned.shrink !== null) {
     const first = report.failed.find(({ violations }) => violations.length > 0);

@@ -9,7 +9,7 @@ import { failedLines, sweepVerdict } from "./sim-text.ts";
 import type { StudyReport } from "./study.ts";
 
 export function studyText(report: StudyReport, files: readonly string[], paint: Paint): string[] {
-  const { study, seed, errors, filteredBy, sometimes } = report;
+  const { study, seed, errors, filteredBy, sometimes, untested, warned } = report;
   const keys = Object.keys(study.vary);
   const measures = shownMeasures(study);
   const rows = study.cells.map((cell) => [
@@ -26,7 +26,7 @@ export function studyText(report: StudyReport, files: readonly string[], paint: 
   const facts = [
     ["seeds", `${seed}/1 to ${seed}/${study.runs}${keys.length > 0 ? " for each line" : ""}`],
     ["time", `${formatDuration(report.virtualMs)} virtual in ${formatDuration(report.wallMs)}`],
-    ...sweepFacts({ errors, filteredBy, sometimes }, paint),
+    ...sweepFacts({ errors, filteredBy, sometimes, untested, warned }, paint),
     ...files.map((file) => ["written", file]),
   ];
   const caption =

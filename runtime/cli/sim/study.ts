@@ -8,6 +8,7 @@ import { studyPlot } from "../../lab/study/plot.ts";
 import { type StudyData, studyCsv, summed } from "../../lab/study/summary.ts";
 import { exitCodes, systemReason, usageError } from "../common/exit-codes.ts";
 import { plural } from "../common/format.ts";
+import { resultJson } from "./result-json.ts";
 import type { Terminal } from "../common/terminal.ts";
 import { asUsage } from "./key-values.ts";
 import type { RunPlan, TaskResult } from "./run-task.ts";
@@ -102,7 +103,7 @@ export function printStudy(
     }
   };
   const files = [csv, plot].filter((path) => path !== null);
-  const lines = json ? [JSON.stringify(report)] : studyText(report, files, terminal.paint);
+  const lines = json ? [resultJson(report)] : studyText(report, files, terminal.paint);
   try {
     if (csv !== null) write("--csv", csv, studyCsv(report.study));
     if (plot !== null) write("--plot", plot, studyPlot(report.study, report.scenario));

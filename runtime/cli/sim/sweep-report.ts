@@ -2,6 +2,7 @@
  * The report of a sweep over seeds. Totals are summed as integers and results are sorted by run, so the report does not
  * depend on threads or shards.
  */
+import { failingReasons } from "../../../sim/measure/untested.ts";
 import type { RunResult } from "../../../sim/measure/result.ts";
 import { usageError } from "../common/exit-codes.ts";
 import { median, percentile } from "../common/format.ts";
@@ -96,12 +97,16 @@ export class SweepTally {
   report(head: SweepHead, wallMs: number, shard: Omit<ShardPart, "samples"> | null): SweepReport {
     const failed = this.#failed.toSorted((a, b) => (a.run ?? 0) - (b.run ?? 0));
     const samples = this.#samples.toSorted((a, b) => a[0] - b[0]);
-    const ofModule = this.#module.totals(shard !== null);
+    const ofModule = this.#module.totals(shard !== null, this.#runs);
+    const isTested =
+      neverHappened(ofModule).length +
+        failingReasons(ofModule.untested ?? {}, this.#runs).length ===
+      0;
     const unsettled = samples.length === 0 ? 0 : this.#runs - samples.length;
     return {
       runs: this.#runs,
       // A `sometimes` that was never true in this shard may be true in another.
-      ok: failed.length === 0 && (shard !== null || neverHappened(ofModule).length === 0),
+      ok: failed.length === 0 && (shard !== null || isTested),
       failed,
       virtualMs: this.#virtualUs / 1000,
       wallMs: Math.round(wallMs * 10) / 10,

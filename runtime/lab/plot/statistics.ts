@@ -49,6 +49,7 @@ export function quantile(sorted: ArrayLike<number>, share: number): number {
   const below = Math.floor(at);
   const low = sorted[below] as number;
   const high = sorted[Math.min(below + 1, sorted.length - 1)] as number;
+  if (at === below || !Number.isFinite(low)) return low;
   return low + (high - low) * (at - below);
 }
 

@@ -1,6 +1,7 @@
 /** Runs under Node.js: on SQLite files where the scenario or the module uses SQL, and with a guard against endless loops. */
 import { readModule } from "../../../sim/module/read-module.ts";
 import { storeFor } from "../../../sim/run/needs-sql.ts";
+import { excused, untestedIn } from "../../../sim/measure/untested.ts";
 import type { RunResult } from "../../../sim/measure/result.ts";
 import { Run as PortableRun, type RunOptions } from "../../../sim/run/run.ts";
 import { checkOptions, runOptionKeys } from "../../../sim/run/run-options.ts";
@@ -126,12 +127,14 @@ export function runScenario(scenario: Scenario, options: RunOptions): RunResult 
 
 /** The result of `runSweep`. */
 export interface Sweep {
-  /** Whether no run failed, and every `sometimes` property was true at least once. */
+  /** Whether no run failed, the runs tested something, and every `sometimes` property was true at least once. */
   readonly ok: boolean;
   readonly results: readonly RunResult[];
   readonly failed: readonly RunResult[];
   /** The names of the `sometimes` properties that were never true in any run. */
   readonly never: readonly string[];
+  /** Why the runs tested nothing; absent if they did test something. */
+  readonly untested?: readonly string[];
   /** The names of the filters that acted on no message in any run. */
   readonly idleFilters: readonly string[];
 }
@@ -144,16 +147,24 @@ export function runSweep(given: Scenario, options: RunOptions & { readonly runs:
   const seed = readSeed(required(options.seed ?? scenario.seed ?? undefined, "seed"));
   const length = readInteger(required(runs, "runs"), "runs", 1, 1e9);
   const results = Array.from({ length }, (_, i) =>
-    runScenario(scenario, { ...ofRun, seed: `${seed}/${i + 1}` }),
+    excused(runScenario(scenario, { ...ofRun, seed: `${seed}/${i + 1}` })),
   );
   const failed = results.filter(({ ok }) => !ok);
+  const untested = untestedIn(results);
   const never = Object.keys(options.use?.sometimes ?? {}).filter(
     (name) => !results.some(({ sometimes }) => sometimes?.[name] === true),
   );
   const idleFilters = Object.keys(results[0]?.filteredBy ?? {}).filter((name) =>
     results.every(({ filteredBy }) => filteredBy?.[name] === 0),
   );
-  return { ok: failed.length === 0 && never.length === 0, results, failed, never, idleFilters };
+  return {
+    ok: failed.length === 0 && never.length === 0 && untested.length === 0,
+    ...(untested.length > 0 && { untested }),
+    results,
+    failed,
+    never,
+    idleFilters,
+  };
 }
 
 /** Searches for a smaller scenario that fails the same check. Returns null if the run fails none. */

@@ -22,6 +22,9 @@ export interface StudyDesign {
  */
 export type StudyRow = Readonly<Record<string, unknown>>;
 
+const workloadColumns =
+  "made ok redirected availability medianMs p99Ms maxMs messagesPerOp stable.medianMs stable.p99Ms stable.maxMs";
+
 /** The limit on runs in a study, because all rows are kept in memory. */
 const maxRuns = 1_000_000;
 
@@ -46,7 +49,8 @@ export function designOf(
     throw new ScenarioError("", `a study has at most ${maxRuns} runs in all, not ${total}`);
   const columns = columnsOf(module);
   for (const name of readArray(measures ?? [], "measures")) readOneOf(name, "measure", columns);
-  const usual = /^(convergedAfterMs|window\.bytesPerNodeSec|calls\.medianMs|metrics\..*)$/;
+  const usual =
+    /^(convergedAfterMs|window\.bytesPerNodeSec|calls\.(failed|medianMs)|workload\.(availability|medianMs|messagesPerOp)|metrics\..*)$/;
   return { vary, runs, columns, measures: measures ?? columns.filter((name) => usual.test(name)) };
 }
 
@@ -100,6 +104,7 @@ function columnsOf(module: SimModule | undefined): string[] {
     ...under("metrics", module?.metrics),
     ...under("sometimes", module?.sometimes),
     ...ifAny(module?.clients, under("calls", "made ok failed unanswered medianMs p99Ms")),
+    ...under("workload", module?.workload && workloadColumns),
     ...ifAny(module?.filters, under("filtered", "dropped held delayed")),
     ...ofPatina(under("writes", "acked unchanged failed lost lostWithDisk")),
     ...ofPatina(under("partitions", "versionsApart rowsApart")),

@@ -1,6 +1,7 @@
 /** Runs a study from a program, on the calling thread. */
 import type { SimModule } from "../../../sim/module/api.ts";
 import { readModule, withModule } from "../../../sim/module/read-module.ts";
+import { excused, untestedIn } from "../../../sim/measure/untested.ts";
 import type { RunResult } from "../../../sim/measure/result.ts";
 import {
   readInteger,
@@ -33,12 +34,14 @@ export interface StudyOptions {
 
 /** The result of `runStudy`: a row for each run, and estimates for each combination. */
 export interface Study extends StudyData {
-  /** Whether no run failed, and every `sometimes` property was true at least once. */
+  /** Whether no run failed, the runs tested something, and every `sometimes` property was true at least once. */
   readonly ok: boolean;
   /** Each entry has what `runScenario` and `shrink` need to repeat the run. */
   readonly failed: readonly { readonly scenario: Scenario; readonly result: RunResult }[];
   /** The names of the `sometimes` properties that were never true in any run. */
   readonly never: readonly string[];
+  /** Why the runs tested nothing; absent if they did test something. */
+  readonly untested?: readonly string[];
   csv(): string;
   /** Returns the study's plot as an SVG document. */
   plot(): string;
@@ -64,23 +67,27 @@ export function runStudy(file: ScenarioFile | Scenario, options: StudyOptions): 
   const base = new ScenarioBase(file, "scenario");
   const seed = readSeed(required(options.seed ?? base.scenario.seed ?? undefined, "seed"));
   const cells = cellsOf(design.vary).map((cell) => [cell, scenarioOf(base, cell, use)] as const);
+  const verdicts: Pick<RunResult, "untested">[] = [];
   const rows: StudyRow[] = [];
   const failed: Study["failed"][number][] = [];
   for (const [cell, scenario] of cells) {
     for (let i = 1; i <= runs; i++) {
-      const result = runScenario(scenario, { seed: `${seed}/${i}`, use, measure: true });
+      const result = excused(runScenario(scenario, { seed: `${seed}/${i}`, use, measure: true }));
+      verdicts.push({ untested: result.untested });
       rows.push(rowOf(design, cell, rows.length + 1, result));
       if (!result.ok) failed.push({ scenario, result });
       options.progress?.(rows.length, cells.length * runs);
     }
   }
+  const untested = untestedIn(verdicts);
   const never = Object.keys(use?.sometimes ?? {}).filter(
     (name) => !rows.some((row) => row[`sometimes.${name}`] === true),
   );
   const data = summed(design, rows);
   return {
     ...data,
-    ok: failed.length === 0 && never.length === 0,
+    ok: failed.length === 0 && never.length === 0 && untested.length === 0,
+    ...(untested.length > 0 && { untested }),
     failed,
     never,
     csv: () => studyCsv(data),

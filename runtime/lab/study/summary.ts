@@ -68,6 +68,12 @@ export function shownMeasures({ measures, cells }: StudyData): string[] {
 
 /** A sentence that explains the figures of a table or plot. */
 export function captionOf(study: StudyData, measures: readonly string[]): string {
+  const isOfCalls = measures.some((name) => /^(calls|window\.calls|workload)\.\w+Ms$/.test(name));
+  const leftOut = isOfCalls ? " Times leave out calls that failed or timed out." : "";
+  return statisticOf(study, measures) + leftOut;
+}
+
+function statisticOf(study: StudyData, measures: readonly string[]): string {
   const { runs } = study;
   if (runs === 1) return "One run each.";
   const kinds = new Set(
