@@ -213,8 +213,8 @@ export class ModuleRun implements Check {
     return hasScripts && Object.values(this.filters.counts).every((count) => count === 0);
   }
 
-  /** @param isMeasured whether the run has a window or belongs to a study, and so has a purpose without properties */
-  untested(isMeasured: boolean): Untested {
+  /** @param isWatched whether the run is measured or traced, and so has a purpose without properties */
+  untested(isWatched: boolean): Untested {
     // Listed calls are what shrinking has left of a failure. A mended protocol may refuse them all.
     const isListed = this.#world.scenario.calls !== undefined;
     const failed = isListed ? null : failedCalls(this.history, this.workload !== null);
@@ -222,7 +222,7 @@ export class ModuleRun implements Check {
     const [cutOff] = this.#hasProperties && this.history.length > 0 ? [] : this.#cutOff();
     return {
       ...(failed !== null && { "failed-calls": failed }),
-      ...(isBare && !isMeasured && { "no-properties": reasonTexts["no-properties"] }),
+      ...(isBare && !isWatched && { "no-properties": reasonTexts["no-properties"] }),
       ...(cutOff !== undefined && { "unfinished-clients": cutOff }),
     };
   }

@@ -595,7 +595,12 @@ export class Run {
   }
 
   #untested({ writes, calls, faults, errors }: RunResult): Untested {
-    const wantsFaults = this.scenario.faults.length > 0 || this.#module?.wantsFaults === true;
+    // A program may have shortened a scenario to end before its faults.
+    const isDue = (fault: Fault) => !("atMs" in fault) || fault.atMs <= this.scenario.durationMs;
+    const wantsFaults = this.scenario.faults.some(isDue) || this.#module?.wantsFaults === true;
+    // A program that takes the trace may check it by itself. The command line only writes it to a file.
+    const { trace, command } = this.#options;
+    const isWatched = this.#meter !== null || (trace !== undefined && command === undefined);
     const hasWritten = writes.acked + (writes.unchanged ?? 0) + (calls?.ok ?? 0) > 0;
     const error = errors?.[0]?.error ?? "the node was down";
     return {
@@ -604,7 +609,7 @@ export class Run {
       ...(wantsFaults &&
         Object.keys(faults).length === 0 && { "no-faults": reasonTexts["no-faults"] }),
       ...(!this.world.nodes.some(({ live }) => live) && { "no-nodes": reasonTexts["no-nodes"] }),
-      ...this.#module?.untested(this.#meter !== null),
+      ...this.#module?.untested(isWatched),
     };
   }
 

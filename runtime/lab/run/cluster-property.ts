@@ -13,6 +13,7 @@ import type {
   WriteOptions,
 } from "../../../sim/module/api.ts";
 import { moduleKeys, readModule, readScript, withModule } from "../../../sim/module/read-module.ts";
+import { excused } from "../../../sim/measure/untested.ts";
 import type { RunResult } from "../../../sim/measure/result.ts";
 import type { RunOptions } from "../../../sim/run/run.ts";
 import { readChecks } from "../../../sim/run/run-options.ts";
@@ -196,7 +197,7 @@ function propertyOf<Params, State>(
       storeFactory.dispose();
     }
     ran(result);
-    const why = whyFailed(result);
+    const why = whyFailed(excused(result));
     if (why === null) return;
     // Each failure overwrites the one before: the last is the smallest.
     file ??= join(mkdtempSync(join(tmpdir(), "patina-failure-")), "trace.ndjson");

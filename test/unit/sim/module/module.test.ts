@@ -585,14 +585,14 @@ describe("mistakes", () => {
   test("a statement may fail for its data, or because the schema changes", () => {
     const ofData = step((c) => c.query(0, "SELECT json(@a), $b", { a: "{", $b: 1 }));
     expect(run(ofData as SimModule)).toMatchObject({
-      ok: true,
+      violations: [],
       errors: [{ error: "malformed JSON" }],
     });
     const early = step((c) => c.query(0, "SELECT * FROM seat"));
     const table = "CREATE TABLE t (id INTEGER PRIMARY KEY)";
     const faults = [{ kind: "schema", atMs: 500, node: 0, schema: [table, ...schema] }] as const;
     expect(run(early as SimModule, { nodes: 1, schema: [table], faults })).toMatchObject({
-      ok: true,
+      violations: [],
       errors: [{ error: "no such table: seat" }],
     });
   });

@@ -277,7 +277,7 @@ describe("clients and properties", () => {
 
   test("a node that is gone for good is not waited for", () => {
     const result = run(register, { faults: [{ kind: "crash", atMs: 50, node: 1, stays: true }] });
-    expect(result).toMatchObject({ ok: true, converged: true });
+    expect(result).toMatchObject({ violations: [], converged: true });
     expect(result.dump.nodes).toMatchObject([{ state: { value: 7 } }, { alive: false }]);
   });
 
@@ -401,7 +401,11 @@ test("an instance of a class survives the built-in nemesis", () => {
   const kinds = new Set<string>();
   for (let seed = 0; seed < 15; seed++) {
     const result = runScenario(buildScenario(nemesis, 6), { seed, use });
-    expect(result).toMatchObject({ ok: true, store: "memory", writes: { acked: 0, failed: 0 } });
+    expect(result).toMatchObject({
+      violations: [],
+      store: "memory",
+      writes: { acked: 0, failed: 0 },
+    });
     for (const kind of Object.keys(result.faults)) kinds.add(kind);
   }
   expect([...kinds].sort().join()).toBe("block,clock,crash,join,leave,link,partition,pause,slow");
