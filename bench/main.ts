@@ -10,6 +10,7 @@ interface Bench {
 const benches: Readonly<Record<string, () => Promise<Bench>>> = {
   backup: () => import("./cluster/backup.ts"),
   catalog: () => import("./catalog/main.ts"),
+  check: () => import("./check/main.ts"),
   import: () => import("./cluster/import.ts"),
   join: () => import("./cluster/join.ts"),
   large: () => import("./cluster/large.ts"),

@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { type Command, CommanderError } from "commander";
 import { add as agent } from "./agent/command.ts";
 import { add as canary } from "./schema/canary-command.ts";
+import { add as check } from "./check/command.ts";
 import { add as completion } from "./completion/command.ts";
 import { add as config } from "./config/command.ts";
 import { add as consul } from "./consul/command.ts";
@@ -55,7 +56,7 @@ const groups: Readonly<Record<string, readonly AddCommand[]>> = {
   "Run a node:": [agent, config, reload, tls, token],
   "Inspect a cluster:": [status, members, doctor, syncState, subs],
   "Back up and recover:": [backup, restore, reseed, leftOut, quarantine],
-  "Simulate and trace:": [sim, experiment, record, replay],
+  "Simulate and trace:": [sim, check, experiment, record, replay],
   "Other commands:": [jsonSchema, completion],
 };
 

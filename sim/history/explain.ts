@@ -60,7 +60,7 @@ export function explain(
       [...others, culprit].map(given),
     );
   if (!isFew) {
-    const near = answered.filter((call) => call !== culprit && call.start <= culprit.end);
+    const near = answered.filter((call) => call !== culprit && call.end <= culprit.end);
     const shown = near.slice(-5);
     return say(
       `no order gets past ${name(culprit)}; the conflict could not be narrowed to a few calls, so these are only the last ${shown.length + 1} of ${near.length + 1}`,

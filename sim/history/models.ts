@@ -95,7 +95,8 @@ export const models: Readonly<Record<ModelName, BuiltInModel>> = { register, kv,
  */
 export function opOf(name: ModelName, call: Operation): string {
   const { ops } = models[name];
-  const op = ops.find((names) => names.includes(call.op))?.[0];
+  const given = typeof call.op === "string" ? call.op.toLowerCase() : "";
+  const op = ops.find((names) => names.includes(given))?.[0];
   const { value, result = null } = call;
   if (op === undefined) {
     const known = ops.map(([first]) => first).join(", ");

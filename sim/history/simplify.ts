@@ -40,15 +40,20 @@ function proven(call: Interval, from: number, until: number): Interval {
   return { ...call, client: "", outcome: "ok", start, end };
 }
 
+const wanted = (call: Interval): unknown => (call.op === "cas" ? call.value[0] : call.result);
+const written = (call: Interval): unknown => (call.op === "cas" ? call.value[1] : call.value);
+
 export function simplifyRegister({ model, calls }: Problem): Problem {
-  const wanted = (call: Interval): unknown => (call.op === "cas" ? call.value[0] : call.result);
-  const written = (call: Interval): unknown => (call.op === "cas" ? call.value[1] : call.value);
   const isWrite = ({ op }: Interval) => op === "write" || op === "cas";
   const readers = calls.filter(({ op }) => op === "read" || op === "cas");
   if (calls.some(({ op }) => op === "append"))
     return { model: withPrefixes(model, readers.map(wanted)), calls };
   if (calls.every(isOk)) return { model, calls };
-  const readersOf = groupBy(readers, wanted);
+  const from = earliest(calls.filter(isOk), "start");
+  const readersOf = groupBy(
+    readers.filter(({ end }) => end >= from),
+    wanted,
+  );
   const writersOf = groupBy(calls.filter(isWrite), written);
   // A compare that fails may be due to any write, even one whose value nobody saw.
   const hasMismatch = calls.some(({ op, result }) => op === "cas" && result === false);
@@ -65,7 +70,22 @@ export function simplifyRegister({ model, calls }: Problem): Problem {
     // Nothing can come between a write and the first call that sees it.
     return proven(call, earliest(seenBy, "start"), earliest(seenBy.filter(isOk), "end"));
   });
-  return { model, calls: simplified };
+  return { model, calls: withoutPast(simplified, from) };
+}
+
+/**
+ * An explanation asks about histories that begin with many calls which may or may not take effect. One write of each of
+ * their values allows at least the same states, which keeps a violation a proof.
+ */
+function withoutPast(calls: Interval[], from: number): Interval[] {
+  const first = earliest(calls, "start");
+  const past = calls.filter(({ end }) => end < from);
+  const valueOf = (call: Interval) => (call.op === "delete" ? null : written(call));
+  const writes = Array.from(groupBy(past, valueOf).values(), ([call], i): Interval => {
+    const times = { start: first - 1 - i, end: first - 1 - i };
+    return { ...(call as Interval), ...times, op: "write", value: valueOf(call as Interval) };
+  });
+  return [...writes, ...calls.filter(({ end }) => end >= from)];
 }
 
 /** Merges the states that cannot grow into a value that is read. Otherwise each order of appends is a state. */
@@ -86,20 +106,41 @@ function withPrefixes(model: Model, read: readonly unknown[]): Model {
   };
 }
 
+/** An explanation simplifies the same reads many times. */
+const seenCache = new WeakMap<Interval, string[]>();
+
+/** The elements that a call has found in a set. */
+function foundBy(call: Interval): string[] {
+  const { op, value, result } = call;
+  if (op !== "read") return op === "contains" && result === true ? [textOf(value)] : [];
+  if (!seenCache.has(call)) seenCache.set(call, elementsOf(result).map(textOf));
+  return seenCache.get(call) as string[];
+}
+
+/** Leaves out each remove of unknown outcome whose element is not missed afterwards. */
+function withoutIdleRemoves(calls: readonly Interval[]): Interval[] {
+  const readers = calls.filter(({ op }) => op === "read" || op === "contains").reverse();
+  return calls.filter((call) => {
+    if (isOk(call) || call.op !== "remove") return true;
+    const text = textOf(call.value);
+    const asks = ({ op, value }: Interval) => op === "read" || isEqual(value, call.value);
+    return readers.some(
+      (read) => read.end >= call.start && asks(read) && !foundBy(read).includes(text),
+    );
+  });
+}
+
 /** Keeps a set as bits. An add of unknown outcome is left to the first call that sees its element. */
-export function simplifySet({ model, calls }: Problem): Problem {
+export function simplifySet({ model, calls: all }: Problem): Problem {
+  const calls = withoutIdleRemoves(all);
   const bits = new Map<string, bigint>();
   const bitOf = (text: string): bigint =>
     1n << (bits.get(text) ?? (bits.set(text, BigInt(bits.size)).get(text) as bigint));
   const bitsOf = (texts: string[]) => texts.reduce((all, text) => all | bitOf(text), 0n);
-  const seenBy = ({ op, value, result }: Interval): string[] =>
-    (op === "read" ? elementsOf(result) : op === "contains" && result === true ? [value] : []).map(
-      textOf,
-    );
   const initial = elementsOf(model.initial).map(textOf);
   const firstSeen = new Map(initial.map((text) => [text, -Infinity]));
   for (const call of calls) {
-    for (const text of seenBy(call))
+    for (const text of foundBy(call))
       firstSeen.set(text, Math.min(call.end, firstSeen.get(text) ?? Infinity));
   }
   const changes = groupBy(
@@ -129,7 +170,7 @@ export function simplifySet({ model, calls }: Problem): Problem {
     return { state, result: (state & bit) !== 0n };
   };
   const simplified = kept.map((call) => {
-    const seen = seenBy(call);
+    const seen = foundBy(call);
     const start = seen.reduce((at, text) => Math.max(at, pendingSince.get(text) ?? at), call.start);
     if (call.op !== "read") return { ...call, start, value: textOf(call.value) };
     // No state is negative, so a read that has an element twice never fits.

@@ -25,7 +25,7 @@ const floors: Readonly<Record<string, readonly string[]>> = {
   "runtime/cli": [
     ".",
     "project backup demo doctor services",
-    "shell config",
+    "shell config check",
     "import export",
     "agent completion consul experiment left-out quarantine query replay schema sim status template tls token",
     "common",

@@ -43,12 +43,23 @@ function withWorkload(module: SimModule, name: string): SimModule {
 }
 
 async function load(path: string): Promise<SimModule> {
+  const exported = await defaultExportOf(path, "--use", "defineModule({ … })");
+  try {
+    return readModule(exported);
+  } catch (error) {
+    if (!(error instanceof ScenarioError)) throw error;
+    throw new CliError(exitCodes.configuration, `${path}: ${error.message}`);
+  }
+}
+
+/** Imports a user's file. Errors name the `flag` that gave it, and the `form` that it should export. */
+export async function defaultExportOf(path: string, flag: string, form: string): Promise<unknown> {
   let url: string;
   try {
     readFileSync(path);
     url = pathToFileURL(realpathSync(path)).href;
   } catch (error) {
-    throw usageError(`--use: cannot read ${path}: ${systemReason(error)}`);
+    throw usageError(`${flag}: cannot read ${path}: ${systemReason(error)}`);
   }
   const invalid = (why: string) => new CliError(exitCodes.configuration, `${path}: ${why}`);
   if (!/^\.[cm]?[jt]s$/.test(extname(path))) throw invalid("a module must be a .ts or .js file");
@@ -70,13 +81,9 @@ async function load(path: string): Promise<SimModule> {
     hooks.deregister();
   }
   if (exported.default === undefined) {
-    throw invalid("has no default export: write export default defineModule({ … })");
+    throw invalid(`has no default export: write export default ${form}`);
   }
-  try {
-    return readModule(exported.default);
-  } catch (error) {
-    throw error instanceof ScenarioError ? invalid(error.message) : error;
-  }
+  return exported.default;
 }
 
 /** A user's file with `export` is an ES module, also where the nearest package.json says otherwise, as `npm init` writes it. */

@@ -74,6 +74,7 @@ export function triedCommands(at: Place, api: string): Readonly<Record<string, T
     sim: { args: ["split-heal", "--seed", "1", "--trace", at("run.ndjson")], says: "split-heal" },
     "sim merge": { args: [at("sweep.json")], says: "acknowledged" },
     replay: { args: [at("run.ndjson"), "--out", at("run.html"), "--json"], says: "run.html" },
+    check: { args: [at("run.ndjson"), "--model", "register"], says: "line 1: an event needs" },
     record: {
       args: [api, "--seconds", "1", "--json", "--out", at("real.ndjson")],
       says: "real.ndjson",

@@ -1,46 +1,29 @@
 /** What docs/promises.md says of linearizability, judged from simulated histories by an outside checker: porcupine. */
-import { execFileSync, spawnSync } from "node:child_process";
-import { join } from "node:path";
 import { describe, expect, test } from "vitest";
-import { defineModule, parseScenario, runScenario } from "../../../packaging/exports/sim.ts";
+import {
+  checkLinearizable,
+  defineModule,
+  parseScenario,
+  runScenario,
+} from "../../../packaging/exports/sim.ts";
+import type { Operation } from "../../../sim/history/operation.ts";
 import type { Client, Steps } from "../../../sim/module/api.ts";
 import { skipFor } from "../../support/needs.ts";
-
-const cwd = join(import.meta.dirname, "../../support/porcupine");
-
-function whyNoPorcupine(): string | null {
-  const { error, status, stderr } = spawnSync("go", ["mod", "download"], {
-    cwd,
-    timeout: 60_000,
-    encoding: "utf8",
-  });
-  if (error !== undefined && "code" in error && error.code === "ENOENT")
-    return "Go is not installed";
-  return status === 0
-    ? null
-    : `the Go module cannot be downloaded: ${error?.message ?? stderr.trim()}`;
-}
-
-/** As test/support/porcupine/main.go reads it. */
-interface Operation {
-  readonly kind: "read" | "write" | "claim";
-  readonly value: string;
-  readonly won?: boolean;
-}
+import { porcupine, whyNoPorcupine } from "../../../bench/check/porcupine/run.ts";
 
 /** What a client does with a row. Undefined: it had no effect. `isOpen`: its outcome is unknown. */
 type Turn = (
   client: Client,
   id: number,
   value: string,
-) => Steps<(Operation & { isOpen?: boolean }) | undefined>;
+) => Steps<(Pick<Operation, "op" | "value" | "result"> & { isOpen?: boolean }) | undefined>;
 
 const rows = 12;
 const look = "SELECT v FROM cell WHERE id = ?";
 
 /** The history of each row, from four clients at three nodes with a partition, a pause and a crash. */
-function histories(turn: Turn): object[][] {
-  const byRow = Array.from({ length: rows }, (): object[] => []);
+function histories(turn: Turn): Operation[][] {
+  const byRow = Array.from({ length: rows }, (): Operation[] => []);
   const use = defineModule({
     schema: ["CREATE TABLE cell (id INTEGER PRIMARY KEY, v TEXT NOT NULL DEFAULT '')"],
     setup: byRow.map((_, id) => ["INSERT INTO cell (id) VALUES (?)", [id]] as const),
@@ -51,8 +34,10 @@ function histories(turn: Turn): object[][] {
           for (let n = 0; client.nowMs < 6000; n++) {
             const [id, startUs] = [Math.floor(client.nowMs / 500), Math.round(client.nowMs * 1000)];
             const op = yield* turn(client, id, `${client.name}#${n}`);
-            const endUs = op?.isOpen === true ? null : Math.round(client.nowMs * 1000);
-            if (op !== undefined) byRow[id]?.push({ ...op, startUs, endUs });
+            const times = { start: startUs, end: Math.round(client.nowMs * 1000) };
+            const outcome = op?.isOpen === true ? "unknown" : "ok";
+            if (op !== undefined)
+              byRow[id]?.push({ ...op, ...times, id: n, client: client.name, outcome });
             yield* client.sleep(client.rng.between(5, 60));
           }
         },
@@ -82,7 +67,7 @@ function register(isAtHome: boolean, wait?: "all"): Turn {
     const node = isAtHome ? id % 3 : client.rng.below(3);
     if (client.rng.chance(0.6)) {
       const read = yield* client.query<{ v: string }>(node, look, [id]);
-      return read.ok ? { kind: "read", value: read.rows[0]?.v ?? "no row" } : undefined;
+      return read.ok ? { op: "read", result: read.rows[0]?.v ?? "no row" } : undefined;
     }
     const options = wait === undefined ? {} : { wait, waitTimeoutMs: 400 };
     const write = yield* client.execute(
@@ -92,7 +77,7 @@ function register(isAtHome: boolean, wait?: "all"): Turn {
       options,
     );
     if (!write.ok && !write.mayHaveRun) return undefined;
-    return { kind: "write", value, isOpen: write.status !== 200 };
+    return { op: "write", value, isOpen: write.status !== 200 };
   };
 }
 
@@ -105,18 +90,17 @@ function claim(wait: "decided" | 0): Turn {
     const write = yield* client.execute(node, take, [value, id], options);
     if (!write.ok && !write.mayHaveRun) return undefined;
     const read = write.status === 200 ? yield* client.query<{ v: string }>(node, look, [id]) : null;
-    if (read?.ok !== true) return { kind: "claim", value, isOpen: true };
-    return { kind: "claim", value, won: read.rows[0]?.v === value };
+    if (read?.ok !== true) return { op: "cas", value: ["", value], isOpen: true };
+    return { op: "cas", value: ["", value], result: read.rows[0]?.v === value };
   };
 }
 
-function linearizable(byRow: object[][]): boolean[] {
-  const input = JSON.stringify(byRow);
-  const verdicts = execFileSync("go", ["run", "."], { cwd, input, encoding: "utf8" })
-    .trim()
-    .split("\n");
-  expect(verdicts).toHaveLength(rows);
-  return verdicts.map((verdict) => verdict === "true");
+function linearizable(byRow: Operation[][]): boolean[] {
+  const verdicts = porcupine(byRow).map(({ verdict }) => verdict === "ok");
+  const own = byRow.map((row) => checkLinearizable("register", row, { initial: "" }));
+  // A row on which no call succeeded is "unknown", whereas Porcupine accepts it.
+  expect(own.map(({ verdict }) => verdict !== "violation")).toEqual(verdicts);
+  return verdicts;
 }
 
 describe("porcupine", skipFor(whyNoPorcupine()), () => {
@@ -133,7 +117,7 @@ describe("porcupine", skipFor(whyNoPorcupine()), () => {
   test("WT09: claims with wait=decided are a linearizable test-and-set, and those without are not", () => {
     const byRow = histories(claim("decided"));
     for (const won of [true, false])
-      expect(byRow.flat()).toContainEqual(expect.objectContaining({ won }));
+      expect(byRow.flat()).toContainEqual(expect.objectContaining({ result: won }));
     expect(linearizable(byRow)).not.toContain(false);
     expect(linearizable(histories(claim(0)))).toContain(false);
   });

@@ -3,7 +3,7 @@ import { checkLinearizable } from "../../../../sim/history/linearizable.ts";
 import type { Model } from "../../../../sim/history/model.ts";
 import { type ModelName, models } from "../../../../sim/history/models.ts";
 import type { Operation } from "../../../../sim/history/operation.ts";
-import { apply, randomHistory } from "../../../support/histories.ts";
+import { apply, randomHistory } from "../../../../bench/check/histories.ts";
 
 const names = Object.keys(models) as ModelName[];
 const depth = Number(process.env["PATINA_TEST_DEPTH"] ?? 1);
