@@ -31,8 +31,8 @@ interface Flags extends CommonFlags {
   readonly picture?: string | false;
 }
 
-/** The history is held in memory, at about ten times its size. */
-const maxTextBytes = 128e6;
+/** The history is held in memory, at up to thirty times its size. */
+const maxTextBytes = 64e6;
 
 const jepsenNames = new Map([
   ["cas-register", "register"],

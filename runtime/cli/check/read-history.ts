@@ -178,7 +178,9 @@ function wholeCalls(entries: readonly Numbered[]): Operation[] {
       throw new LineError(line, `outcome must be ok, fail or unknown, not ${brief(said)}`);
     const { op, value } = request;
     const answer =
-      outcome === "ok" ? answerOf(entry, op, value, observerPattern.test(op) ? value : undefined) : {};
+      outcome === "ok"
+        ? answerOf(entry, op, value, observerPattern.test(op) ? value : undefined)
+        : {};
     return { id, ...request, ...answer, start, end, outcome };
   });
 }
