@@ -14,6 +14,6 @@ test.each(["1", "2", "3"])(
 );
 
 test("CT12: seed sweep/397: an insert that lost a merge on a node that was rebuilt first is not listed", () => {
-  const scenario = buildScenario(findBuiltIn("busy-nemesis") as BuiltIn);
+  const scenario = buildScenario(findBuiltIn("busy-nemesis")!);
   expect(runScenario(scenario, { seed: "sweep/397" })).toMatchObject({ ok: true, violations: [] });
 });
