@@ -72,6 +72,12 @@ export async function checkCommand(
   }
   const counts = { ok: 0, fail: 0, unknown: 0 };
   for (const { outcome } of history.calls) counts[outcome]++;
+  // Knossos and Porcupine accept such a history too, and their verdicts are published.
+  const isVacuous = counts.ok === 0 && history.calls.length > 0;
+  if (isVacuous) {
+    found = { verdict: "ok" };
+    terminal.complain("warning: no call succeeded, so this history says nothing about the system");
+  }
   const stem = path === "-" ? "history" : basename(path).replace(/(\.\w+)??(\.gz)?$/, "");
   const picture = draw(flags.picture ?? `${stem}.violation.svg`, history, found, terminal);
   if (flags.json === true) terminal.print(JSON.stringify({ ...found, counts, picture }));
@@ -90,7 +96,7 @@ export async function checkCommand(
     }
     if (picture !== null) terminal.print(`Picture: ${picture}`);
   }
-  if (counts.ok === 0) return exitCodes.notFound;
+  if (history.calls.length === 0) return exitCodes.notFound;
   return { ok: exitCodes.ok, violation: exitCodes.failure, unknown: exitCodes.timeout }[
     found.verdict
   ];

@@ -24,6 +24,7 @@ test("a violation exits 1, with its calls and a picture in which values stay tex
 
 test.each<[number, string, string | Buffer, string[]]>([
   [0, "✓ linearizable", gzipSync(`\ufeff${right}`), []],
+  [0, "warning: no call succeeded", "{:process 0 :type :invoke :f :read :value nil}", []],
   [2, "no such model: stack", right, ["--model", "stack"]],
   [3, 'line 1: the model lock has no operation "write"', right, ["--model", "mutex"]],
   [3, "damaged gzip data", gzipSync(right).subarray(0, 30), []],
