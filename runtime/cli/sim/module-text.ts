@@ -53,8 +53,12 @@ export function runFacts(result: RunResult, paint: Paint): Fact[] {
 
 export function sweepFacts(totals: ModuleTotals, paint: Paint): Fact[] {
   const { calls, sometimes = {}, metrics = {}, workload = {}, warned = {} } = totals;
+  const hasWorkload = totals.workload !== undefined;
   return [
-    ...listed("calls", calls === undefined ? [] : [callsText(calls)]),
+    ...listed(
+      "calls",
+      calls === undefined ? [] : [callsText(calls) + (hasWorkload ? " or redirected" : "")],
+    ),
     ...idleFilterFacts(totals, paint),
     ...errorFacts(totals, paint),
     ...listed(
@@ -66,7 +70,7 @@ export function sweepFacts(totals: ModuleTotals, paint: Paint): Fact[] {
     ),
     ...listed("metrics", summaryLines(metrics)),
     ...listed("workload", summaryLines(workload)),
-    ...listed("", "medianMs" in workload ? ["times leave out calls that failed or timed out"] : []),
+    ...listed("", hasWorkload ? ["times leave out calls that failed or timed out"] : []),
     ...listed(
       "warning",
       Object.entries(warned).map(([text, runs]) =>
@@ -168,7 +172,7 @@ function errorFacts({ errors = [] }: Pick<ModuleTotals, "errors">, paint: Paint)
 }
 
 function callsText({ made, ok, failed, unanswered }: NonNullable<ModuleTotals["calls"]>): string {
-  return `${formatCount(made)}: ${countsText({ ok, failed, ...(unanswered > 0 && { unanswered }) })}`;
+  return `${formatCount(made)}: ${countsText({ ok, ...(unanswered > 0 && { unanswered }), failed })}`;
 }
 
 function countsText(counts: Readonly<Record<string, number>>): string {

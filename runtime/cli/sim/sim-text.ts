@@ -136,7 +136,7 @@ function mark(ok: boolean, paint: Paint): string {
 function violationLines(result: TaskResult, paint: Paint): string[] {
   const lines = result.violations.slice(0, maxListed).map(({ check, atMs, nodeName, detail }) => {
     const where = nodeName === undefined ? "" : ` on ${nodeName}`;
-    return `  ${paint("red", check)} at ${formatDuration(atMs)}${where}: ${detail}`;
+    return `  ${paint("red", check)} at ${formatDuration(atMs)}${where}: ${detail.replaceAll("\n", "\n  ")}`;
   });
   const more = result.violations.length - lines.length;
   if (more > 0) lines.push(`  and ${plural(more, "more violation")}`);

@@ -35,7 +35,7 @@ export default defineModule({
   const sweep = "sim s.json --use mine.ts --seed 1 --runs 6 --jobs 1";
   const { code, out } = await patina(sweep);
   expect(code).toBe(1);
-  expect(out).toMatch(/6 runs, \d failed; never happened: seven\n/);
+  expect(out).toMatch(/6 runs, \d failed; too many runs tested nothing; never happened: seven\n/);
   expect(out).toMatch(
     /errors +6 × the statement changed no row.*\n +sometimes +one: in \d runs?\n +seven: never\n +metrics +die: .* from 1 to 3\n/,
   );

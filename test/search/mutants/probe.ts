@@ -42,7 +42,9 @@ function judge(name: string, seed: string): { by: string; detail: string } | nul
     const result = runScenario(scenario, options);
     const first = result.violations[0];
     if (first !== undefined) return { by: first.check, detail: first.detail };
-    return result.ok ? null : { by: "verdict", detail: "the run is not ok, with no violation" };
+    return result.ok || result.untested !== undefined
+      ? null
+      : { by: "verdict", detail: "the run is not ok, with no violation" };
   } catch (error) {
     return { by: "exception", detail: (error as Error).message };
   } finally {
