@@ -27,6 +27,7 @@ const benches: Readonly<Record<string, () => Promise<Bench>>> = {
   store: () => import("./store/main.ts"),
   storm: () => import("./cluster/storm.ts"),
   swim: () => import("./sim/swim.ts"),
+  testing: () => import("./sim/testing.ts"),
   ui: () => import("./sim/ui.ts"),
 };
 

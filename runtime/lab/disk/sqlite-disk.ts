@@ -26,6 +26,7 @@ import { type FileLook, readFileContents } from "../../engine/store/file/file-co
 import type { LocalTransaction } from "../../engine/store/local/local-transaction.ts";
 import type { AnsweredRows } from "../../engine/store/local/answered-rows.ts";
 import { corruptOneCell } from "./corrupt-cell.ts";
+import type { EmptyImages } from "./empty-images.ts";
 import { quarantinedVersions } from "../../engine/store/merge/quarantine.ts";
 import { rowsAside } from "../../engine/store/local/table-rows.ts";
 import {
@@ -73,6 +74,11 @@ export interface SqliteStores {
 
 /** Returns a `storeFactory` with the store of real nodes. Its files are in a new directory under `parent`. */
 export function sqliteStores(options: SqliteDiskOptions = {}, parent = tmpdir()): SqliteStores {
+  return storesFrom(undefined, options, parent);
+}
+
+/** As `sqliteStores`; new databases are copies of `images`. */
+export function storesFrom(images: EmptyImages | undefined, options: SqliteDiskOptions, parent: string): SqliteStores {
   const directory = mkdtempSync(join(parent, "patina-"));
   const disks: SqliteDisk[] = [];
   let made = 0;
@@ -80,7 +86,7 @@ export function sqliteStores(options: SqliteDiskOptions = {}, parent = tmpdir())
     for (const disk of disks.splice(0)) disk.dispose();
   };
   const diskOf = (node: number): SqliteDisk => {
-    const disk = new SqliteDisk(join(directory, `n${node}-${made++}`), options);
+    const disk = new SqliteDisk(join(directory, `n${node}-${made++}`), options, images);
     disks.push(disk);
     return disk;
   };
@@ -115,8 +121,8 @@ class DiskStore extends SqliteStore {
   /** The schema that the file currently has. */
   schema: readonly string[];
 
-  constructor(options: DiskStoreOptions) {
-    super({ ...options, prepare: (db) => options.functions.install(db) });
+  constructor(options: DiskStoreOptions, prepare?: SqliteStoreOptions["prepare"]) {
+    super({ ...options, prepare(db) { prepare?.(db); options.functions.install(db); } });
     this.#path = options.path;
     this.#functions = options.functions;
     this.#queries = new SimulatedQueries(this.engine.db);
@@ -256,6 +262,7 @@ function heldWhole({ actor, head, gaps, partial }: ActorHoldings): VersionRange[
 export class SqliteDisk {
   readonly #base: string;
   readonly #options: SqliteDiskOptions;
+  readonly #images: EmptyImages | undefined;
   #generation = 0;
   #schema: readonly string[] = [];
   #store: DiskStore | null = null;
@@ -272,7 +279,8 @@ export class SqliteDisk {
   #epoch = 0;
   #aside: { readonly path: string; readonly schema: readonly string[] } | null = null;
 
-  constructor(base: string, options: SqliteDiskOptions) {
+  constructor(base: string, options: SqliteDiskOptions, images?: EmptyImages) {
+    this.#images = images;
     this.#base = base;
     this.#options = options;
   }
@@ -344,7 +352,7 @@ export class SqliteDisk {
     const renew = this.#renew;
     this.#renew = null;
     // The simulator decides what is durable; a reopened file has everything that the process wrote.
-    const store = new DiskStore({
+    const options: DiskStoreOptions = {
       synchronous: "off",
       lock: false,
       // A machine image keeps the file's identity, so a copy cannot be detected.
@@ -361,7 +369,8 @@ export class SqliteDisk {
       actor,
       node,
       schema,
-    });
+    };
+    const store = this.#exists || this.#images === undefined ? new DiskStore(options) : this.#images.create(options, (prepare) => new DiskStore(options, prepare));
     store.safe = this.#safe;
     return store;
   }
