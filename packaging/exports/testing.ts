@@ -10,11 +10,11 @@ export {
 } from "../../runtime/lab/run/arbitraries.ts";
 export {
   assertCluster,
-  type ClusterCase,
   type ClusterProperty,
   clusterProperty,
   type ClusterTest,
-  type Transaction,
+  type ProtocolTest,
 } from "../../runtime/lab/run/cluster-property.ts";
+export type { ClusterCase, Transaction } from "../../runtime/lab/run/transactions.ts";
 export type * from "../../sim/module/api.ts";
 export type { Any, Random } from "../../sim/protocol/api.ts";

@@ -112,6 +112,8 @@ export type Script<Params = Any, State = Any, Local = Any> = (
 /** A client script that runs as `count` concurrent clients. */
 export interface Copies<Params = Any, State = Any, Local = Any> {
   readonly count: number;
+  /** Whether the run waits for these clients to return, for up to `expect.convergeWithinMs` beyond `durationMs`. */
+  readonly finish?: boolean;
   readonly run: Script<Params, State, Local>;
 }
 

@@ -77,16 +77,23 @@ export class ModuleRun implements Check {
       over: false,
       answered: (n) => this.changed(n),
     };
-    const add = (path: string, name: string, index: number, script: Script): void => {
+    const add = (
+      path: string,
+      name: string,
+      index: number,
+      script: Script,
+      finish = false,
+    ): void => {
       const own = rng.fork(`${path}/${index}`);
-      this.#scripts.push([new RunningScript(this.#stage, own, path, name, index), script]);
+      this.#scripts.push([new RunningScript(this.#stage, own, path, name, index, finish), script]);
     };
     for (const [name, client] of Object.entries(module.clients ?? {})) {
       const count = counts[name] ?? 1;
       for (let i = 0; i < count; i++) {
         const own = count === 1 ? name : `${name}/${i}`;
         this.#clientNames.push(own);
-        add(`clients.${name}`, own, i, typeof client === "function" ? client : client.run);
+        if (typeof client === "function") add(`clients.${name}`, own, i, client);
+        else add(`clients.${name}`, own, i, client.run, client.finish);
       }
     }
     for (const [name, script] of Object.entries(module.faults ?? {})) {
@@ -113,6 +120,10 @@ export class ModuleRun implements Check {
 
   get history(): readonly Call[] {
     return this.#stage.seen.history.shown;
+  }
+
+  get hasActiveScripts(): boolean {
+    return this.#scripts.some(([{ isActive }]) => isActive);
   }
 
   /** What the module changes in the header of the trace. */

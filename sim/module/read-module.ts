@@ -3,6 +3,7 @@ import { checkOwnModule, checkPatinasFault, forOwnProtocol } from "../protocol/f
 import {
   at,
   readArray,
+  readBoolean,
   readInteger,
   readObject,
   readOneOf,
@@ -59,7 +60,8 @@ export function readModule(given: unknown): SimModule {
     const path = at("clients", name);
     if (typeof client !== "object") checkScript(client, path);
     else {
-      const { count, run } = readObject(client, path, ["count", "run"]);
+      const { count, run, finish = false } = readObject(client, path, ["count", "run", "finish"]);
+      readBoolean(finish, at(path, "finish"));
       readInteger(count, at(path, "count"), 0, maxCopies);
       checkScript(run, at(path, "run"));
     }

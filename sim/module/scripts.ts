@@ -97,11 +97,15 @@ export class RunningScript extends SimView implements Client {
   #made: Step | null = null;
   /** The latest steps; empty once the script has returned. */
   #recent: Step[] = [];
+  /** When the script is cut off. */
+  readonly #endMs: number;
   #stepUs = -1;
   #stepsAtOnce = 0;
 
-  constructor(stage: Stage, rng: Rng, path: string, name: string, index: number) {
+  constructor(stage: Stage, rng: Rng, path: string, name: string, index: number, finish: boolean) {
     super(stage.seen, rng, name);
+    const { durationMs, expect } = stage.seen.world.scenario;
+    this.#endMs = durationMs + (finish ? expect.convergeWithinMs : 0);
     this.#stage = stage;
     this.path = path;
     this.name = name;
@@ -123,14 +127,18 @@ export class RunningScript extends SimView implements Client {
     return this.#recent.find(({ place }) => place === last.place) === last ? last.text : null;
   }
 
+  /** Whether the script has neither returned nor been cut off. */
+  get isActive(): boolean {
+    return this.#recent.length > 0 && (!this.#stage.over || this.nowMs < this.#endMs);
+  }
+
   sleep(ms: number): Steps {
     readNumber(ms, "sleep", 0, Infinity, "a number of milliseconds");
-    const stage = this.#stage;
-    const { world } = stage.seen;
+    const { world } = this.#stage.seen;
     return this.#step("sleep", (resume) => {
-      if (this.nowMs + ms > world.scenario.durationMs) return;
+      if (this.nowMs + ms > this.#endMs) return;
       world.after(ms * 1000, () => {
-        if (!stage.over) resume();
+        if (this.isActive) resume();
       });
     });
   }
@@ -263,7 +271,7 @@ export class RunningScript extends SimView implements Client {
     });
     if (step === undefined) this.#recent = [];
     else if (this.#recent.push(step) > recentSteps) this.#recent.shift();
-    if (step !== undefined && !stage.over) step.begin((next) => this.#resume(steps, next));
+    if (step !== undefined && this.isActive) step.begin((next) => this.#resume(steps, next));
   }
 
   #next(steps: Steps<unknown>, result: unknown): IteratorResult<unknown, unknown> {

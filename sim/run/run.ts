@@ -409,7 +409,9 @@ export class Run {
         return;
       case "healing":
         this.#nextPollUs = nowUs + pollUs;
-        if (this.#settling !== null) {
+        if (this.#module?.hasActiveScripts === true) {
+          this.#deadlineUs = nowUs + this.scenario.expect.convergeWithinMs * 1000;
+        } else if (this.#settling !== null) {
           if (this.#settling.isOver(this.#deadlineUs)) this.#finish(true);
         } else if (isCalm(this.world)) this.#watchQuiet();
         else if (nowUs >= this.#deadlineUs) this.#finish(false);

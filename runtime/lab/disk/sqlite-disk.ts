@@ -78,7 +78,11 @@ export function sqliteStores(options: SqliteDiskOptions = {}, parent = tmpdir())
 }
 
 /** As `sqliteStores`; new databases are copies of `images`. */
-export function storesFrom(images: EmptyImages | undefined, options: SqliteDiskOptions, parent: string): SqliteStores {
+export function storesFrom(
+  images: EmptyImages | undefined,
+  options: SqliteDiskOptions,
+  parent: string,
+): SqliteStores {
   const directory = mkdtempSync(join(parent, "patina-"));
   const disks: SqliteDisk[] = [];
   let made = 0;
@@ -122,7 +126,13 @@ class DiskStore extends SqliteStore {
   schema: readonly string[];
 
   constructor(options: DiskStoreOptions, prepare?: SqliteStoreOptions["prepare"]) {
-    super({ ...options, prepare(db) { prepare?.(db); options.functions.install(db); } });
+    super({
+      ...options,
+      prepare(db) {
+        prepare?.(db);
+        options.functions.install(db);
+      },
+    });
     this.#path = options.path;
     this.#functions = options.functions;
     this.#queries = new SimulatedQueries(this.engine.db);
@@ -370,7 +380,10 @@ export class SqliteDisk {
       node,
       schema,
     };
-    const store = this.#exists || this.#images === undefined ? new DiskStore(options) : this.#images.create(options, (prepare) => new DiskStore(options, prepare));
+    const store =
+      this.#exists || this.#images === undefined
+        ? new DiskStore(options)
+        : this.#images.create(options, (prepare) => new DiskStore(options, prepare));
     store.safe = this.#safe;
     return store;
   }

@@ -1,18 +1,11 @@
-/** A fast-check property that runs an application's schema and transactions on a simulated cluster. */
+/** A fast-check property that runs an application's schema and transactions, or a protocol, on a simulated cluster. */
 import { accessSync, constants, mkdirSync, mkdtempSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join, resolve } from "node:path";
 import * as fc from "fast-check";
-import type {
-  Client,
-  Script,
-  SimModule,
-  SqlParams,
-  Statement,
-  Steps,
-  WriteOptions,
-} from "../../../sim/module/api.ts";
-import { moduleKeys, readModule, readScript, withModule } from "../../../sim/module/read-module.ts";
+import type { Client, ModuleDefinition, SimModule, Steps } from "../../../sim/module/api.ts";
+import type { Any } from "../../../sim/protocol/api.ts";
+import { moduleKeys, readModule, withModule } from "../../../sim/module/read-module.ts";
 import { excused } from "../../../sim/measure/untested.ts";
 import type { RunResult } from "../../../sim/measure/result.ts";
 import type { RunOptions } from "../../../sim/run/run.ts";
@@ -26,26 +19,17 @@ import {
 } from "../../../sim/scenario/json-reader.ts";
 import { defineScenario } from "../../../sim/scenario/parse.ts";
 import { readSchema } from "../../../sim/scenario/parse-schemas.ts";
-import type { Scenario, ScenarioFile } from "../../../sim/scenario/scenario.ts";
+import type { ScenarioFile } from "../../../sim/scenario/scenario.ts";
 import { isMistake } from "../../../sim/measure/sql-errors.ts";
 import { formatRefusal, splitSchema } from "../../../core/schema/schema-source.ts";
-import { sqliteStores } from "../disk/sqlite-disk.ts";
+import { EmptyImages } from "../disk/empty-images.ts";
+import { storesFrom } from "../disk/sqlite-disk.ts";
+import { allowAwait } from "./allow-await.ts";
 import { arbitraryOf, clusters, isArbitrary, steps } from "./arbitraries.ts";
-import { runScenario } from "./run.ts";
+import { createRun } from "./run.ts";
 import { storyOf } from "./story.ts";
-
-/** What one client does, at a time and on a node that fast-check draws. */
-export type Transaction =
-  | Statement
-  | (WriteOptions & {
-      /** Overrides the randomly drawn node; taken modulo the number of nodes. */
-      readonly node?: number;
-    } & (
-        | { readonly sql: string; readonly params?: SqlParams }
-        | { readonly statements: readonly Statement[] }
-      ))
-  // Without the types of `params` and `state`: TypeScript does not infer them into the call of `map`.
-  | ((client: Client, node: number) => Steps<unknown>);
+import { TestTally } from "./test-tally.ts";
+import { type ClusterCase, type Transaction, TransactionClients } from "./transactions.ts";
 
 /** A module, and what fast-check draws for it. */
 export interface ClusterTest<Params, State> extends Omit<SimModule<Params, State>, "schema"> {
@@ -62,36 +46,67 @@ export interface ClusterTest<Params, State> extends Omit<SimModule<Params, State
   readonly trace?: string;
 }
 
-/** One test case. If it fails, fast-check prints a summary of its run. */
-export interface ClusterCase {
-  readonly cluster: ScenarioFile;
-  readonly transactions: readonly {
-    /** When the transaction starts, in thirtieths of the run's duration. */
-    readonly step: number;
-    readonly node: number;
-    readonly transaction: unknown;
-  }[];
+/** A test of a module with its own `protocol`. */
+export interface ProtocolTest<Params, State, Local = Any>
+  extends Omit<ModuleDefinition<Params, State, Local>, "schema">,
+    Pick<ClusterTest<Params, State>, "maxTransactions" | "cluster" | "trace"> {
+  /** Each is the data of one request, or a client. Not needed if the module has a `workload` or `clients`. */
+  readonly transactions?: fc.Arbitrary<
+    ((client: Client, node: number) => Steps<unknown>) | object | string | number | boolean | null
+  >;
 }
 
 /** The result of `clusterProperty`, in the type that the installed version of fast-check has for properties. */
 export type ClusterProperty = ReturnType<typeof fc.property<[ClusterCase]>>;
 
+type AnyTest = ClusterTest<Any, Any> | ProtocolTest<Any, Any>;
+
 const testKeys = ["transactions", "maxTransactions", "cluster", "checks", "trace"];
 /** The least common multiple of 1 to 6: taken modulo their number, the nodes of small clusters are equally likely. */
 const nodeDraws = 60;
+/** A property cannot tell which case is the last, so it gives up after half of fast-check's usual hundred. */
+const maxIdleCases = 50;
 
 /** Returns a property to pass to `await fc.assert(…)`. @throws ScenarioError if the test is not valid */
 export function clusterProperty<Params = Record<string, never>, State = undefined>(
   test: Omit<ClusterTest<Params, State>, "sometimes">,
-): ClusterProperty {
+): ClusterProperty;
+/** The same for a protocol of your own. */
+export function clusterProperty<Params = Record<string, never>, State = undefined, Local = Any>(
+  test: Omit<ProtocolTest<Params, State, Local>, "sometimes">,
+): ReturnType<typeof fc.asyncProperty<[ClusterCase]>>;
+export function clusterProperty(test: AnyTest): unknown {
   if ("sometimes" in test) {
     throw new ScenarioError("sometimes", "applies to all cases together: use assertCluster");
   }
-  return propertyOf(test, () => {});
+  const { cases, check, tally } = prepare(test);
+  let report: NodeJS.Immediate | undefined;
+  let hasFailed = false;
+  const checkOne = (one: ClusterCase): void => {
+    clearImmediate(report);
+    if (!hasFailed && tally.cases >= maxIdleCases && tally.problem !== null)
+      throw new Error(tally.problem);
+    try {
+      check(one);
+    } catch (error) {
+      hasFailed ||= !fc.PreconditionFailure.isFailure(error);
+      throw error;
+    } finally {
+      // fast-check goes on without returning to the event loop, so only the last case reports.
+      if (!hasFailed) report = setImmediate(() => warn(tally.problem ?? tally.warning));
+    }
+  };
+  if ((test as Partial<ClusterTest<Any, Any>>).schema !== undefined)
+    return fc.property(cases, checkOne);
+  return fc.asyncProperty(cases, (one) => {
+    clearImmediate(report);
+    return allowAwait(() => checkOne(one));
+  });
 }
 
 /**
- * Runs `fc.assert` on the test's `clusterProperty`. It also fails if a `sometimes` was true in no case.
+ * Runs `fc.assert` on the test's `clusterProperty`. It also fails if a `sometimes` was true in no case, or if the cases
+ * have tested nothing.
  * @example
  * ```ts
  * import * as fc from "fast-check";
@@ -105,17 +120,25 @@ export function clusterProperty<Params = Record<string, never>, State = undefine
  * }, { numRuns: 5, seed: 1 });
  * ```
  */
-export async function assertCluster<Params = Record<string, never>, State = undefined>(
+export function assertCluster<Params = Record<string, never>, State = undefined>(
   test: ClusterTest<Params, State>,
   parameters?: fc.Parameters<[ClusterCase]>,
+): Promise<void>;
+/** The same for a protocol of your own. */
+export function assertCluster<Params = Record<string, never>, State = undefined, Local = Any>(
+  test: ProtocolTest<Params, State, Local>,
+  parameters?: fc.Parameters<[ClusterCase]>,
+): Promise<void>;
+export async function assertCluster(
+  test: AnyTest,
+  parameters?: fc.Parameters<[ClusterCase]>,
 ): Promise<void> {
-  const never = new Set(Object.keys(test.sometimes ?? {}));
-  const property = propertyOf(test, ({ sometimes }) => {
-    for (const name of never) if (sometimes?.[name] === true) never.delete(name);
-  });
+  const { cases, check, tally } = prepare(test);
   try {
-    // `fc.assert` returns a promise in fast-check 5, and may return nothing in version 4.
-    await Promise.resolve<unknown>(fc.assert(property, parameters));
+    await fc.assert(
+      fc.asyncProperty(cases, (one) => allowAwait(() => check(one))),
+      parameters,
+    );
   } catch (error) {
     const { cause, message } = error as Error;
     // The test itself is wrong, as with a drawn cluster that is not valid. Some reporters show no cause.
@@ -123,13 +146,16 @@ export async function assertCluster<Params = Record<string, never>, State = unde
       ? new ScenarioError("", `${cause.message}\n${message}`)
       : error;
   }
-  if (never.size > 0) throw new Error(`never happened in any case: ${[...never].join(", ")}`);
+  if (tally.problem !== null) throw new Error(tally.problem);
+  warn(tally.warning);
 }
 
-function propertyOf<Params, State>(
-  test: ClusterTest<Params, State>,
-  ran: (result: RunResult) => void,
-): ClusterProperty {
+function warn(text: string | null): void {
+  if (text !== null) process.emitWarning(text, "PatinaWarning");
+}
+
+/** The cases of a test, and the function that runs one and throws if it fails. */
+function prepare(test: AnyTest) {
   readObject(test, "", [...moduleKeys, ...testKeys]);
   const {
     schema: files,
@@ -139,28 +165,24 @@ function propertyOf<Params, State>(
     checks = [],
     trace,
     ...rest
-  } = test;
+  } = test as Partial<ClusterTest<Any, Any>>;
   const module = readModule(rest);
-  const schema = statementsOf(required(files, "schema") as typeof files);
-  if (!isArbitrary(transactions)) {
+  const hasProtocol = module.protocol !== undefined;
+  const tables = hasProtocol ? {} : { schema: statementsOf(required(files, "schema") as string) };
+  const needsNone = transactions === undefined && (module.workload ?? module.clients) !== undefined;
+  if (!needsNone && !isArbitrary(transactions)) {
     throw new ScenarioError("transactions", "must be an arbitrary, such as fc.constantFrom(…)");
   }
   readChecks(checks);
   if (trace !== undefined) readString(trace, "trace");
   if (cluster !== undefined && !isArbitrary(cluster)) {
-    withModule(defineScenario({ ...(cluster as ScenarioFile), schema }), module);
+    withModule(defineScenario({ ...(cluster as ScenarioFile), ...tables }), module);
   }
   const stories = new WeakMap<ClusterCase, string>();
-  const planned = fc.record({
-    // The last fifth of the time is left for clients of several steps to finish.
-    step: fc.nat(steps * 0.8),
-    node: fc.nat(nodeDraws - 1),
-    transaction: transactions,
-  });
   const maxLength = readInteger(maxTransactions, "maxTransactions", 1, 10_000);
   const cases = fc
     .tuple(
-      fc.array(planned, { minLength: 1, maxLength, size: "max" }),
+      transactions === undefined ? fc.constant([]) : plansOf(transactions, maxLength),
       arbitraryOf(cluster ?? clusters()),
     )
     .map(([list, drawn]): ClusterCase => {
@@ -174,29 +196,35 @@ function propertyOf<Params, State>(
   let file = trace === undefined ? null : resolve(trace);
   /** A function that never returns would cost its whole time limit in every step of shrinking. */
   let fatal: Error | null = null;
-  return fc.property(cases, (one) => {
+  const tally = new TestTally(module, checks.length > 0 && !hasProtocol);
+  const images = new EmptyImages();
+  const check = (one: ClusterCase): void => {
     if (fatal !== null) throw fatal;
-    const scenario = defineScenario({ name: "test", ...one.cluster, schema });
-    const use = { ...module, clients: { ...module.clients, ...clientsOf(one, scenario) } };
+    const scenario = defineScenario({ name: "test", ...one.cluster, ...tables });
+    const clients = new TransactionClients(one, hasProtocol);
+    const use = { ...module, clients: { ...module.clients, ...clients.scripts } };
     const lines: string[] = [];
-    const storeFactory = sqliteStores({}, fastFolder());
+    const storeFactory = hasProtocol ? undefined : storesFrom(images, {}, fastFolder());
     let result: RunResult;
     try {
       const seed = scenario.seed ?? "0";
-      result = runScenario(scenario, {
+      const run = createRun(scenario, {
         seed,
         use,
         checks,
         storeFactory,
         trace: (line) => void lines.push(line),
       });
+      run.step(Infinity);
+      result = run.result();
+      if (!clients.isSkipped) tally.add(result, run.history, clients);
     } catch (error) {
       fatal = error as Error;
       throw error;
     } finally {
-      storeFactory.dispose();
+      storeFactory?.dispose();
     }
-    ran(result);
+    fc.pre(!clients.isSkipped);
     const why = whyFailed(excused(result));
     if (why === null) return;
     // Each failure overwrites the one before: the last is the smallest.
@@ -206,7 +234,17 @@ function propertyOf<Params, State>(
     const story = [...storyOf(scenario, lines), `to watch it: npx patina replay ${file}`];
     stories.set(one, `\n${story.map((line) => `  ${line}\n`).join("")}`);
     throw new Error(why);
-  });
+  };
+  return { cases, check, tally };
+}
+
+function plansOf(
+  transaction: fc.Arbitrary<unknown>,
+  maxLength: number,
+): fc.Arbitrary<ClusterCase["transactions"]> {
+  // None starts in the last fifth of the time, so that its later steps meet faults too.
+  const plan = fc.record({ step: fc.nat(steps * 0.8), node: fc.nat(nodeDraws - 1), transaction });
+  return fc.array(plan, { minLength: 1, maxLength, size: "max" });
 }
 
 /** Splits schema files into one statement per object, the form that scenarios use. */
@@ -216,42 +254,6 @@ function statementsOf(files: string | readonly string[]): readonly string[] {
   // The marker comment of a local table may have preceded its statement.
   const all = split.objects.map(({ sql, local }) => (local ? `/* patina: local */ ${sql}` : sql));
   return readSchema(all, "schema").schema;
-}
-
-function clientsOf({ transactions }: ClusterCase, scenario: Scenario): Record<string, Script> {
-  const sorted = transactions.toSorted((a, b) => a.step - b.step);
-  const scripts = sorted.map(({ step, node, transaction }, i) => {
-    function* script(client: Client): Steps {
-      yield* client.sleep((step * scenario.durationMs) / steps);
-      yield* carryOut(client, transaction as Transaction, node);
-    }
-    return [`client ${i + 1}`, script] as const;
-  });
-  return Object.fromEntries(scripts);
-}
-
-function carryOut(client: Client, transaction: Transaction, drawn: number): Steps<unknown> {
-  const { length } = client.scenario.nodes;
-  if (typeof transaction === "function") return readScript(transaction(client, drawn % length));
-  if (typeof transaction !== "object" || transaction === null || Array.isArray(transaction)) {
-    return client.transaction(drawn % length, [transaction as Statement]);
-  }
-  const {
-    node = drawn,
-    sql,
-    params,
-    statements,
-    ...options
-  } = transaction as WriteOptions &
-    Partial<{ node: number; sql: string; params: SqlParams; statements: Statement[] }>;
-  const at = readInteger(node, "node", 0, Number.MAX_SAFE_INTEGER) % length;
-  if (statements === undefined) {
-    return client.execute(at, required(sql, "sql") as string, params, options);
-  }
-  if ((sql ?? params) !== undefined) {
-    throw new ScenarioError("statements", 'replaces sql and params: write ["SQL", params] in it');
-  }
-  return client.transaction(at, statements, options);
 }
 
 /**

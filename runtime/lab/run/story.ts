@@ -38,13 +38,15 @@ function textOf(event: TraceEvent, name: (n: number) => string): string | null {
       const statements = event.statements.map(({ sql, params }) =>
         params === undefined ? sql : `${sql} ${JSON.stringify(params)}`,
       );
-      return `${event.client} asks ${name(event.n)}: ${short(statements.join("; "))}`;
+      const what = event.op === "request" ? JSON.stringify(event.data) : statements.join("; ");
+      return `${event.client} asks ${name(event.n)}: ${short(what)}`;
     }
     case "answer": {
       const { client, status, error, rows, rowsAffected } = event;
+      if ("value" in event) return `${client} gets ${short(JSON.stringify(event.value))}`;
       const changed = `${rowsAffected} ${rowsAffected === 1 ? "row" : "rows"} changed`;
       const what = error ?? (rows === undefined ? changed : short(JSON.stringify(rows)));
-      return `${client} gets ${status === 0 ? "no answer" : status}: ${what}`;
+      return `${client} gets ${status === 0 ? "no answer" : event.code === "unknown" ? "an unknown outcome" : status}: ${what}`;
     }
     case "note":
       return `${event.client ?? "note"}: ${event.text}`;

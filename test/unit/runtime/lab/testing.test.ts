@@ -4,8 +4,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import * as fc from "fast-check";
-import { afterAll, expect, test } from "vitest";
-import { defineScenario } from "../../../../packaging/exports/sim.ts";
+import { afterAll, expect, test, vi } from "vitest";
+import { defineScenario, refusal, runScenario } from "../../../../packaging/exports/sim.ts";
 import {
   assertCluster,
   clusterProperty,
@@ -13,6 +13,9 @@ import {
   faults,
   type Transaction,
 } from "../../../../packaging/exports/testing.ts";
+import { EmptyImages } from "../../../../runtime/lab/disk/empty-images.ts";
+import { storesFrom } from "../../../../runtime/lab/disk/sqlite-disk.ts";
+import { drawScenario } from "../../../../sim/random-schema/scenario.ts";
 import { deep } from "../../../depth.ts";
 import { examplesOf, root } from "../../../integration/manual/examples.ts";
 
@@ -69,9 +72,12 @@ test("the manual's seat is sold twice, in a story of two sales on two nodes, wit
   expect(kinds?.map((kind) => kind.slice(5, -1))).toEqual(["call", "call", "violation", "end"]);
 });
 
-test.each(["home.test.ts", "decided.test.ts"])("the manual's %s passes", async (name) => {
-  await expect(runExample(name, 2 + deep(8))).resolves.toBeUndefined();
-});
+test.each(["home.test.ts", "decided.test.ts", "ids.test.ts"])(
+  "the manual's %s passes",
+  async (name) => {
+    await expect(runExample(name, 2 + deep(8))).resolves.toBeUndefined();
+  },
+);
 
 test("every cluster and list of faults that is drawn is a valid scenario, and all kinds occur", () => {
   const kinds = [
@@ -163,3 +169,101 @@ test("a drawn cluster that is not valid is named first", async () => {
     /^nodes: 0 is out of range/,
   );
 });
+
+const insert = "INSERT INTO seat VALUES (1, 'ada')";
+const always = { holds: () => true };
+
+test("a transaction that outlasts the faults reaches its check, and its late write spreads", async () => {
+  const late = only(function* (client) {
+    yield* client.sleep(20_000);
+    yield* client.execute(0, insert);
+    yield* client.sleep(5000);
+    throw new Error(`n1 has ${client.nodes[1]?.rows("seat").length} row`);
+  });
+  await expect(assertCluster(late, once)).rejects.toThrow("n1 has 1 row");
+});
+
+test.each<[string, Transaction]>([
+  ["1 of 1 transactions did not finish", (client) => client.sleep(1e9)],
+  ["no call was made", (client) => client.sleep(1)],
+  ["all 1 writes failed (", "INSERT INTO seat VALUES ('text', 'a')"],
+  [
+    "all 1 writes failed (UNIQUE",
+    function* (client) {
+      yield* client.query(0, "SELECT 1");
+      yield* client.execute(0, `${insert}, (2, 'ada')`);
+    },
+  ],
+  ["no write changed a row", "DELETE FROM seat"],
+  ["the test has no property", insert],
+])("a test does not pass if %s", async (why, transaction) => {
+  await expect(assertCluster(only(transaction), once)).rejects.toThrow(
+    `nothing was tested: ${why}`,
+  );
+});
+
+test("a test may expect every write to be refused", async () => {
+  const done = assertCluster(
+    {
+      ...only(`${insert}, (2, 'ada')`),
+      sometimes: { refused: ({ history }) => history[0]?.answer?.status === 400 },
+    },
+    once,
+  );
+  await expect(done).resolves.toBeUndefined();
+});
+
+test("a property that tests nothing warns after a few cases, and fails after many", async () => {
+  const refusing = () =>
+    clusterProperty({
+      protocol: () => ({ request: (_data, reply) => reply(refusal("closed")) }),
+      transactions: fc.nat(),
+      always,
+    });
+  using warning = vi.spyOn(process, "emitWarning").mockReturnValue();
+  await fc.assert(refusing(), { numRuns: 3, seed: 1 });
+  await expect
+    .poll(() => warning.mock.calls)
+    .toEqual([[expect.stringContaining("failed (closed)"), "PatinaWarning"]]);
+  await expect(fc.assert(refusing(), { seed: 1 })).rejects.toMatchObject({
+    cause: { message: expect.stringContaining("nothing was tested") },
+  });
+});
+
+test("fc.pre in a transaction skips the case", async () => {
+  let begun = 0;
+  const picky = only(function* (client) {
+    fc.pre(++begun > 2);
+    yield* client.execute(0, insert);
+  });
+  await assertCluster(picky, once);
+  expect(begun).toBe(3);
+});
+
+test("the counterexample of an async protocol has its smallest request and the reply", async () => {
+  const done = assertCluster(
+    {
+      trace,
+      protocol: (node) => ({ request: ({ put }) => node.sleep(1).then(() => `stored ${put}`) }),
+      transactions: fc.record({ put: fc.nat(100) }),
+      always: {
+        small: ({ history }) => !history.some(({ data, answer }) => answer?.ok && data.put > 6),
+      },
+    },
+    { seed: 1 },
+  );
+  await expect(done).rejects.toThrow(/asks n0: \{"put":7\}.*"stored 7"/s);
+});
+
+test.each(["1", "2"])(
+  "copies of an empty database give the same run as new ones, with the schema of seed %s",
+  (seed) => {
+    const [copied, made] = [new EmptyImages(), undefined].map((images) => {
+      const storeFactory = storesFrom(images, {}, folder);
+      const result = runScenario(drawScenario(seed, 3), { seed, storeFactory });
+      storeFactory.dispose();
+      return result;
+    });
+    expect(copied).toEqual(made);
+  },
+);

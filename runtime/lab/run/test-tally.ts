@@ -1,0 +1,94 @@
+/** What the cases of one test have done. A single case may do nothing, as when its node is down; all together may not. */
+import type { Call, SimModule } from "../../../sim/module/api.ts";
+import type { RunResult } from "../../../sim/measure/result.ts";
+import { untestedIn } from "../../../sim/measure/untested.ts";
+import type { TransactionClients } from "./transactions.ts";
+
+export class TestTally {
+  readonly #results: Pick<RunResult, "untested">[] = [];
+  /** The warnings that every case had. */
+  #warnings: readonly string[] | null = null;
+  readonly #never: Set<string>;
+  /** A test with `sometimes` says itself what must happen, which may be that every call is refused. */
+  readonly #hasSometimes: boolean;
+  #hasProperty: boolean;
+  readonly #transactions = { all: 0, finished: 0 };
+  readonly #writes = { all: 0, ok: 0, changing: 0 };
+  readonly #calls = { all: 0, ok: 0 };
+  #refusal: string | null = null;
+
+  constructor(module: SimModule, hasChecks: boolean) {
+    const { always, eventually, sometimes, clients, observe, workload } = module;
+    this.#never = new Set(Object.keys(sometimes ?? {}));
+    this.#hasSometimes = this.#never.size > 0;
+    const named = Object.keys({
+      ...always,
+      ...eventually,
+      ...module.finally,
+      ...sometimes,
+      ...clients,
+    });
+    this.#hasProperty = hasChecks || named.length > 0 || (observe ?? workload) !== undefined;
+  }
+
+  get cases(): number {
+    return this.#results.length;
+  }
+
+  add(
+    { sometimes, untested = {}, warnings = [] }: RunResult,
+    history: readonly Call[],
+    clients: TransactionClients,
+  ): void {
+    // A case has too few transactions to judge its calls alone.
+    const { "failed-calls": _, ...others } = untested;
+    this.#results.push({ untested: Object.keys(clients.scripts).length > 0 ? others : untested });
+    this.#warnings = warnings.filter((text) => this.#warnings?.includes(text) ?? true);
+    for (const name of this.#never) if (sometimes?.[name] === true) this.#never.delete(name);
+    this.#hasProperty ||= clients.mayAssert;
+    this.#transactions.all += Object.keys(clients.scripts).length;
+    this.#transactions.finished += clients.finished;
+    for (const { op, options, answer } of history) {
+      const isWrite = op !== "query" && options.readOnly !== true;
+      for (const counts of isWrite ? [this.#calls, this.#writes] : [this.#calls]) {
+        counts.all++;
+        if (answer?.ok === true) counts.ok++;
+      }
+      if (answer === null) continue;
+      if (!answer.ok) {
+        // A refusal says more than a node that was down.
+        if (answer.status !== 0 || this.#refusal === null) this.#refusal = answer.error;
+      } else if (op === "request" || answer.results.some(({ rowsAffected }) => rowsAffected > 0)) {
+        this.#writes.changing++;
+      }
+    }
+  }
+
+  /** Why the cases so far have tested nothing; null if they have tested something. */
+  get problem(): string | null {
+    if (this.#never.size > 0) return `never happened in any case: ${[...this.#never].join(", ")}`;
+    const why = this.#whyUntested() ?? untestedIn(this.#results)[0] ?? null;
+    return why === null ? null : `nothing was tested: ${why}`;
+  }
+
+  /** What the cases have left out. */
+  get warning(): string | null {
+    const { all, finished } = this.#transactions;
+    if (finished === all) return this.#warnings?.[0] ?? null;
+    return `${all - finished} of ${all} transactions did not finish; give calls a timeoutMs, or the cluster a longer durationMs`;
+  }
+
+  #whyUntested(): string | null {
+    if (this.#transactions.all > 0 && this.#transactions.finished === 0) return this.warning;
+    if (this.#hasSometimes) return null;
+    const remedy = "if that is intended, state it as a sometimes property";
+    if (this.#calls.all === 0) return `no call was made; ${remedy}`;
+    const [{ all, ok }, what] =
+      this.#writes.all > 0 ? [this.#writes, "writes"] : [this.#calls, "calls"];
+    if (ok === 0) return `all ${all} ${what} failed (${this.#refusal ?? "no answer"}); ${remedy}`;
+    if (this.#writes.all > 0 && this.#writes.changing === 0)
+      return `no write changed a row; ${remedy}`;
+    if (this.#hasProperty) return null;
+    return 'the test has no property; add always, eventually, finally, or checks: ["converge"]';
+  }
+}
