@@ -34,14 +34,21 @@ export class Sources {
   }
 }
 
+/** A real timer or real I/O that a handler has started. */
+export interface RealWait {
+  readonly text: string;
+  /** Whether it was started for a promise, rather than for a library's upkeep. */
+  readonly hasPromise: boolean;
+}
+
 interface Ambient {
   /** Those of the module's function that is running; null between them. */
   sources: Sources | null;
   /**
-   * Runs `work` and every promise continuation that it leads to, and throws a rejection that nothing handles. Returns a
-   * description of the real timer or I/O that they have started, if any. Null where that cannot be done.
+   * Runs `work` and every promise continuation that it leads to, and throws a rejection that nothing handles. Null
+   * where that cannot be done.
    */
-  runTurn: ((work: () => void) => string | null) | null;
+  runTurn: ((work: () => void) => RealWait | null) | null;
 }
 
 export const ambient: Ambient = { sources: null, runTurn: null };

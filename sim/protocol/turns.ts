@@ -26,11 +26,12 @@ export class Turns {
       this.awaits();
     };
     const turn = (): void => {
-      const real = ambient.runTurn === null ? begin() : ambient.runTurn(begin);
+      if (ambient.runTurn === null) begin();
+const real = ambient.runTurn?.(begin);
       if (this.#rejection !== null) this.#code.fail(this.#rejection);
-      else if (typeof real === "string" && this.#usesAwait) {
+      else if (real && (this.#usesAwait || real.hasPromise)) {
         const remedy = "await only node.sleep, node.call, node.quorum and node.kv";
-        this.#code.fail(`${name}: starts ${real}, which a run cannot wait for; ${remedy}`);
+        this.#code.fail(`${name}: starts ${real.text}, which a run cannot wait for; ${remedy}`);
       }
     };
     this.#code.attempt(name, turn, this.#sources);

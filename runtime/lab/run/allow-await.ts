@@ -5,18 +5,18 @@
  */
 import { createHook } from "node:async_hooks";
 import { setImmediate } from "node:timers";
-import { ambient } from "../../../sim/protocol/ambient.ts";
+import { ambient, type RealWait } from "../../../sim/protocol/ambient.ts";
 import { callerOf } from "../../../sim/protocol/user-code.ts";
 
 /** What has happened while a handler and its continuations ran. */
 interface Turn {
   readonly rejections: unknown[];
-  real: string | null;
+  real: RealWait | null;
 }
 
 let turn: Turn | null = null;
 
-/** The only way that Node.js has to empty the queue synchronously. It is deprecated in name only (DEP0134). */
+/** The only way that Node.js has to empty the queue synchronously. Its documentation deprecates it (DEP0134). */
 const drain = Reflect.get(process, "_tickCallback") as () => void;
 
 /** Node's types of resources that call back in real time. Those of `crypto` also serve its synchronous functions. */
@@ -33,7 +33,7 @@ const watching = {
     if (cryptoPattern.test(type) && !stack.includes("webcrypto")) return;
     const place = callerOf(stack);
     const what = /^(Timeout|Immediate)/.test(type) ? "a real timer" : "real I/O";
-    if (place !== null) turn.real = `${what} at ${place}`;
+    if (place !== null) turn.real = { text: `${what} at ${place}`, hasPromise: /new Promise|node:\S*promises/.test(stack) };
   },
 };
 
@@ -75,7 +75,7 @@ function withTurns<T>(work: () => T): T {
   }
 }
 
-function runTurn(work: () => void): string | null {
+function runTurn(work: () => void): RealWait | null {
   // What is queued already, as by a progress report, is not the handler's.
   const { sources } = ambient;
   ambient.sources = turn = null;

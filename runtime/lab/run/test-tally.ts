@@ -1,12 +1,15 @@
 /** What the cases of one test have done. A single case may do nothing, as when its node is down; all together may not. */
 import type { Call, SimModule } from "../../../sim/module/api.ts";
 import type { RunResult } from "../../../sim/measure/result.ts";
-import { untestedIn } from "../../../sim/measure/untested.ts";
+import { reasonTexts, untestedIn } from "../../../sim/measure/untested.ts";
 import type { TransactionClients } from "./transactions.ts";
+
+/** Fewer calls may all find their node down by chance, which must not make a short test fail now and then. */
+const fewCalls = 10;
 
 export class TestTally {
   readonly #results: Pick<RunResult, "untested">[] = [];
-  /** The warnings that every case had. */
+  /** The warnings that every case had. Whether the test has a property is judged here. */
   #warnings: readonly string[] | null = null;
   readonly #never: Set<string>;
   /** A test with `sometimes` says itself what must happen, which may be that every call is refused. */
@@ -15,6 +18,7 @@ export class TestTally {
   readonly #transactions = { all: 0, finished: 0 };
   readonly #writes = { all: 0, ok: 0, changing: 0 };
   readonly #calls = { all: 0, ok: 0 };
+  #reachedNode = false;
   #refusal: string | null = null;
 
   constructor(module: SimModule, hasChecks: boolean) {
@@ -43,7 +47,7 @@ export class TestTally {
     // A case has too few transactions to judge its calls alone.
     const { "failed-calls": _, ...others } = untested;
     this.#results.push({ untested: Object.keys(clients.scripts).length > 0 ? others : untested });
-    this.#warnings = warnings.filter((text) => this.#warnings?.includes(text) ?? true);
+    this.#warnings = warnings.filter((text) => this.#warnings?.includes(text) ?? text !== reasonTexts["no-properties"]);
     for (const name of this.#never) if (sometimes?.[name] === true) this.#never.delete(name);
     this.#hasProperty ||= clients.mayAssert;
     this.#transactions.all += Object.keys(clients.scripts).length;
@@ -55,6 +59,7 @@ export class TestTally {
         if (answer?.ok === true) counts.ok++;
       }
       if (answer === null) continue;
+      this.#reachedNode ||= answer.ok || answer.code !== "unreachable";
       if (!answer.ok) {
         // A refusal says more than a node that was down.
         if (answer.status !== 0 || this.#refusal === null) this.#refusal = answer.error;
@@ -74,13 +79,17 @@ export class TestTally {
   /** What the cases have left out. */
   get warning(): string | null {
     const { all, finished } = this.#transactions;
-    if (finished === all) return this.#warnings?.[0] ?? null;
+    if (finished === all) return this.#isUnlucky ? "every call found its node down" : this.#warnings?.[0] ?? null;
     return `${all - finished} of ${all} transactions did not finish; give calls a timeoutMs, or the cluster a longer durationMs`;
+  }
+
+  get #isUnlucky(): boolean {
+    return !this.#reachedNode && this.#calls.all > 0 && this.#calls.all < fewCalls;
   }
 
   #whyUntested(): string | null {
     if (this.#transactions.all > 0 && this.#transactions.finished === 0) return this.warning;
-    if (this.#hasSometimes) return null;
+    if (this.#hasSometimes || this.#isUnlucky) return null;
     const remedy = "if that is intended, state it as a sometimes property";
     if (this.#calls.all === 0) return `no call was made; ${remedy}`;
     const [{ all, ok }, what] =

@@ -145,6 +145,12 @@ describe("async handlers", () => {
     expect(violations).toMatchObject([{ check: "module", detail: expect.stringMatching(detail) }]);
   });
 
+  test("a real timer is found in a promise that no handler returns", async () => {
+    const start = () => void new Promise((done) => void setTimeout(done, 1));
+    const { violations } = await run({ protocol: () => ({ start }) });
+    expect(violations[0]?.detail).toContain("starts a real timer");
+  });
+
   test("may use synchronous cryptography", async () => {
     const work = () => hkdfSync("sha256", createHash("sha256").digest(), "", "", 8);
     expect((await ask(work)).violations).toEqual([]);
