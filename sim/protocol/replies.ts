@@ -2,6 +2,8 @@
 import { readInteger, readObject, readString } from "../scenario/json-reader.ts";
 import type { CallFailure } from "./api.ts";
 
+const mark = Symbol.for("patina.unserved");
+
 /** A class, so that no value of a protocol is mistaken for one. */
 export class Unserved implements CallFailure {
   readonly ok = false;
@@ -13,6 +15,15 @@ export class Unserved implements CallFailure {
     this.code = code;
     this.error = error;
     this.redirect = redirect;
+  }
+
+  get [mark](): true {
+    return true;
+  }
+
+  /** A module may import another copy of this file than the one that runs it. */
+  static [Symbol.hasInstance](value: unknown): value is Unserved {
+    return typeof value === "object" && value !== null && mark in value;
   }
 }
 

@@ -27,7 +27,7 @@ export class Turns {
     };
     const turn = (): void => {
       if (ambient.runTurn === null) begin();
-const real = ambient.runTurn?.(begin);
+      const real = ambient.runTurn?.(begin);
       if (this.#rejection !== null) this.#code.fail(this.#rejection);
       else if (real && (this.#usesAwait || real.hasPromise)) {
         const remedy = "await only node.sleep, node.call, node.quorum and node.kv";

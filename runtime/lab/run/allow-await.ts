@@ -33,7 +33,11 @@ const watching = {
     if (cryptoPattern.test(type) && !stack.includes("webcrypto")) return;
     const place = callerOf(stack);
     const what = /^(Timeout|Immediate)/.test(type) ? "a real timer" : "real I/O";
-    if (place !== null) turn.real = { text: `${what} at ${place}`, hasPromise: /new Promise|node:\S*promises/.test(stack) };
+    if (place !== null)
+      turn.real = {
+        text: `${what} at ${place}`,
+        hasPromise: /new Promise|node:\S*promises/.test(stack),
+      };
   },
 };
 

@@ -47,7 +47,9 @@ export class TestTally {
     // A case has too few transactions to judge its calls alone.
     const { "failed-calls": _, ...others } = untested;
     this.#results.push({ untested: Object.keys(clients.scripts).length > 0 ? others : untested });
-    this.#warnings = warnings.filter((text) => this.#warnings?.includes(text) ?? text !== reasonTexts["no-properties"]);
+    this.#warnings = warnings.filter(
+      (text) => this.#warnings?.includes(text) ?? text !== reasonTexts["no-properties"],
+    );
     for (const name of this.#never) if (sometimes?.[name] === true) this.#never.delete(name);
     this.#hasProperty ||= clients.mayAssert;
     this.#transactions.all += Object.keys(clients.scripts).length;
@@ -79,7 +81,8 @@ export class TestTally {
   /** What the cases have left out. */
   get warning(): string | null {
     const { all, finished } = this.#transactions;
-    if (finished === all) return this.#isUnlucky ? "every call found its node down" : this.#warnings?.[0] ?? null;
+    if (finished === all)
+      return this.#isUnlucky ? "every call found its node down" : (this.#warnings?.[0] ?? null);
     return `${all - finished} of ${all} transactions did not finish; give calls a timeoutMs, or the cluster a longer durationMs`;
   }
 
