@@ -1,6 +1,6 @@
 /** How many cases a second `patina/testing` runs, on the manual's sale of seats: `npm run bench testing [CASES]`. */
 import * as fc from "fast-check";
-import { assertCluster } from "../../packaging/exports/testing.ts";
+import { assertCluster } from "../../runtime/lab/run/cluster-property.ts";
 
 const sql = "UPDATE seat SET buyer = ? WHERE id = ? AND buyer IS NULL";
 const sale = fc.tuple(fc.constantFrom("ada", "bob"), fc.nat(1));

@@ -21,7 +21,7 @@ export class Unserved implements CallFailure {
     return true;
   }
 
-  /** A module may import another copy of this file than the one that runs it. */
+  /** The installed program is a bundle, so a module imports another copy of this class. */
   static [Symbol.hasInstance](value: unknown): value is Unserved {
     return typeof value === "object" && value !== null && mark in value;
   }

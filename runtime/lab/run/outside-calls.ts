@@ -98,7 +98,9 @@ function wrap(owner: object, path: string, remedy: string, answer?: Answer): voi
 function record(call: string, remedy: string): void {
   if (found === null) return;
   // Skip the stack's first lines: the message, this function and the wrapper.
-  const caller = callerOf((new Error(call).stack ?? "").split("\n").slice(3).join("\n"));
+  const frames = (new Error(call).stack ?? "").split("\n").slice(3);
+  // The installed program is a bundle, so a module that imports `patina/sim` adds a second wrapper.
+  const caller = callerOf(frames.filter((line) => !/outside-calls\.[jt]s/.test(line)).join("\n"));
   if (caller !== null) found.add(`${caller} calls ${call}; ${remedy}`);
 }
 

@@ -56,7 +56,7 @@ export default defineModule({
 test("--doublecheck names the lines that read the real world, though both runs are equal", async () => {
   write(
     "real.mjs",
-    `import { randomInt } from "node:crypto";
+    `import { randomInt } from "node:crypto"; import "patina/sim";
 const loaded = Date.now();
 const { random } = Math;
 export default { clients: { *c(client) {
