@@ -384,8 +384,10 @@ export class App implements AppApi {
       return;
     }
     const t = pending.t ?? this.state.t;
-    this.set({ ...pending, playing: false });
+    // A link that names a view and none below it means that view alone.
+    this.set({ ...(pending.view && { split: null }), ...pending, playing: false });
     this.moveTo(t, pending.event);
+    if (pending.from === undefined && (t < this.state.from || t > this.state.to)) this.fit();
   }
 
   #failed(why: string, side: Side, locked: Source | null): void {

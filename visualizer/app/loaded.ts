@@ -1,4 +1,5 @@
 /** A trace that is open: its columns, its index, and the readers that look things up in them. */
+import { type Failure, failureOf } from "../model/failure.ts";
 import { RowReader } from "../model/row-reader.ts";
 import { MembershipMatrix } from "../model/members.ts";
 import { shortNames } from "../model/words/short-names.ts";
@@ -15,6 +16,7 @@ export class Loaded {
   readonly rows: RowReader;
   readonly members: MembershipMatrix;
   readonly end: number;
+  readonly failure: Failure | null;
   /** Nodes that the trace knows, grouped by the sides of its partitions: the lanes. */
   readonly lanes: readonly number[];
   /** The nodes whose data is in the trace, sorted by number; in a live trace, by name. */
@@ -41,6 +43,7 @@ export class Loaded {
     this.rows = new RowReader(trace);
     this.members = new MembershipMatrix(trace, index.memberEvents, index.known);
     this.end = Math.max(1, endTime(trace));
+    this.failure = failureOf(trace, index);
     const nodes = trace.nodes.filter(({ known }) => known);
     // In a live trace, node numbers reflect only the order of first appearance.
     if (trace.header.source === "live")

@@ -12,15 +12,15 @@ export function nextDelivery(trace: Trace, event: number, by: 1 | -1): number {
   return at >= 0 && at < trace.count ? at : -1;
 }
 
-/** Where a trace opens: one that still grows at its end, others at their first violation, else their first fault, else their beginning. */
-export function openingTime({ index, trace, end }: Loaded): number {
+/** Where a trace opens: one that still grows at its end, others at their failure, else their first fault, else their beginning. */
+export function openingTime({ index, trace, end, failure }: Loaded): number {
   if (trace.header.source === "live" && !trace.ended) return end;
-  const first = nextMark(index.marks, ["violation"], -1) ?? nextMark(index.marks, ["fault"], -1);
-  return first?.t ?? 0;
+  return failure?.to ?? nextMark(index.marks, ["fault"], -1)?.t ?? 0;
 }
 
 /** The nodes of a module's protocol report neither members nor rows. */
-export function hasView({ trace }: Loaded, view: ViewId): boolean {
+export function hasView({ trace, index }: Loaded, view: ViewId): boolean {
+  if (view === "history") return index.module.calls.size > 0;
   return trace.header.module !== "protocol" || (view !== "members" && view !== "data");
 }
 
@@ -29,15 +29,22 @@ export function wholeWindow(end: number): readonly [number, number] {
   return [-end * 0.01, end * 1.01];
 }
 
+function openingWindow({ failure, trace, end }: Loaded): readonly [number, number] {
+  if (failure === null || trace.header.source === "live") return wholeWindow(end);
+  const air = Math.max(100, (failure.to - failure.from) * 0.08);
+  return [failure.from - air, failure.to + air];
+}
+
 /**
  * The state for a newly opened trace: display options are kept, and position and selection are
  * reset.
  */
 export function freshState(
-  { view, split, speed, planes, layout, inspector }: AppState,
+  { view, split: below, speed, planes, layout, inspector }: AppState,
   loaded: Loaded,
 ): AppState {
-  const [from, to] = wholeWindow(loaded.end);
+  const [from, to] = openingWindow(loaded);
+  const split = loaded.failure?.calls.size ? "history" : below;
   // In a trace of a single node, that node's view is all that is known of the others.
   const alone = loaded.trace.header.source === "live" && loaded.told.length === 1;
   const observer = alone ? (loaded.told[0] as number) : initialState.observer;

@@ -5,6 +5,7 @@ import { h } from "../ui/dom.ts";
 import { ClusterView } from "../views/cluster/view.ts";
 import { ConvergenceView } from "../views/convergence/view.ts";
 import { DataView } from "../views/data/view.ts";
+import { HistoryView } from "../views/history/view.ts";
 import { MembersView } from "../views/members/view.ts";
 import { SpaceTimeView } from "../views/space-time/view.ts";
 import type { Actions, View } from "../views/view.ts";
@@ -18,6 +19,7 @@ export const viewNames: Readonly<Record<ViewId, string>> = {
   members: "Membership",
   convergence: "Convergence",
   data: "Data",
+  history: "History",
 };
 
 function createView(id: ViewId, app: Actions): View {
@@ -32,6 +34,8 @@ function createView(id: ViewId, app: Actions): View {
       return new ConvergenceView(app);
     case "data":
       return new DataView(app);
+    case "history":
+      return new HistoryView(app);
   }
 }
 

@@ -1,7 +1,8 @@
 /** A view as a figure for print: of a fixed width, on white, with its legend below. */
+import { wrapped } from "../../sim/picture/svg.ts";
 import type { Ctx, Size } from "./ctx.ts";
 import { drawLegend, type LegendItem, legendRow, legendRows } from "./legend.ts";
-import { lightPalette } from "./palette.ts";
+import { font, lightPalette } from "./palette.ts";
 import { SvgContext } from "./svg.ts";
 
 /** At this scale the smallest text, of 10 pixels, is 7 points high. */
@@ -18,6 +19,8 @@ export interface Figure {
   /** Without the legend. */
   readonly size: Size;
   readonly legend: readonly LegendItem[];
+  /** What the figure leaves out. */
+  readonly omissions: readonly string[];
   draw(ctx: Ctx): void;
 }
 
@@ -45,14 +48,19 @@ export function figurePng(figure: Figure): Promise<Blob> {
 function withLegend(figure: Figure, probe: Ctx): Size & { draw: (ctx: Ctx) => void } {
   const { width, height } = figure.size;
   const rows = legendRows(probe, figure.legend, width - 2 * margin);
+  const notes = wrapped(figure.omissions.join("; "), width - 2 * margin, 10.5);
   return {
     width,
-    height: height + rows.length * legendRow + margin,
+    height: height + (rows.length + notes.length) * legendRow + margin,
     draw: (ctx) => {
       ctx.save();
       figure.draw(ctx);
       ctx.restore();
       drawLegend(ctx, rows, margin, height + 2, lightPalette);
+      ctx.font = font(10.5);
+      ctx.fillStyle = lightPalette.soft;
+      for (const [i, note] of notes.entries())
+        ctx.fillText(note, margin, height + (rows.length + i + 1) * legendRow);
     },
   };
 }

@@ -1,4 +1,5 @@
 /** Records drawing as SVG text: the vector twin of a canvas, for export. */
+import { escaped } from "../../sim/picture/svg.ts";
 import type { Ctx } from "./ctx.ts";
 
 interface Style {
@@ -150,14 +151,14 @@ export class SvgContext implements Ctx {
   }
 
   fill(): void {
-    this.#add(`<path d="${this.#path}" fill="${escape(this.fillStyle)}"/>`);
+    this.#add(`<path d="${this.#path}" fill="${escaped(this.fillStyle)}"/>`);
   }
   stroke(): void {
     const { lineWidth, dash, lineCap, lineJoin } = this.#style;
     const dashes = dash.length > 0 ? ` stroke-dasharray="${dash.join(" ")}"` : "";
     const ends = `${lineCap === "butt" ? "" : ` stroke-linecap="${lineCap}"`}${lineJoin === "miter" ? "" : ` stroke-linejoin="${lineJoin}"`}`;
     this.#add(
-      `<path d="${this.#path}" fill="none" stroke="${escape(this.strokeStyle)}" stroke-width="${short(lineWidth)}"${dashes}${ends}/>`,
+      `<path d="${this.#path}" fill="none" stroke="${escaped(this.strokeStyle)}" stroke-width="${short(lineWidth)}"${dashes}${ends}/>`,
     );
   }
   clip(): void {
@@ -188,7 +189,7 @@ export class SvgContext implements Ctx {
       textBaseline === "middle" ? "central" : textBaseline === "top" ? "hanging" : "auto";
     const [px, py] = this.#point(x, y).split(" ");
     this.#add(
-      `<text x="${px}" y="${py}" text-anchor="${anchor}" dominant-baseline="${baseline}" ${fontAttributes(font)} fill="${escape(this.fillStyle)}">${escape(text)}</text>`,
+      `<text x="${px}" y="${py}" text-anchor="${anchor}" dominant-baseline="${baseline}" ${fontAttributes(font)} fill="${escaped(this.fillStyle)}">${escaped(text)}</text>`,
     );
   }
   measureText(text: string): TextMetrics {
@@ -207,9 +208,9 @@ export class SvgContext implements Ctx {
       pixelsPerMm === undefined ? String(pixels) : `${short(pixels / pixelsPerMm)}mm`;
     return [
       `<svg xmlns="http://www.w3.org/2000/svg" width="${length(width)}" height="${length(height)}" viewBox="0 0 ${width} ${height}">`,
-      `<title>${escape(title)}</title>`,
+      `<title>${escaped(title)}</title>`,
       `<defs>${this.#definitions.join("")}</defs>`,
-      `<rect width="${width}" height="${height}" fill="${escape(background)}"/>`,
+      `<rect width="${width}" height="${height}" fill="${escaped(background)}"/>`,
       ...this.#parts,
       "</svg>\n",
     ].join("\n");
@@ -232,13 +233,9 @@ export class SvgContext implements Ctx {
 function fontAttributes(font: string): string {
   const [, weight = "", size = "10", family = "sans-serif"] =
     /^(?:(\d+|bold) )?([\d.]+)px (.+)$/.exec(font) ?? [];
-  return `font-size="${size}" font-family="${escape(family)}"${weight === "" ? "" : ` font-weight="${weight}"`}`;
+  return `font-size="${size}" font-family="${escaped(family)}"${weight === "" ? "" : ` font-weight="${weight}"`}`;
 }
 
 function short(x: number): string {
   return String(Math.round(x * 100) / 100);
-}
-
-function escape(text: string): string {
-  return text.replace(/[&<>"]/g, (c) => `&#${c.charCodeAt(0)};`);
 }

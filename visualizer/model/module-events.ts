@@ -15,6 +15,8 @@ export interface LocalSpan {
 }
 
 export interface ModuleEvents {
+  /** From the id of a call to its event. */
+  readonly calls: ReadonlyMap<number, number>;
   /** From a call to its answer and back, as events. A call without an answer is not here. */
   readonly otherEnd: ReadonlyMap<number, number>;
   readonly notes: readonly number[];
@@ -52,7 +54,7 @@ export function buildModuleEvents(trace: Trace): ModuleEvents {
       locals.push((open[n] = { event: i, text, phase: phases.get(name) as number, to: Infinity }));
     }
   }
-  return { otherEnd, notes, locals, phases: [...phases.keys()] };
+  return { calls, otherEnd, notes, locals, phases: [...phases.keys()] };
 }
 
 /** The state of node `n` just after `event`; null if it has none then. */
@@ -124,7 +126,7 @@ function answerText({ error, rowCount, rowsAffected, value }: JsonObject): strin
 }
 
 /** `{"role":"leader","term":3}` as "role leader, term 3". */
-function stateText(state: unknown): string {
+export function stateText(state: unknown): string {
   const plain = (value: unknown): string =>
     typeof value === "string" ? value : (JSON.stringify(value) ?? "");
   if (!isObject(state)) return plain(state);

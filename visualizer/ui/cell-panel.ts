@@ -105,6 +105,8 @@ function columnTable(
   );
 }
 
+const maxCandidates = 200;
+
 function candidateTable(
   candidates: readonly Candidate[],
   commits: Int32Array,
@@ -117,11 +119,12 @@ function candidateTable(
     h(
       "table",
       { class: "candidates" },
+      candidates.length > maxCandidates ? h("caption", {}, `${maxCandidates} of ${candidates.length} writes shown`) : null,
       h("thead", {}, h("tr", {}, ...head.map((text) => h("th", { scope: "col" }, text)))),
       h(
         "tbody",
         {},
-        ...candidates.slice(0, 200).map((one) =>
+        ...candidates.slice(0, maxCandidates).map((one) =>
           h(
             "tr",
             { class: `verdict-${one.verdict.replace(" ", "-")}` },

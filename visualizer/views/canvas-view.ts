@@ -117,6 +117,7 @@ export abstract class CanvasView implements View {
       title: this.root.getAttribute("aria-label") ?? "Patina",
       size,
       legend: this.figureLegend(size, scene),
+      omissions: this.figureOmissions(size, scene),
       draw: (ctx) => {
         this.drawFigure(ctx, size, scene);
         // Views remember where they drew what, for the pointer.
@@ -131,6 +132,10 @@ export abstract class CanvasView implements View {
 
   /** For a view that does not draw its own. */
   protected figureLegend(_size: Size, _scene: Scene): LegendItem[] {
+    return [];
+  }
+
+  protected figureOmissions(_size: Size, _scene: Scene): string[] {
     return [];
   }
 

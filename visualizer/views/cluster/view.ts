@@ -3,20 +3,20 @@ import { polygonHull } from "d3-polygon";
 import type { Ctx, Size } from "../../draw/ctx.ts";
 import { fitStart, fitText } from "../../draw/labels.ts";
 import { type LegendItem, lineSign } from "../../draw/legend.ts";
-import { font, planeDash, type Palette } from "../../draw/palette.ts";
+import { font, type Palette } from "../../draw/palette.ts";
 import { circle, cross, hatch, stateGlyph } from "../../draw/shapes.ts";
 import { regionNameAt } from "../../model/regions.ts";
 import { behind } from "../../model/convergence.ts";
 import { formatCount, formatTime } from "../../model/format.ts";
-import { Kind, planeNames, type StateName, stateNames } from "../../model/kinds.ts";
+import { Kind, type StateName, stateNames } from "../../model/kinds.ts";
 import { stateOf, viewOf } from "../../model/members.ts";
 import { localAt } from "../../model/module-events.ts";
 import { bandsAt, type NodeStatus, statusesAt, statusText } from "../../model/timeline.ts";
 import { nodeName } from "../../model/trace.ts";
 import { eventsOf } from "../../model/trace-index.ts";
 import { CanvasView } from "../canvas-view.ts";
-import { messageSigns } from "../signs.ts";
-import { visibleMessages } from "../space-time/messages.ts";
+import { hiddenPlanes, messageLook, messageSigns } from "../signs.ts";
+import { type VisibleMessages, visibleMessages } from "../space-time/messages.ts";
 import type { Actions, Scene } from "../view.ts";
 import { type Frame, type Places, placeNodes, worldProjection } from "./layout.ts";
 import { treeLinks } from "./links.ts";
@@ -26,6 +26,7 @@ import { landDots } from "./world.ts";
 const trailMs = 60;
 const shortestTrailUs = 4000;
 const maxMessages = 1500;
+const maxLabelled = 12;
 
 interface Look {
   readonly state: StateName;
@@ -78,6 +79,10 @@ export class ClusterView extends CanvasView {
     return items;
   }
 
+  protected override figureOmissions(_size: Size, scene: Scene): string[] {
+    return hiddenPlanes(scene);
+  }
+
   /** Here the overlay is the picture: the cluster at one moment. */
   protected override drawFigure(ctx: Ctx, size: Size, scene: Scene): void {
     this.#hovered = -1;
@@ -107,13 +112,14 @@ export class ClusterView extends CanvasView {
     if (places === null) return;
     this.#drawHulls(ctx, scene, places);
     if (scene.state.tree) this.#drawTree(ctx, scene, places);
-    this.#drawMessages(ctx, scene, places);
+    this.#drawMessages(ctx, size, scene, places);
     const looks = looksOf(scene);
     for (const n of scene.loaded.lanes) this.#drawNode(ctx, scene, places, n, looks[n] as Look);
     drawLegend(ctx, size, scene, looks);
   }
 
   #drawHulls(ctx: Ctx, { loaded, state, palette }: Scene, { x, y, radius }: Places): void {
+    const names: (readonly [number, number])[] = [];
     for (const band of bandsAt(loaded.index.timeline, state.t)) {
       for (const [i, group] of band.groups.entries()) {
         const points: [number, number][] = [];
@@ -147,7 +153,13 @@ export class ClusterView extends CanvasView {
         ctx.stroke();
         ctx.setLineDash([]);
         ctx.globalAlpha = 1;
-        const [lx, ly] = hull.reduce((top, point) => (point[1] < top[1] ? point : top));
+        // The highest corner that is clear of the other sides' names.
+        const place = hull
+          .toSorted((a, b) => a[1] - b[1])
+          .find(([px, py]) => names.every(([nx, ny]) => Math.abs(px - nx) > 60 || Math.abs(py - ny) > 40));
+        if (place === undefined) continue;
+        names.push(place);
+        const [lx, ly] = place;
         ctx.fillStyle = colour;
         ctx.font = font(12, 600);
         ctx.textAlign = "center";
@@ -192,11 +204,15 @@ export class ClusterView extends CanvasView {
     ctx.globalAlpha = 1;
   }
 
-  #drawMessages(ctx: Ctx, scene: Scene, { x, y, radius }: Places): void {
+  #drawMessages(ctx: Ctx, size: Size, scene: Scene, { x, y, radius }: Places): void {
     const { loaded, state, palette } = scene;
     const { trace } = loaded;
-    const { trail, outcomes } = messagesAround(scene);
+    const { trail, outcomes, sampled } = messagesAround(scene);
     const stride = Math.max(1, Math.ceil(outcomes.length / maxMessages));
+    ctx.font = font(11);
+    ctx.fillStyle = palette.soft;
+    ctx.textAlign = "left";
+    if (sampled || stride > 1) ctx.fillText("only a sample of the messages", 14, size.height - 8);
     for (let k = 0; k < outcomes.length; k += stride) {
       const end = outcomes[k] as number;
       const send = trace.ref[end] as number;
@@ -213,16 +229,16 @@ export class ClusterView extends CanvasView {
       // With reduced motion, a message is drawn along its entire path.
       const share = dropped ? Math.min(done, 0.5) : scene.reducedMotion ? 1 : done;
       const age = Math.max(0, state.t - arrives) / trail;
-      const plane = planeNames[trace.labels[trace.label[end] as number]?.plane ?? -1] ?? "other";
+      const { colour, dash } = messageLook(trace, trace.label[end] as number, palette);
       const [ux, uy] = [(x1 - x0) / length, (y1 - y0) / length];
       const way = Math.max(0, length - radius * 2);
       const [sx, sy] = [x0 + ux * radius, y0 + uy * radius];
       const [hx, hy] = [sx + ux * way * share, sy + uy * way * share];
       ctx.globalAlpha = 0.75 * (1 - age);
-      ctx.strokeStyle = palette.planes[plane];
-      ctx.fillStyle = palette.planes[plane];
+      ctx.strokeStyle = colour;
+      ctx.fillStyle = colour;
       ctx.lineWidth = 1.5;
-      ctx.setLineDash(planeDash[plane]);
+      ctx.setLineDash(dash);
       ctx.beginPath();
       ctx.moveTo(sx, sy);
       ctx.lineTo(hx, hy);
@@ -238,6 +254,8 @@ export class ClusterView extends CanvasView {
         ctx.globalAlpha = 1;
         circle(ctx, hx, hy, 3.5);
         ctx.fill();
+        const kind = trace.labels[trace.label[end] as number]?.msg ?? "";
+        if (outcomes.length <= maxLabelled) ctx.fillText(fitStart(ctx, kind, 130), hx + 6, hy - 4);
       }
     }
     ctx.globalAlpha = 1;
@@ -340,7 +358,7 @@ export class ClusterView extends CanvasView {
 }
 
 /** Messages under way at the cursor, or delivered within the last `trail` microseconds. */
-function messagesAround({ loaded, state }: Scene): { trail: number; outcomes: Int32Array } {
+function messagesAround({ loaded, state }: Scene): VisibleMessages & { trail: number } {
   const trail = Math.max(shortestTrailUs, state.speed * trailMs * 1000);
   return { trail, ...visibleMessages(loaded, state.t - trail, state.t + 1, state.planes) };
 }

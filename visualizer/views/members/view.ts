@@ -279,6 +279,8 @@ function drawLegend(ctx: Ctx, scene: Scene, g: Grid, size: Size, palette: Palett
   }
   ctx.fillStyle = palette.soft;
   ctx.font = font(11);
+  const drawn = Math.ceil(g.count / Math.max(1, Math.floor(1 / g.cell)));
+  if (drawn < lanes.length) ctx.fillText(`${drawn} of ${lanes.length} nodes shown`, g.left, 28);
   ctx.fillText(
     `${scene.inPrint ? `at ${formatTime(scene.state.t)}: ` : ""}each row is one node's view`,
     g.left,

@@ -16,6 +16,8 @@ export interface Detail {
   readonly opacity: number;
   /** The events that are drawn on the lanes. */
   readonly marks: ReadonlyMap<Sort, readonly number[]>;
+  /** The sorts of marks that there is no room for. */
+  readonly hidden: readonly Sort[];
 }
 
 /** In a window this short messages are shown however many they are: zooming in further would not thin them out. */
@@ -33,7 +35,7 @@ export function detailOf(loaded: Loaded, { from, to, planes }: AppState, width: 
   const all = visibleMessages(loaded, from, to, planes);
   // A finished run opens on its story, with messages only if they are very few.
   const isWhole = loaded.trace.ended && from <= 0 && to >= loaded.end;
-  const room = isWhole
+  const room = isWhole && loaded.failure === null
     ? width / 15
     : Math.min(maxLines, width * Math.max(1, loaded.lanes.length / 12));
   const crowding = all.sampled ? Infinity : (all.outcomes.length + all.unfinished.length) / room;
@@ -42,12 +44,20 @@ export function detailOf(loaded: Loaded, { from, to, planes }: AppState, width: 
   const none = new Int32Array();
   const messages = opacity > 0 ? all : { ...all, outcomes: none, unfinished: none };
   const marks = marksIn(loaded, all, (to - from) * (cullPx / width));
+  const sorts = [...marks.keys()];
   if (opacity === 0)
     for (const [sort, events] of marks) {
       const isCrowded = events.length * markPx > loaded.lanes.length * width;
       if (withMessages.includes(sort) || (isCrowded && sort !== "violation")) marks.delete(sort);
     }
-  return { messages, opacity, marks };
+  const hidden = sorts.filter((sort) => !marks.has(sort));
+  // The calls that conflict are drawn in any crowd, and on top of it.
+  const conflict = [...(loaded.failure?.calls ?? [])].filter(
+    (call) => call < all.last && (loaded.index.module.otherEnd.get(call) ?? Infinity) >= all.first,
+  );
+  const others = marks.get("call")?.filter((call) => !loaded.failure?.calls.has(call)) ?? [];
+  if (conflict.length > 0) marks.set("call", [...others, ...conflict]);
+  return { messages, opacity, marks, hidden };
 }
 
 function marksIn(

@@ -1,7 +1,7 @@
 /** What lies behind the messages: lanes, names, faults in force, drift, nodes that are down. */
 import type { Loaded } from "../../app/loaded.ts";
 import type { Ctx, Size } from "../../draw/ctx.ts";
-import { fitText } from "../../draw/labels.ts";
+import { fitStart, fitText } from "../../draw/labels.ts";
 import { font, type Palette } from "../../draw/palette.ts";
 import { hatch } from "../../draw/shapes.ts";
 import {
@@ -40,7 +40,7 @@ export function drawLanes(
   ctx.strokeStyle = palette.faint;
   ctx.lineWidth = 1.5;
   ctx.beginPath();
-  for (let lane = first; lane <= last; lane++) {
+  for (let lane = first; lane <= last; lane += g.namedEvery) {
     const y = Math.round(g.laneY(lane)) + 0.5;
     ctx.moveTo(g.left, y);
     ctx.lineTo(g.right, y);
@@ -58,7 +58,7 @@ function drawNames(ctx: Ctx, loaded: Loaded, g: Geometry, palette: Palette): voi
   const regions = new Set(loaded.lanes.map((n) => loaded.trace.nodes[n]?.region));
   ctx.textAlign = "right";
   ctx.textBaseline = "middle";
-  for (let lane = first; lane <= last; lane++) {
+  for (let lane = first; lane <= last; lane += g.namedEvery) {
     const info = loaded.trace.nodes[loaded.lanes[lane] ?? 0];
     if (info === undefined) continue;
     const y = g.laneY(lane);
@@ -93,6 +93,12 @@ function drawBand(ctx: Ctx, loaded: Loaded, band: FaultBand, g: Geometry, palett
     ctx.fillStyle = palette.copper;
     for (const n of band.nodes) ctx.fillRect(x, g.y(n) - g.laneHeight / 2, width, g.laneHeight);
     ctx.globalAlpha = 1;
+    ctx.font = font(10);
+    ctx.textAlign = "left";
+    ctx.textBaseline = "middle";
+    // A link's fault has a caption above the lanes.
+    if (band.kind !== "link" && g.laneHeight >= 40)
+      ctx.fillText(fitStart(ctx, band.text, width - 8), x + 5, g.y(band.nodes[0] as number) + g.laneHeight / 2 - 7);
   } else return;
   ctx.strokeStyle = palette.fault;
   ctx.lineWidth = 1;
@@ -152,7 +158,7 @@ function drawSpan(ctx: Ctx, span: NodeSpan, g: Geometry, palette: Palette): void
   const x = Math.max(g.left - 2, g.x(span.from));
   const end = Math.min(g.right + 2, g.x(span.to));
   if (end < g.left || x > g.right) return;
-  const height = Math.min(26, g.laneHeight - 4);
+  const height = Math.max(3, Math.min(26, g.laneHeight - 4));
   const y = g.y(span.n) - height / 2;
   const width = Math.max(1, end - x);
   ctx.fillStyle = palette.panel;

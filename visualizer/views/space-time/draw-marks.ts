@@ -92,7 +92,7 @@ export function markRise(sort: Sort | null, { laneHeight }: Geometry): number {
   if (sort === "member") return 11;
   if (sort === "note") return Math.min(18, laneHeight * 0.35);
   return sort === "call" || sort === "answer" || sort === "failure"
-    ? -Math.min(18, laneHeight * 0.35)
+    ? -Math.min(14, laneHeight * 0.35)
     : 0;
 }
 
@@ -112,7 +112,7 @@ export function markSigns(palette: Palette): ReadonlyMap<Sort, LegendItem> {
   ]);
 }
 
-function callShape(ctx: Ctx, from: number, to: number, y: number): void {
+export function callShape(ctx: Ctx, from: number, to: number, y: number): void {
   ctx.rect(from - 1, y - 4, 2, 8);
   ctx.rect(from, y - 1.5, to - from, 3);
 }
@@ -206,8 +206,10 @@ function drawSort(
     case "call":
     case "answer":
     case "note":
-      ctx.fillStyle = sort === "note" ? palette.ink : palette.accent;
       for (const i of events) {
+        const call = sort === "answer" ? loaded.index.module.otherEnd.get(i) : i;
+        const usual = sort === "note" ? palette.ink : palette.accent;
+        ctx.fillStyle = loaded.failure?.calls.has(call ?? -1) ? palette.drop : usual;
         const [x, lane] = place(i);
         const y = lane - markRise(sort, g);
         const answered = trace.t[loaded.index.module.otherEnd.get(i) ?? -1] ?? loaded.end;

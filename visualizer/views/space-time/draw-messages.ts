@@ -1,10 +1,12 @@
 /** Messages as lines from send to receive, cut where they were dropped. */
 import type { Loaded } from "../../app/loaded.ts";
 import type { Ctx } from "../../draw/ctx.ts";
-import { planeDash, type Palette } from "../../draw/palette.ts";
+import type { Palette } from "../../draw/palette.ts";
 import { cross } from "../../draw/shapes.ts";
-import { dropReasons, Kind, planeNames } from "../../model/kinds.ts";
+import { dropReasons, Kind } from "../../model/kinds.ts";
 import { bandsAt } from "../../model/timeline.ts";
+import type { Trace } from "../../model/trace.ts";
+import { messageLook } from "../signs.ts";
 import type { Detail } from "./detail.ts";
 import type { Geometry } from "./geometry.ts";
 
@@ -70,6 +72,16 @@ function dropShare({ trace, index, lanes, laneOf }: Loaded, drop: number): numbe
   return (passed + 0.5) / way;
 }
 
+/** Messages by their label, the most frequent kind first. */
+export function byKind(trace: Trace, messages: Int32Array): [label: number, events: number[]][] {
+  const kinds = new Map<number, number[]>();
+  for (const event of messages) {
+    const label = trace.label[event] as number;
+    if (kinds.get(label)?.push(event) === undefined) kinds.set(label, [event]);
+  }
+  return [...kinds].sort(([, a], [, b]) => b.length - a.length);
+}
+
 export function drawMessages(
   ctx: Ctx,
   loaded: Loaded,
@@ -78,26 +90,21 @@ export function drawMessages(
   palette: Palette,
 ): void {
   const { trace } = loaded;
-  const byPlane: number[][] = [[], [], [], []];
-  const drops: number[] = [];
-  for (const event of visible.outcomes) {
-    const plane = trace.labels[trace.label[event] as number]?.plane ?? -1;
-    byPlane[plane < 0 ? 3 : plane]?.push(event);
-    if (trace.kind[event] === Kind.drop) drops.push(event);
-  }
+  const drops = [...visible.outcomes].filter((event) => trace.kind[event] === Kind.drop);
   const few = visible.outcomes.length <= maxArrows && !visible.sampled;
   const alpha = opacity * (visible.sampled ? 0.28 : visible.outcomes.length > 2500 ? 0.5 : 0.8);
-  for (const [plane, events] of byPlane.entries()) {
-    if (events.length === 0) continue;
-    const name = planeNames[plane] ?? "other";
-    ctx.strokeStyle = palette.planes[name];
+  for (const [label, events] of byKind(trace, visible.outcomes)) {
+    const { colour, dash } = messageLook(trace, label, palette);
+    // Heartbeats and the like recede, so that the rare messages among them stand out.
+    const weight = Math.max(0.45, Math.min(1, (g.right - g.left) / (25 * events.length)));
+    ctx.strokeStyle = colour;
     // One pixel is a hairline, which is drawn several times as fast as any other width.
     ctx.lineWidth = few ? 1.25 : 1;
-    ctx.globalAlpha = plane === 0 ? alpha * 0.75 : alpha;
-    ctx.setLineDash(few ? planeDash[name] : []);
+    ctx.globalAlpha = alpha * weight;
+    ctx.setLineDash(few ? dash : []);
     strokeLines(ctx, loaded, events, g);
     ctx.setLineDash([]);
-    if (few) drawHeads(ctx, loaded, events, g, palette.planes[name]);
+    if (few) drawHeads(ctx, loaded, events, g, colour);
   }
   ctx.globalAlpha = opacity * (few ? 1 : 0.7);
   drawDrops(ctx, loaded, drops, g, palette, few);

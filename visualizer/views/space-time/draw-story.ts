@@ -4,7 +4,7 @@ import type { Ctx } from "../../draw/ctx.ts";
 import { fitStart } from "../../draw/labels.ts";
 import { font, type Palette } from "../../draw/palette.ts";
 import { behind } from "../../model/convergence.ts";
-import { formatDuration } from "../../model/format.ts";
+import { formatDuration, formatTime } from "../../model/format.ts";
 import { behindText, longestFirst, meetingText } from "../../model/story.ts";
 import { isNetworkFault } from "../../model/timeline.ts";
 import { lastAt, sideObject } from "../../model/trace.ts";
@@ -75,7 +75,7 @@ export function drawLocals(
   g: Geometry,
   palette: Palette,
 ): void {
-  const height = Math.min(20, g.laneHeight - 4);
+  const height = Math.min(16, g.laneHeight * 0.8);
   ctx.font = font(10.5);
   ctx.textAlign = "left";
   ctx.textBaseline = "middle";
@@ -118,6 +118,13 @@ export function drawCaptions(ctx: Ctx, loaded: Loaded, g: Geometry, palette: Pal
     if (captions.claim(1, g.x(t) - 9, 18)) drawViolation(ctx, g.x(t), captions.y(1), palette);
     const check = String(sideObject(trace, trace.ref[event] as number)["check"]);
     captions.put(t, [`${check} is violated`, check], palette.drop, 11);
+  }
+  const { failure } = loaded;
+  if (failure !== null && isSeen(failure.to) && !isSeen(trace.t[failure.event] as number)) {
+    const { check, t } = sideObject(trace, trace.ref[failure.event] as number);
+    const text = `${String(check)} is violated`;
+    rule(failure.to, palette.drop);
+    captions.put(failure.to, [`${text} (reported at ${formatTime(Number(t))})`, text], palette.drop);
   }
   const episodes = index.story.toSorted(longestFirst);
   const faults = index.timeline.bands.filter(

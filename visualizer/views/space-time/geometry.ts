@@ -7,7 +7,7 @@ export const axisHeight = 26;
 /** Between the axis and the lanes are two rows of captions. */
 export const captionRow = 16;
 export const lanesTop = axisHeight + 2 * captionRow;
-const minLaneHeight = 14;
+const nameHeight = 12;
 const maxLaneHeight = 150;
 
 export class Geometry {
@@ -24,8 +24,8 @@ export class Geometry {
   readonly to: number;
   readonly #laneOf: Int32Array;
 
-  /** @param below room that is kept free under the lanes. */
-  constructor(loaded: Loaded, state: AppState, size: Size, gutter: number, below = 6) {
+  /** @param below room that is kept free under the lanes. Lanes that would be thinner than `minLaneHeight` scroll. */
+  constructor(loaded: Loaded, state: AppState, size: Size, gutter: number, below = 6, minLaneHeight = 14) {
     this.left = gutter;
     this.right = Math.max(gutter + 10, size.width - 8);
     this.bottom = size.height - below;
@@ -68,6 +68,11 @@ export class Geometry {
   /** First and last lane that can be seen. */
   get visibleLanes(): readonly [number, number] {
     return [this.laneAt(this.top), this.laneAt(this.bottom)];
+  }
+
+  /** Of lanes that are thinner than a name, only every k-th has one. */
+  get namedEvery(): number {
+    return Math.ceil(nameHeight / this.laneHeight);
   }
 
   /** Microseconds that one pixel covers. */

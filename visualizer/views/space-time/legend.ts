@@ -9,7 +9,7 @@ import { messageSigns } from "../signs.ts";
 import type { Scene } from "../view.ts";
 import type { Detail } from "./detail.ts";
 import { isOnLanes, spanHatch } from "./draw-lanes.ts";
-import { markSigns } from "./draw-marks.ts";
+import { callShape, markSigns } from "./draw-marks.ts";
 import { driftAlpha, localAlpha } from "./draw-story.ts";
 
 const longestPhase = 24;
@@ -21,6 +21,8 @@ export function legendOf(scene: Scene, { messages, marks }: Detail): LegendItem[
   const isSeen = ({ from, to }: { from: number; to: number }): boolean =>
     to > state.from && from < state.to;
   const items = messageSigns(scene, [...messages.outcomes]);
+  if (marks.get("call")?.some((call) => loaded.failure?.calls.has(call)))
+    items.push(["conflicting call", fillSign(palette.drop, (ctx) => callShape(ctx, -8, 8, 0))]);
   const hasNote = index.module.notes.some((i) => i >= messages.first && i < messages.last);
   const hasViolation = index.marks.some(
     ({ kind, t }) => kind === "violation" && isSeen({ from: t, to: t }),

@@ -16,12 +16,14 @@ import { CanvasView } from "../canvas-view.ts";
 import { attachGestures } from "../time-gestures.ts";
 import type { Actions, Scene } from "../view.ts";
 import { type Detail, detailOf } from "./detail.ts";
+import { drawLabels } from "./draw-labels.ts";
 import { drawLanes } from "./draw-lanes.ts";
 import { drawMarks, markRise, sortOf } from "./draw-marks.ts";
 import { drawMessages, lineOf } from "./draw-messages.ts";
 import { drawCaptions, drawPeak } from "./draw-story.ts";
 import { axisHeight, Geometry, lanesTop } from "./geometry.ts";
 import { legendOf } from "./legend.ts";
+import { omissionsOf } from "./omissions.ts";
 import { pick } from "./pick.ts";
 
 const labelFont = font(12, 600);
@@ -62,14 +64,8 @@ export class SpaceTimeView extends CanvasView {
   }
 
   protected drawBase(ctx: Ctx, size: Size, scene: Scene): void {
-    const { loaded, state, palette } = scene;
-    const g = new Geometry(
-      loaded,
-      state,
-      size,
-      this.#gutterOf(ctx, scene),
-      scene.inPrint ? 6 : legendRow + 8,
-    );
+    const { loaded, palette } = scene;
+    const g = geometryOf(scene, size, this.#gutterOf(ctx, scene));
     const detail = this.#detailOf(scene);
     const { first, last } = detail.messages;
     this.#geometry = g;
@@ -86,9 +82,10 @@ export class SpaceTimeView extends CanvasView {
     drawMarks(ctx, loaded, detail, g, palette);
     drawPeak(ctx, loaded, g, palette);
     ctx.restore();
+    drawLabels(ctx, loaded, detail, g, palette);
     drawCaptions(ctx, loaded, g, palette);
     if (scene.inPrint) return;
-    const hint = detail.opacity > 0 ? "" : "zoom in to see messages";
+    const hint = omissionsOf(scene, detail, g).join(" · ");
     ctx.font = font(11);
     ctx.fillStyle = palette.soft;
     ctx.textAlign = "right";
@@ -99,14 +96,22 @@ export class SpaceTimeView extends CanvasView {
       legendOf(scene, detail),
       g.right - ctx.measureText(hint).width - 20,
     );
-    drawLegend(ctx, rows.slice(0, 1), 10, g.bottom + 5, palette);
+    const shown = rows.slice(0, legendLines(scene));
+    const more = rows.flat().length - shown.flat().length;
+    const end = shown.at(-1)?.at(-1);
+    if (more > 0 && end !== undefined) end.item = [`+${more + 1}`, () => {}];
+    drawLegend(ctx, shown, 10, g.bottom + 5, palette);
   }
 
   protected override figureHeight(width: number, { loaded }: Scene): number {
     const { length } = loaded.lanes;
-    return (
-      lanesTop + 6 + Math.min(840, length * Math.max(14, Math.min(44, (width * 0.5) / length)))
-    );
+    // The calls and notes of a module need room between the lanes.
+    const lane = loaded.trace.header.module === "none" ? Math.min(44, (width * 0.5) / length) : Math.min(84, 420 / length);
+    return lanesTop + 6 + Math.min(960, length * Math.max(14, lane));
+  }
+
+  protected override figureOmissions(size: Size, scene: Scene): string[] {
+    return omissionsOf(scene, this.#detailOf(scene), geometryOf(scene, size, 0));
   }
 
   protected override figureLegend(_size: Size, scene: Scene): LegendItem[] {
@@ -273,6 +278,17 @@ export class SpaceTimeView extends CanvasView {
     this.actions.scroll(dy / g.laneHeight, g.maxScroll / g.laneHeight);
     return true;
   }
+}
+
+/** A figure cannot scroll, so its lanes are as thin as it takes to show them all. */
+function geometryOf(scene: Scene, size: Size, gutter: number): Geometry {
+  const { loaded, state, inPrint } = scene;
+  if (inPrint) return new Geometry(loaded, state, size, gutter, 6, 0);
+  return new Geometry(loaded, state, size, gutter, legendLines(scene) * legendRow + 8);
+}
+
+function legendLines({ loaded }: Scene): number {
+  return loaded.trace.header.module === "none" ? 1 : 2;
 }
 
 function tipLines({ loaded }: Scene, event: number): string[] {
