@@ -28,6 +28,8 @@ export interface Done {
 }
 
 export interface Shard extends Plan {
+  /** The version and build that ran it; absent in the shards of Patina 0.3 and older. */
+  readonly patina?: string;
   readonly shard: { readonly index: number; readonly of: number; readonly node: string };
   readonly done: readonly Done[];
 }

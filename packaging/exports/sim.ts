@@ -14,6 +14,7 @@ export {
   type Study,
   type StudyOptions,
 } from "../../runtime/lab/study/run-study.ts";
+export type { PlotOptions } from "../../runtime/lab/study/plot.ts";
 export type { StudyRow } from "../../runtime/lab/study/design.ts";
 export type { StudyCell, StudyEstimate } from "../../runtime/lab/study/summary.ts";
 export { type SqliteStores, sqliteStores } from "../../runtime/lab/disk/sqlite-disk.ts";

@@ -1,7 +1,14 @@
 /** The user's choices: everything that a deep link restores. */
 import type { Reference } from "../model/diff.ts";
 
-export const viewIds = ["spacetime", "cluster", "members", "convergence", "data", "history"] as const;
+export const viewIds = [
+  "spacetime",
+  "cluster",
+  "members",
+  "convergence",
+  "data",
+  "history",
+] as const;
 export type ViewId = (typeof viewIds)[number];
 
 export const layouts = ["ring", "map", "force"] as const;

@@ -18,7 +18,14 @@ export interface Failure {
 const maxSteps = 24;
 const maxMessages = 120;
 /** These go on while nothing happens, or are due at the end of every run. */
-const routine: readonly number[] = [Kind.send, Kind.recv, Kind.drop, Kind.state, Kind.member, Kind.lift];
+const routine: readonly number[] = [
+  Kind.send,
+  Kind.recv,
+  Kind.drop,
+  Kind.state,
+  Kind.member,
+  Kind.lift,
+];
 
 export function failureOf(trace: Trace, { marks, module }: TraceIndex): Failure | null {
   const mark = marks.find(({ kind }) => kind === "violation");
@@ -44,7 +51,8 @@ function stepsBefore({ kind, t, header }: Trace, violation: number): number[] {
     const isCause = header.module === "protocol" && kind[i] === Kind.recv && t[i] === t[violation];
     if (isCause || !routine.includes(kind[i] as number)) steps.push(i);
     else if (kind[i] === Kind.send && steps.length > 0) messages++;
-    if (messages === maxMessages && t[steps.at(-1) as number] === t[steps[0] as number]) steps.push(i);
+    if (messages === maxMessages && t[steps.at(-1) as number] === t[steps[0] as number])
+      steps.push(i);
   }
   return steps;
 }

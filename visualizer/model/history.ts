@@ -26,7 +26,8 @@ function requestOf(call: JsonObject): Pick<Operation, "op" | "key" | "value"> {
   const { data } = call;
   const { op, key, ...others } = isObject(data) ? data : ({} as JsonObject);
   if (typeof op !== "string") return { op: statementsOf(call).join("; ") || stateText(data) };
-  const values = "from" in others && op === "cas" ? [others["from"], others["to"]] : Object.values(others);
+  const values =
+    "from" in others && op === "cas" ? [others["from"], others["to"]] : Object.values(others);
   return { op, key, value: values.length > 1 ? values : values[0] };
 }
 

@@ -119,7 +119,9 @@ function candidateTable(
     h(
       "table",
       { class: "candidates" },
-      candidates.length > maxCandidates ? h("caption", {}, `${maxCandidates} of ${candidates.length} writes shown`) : null,
+      candidates.length > maxCandidates
+        ? h("caption", {}, `${maxCandidates} of ${candidates.length} writes shown`)
+        : null,
       h("thead", {}, h("tr", {}, ...head.map((text) => h("th", { scope: "col" }, text)))),
       h(
         "tbody",

@@ -22,8 +22,12 @@ export function messageLook(
 ): { name: string; colour: string; dash: readonly number[] } {
   const { plane = -1, msg = "" } = trace.labels[label] ?? {};
   const name = planeNames[plane] ?? "other";
-  if (trace.header.module !== "protocol") return { name, colour: planes[name], dash: planeDash[name] };
-  const kind = Math.max(0, trace.labels.findIndex((one) => one.msg === msg));
+  if (trace.header.module !== "protocol")
+    return { name, colour: planes[name], dash: planeDash[name] };
+  const kind = Math.max(
+    0,
+    trace.labels.findIndex((one) => one.msg === msg),
+  );
   // The later colours of the series resemble the first five.
   return {
     name: msg.length > maxKindLength ? `${msg.slice(0, maxKindLength)}…` : msg,
@@ -47,7 +51,9 @@ export function messageSigns(
   const looks = [...new Set(messages.map((i) => trace.label[i] as number))]
     .sort((a, b) => a - b)
     .map((label) => messageLook(trace, label, palette));
-  const items: LegendItem[] = [...new Map(looks.map(({ name, colour, dash }) => [name, lineSign(colour, dash)]))];
+  const items: LegendItem[] = [
+    ...new Map(looks.map(({ name, colour, dash }) => [name, lineSign(colour, dash)])),
+  ];
   if (messages.some((i) => trace.kind[i] === Kind.drop))
     items.push(["lost", strokeSign(palette.drop, (ctx) => cross(ctx, 0, 0, 3.5))]);
   return items;

@@ -34,10 +34,10 @@ export function mergeShards(
   if (first === undefined) throw usageError("there is nothing to merge");
   const seen = new Map<number, string>();
   for (const { file, shard } of parts) {
-    for (const key of ["experiment", "size", "seed"] as const) {
+    for (const key of ["experiment", "size", "seed", "patina"] as const) {
       if (shard[key] === first.shard[key]) continue;
       throw usageError(
-        `${file}: ${key} is ${shard[key]}, but ${first.shard[key]} in ${first.file}; all ` +
+        `${file}: ${key} is ${shard[key] ?? "older"}, but ${first.shard[key] ?? "older"} in ${first.file}; all ` +
           "shards must come from the same run",
       );
     }

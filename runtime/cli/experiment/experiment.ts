@@ -23,6 +23,7 @@ import { nearest } from "../../../core/base/nearest.ts";
 import { exitCodes, systemReason, usageError } from "../common/exit-codes.ts";
 import type { ExitCode } from "../common/exit-codes.ts";
 import { formatTable } from "../common/table.ts";
+import { programFingerprint } from "../common/version.ts";
 import { mergeShards, readShard } from "./experiment-merge.ts";
 import { runCells } from "./experiment-run.ts";
 import { formatDuration } from "../common/format.ts";
@@ -73,6 +74,7 @@ export async function runExperiments(
   // Loaded before the cells run, so that a source file edited meanwhile cannot break the pages.
   const all = folder === null || flags.shard !== undefined ? null : await loadAll();
   const size: Size = flags.quick === true ? "quick" : "full";
+  const patina = flags.shard && programFingerprint();
   let ok = true;
   for (const experiment of experiments) {
     const plan = { experiment: experiment.name, size, seed: flags.seed };
@@ -85,6 +87,7 @@ export async function runExperiments(
     if (shard !== null) {
       const part: Shard = {
         ...plan,
+        patina,
         shard: { index: shard[0], of: shard[1], node: process.version },
         done: done.toSorted((a, b) => a.index - b.index),
       };

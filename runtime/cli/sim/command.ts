@@ -3,13 +3,32 @@ import { InvalidArgumentError } from "commander";
 import type { AddCommand } from "../common/patina-command.ts";
 import { repeated, shardOf, wholeNumber } from "../common/options.ts";
 
+const names = (text: string, before: readonly string[] = []) => [
+  ...before,
+  ...text.split(/\s*,\s*/),
+];
 const measureOption = [
   "--measure <NAME,…>",
   "the CSV columns to show in the table and the plot",
-  (text: string, before: readonly string[] = []) => [...before, ...text.split(/\s*,\s*/)],
+  names,
 ] as const;
 const csvOption = ["--csv <FILE>", "write one CSV row per run"] as const;
-const plotOption = ["--plot <FILE>", "write a plot of the study, as SVG"] as const;
+const plotOption = [
+  "--plot <FILE>",
+  "write a plot as SVG: against the first --vary, or else over time",
+] as const;
+const labelOption = [
+  "--label <NAME=TEXT>",
+  "the plot's title for a key, measure or series; may be repeated",
+  repeated,
+] as const;
+const theoryOption = [
+  "--theory <NAME=FORMULA>",
+  "draw a curve beside a measure or series; may be repeated",
+  repeated,
+] as const;
+const cdfOption = ["--cdf", "plot cumulative distributions"] as const;
+const timeOption = ["--over-time <NAME,…>", "plot these series over time, or all", names] as const;
 
 export const add: AddCommand = (program) => {
   const sim = program
@@ -46,6 +65,10 @@ export const add: AddCommand = (program) => {
     .option(...measureOption)
     .option(...csvOption)
     .option(...plotOption)
+    .option(...labelOption)
+    .option(...theoryOption)
+    .option(...cdfOption)
+    .option(...timeOption)
     .option(
       "--store <KIND>",
       "the nodes' storage: memory or sqlite (the default for scenarios with SQL)",
@@ -90,6 +113,10 @@ export const add: AddCommand = (program) => {
     .option(...measureOption)
     .option(...csvOption)
     .option(...plotOption)
+    .option(...labelOption)
+    .option(...theoryOption)
+    .option(...cdfOption)
+    .option(...timeOption)
     .outputOptions("print one JSON object, as an unsharded sweep would")
     .examples("patina sim merge shard-1.json shard-2.json shard-3.json")
     .loads(async () => (await import("./sim-merge.ts")).mergeCommand);

@@ -37,7 +37,7 @@ export function setWord(key: string, value: unknown): string {
   return `${key}=${isPlain && valueOf(value, key) === value ? value : JSON.stringify(value)}`;
 }
 
-function keyAndText(option: string, word: string, example: string): [string, string] {
+export function keyAndText(option: string, word: string, example: string): [string, string] {
   const at = word.indexOf("=");
   if (at < 1)
     throw usageError(`${option} ${word}: invalid format; for example: ${option} ${example}`);

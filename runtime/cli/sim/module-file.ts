@@ -1,8 +1,9 @@
 /** Loads the file that `--use` names, once on each thread. */
-import { readFileSync, realpathSync } from "node:fs";
-import { registerHooks } from "node:module";
-import { extname } from "node:path";
-import { pathToFileURL } from "node:url";
+import { hash } from "node:crypto";
+import fs, { readFileSync, realpathSync } from "node:fs";
+import { registerHooks, syncBuiltinESMExports } from "node:module";
+import { basename, extname, resolve } from "node:path";
+import { fileURLToPath, pathToFileURL } from "node:url";
 import type { SimModule } from "../../../sim/module/api.ts";
 import { readModule } from "../../../sim/module/read-module.ts";
 import { describeError } from "../../../sim/protocol/user-code.ts";
@@ -13,6 +14,16 @@ import { interceptOutsideCalls, watchOutsideCalls } from "../../lab/run/outside-
 import { CliError, exitCodes, systemReason, usageError } from "../common/exit-codes.ts";
 
 const loaded = new Map<string, Promise<SimModule>>();
+/** For each module, the files that it imported or read while it loaded, each with a name that has no folder. */
+const filesOf = new Map<string, Map<string, string>>();
+
+/** Hashes of the files of a loaded module. */
+export function moduleFingerprint(path: string): string[] {
+  return [...(filesOf.get(path) ?? [])]
+    .filter(([file]) => fs.statSync(file, { throwIfNoEntry: false })?.isFile())
+    .map(([file, name]) => `${name} ${hash("sha256", readFileSync(file))}`)
+    .sort();
+}
 
 /** @throws CliError if the file does not exist (exit 2), or is not a valid module (exit 3) */
 export async function moduleOf(plan: {
@@ -63,11 +74,21 @@ export async function defaultExportOf(path: string, flag: string, form: string):
   }
   const invalid = (why: string) => new CliError(exitCodes.configuration, `${path}: ${why}`);
   if (!/^\.[cm]?[jt]s$/.test(extname(path))) throw invalid("a module must be a .ts or .js file");
+  const files = new Map([[fileURLToPath(url), ""]]);
+  filesOf.set(path, files);
+  const note = (given: unknown): void => {
+    const file = String(given).startsWith("file:")
+      ? fileURLToPath(String(given))
+      : resolve(String(given));
+    if (!files.has(file)) files.set(file, basename(file));
+  };
+  const stopWatching = watchReads(note);
   const hooks = registerHooks({
     resolve(specifier, context, next) {
       // Resolves Patina's own entry points to the running program, so that a module in any folder
       // can import them.
       const found = next(ownEntry(specifier) ?? specifier, context);
+      note(found.url);
       const format = formatOf(found.url);
       return format === null ? found : { ...found, format };
     },
@@ -79,11 +100,29 @@ export async function defaultExportOf(path: string, flag: string, form: string):
     throw invalid(`cannot be loaded: ${loadError(error)}`);
   } finally {
     hooks.deregister();
+    stopWatching();
   }
   if (exported.default === undefined) {
     throw invalid(`has no default export: write export default ${form}`);
   }
   return exported.default;
+}
+
+/** Tells `note` of each file that is read whole, such as a schema, until the returned function is called. */
+function watchReads(note: (file: unknown) => void): () => void {
+  const [sync, promised] = [fs.readFileSync, fs.promises.readFile];
+  const watch = {
+    apply(read: () => unknown, self: unknown, given: unknown[]): unknown {
+      note(given[0]);
+      return Reflect.apply(read, self, given);
+    },
+  } as ProxyHandler<never>;
+  const use = (...both: [typeof sync, typeof promised]): void => {
+    [fs.readFileSync, fs.promises.readFile] = both;
+    syncBuiltinESMExports();
+  };
+  use(new Proxy(sync as never, watch), new Proxy(promised as never, watch));
+  return () => use(sync, promised);
 }
 
 /** A user's file with `export` is an ES module, also where the nearest package.json says otherwise, as `npm init` writes it. */

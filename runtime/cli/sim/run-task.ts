@@ -13,6 +13,7 @@ import { ScenarioError } from "../../../sim/scenario/json-reader.ts";
 import type { Scenario } from "../../../sim/scenario/scenario.ts";
 import { guardFor } from "../../lab/run/guard.ts";
 import { outsideCalls } from "../../lab/run/outside-calls.ts";
+import { type Course, CourseRecorder } from "../../lab/study/course.ts";
 import { CliError, exitCodes, usageError } from "../common/exit-codes.ts";
 import { OutputFile, insertBeforeExtension } from "../common/output-file.ts";
 import { setWord } from "./key-values.ts";
@@ -34,6 +35,8 @@ export interface RunPlan {
   readonly doublecheck: boolean;
   /** Whether a scenario without a window is measured over its first phase, as in a study. */
   readonly measure?: boolean;
+  /** Whether each result has its `course`, for a plot. */
+  readonly course?: boolean;
 }
 
 /** The result of `--doublecheck`: whether a second run was identical except for its wall-clock time. */
@@ -47,6 +50,7 @@ export interface Doublecheck {
 /** A run's result as `--json` prints it. `run`: its number in a sweep, from 1. */
 export type TaskResult = RunResult & {
   readonly run?: number;
+  readonly course?: Course;
   readonly doublecheck?: Doublecheck;
   /** The command that repeats a run which failed without a violation. */
   readonly repro?: string;
@@ -114,13 +118,18 @@ async function runOnce(
   seed: string,
   files: Files,
   progress?: (progress: Progress) => void,
-): Promise<RunResult> {
+): Promise<TaskResult> {
   const nodes = nodesOfSeed(plan.nodes, seed);
   const scenario = resolveScenario(plan.source, nodes, seed);
   const use = await moduleOf(plan);
   if (use?.protocol === undefined) checkStoreFits(scenario, plan);
   return await withStores(plan.store, (storeFactory) => {
     const trace = files.trace === null ? null : new OutputFile(files.trace);
+    const recorder = plan.course ? new CourseRecorder(scenario.durationMs) : null;
+    const onLine = (line: string): void => {
+      trace?.write(line);
+      recorder?.take(line);
+    };
     try {
       const run = createRun(scenario, {
         seed,
@@ -130,12 +139,12 @@ async function runOnce(
         guard: guardFor(scenario.nodes.length),
         wallClock: () => performance.now(),
         command: commandOf(plan, nodes),
-        ...(trace === null ? {} : { trace: (line: string) => trace.write(line) }),
+        ...((trace ?? recorder) && { trace: onLine }),
         ...(progress === undefined ? {} : { progress }),
       });
       run.step(Number.POSITIVE_INFINITY);
       if (files.dump !== null) writeDump(run, files.dump);
-      return run.result();
+      return { ...run.result(), ...(recorder && { course: recorder.course() }) };
     } catch (error) {
       if (!(error instanceof ScenarioError)) throw error;
       const repeat = `${commandOf(plan, nodes)} --seed ${shellWord(seed)}`;

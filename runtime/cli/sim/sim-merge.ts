@@ -2,8 +2,8 @@
 import { exitCodes, usageError } from "../common/exit-codes.ts";
 import type { ExitCode } from "../common/exit-codes.ts";
 import { readJsonFile } from "../common/json-file.ts";
-import { asUsage } from "./key-values.ts";
-import { checkStudyFiles, type SimFlags } from "./sim-options.ts";
+import { type PlotFlags, plotOptionsOf } from "./plot-options.ts";
+import { checkPlotFlags, checkStudyFiles, type SimFlags } from "./sim-options.ts";
 import { sweepText } from "./sim-text.ts";
 import { mergeStudies, printStudy } from "./study.ts";
 import { mergeReports } from "./sweep-report.ts";
@@ -17,16 +17,18 @@ import type { Terminal } from "../common/terminal.ts";
  */
 export function mergeCommand(
   files: readonly string[],
-  flags: Pick<SimFlags, "json" | "csv" | "plot" | "measure">,
+  flags: Pick<SimFlags, "json" | "csv" | "measure"> & PlotFlags,
   terminal: Terminal,
 ): ExitCode {
+  checkPlotFlags(flags);
   const parts = files.map((file) => ({ file, report: readReport(file) }));
   const merged = mergeReports(parts);
   const { csv = null, plot = null, measure } = flags;
   if (parts.some(({ report }) => "study" in report) || (csv ?? plot ?? measure) !== undefined) {
     checkStudyFiles({ csv, plot });
     const study = mergeStudies(merged, parts, measure);
-    asUsage(() => printStudy(study, { csv, plot }, flags.json === true, terminal));
+    const look = plotOptionsOf(flags, study.study);
+    printStudy(study, { csv, plot, look }, flags.json === true, terminal);
   } else if (flags.json === true) terminal.print(resultJson(merged));
   else for (const line of sweepText(merged, terminal.paint)) terminal.print(line);
   return merged.ok ? exitCodes.ok : exitCodes.failure;

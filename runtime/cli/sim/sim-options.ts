@@ -13,6 +13,7 @@ import { CliError, exitCodes, usageError } from "../common/exit-codes.ts";
 import { assertWritable, insertBeforeExtension } from "../common/output-file.ts";
 import { asUsage, readChanges } from "./key-values.ts";
 import { moduleOf } from "./module-file.ts";
+import type { PlotFlags } from "./plot-options.ts";
 import type { RunPlan } from "./run-task.ts";
 import { checkStoreFits } from "./run-task.ts";
 import { openScenario, resolveScenario } from "./scenario-source.ts";
@@ -20,7 +21,7 @@ import type { NodeRange } from "./scenario-source.ts";
 import { checkStoreName } from "./stores.ts";
 import type { PlannedStudy, StudyFiles } from "./study.ts";
 
-export interface SimFlags {
+export interface SimFlags extends PlotFlags {
   readonly list?: true;
   readonly seed?: string;
   readonly runs?: number;
@@ -29,7 +30,6 @@ export interface SimFlags {
   readonly vary?: readonly string[];
   readonly measure?: readonly string[];
   readonly csv?: string;
-  readonly plot?: string;
   readonly store?: string;
   readonly use?: string;
   readonly workload?: string;
@@ -53,6 +53,7 @@ export interface PlannedScenario {
   /** Whether the seed was chosen at random, in which case it must be printed. */
   readonly seedDrawn: boolean;
   readonly shrink: string | null;
+  readonly plot: string | null;
   readonly study: PlannedStudy | null;
   /** Warnings about parts of the scenario that may be unintended. */
   readonly notes: readonly string[];
@@ -68,13 +69,13 @@ export async function planScenarios(
 ): Promise<PlannedScenario[]> {
   if (words.length === 0 && flags.use === undefined)
     throw usageError("no scenario given; see `patina sim --list` for the built-in ones");
-  const isStudy = (flags.vary ?? flags.csv ?? flags.measure) !== undefined;
-  if (flags.vary === undefined) {
-    if (flags.plot !== undefined)
-      throw usageError("--plot needs --vary: its first key is the x axis");
-    if (isStudy && flags.runs === undefined)
-      throw usageError("--csv and --measure need --runs or --vary");
-  }
+  const isPlotted = (flags.plot ?? flags.cdf ?? flags.overTime) !== undefined;
+  const isStudy =
+    (flags.vary ?? flags.csv ?? flags.measure) !== undefined ||
+    (isPlotted && flags.runs !== undefined);
+  if (isStudy && (flags.vary ?? flags.runs) === undefined)
+    throw usageError("--csv and --measure need --runs or --vary");
+  if (flags.shard === undefined) checkPlotFlags(flags);
   if (flags.shard !== undefined && flags.plot !== undefined)
     throw usageError("--plot needs all runs: give it to patina sim merge, not to a shard");
   if (flags.shard !== undefined && flags.runs === undefined && !isStudy)
@@ -89,8 +90,8 @@ export async function planScenarios(
   const planned = (words.length === 0 ? [swarm.name] : words).map((word) =>
     planScenario(word, words.length > 1, isStudy, flags, drawn, module),
   );
-  for (const { plan, shrink, study, seedDrawn } of planned) {
-    if (study !== null) checkStudyFiles(study);
+  for (const { plan, shrink, plot, study, seedDrawn } of planned) {
+    checkStudyFiles(study ?? { csv: null, plot });
     if (study !== null && seedDrawn && flags.shard !== undefined)
       throw usageError("--shard needs --seed: all shards of a study must use the same seed");
     if (plan.trace !== null) assertWritable("--trace", plan.trace);
@@ -138,6 +139,7 @@ function planScenario(
       dump: own(flags.dump),
       doublecheck: flags.doublecheck === true,
       measure: isStudy,
+      course: (flags.cdf ?? flags.overTime ?? (flags.vary ? undefined : flags.plot)) !== undefined,
     };
     checkStoreFits(scenario, plan);
     return plan;
@@ -151,6 +153,7 @@ function planScenario(
     seed,
     seedDrawn: seed === drawn,
     shrink: own(flags.shrink),
+    plot: own(flags.plot),
     study: design && { design, cells, csv: own(flags.csv), plot: own(flags.plot) },
     notes: [...notes],
   };
@@ -161,6 +164,12 @@ function notesOn(scenario: Scenario, given: Scenario, text: string): string[] {
   const notes = bridges(scenario, isGrown).map((line) => `warning: ${line}`);
   if (!isGrown || notes.length > 0 || !/"groups"\s*:\s*\[\s*\[/.test(text)) return notes;
   return ["the added nodes join the groups of each partition in proportion to their sizes"];
+}
+
+/** @throws CliError (exit 2) */
+export function checkPlotFlags({ plot, label, theory, cdf, overTime }: PlotFlags): void {
+  if (plot === undefined && (label ?? theory ?? cdf ?? overTime) !== undefined)
+    throw usageError("--label, --theory, --cdf and --over-time need --plot FILE");
 }
 
 /** @throws CliError (exit 2) */

@@ -61,13 +61,16 @@ async function runSingle(
   terminal: Terminal,
 ): Promise<boolean> {
   const { plan, seed } = planned;
-  const result = await runAlone(
+  const plot =
+    planned.plot === null ? null : (await import("./study.ts")).runPlotter(planned.plot, flags);
+  const { course, ...result } = await runAlone(
     plan,
     seed,
     terminal.live ? progressOn(planned.name, terminal) : undefined,
   );
   terminal.clearProgress();
-  const files = [plan.trace, plan.dump].filter((path) => path !== null);
+  if (course !== undefined) plot?.(planned.name, result.ok, course);
+  const files = [plan.trace, plan.dump, planned.plot].filter((path) => path !== null);
   if (flags.json === true) terminal.print(resultJson(result));
   else for (const line of runText(result, files, terminal.paint)) terminal.print(line);
   if (planned.shrink !== null) {

@@ -1,18 +1,20 @@
 /** `patina sim --vary`: a sweep over every combination of some values, with a row for each run. */
-import { createHash } from "node:crypto";
-import { readFileSync, writeFileSync } from "node:fs";
+import { hash } from "node:crypto";
+import { writeFileSync } from "node:fs";
 import { readOneOf } from "../../../sim/scenario/json-reader.ts";
 import type { Changes } from "../../lab/study/change.ts";
 import { rowOf, type StudyDesign, type StudyRow } from "../../lab/study/design.ts";
-import { studyPlot } from "../../lab/study/plot.ts";
-import { type StudyData, studyCsv, summed } from "../../lab/study/summary.ts";
+import type { Plotted } from "../../lab/study/charts.ts";
+import type { Course } from "../../lab/study/course.ts";
+import { type PlotOptions, studyPlot } from "../../lab/study/plot.ts";
+import { studyCsv, summed } from "../../lab/study/summary.ts";
 import { exitCodes, systemReason, usageError } from "../common/exit-codes.ts";
 import { plural } from "../common/format.ts";
 import { resultJson } from "./result-json.ts";
 import type { Terminal } from "../common/terminal.ts";
 import { asUsage } from "./key-values.ts";
 import type { RunPlan, TaskResult } from "./run-task.ts";
-import { resolveScenario } from "./scenario-source.ts";
+import { type PlotFlags, plotOptionsOf } from "./plot-options.ts";
 import type { PlannedScenario, SimFlags } from "./sim-options.ts";
 import { studyText } from "./study-text.ts";
 import { sweep } from "./sweep.ts";
@@ -29,8 +31,8 @@ export interface PlannedStudy extends StudyFiles {
 }
 
 export interface StudyReport extends SweepReport {
-  /** `inputs` is a hash of the scenarios and the module, on which shards must agree. */
-  readonly study: StudyData & { readonly inputs: string };
+  /** `inputs` is a hash of the design, on which shards must agree. */
+  readonly study: Plotted & { readonly inputs: string };
 }
 
 export async function studyCommand(
@@ -41,11 +43,14 @@ export async function studyCommand(
 ): Promise<boolean> {
   const { design, cells } = study;
   const cellOf = (run: number) => cells[Math.floor((run - 1) / design.runs)] as (typeof cells)[0];
-  const inputs = inputsOf(study, seed);
+  const inputs = hash("sha256", JSON.stringify([design.vary, design.columns]));
+  const look = plotOptionsOf(flags, design);
+  const courses: Record<number, Course> = {};
   const rows: StudyRow[] = [];
   const onResult = (result: TaskResult): void => {
     const run = result.run as number;
     rows.push(rowOf(design, cellOf(run).values, run, result));
+    if (result.course !== undefined) courses[run] = result.course;
   };
   const keepRows = (): void => {
     if (study.csv === null || rows.length === 0) return;
@@ -68,8 +73,8 @@ export async function studyCommand(
       throw error;
     })
     .finally(() => process.off("SIGINT", stop).off("SIGTERM", stop));
-  const data = { ...summed(design, rows), inputs };
-  printStudy({ ...report, study: data }, study, flags.json === true, terminal);
+  const data = { ...summed(design, rows), inputs, courses };
+  printStudy({ ...report, study: data }, { ...study, look }, flags.json === true, terminal);
   if (shrink !== null) {
     const first = report.failed.find(({ violations }) => violations.length > 0);
     const { shrinkRun } = await import("./sim-shrink.ts");
@@ -79,34 +84,50 @@ export async function studyCommand(
   return report.ok;
 }
 
-function inputsOf({ design, cells }: PlannedStudy, seed: string): string {
-  const hash = createHash("sha256").update(JSON.stringify([design.vary, design.columns]));
-  for (const { plan } of cells) {
-    hash.update(JSON.stringify(resolveScenario(plan.source, plan.nodes?.[0] ?? null, seed)));
+/** Checks the flags, and returns what writes the plot of a single run. */
+export function runPlotter(
+  path: string,
+  flags: PlotFlags,
+): (name: string, ok: boolean, course: Course) => void {
+  const design = { vary: {}, runs: 1, columns: [], measures: [] };
+  const look = plotOptionsOf(flags, design);
+  return (name, ok, course) => {
+    if (look.overTime === undefined && course.calls === 0)
+      throw usageError("--cdf needs --runs, or clients that make calls");
+    const study = { ...summed(design, [{ run: 1, ok }]), courses: { 1: course } };
+    write(
+      "--plot",
+      path,
+      asUsage(() => studyPlot(study, name, look)),
+    );
+  };
+}
+
+function write(option: string, path: string, text: string): void {
+  try {
+    writeFileSync(path, text);
+  } catch (error) {
+    throw usageError(`${option}: cannot write ${path}: ${systemReason(error)}`);
   }
-  const use = cells[0]?.plan.use ?? null;
-  return hash.update(use === null ? "" : readFileSync(use)).digest("hex");
 }
 
 /** The files are written first: a closed pipe ends the process. */
 export function printStudy(
   report: StudyReport,
-  { csv, plot }: StudyFiles,
+  { csv, plot, look }: StudyFiles & { readonly look: PlotOptions },
   json: boolean,
   terminal: Terminal,
 ): void {
-  const write = (option: string, path: string, text: string): void => {
-    try {
-      writeFileSync(path, text);
-    } catch (error) {
-      throw usageError(`${option}: cannot write ${path}: ${systemReason(error)}`);
-    }
-  };
   const files = [csv, plot].filter((path) => path !== null);
   const lines = json ? [resultJson(report)] : studyText(report, files, terminal.paint);
   try {
     if (csv !== null) write("--csv", csv, studyCsv(report.study));
-    if (plot !== null) write("--plot", plot, studyPlot(report.study, report.scenario));
+    if (plot !== null)
+      write(
+        "--plot",
+        plot,
+        asUsage(() => studyPlot(report.study, report.scenario, look)),
+      );
   } finally {
     for (const line of lines) terminal.print(line);
   }
@@ -130,5 +151,8 @@ export function mergeStudies(
   asUsage(() => measures?.forEach((name) => readOneOf(name, "measure", study.columns)));
   const rows = parts.flatMap(({ report }) => report.study?.rows ?? []);
   const data = summed({ ...study, measures: measures ?? study.measures }, rows);
-  return { ...merged, study: { ...data, inputs: study.inputs } };
+  const courses = Object.fromEntries(
+    parts.flatMap(({ report }) => Object.entries(report.study?.courses ?? {})),
+  );
+  return { ...merged, study: { ...data, inputs: study.inputs, courses } };
 }

@@ -6,6 +6,7 @@ import { failingReasons } from "../../../sim/measure/untested.ts";
 import type { RunResult } from "../../../sim/measure/result.ts";
 import { usageError } from "../common/exit-codes.ts";
 import { median, percentile } from "../common/format.ts";
+import { inputNames, type Inputs } from "./inputs.ts";
 import { ModuleTally, type ModuleTotals, neverHappened } from "./module-tally.ts";
 import type { TaskResult } from "./run-task.ts";
 
@@ -47,6 +48,8 @@ export interface ShardPart {
   readonly of: number;
   /** The number of runs in the whole sweep. */
   readonly runs: number;
+  /** Absent in the shards of Patina 0.3 and older. */
+  readonly inputs?: Inputs;
   /** `[run, convergedAfterMs]` of every run that converged. */
   readonly samples: readonly (readonly [run: number, ms: number])[];
 }
@@ -182,6 +185,12 @@ export function mergeReports(
     }
     if (shard.of !== first.report.shard?.of || shard.runs !== first.report.shard.runs) {
       throw usageError(`${file}: belongs to a different sweep from ${first.file}`);
+    }
+    for (const key of Object.keys(inputNames) as (keyof Inputs)[]) {
+      if (shard.inputs?.[key] === first.report.shard.inputs?.[key]) continue;
+      throw usageError(
+        `${file}: has a different ${inputNames[key]} from ${first.file}; run one of them again`,
+      );
     }
     seen.set(shard.index, file);
     wallMs += report.wallMs;

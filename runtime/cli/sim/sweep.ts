@@ -1,6 +1,7 @@
 /** A sweep: many seeds of one scenario on all cores. */
 import { availableParallelism } from "node:os";
 import { formatCount, formatDuration } from "../common/format.ts";
+import { inputsOf } from "./inputs.ts";
 import { resolveScenario } from "./scenario-source.ts";
 import type { RunPlan, TaskResult } from "./run-task.ts";
 import { runOfSweep } from "./run-task.ts";
@@ -39,6 +40,7 @@ export async function sweep(options: SweepOptions, terminal: Terminal): Promise<
     const cell = Math.floor((run - 1) / options.runs);
     return { run, cell, seed: derivedSeed(seed, run - cell * options.runs) };
   };
+  const shard = options.shard && { index: first, of: step, runs, inputs: inputsOf(plans, seed) };
   const tally = new SweepTally();
   const startedMs = performance.now();
   const progress = new SweepProgress(options.name, count, startedMs, terminal);
@@ -67,7 +69,6 @@ export async function sweep(options: SweepOptions, terminal: Terminal): Promise<
     plan.nodes === null || plans.some((other) => other.nodes?.[0] !== plan.nodes?.[0])
       ? "default"
       : plan.nodes.filter((n, i) => i === 0 || n !== plan.nodes?.[0]).join("-");
-  const shard = options.shard === null ? null : { index: first, of: step, runs };
   const head = { scenario: options.name, seed, store: plan.store, nodes };
   return tally.report(head, performance.now() - startedMs, shard);
 }

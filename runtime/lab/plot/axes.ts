@@ -2,11 +2,13 @@
 import { type ScaleBand, scaleBand, scaleLinear, scaleLog } from "d3-scale";
 import type { Axis, Panel } from "./figure.ts";
 import { faint, ink, soft } from "./palette.ts";
-import { element, words } from "../../../sim/picture/svg.ts";
+import { clipped, element, words } from "../../../sim/picture/svg.ts";
 
 /** From a value to a pixel. */
 export interface Scale {
+  /** A value that the axis does not hold, such as 0 on a logarithmic one, is placed at its edge. */
   at(value: number | string): number;
+  holds(value: number | string): boolean;
   /** The width of a band; 0 on other scales. */
   readonly band: number;
   readonly ticks: readonly { readonly at: number; readonly label: string }[];
@@ -41,6 +43,12 @@ function numbers(values: readonly (number | string)[]): number[] {
   return values.filter((value) => typeof value === "number");
 }
 
+/** The least and the greatest finite value; both are 1 if there is none. */
+export function extent(values: readonly number[]): [number, number] {
+  const sorted = values.filter(Number.isFinite).sort((a, b) => a - b);
+  return [sorted[0] ?? 1, sorted.at(-1) ?? 1];
+}
+
 function scaleOf(
   axis: Axis,
   values: readonly number[],
@@ -50,7 +58,7 @@ function scaleOf(
   if (axis.scale === "band") return bandScale(axis.categories ?? [], range);
   const log = axis.scale === "log";
   const shown = values.filter((value) => Number.isFinite(value) && (!log || value > 0));
-  let [least, most] = axis.domain ?? [Math.min(...shown), Math.max(...shown)];
+  let [least, most] = axis.domain ?? extent(shown);
   if (axis.domain === undefined && roomAbove) {
     if (log) [least, most] = [least / 1.25, most * 1.25];
     else [least, most] = [Math.min(0, least), most + (most - Math.min(0, least)) * 0.08 || 1];
@@ -62,8 +70,8 @@ function scaleOf(
   const ticks = axis.ticks ?? (log ? logTicks(least, most) : scale.ticks(5));
   const format = axis.format ?? readable;
   return {
-    // A value that cannot be placed on a logarithmic axis is drawn at its edge.
-    at: (value) => scale(log && Number(value) <= 0 ? least : Number(value)),
+    at: (value) => scale(Math.max(least, Math.min(most, Number(value)))),
+    holds: (value) => Number(value) >= least && Number(value) <= most,
     band: 0,
     ticks: ticks
       .filter((tick) => tick >= least && tick <= most)
@@ -76,6 +84,7 @@ function bandScale(categories: readonly string[], range: readonly [number, numbe
   const middle = (name: string): number => (scale(name) ?? 0) + scale.bandwidth() / 2;
   return {
     at: (value) => middle(String(value)),
+    holds: () => true,
     band: scale.bandwidth(),
     ticks: categories.map((name) => ({ at: middle(name), label: name })),
   };
@@ -93,9 +102,10 @@ function logTicks(least: number, most: number): number[] {
   return ticks;
 }
 
-/** 0.05, 1.5, 20, 1,500, 20k, 3M. */
+/** 1e-6, 0.05, 1.5, 20, 1,500, 20k, 3M. */
 export function readable(value: number): string {
   const size = Math.abs(value);
+  if (size >= 1e12 || (size > 0 && size < 1e-3)) return Number(trimmed(value)).toExponential();
   if (size >= 1e9) return `${trimmed(value / 1e9)}G`;
   if (size >= 1e6) return `${trimmed(value / 1e6)}M`;
   if (size >= 1e4) return `${trimmed(value / 1e3)}k`;
@@ -146,9 +156,12 @@ export function drawAxes(panel: Panel, box: Box, x: Scale, y: Scale): string {
   parts.push(
     words(
       { x: middle, y: nameY, "text-anchor": "middle", "font-size": 12, fill: ink },
-      panel.x.label,
+      clipped(panel.x.label, box.width + 70, 12),
     ),
-    words({ x: box.left - 44, y: box.top - 10, "font-size": 12, fill: ink }, panel.y.label),
+    words(
+      { x: box.left - 44, y: box.top - 10, "font-size": 12, fill: ink },
+      clipped(panel.y.label, box.width + 90, 12),
+    ),
   );
   return parts.join("");
 }

@@ -2,8 +2,8 @@
 import { type Box, drawAxes, type Scale, xScale, yScale } from "./axes.ts";
 import type { Figure, Limit, Panel, Series } from "./figure.ts";
 import { drawSeries, symbolAt } from "./marks.ts";
-import { ink, paper, soft } from "./palette.ts";
-import { element, escaped, words } from "../../../sim/picture/svg.ts";
+import { colours, ink, paper, soft } from "./palette.ts";
+import { element, escaped, svgDocument, words, wrapped } from "../../../sim/picture/svg.ts";
 
 const width = 980;
 const margin = 28;
@@ -38,7 +38,7 @@ export function drawFigure(figure: Figure): string {
   return `${element(
     "svg",
     head,
-    element("title", {}, figure.title),
+    element("title", {}, escaped(figure.title)),
     element("rect", { width, height, fill: paper }),
     words({ x: margin, y: 36, "font-size": 19, "font-weight": 600, fill: ink }, figure.title),
     words({ x: margin, y: 57, "font-size": 12.5, fill: soft }, figure.subtitle),
@@ -51,7 +51,7 @@ export function drawFigure(figure: Figure): string {
 const paperPanel = { width: 340, height: 290 };
 
 /**
- * Without a heading, which a paper has in its caption. The lines of the subtitle are placed below.
+ * Without a heading, which a paper has in its caption. The subtitle is placed below.
  */
 export function drawForPaper(figure: Figure): string {
   const { panels, columns } = figure;
@@ -62,7 +62,7 @@ export function drawForPaper(figure: Figure): string {
   const step = paperPanel.height - spare - (isSlanted ? 6 : 30);
   const top = legend.rows * legendRow + 4;
   const bottom = top + Math.ceil(panels.length / columns) * step;
-  const notes = figure.subtitle.split("\n");
+  const notes = wrapped(figure.subtitle, whole - 16, 9.5);
   const height = bottom + notes.length * 13 + 8;
   const drawn = panels.map((panel, i) => {
     const at = {
@@ -71,25 +71,13 @@ export function drawForPaper(figure: Figure): string {
     };
     return `\n${drawPanel(panel, { ...paperPanel, ...at, top: at.top - spare }, paperPanel.height)}`;
   });
-  const head = {
-    xmlns: "http://www.w3.org/2000/svg",
-    viewBox: `0 0 ${whole} ${height}`,
-    width: whole,
-    height,
-    "font-family": "Helvetica, Arial, sans-serif",
-    role: "img",
-  };
-  return `${element(
-    "svg",
-    head,
-    element("title", {}, escaped(figure.title)),
-    element("rect", { width: whole, height, fill: paper }),
+  return svgDocument(figure.title, whole, height, [
     legend.svg,
     ...drawn,
     ...notes.map((note, i) =>
       words({ x: 8, y: bottom + 12 + i * 13, "font-size": 10, fill: soft }, note),
     ),
-  )}\n`;
+  ]);
 }
 
 function hasLongNames({ x }: Panel): boolean {
@@ -175,13 +163,40 @@ function drawPanel(panel: Panel, outer: Box, height = plainHeight): string {
     "g",
     {},
     words(title, panel.title),
+    ...(panel.shaded ?? []).map(([from, to]) => {
+      const span = { x: x.at(from), width: Math.max(0.5, x.at(to) - x.at(from)) };
+      return element("rect", {
+        ...span,
+        y: box.top,
+        height: box.height,
+        fill: colours.fifth,
+        "fill-opacity": 0.16,
+      });
+    }),
     drawAxes(panel, box, x, y),
+    drawOmissions(panel, box, x, y),
     ...panel.series.map((series) => {
       const index = Math.max(0, grouped.indexOf(series));
       return drawSeries(series, x, y, box.top + box.height, { index, of: grouped.length });
     }),
     ...(panel.limits ?? []).map((limit) => drawLimit(limit, box, x, y)),
   );
+}
+
+/** Counts the points that have no true place in the panel. */
+function drawOmissions({ series }: Panel, box: Box, x: Scale, y: Scale): string {
+  const all = series.flatMap(({ points }) => points);
+  const finite = all.filter((point) => Number.isFinite(point.y));
+  const beyond = finite.filter((point) => !x.holds(point.x) || !y.holds(point.y)).length;
+  const text = [
+    all.length > finite.length &&
+      `${all.length - finite.length} of ${all.length} points have no finite value`,
+    beyond > 0 && `${beyond} beyond the axes, drawn at the edge`,
+  ]
+    .filter(Boolean)
+    .join("; ");
+  const place = { x: box.left + box.width, y: box.top + 1, "text-anchor": "end" };
+  return text === "" ? "" : words({ ...place, "font-size": 9.5, fill: soft }, text);
 }
 
 function drawLimit({ axis, at, label, labelAt }: Limit, box: Box, x: Scale, y: Scale): string {

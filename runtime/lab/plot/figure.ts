@@ -16,6 +16,8 @@ export interface Panel {
   readonly series: readonly Series[];
   /** Straight lines across, such as a goal. */
   readonly limits?: readonly Limit[];
+  /** Spans along x, such as those of faults. */
+  readonly shaded?: readonly (readonly [from: number, to: number])[];
 }
 
 export interface Axis {

@@ -45,7 +45,7 @@ export function drawSeries(
     case "bars":
       return points.map((p) => bar(series, at(p), p, x, y, floor, place)).join("");
     case "curve":
-      return path(series, points, at, y);
+      return path(series, series.points, at, y);
     case "line":
       return path(series, points, at, y) + points.map((p) => mark(series, at(p), p, y)).join("");
     case "dots":
@@ -62,6 +62,7 @@ function path(
   const draw = line<Point>()
     .x((point) => Number(short(at(point))))
     .y((point) => Number(short(y.at(point.y))))
+    .defined((point) => Number.isFinite(point.y))
     .curve(curveLinear);
   return element("path", {
     d: draw([...points]) ?? "",
@@ -69,6 +70,8 @@ function path(
     stroke: series.colour,
     "stroke-width": 2,
     "stroke-linejoin": "round",
+    // Makes a dot of a value between two gaps.
+    "stroke-linecap": points.some((point) => Number.isNaN(point.y)) ? "round" : undefined,
     "stroke-dasharray": series.dashed === true ? "5 4" : undefined,
   });
 }

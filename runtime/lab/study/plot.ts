@@ -1,112 +1,165 @@
-/** A study as a figure: the first key along x, the second as lines, a panel for each measure and value of the others. */
+/** A study as a figure: a line for each value of the first key that is not along x, and panels for the other keys. */
+import { extent } from "../plot/axes.ts";
 import { drawForPaper } from "../plot/draw.ts";
-import type { Axis, Panel, Point, Series } from "../plot/figure.ts";
+import type { Axis, Panel, Series } from "../plot/figure.ts";
 import { colours, shapes } from "../plot/palette.ts";
-import { ScenarioError } from "../../../sim/scenario/json-reader.ts";
-import { cellText, valueText } from "./design.ts";
-import { captionOf, shownMeasures, type StudyCell, type StudyData } from "./summary.ts";
+import { readObject, readOneOf, ScenarioError } from "../../../sim/scenario/json-reader.ts";
+import { cdfCharts, type Chart, keyCharts, type Plotted, timeCharts } from "./charts.ts";
+import { seriesLabels } from "./course.ts";
+import { valueText } from "./design.ts";
+import type { StudyCell } from "./summary.ts";
 
-const labels: Readonly<Record<string, string>> = {
+/** What `Study.plot` draws. Without `cdf` and `overTime`, it draws each measure against the first varied key. */
+export interface PlotOptions {
+  /** Titles with units, by the name of a key, measure or series: `{ "metrics.lag": "lag (ms)" }`. */
+  readonly labels?: Readonly<Record<string, string>>;
+  /** Dashed curves beside a measure or series. `at` gets the place along x and the values of the varied keys. */
+  readonly theory?: readonly {
+    readonly measure: string;
+    readonly label: string;
+    at(x: number, values: Readonly<Record<string, unknown>>): number;
+  }[];
+  /** Draws cumulative distributions. */
+  readonly cdf?: boolean;
+  /** The series to draw over time, or `["all"]`. */
+  readonly overTime?: readonly string[];
+}
+
+export const usualLabels: Readonly<Record<string, string>> = {
+  ...seriesLabels,
+  time: "time (s)",
+  latency: "time of a call (ms)",
+  "cdf.calls": "share of calls, cumulative",
+  "cdf.runs": "share of runs, cumulative",
   ok: "runs that passed (share)",
   converged: "runs that converged (share)",
   convergedAfterMs: "time to converge (ms)",
   "window.bytesPerNodeSec": "traffic of a node (bytes/s)",
   "window.spread.medianMs": "write to last node, median (ms)",
   "window.spread.p99Ms": "write to last node, 99th percentile (ms)",
-  "calls.medianMs": "time of a call, median (ms)",
-  "calls.p99Ms": "time of a call, 99th percentile (ms)",
+  "workload.availability": "operations that succeeded (share)",
+  "workload.medianMs": "time of an operation, median (ms)",
+  "workload.p99Ms": "time of an operation, 99th percentile (ms)",
+  "workload.messagesPerOp": "messages for each operation",
 };
 
-/** @throws ScenarioError if nothing is varied */
-export function studyPlot(study: StudyData, title: string): string {
+/** @throws ScenarioError if the options name something that the plot does not have */
+export function studyPlot(study: Plotted, title: string, options: PlotOptions = {}): string {
+  readObject(options, "", ["labels", "theory", "cdf", "overTime"]);
+  const { cdf = false, overTime, theory = [] } = options;
   const all = Object.keys(study.vary);
-  const varied = all.filter((key) => (study.vary[key] as unknown[]).length > 1);
-  const [xKey = all[0], lineKey, ...panelKeys] = varied;
-  if (xKey === undefined) throw new ScenarioError("vary", "a plot needs a key to vary");
-  const x = xAxis(xKey, study.vary[xKey] ?? []);
-  const by = (cells: readonly StudyCell[], keys: readonly string[]) => [
+  const keys = all.filter((key) => (study.vary[key] as unknown[]).length > 1);
+  const charts = [
+    ...(overTime ? timeCharts(study, overTime) : []),
+    ...(cdf ? cdfCharts(study) : []),
+  ];
+  if (charts.length === 0) {
+    const key = keys.shift() ?? all[0];
+    if (key === undefined) throw new ScenarioError("vary", "a plot needs a key to vary");
+    charts.push(...keyCharts(study, key));
+  }
+  for (const { measure } of theory)
+    readOneOf(
+      measure,
+      "theory",
+      charts.map(({ name }) => name),
+    );
+  const panels = charts.flatMap((chart) => panelsOf(chart, study.cells, keys, options));
+  const failed = study.cells.reduce((sum, cell) => sum + cell.failed, 0);
+  const notes = new Set([
+    "Simulated.",
+    ...charts.flatMap((chart) => chart.notes),
+    failed > 0 && `${failed} of ${study.rows.length} runs failed a check.`,
+  ]);
+  const columns = [3, 3 * charts.length].includes(panels.length) ? 3 : Math.min(2, panels.length);
+  return drawForPaper({ title, subtitle: [...notes].filter(Boolean).join(" "), columns, panels });
+}
+
+type Line = Series & Pick<StudyCell, "values">;
+
+function panelsOf(
+  chart: Chart,
+  all: readonly StudyCell[],
+  keys: readonly string[],
+  { labels = {}, theory = [] }: PlotOptions,
+): Panel[] {
+  const labelOf = (name: string): string =>
+    labels[name] ??
+    usualLabels[name] ??
+    name.replace(/^metrics\./, "").replace(/^state\.(.*)/, "$1, mean of the nodes");
+  const by = (cells: readonly StudyCell[], some: readonly string[]) => [
     ...Map.groupBy(cells, ({ values }) =>
-      cellText(Object.fromEntries(keys.map((key) => [key, values[key]]))).replaceAll("=", " = "),
+      some.map((key) => `${labelOf(key)} = ${valueText(values[key])}`).join(", "),
     ),
   ];
-  const pointsOf = (cells: readonly StudyCell[], name: string): Point[] => {
-    const points = cells.flatMap(({ values, runs, measures }) => {
-      const one = measures[name];
-      const at = x.scale === "band" ? valueText(values[xKey]) : (values[xKey] as number);
-      return one
-        ? [{ x: at, y: one.value, low: one.low, high: one.high, hollow: one.n < runs }]
-        : [];
-    });
-    return x.scale === "band" ? points : points.sort((a, b) => Number(a.x) - Number(b.x));
-  };
-  const measures = shownMeasures(study);
-  const groups = by(study.cells, panelKeys);
-  const panels = measures.flatMap((name) => {
-    const y = yAxis(name, pointsOf(study.cells, name), groups.length > 1);
-    return groups.map(([heading, cells]): Panel => {
-      const series = by(cells, lineKey === undefined ? [] : [lineKey]).map(
-        ([line, own], i, { length }): Series => ({
-          name: line,
-          colour: Object.values(colours)[i % Object.keys(colours).length] as string,
-          shape: shapes[i % shapes.length] as Series["shape"] & string,
-          kind: x.scale === "band" ? "dots" : "line",
-          nudge: (i - (length - 1) / 2) * Math.min(5, 18 / length),
-          points: pointsOf(own, name),
-        }),
-      );
-      return { title: heading, x, y, series };
-    });
-  });
-  const lacks = study.cells.some((cell) =>
-    measures.some((name) => (cell.measures[name]?.n ?? 0) < cell.runs),
+  const hues = Object.values(colours);
+  const groups = by(all, keys.slice(1)).map(([title, cells]) => ({
+    title,
+    lines: by(cells, keys.slice(0, 1)).map(
+      ([name, own], i, { length }): Line => ({
+        name,
+        values: (own[0] as StudyCell).values,
+        colour: hues[i % hues.length] as string,
+        shape: shapes[i % shapes.length] as Series["shape"] & string,
+        kind: chart.kind,
+        dashed: chart.kind === "curve" && i >= hues.length,
+        nudge: chart.kind === "curve" ? 0 : (i - (length - 1) / 2) * Math.min(5, 18 / length),
+        points: chart.points(own),
+      }),
+    ),
+  }));
+  const xs = groups.flatMap(({ lines }) =>
+    lines.flatMap(({ points }) => points.map(({ x }) => Number(x))),
   );
-  const failed = study.cells.reduce((sum, cell) => sum + cell.failed, 0);
-  const subtitle = [
-    `Simulated. ${captionOf(study, measures)}`,
-    ...(lacks ? ["Hollow or missing marks: runs without a value."] : []),
-    ...(failed > 0 ? [`${failed} of ${study.rows.length} runs failed a check.`] : []),
-  ].join("\n");
-  const columns = groups.length === 3 || panels.length === 3 ? 3 : Math.min(2, panels.length);
-  return drawForPaper({ title, subtitle, columns, panels });
+  const x = titled(chart.xAxis ?? axisOf(chart.x, xs), labelOf(chart.x));
+  const curves = theory.filter(({ measure }) => measure === chart.name);
+  if (curves.length > 0 && x.scale === "band")
+    throw new ScenarioError("theory", `needs two or more numbers along x, and ${chart.x} has not`);
+  const [from, to] = extent(xs);
+  const places = Array.from({ length: 101 }, (_, i) =>
+    x.scale === "log" ? from * (to / from) ** (i / 100) : from + ((to - from) * i) / 100,
+  );
+  const panels = groups.map(({ title, lines }) => ({
+    title,
+    series: [...curves.flatMap((curve) => theorySeries(curve, lines, chart.x, places)), ...lines],
+  }));
+  const ys = panels
+    .flatMap(({ series }) => series.flatMap(({ points }) => points))
+    .flatMap(({ y, low = y, high = y }) => [low, y, high]);
+  const y = titled(axisOf(chart.y, ys), labelOf(chart.y));
+  return panels.map((panel) => ({ ...panel, x, y, shaded: chart.shaded }));
 }
 
-function xAxis(label: string, values: readonly unknown[]): Axis {
-  if (values.length < 2 || !values.every((value) => typeof value === "number"))
-    return { label, scale: "band", categories: values.map(valueText) };
-  const sorted = values.toSorted((a, b) => a - b);
-  // Chooses the scale on which the two closest values are further apart.
-  const gap = (at: (value: number) => number): number =>
-    Math.min(...sorted.slice(1).map((value, i) => at(value) - at(sorted[i] as number))) /
-    (at(sorted.at(-1) as number) - at(sorted[0] as number));
-  const [linear, log] = [gap(Number), (sorted[0] as number) > 0 ? gap(Math.log) : 0];
-  const isLog = log > 1.5 * linear;
-  const hasRoom = (isLog ? log : linear) >= 0.1;
-  return {
-    label: isLog ? `${label} (log scale)` : label,
-    scale: isLog ? "log" : "linear",
-    ...(hasRoom && { ticks: sorted, format: String }),
-  };
+/** One grey curve, or one beside each line if the theory depends on the lines' key. */
+function theorySeries(
+  curve: NonNullable<PlotOptions["theory"]>[number],
+  lines: readonly Line[],
+  xName: string,
+  places: readonly number[],
+): Series[] {
+  const own = lines.map(({ colour, values }): Series => {
+    const points = places.map((x) => ({ x, y: curve.at(x, { ...values, [xName]: x }) }));
+    return { name: "", colour, kind: "curve", dashed: true, points };
+  });
+  const grey = { ...(own[0] as Series), name: curve.label, colour: colours.reference };
+  const isOne = new Set(own.map(({ points }) => JSON.stringify(points))).size === 1;
+  return isOne ? [grey] : [{ ...grey, points: [] }, ...own];
 }
 
-/** @param isShared whether several panels share the axis, and so must use the same range */
-function yAxis(name: string, points: readonly Point[], isShared: boolean): Axis {
-  const label = labels[name] ?? name.replace(/^metrics\./, "");
-  if (/^(ok$|converged$|sometimes\.)/.test(name))
-    return { label, scale: "linear", domain: [0, 1.05] };
-  if (points.length === 0) return { label, scale: "linear", domain: [0, 1] };
-  const least = Math.min(...points.map(({ low }) => low as number));
-  const most = Math.max(...points.map(({ high }) => high as number));
-  const isLog = least > 0 && most / least > 50;
-  const domain = isLog
-    ? ([least / 1.25, most * 1.25] as const)
-    : ([Math.min(0, least), Math.max(0, most) * 1.08 || 1] as const);
+function titled(axis: Omit<Axis, "label">, label: string): Axis {
+  return { ...axis, label: axis.scale === "log" ? `${label}, log scale` : label };
+}
+
+function axisOf(name: string, values: readonly number[]): Omit<Axis, "label"> {
+  if (/^(ok$|converged$|sometimes\.|cdf\.|(calls|workload)\.availability)/.test(name))
+    return { scale: "linear", domain: [0, 1.05] };
+  const [least, most] = extent(values);
+  if (least > 0 && most / least > 50) return { scale: "log", domain: [least / 1.25, most * 1.25] };
   return {
-    label: isLog ? `${label}, log scale` : label,
-    scale: isLog ? "log" : "linear",
-    ...(isShared && { domain }),
+    scale: "linear",
+    domain: [Math.min(0, least), Math.max(0, most) * 1.08 || 1],
     // One unit for all ticks, not 8,000 below 10k.
-    ...(!isLog &&
-      most >= 9000 &&
+    ...(most >= 9000 &&
       most < 9e5 && { format: (value: number) => (value === 0 ? "0" : `${value / 1000}k`) }),
   };
 }

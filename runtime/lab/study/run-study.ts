@@ -14,7 +14,8 @@ import type { Scenario, ScenarioFile } from "../../../sim/scenario/scenario.ts";
 import { runScenario } from "../run/run.ts";
 import { type Changes, ScenarioBase } from "./change.ts";
 import { cellsOf, cellText, designOf, rowOf, type StudyDesign, type StudyRow } from "./design.ts";
-import { studyPlot } from "./plot.ts";
+import { type Course, CourseRecorder } from "./course.ts";
+import { type PlotOptions, studyPlot } from "./plot.ts";
 import { type StudyData, studyCsv, summed } from "./summary.ts";
 
 /** What `runStudy` varies, and how often it runs each combination. */
@@ -28,6 +29,8 @@ export interface StudyOptions {
   readonly use?: SimModule;
   /** The columns that the plot shows. */
   readonly measures?: readonly string[];
+  /** Records series over time and the time of each call, for the options `overTime` and `cdf` of `plot`. */
+  readonly series?: boolean;
   /** Called after each run. */
   readonly progress?: (done: number, total: number) => void;
 }
@@ -44,7 +47,7 @@ export interface Study extends StudyData {
   readonly untested?: readonly string[];
   csv(): string;
   /** Returns the study's plot as an SVG document. */
-  plot(): string;
+  plot(options?: PlotOptions): string;
 }
 
 /**
@@ -59,7 +62,7 @@ export interface Study extends StudyData {
  * ```
  */
 export function runStudy(file: ScenarioFile | Scenario, options: StudyOptions): Study {
-  readObject(options, "", ["vary", "runs", "seed", "use", "measures", "progress"]);
+  readObject(options, "", ["vary", "runs", "seed", "use", "measures", "series", "progress"]);
   const use = options.use === undefined ? undefined : readModule(options.use);
   const runs = readInteger(required(options.runs, "runs"), "runs", 1, 1e9);
   readObject(required(options.vary, "vary"), "vary", Object.keys(options.vary ?? {}));
@@ -69,12 +72,17 @@ export function runStudy(file: ScenarioFile | Scenario, options: StudyOptions): 
   const cells = cellsOf(design.vary).map((cell) => [cell, scenarioOf(base, cell, use)] as const);
   const verdicts: Pick<RunResult, "untested">[] = [];
   const rows: StudyRow[] = [];
+  const courses: Record<number, Course> = {};
   const failed: Study["failed"][number][] = [];
   for (const [cell, scenario] of cells) {
     for (let i = 1; i <= runs; i++) {
-      const result = excused(runScenario(scenario, { seed: `${seed}/${i}`, use, measure: true }));
+      const recorder = options.series ? new CourseRecorder(scenario.durationMs) : undefined;
+      const result = excused(
+        runScenario(scenario, { seed: `${seed}/${i}`, use, measure: true, trace: recorder?.take }),
+      );
       verdicts.push({ untested: result.untested });
       rows.push(rowOf(design, cell, rows.length + 1, result));
+      if (recorder !== undefined) courses[rows.length] = recorder.course();
       if (!result.ok) failed.push({ scenario, result });
       options.progress?.(rows.length, cells.length * runs);
     }
@@ -91,7 +99,7 @@ export function runStudy(file: ScenarioFile | Scenario, options: StudyOptions): 
     failed,
     never,
     csv: () => studyCsv(data),
-    plot: () => studyPlot(data, base.scenario.name),
+    plot: (how) => studyPlot({ ...data, courses }, base.scenario.name, how),
   };
 }
 

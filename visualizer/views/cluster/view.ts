@@ -156,7 +156,9 @@ export class ClusterView extends CanvasView {
         // The highest corner that is clear of the other sides' names.
         const place = hull
           .toSorted((a, b) => a[1] - b[1])
-          .find(([px, py]) => names.every(([nx, ny]) => Math.abs(px - nx) > 60 || Math.abs(py - ny) > 40));
+          .find(([px, py]) =>
+            names.every(([nx, ny]) => Math.abs(px - nx) > 60 || Math.abs(py - ny) > 40),
+          );
         if (place === undefined) continue;
         names.push(place);
         const [lx, ly] = place;

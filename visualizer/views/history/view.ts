@@ -1,6 +1,10 @@
 /** History view: the calls that conflict, and those around the cursor, in a row for each client. */
 import type { Operation } from "../../../sim/history/operation.ts";
-import { type HistoryBox, type HistoryPicture, layOutHistory } from "../../../sim/picture/history-layout.ts";
+import {
+  type HistoryBox,
+  type HistoryPicture,
+  layOutHistory,
+} from "../../../sim/picture/history-layout.ts";
 import type { Loaded } from "../../app/loaded.ts";
 import type { Ctx, Size } from "../../draw/ctx.ts";
 import { font } from "../../draw/palette.ts";
@@ -66,7 +70,9 @@ export class HistoryView extends CanvasView {
   }
 
   protected drawOverlay(ctx: Ctx, _size: Size, { state: { selection }, palette }: Scene): void {
-    const box = this.#calls.find(({ event }) => selection?.type === "event" && event === selection.event);
+    const box = this.#calls.find(
+      ({ event }) => selection?.type === "event" && event === selection.event,
+    );
     if (box === undefined) return;
     ctx.strokeStyle = palette.ink;
     ctx.lineWidth = 2;

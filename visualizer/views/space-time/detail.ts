@@ -35,9 +35,10 @@ export function detailOf(loaded: Loaded, { from, to, planes }: AppState, width: 
   const all = visibleMessages(loaded, from, to, planes);
   // A finished run opens on its story, with messages only if they are very few.
   const isWhole = loaded.trace.ended && from <= 0 && to >= loaded.end;
-  const room = isWhole && loaded.failure === null
-    ? width / 15
-    : Math.min(maxLines, width * Math.max(1, loaded.lanes.length / 12));
+  const room =
+    isWhole && loaded.failure === null
+      ? width / 15
+      : Math.min(maxLines, width * Math.max(1, loaded.lanes.length / 12));
   const crowding = all.sampled ? Infinity : (all.outcomes.length + all.unfinished.length) / room;
   const fading = crowding >= 1 ? 0 : Math.min(1, 1.6 - 1.3 * crowding);
   const opacity = to - from <= closeUs ? 1 : fading;

@@ -54,7 +54,8 @@ export function drawLabels(
   }
   ctx.font = font(10);
   if (calls.length <= maxTried)
-    for (const i of calls) if (!failure?.calls.has(i)) beside(i, "call", callText(i), palette.accent);
+    for (const i of calls)
+      if (!failure?.calls.has(i)) beside(i, "call", callText(i), palette.accent);
   // A crowd gets few labels, far apart; its colours tell the rest.
   const apart = Math.min(260, (messages.outcomes.length * 500) / (g.right - g.left));
   for (const [label, events] of byKind(trace, messages.outcomes).reverse()) {
@@ -103,7 +104,9 @@ class Labels {
           (other.text !== text || Math.hypot(other.x - x, other.y - y) >= apart),
       );
     const place = places
-      .filter(([x, y]) => x - half >= g.left - 2 && x + half <= g.right && y > g.top && y < g.bottom + 4)
+      .filter(
+        ([x, y]) => x - half >= g.left - 2 && x + half <= g.right && y > g.top && y < g.bottom + 4,
+      )
       .find(isFree);
     if (place === undefined) return;
     const [x, y] = place;

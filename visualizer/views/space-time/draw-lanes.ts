@@ -98,7 +98,11 @@ function drawBand(ctx: Ctx, loaded: Loaded, band: FaultBand, g: Geometry, palett
     ctx.textBaseline = "middle";
     // A link's fault has a caption above the lanes.
     if (band.kind !== "link" && g.laneHeight >= 40)
-      ctx.fillText(fitStart(ctx, band.text, width - 8), x + 5, g.y(band.nodes[0] as number) + g.laneHeight / 2 - 7);
+      ctx.fillText(
+        fitStart(ctx, band.text, width - 8),
+        x + 5,
+        g.y(band.nodes[0] as number) + g.laneHeight / 2 - 7,
+      );
   } else return;
   ctx.strokeStyle = palette.fault;
   ctx.lineWidth = 1;

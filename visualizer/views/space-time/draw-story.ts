@@ -124,7 +124,11 @@ export function drawCaptions(ctx: Ctx, loaded: Loaded, g: Geometry, palette: Pal
     const { check, t } = sideObject(trace, trace.ref[failure.event] as number);
     const text = `${String(check)} is violated`;
     rule(failure.to, palette.drop);
-    captions.put(failure.to, [`${text} (reported at ${formatTime(Number(t))})`, text], palette.drop);
+    captions.put(
+      failure.to,
+      [`${text} (reported at ${formatTime(Number(t))})`, text],
+      palette.drop,
+    );
   }
   const episodes = index.story.toSorted(longestFirst);
   const faults = index.timeline.bands.filter(

@@ -25,7 +25,14 @@ export class Geometry {
   readonly #laneOf: Int32Array;
 
   /** @param below room that is kept free under the lanes. Lanes that would be thinner than `minLaneHeight` scroll. */
-  constructor(loaded: Loaded, state: AppState, size: Size, gutter: number, below = 6, minLaneHeight = 14) {
+  constructor(
+    loaded: Loaded,
+    state: AppState,
+    size: Size,
+    gutter: number,
+    below = 6,
+    minLaneHeight = 14,
+  ) {
     this.left = gutter;
     this.right = Math.max(gutter + 10, size.width - 8);
     this.bottom = size.height - below;

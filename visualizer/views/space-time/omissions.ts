@@ -21,7 +21,9 @@ export function omissionsOf(scene: Scene, detail: Detail, g: Geometry): string[]
   const [first, last] = g.visibleLanes;
   const nodes = `${formatCount(g.lanes)} nodes`;
   const hidden = new Set(["messages", ...detail.hidden.flatMap((sort) => sortNames[sort] ?? [])]);
-  const dense = scene.inPrint ? `too dense, not shown: ${[...hidden].join(", ")}` : "zoom in to see messages";
+  const dense = scene.inPrint
+    ? `too dense, not shown: ${[...hidden].join(", ")}`
+    : "zoom in to see messages";
   return [
     last - first + 1 < g.lanes && `${last - first + 1} of ${nodes}; drag for more`,
     g.namedEvery > 1 && `all ${nodes}, 1 in ${g.namedEvery} named`,

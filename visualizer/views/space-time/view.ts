@@ -106,7 +106,10 @@ export class SpaceTimeView extends CanvasView {
   protected override figureHeight(width: number, { loaded }: Scene): number {
     const { length } = loaded.lanes;
     // The calls and notes of a module need room between the lanes.
-    const lane = loaded.trace.header.module === "none" ? Math.min(44, (width * 0.5) / length) : Math.min(84, 420 / length);
+    const lane =
+      loaded.trace.header.module === "none"
+        ? Math.min(44, (width * 0.5) / length)
+        : Math.min(84, 420 / length);
     return lanesTop + 6 + Math.min(960, length * Math.max(14, lane));
   }
 

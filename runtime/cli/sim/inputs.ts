@@ -1,0 +1,31 @@
+/** Hashes of all that decides the results of a sweep besides its seed. Shards are merged only if these are equal. */
+import { hash } from "node:crypto";
+import { programFingerprint } from "../common/version.ts";
+import { moduleFingerprint } from "./module-file.ts";
+import type { RunPlan } from "./run-task.ts";
+import { resolveScenario } from "./scenario-source.ts";
+
+/** Each input, as an error names it. */
+export const inputNames = {
+  patina: "version or build of Patina",
+  scenario: "scenario, --set or --vary",
+  module: "module, or a file that the module loads,",
+  flags: "--workload, --doublecheck, --cdf or --over-time",
+} as const;
+
+export type Inputs = Readonly<Record<keyof typeof inputNames, string>>;
+
+/** Paths are left out, since they may differ between machines. The module must be loaded. */
+export function inputsOf(plans: readonly RunPlan[], seed: string): Inputs {
+  const digest = (value: unknown): string => hash("sha256", JSON.stringify(value));
+  const { use, workload, doublecheck, course } = plans[0] as RunPlan;
+  const scenarios = plans.map(({ source, nodes }) =>
+    digest([source.set, resolveScenario(source, nodes?.[0] ?? null, seed)]),
+  );
+  return {
+    patina: programFingerprint(),
+    scenario: digest(scenarios),
+    module: digest(use && moduleFingerprint(use)),
+    flags: digest([workload, doublecheck, course]),
+  };
+}
