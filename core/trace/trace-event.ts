@@ -32,6 +32,8 @@ export interface TraceNode {
   readonly name: string;
   readonly region: string;
   readonly actor: string;
+  /** How fast its timers run, if they drift: 1.1 is 10 % fast. */
+  readonly timerRate?: number;
 }
 
 /** Why a message was not delivered. */
@@ -175,6 +177,8 @@ export type TraceEvent =
       readonly version?: number;
       readonly code?: string;
       readonly error?: string;
+      /** The node to which a refusal refers the client. */
+      readonly redirect?: number;
     })
   | (At & { readonly k: "fail"; readonly code: string; readonly error: string })
   | (At & { readonly k: "local"; readonly state: unknown })

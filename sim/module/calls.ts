@@ -308,7 +308,10 @@ function callLine(
 
 function answerLine(t: number, { node, id, client, op }: Call, answer: Answer): TraceEvent {
   const line = { t, k: "answer", n: node, id, client, status: answer.status } as const;
-  if (!answer.ok) return { ...line, code: answer.code, error: answer.error };
+  if (!answer.ok) {
+    const { code, error, redirect } = answer;
+    return { ...line, code, error, ...(redirect !== undefined && { redirect }) };
+  }
   if (op === "request") return { ...line, value: traced(exactJson(answer.value, "reply")) };
   const { rows, rowsAffected, actor, version } = answer;
   return {

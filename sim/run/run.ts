@@ -283,7 +283,13 @@ export class Run {
       seed: this.#seed,
       scenario: scenario.name,
       options: scenario,
-      nodes: world.nodes.map(({ n, name, region, actor }) => ({ n, name, region, actor })),
+      nodes: world.nodes.map(({ n, name, region, actor, clock }) => ({
+        n,
+        name,
+        region,
+        actor,
+        ...(clock.timerRate !== 1 && { timerRate: clock.timerRate }),
+      })),
       schema: scenario.schema.filter((sql) => !isForSql(sql)),
       ...this.#module?.header(),
     });

@@ -52,6 +52,15 @@ export const splitScenario = {
   ],
 };
 
+/** A shrunk run of `experiments/examples/zoo.ts` with the bug `read-at-deposed-leader`. */
+export const staleRead = join(import.meta.dirname, "stale-read.ndjson.gz");
+
+export async function openFile(page: Page, path: string): Promise<void> {
+  await page.keyboard.press("o");
+  await page.getByRole("dialog").locator('input[type="file"]').setInputFiles(path);
+  await whenOpen(page);
+}
+
 export interface Recorded {
   readonly path: string;
   readonly traceHash: string;

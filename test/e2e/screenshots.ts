@@ -1,18 +1,20 @@
 /**
  * `npm run docs:screenshots`: the pictures of docs/simulator/visualizer.md, from runs in the page itself. A
- * picture changes when the page or the simulator does; look at them before they are kept.
+ * picture changes when the page or the simulator does; look at them before they are kept. Arguments name
+ * the pictures to renew.
  */
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { BrowserContextOptions, Page } from "playwright-core";
 import { ensureBundle, readAssets } from "../../runtime/front/http/pages/bundle.ts";
 import { startReplayServer } from "../../runtime/cli/replay/server.ts";
-import { launch, settle, whenOpen } from "./browser.ts";
+import { launch, openFile, settle, staleRead, whenOpen } from "./browser.ts";
 
 interface Shot {
   readonly name: string;
   /** The deep link's fields. */
   readonly link: string;
+  readonly file?: string;
   readonly look?: BrowserContextOptions;
   /** Brings the page to what is to be seen. */
   readonly act?: (page: Page) => Promise<void>;
@@ -27,6 +29,12 @@ const phone: BrowserContextOptions = {
 };
 
 const shots: readonly Shot[] = [
+  {
+    name: "counterexample",
+    link: "",
+    file: staleRead,
+    look: { viewport: { width: 1440, height: 900 } },
+  },
   { name: "story", link: split },
   {
     name: "space-time",
@@ -85,13 +93,14 @@ const server = await startReplayServer({
 const browser = await launch();
 mkdirSync(folder, { recursive: true });
 let total = 0;
-for (const { name, link, look, act } of shots) {
+for (const { name, link, file, look, act } of shots) {
+  if (process.argv.length > 2 && !process.argv.includes(name)) continue;
   const context = await browser.newContext({ viewport: { width: 1240, height: 760 }, ...look });
   // A run of the simulator takes its time on a busy machine.
   context.setDefaultTimeout(240_000);
   const page = await context.newPage();
   await page.goto(`${server.url}#${link}`);
-  await whenOpen(page);
+  await (file === undefined ? whenOpen(page) : openFile(page, file));
   await act?.(page);
   await settle(page);
   // Messages of the page have gone by then.

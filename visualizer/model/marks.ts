@@ -52,7 +52,7 @@ export function buildMarks(
       const { check, detail } = sideObject(trace, trace.ref[i] as number);
       const n = trace.node[i] as number;
       const where = n < 0 ? "" : ` on ${nodeName(trace, n)}`;
-      const text = `${String(check)}${where}: ${String(detail)}`;
+      const text = `${String(check)}${where}: ${String(detail).split("\n")[0]}`;
       add({ kind: "violation", t: trace.t[i] as number, event: i, text });
     } else if (kind >= Kind.crash && kind <= Kind.join && !isRebuild(trace, i)) {
       const text = `${nodeName(trace, trace.node[i] as number)}: ${kindName(kind)}`;

@@ -21,6 +21,8 @@ export interface NodeInfo {
   readonly n: number;
   readonly name: string;
   readonly region: string;
+  /** How fast its timers run, if they drift. */
+  readonly timerRate?: number;
   /** False for a gap in the numbering: no event mentions the node. */
   readonly known: boolean;
 }

@@ -130,6 +130,7 @@ export class ViewBar {
     for (const [plane, button] of this.#planes.entries()) {
       toggle(button, (state.planes & (1 << plane)) !== 0);
       setText(button, planeText(loaded.trace, planeNames[plane] ?? ""));
+      button.classList.toggle("by-kind", isOwn);
       button.hidden = isOwn && planeNames[plane] === "swim";
     }
     toggle(this.#tree, state.tree);

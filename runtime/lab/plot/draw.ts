@@ -16,6 +16,7 @@ const inner = { left: 52, right: 14, top: 50, bottom: 78 };
 const legendRow = 22;
 
 export function drawFigure(figure: Figure): string {
+  const omissions = omissionsOf(figure);
   const legend = drawLegend(figure, 78);
   const top = 78 + legend.rows * legendRow + 6;
   const panelHeight = figure.panels.some(hasLongNames) ? slantedHeight : plainHeight;
@@ -42,6 +43,7 @@ export function drawFigure(figure: Figure): string {
     element("rect", { width, height, fill: paper }),
     words({ x: margin, y: 36, "font-size": 19, "font-weight": 600, fill: ink }, figure.title),
     words({ x: margin, y: 57, "font-size": 12.5, fill: soft }, figure.subtitle),
+    omissions && words({ x: margin, y: height - 8, "font-size": 11, fill: soft }, omissions),
     legend.svg,
     ...panels.map((panel) => `\n${panel}`),
   )}\n`;
@@ -62,7 +64,7 @@ export function drawForPaper(figure: Figure): string {
   const step = paperPanel.height - spare - (isSlanted ? 6 : 30);
   const top = legend.rows * legendRow + 4;
   const bottom = top + Math.ceil(panels.length / columns) * step;
-  const notes = wrapped(figure.subtitle, whole - 16, 9.5);
+  const notes = wrapped(`${figure.subtitle} ${omissionsOf(figure)}`, whole - 16, 9.5);
   const height = bottom + notes.length * 13 + 8;
   const drawn = panels.map((panel, i) => {
     const at = {
@@ -174,7 +176,6 @@ function drawPanel(panel: Panel, outer: Box, height = plainHeight): string {
       });
     }),
     drawAxes(panel, box, x, y),
-    drawOmissions(panel, box, x, y),
     ...panel.series.map((series) => {
       const index = Math.max(0, grouped.indexOf(series));
       return drawSeries(series, x, y, box.top + box.height, { index, of: grouped.length });
@@ -183,20 +184,23 @@ function drawPanel(panel: Panel, outer: Box, height = plainHeight): string {
   );
 }
 
-/** Counts the points that have no true place in the panel. */
-function drawOmissions({ series }: Panel, box: Box, x: Scale, y: Scale): string {
-  const all = series.flatMap(({ points }) => points);
-  const finite = all.filter((point) => Number.isFinite(point.y));
-  const beyond = finite.filter((point) => !x.holds(point.x) || !y.holds(point.y)).length;
-  const text = [
-    all.length > finite.length &&
-      `${all.length - finite.length} of ${all.length} points have no finite value`,
-    beyond > 0 && `${beyond} beyond the axes, drawn at the edge`,
-  ]
-    .filter(Boolean)
-    .join("; ");
-  const place = { x: box.left + box.width, y: box.top + 1, "text-anchor": "end" };
-  return text === "" ? "" : words({ ...place, "font-size": 9.5, fill: soft }, text);
+/** Counts the points that have no true place in their panels. */
+function omissionsOf({ panels }: Figure): string {
+  const box = { left: 0, top: 0, width: 1, height: 1 };
+  let [all, missing, beyond] = [0, 0, 0];
+  for (const panel of panels) {
+    const [x, y] = [xScale(panel, box), yScale(panel, box)];
+    for (const point of panel.series.flatMap(({ points }) => points)) {
+      all++;
+      if (!Number.isFinite(point.y)) missing++;
+      else if (!x.holds(point.x) || !y.holds(point.y) || point.high === Infinity) beyond++;
+    }
+  }
+  const notes = [
+    missing > 0 && `Not shown: ${missing} of ${all} points, whose value is missing or infinite.`,
+    beyond > 0 && `Drawn at the edge: ${beyond} of ${all} points, which reach beyond an axis.`,
+  ];
+  return notes.filter(Boolean).join(" ");
 }
 
 function drawLimit({ axis, at, label, labelAt }: Limit, box: Box, x: Scale, y: Scale): string {

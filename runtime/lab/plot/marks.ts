@@ -45,7 +45,13 @@ export function drawSeries(
     case "bars":
       return points.map((p) => bar(series, at(p), p, x, y, floor, place)).join("");
     case "curve":
-      return path(series, series.points, at, y);
+      // A value between two gaps is on no line, so a curve with gaps gets dots.
+      return (
+        path(series, series.points, at, y) +
+        (points.length < series.points.length && !series.dashed ? points : [])
+          .map((p) => element("circle", { cx: at(p), cy: y.at(p.y), r: 2, fill: series.colour }))
+          .join("")
+      );
     case "line":
       return path(series, points, at, y) + points.map((p) => mark(series, at(p), p, y)).join("");
     case "dots":
@@ -70,8 +76,6 @@ function path(
     stroke: series.colour,
     "stroke-width": 2,
     "stroke-linejoin": "round",
-    // Makes a dot of a value between two gaps.
-    "stroke-linecap": points.some((point) => Number.isNaN(point.y)) ? "round" : undefined,
     "stroke-dasharray": series.dashed === true ? "5 4" : undefined,
   });
 }

@@ -8,6 +8,7 @@ export interface Course {
   readonly series: Readonly<Record<string, readonly (number | null)[]>>;
   /** When a fault was in force or a node was down, in seconds. */
   readonly faults: readonly (readonly [from: number, to: number])[];
+  /** A call that is redirected counts nowhere, as in the report of a workload. */
   readonly calls: number;
   /** How many calls succeeded in each time, which is rounded to three digits. */
   readonly latencies: readonly (readonly [ms: number, count: number])[];
@@ -73,10 +74,11 @@ export class CourseRecorder {
     };
   }
 
-  #answer({ t, id, status }: { t: number; id: number; status: number }): void {
+  #answer({ t, id, status, redirect }: Extract<TraceEvent, { k: "answer" }>): void {
     const ms = Number(((t - (this.#startedUs.get(id) ?? t)) / 1000).toPrecision(3));
     this.#startedUs.delete(id);
-    if (Math.floor(status / 100) !== 2) this.#step.failed++;
+    if (redirect !== undefined) this.#calls--;
+    else if (Math.floor(status / 100) !== 2) this.#step.failed++;
     else {
       this.#step.timesMs.push(ms);
       this.#latencies.set(ms, (this.#latencies.get(ms) ?? 0) + 1);

@@ -97,7 +97,7 @@ function panelsOf(
     title,
     lines: by(cells, keys.slice(0, 1)).map(
       ([name, own], i, { length }): Line => ({
-        name,
+        name: name || (theory.length > 0 ? "simulated" : ""),
         values: (own[0] as StudyCell).values,
         colour: hues[i % hues.length] as string,
         shape: shapes[i % shapes.length] as Series["shape"] & string,
@@ -154,7 +154,8 @@ function axisOf(name: string, values: readonly number[]): Omit<Axis, "label"> {
   if (/^(ok$|converged$|sometimes\.|cdf\.|(calls|workload)\.availability)/.test(name))
     return { scale: "linear", domain: [0, 1.05] };
   const [least, most] = extent(values);
-  if (least > 0 && most / least > 50) return { scale: "log", domain: [least / 1.25, most * 1.25] };
+  if (least > 0 && most / least > 50 && !name.startsWith("state"))
+    return { scale: "log", domain: [least / 1.25, most * 1.25] };
   return {
     scale: "linear",
     domain: [Math.min(0, least), Math.max(0, most) * 1.08 || 1],

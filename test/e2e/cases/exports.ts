@@ -1,8 +1,9 @@
 /** What can be taken away: pictures, the scenario, a trace for another tool. */
 import { readFileSync } from "node:fs";
+import { join } from "node:path";
 import { describe, expect } from "vitest";
 import type { Page } from "playwright-core";
-import { scenario, splitUrl } from "../browser.ts";
+import { openFile, record, scenario, splitUrl, staleRead } from "../browser.ts";
 import { eventually, type Here, pageTest } from "../case.ts";
 
 async function exported(page: Page, item: RegExp): Promise<{ name: string; bytes: Buffer }> {
@@ -13,8 +14,51 @@ async function exported(page: Page, item: RegExp): Promise<{ name: string; bytes
   return { name: file.suggestedFilename(), bytes: readFileSync(await file.path()) };
 }
 
+async function figureTexts(page: Page): Promise<string[]> {
+  const svg = (await exported(page, /page width \(SVG/)).bytes.toString().replaceAll("&quot;", '"');
+  return svg.match(/(?<=>)[^<]+(?=<\/text>)/g) ?? [];
+}
+
 export function exportCases(here: Here): void {
   describe("export", () => {
+    pageTest(
+      here,
+      "a counterexample opens on its conflict, with the kinds of messages and the texts of calls",
+      (world) => splitUrl(world),
+      async (page) => {
+        await openFile(page, staleRead);
+        await page.locator(".view-history").waitFor();
+        const conflict = ['write "z" 19 → true', 'read "z" → 21', 'read "z" → 19'];
+        const texts = await figureTexts(page);
+        expect(texts).toEqual(expect.arrayContaining(conflict));
+        expect(texts).not.toContain("0 s");
+        // Once in the legend, and on the arrows.
+        expect(texts.filter((text) => text === "append").length).toBeGreaterThan(2);
+        await page.getByRole("button", { name: "History" }).click();
+        expect(await figureTexts(page)).toEqual(
+          expect.arrayContaining([...conflict, "call 7 to n1"]),
+        );
+      },
+    );
+
+    pageTest(
+      here,
+      "a figure has every node, and says what it leaves out",
+      (world) => splitUrl(world),
+      async (page, world) => {
+        const faults = [{ kind: "crash", atMs: 100, node: 85 }];
+        const file = { name: "ninety", nodes: 90, start: "warm", durationMs: 300, faults };
+        await openFile(page, record(join(world.folder, "ninety.ndjson"), file, "1").path);
+        await page
+          .getByRole("heading", { name: /ninety/ })
+          .first()
+          .waitFor();
+        expect((await figureTexts(page)).join(" ")).toMatch(
+          /n88 .*crash n85.*all 90 nodes.*not shown: messages/,
+        );
+      },
+    );
+
     pageTest(
       here,
       "gives the view as PNG and SVG, the scenario, and a trace for Perfetto",

@@ -45,6 +45,9 @@ test("one thread, three threads and two shards give the same results", async () 
   writeFileSync(folder.path("changed.json"), changed);
   const other = await patina(["experiment", "merge", folder.path("changed.json"), files[1] ?? ""]);
   expect(other.stderr).toContain("made by another version");
+  writeFileSync(folder.path("changed.json"), changed.replace('"patina":"', '"patina":"1'));
+  const built = await patina(["experiment", "merge", files[1] ?? "", folder.path("changed.json")]);
+  expect(built.stderr).toContain("patina is 1");
   const twice = await patina(["experiment", "merge", ...files, files[0] ?? ""]);
   expect(twice.stderr).toContain("shard 1 is already in");
 });

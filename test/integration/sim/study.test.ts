@@ -17,7 +17,8 @@ const outputs = (name: string) => [
 ];
 
 test("shards merge into the rows and the plot of the whole study, unless they differ", async () => {
-  const study = ["sim", cut, "--vary", "nodes=3,6", "--runs", "2", "--seed", "s"];
+  const look = ["--over-time", "states", "--cdf"];
+  const study = ["sim", cut, "--vary", "nodes=3,6", "--runs", "2", "--seed", "s", ...look];
   const whole = await patina([...study, "--jobs", "2", ...outputs("whole")]);
   expect(whole.stdout).toMatch(/nodes +failed +convergedAfterMs.*\n +3 +0 of 2 +[\d,.]+ \[/);
   const shard = async (i: number, ...more: string[]): Promise<string> => {
@@ -39,10 +40,46 @@ test("shards merge into the rows and the plot of the whole study, unless they di
     await shard(2),
     await shard(2, "--set", "network.loss=0.1"),
   ];
-  expect((await patina(["sim", "merge", two, one, ...outputs("merged")])).status).toBe(0);
+  expect((await patina(["sim", "merge", two, one, ...look, ...outputs("merged")])).status).toBe(0);
   expect(read("whole.csv").split("\n")).toHaveLength(6);
   expect([read("merged.csv"), read("merged.svg")]).toEqual([read("whole.csv"), read("whole.svg")]);
   expect((await patina(["sim", "merge", one, other])).stderr).toContain("has a different scenario");
+});
+
+test("shards of a sweep merge from any folder, but not if a file, the scenario or Patina differs", async () => {
+  const files = {
+    "s.json": '{"nodes":2,"durationMs":100}',
+    "fanout.mjs": "export const fanout = 1;",
+    "kind.txt": "a",
+    "m.mjs": `import { readFileSync } from "node:fs"; import { fanout } from "./fanout.mjs";
+      const kind = readFileSync(new URL("kind.txt", import.meta.url), "utf8");
+      export default { protocol: (node) => ({ start: () => node.send(node.peers, { kind }), message() {} }),
+        metrics: { fanout: () => fanout } };`,
+  };
+  const shard = async (name: string, part: string, changed: Partial<typeof files> = {}) => {
+    const path = (file: string): string => folder.path(`${name}/${file}`);
+    mkdirSync(path(""));
+    for (const [file, text] of Object.entries({ ...files, ...changed }))
+      writeFileSync(path(file), text);
+    const flags = `--runs 2 --seed 1 --json --shard ${part}`.split(" ");
+    writeFileSync(
+      path("out.json"),
+      (await patina(["sim", path("s.json"), "--use", path("m.mjs"), ...flags])).stdout,
+    );
+    return path("out.json");
+  };
+  const [first, same] = [await shard("first", "1/2"), await shard("same", "2/2")];
+  expect((await patina(["sim", "merge", first, same])).status).toBe(0);
+  writeFileSync(same, read("same/out.json").replace('"patina":"', '"patina":"1'));
+  for (const [second, what] of [
+    [same, "version"],
+    [await shard("import", "2/2", { "fanout.mjs": "export const fanout = 3;" }), "module"],
+    [await shard("read", "2/2", { "kind.txt": "b" }), "module"],
+    [await shard("scenario", "2/2", { "s.json": '{"nodes":2,"durationMs":200}' }), "scenario"],
+  ] as const) {
+    const { status, stderr } = await patina(["sim", "merge", first, second]);
+    expect([status, stderr]).toEqual([2, expect.stringContaining(`has a different ${what}`)]);
+  }
 });
 
 test("the printed line repeats a failed run, and --shrink keeps its matrix", async () => {

@@ -197,12 +197,13 @@ export class TraceBuilder {
   }
 
   #describe(object: JsonObject): void {
-    const { n, name, region, actor } = object;
+    const { n, name, region, actor, timerRate } = object;
     if (!isNodeNumber(n)) throw new DamagedLine("a node without its number n");
     this.#nodes.describe(
       n,
       typeof name === "string" ? name : `n${n}`,
       typeof region === "string" ? region : "",
+      typeof timerRate === "number" ? timerRate : undefined,
     );
     if (typeof actor === "string") this.#nodes.writes(n, this.#actorOf(actor));
   }

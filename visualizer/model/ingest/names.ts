@@ -59,10 +59,10 @@ export class Nodes {
     if (this.#infos[n]?.known !== true) this.describe(n, `n${n}`, "");
   }
 
-  describe(n: number, name: string, region: string): void {
+  describe(n: number, name: string, region: string, timerRate?: number): void {
     while (this.#infos.length <= n)
       this.#infos.push({ n: this.#infos.length, name: "", region: "", known: false });
-    this.#infos[n] = { n, name, region, known: true };
+    this.#infos[n] = { n, name, region, known: true, ...(timerRate && { timerRate }) };
   }
 
   writes(n: number, actor: number): void {

@@ -8,6 +8,7 @@ import { operationAt } from "../../model/history.ts";
 import { sideObject } from "../../model/trace.ts";
 import { messageLook } from "../signs.ts";
 import type { Detail } from "./detail.ts";
+import { isOnLanes } from "./draw-lanes.ts";
 import { markRise } from "./draw-marks.ts";
 import { byKind, lineOf } from "./draw-messages.ts";
 import type { Geometry } from "./geometry.ts";
@@ -33,20 +34,43 @@ export function drawLabels(
     const shown = fitStart(ctx, text, Math.min(g.right - g.left - 8, rows > 1 ? 520 : 220));
     const half = ctx.measureText(shown).width / 2 + 2;
     const after = Math.min(x + half, g.right - half);
-    const places = [0, sort === "note" ? -1 : 1, -3].slice(0, rows).flatMap((row): Place[] => [
-      [after, y + row * height],
-      [x - half - (sort === "note" ? 10 : 0), y + row * height],
-    ]);
-    labels.put(shown, colour, after < x + half ? [places[1] as Place, ...places] : places);
+    const before = x - half - (sort === "note" ? 10 : 0);
+    const middle =
+      (x + Math.min(g.right, g.x(trace.t[index.module.otherEnd.get(i) ?? i] as number))) / 2;
+    const places = [0, sort === "note" ? -1 : 1, -3].slice(0, rows).flatMap((row) => {
+      // In the first row, a text that is pushed back from the edge would cover its own flag.
+      const xs = [
+        x + half,
+        ...(middle > x + half ? [middle] : []),
+        before,
+        ...(row === 0 ? [] : [after]),
+      ];
+      return xs.map((at): Place => [at, y + row * height]);
+    });
+    labels.put(shown, colour, places);
   };
   const calls = marks.get("call") ?? [];
   const callText = (i: number): string => operationText(operationAt(trace, index.module, i));
   ctx.font = font(11, 600);
   for (const i of some(calls.filter((call) => failure?.calls.has(call))))
     beside(i, "call", callText(i), palette.drop, 3);
+  ctx.font = font(10.5);
+  // A tint does not tell which fault it is, nor a thin lane whose.
+  const faults = index.timeline.bands.filter(
+    (band) =>
+      band.nodes.length === 1 &&
+      band.to >= g.from &&
+      band.from < g.to &&
+      (isOnLanes(band) || g.namedEvery > 1),
+  );
+  for (const { from, nodes, text } of faults.slice(0, maxTried)) {
+    const x = Math.max(g.left, g.x(from)) + ctx.measureText(text).width / 2 + 8;
+    labels.put(text, palette.fault, [
+      [x, g.y(nodes[0] as number) + Math.max(11, g.laneHeight / 2 - 7)],
+    ]);
+  }
   if (g.laneHeight < 30) return;
 
-  ctx.font = font(10.5);
   for (const i of some(marks.get("note") ?? [])) {
     const { text, client } = sideObject(trace, trace.ref[i] as number);
     if (client === "trigger") beside(i, "note", String(text), palette.fault, 2);
@@ -54,10 +78,9 @@ export function drawLabels(
   }
   ctx.font = font(10);
   if (calls.length <= maxTried)
-    for (const i of calls)
-      if (!failure?.calls.has(i)) beside(i, "call", callText(i), palette.accent);
+    for (const i of calls) if (!failure?.calls.has(i)) beside(i, "call", callText(i), palette.ink);
   // A crowd gets few labels, far apart; its colours tell the rest.
-  const apart = Math.min(260, (messages.outcomes.length * 500) / (g.right - g.left));
+  const apart = Math.min(260, (messages.outcomes.length * 800) / (g.right - g.left));
   for (const [label, events] of byKind(trace, messages.outcomes).reverse()) {
     const text = fitStart(ctx, trace.labels[label]?.msg ?? "", 130);
     const { colour } = messageLook(trace, label, palette);

@@ -1,7 +1,7 @@
 /** What lies behind the messages: lanes, names, faults in force, drift, nodes that are down. */
 import type { Loaded } from "../../app/loaded.ts";
 import type { Ctx, Size } from "../../draw/ctx.ts";
-import { fitStart, fitText } from "../../draw/labels.ts";
+import { fitText } from "../../draw/labels.ts";
 import { font, type Palette } from "../../draw/palette.ts";
 import { hatch } from "../../draw/shapes.ts";
 import {
@@ -10,6 +10,7 @@ import {
   type NodeStatus,
   statusText,
 } from "../../model/timeline.ts";
+import type { NodeInfo } from "../../model/trace.ts";
 import { drawTimeAxis } from "../time-axis.ts";
 import { drawDrift, drawLocals } from "./draw-story.ts";
 import { axisHeight, type Geometry } from "./geometry.ts";
@@ -63,7 +64,8 @@ function drawNames(ctx: Ctx, loaded: Loaded, g: Geometry, palette: Palette): voi
     if (info === undefined) continue;
     const y = g.laneY(lane);
     if (y < g.top - 2 || y > g.bottom) continue;
-    const both = regions.size > 1 && info.region !== "" && g.laneHeight >= 30;
+    const remark = remarkOn(info, regions.size > 1);
+    const both = remark !== "" && g.laneHeight >= 30;
     ctx.fillStyle = palette.ink;
     ctx.font = font(12, 600);
     const name = fitText(ctx, loaded.names[info.n] ?? "", g.left - 14);
@@ -71,8 +73,14 @@ function drawNames(ctx: Ctx, loaded: Loaded, g: Geometry, palette: Palette): voi
     if (!both) continue;
     ctx.fillStyle = palette.soft;
     ctx.font = font(10.5);
-    ctx.fillText(info.region, g.left - 10, y + 7);
+    ctx.fillText(remark, g.left - 10, y + 7);
   }
+}
+
+/** What stands below the name of a lane. */
+export function remarkOn({ region, timerRate }: NodeInfo, hasRegions: boolean): string {
+  const drift = timerRate && `timers ×${Number(timerRate.toFixed(3))}`;
+  return [hasRegions && region, drift].filter(Boolean).join(", ");
 }
 
 /** Whether a fault tints the lanes of its nodes. Those that stop or start a node are drawn as spans instead. */
@@ -93,16 +101,6 @@ function drawBand(ctx: Ctx, loaded: Loaded, band: FaultBand, g: Geometry, palett
     ctx.fillStyle = palette.copper;
     for (const n of band.nodes) ctx.fillRect(x, g.y(n) - g.laneHeight / 2, width, g.laneHeight);
     ctx.globalAlpha = 1;
-    ctx.font = font(10);
-    ctx.textAlign = "left";
-    ctx.textBaseline = "middle";
-    // A link's fault has a caption above the lanes.
-    if (band.kind !== "link" && g.laneHeight >= 40)
-      ctx.fillText(
-        fitStart(ctx, band.text, width - 8),
-        x + 5,
-        g.y(band.nodes[0] as number) + g.laneHeight / 2 - 7,
-      );
   } else return;
   ctx.strokeStyle = palette.fault;
   ctx.lineWidth = 1;

@@ -98,14 +98,14 @@ export function markRise(sort: Sort | null, { laneHeight }: Geometry): number {
 
 /** The signs of the marks that a legend lists. */
 export function markSigns(palette: Palette): ReadonlyMap<Sort, LegendItem> {
-  const { commit, planes, soft, ink, drop, accent } = palette;
+  const { commit, planes, soft, ink, drop } = palette;
   return new Map<Sort, LegendItem>([
     ["violation", ["violation", (ctx) => drawViolation(ctx, 0, 0, palette)]],
     ["commit", ["commit", fillSign(commit, (ctx) => diamond(ctx, 0, 0, 5.5))]],
     ["applyGossip", ["applied (gossip)", fillSign(planes.gossip, (ctx) => circle(ctx, 0, 0, 3.5))]],
     ["applySync", ["applied (sync)", fillSign(planes.sync, (ctx) => ctx.rect(-3.5, -3.5, 7, 7))]],
     ["buffer", ["part of a version", strokeSign(soft, (ctx) => circle(ctx, 0, 0, 3))]],
-    ["call", ["call until its answer", fillSign(accent, (ctx) => callShape(ctx, -8, 8, 0))]],
+    ["call", ["call until its answer", fillSign(soft, (ctx) => callShape(ctx, -8, 8, 0))]],
     ["failure", ["failed", strokeSign(drop, (ctx) => failureShape(ctx, 0, 0))]],
     ["life", ["starts", (ctx) => drawLife(ctx, Kind.restart, 0, 0, palette)]],
     ["note", ["note", fillSign(ink, (ctx) => noteShape(ctx, 0, 0))]],
@@ -208,7 +208,7 @@ function drawSort(
     case "note":
       for (const i of events) {
         const call = sort === "answer" ? loaded.index.module.otherEnd.get(i) : i;
-        const usual = sort === "note" ? palette.ink : palette.accent;
+        const usual = sort === "note" ? palette.ink : palette.soft;
         ctx.fillStyle = loaded.failure?.calls.has(call ?? -1) ? palette.drop : usual;
         const [x, lane] = place(i);
         const y = lane - markRise(sort, g);

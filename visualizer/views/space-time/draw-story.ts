@@ -93,7 +93,10 @@ export function drawLocals(
     ctx.globalAlpha = localAlpha;
     ctx.fillRect(left, y - height / 2, width > 4 ? width - 1 : width, height);
     ctx.globalAlpha = 1;
-    const shown = width > 40 && height >= 13 ? fitStart(ctx, text, width - 14) : "";
+    // "leader, term 2" for "role leader, term 2": most bars have room for one word.
+    const at = text.indexOf(" ") + 1;
+    const brief = text.startsWith(index.module.phases[phase] as string, at) ? text.slice(at) : text;
+    const shown = width > 40 && height >= 13 ? fitStart(ctx, brief, width - 14) : "";
     ctx.fillStyle = palette.ink;
     if (shown !== "") ctx.fillText(shown, left + 9, y + 0.5);
   }

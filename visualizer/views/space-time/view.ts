@@ -17,7 +17,7 @@ import { attachGestures } from "../time-gestures.ts";
 import type { Actions, Scene } from "../view.ts";
 import { type Detail, detailOf } from "./detail.ts";
 import { drawLabels } from "./draw-labels.ts";
-import { drawLanes } from "./draw-lanes.ts";
+import { drawLanes, remarkOn } from "./draw-lanes.ts";
 import { drawMarks, markRise, sortOf } from "./draw-marks.ts";
 import { drawMessages, lineOf } from "./draw-messages.ts";
 import { drawCaptions, drawPeak } from "./draw-story.ts";
@@ -109,7 +109,7 @@ export class SpaceTimeView extends CanvasView {
     const lane =
       loaded.trace.header.module === "none"
         ? Math.min(44, (width * 0.5) / length)
-        : Math.min(84, 420 / length);
+        : Math.min(100, 450 / length);
     return lanesTop + 6 + Math.min(960, length * Math.max(14, lane));
   }
 
@@ -131,8 +131,12 @@ export class SpaceTimeView extends CanvasView {
     if (this.#gutter.trace === loaded.trace) return this.#gutter.width;
     ctx.font = labelFont;
     let width = 30;
-    for (const { name, region } of loaded.trace.nodes)
-      width = Math.max(width, ctx.measureText(name.length > region.length ? name : region).width);
+    const { nodes } = loaded.trace;
+    const hasRegions = new Set(nodes.map(({ region }) => region)).size > 1;
+    for (const { name } of nodes) width = Math.max(width, ctx.measureText(name).width);
+    ctx.font = font(10.5);
+    for (const node of nodes)
+      width = Math.max(width, ctx.measureText(remarkOn(node, hasRegions)).width);
     this.#gutter = { trace: loaded.trace, width: Math.min(160, Math.ceil(width) + 22) };
     return this.#gutter.width;
   }

@@ -2,7 +2,7 @@
 import { describe, expect, test } from "vitest";
 import { seriesCsv } from "../../../../visualizer/app/csv.ts";
 import { Loaded } from "../../../../visualizer/app/loaded.ts";
-import { hasView } from "../../../../visualizer/app/navigation.ts";
+import { freshState, hasView } from "../../../../visualizer/app/navigation.ts";
 import { initialState } from "../../../../visualizer/app/state.ts";
 import { fieldsOf, titleOf } from "../../../../visualizer/model/words/describe.ts";
 import { localAt } from "../../../../visualizer/model/module-events.ts";
@@ -170,6 +170,20 @@ describe("messages", () => {
     const g = new Geometry(loaded, { ...initialState, to: 10 }, { width: 800, height: 500 }, 50);
     expect(lineOf(loaded, 3, g)?.y1).toBeCloseTo((g.y(0) + g.y(1)) / 2);
     expect(lineOf(loaded, 4, g)?.y1).toBeCloseTo(g.y(4));
+  });
+});
+
+describe("a failure", () => {
+  const violation = (t: number) => ({ t, k: "violation", check: "converge", detail: "" });
+  const pings = Array.from({ length: 200 }, (_, m) => send(2 * s + m * 50_000, m, 0, 1));
+  const writes = [commit(1 * s, 0, 1), apply(1 * s + 2000, 1, 0, 1)];
+
+  test.each([
+    ["at once", [...writes, violation(1 * s + 2000), ...pings]],
+    ["after 12 idle seconds", [...writes, ...pings, violation(13 * s)]],
+  ])("that is reported %s opens on the 2 ms that led to it", (_, events) => {
+    const { from, to } = freshState(initialState, load(header(), ...events, end(13 * s)));
+    expect([from, to]).toEqual([1 * s - 160, 1 * s + 2160]);
   });
 });
 
