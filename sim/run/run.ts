@@ -288,7 +288,7 @@ export class Run {
         name,
         region,
         actor,
-        ...(clock.timerRate !== 1 && { timerRate: clock.timerRate }),
+        ...(clock.rate !== 1 && { timerRate: clock.rate }),
       })),
       schema: scenario.schema.filter((sql) => !isForSql(sql)),
       ...this.#module?.header(),

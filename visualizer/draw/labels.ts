@@ -25,3 +25,9 @@ export function fitStart(ctx: Ctx, text: string, width: number): string {
   while (kept > 3 && ctx.measureText(`${text.slice(0, kept)}…`).width > width) kept--;
   return kept > 3 ? `${text.slice(0, kept)}…` : "";
 }
+
+/** The text, or as much of both its ends as fits: a call ends with its parameters and its result. */
+export function fitEnds(ctx: Ctx, text: string, width: number): string {
+  if (ctx.measureText(text).width <= width) return text;
+  return fitStart(ctx, text, width / 2).slice(0, -1) + fitText(ctx, text, width / 2);
+}

@@ -47,11 +47,14 @@ function stepsBefore({ kind, t, header }: Trace, violation: number): number[] {
   const steps: number[] = [];
   let messages = 0;
   for (let i = violation - 1; i >= 0 && steps.length < maxSteps && messages < maxMessages; i--) {
+    // What sets the run up at time 0 would squeeze a short failure much later into one pixel.
+    const [first = 0, last = 0] = [t[steps.at(-1) ?? -1], t[steps[0] ?? -1]];
+    if (t[i] === 0 && last > first && first > 10 * (last - first)) break;
     // A module's protocol may show nothing but messages, so the one that set off the violation counts.
     const isCause = header.module === "protocol" && kind[i] === Kind.recv && t[i] === t[violation];
     if (isCause || !routine.includes(kind[i] as number)) steps.push(i);
     else if (kind[i] === Kind.send && steps.length > 0) messages++;
-    if (messages === maxMessages && t[steps.at(-1) as number] === t[steps[0] as number])
+    if (messages === maxMessages && first === last)
       steps.push(i);
   }
   return steps;

@@ -7,7 +7,7 @@ import { readObject, readOneOf, ScenarioError } from "../../../sim/scenario/json
 import { cdfCharts, type Chart, keyCharts, type Plotted, timeCharts } from "./charts.ts";
 import { seriesLabels } from "./course.ts";
 import { valueText } from "./design.ts";
-import type { StudyCell } from "./summary.ts";
+import { shownMeasures, type StudyCell } from "./summary.ts";
 
 /** What `Study.plot` draws. Without `cdf` and `overTime`, it draws each measure against the first varied key. */
 export interface PlotOptions {
@@ -66,9 +66,11 @@ export function studyPlot(study: Plotted, title: string, options: PlotOptions = 
     );
   const panels = charts.flatMap((chart) => panelsOf(chart, study.cells, keys, options));
   const failed = study.cells.reduce((sum, cell) => sum + cell.failed, 0);
+  const empty = overTime && !cdf ? [] : study.measures.filter((name) => !shownMeasures(study).includes(name));
   const notes = new Set([
     "Simulated.",
     ...charts.flatMap((chart) => chart.notes),
+    empty.length > 0 && `No run has a value for ${empty.join(", ")}.`,
     failed > 0 && `${failed} of ${study.rows.length} runs failed a check.`,
   ]);
   const columns = [3, 3 * charts.length].includes(panels.length) ? 3 : Math.min(2, panels.length);

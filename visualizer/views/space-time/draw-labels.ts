@@ -2,9 +2,10 @@
 import { operationText } from "../../../sim/history/operation.ts";
 import type { Loaded } from "../../app/loaded.ts";
 import type { Ctx } from "../../draw/ctx.ts";
-import { fitStart } from "../../draw/labels.ts";
+import { fitEnds, fitStart } from "../../draw/labels.ts";
 import { font, type Palette } from "../../draw/palette.ts";
 import { operationAt } from "../../model/history.ts";
+import { isFailure } from "../../model/module-events.ts";
 import { sideObject } from "../../model/trace.ts";
 import { messageLook } from "../signs.ts";
 import type { Detail } from "./detail.ts";
@@ -14,6 +15,8 @@ import { byKind, lineOf } from "./draw-messages.ts";
 import type { Geometry } from "./geometry.ts";
 
 const height = 12;
+/** With less of a lane than this for each call, only those that succeeded are labelled, or none. */
+const callPx = 70;
 /** Above this many calls or notes, or messages of one kind, only every k-th is tried. */
 const maxTried = 120;
 /** Where a label may lie on its message, best first. */
@@ -31,7 +34,7 @@ export function drawLabels(
   const beside = (i: number, sort: "call" | "note", text: string, colour: string, rows = 1) => {
     const x = Math.max(g.left, g.x(trace.t[i] as number)) + (sort === "note" ? 8 : -2);
     const y = g.y(trace.node[i] as number) - markRise(sort, g) + (sort === "note" ? -2 : 11);
-    const shown = fitStart(ctx, text, Math.min(g.right - g.left - 8, rows > 1 ? 520 : 220));
+    const shown = fitEnds(ctx, text, Math.min(g.right - g.left - 8, rows > 1 ? 520 : 220));
     const half = ctx.measureText(shown).width / 2 + 2;
     const after = Math.min(x + half, g.right - half);
     const before = x - half - (sort === "note" ? 10 : 0);
@@ -77,8 +80,11 @@ export function drawLabels(
     else if (opacity > 0) beside(i, "note", String(text), palette.ink);
   }
   ctx.font = font(10);
-  if (calls.length <= maxTried)
-    for (const i of calls) if (!failure?.calls.has(i)) beside(i, "call", callText(i), palette.ink);
+  const others = calls.filter((i) => !failure?.calls.has(i));
+  const served = others.filter((i) => !isFailure(trace, index.module.otherEnd.get(i) ?? i));
+  const room = (g.lanes * (g.right - g.left)) / callPx;
+  for (const i of [others, served].find(({ length }) => length <= room) ?? [])
+    beside(i, "call", callText(i), palette.ink);
   // A crowd gets few labels, far apart; its colours tell the rest.
   const apart = Math.min(260, (messages.outcomes.length * 800) / (g.right - g.left));
   for (const [label, events] of byKind(trace, messages.outcomes).reverse()) {

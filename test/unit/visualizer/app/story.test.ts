@@ -176,7 +176,7 @@ describe("messages", () => {
 describe("a failure", () => {
   const violation = (t: number) => ({ t, k: "violation", check: "converge", detail: "" });
   const pings = Array.from({ length: 200 }, (_, m) => send(2 * s + m * 50_000, m, 0, 1));
-  const writes = [commit(1 * s, 0, 1), apply(1 * s + 2000, 1, 0, 1)];
+  const writes = [commit(0, 2, 1), commit(1 * s, 0, 1), apply(1 * s + 2000, 1, 0, 1)];
 
   test.each([
     ["at once", [...writes, violation(1 * s + 2000), ...pings]],
