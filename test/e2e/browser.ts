@@ -52,7 +52,7 @@ export const splitScenario = {
   ],
 };
 
-/** A shrunk run of `experiments/examples/zoo.ts` with the bug `read-at-deposed-leader`. */
+/** A shrunk run of the example Raft with the bug `read-at-deposed-leader`. */
 export const staleRead = join(import.meta.dirname, "stale-read.ndjson.gz");
 
 export async function openFile(page: Page, path: string): Promise<void> {

@@ -54,8 +54,7 @@ function stepsBefore({ kind, t, header }: Trace, violation: number): number[] {
     const isCause = header.module === "protocol" && kind[i] === Kind.recv && t[i] === t[violation];
     if (isCause || !routine.includes(kind[i] as number)) steps.push(i);
     else if (kind[i] === Kind.send && steps.length > 0) messages++;
-    if (messages === maxMessages && first === last)
-      steps.push(i);
+    if (messages === maxMessages && first === last) steps.push(i);
   }
   return steps;
 }

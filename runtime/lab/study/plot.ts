@@ -66,7 +66,8 @@ export function studyPlot(study: Plotted, title: string, options: PlotOptions = 
     );
   const panels = charts.flatMap((chart) => panelsOf(chart, study.cells, keys, options));
   const failed = study.cells.reduce((sum, cell) => sum + cell.failed, 0);
-  const empty = overTime && !cdf ? [] : study.measures.filter((name) => !shownMeasures(study).includes(name));
+  const empty =
+    overTime && !cdf ? [] : study.measures.filter((name) => !shownMeasures(study).includes(name));
   const notes = new Set([
     "Simulated.",
     ...charts.flatMap((chart) => chart.notes),

@@ -127,8 +127,8 @@ describe("SVG", () => {
     expect(svg).toContain(
       'd="M10 20L11.24 22" fill="none" stroke="red" stroke-width="1" stroke-dasharray="2 1"',
     );
-    expect(svg).toContain(">a &#60; &#34;b&#34; &#38; c</text>");
-    expect(svg).toContain("<title>T &#38; T</title>");
+    expect(svg).toContain(">a &lt; &quot;b&quot; &amp; c</text>");
+    expect(svg).toContain("<title>T &amp; T</title>");
     expect(svg.match(/<g/g)?.length).toBe(svg.match(/<\/g>/g)?.length);
   });
 });
