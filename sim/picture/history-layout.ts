@@ -130,7 +130,7 @@ function arrange(calls: readonly Operation[]): Arrangement {
   const places = new Map<number, number>();
   const needs = (call: Operation): number =>
     (places.get(call.start) as number) +
-    Math.min(420, Math.max(textWidth(operationText(call), 12), textWidth(nameOf(call), 10)) + 14);
+    Math.min(280, Math.max(textWidth(operationText(call), 12), textWidth(nameOf(call), 10)) + 14);
   const lasts = ({ start, end }: Operation): boolean => end !== null && end > start;
   let x = -stepPx;
   for (const time of [...times].sort((a, b) => a - b)) {

@@ -59,16 +59,14 @@ export function textWidth(text: string, size: number): number {
   return ems * size;
 }
 
-/** The text, or as much of its beginning as fits. */
+/** The text, or as much of both its ends as fits: a call ends with its result. */
 export function clipped(text: string, width: number, size: number): string {
   if (textWidth(text, size) <= width) return text;
-  let [kept, used] = ["", size];
-  for (const letter of text) {
-    used += textWidth(letter, size);
-    if (used > width) break;
-    kept += letter;
-  }
-  return `${kept}…`;
+  const half = (letters: string[]): string[] => {
+    let used = 0;
+    return letters.filter((letter) => (used += textWidth(letter, size)) <= (width - size) / 2);
+  };
+  return [...half(Array.from(text)), "…", ...half(Array.from(text).reverse()).reverse()].join("");
 }
 
 export function wrapped(text: string, width: number, size: number): string[] {
