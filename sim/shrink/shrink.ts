@@ -1,6 +1,6 @@
 /**
  * Shrinks a failing run to a small scenario. First makes every random write and fault explicit. Then removes nodes,
- * faults, writes, and the network's loss, duplication and corruption, as long as the same check still fails.
+ * faults, writes, and the network's loss, duplication and corruption, as long as the failure stays the same.
  */
 import type { CheckName } from "../host/check.ts";
 import { switchesOf } from "../module/read-module.ts";
@@ -8,10 +8,14 @@ import { createRun, type Run, type RunOptions } from "../run/run.ts";
 import { checkOptions } from "../run/run-options.ts";
 import type { Violation } from "../world/world.ts";
 import { parseScenario, readSeed } from "../scenario/parse.ts";
-import type { Fault, OpJson, Scenario, Workload } from "../scenario/scenario.ts";
+import type { OpJson, Scenario, Workload } from "../scenario/scenario.ts";
 import { explicitScenario } from "./explicit.ts";
 import { reduceList } from "./reduce.ts";
 import { linesOf, objectsOf, withLines, withObjects } from "./schema.ts";
+import { createRng } from "../kernel/rng.ts";
+import { isSameFailure } from "./same-failure.ts";
+import { endingAt } from "./timing.ts";
+import { smallerVariant } from "./variation.ts";
 import { withoutNode } from "./without-node.ts";
 
 /** The options of `shrink`. */
@@ -36,6 +40,8 @@ export interface ScenarioSize {
   readonly writes: number;
   /** With a module: the copies of its clients. */
   readonly clients?: number;
+/** With a module's workload: its calls. */
+readonly calls?: number;
 }
 
 /** The smallest failing scenario that `shrink` found, and how many runs that took. */
@@ -58,6 +64,11 @@ const optionKeys = [
   "progress",
 ];
 const defaultMaxRuns = 400;
+/** The short runs of a module's protocol take milliseconds. The limit on events is for those that do not. */
+const ownMaxRuns = 4000;
+const ownMaxEvents = 5_000_000;
+/** Random cuts are given up after this many in a row have failed, for each fault or call that is left. */
+const patience = 60;
 /** How often a run is checked for violations, so that a failing one stops early. */
 const sliceUs = 1_000_000;
 /** How much of the scenario is kept after the violation. */
@@ -69,6 +80,7 @@ export function sizeOf(scenario: Scenario): ScenarioSize {
     writes +=
       work.kind === "ops" ? work.ops.length : work.kind === "sql" ? work.statements.length : 1;
   const size = { nodes: scenario.nodes.length, faults: scenario.faults.length, writes };
+if (scenario.calls !== undefined) return { ...size, calls: scenario.calls.length };
   if (scenario.clients === undefined) return size;
   return { ...size, clients: Object.values(scenario.clients).reduce((a, b) => a + b, 0) };
 }
@@ -76,125 +88,134 @@ export function sizeOf(scenario: Scenario): ScenarioSize {
 /** Shrinks a failing scenario. Returns null if the run does not fail at all. */
 export function shrink(scenario: Scenario, options: ShrinkOptions): Shrunk | null {
   checkOptions(options, optionKeys, true);
-  const search = new Search(options);
-  // A window only measures, and would keep the run from being shortened.
-  const { window: _, ...unmeasured } = scenario;
-  const failure = search.firstFailure(unmeasured);
-  if (failure === null) return null;
-  search.check = failure.check;
-  search.wanted = failure.detail;
-  const seed = readSeed(options.seed ?? scenario.seed);
-  search.best = { ...failure.scenario, seed };
-  search.take({ ...failure.explicit, seed });
-  search.shorten(failure.atMs);
-  let before = "";
-  while (search.left > 0 && JSON.stringify(search.best) !== before) {
-    before = JSON.stringify(search.best);
-    search.removeFaults();
-    search.removeWrites();
-    // A module's SQL needs the schema as it is.
-    if (options.use === undefined) search.removeSchema();
-    else search.removeOfModule(switchesOf(options.use));
-    search.removeNodes();
-    search.simplifyNetwork();
-  }
-  const { best, check, runs } = search;
-  return { scenario: best, check, size: sizeOf(best), runs };
+// A window only measures, and would keep the run from being shortened.
+const { window: _, ...unmeasured } = scenario;
+const search = new Search(options);
+const check = search.begin({ ...unmeasured, seed: readSeed(options.seed ?? scenario.seed) });
+if (check === null) return null;
+if (options.use?.protocol !== undefined) {
+// Clients that find the leader by themselves survive more cuts than a list of calls does.
+search.cutAtRandom(0.5);
+if (search.listCalls()) search.cutAtRandom(0.85);
+} else search.listCalls();
+let before = "";
+while (search.spent < 1 && JSON.stringify(search.best) !== before) {
+before = JSON.stringify(search.best);
+search.removeFaults();
+search.removeWrites();
+// A module's SQL needs the schema as it is.
+if (options.use === undefined) search.removeSchema();
+else search.removeOfModule(switchesOf(options.use));
+search.removeNodes();
+search.simplifyNetwork();
 }
-
-interface Failure {
-  readonly check: CheckName;
-  readonly atMs: number;
-  readonly detail: string;
-  /** The scenario as it ran, with the module's defaults filled in. */
-  readonly scenario: Scenario;
-  readonly explicit: Scenario;
-}
-
-function maskNumbers(detail: string): string {
-  return detail.replace(/[0-9a-f]{6,}|\d+/g, "#");
+const { best, runs } = search;
+return { scenario: best, check, size: sizeOf(best), runs };
 }
 
 class Search {
-  best!: Scenario;
-  check: CheckName = "converge";
-  /** The violation's message, with its numbers masked. */
-  wanted = "";
-  runs = 0;
-  /** The virtual time at which the smallest scenario so far fails. */
-  #atMs = Infinity;
-  readonly #options: ShrinkOptions;
+best!: Scenario;
+runs = 0;
+#events = 0;
+#wanted!: Violation;
+/** The run of `best`, up to its violation. */
+#run!: Run;
+/** Whether the first run passes without its faults. Then so must a smaller one, or it fails for another reason. */
+#needsFaults = false;
+readonly #options: ShrinkOptions;
 
-  constructor(options: ShrinkOptions) {
-    this.#options = options;
-  }
+constructor(options: ShrinkOptions) {
+this.#options = options;
+}
 
-  get left(): number {
-    return (this.#options.maxRuns ?? defaultMaxRuns) - this.runs;
-  }
+/** The share of the budget that has been used. */
+get spent(): number {
+const { maxRuns, use } = this.#options;
+if (maxRuns !== undefined || use?.protocol === undefined) return this.runs / (maxRuns ?? defaultMaxRuns);
+return Math.min(this.runs / defaultMaxRuns, Math.max(this.runs / ownMaxRuns, this.#events / ownMaxEvents));
+}
 
-  firstFailure(scenario: Scenario): Failure | null {
-    this.runs++;
-    const run = this.#createRun(scenario, true);
-    run.step(Infinity);
-    const violation = run.world.violations[0];
-    if (violation === undefined) return null;
-    const { check, atMs, detail } = violation;
-    const explicit = explicitScenario(run);
-    return { check, atMs, detail: maskNumbers(detail), scenario: run.scenario, explicit };
-  }
+/** Runs the scenario, and makes its faults and writes explicit. Returns the check that fails, if any. */
+begin(scenario: Scenario): CheckName | null {
+const run = this.#createRun(scenario, true);
+run.step(Infinity);
+const [violation] = run.world.violations;
+if (violation === undefined) return null;
+this.#wanted = violation;
+this.#run = run;
+this.best = run.scenario;
+const { faults, workload } = explicitScenario(run);
+this.take({ ...this.best, faults, workload });
+const isAtEnd = /^(eventually|finally):/.test(violation.check) && violation.kind === undefined;
+this.#needsFaults = isAtEnd && this.#failingRun({ ...this.best, faults: [] }) === null;
+this.#shorten();
+return violation.check;
+}
 
-  #createRun(scenario: Scenario, record: boolean): Run {
-    const { seed, storeFactory, use, guard, checks, afterRun } = this.#options;
-    if (this.runs > 1) afterRun?.();
-    return createRun(scenario, { seed, storeFactory, use, guard, checks, record });
-  }
+#createRun(scenario: Scenario, record: boolean): Run {
+const { storeFactory, use, guard, checks, afterRun } = this.#options;
+if (this.runs++ > 0) afterRun?.();
+return createRun(scenario, { seed: scenario.seed as string, storeFactory, use, guard, checks, record });
+}
 
-  /** Runs a candidate and returns whether it fails the same check. */
-  #stillFails(candidate: Scenario): boolean {
-    if (this.left <= 0) return false;
-    this.runs++;
-    this.#options.progress?.({ runs: this.runs, size: sizeOf(this.best) });
-    const run = this.#createRun(candidate, false);
-    for (let untilUs = sliceUs; ; untilUs += sliceUs) {
-      const done = run.step(untilUs);
-      const same = run.world.violations.find((violation) => this.#isSameViolation(violation));
-      if (same !== undefined) {
-        this.#atMs = same.atMs;
-        return true;
-      }
-      if (done) return false;
-    }
-  }
+#violationIn(run: Run): Violation | undefined {
+return run.world.violations.find((violation) => isSameFailure(violation, this.#wanted));
+}
 
-  /** For `no-crash` and `module` the message must match too: a shrunk scenario may make a handler throw for a different reason. */
-  #isSameViolation({ check, detail }: Violation): boolean {
-    const isThrown = check === "no-crash" || check === "module";
-    return check === this.check && (!isThrown || maskNumbers(detail) === this.wanted);
-  }
+/** Null unless the candidate has the same failure. */
+#failingRun(candidate: Scenario): Run | null {
+if (this.spent >= 1) return null;
+const run = this.#createRun(candidate, false);
+this.#options.progress?.({ runs: this.runs, size: sizeOf(this.best) });
+while (!run.done && this.#violationIn(run) === undefined) run.step(run.nowUs + sliceUs);
+this.#events += run.world.kernel.taken;
+return this.#violationIn(run) === undefined ? null : run;
+}
 
-  take(candidate: Scenario): boolean {
-    const whole = withoutOrphans(candidate);
-    if (whole === null || !this.#stillFails(whole)) return false;
-    this.best = whole;
-    return true;
-  }
+take(candidate: Scenario): boolean {
+const whole = withoutOrphans(candidate);
+const run = whole === null ? null : this.#failingRun(whole);
+if (whole === null || run === null) return false;
+// Many an `eventually` also fails if nobody writes.
+if (this.#wanted.check.startsWith("eventually:") && hasServed(this.#run) && !hasServed(run)) return false;
+if (this.#needsFaults && (this.spent >= 1 || this.#failingRun({ ...whole, faults: [] }) !== null)) return false;
+this.best = whole;
+this.#run = run;
+return true;
+}
 
-  /** Cuts the scenario off shortly after the violation. */
-  shorten(atMs: number): void {
-    const { best } = this;
-    const endMs = Math.ceil(Math.min(best.durationMs, atMs + tailMs));
-    this.take({
-      ...best,
-      durationMs: endMs,
-      faults: best.faults.flatMap((fault) => cutFault(fault, endMs)),
-      workload: best.workload.flatMap((work) => cutWork(work, endMs)),
-    });
-  }
+/** Cuts the scenario off shortly after the violation, or after the last call that it names. */
+#shorten(): void {
+const { atMs, calls = [] } = this.#violationIn(this.#run) as Violation;
+const endsMs = calls.map((id) => this.#run.history[id]?.endMs ?? atMs);
+const endMs = Math.ceil(calls.length === 0 ? atMs + tailMs : Math.max(...endsMs) + 1);
+if (endMs + 1 < this.best.durationMs) this.take(endingAt(this.best, endMs));
+}
 
-  removeFaults(): void {
-    reduceList(this.best.faults, (faults) => this.take({ ...this.best, faults: [...faults] }));
-  }
+/** Replaces the clients of the module's workload by the calls that they made. */
+listCalls(): boolean {
+const calls = this.#run.ranCalls;
+return calls !== undefined && this.take({ ...this.best, calls });
+}
+
+/** @param until the share of the budget at which to stop */
+cutAtRandom(until: number): void {
+const [seed] = (this.best.seed as string).split("~");
+const rng = createRng(`${seed}/${this.runs}`);
+for (let misses = 0; this.spent < until; misses++) {
+const { faults, calls = [] } = this.best;
+if (misses > patience * (1 + faults.length + calls.length)) return;
+const variant = smallerVariant(this.best, rng);
+const isReseeded = rng.below(calls.length === 0 ? 2 : 5) === 0;
+if (variant === null || !this.take(isReseeded ? { ...variant, seed: `${seed}~${this.runs}` } : variant)) continue;
+misses = 0;
+this.#shorten();
+}
+}
+
+removeFaults(): void {
+reduceList(this.best.faults, (faults) => this.take({ ...this.best, faults: [...faults] }));
+}
 
   removeWrites(): void {
     reduceList(this.best.workload, (workload) =>
@@ -241,7 +262,8 @@ class Search {
         if (this.take({ ...this.best, clients: { ...this.best.clients, [name]: fewer } })) break;
       }
     }
-    if (this.#atMs + tailMs + 1 < this.best.durationMs) this.shorten(this.#atMs);
+reduceList(this.best.calls ?? [], (calls) => this.take({ ...this.best, calls }));
+this.#shorten();
   }
 
   removeNodes(): void {
@@ -259,7 +281,7 @@ class Search {
       if (typeof this.best.network[limit] === "number") this.#takeNetwork({ [limit]: null });
     }
     const { clocks } = this.best;
-    if (clocks.skewMsMax > 0 || clocks.driftPpmMax > 0) {
+    if (Object.values(clocks).some((bound) => bound > 0)) {
       this.take({ ...this.best, clocks: { skewMsMax: 0, driftPpmMax: 0 } });
     }
   }
@@ -267,6 +289,10 @@ class Search {
   #takeNetwork(change: Partial<Scenario["network"]>): void {
     this.take({ ...this.best, network: { ...this.best.network, ...change } });
   }
+}
+
+function hasServed({ history, world }: Run): boolean {
+return world.writes.acked > 0 || history.some(({ answer }) => answer?.ok === true);
 }
 
 /** Removes faults made invalid by an earlier removal, such as the restart of a node that no longer crashes. */
@@ -279,23 +305,4 @@ function withoutOrphans(scenario: Scenario): Scenario | null {
     if (orphan === undefined) return null;
     whole = { ...whole, faults: whole.faults.filter((_, i) => i !== Number(orphan)) };
   }
-}
-
-function cutFault(fault: Fault, endMs: number): Fault[] {
-  if (fault.kind === "random") {
-    return fault.fromMs > endMs ? [] : [{ ...fault, toMs: Math.min(fault.toMs, endMs) }];
-  }
-  if (fault.atMs > endMs) return [];
-  if ("untilMs" in fault && fault.untilMs !== null && fault.untilMs > endMs) {
-    return [{ ...fault, untilMs: null }];
-  }
-  if (fault.kind === "hostile") return [{ ...fault, toMs: Math.min(fault.toMs, endMs) }];
-  return [fault];
-}
-
-function cutWork(work: Workload, endMs: number): Workload[] {
-  if (work.kind === "random") {
-    return work.fromMs > endMs ? [] : [{ ...work, toMs: Math.min(work.toMs, endMs) }];
-  }
-  return work.atMs > endMs ? [] : [work];
 }

@@ -19,6 +19,7 @@ export function withoutNode(scenario: Scenario, node: number): Scenario | null {
       workload.push({ ...work, node: moved(work.node) });
     }
   }
+const calls = scenario.calls?.filter((call) => call.node !== node).map((call) => ({ ...call, node: moved(call.node) }));
   const seeds = scenario.seeds?.filter((n) => n !== node).map(moved);
   // Without seeds the others would never find each other.
   if (seeds?.length === 0) return null;
@@ -27,6 +28,7 @@ export function withoutNode(scenario: Scenario, node: number): Scenario | null {
     nodes: scenario.nodes.filter((_, n) => n !== node),
     faults,
     workload,
+...(calls && { calls }),
     ...(seeds === undefined ? {} : { seeds }),
   };
 }

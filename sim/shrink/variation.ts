@@ -1,0 +1,43 @@
+/**
+ * Random cuts, for the runs of a module's protocol. There any removal changes all later timing, and with it who wins the
+ * next election, so delta debugging soon finds nothing that it can remove. But a trigger follows its step to whichever
+ * node takes it, and one of many similar cuts usually still fails.
+ */
+import type { Rng } from "../../core/base/rng.ts";
+import { pick } from "../kernel/rng.ts";
+import type { Scenario } from "../scenario/scenario.ts";
+import { withoutSpan } from "./timing.ts";
+import { withoutNode } from "./without-node.ts";
+
+/** A smaller scenario; null if the drawn cut does not apply. */
+export function smallerVariant(scenario: Scenario, rng: Rng): Scenario | null {
+  const { durationMs, faults, nodes, calls } = scenario;
+  const cuts = ["start", "start", "span", "faults", "faults", "nodes"] as const;
+  switch (calls !== undefined && rng.below(3) > 0 ? "calls" : pick(rng, cuts)) {
+    case "start": {
+      // Short runs are cheap, and the cause of a failure is seldom long before it.
+      const fromMs = rng.below(Math.min(500, durationMs / 2));
+      const toMs = durationMs - rng.below((durationMs - fromMs) * rng.unit());
+      return withoutSpan(scenario, fromMs, toMs);
+    }
+    case "span": {
+      const lengthMs = Math.ceil(durationMs * (0.05 + 0.5 * rng.unit() * rng.unit()));
+      const fromMs = rng.below(durationMs - lengthMs);
+      return withoutSpan(scenario, fromMs, fromMs + lengthMs);
+    }
+    case "faults":
+      return faults.length === 0 ? null : { ...scenario, faults: withoutSome(faults, rng) };
+    case "calls":
+      return calls?.length ? { ...scenario, calls: withoutSome(calls, rng) } : null;
+    case "nodes": {
+      // Two at once keep the size odd.
+      const fewer = nodes.length > 3 ? withoutNode(scenario, nodes.length - 1) : null;
+      return fewer !== null && nodes.length > 4 ? withoutNode(fewer, nodes.length - 2) : fewer;
+    }
+  }
+}
+
+function withoutSome<T>(items: readonly T[], rng: Rng): T[] {
+  const count = 1 + rng.below(items.length * rng.unit() * rng.unit());
+  return items.toSpliced(rng.below(items.length - count + 1), count);
+}
