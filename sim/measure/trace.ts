@@ -14,7 +14,7 @@ import type { DropReason, TraceEvent, TraceHeader } from "../../core/trace/trace
 import { traceLine } from "../../core/trace/trace-event.ts";
 import type { Packet } from "../network/packet.ts";
 import { Payload, planes } from "../network/packet.ts";
-import { traced } from "../scenario/json-values.ts";
+import { shortened, traced } from "../scenario/json-values.ts";
 
 /** First word of each kind of event in the hash. */
 const codes = {
@@ -259,9 +259,18 @@ export class SimTrace {
     this.hash.word(number);
   }
 
+/** A new state of a module's protocol. The line is put together as text, since `json` is text already. */
+local(t: number, n: number, json: string): void {
+const short = shortened(json);
+this.#line(`{"t":${t},"k":"local","n":${n},"state":${short === json ? json : JSON.stringify(short)}}\n`);
+}
+
   /** Writes any other event. These are rare enough to be hashed as text. */
   write(event: TraceEvent): void {
-    const line = traceLine(event);
+this.#line(traceLine(event));
+}
+
+#line(line: string): void {
     this.hash.word(codes.other);
     this.hash.text(line);
     this.#sink?.(line);

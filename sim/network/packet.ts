@@ -67,13 +67,16 @@ export interface Envelope {
   readonly reliable: boolean;
 }
 
+/** Shared by payloads, whose bytes nobody reads or writes. */
+const zeros = new ArrayBuffer(65_536);
+
 /** The bytes of a message of a module's protocol. Only their number counts; the content travels as text. */
 export class Payload extends Uint8Array {
   readonly json: string;
   readonly envelope: Envelope | undefined;
 
   constructor(size: number, json: string, envelope?: Envelope) {
-    super(size);
+    super(size <= zeros.byteLength ? zeros : new ArrayBuffer(size), 0, size);
     this.envelope = envelope;
     this.json = json;
   }

@@ -23,7 +23,6 @@ import {
   exactJson,
   parseExact,
   readableJson,
-  traced,
   wireLength,
 } from "../scenario/json-values.ts";
 import { Sources } from "./ambient.ts";
@@ -186,7 +185,7 @@ export class Process implements Program {
     this.#stateJson = json;
     this.started = true;
     if (isNew && json !== "") {
-      world.trace.write({ t: world.kernel.nowUs, k: "local", n, state: traced(json) });
+      world.trace.local(world.kernel.nowUs, n, json);
       for (const change of this.#changes.next(this.state))
         if (!isFirst) this.#stepped("state", change);
     }

@@ -11,6 +11,7 @@ const bytesPattern = /\{"\$bytes":"([0-9a-f]*)"\}/g;
 /** @throws ScenarioError for a value that would silently change in a JSON round trip */
 export function exactJson(value: unknown, path: string): string {
   if (value === undefined) throw new ScenarioError(path, "the value is missing");
+  if (isSimple(value)) return JSON.stringify(value);
   let tag: object | null = null;
   return JSON.stringify(value, function (this: Record<string, unknown>, key, converted) {
     const part = this[key];
@@ -43,6 +44,16 @@ export function wireLength(json: string): number {
   return utf8Length(json.replace(bytesPattern, (_tag, hex: string) => hex.slice(hex.length / 2)));
 }
 
+/** Whether the value needs no replacer, which makes `JSON.stringify` several times slower. A cycle counts as too deep. */
+function isSimple(value: unknown, depth = 0): boolean {
+  if (typeof value !== "object" || value === null) return value !== undefined && notJson(value) === null;
+  if (depth > 16) return false;
+  if (Array.isArray(value)) return value.every((item) => isSimple(item, depth + 1));
+  if (value.constructor !== Object) return false;
+  for (const key in value) if (key === "$bytes" || !isSimple(value[key as keyof object], depth + 1)) return false;
+  return true;
+}
+
 function tagOf(bytes: Uint8Array): object {
   return { $bytes: Array.from(bytes, (byte) => hexOfByte[byte]).join("") };
 }
@@ -63,6 +74,7 @@ export function isPlain(object: unknown): boolean {
 
 /** JSON for display: a Set becomes a list, and a Map an object. */
 export function readableJson(value: unknown): string {
+  if (isSimple(value)) return JSON.stringify(value);
   return JSON.stringify(value ?? null, (_key, part: unknown) => {
     if (part instanceof Uint8Array) return tagOf(part);
     if (part instanceof Set) return [...(part as Set<unknown>)];
