@@ -292,6 +292,7 @@ const fields: Fields = {
     object({ swim: settingsOf("swim"), gossip: settingsOf("gossip"), sync: settingsOf("sync") }),
   ),
   window: about("a period whose traffic and times are reported separately", object(span)),
+lateSyncMs: about("replaces syncMs after a send or reply of the same handler", number(0, 60_000)),
   syncMs: about("mean time of a sync in the module's protocol", number(0, 60_000)),
   params: about("parameters of the module", { type: "object" }),
   clients: about("how many of each of the module's clients run", {

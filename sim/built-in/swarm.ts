@@ -11,7 +11,7 @@ export const swarm = {
 
 const durationMs = 10_000;
 /** The rest of the run is calm, so that clients get to see what the faults have done. */
-const faultsMs = 8000;
+const faultsMs = 9000;
 
 /**
  * The scenario that `patina sim --use FILE` runs with this seed if none is named: 3 to 5 nodes, a network, disks and
@@ -29,14 +29,15 @@ export function swarmScenario(seed: string | number, nodes?: number): Scenario {
       latencyMs: pick(rng, [
         { min: 0.2, max: 1 },
         { min: 1, max: 5 },
-        { min: 1, max: 30 },
+        { min: 1, max: 40 },
         { median: 5, p99: 150 },
       ]),
       loss: pick(rng, [0, 0, 0.02, 0.1]),
       duplicate: pick(rng, [0, 0, 0.1]),
     },
-    clocks: { skewMsMax: pick(rng, [0, 500]), timerDriftPpmMax: pick(rng, [0, 100_000]) },
-    syncMs: pick(rng, [0.2, 1, 4]),
+    clocks: { skewMsMax: pick(rng, [0, 500]), timerDriftPpmMax: pick(rng, [0, 100_000, 100_000, 100_000]) },
+    syncMs: pick(rng, [0.2, 0.5, 3]),
+lateSyncMs: pick(rng, [1, 10, 30]),
     faults: [{ kind: "swarm", toMs: faultsMs }],
   });
 }

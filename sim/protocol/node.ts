@@ -62,10 +62,10 @@ export class OwnNode extends SimNode {
     if (this.#isSyncDone) this.#endSync();
   }
 
-  /** Blocks the process until its writes are safe. */
-  sync(): void {
+  /** Blocks the process until its writes are safe. @param isLate whether the handler has sent something before */
+  sync(isLate: boolean): void {
     const { world } = this.#run;
-    const { syncMs } = world.scenario;
+    const syncMs = (isLate ? world.scenario.lateSyncMs : undefined) ?? world.scenario.syncMs;
     const { outbox } = this;
     const complete = (): void => {
       this.ownDisk.sync();

@@ -76,6 +76,8 @@ export class Process implements Program {
   readonly #due = new Map<number, (out: Effect[]) => void>();
   readonly #tokens = new Map<string, number>();
   #nextToken = 0;
+/** Whether a message or a reply of the latest handler has left. */
+#hasSent = false;
 
   constructor(run: ProtocolRun, node: OwnNode, rng: Rng) {
     this.#run = run;
@@ -169,6 +171,7 @@ export class Process implements Program {
 
   #call(handler: string, out: Effect[], work: () => unknown): void {
     this.#out = out;
+this.#hasSent = false;
     this.#turns.run(handler, work);
     this.#out = null;
     // Properties must not see a state that a crash keeps the node from reaching.
@@ -210,6 +213,7 @@ export class Process implements Program {
   }
 
   #stepped(on: StepKind, name: string, peer?: number): void {
+this.#hasSent ||= on === "send" || on === "reply";
     this.#run.world.stepped?.({ n: this.#node.n, on, name, peer });
   }
 
@@ -255,7 +259,7 @@ export class Process implements Program {
         set: (key, value) => write("disk.set", key, exactJson(value, "disk.set")),
         delete: (key) => write("disk.delete", key),
         keys: () => disk.keys(),
-        sync: () => this.#perform("disk.sync", () => node.sync()),
+        sync: () => this.#perform("disk.sync", () => node.sync(this.#hasSent)),
       },
       send: (to, message, options) => this.#send(to, message, options),
       call: (to, message, options) => this.#calls.call(to, message, options),

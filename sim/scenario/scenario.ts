@@ -28,6 +28,8 @@ export interface Scenario {
   };
   /** For a module's protocol: the mean time of `disk.sync()`. If absent, writes are safe as soon as it is called. */
   readonly syncMs?: number;
+/** Replaces `syncMs` if the handler has already sent a message or a reply, which can then outrun the sync. */
+readonly lateSyncMs?: number;
   readonly workload: readonly Workload[];
   readonly faults: readonly Fault[];
   readonly expect: {

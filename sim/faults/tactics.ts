@@ -1,0 +1,136 @@
+/** When the swarm nemesis strikes, and how. The odds were tuned on the bugs of `experiments/examples/zoo.ts`. */
+import { type Rng, shuffle } from "../../core/base/rng.ts";
+import { pick } from "../kernel/rng.ts";
+import { messageActions, type TriggerAction } from "../scenario/scenario.ts";
+import type { NodeStep } from "../world/world.ts";
+
+/** The steps of one kind and name, on all nodes. */
+export interface Sort {
+  count: number;
+  meanGapMs: number;
+  /** The step before this one, its whole millisecond, and how many steps fell into that. */
+  last: NodeStep;
+  lastMs: number;
+  inLastMs: number;
+}
+
+/** A fault, with upper bounds on its length and on its delay. */
+export interface Blow {
+  readonly action: TriggerAction;
+  readonly longestMs: number;
+  readonly latestMs?: number;
+  readonly heals?: boolean;
+}
+
+export type Tactic = (step: NodeStep, sort: Sort, nowMs: number, inForce: number) => Blow | null;
+type Actions = readonly TriggerAction[];
+
+export function drawTactics(rng: Rng, allowed: Actions): Tactic[] {
+  const maybe = (chance: number, make: (rng: Rng, actions: Actions) => Tactic, wanted: Actions): Tactic[] => {
+    const actions = wanted.filter((action) => allowed.includes(action));
+    return actions.length > 0 && rng.unit() < chance ? [make(rng, actions)] : [];
+  };
+  const aimed = [
+    ...maybe(0.5, chase, ["isolate", "isolate", "isolate", "mute", "split", "crash", "pause"]),
+    ...maybe(0.35, amnesia, ["crash"]),
+    ...maybe(0.2, afterReply, ["blackout", "blackout", "crash", "isolate"]),
+    ...maybe(0.25, stragglers, ["delay", "delay", "duplicate", "drop"]),
+    ...maybe(0.25, bareQuorum, ["unlink", "unlink", "split", "isolate"]),
+  ];
+  return [...aimed, ...maybe([1, 0.5][aimed.length] ?? 0.2, scatter, [...allowed, "crash", "crash", "isolate"])];
+}
+
+/** True about once in `paceMs` for each sort, so a rare step is seldom missed. Some pass, or the protocol would never get beyond them. */
+function isDue(rng: Rng, { meanGapMs }: Sort, paceMs: number): boolean {
+  return rng.unit() < Math.min(0.7, meanGapMs / paceMs);
+}
+
+/** Whether the node has just sent the same kind of message to another peer. */
+function isBroadcast({ on, n, peer }: NodeStep, { last, lastMs }: Sort, nowMs: number): boolean {
+return on === "send" && lastMs === nowMs && last.n === n && last.peer !== peer;
+}
+
+/** Draws once for each sort. */
+function bySort<T>(draw: (step: NodeStep) => T): (step: NodeStep, sort: Sort) => T {
+  const drawn = new Map<Sort, T>();
+  return (step, sort) => {
+    if (!drawn.has(sort)) drawn.set(sort, draw(step));
+    return drawn.get(sort) as T;
+  };
+}
+
+/**
+ * Strikes one leader after another, early in its rule, and lets the one before return. A leader is a node that sends
+ * the commonest broadcast, and a new one if its previous broadcast was of another kind.
+ */
+function chase(rng: Rng, actions: Actions): Tactic {
+  const action = pick(rng, actions);
+  const [eagerness, longestMs] = [pick(rng, [0.3, 0.8, 0.8]), pick(rng, [700, 1500, 3000])];
+  const latest: Sort[] = [];
+  let [mostSent, victim] = [0, -1];
+return (step, sort, nowMs, inForce) => {
+if (!isBroadcast(step, sort, nowMs)) return null;
+const { n } = step;
+    const isNew = latest[n] !== sort;
+    latest[n] = sort;
+    mostSent = Math.max(mostSent, sort.count);
+    if (2 * sort.count < mostSent || (n === victim && inForce > 0 && !isNew)) return null;
+    if (!(isNew ? rng.unit() < eagerness : isDue(rng, sort, 200))) return null;
+    victim = n;
+    return { action, longestMs, latestMs: pick(rng, [0, 0, 15, 80]), heals: true };
+  };
+}
+
+/** Restarts a node at once after it has answered a message, so that it meets the rest of a round that it may have forgotten. */
+function amnesia(rng: Rng): Tactic {
+const isChosen = bySort(() => rng.unit() < 0.7);
+const paceMs = pick(rng, [200, 600]);
+const broadcasts = new Set<Sort>();
+return (step, sort, nowMs) => {
+if (isBroadcast(step, sort, nowMs)) broadcasts.add(sort);
+if (step.on !== "send" || broadcasts.has(sort) || !isChosen(step, sort)) return null;
+return isDue(rng, sort, paceMs) ? { action: "crash", longestMs: 1 } : null;
+};
+}
+
+/** Strikes as soon as a client has been promised something. */
+function afterReply(rng: Rng, actions: Actions): Tactic {
+  const blow = { action: pick(rng, actions), longestMs: pick(rng, [10, 600]) };
+  return ({ on, name }, sort) => (on === "reply" && name !== "refusal" && isDue(rng, sort, 800) ? blow : null);
+}
+
+/** Keeps messages of some kinds back, so that they arrive in a later round. */
+function stragglers(rng: Rng, actions: Actions): Tactic {
+  const blowAt = bySort(({ on }) =>
+    on === "receive" && rng.unit() < 0.5 ? { action: pick(rng, actions), longestMs: pick(rng, [100, 500, 1000]) } : null);
+  return (step, sort) => (isDue(rng, sort, 600) ? blowAt(step, sort) : null);
+}
+
+/** Keeps one cut or another in force, because a spare copy hides most bugs. */
+function bareQuorum(rng: Rng, actions: Actions): Tactic {
+  const blow = { action: pick(rng, actions), longestMs: pick(rng, [1000, 3000]) };
+  return ({ on }, _sort, _nowMs, inForce) => (inForce === 0 && on !== "send" && rng.below(8) === 0 ? blow : null);
+}
+
+/** Gives some sorts of steps a fault each, from a few actions. */
+function scatter(rng: Rng, actions: Actions): Tactic {
+  const urn = [...actions];
+  shuffle(urn, rng);
+  const few = urn.slice(0, pick(rng, [1, 2, 3, 6]));
+  const [share, paceMs] = [pick(rng, [0.15, 0.3, 0.6]), pick(rng, [200, 600, 2000])];
+  const mostInForce = pick(rng, [1, 2, 3, 5]);
+  const blowAt = bySort((step) => (rng.unit() < share ? anyBlow(rng, few, step) : null));
+  return (step, sort, _nowMs, inForce) => (inForce < mostInForce && isDue(rng, sort, paceMs) ? blowAt(step, sort) : null);
+}
+
+export function anyBlow(rng: Rng, actions: Actions, { on }: NodeStep): Blow | null {
+  const fitting = actions.filter((action) => on === "receive" || !messageActions.includes(action));
+  if (fitting.length === 0) return null;
+  const action = pick(rng, fitting);
+  const isCrash = action === "crash" || action === "blackout";
+  return {
+    action,
+    longestMs: pick(rng, isCrash ? [2, 30, 400, 1000] : [150, 500, 1000, 3000]),
+    latestMs: messageActions.includes(action) ? 0 : pick(rng, [0, 0, 0, 0, 10, 100]),
+  };
+}
