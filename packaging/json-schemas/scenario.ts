@@ -125,6 +125,7 @@ const triggerFields: Fields = {
   skip: about("how many such steps pass first", integer(0, 1e9), 0),
   times: about("how often it fires", integer(1, 1e9), 1),
   disk: about("what a crash does to the disk", choice(...diskFates), "torn"),
+lags: about("the node's clock becomes slow and all others fast, within timerDriftPpmMax", flag, false),
   heals: about("it ends the faults of earlier triggers", flag, false),
 };
 const requiredOfFaults = "atMs node groups from to jumpMs factor schema change seconds".split(" ");
@@ -292,7 +293,7 @@ const fields: Fields = {
     object({ swim: settingsOf("swim"), gossip: settingsOf("gossip"), sync: settingsOf("sync") }),
   ),
   window: about("a period whose traffic and times are reported separately", object(span)),
-lateSyncMs: about("replaces syncMs after a send or reply of the same handler", number(0, 60_000)),
+  lateSyncMs: about("replaces syncMs after a send or reply of the same handler", number(0, 60_000)),
   syncMs: about("mean time of a sync in the module's protocol", number(0, 60_000)),
   params: about("parameters of the module", { type: "object" }),
   clients: about("how many of each of the module's clients run", {

@@ -35,9 +35,12 @@ export function swarmScenario(seed: string | number, nodes?: number): Scenario {
       loss: pick(rng, [0, 0, 0.02, 0.1]),
       duplicate: pick(rng, [0, 0, 0.1]),
     },
-    clocks: { skewMsMax: pick(rng, [0, 500]), timerDriftPpmMax: pick(rng, [0, 100_000, 100_000, 100_000]) },
+    clocks: {
+      skewMsMax: pick(rng, [0, 500]),
+      timerDriftPpmMax: pick(rng, [0, 100_000, 100_000, 100_000]),
+    },
     syncMs: pick(rng, [0.2, 0.5, 3]),
-lateSyncMs: pick(rng, [1, 10, 30]),
+    lateSyncMs: pick(rng, [1, 10, 30]),
     faults: [{ kind: "swarm", toMs: faultsMs }],
   });
 }

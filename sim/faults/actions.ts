@@ -76,6 +76,6 @@ export function strikeText(
     delay: "such messages are delayed",
     duplicate: "copies of such messages stay in the network",
   }[action];
-  const later = afterMs > 0 ? `${afterMs} ms later ` : "";
-  return `${names(n)} ${step}, and ${later}${effect} for ${forMs} ms${heals ? "; earlier faults end" : ""}`;
+const earlier = afterMs > 0 ? ` (${afterMs} ms ago)` : "";
+return `${names(n)} ${step}${earlier}, and ${effect} for ${forMs} ms${heals ? "; earlier faults end" : ""}`;
 }

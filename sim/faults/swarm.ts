@@ -16,6 +16,9 @@ import { anyBlow, type Blow, drawTactics, type Sort, type Tactic } from "./tacti
 const maxSortsOfKind = 24;
 /** A recorded trigger is armed up to this long before its step, so that it still fires if shrinking moves the step. */
 const leadMs = 200;
+/** If no client has been served for this long, the nemesis rests until some are, or as long again: unseen damage proves nothing. */
+const outageMs = 1800;
+const repliesPerRest = 10;
 
 export class SwarmNemesis {
   readonly #plan: Swarm;
@@ -24,10 +27,15 @@ export class SwarmNemesis {
   readonly #sorts = new Map<string, Map<string, Sort>>();
   readonly #tactics: readonly Tactic[];
   #hasStruck = false;
+  /** When the first request came since one was served. */
+  #askedMs = Infinity;
+  #rest = { untilMs: 0, replies: 0 };
 
   constructor(plan: Swarm, nodes: number, kernel: Kernel, rng: Rng) {
     const isAlone = nodes - (plan.spare?.length ?? 0) < 2;
-    const actions = plan.actions.filter((action) => !isAlone || /crash|blackout|pause|clock/.test(action));
+    const actions = plan.actions.filter(
+      (action) => !isAlone || /crash|blackout|pause|clock/.test(action),
+    );
     this.#plan = { ...plan, actions };
     this.#kernel = kernel;
     this.#rng = rng;
@@ -38,7 +46,8 @@ export class SwarmNemesis {
   consider(step: NodeStep, inForce: number): Trigger | null {
     const { atMs, toMs, spare, disks, actions } = this.#plan;
     const nowMs = Math.floor(this.#kernel.nowUs / 1000);
-    const sort = nowMs < atMs || nowMs >= toMs || spare?.includes(step.n) ? null : this.#sortOf(step);
+    const sort =
+      nowMs < atMs || nowMs >= toMs || spare?.includes(step.n) ? null : this.#sortOf(step);
     if (sort === null) return null;
     const { lastMs } = sort;
     const skip = lastMs === nowMs ? sort.inLastMs : 0;
@@ -49,10 +58,11 @@ export class SwarmNemesis {
     sort.lastMs = nowMs;
     sort.inLastMs = skip + 1;
     // A seed whose tactics find no occasion must still test something.
-    if (!this.#hasStruck && nowMs > (3 * atMs + toMs) / 4) blow ??= anyBlow(this.#rng, actions, step);
-    if (blow === null) return null;
+    if (!this.#hasStruck && nowMs > (3 * atMs + toMs) / 4)
+      blow ??= anyBlow(this.#rng, actions, step);
+    if (this.#rests(step, nowMs) || blow === null) return null;
     this.#hasStruck = true;
-    const { action, longestMs, latestMs = 0, heals } = blow;
+    const { action, longestMs, latestMs = 0, heals, lags } = blow;
     const disk = pick(this.#rng, disks);
     return {
       kind: "trigger",
@@ -65,8 +75,21 @@ export class SwarmNemesis {
       ...(skip > 0 && { skip }),
       ...(disk !== "torn" && { disk }),
       ...(heals === true && inForce > 0 && { heals }),
+...(lags === true && { lags }),
       ...(spare && { spare }),
     };
+  }
+
+  #rests({ on, name }: NodeStep, nowMs: number): boolean {
+    if (on === "request") this.#askedMs = Math.min(this.#askedMs, nowMs);
+    if (nowMs > this.#askedMs + outageMs && nowMs > this.#rest.untilMs + outageMs) {
+      this.#rest = { untilMs: nowMs + outageMs, replies: repliesPerRest };
+    }
+    if (on === "reply" && name !== "refusal") {
+      this.#askedMs = Infinity;
+      this.#rest.replies--;
+    }
+    return nowMs < this.#rest.untilMs && this.#rest.replies > 0;
   }
 
   #sortOf(step: NodeStep): Sort | null {

@@ -20,13 +20,18 @@ export interface Blow {
   readonly longestMs: number;
   readonly latestMs?: number;
   readonly heals?: boolean;
+readonly lags?: boolean;
 }
 
 export type Tactic = (step: NodeStep, sort: Sort, nowMs: number, inForce: number) => Blow | null;
 type Actions = readonly TriggerAction[];
 
 export function drawTactics(rng: Rng, allowed: Actions): Tactic[] {
-  const maybe = (chance: number, make: (rng: Rng, actions: Actions) => Tactic, wanted: Actions): Tactic[] => {
+  const maybe = (
+    chance: number,
+    make: (rng: Rng, actions: Actions) => Tactic,
+    wanted: Actions,
+  ): Tactic[] => {
     const actions = wanted.filter((action) => allowed.includes(action));
     return actions.length > 0 && rng.unit() < chance ? [make(rng, actions)] : [];
   };
@@ -37,7 +42,10 @@ export function drawTactics(rng: Rng, allowed: Actions): Tactic[] {
     ...maybe(0.25, stragglers, ["delay", "delay", "duplicate", "drop"]),
     ...maybe(0.25, bareQuorum, ["unlink", "unlink", "split", "isolate"]),
   ];
-  return [...aimed, ...maybe([1, 0.5][aimed.length] ?? 0.2, scatter, [...allowed, "crash", "crash", "isolate"])];
+  return [
+    ...aimed,
+    ...maybe([1, 0.5][aimed.length] ?? 0.2, scatter, [...allowed, "crash", "crash", "isolate"]),
+  ];
 }
 
 /** True about once in `paceMs` for each sort, so a rare step is seldom missed. Some pass, or the protocol would never get beyond them. */
@@ -47,7 +55,7 @@ function isDue(rng: Rng, { meanGapMs }: Sort, paceMs: number): boolean {
 
 /** Whether the node has just sent the same kind of message to another peer. */
 function isBroadcast({ on, n, peer }: NodeStep, { last, lastMs }: Sort, nowMs: number): boolean {
-return on === "send" && lastMs === nowMs && last.n === n && last.peer !== peer;
+  return on === "send" && lastMs === nowMs && last.n === n && last.peer !== peer;
 }
 
 /** Draws once for each sort. */
@@ -66,50 +74,57 @@ function bySort<T>(draw: (step: NodeStep) => T): (step: NodeStep, sort: Sort) =>
 function chase(rng: Rng, actions: Actions): Tactic {
   const action = pick(rng, actions);
   const [eagerness, longestMs] = [pick(rng, [0.3, 0.8, 0.8]), pick(rng, [700, 1500, 3000])];
+// Left alone, slow clocks lose elections, and the leader that outstays its lease is never seen.
+const lags = rng.below(2) === 0;
   const latest: Sort[] = [];
   let [mostSent, victim] = [0, -1];
-return (step, sort, nowMs, inForce) => {
-if (!isBroadcast(step, sort, nowMs)) return null;
-const { n } = step;
+  return (step, sort, nowMs, inForce) => {
+    if (!isBroadcast(step, sort, nowMs)) return null;
+    const { n } = step;
     const isNew = latest[n] !== sort;
     latest[n] = sort;
     mostSent = Math.max(mostSent, sort.count);
     if (2 * sort.count < mostSent || (n === victim && inForce > 0 && !isNew)) return null;
     if (!(isNew ? rng.unit() < eagerness : isDue(rng, sort, 200))) return null;
     victim = n;
-    return { action, longestMs, latestMs: pick(rng, [0, 0, 15, 80]), heals: true };
+    return { action, longestMs, latestMs: pick(rng, [0, 0, 15, 80]), heals: true, lags };
   };
 }
 
 /** Restarts a node at once after it has answered a message, so that it meets the rest of a round that it may have forgotten. */
 function amnesia(rng: Rng): Tactic {
-const isChosen = bySort(() => rng.unit() < 0.7);
-const paceMs = pick(rng, [200, 600]);
-const broadcasts = new Set<Sort>();
-return (step, sort, nowMs) => {
-if (isBroadcast(step, sort, nowMs)) broadcasts.add(sort);
-if (step.on !== "send" || broadcasts.has(sort) || !isChosen(step, sort)) return null;
-return isDue(rng, sort, paceMs) ? { action: "crash", longestMs: 1 } : null;
-};
+  const isChosen = bySort(() => rng.unit() < 0.7);
+  const paceMs = pick(rng, [200, 600]);
+  const broadcasts = new Set<Sort>();
+  return (step, sort, nowMs) => {
+    if (isBroadcast(step, sort, nowMs)) broadcasts.add(sort);
+    if (step.on !== "send" || broadcasts.has(sort) || !isChosen(step, sort)) return null;
+    return isDue(rng, sort, paceMs) ? { action: "crash", longestMs: 1 } : null;
+  };
 }
 
 /** Strikes as soon as a client has been promised something. */
 function afterReply(rng: Rng, actions: Actions): Tactic {
   const blow = { action: pick(rng, actions), longestMs: pick(rng, [10, 600]) };
-  return ({ on, name }, sort) => (on === "reply" && name !== "refusal" && isDue(rng, sort, 800) ? blow : null);
+  return ({ on, name }, sort) =>
+    on === "reply" && name !== "refusal" && isDue(rng, sort, 800) ? blow : null;
 }
 
 /** Keeps messages of some kinds back, so that they arrive in a later round. */
 function stragglers(rng: Rng, actions: Actions): Tactic {
   const blowAt = bySort(({ on }) =>
-    on === "receive" && rng.unit() < 0.5 ? { action: pick(rng, actions), longestMs: pick(rng, [100, 500, 1000]) } : null);
+    on === "receive" && rng.unit() < 0.5
+      ? { action: pick(rng, actions), longestMs: pick(rng, [100, 500, 1000]) }
+      : null,
+  );
   return (step, sort) => (isDue(rng, sort, 600) ? blowAt(step, sort) : null);
 }
 
 /** Keeps one cut or another in force, because a spare copy hides most bugs. */
 function bareQuorum(rng: Rng, actions: Actions): Tactic {
   const blow = { action: pick(rng, actions), longestMs: pick(rng, [1000, 3000]) };
-  return ({ on }, _sort, _nowMs, inForce) => (inForce === 0 && on !== "send" && rng.below(8) === 0 ? blow : null);
+  return ({ on }, _sort, _nowMs, inForce) =>
+    inForce === 0 && on !== "send" && rng.below(8) === 0 ? blow : null;
 }
 
 /** Gives some sorts of steps a fault each, from a few actions. */
@@ -120,7 +135,8 @@ function scatter(rng: Rng, actions: Actions): Tactic {
   const [share, paceMs] = [pick(rng, [0.15, 0.3, 0.6]), pick(rng, [200, 600, 2000])];
   const mostInForce = pick(rng, [1, 2, 3, 5]);
   const blowAt = bySort((step) => (rng.unit() < share ? anyBlow(rng, few, step) : null));
-  return (step, sort, _nowMs, inForce) => (inForce < mostInForce && isDue(rng, sort, paceMs) ? blowAt(step, sort) : null);
+  return (step, sort, _nowMs, inForce) =>
+    inForce < mostInForce && isDue(rng, sort, paceMs) ? blowAt(step, sort) : null;
 }
 
 export function anyBlow(rng: Rng, actions: Actions, { on }: NodeStep): Blow | null {

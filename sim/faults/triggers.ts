@@ -119,11 +119,23 @@ export class Triggers {
       this.#strikes.delete(strike);
       return;
     }
-    const text = strikeText(trigger, step, faults, world);
+    const lag = this.#lag(strike) ? "; its clock slows" : "";
+const text = strikeText(trigger, step, faults, world) + lag;
     world.trace.write({ t: world.kernel.nowUs, k: "note", n: step.n, client: "trigger", text });
     this.#faults.struck();
     world.after(trigger.forMs * 1000, () => this.#end(strike));
   }
+
+#lag({ trigger, step }: Strike): boolean {
+const { nodes, scenario, kernel } = this.#world;
+const bound = (scenario.clocks.timerDriftPpmMax ?? 0) / 1e6;
+// Patina's pending timers do not follow a change of rate.
+if (trigger.lags !== true || bound === 0 || nodes.some(({ store }) => store !== null)) return false;
+for (const { n, clock } of nodes) {
+if (!trigger.spare?.includes(n)) clock.setRate(n === step.n ? 1 - bound : 1 + bound, kernel.nowUs);
+}
+return true;
+}
 
   #end(strike: Strike): void {
     if (!this.#strikes.delete(strike)) return;

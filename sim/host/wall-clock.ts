@@ -5,7 +5,9 @@ export const epochWallMs = 1_767_225_600_000;
 
 export class WallClock {
   /** The speed of the node's oscillator, which drives its timers and both its clocks. 1 is exact. */
-  readonly rate: number;
+rate: number;
+/** Keeps the clocks continuous when the rate changes. */
+#baseUs = 0;
   #offsetMs: number;
   readonly #driftPpm: number;
 
@@ -23,8 +25,13 @@ export class WallClock {
   }
 
   monotonicMs(nowUs: number): number {
-    return (nowUs * this.rate) / 1000;
+    return (this.#baseUs + nowUs * this.rate) / 1000;
   }
+
+setRate(rate: number, nowUs: number): void {
+this.#baseUs += nowUs * (this.rate - rate);
+this.rate = rate;
+}
 
   jump(ms: number): void {
     this.#offsetMs += ms;

@@ -259,18 +259,20 @@ export class SimTrace {
     this.hash.word(number);
   }
 
-/** A new state of a module's protocol. The line is put together as text, since `json` is text already. */
-local(t: number, n: number, json: string): void {
-const short = shortened(json);
-this.#line(`{"t":${t},"k":"local","n":${n},"state":${short === json ? json : JSON.stringify(short)}}\n`);
-}
+  /** A new state of a module's protocol. The line is put together as text, since `json` is text already. */
+  local(t: number, n: number, json: string): void {
+    const short = shortened(json);
+    this.#line(
+      `{"t":${t},"k":"local","n":${n},"state":${short === json ? json : JSON.stringify(short)}}\n`,
+    );
+  }
 
   /** Writes any other event. These are rare enough to be hashed as text. */
   write(event: TraceEvent): void {
-this.#line(traceLine(event));
-}
+    this.#line(traceLine(event));
+  }
 
-#line(line: string): void {
+  #line(line: string): void {
     this.hash.word(codes.other);
     this.hash.text(line);
     this.#sink?.(line);

@@ -19,12 +19,7 @@ import {
 import { readNodeNumber } from "../scenario/parse-workload.ts";
 import type { SimWorld } from "../world/world.ts";
 import type { Protocol, ProtocolMessage, FullProtocolNode } from "./api.ts";
-import {
-  exactJson,
-  parseExact,
-  readableJson,
-  wireLength,
-} from "../scenario/json-values.ts";
+import { exactJson, parseExact, readableJson, wireLength } from "../scenario/json-values.ts";
 import { Sources } from "./ambient.ts";
 import { missing, readHandlers } from "./handlers.ts";
 import type { KeyValueService } from "./key-value-service.ts";
@@ -76,8 +71,8 @@ export class Process implements Program {
   readonly #due = new Map<number, (out: Effect[]) => void>();
   readonly #tokens = new Map<string, number>();
   #nextToken = 0;
-/** Whether a message or a reply of the latest handler has left. */
-#hasSent = false;
+  /** Whether a message or a reply of the latest handler has left. */
+  #hasSent = false;
 
   constructor(run: ProtocolRun, node: OwnNode, rng: Rng) {
     this.#run = run;
@@ -171,7 +166,7 @@ export class Process implements Program {
 
   #call(handler: string, out: Effect[], work: () => unknown): void {
     this.#out = out;
-this.#hasSent = false;
+    this.#hasSent = false;
     this.#turns.run(handler, work);
     this.#out = null;
     // Properties must not see a state that a crash keeps the node from reaching.
@@ -213,7 +208,7 @@ this.#hasSent = false;
   }
 
   #stepped(on: StepKind, name: string, peer?: number): void {
-this.#hasSent ||= on === "send" || on === "reply";
+    this.#hasSent ||= on === "send" || on === "reply";
     this.#run.world.stepped?.({ n: this.#node.n, on, name, peer });
   }
 
@@ -376,7 +371,15 @@ this.#hasSent ||= on === "send" || on === "reply";
 
   #after(delayMs: number, out: Effect[], due: (out: Effect[]) => void): number {
     const token = this.#nextToken++;
-    this.#due.set(token, due);
+const dueMs = this.#sources.monotonicMs + delayMs;
+const fire = (later: Effect[]): void => {
+// A timer is never early by its node's clock, which may have slowed down since.
+const leftMs = dueMs - this.#sources.monotonicMs;
+if (leftMs < 1e-6) return due(later);
+this.#due.set(token, fire);
+later.push({ type: "timer", token, delayMs: leftMs });
+};
+this.#due.set(token, fire);
     out.push({ type: "timer", token, delayMs });
     return token;
   }

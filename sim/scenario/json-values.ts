@@ -46,11 +46,13 @@ export function wireLength(json: string): number {
 
 /** Whether the value needs no replacer, which makes `JSON.stringify` several times slower. A cycle counts as too deep. */
 function isSimple(value: unknown, depth = 0): boolean {
-  if (typeof value !== "object" || value === null) return value !== undefined && notJson(value) === null;
+  if (typeof value !== "object" || value === null)
+    return value !== undefined && notJson(value) === null;
   if (depth > 16) return false;
   if (Array.isArray(value)) return value.every((item) => isSimple(item, depth + 1));
   if (value.constructor !== Object) return false;
-  for (const key in value) if (key === "$bytes" || !isSimple(value[key as keyof object], depth + 1)) return false;
+  for (const key in value)
+    if (key === "$bytes" || !isSimple(value[key as keyof object], depth + 1)) return false;
   return true;
 }
 

@@ -60,7 +60,7 @@ export const faultKeys: Readonly<Record<Fault["kind"], readonly string[]>> = {
     "skip",
     "times",
     "disk",
-    "heals",
+    "heals","lags",
     "spare",
   ],
   swarm: ["atMs", "toMs", "actions", "disks", "spare"],

@@ -40,7 +40,8 @@ const keys = [
   "schema",
   "network",
   "clocks",
-  "syncMs","lateSyncMs",
+  "syncMs",
+  "lateSyncMs",
   "workload",
   "faults",
   "expect",
@@ -157,7 +158,9 @@ function readScenario(json: unknown, file: string): Scenario {
     ...(settings === undefined ? {} : { settings }),
     ...((o["window"] ?? null) === null ? {} : { window: readWindow(o["window"], durationMs) }),
     ...(o["syncMs"] === undefined ? {} : { syncMs: readNumber(o["syncMs"], "syncMs", 0, 60_000) }),
-...(o["lateSyncMs"] === undefined ? {} : { lateSyncMs: readNumber(o["lateSyncMs"], "lateSyncMs", 0, 60_000) }),
+    ...(o["lateSyncMs"] === undefined
+      ? {}
+      : { lateSyncMs: readNumber(o["lateSyncMs"], "lateSyncMs", 0, 60_000) }),
     ...readForModule(o),
     ...(o["calls"] === undefined ? {} : { calls: readCalls(o["calls"], nodeCount) }),
     seed: seed === null ? null : readSeed(seed),

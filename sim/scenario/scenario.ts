@@ -28,8 +28,8 @@ export interface Scenario {
   };
   /** For a module's protocol: the mean time of `disk.sync()`. If absent, writes are safe as soon as it is called. */
   readonly syncMs?: number;
-/** Replaces `syncMs` if the handler has already sent a message or a reply, which can then outrun the sync. */
-readonly lateSyncMs?: number;
+  /** Replaces `syncMs` if the handler has already sent a message or a reply, which can then outrun the sync. */
+  readonly lateSyncMs?: number;
   readonly workload: readonly Workload[];
   readonly faults: readonly Fault[];
   readonly expect: {
@@ -306,6 +306,8 @@ export interface Trigger {
   readonly disk?: DiskFate;
   /** Whether it ends the faults of earlier triggers. */
   readonly heals?: boolean;
+/** For a module's protocol: from then on the node's clock is as slow, and all others as fast, as the scenario allows. */
+readonly lags?: boolean;
   readonly spare?: readonly number[];
 }
 

@@ -15,7 +15,7 @@ import { linesOf, objectsOf, withLines, withObjects } from "./schema.ts";
 import { createRng } from "../kernel/rng.ts";
 import { isSameFailure } from "./same-failure.ts";
 import { endingAt } from "./timing.ts";
-import { smallerVariant } from "./variation.ts";
+import { calmerVariants, smallerVariant } from "./variation.ts";
 import { withoutNode } from "./without-node.ts";
 
 /** The options of `shrink`. */
@@ -40,8 +40,8 @@ export interface ScenarioSize {
   readonly writes: number;
   /** With a module: the copies of its clients. */
   readonly clients?: number;
-/** With a module's workload: its calls. */
-readonly calls?: number;
+  /** With a module's workload: its calls. */
+  readonly calls?: number;
 }
 
 /** The smallest failing scenario that `shrink` found, and how many runs that took. */
@@ -80,7 +80,7 @@ export function sizeOf(scenario: Scenario): ScenarioSize {
     writes +=
       work.kind === "ops" ? work.ops.length : work.kind === "sql" ? work.statements.length : 1;
   const size = { nodes: scenario.nodes.length, faults: scenario.faults.length, writes };
-if (scenario.calls !== undefined) return { ...size, calls: scenario.calls.length };
+  if (scenario.calls !== undefined) return { ...size, calls: scenario.calls.length };
   if (scenario.clients === undefined) return size;
   return { ...size, clients: Object.values(scenario.clients).reduce((a, b) => a + b, 0) };
 }
@@ -88,134 +88,154 @@ if (scenario.calls !== undefined) return { ...size, calls: scenario.calls.length
 /** Shrinks a failing scenario. Returns null if the run does not fail at all. */
 export function shrink(scenario: Scenario, options: ShrinkOptions): Shrunk | null {
   checkOptions(options, optionKeys, true);
-// A window only measures, and would keep the run from being shortened.
-const { window: _, ...unmeasured } = scenario;
-const search = new Search(options);
-const check = search.begin({ ...unmeasured, seed: readSeed(options.seed ?? scenario.seed) });
-if (check === null) return null;
-if (options.use?.protocol !== undefined) {
-// Clients that find the leader by themselves survive more cuts than a list of calls does.
-search.cutAtRandom(0.5);
-if (search.listCalls()) search.cutAtRandom(0.85);
-} else search.listCalls();
-let before = "";
-while (search.spent < 1 && JSON.stringify(search.best) !== before) {
-before = JSON.stringify(search.best);
-search.removeFaults();
-search.removeWrites();
-// A module's SQL needs the schema as it is.
-if (options.use === undefined) search.removeSchema();
-else search.removeOfModule(switchesOf(options.use));
-search.removeNodes();
-search.simplifyNetwork();
-}
-const { best, runs } = search;
-return { scenario: best, check, size: sizeOf(best), runs };
+  // A window only measures, and would keep the run from being shortened.
+  const { window: _, ...unmeasured } = scenario;
+  const search = new Search(options);
+  const check = search.begin({ ...unmeasured, seed: readSeed(options.seed ?? scenario.seed) });
+  if (check === null) return null;
+  if (options.use?.protocol !== undefined) {
+    // Clients that find the leader by themselves survive more cuts than a list of calls does.
+    search.cutAtRandom(0.5);
+    if (search.listCalls()) search.cutAtRandom(0.85);
+  } else search.listCalls();
+  let before = "";
+  while (search.spent < 1 && JSON.stringify(search.best) !== before) {
+    before = JSON.stringify(search.best);
+    search.removeFaults();
+    search.removeWrites();
+    // A module's SQL needs the schema as it is.
+    if (options.use === undefined) search.removeSchema();
+    else search.removeOfModule(switchesOf(options.use));
+    search.removeNodes();
+    search.simplifyNetwork();
+  }
+  const { best, runs } = search;
+  return { scenario: best, check, size: sizeOf(best), runs };
 }
 
 class Search {
-best!: Scenario;
-runs = 0;
-#events = 0;
-#wanted!: Violation;
-/** The run of `best`, up to its violation. */
-#run!: Run;
-/** Whether the first run passes without its faults. Then so must a smaller one, or it fails for another reason. */
-#needsFaults = false;
-readonly #options: ShrinkOptions;
+  best!: Scenario;
+  runs = 0;
+  #events = 0;
+  #wanted!: Violation;
+  /** The run of `best`, up to its violation. */
+  #run!: Run;
+  /** Whether the first run passes without its faults. Then so must a smaller one, or it fails for another reason. */
+  #needsFaults = false;
+  readonly #options: ShrinkOptions;
 
-constructor(options: ShrinkOptions) {
-this.#options = options;
-}
+  constructor(options: ShrinkOptions) {
+    this.#options = options;
+  }
 
-/** The share of the budget that has been used. */
-get spent(): number {
-const { maxRuns, use } = this.#options;
-if (maxRuns !== undefined || use?.protocol === undefined) return this.runs / (maxRuns ?? defaultMaxRuns);
-return Math.min(this.runs / defaultMaxRuns, Math.max(this.runs / ownMaxRuns, this.#events / ownMaxEvents));
-}
+  /** The share of the budget that has been used. */
+  get spent(): number {
+    const { maxRuns, use } = this.#options;
+    if (maxRuns !== undefined || use?.protocol === undefined)
+      return this.runs / (maxRuns ?? defaultMaxRuns);
+    return Math.min(
+      this.runs / defaultMaxRuns,
+      Math.max(this.runs / ownMaxRuns, this.#events / ownMaxEvents),
+    );
+  }
 
-/** Runs the scenario, and makes its faults and writes explicit. Returns the check that fails, if any. */
-begin(scenario: Scenario): CheckName | null {
-const run = this.#createRun(scenario, true);
-run.step(Infinity);
-const [violation] = run.world.violations;
-if (violation === undefined) return null;
-this.#wanted = violation;
-this.#run = run;
-this.best = run.scenario;
-const { faults, workload } = explicitScenario(run);
-this.take({ ...this.best, faults, workload });
-const isAtEnd = /^(eventually|finally):/.test(violation.check) && violation.kind === undefined;
-this.#needsFaults = isAtEnd && this.#failingRun({ ...this.best, faults: [] }) === null;
-this.#shorten();
-return violation.check;
-}
+  /** Runs the scenario, and makes its faults and writes explicit. Returns the check that fails, if any. */
+  begin(scenario: Scenario): CheckName | null {
+    const run = this.#createRun(scenario, true);
+    run.step(Infinity);
+    const [violation] = run.world.violations;
+    if (violation === undefined) return null;
+    this.#wanted = violation;
+    this.#run = run;
+    this.best = run.scenario;
+    const { faults, workload } = explicitScenario(run);
+    this.take({ ...this.best, faults, workload });
+    const isAtEnd = /^(eventually|finally):/.test(violation.check) && violation.kind === undefined;
+    this.#needsFaults = isAtEnd && this.#failingRun({ ...this.best, faults: [] }) === null;
+    this.#shorten();
+    return violation.check;
+  }
 
-#createRun(scenario: Scenario, record: boolean): Run {
-const { storeFactory, use, guard, checks, afterRun } = this.#options;
-if (this.runs++ > 0) afterRun?.();
-return createRun(scenario, { seed: scenario.seed as string, storeFactory, use, guard, checks, record });
-}
+  #createRun(scenario: Scenario, record: boolean): Run {
+    const { storeFactory, use, guard, checks, afterRun } = this.#options;
+    if (this.runs++ > 0) afterRun?.();
+    return createRun(scenario, {
+      seed: scenario.seed as string,
+      storeFactory,
+      use,
+      guard,
+      checks,
+      record,
+    });
+  }
 
-#violationIn(run: Run): Violation | undefined {
-return run.world.violations.find((violation) => isSameFailure(violation, this.#wanted));
-}
+  #violationIn(run: Run): Violation | undefined {
+    return run.world.violations.find((violation) => isSameFailure(violation, this.#wanted));
+  }
 
-/** Null unless the candidate has the same failure. */
-#failingRun(candidate: Scenario): Run | null {
-if (this.spent >= 1) return null;
-const run = this.#createRun(candidate, false);
-this.#options.progress?.({ runs: this.runs, size: sizeOf(this.best) });
-while (!run.done && this.#violationIn(run) === undefined) run.step(run.nowUs + sliceUs);
-this.#events += run.world.kernel.taken;
-return this.#violationIn(run) === undefined ? null : run;
-}
+  /** Null unless the candidate has the same failure. */
+  #failingRun(candidate: Scenario): Run | null {
+    if (this.spent >= 1) return null;
+    const run = this.#createRun(candidate, false);
+    this.#options.progress?.({ runs: this.runs, size: sizeOf(this.best) });
+    while (!run.done && this.#violationIn(run) === undefined) run.step(run.nowUs + sliceUs);
+    this.#events += run.world.kernel.taken;
+    return this.#violationIn(run) === undefined ? null : run;
+  }
 
-take(candidate: Scenario): boolean {
-const whole = withoutOrphans(candidate);
-const run = whole === null ? null : this.#failingRun(whole);
-if (whole === null || run === null) return false;
-// Many an `eventually` also fails if nobody writes.
-if (this.#wanted.check.startsWith("eventually:") && hasServed(this.#run) && !hasServed(run)) return false;
-if (this.#needsFaults && (this.spent >= 1 || this.#failingRun({ ...whole, faults: [] }) !== null)) return false;
-this.best = whole;
-this.#run = run;
-return true;
-}
+  take(candidate: Scenario): boolean {
+    const whole = withoutOrphans(candidate);
+    const run = whole === null ? null : this.#failingRun(whole);
+    if (whole === null || run === null) return false;
+    // Many an `eventually` also fails if nobody writes.
+    if (this.#wanted.check.startsWith("eventually:") && hasServed(this.#run) && !hasServed(run))
+      return false;
+    if (
+      this.#needsFaults &&
+      (this.spent >= 1 || this.#failingRun({ ...whole, faults: [] }) !== null)
+    )
+      return false;
+    this.best = whole;
+    this.#run = run;
+    return true;
+  }
 
-/** Cuts the scenario off shortly after the violation, or after the last call that it names. */
-#shorten(): void {
-const { atMs, calls = [] } = this.#violationIn(this.#run) as Violation;
-const endsMs = calls.map((id) => this.#run.history[id]?.endMs ?? atMs);
-const endMs = Math.ceil(calls.length === 0 ? atMs + tailMs : Math.max(...endsMs) + 1);
-if (endMs + 1 < this.best.durationMs) this.take(endingAt(this.best, endMs));
-}
+  /** Cuts the scenario off shortly after the violation, or after the last call that it names. */
+  #shorten(): void {
+    const { atMs, calls = [] } = this.#violationIn(this.#run) as Violation;
+    const endsMs = calls.map((id) => this.#run.history[id]?.endMs ?? atMs);
+    const endMs = Math.ceil(calls.length === 0 ? atMs + tailMs : Math.max(...endsMs) + 1);
+    if (endMs + 1 < this.best.durationMs) this.take(endingAt(this.best, endMs));
+  }
 
-/** Replaces the clients of the module's workload by the calls that they made. */
-listCalls(): boolean {
-const calls = this.#run.ranCalls;
-return calls !== undefined && this.take({ ...this.best, calls });
-}
+  /** Replaces the clients of the module's workload by the calls that they made. */
+  listCalls(): boolean {
+    const calls = this.#run.ranCalls;
+    return calls !== undefined && this.take({ ...this.best, calls });
+  }
 
-/** @param until the share of the budget at which to stop */
-cutAtRandom(until: number): void {
-const [seed] = (this.best.seed as string).split("~");
-const rng = createRng(`${seed}/${this.runs}`);
-for (let misses = 0; this.spent < until; misses++) {
-const { faults, calls = [] } = this.best;
-if (misses > patience * (1 + faults.length + calls.length)) return;
-const variant = smallerVariant(this.best, rng);
-const isReseeded = rng.below(calls.length === 0 ? 2 : 5) === 0;
-if (variant === null || !this.take(isReseeded ? { ...variant, seed: `${seed}~${this.runs}` } : variant)) continue;
-misses = 0;
-this.#shorten();
-}
-}
+  /** @param until the share of the budget at which to stop */
+  cutAtRandom(until: number): void {
+    const [seed] = (this.best.seed as string).split("~");
+    const rng = createRng(`${seed}/${this.runs}`);
+    for (let misses = 0; this.spent < until; misses++) {
+      const { faults, calls = [] } = this.best;
+      if (misses > patience * (1 + faults.length + calls.length)) return;
+      const variant = smallerVariant(this.best, rng);
+      const isReseeded = rng.below(calls.length === 0 ? 2 : 5) === 0;
+      if (
+        variant === null ||
+        !this.take(isReseeded ? { ...variant, seed: `${seed}~${this.runs}` } : variant)
+      )
+        continue;
+      misses = 0;
+      this.#shorten();
+    }
+  }
 
-removeFaults(): void {
-reduceList(this.best.faults, (faults) => this.take({ ...this.best, faults: [...faults] }));
-}
+  removeFaults(): void {
+    reduceList(this.best.faults, (faults) => this.take({ ...this.best, faults: [...faults] }));
+  }
 
   removeWrites(): void {
     reduceList(this.best.workload, (workload) =>
@@ -262,8 +282,8 @@ reduceList(this.best.faults, (faults) => this.take({ ...this.best, faults: [...f
         if (this.take({ ...this.best, clients: { ...this.best.clients, [name]: fewer } })) break;
       }
     }
-reduceList(this.best.calls ?? [], (calls) => this.take({ ...this.best, calls }));
-this.#shorten();
+    reduceList(this.best.calls ?? [], (calls) => this.take({ ...this.best, calls }));
+    this.#shorten();
   }
 
   removeNodes(): void {
@@ -274,25 +294,12 @@ this.#shorten();
   }
 
   simplifyNetwork(): void {
-    for (const trouble of ["loss", "duplicate", "corrupt"] as const) {
-      if (this.best.network[trouble] > 0) this.#takeNetwork({ [trouble]: 0 });
-    }
-    for (const limit of ["bandwidthBytesPerSec", "nodeBandwidthBytesPerSec"] as const) {
-      if (typeof this.best.network[limit] === "number") this.#takeNetwork({ [limit]: null });
-    }
-    const { clocks } = this.best;
-    if (Object.values(clocks).some((bound) => bound > 0)) {
-      this.take({ ...this.best, clocks: { skewMsMax: 0, driftPpmMax: 0 } });
-    }
-  }
-
-  #takeNetwork(change: Partial<Scenario["network"]>): void {
-    this.take({ ...this.best, network: { ...this.best.network, ...change } });
-  }
+if (calmerVariants(this.best).some((calmer) => this.take(calmer))) this.simplifyNetwork();
+}
 }
 
 function hasServed({ history, world }: Run): boolean {
-return world.writes.acked > 0 || history.some(({ answer }) => answer?.ok === true);
+  return world.writes.acked > 0 || history.some(({ answer }) => answer?.ok === true);
 }
 
 /** Removes faults made invalid by an earlier removal, such as the restart of a node that no longer crashes. */

@@ -12,7 +12,7 @@ import { withoutNode } from "./without-node.ts";
 /** A smaller scenario; null if the drawn cut does not apply. */
 export function smallerVariant(scenario: Scenario, rng: Rng): Scenario | null {
   const { durationMs, faults, nodes, calls } = scenario;
-  const cuts = ["start", "start", "span", "faults", "faults", "nodes"] as const;
+  const cuts = ["start", "start", "span", "faults", "faults", "nodes", "calm"] as const;
   switch (calls !== undefined && rng.below(3) > 0 ? "calls" : pick(rng, cuts)) {
     case "start": {
       // Short runs are cheap, and the cause of a failure is seldom long before it.
@@ -29,12 +29,23 @@ export function smallerVariant(scenario: Scenario, rng: Rng): Scenario | null {
       return faults.length === 0 ? null : { ...scenario, faults: withoutSome(faults, rng) };
     case "calls":
       return calls?.length ? { ...scenario, calls: withoutSome(calls, rng) } : null;
+case "calm": return pick(rng, calmerVariants(scenario)) ?? null;
     case "nodes": {
       // Two at once keep the size odd.
       const fewer = nodes.length > 3 ? withoutNode(scenario, nodes.length - 1) : null;
       return fewer !== null && nodes.length > 4 ? withoutNode(fewer, nodes.length - 2) : fewer;
     }
   }
+}
+
+/** The scenario without each of the troubles of its network and clocks. */
+export function calmerVariants(scenario: Scenario): Scenario[] {
+const { network, clocks } = scenario;
+const calm = { loss: 0, duplicate: 0, corrupt: 0, bandwidthBytesPerSec: null, nodeBandwidthBytesPerSec: null };
+return [
+...Object.entries(calm).filter(([key]) => network[key as keyof typeof calm]).map(([key, none]) => ({ ...scenario, network: { ...network, [key]: none } })),
+...Object.entries(clocks).filter(([, bound]) => bound > 0).map(([key]) => ({ ...scenario, clocks: { ...clocks, [key]: 0 } })),
+];
 }
 
 function withoutSome<T>(items: readonly T[], rng: Rng): T[] {

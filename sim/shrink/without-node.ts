@@ -19,7 +19,9 @@ export function withoutNode(scenario: Scenario, node: number): Scenario | null {
       workload.push({ ...work, node: moved(work.node) });
     }
   }
-const calls = scenario.calls?.filter((call) => call.node !== node).map((call) => ({ ...call, node: moved(call.node) }));
+  const calls = scenario.calls
+    ?.filter((call) => call.node !== node)
+    .map((call) => ({ ...call, node: moved(call.node) }));
   const seeds = scenario.seeds?.filter((n) => n !== node).map(moved);
   // Without seeds the others would never find each other.
   if (seeds?.length === 0) return null;
@@ -28,7 +30,7 @@ const calls = scenario.calls?.filter((call) => call.node !== node).map((call) =>
     nodes: scenario.nodes.filter((_, n) => n !== node),
     faults,
     workload,
-...(calls && { calls }),
+    ...(calls && { calls }),
     ...(seeds === undefined ? {} : { seeds }),
   };
 }

@@ -63,6 +63,18 @@ export function clientsOf(
     }
   }
 
+  /** Reads a write back at once where calls succeeded before. A deposed leader may serve reads for only a moment. */
+  function* readBack({ ended, rng }: Session, client: string): Waits {
+    const written = ended.at(-1);
+    if (written?.outcome !== "ok" || rng.chance(0.3)) return;
+    const request = workload.reads.find(({ key }) => key === written.key);
+    const node = ended
+      .slice(-50)
+      .findLast((one) => one.outcome === "ok" && one.node !== written.node)?.node;
+    if (request === undefined || typeof node !== "number") return;
+    yield* cluster.call({ client, node, request, timeoutMs: options.timeoutMs ?? 200 });
+  }
+
   function* run(client: string, index: number): Waits {
     const habit = moving[index % (moving.length + nodes)] ?? staying;
     const timeoutMs = options.timeoutMs ?? habit.timeoutMs;
@@ -82,7 +94,10 @@ export function clientsOf(
       yield* pause(session);
       if (workload.reads.length > 0 && rng.chance(habit.reads))
         yield* session.ask(rng.pick(workload.reads));
-      else yield* workload.write(session);
+      else {
+        yield* workload.write(session);
+        yield* readBack(session, client);
+      }
     }
   }
 

@@ -3,6 +3,8 @@ import { writeFileSync } from "node:fs";
 import { shellWord } from "../../../core/base/shell-word.ts";
 import { shrink } from "../../../sim/shrink/shrink.ts";
 import type { ScenarioSize, ShrinkProgress } from "../../../sim/shrink/shrink.ts";
+import { createRun } from "../../../sim/run/run.ts";
+import { shortStory } from "../../lab/run/short-story.ts";
 import { guardFor } from "../../lab/run/guard.ts";
 import { formatCount, plural } from "../common/format.ts";
 import { moduleOf } from "./module-file.ts";
@@ -40,10 +42,23 @@ export async function shrinkRun(
   terminal.talk(
     `shrunk in ${plural(shrunk.runs, "run")} to ${sizeText(shrunk.size)} that still break ${shrunk.check}: ${file}`,
   );
+  if (use !== undefined) {
+    const story = await withStores(plan.store, (storeFactory) => {
+      const lines: string[] = [];
+      const options = { storeFactory, use, guard, trace: (line: string) => lines.push(line) };
+      const run = createRun(shrunk.scenario, { ...options, seed: shrunk.scenario.seed ?? seed });
+      run.step(Infinity);
+      const violation = run.world.violations.find(({ check }) => check === shrunk.check);
+      return violation === undefined ? [] : shortStory(run, lines, violation);
+    });
+    for (const line of story) terminal.talk(line);
+  }
   terminal.talk(`repeat with: patina sim ${[file, ...ownWords(plan)].map(shellWord).join(" ")}`);
 }
 
-function sizeText({ nodes, faults, writes, clients }: ScenarioSize): string {
+function sizeText({ nodes, faults, writes, clients, calls }: ScenarioSize): string {
+  if (calls !== undefined)
+    return `${plural(nodes, "node")}, ${plural(faults, "fault")} and ${plural(calls, "call")}`;
   const ofModule = clients === undefined ? "" : `${plural(clients, "client")}, `;
   return `${plural(nodes, "node")}, ${ofModule}${plural(faults, "fault")} and ${plural(writes, "write")}`;
 }

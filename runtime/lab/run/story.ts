@@ -8,20 +8,15 @@ const maxLines = 60;
 const maxCharacters = 200;
 
 /** @param trace the lines of the run's trace */
-export function storyOf({ nodes, network }: Scenario, trace: readonly string[]): string[] {
+export function storyOf(scenario: Scenario, trace: readonly string[]): string[] {
   const events = trace.slice(1).map((line) => parseTraceLine(line) as TraceEvent);
   const end = events.findIndex(({ k }) => k === "violation");
   const lines = events.slice(0, end < 0 ? undefined : end + 1).flatMap((event) => {
-    const text = textOf(event, (n) => nodes[n]?.name ?? `n${n}`);
+    const text = textOf(event, (n) => scenario.nodes[n]?.name ?? `n${n}`);
     return text === null ? [] : [`${(event.t / 1000).toFixed(1).padStart(8)} ms  ${text}`];
   });
-  const latency =
-    "min" in network.latencyMs
-      ? `, ${network.latencyMs.min} to ${network.latencyMs.max} ms apart`
-      : "";
-  const loss = network.loss > 0 ? `, ${Math.round(network.loss * 100)} % loss` : "";
   return [
-    `${nodes.length} ${nodes.length === 1 ? "node" : "nodes"}${latency}${loss}`,
+    settingOf(scenario),
     ...(lines.length > maxLines
       ? [`(${lines.length - maxLines} earlier lines are in the trace)`]
       : []),
@@ -29,7 +24,19 @@ export function storyOf({ nodes, network }: Scenario, trace: readonly string[]):
   ];
 }
 
-function textOf(event: TraceEvent, name: (n: number) => string): string | null {
+export function settingOf({ nodes, network: { latencyMs, loss, duplicate } }: Scenario): string {
+  return [
+    `${nodes.length} ${nodes.length === 1 ? "node" : "nodes"}`,
+    "min" in latencyMs && `${latencyMs.min} to ${latencyMs.max} ms apart`,
+    "p99" in latencyMs && `${latencyMs.median} ms apart, now and then ${latencyMs.p99}`,
+    loss > 0 && `${Math.round(loss * 100)} % loss`,
+    duplicate > 0 && `${Math.round(duplicate * 100)} % duplicates`,
+  ]
+    .filter(Boolean)
+    .join(", ");
+}
+
+export function textOf(event: TraceEvent, name: (n: number) => string): string | null {
   switch (event.k) {
     case "fault":
     case "lift":
