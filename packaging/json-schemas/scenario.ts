@@ -125,7 +125,11 @@ const triggerFields: Fields = {
   skip: about("how many such steps pass first", integer(0, 1e9), 0),
   times: about("how often it fires", integer(1, 1e9), 1),
   disk: about("what a crash does to the disk", choice(...diskFates), "torn"),
-lags: about("the node's clock becomes slow and all others fast, within timerDriftPpmMax", flag, false),
+  lags: about(
+    "the node's clock becomes slow and all others fast, within timerDriftPpmMax",
+    flag,
+    false,
+  ),
   heals: about("it ends the faults of earlier triggers", flag, false),
 };
 const requiredOfFaults = "atMs node groups from to jumpMs factor schema change seconds".split(" ");
@@ -320,6 +324,7 @@ const fields: Fields = {
     ),
   ),
   seed: about("used if the run is given no seed", orNull(either(text, { type: "number" }))),
+  salt: about("gives the same seed other random numbers; set by shrinking", integer(0, 1e9)),
   $schema: about("where editors find this schema; a run ignores it", text),
 };
 

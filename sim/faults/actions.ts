@@ -45,7 +45,7 @@ export function strikeText(
   { action, forMs, afterMs = 0, disk = "torn", heals }: Trigger,
   { n, on, name, peer = n }: NodeStep,
   [fault]: readonly Fault[],
-  { nodes }: SimWorld,
+  { nodes, scenario, kernel }: SimWorld,
 ): string {
   const names = (...group: number[]): string => group.map((i) => nodes[i]?.name).join(" ");
   const [near = [], far = []] = fault?.kind === "partition" ? fault.groups : [];
@@ -76,6 +76,7 @@ export function strikeText(
     delay: "such messages are delayed",
     duplicate: "copies of such messages stay in the network",
   }[action];
-const earlier = afterMs > 0 ? ` (${afterMs} ms ago)` : "";
-return `${names(n)} ${step}${earlier}, and ${effect} for ${forMs} ms${heals ? "; earlier faults end" : ""}`;
+  const lastsMs = Math.min(forMs, Math.ceil(scenario.durationMs - kernel.nowUs / 1000));
+  const earlier = afterMs > 0 ? ` (${afterMs} ms ago)` : "";
+  return `${names(n)} ${step}${earlier}, and ${effect} for ${lastsMs} ms${heals ? "; earlier faults end" : ""}`;
 }

@@ -50,6 +50,7 @@ export class Faults {
     this.triggers = new Triggers(world, {
       inject: (fault) => this.inject(fault),
       lift: (id) => this.lift(id),
+      mayCrash: (node) => !this.#endsStaying({ kind: "crash", atMs: 0, node, disk: "kept" }),
       struck: () => this.#count("trigger"),
     });
     this.#reserved = world.scenario.faults.filter((fault) => fault.kind === "join").length;

@@ -75,7 +75,7 @@ export class SwarmNemesis {
       ...(skip > 0 && { skip }),
       ...(disk !== "torn" && { disk }),
       ...(heals === true && inForce > 0 && { heals }),
-...(lags === true && { lags }),
+      ...(lags === true && { lags }),
       ...(spare && { spare }),
     };
   }

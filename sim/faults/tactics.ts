@@ -20,7 +20,7 @@ export interface Blow {
   readonly longestMs: number;
   readonly latestMs?: number;
   readonly heals?: boolean;
-readonly lags?: boolean;
+  readonly lags?: boolean;
 }
 
 export type Tactic = (step: NodeStep, sort: Sort, nowMs: number, inForce: number) => Blow | null;
@@ -74,8 +74,8 @@ function bySort<T>(draw: (step: NodeStep) => T): (step: NodeStep, sort: Sort) =>
 function chase(rng: Rng, actions: Actions): Tactic {
   const action = pick(rng, actions);
   const [eagerness, longestMs] = [pick(rng, [0.3, 0.8, 0.8]), pick(rng, [700, 1500, 3000])];
-// Left alone, slow clocks lose elections, and the leader that outstays its lease is never seen.
-const lags = rng.below(2) === 0;
+  // Left alone, slow clocks lose elections, and the leader that outstays its lease is never seen.
+  const lags = rng.below(2) === 0;
   const latest: Sort[] = [];
   let [mostSent, victim] = [0, -1];
   return (step, sort, nowMs, inForce) => {

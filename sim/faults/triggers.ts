@@ -21,6 +21,8 @@ interface FaultsPort {
   inject(fault: Fault): number | null;
   lift(id: number): void;
   struck(): void;
+  /** False if a crash would end a fault that stays. */
+  mayCrash(node: number): boolean;
 }
 
 export function watcherOf(trigger: Trigger): Watcher {
@@ -96,7 +98,7 @@ export class Triggers {
     const node = this.#world.nodes[step.n] as SimNode;
     let afterUs = (trigger.afterMs ?? 0) * 1000;
     this.#strikes.add(strike);
-    if (isSudden(trigger)) {
+    if (isSudden(trigger) && this.#faults.mayCrash(step.n)) {
       node.doom();
       // A reply that the handler has already made takes this long to reach its client.
       afterUs = commitUs * node.slowFactor;
@@ -120,22 +122,24 @@ export class Triggers {
       return;
     }
     const lag = this.#lag(strike) ? "; its clock slows" : "";
-const text = strikeText(trigger, step, faults, world) + lag;
+    const text = strikeText(trigger, step, faults, world) + lag;
     world.trace.write({ t: world.kernel.nowUs, k: "note", n: step.n, client: "trigger", text });
     this.#faults.struck();
     world.after(trigger.forMs * 1000, () => this.#end(strike));
   }
 
-#lag({ trigger, step }: Strike): boolean {
-const { nodes, scenario, kernel } = this.#world;
-const bound = (scenario.clocks.timerDriftPpmMax ?? 0) / 1e6;
-// Patina's pending timers do not follow a change of rate.
-if (trigger.lags !== true || bound === 0 || nodes.some(({ store }) => store !== null)) return false;
-for (const { n, clock } of nodes) {
-if (!trigger.spare?.includes(n)) clock.setRate(n === step.n ? 1 - bound : 1 + bound, kernel.nowUs);
-}
-return true;
-}
+  #lag({ trigger, step }: Strike): boolean {
+    const { nodes, scenario, kernel } = this.#world;
+    const bound = (scenario.clocks.timerDriftPpmMax ?? 0) / 1e6;
+    // Patina's pending timers do not follow a change of rate.
+    if (trigger.lags !== true || bound === 0 || nodes.some(({ store }) => store !== null))
+      return false;
+    for (const { n, clock } of nodes) {
+      if (!trigger.spare?.includes(n))
+        clock.setRate(n === step.n ? 1 - bound : 1 + bound, kernel.nowUs);
+    }
+    return true;
+  }
 
   #end(strike: Strike): void {
     if (!this.#strikes.delete(strike)) return;

@@ -5,9 +5,9 @@ export const epochWallMs = 1_767_225_600_000;
 
 export class WallClock {
   /** The speed of the node's oscillator, which drives its timers and both its clocks. 1 is exact. */
-rate: number;
-/** Keeps the clocks continuous when the rate changes. */
-#baseUs = 0;
+  rate: number;
+  /** Keeps the clocks continuous when the rate changes. */
+  #baseUs = 0;
   #offsetMs: number;
   readonly #driftPpm: number;
 
@@ -28,10 +28,10 @@ rate: number;
     return (this.#baseUs + nowUs * this.rate) / 1000;
   }
 
-setRate(rate: number, nowUs: number): void {
-this.#baseUs += nowUs * (this.rate - rate);
-this.rate = rate;
-}
+  setRate(rate: number, nowUs: number): void {
+    this.#baseUs += nowUs * (this.rate - rate);
+    this.rate = rate;
+  }
 
   jump(ms: number): void {
     this.#offsetMs += ms;

@@ -371,15 +371,15 @@ export class Process implements Program {
 
   #after(delayMs: number, out: Effect[], due: (out: Effect[]) => void): number {
     const token = this.#nextToken++;
-const dueMs = this.#sources.monotonicMs + delayMs;
-const fire = (later: Effect[]): void => {
-// A timer is never early by its node's clock, which may have slowed down since.
-const leftMs = dueMs - this.#sources.monotonicMs;
-if (leftMs < 1e-6) return due(later);
-this.#due.set(token, fire);
-later.push({ type: "timer", token, delayMs: leftMs });
-};
-this.#due.set(token, fire);
+    const dueMs = this.#sources.monotonicMs + delayMs;
+    const fire = (later: Effect[]): void => {
+      // A timer is never early by its node's clock, which may have slowed down since.
+      const leftMs = dueMs - this.#sources.monotonicMs;
+      if (leftMs < 1e-6) return due(later);
+      this.#due.set(token, fire);
+      later.push({ type: "timer", token, delayMs: leftMs });
+    };
+    this.#due.set(token, fire);
     out.push({ type: "timer", token, delayMs });
     return token;
   }

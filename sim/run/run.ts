@@ -152,7 +152,9 @@ export class Run {
     this.scenario = scenario;
     this.#options = options;
     this.#startedMs = options.wallClock?.() ?? 0;
-    const rng = createRng(this.#seed);
+    const rng = createRng(
+      scenario.salt === undefined ? this.#seed : `${this.#seed}~${scenario.salt}`,
+    );
     this.world = new SimWorld(
       scenario,
       this.#kernel,

@@ -43,7 +43,8 @@ export function readTrigger(o: JsonObject, path: string, atMs: number, nodeCount
     ...optional("skip", (json, key) => readInteger(json, key, 0, 1e9)),
     ...optional("times", (json, key) => readInteger(json, key, 1, 1e9)),
     ...optional("disk", (json, key) => readOneOf(json, key, diskFates)),
-    ...optional("heals", readBoolean),...optional("lags", readBoolean),
+    ...optional("heals", readBoolean),
+    ...optional("lags", readBoolean),
     ...readSpare(o, path, nodeCount),
   };
 }

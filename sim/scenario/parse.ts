@@ -60,6 +60,7 @@ const keys = [
   "off",
   "calls",
   "seed",
+  "salt",
   // For editors; it is not part of the parsed scenario.
   "$schema",
 ];
@@ -163,6 +164,7 @@ function readScenario(json: unknown, file: string): Scenario {
       : { lateSyncMs: readNumber(o["lateSyncMs"], "lateSyncMs", 0, 60_000) }),
     ...readForModule(o),
     ...(o["calls"] === undefined ? {} : { calls: readCalls(o["calls"], nodeCount) }),
+    ...(o["salt"] === undefined ? {} : { salt: readInteger(o["salt"], "salt", 0, 1e9) }),
     seed: seed === null ? null : readSeed(seed),
   };
 }

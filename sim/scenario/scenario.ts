@@ -69,6 +69,8 @@ export interface Scenario {
   readonly calls?: readonly PlannedCall[];
   /** The default seed for runs. A shrunk scenario carries the seed with which it fails. */
   readonly seed: string | null;
+  /** Gives the same seed other random numbers. Shrinking sets it, so that its result fails with the original seed. */
+  readonly salt?: number;
 }
 
 /** The values of `UntestedReason`. */
@@ -306,8 +308,8 @@ export interface Trigger {
   readonly disk?: DiskFate;
   /** Whether it ends the faults of earlier triggers. */
   readonly heals?: boolean;
-/** For a module's protocol: from then on the node's clock is as slow, and all others as fast, as the scenario allows. */
-readonly lags?: boolean;
+  /** For a module's protocol: from then on the node's clock is as slow, and all others as fast, as the scenario allows. */
+  readonly lags?: boolean;
   readonly spare?: readonly number[];
 }
 

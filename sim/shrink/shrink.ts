@@ -216,17 +216,13 @@ class Search {
 
   /** @param until the share of the budget at which to stop */
   cutAtRandom(until: number): void {
-    const [seed] = (this.best.seed as string).split("~");
-    const rng = createRng(`${seed}/${this.runs}`);
+    const rng = createRng(`${this.best.seed}/${this.runs}`);
     for (let misses = 0; this.spent < until; misses++) {
       const { faults, calls = [] } = this.best;
       if (misses > patience * (1 + faults.length + calls.length)) return;
       const variant = smallerVariant(this.best, rng);
       const isReseeded = rng.below(calls.length === 0 ? 2 : 5) === 0;
-      if (
-        variant === null ||
-        !this.take(isReseeded ? { ...variant, seed: `${seed}~${this.runs}` } : variant)
-      )
+      if (variant === null || !this.take(isReseeded ? { ...variant, salt: this.runs } : variant))
         continue;
       misses = 0;
       this.#shorten();
@@ -294,8 +290,8 @@ class Search {
   }
 
   simplifyNetwork(): void {
-if (calmerVariants(this.best).some((calmer) => this.take(calmer))) this.simplifyNetwork();
-}
+    if (calmerVariants(this.best).some((calmer) => this.take(calmer))) this.simplifyNetwork();
+  }
 }
 
 function hasServed({ history, world }: Run): boolean {

@@ -29,7 +29,8 @@ export function smallerVariant(scenario: Scenario, rng: Rng): Scenario | null {
       return faults.length === 0 ? null : { ...scenario, faults: withoutSome(faults, rng) };
     case "calls":
       return calls?.length ? { ...scenario, calls: withoutSome(calls, rng) } : null;
-case "calm": return pick(rng, calmerVariants(scenario)) ?? null;
+    case "calm":
+      return pick(rng, calmerVariants(scenario)) ?? null;
     case "nodes": {
       // Two at once keep the size odd.
       const fewer = nodes.length > 3 ? withoutNode(scenario, nodes.length - 1) : null;
@@ -40,12 +41,22 @@ case "calm": return pick(rng, calmerVariants(scenario)) ?? null;
 
 /** The scenario without each of the troubles of its network and clocks. */
 export function calmerVariants(scenario: Scenario): Scenario[] {
-const { network, clocks } = scenario;
-const calm = { loss: 0, duplicate: 0, corrupt: 0, bandwidthBytesPerSec: null, nodeBandwidthBytesPerSec: null };
-return [
-...Object.entries(calm).filter(([key]) => network[key as keyof typeof calm]).map(([key, none]) => ({ ...scenario, network: { ...network, [key]: none } })),
-...Object.entries(clocks).filter(([, bound]) => bound > 0).map(([key]) => ({ ...scenario, clocks: { ...clocks, [key]: 0 } })),
-];
+  const { network, clocks } = scenario;
+  const calm = {
+    loss: 0,
+    duplicate: 0,
+    corrupt: 0,
+    bandwidthBytesPerSec: null,
+    nodeBandwidthBytesPerSec: null,
+  };
+  return [
+    ...Object.entries(calm)
+      .filter(([key]) => network[key as keyof typeof calm])
+      .map(([key, none]) => ({ ...scenario, network: { ...network, [key]: none } })),
+    ...Object.entries(clocks)
+      .filter(([, bound]) => bound > 0)
+      .map(([key]) => ({ ...scenario, clocks: { ...clocks, [key]: 0 } })),
+  ];
 }
 
 function withoutSome<T>(items: readonly T[], rng: Rng): T[] {

@@ -32,8 +32,10 @@ export function shortStory(run: Run, trace: readonly string[], violation: Violat
     calls,
   );
   const kept = new Set(lines.toSorted((a, b) => a.rank - b.rank).slice(-maxEvents));
-const drift = (run.scenario.clocks.timerDriftPpmMax ?? 0) / 10_000;
-return [settingOf(run.scenario) + (drift > 0 ? `, clocks and timers up to ${drift} % fast or slow` : ""),
+  const drift = (run.scenario.clocks.timerDriftPpmMax ?? 0) / 10_000;
+  return [
+    settingOf(run.scenario) +
+      (drift > 0 ? `, clocks and timers up to ${drift} % fast or slow` : ""),
     ...lines
       .filter((line) => kept.has(line))
       .map(({ t, text, rank }) => {

@@ -1,6 +1,12 @@
 /** `npm run sim:zoo -- [BUG...]` prints how many runs of the default scenario find each planted bug, and how far it shrinks. */
 import { join } from "node:path";
-import { allowAwait, runScenario, shrink, type SimModule, swarmScenario } from "../../../packaging/exports/sim.ts";
+import {
+  allowAwait,
+  runScenario,
+  shrink,
+  type SimModule,
+  swarmScenario,
+} from "../../../packaging/exports/sim.ts";
 import { moduleOf } from "../../../runtime/cli/sim/module-file.ts";
 
 const maxRuns = 3000;
@@ -10,7 +16,10 @@ const chosen = process.argv.slice(2);
 
 function rowOf(bug: string, use: SimModule | undefined): string {
   const argumentsOf = (run: number) =>
-    [{ ...swarmScenario(`1/${run}`), params: { bug } }, { seed: `1/${run}`, use }] as const;
+    [
+      { ...swarmScenario(`1/${run}`), params: { bug } },
+      { seed: `1/${run}`, use },
+    ] as const;
   const failed: number[] = [];
   for (let run = 1; run <= maxRuns && failed.length < enough; run++) {
     if (runScenario(...argumentsOf(run)).violations.length > 0) failed.push(run);
@@ -28,6 +37,7 @@ for (const file of ["../../../experiments/examples/zoo.ts", "./others.ts"]) {
   const use = await moduleOf({ use: join(import.meta.dirname, file), doublecheck: false });
   const { bugs } = (await import(file)) as { bugs: object };
   for (const bug of Array.isArray(bugs) ? (bugs as string[]) : Object.keys(bugs)) {
-    if (chosen.length === 0 || chosen.includes(bug)) console.log(await allowAwait(() => rowOf(bug, use)));
+    if (chosen.length === 0 || chosen.includes(bug))
+      console.log(await allowAwait(() => rowOf(bug, use)));
   }
 }

@@ -1,5 +1,11 @@
 /** Protocols other than Raft, with bugs on which the nemesis was not tuned. `params.bug` is `PROTOCOL` or `PROTOCOL-BUG`. */
-import { defineModule, type FullProtocolNode, type Protocol, refusal, unknownOutcome } from "patina/sim";
+import {
+  defineModule,
+  type FullProtocolNode,
+  type Protocol,
+  refusal,
+  unknownOutcome,
+} from "patina/sim";
 
 type Make = (node: FullProtocolNode, bug: string) => Protocol;
 type Stamped = { stamp: number; value: unknown };
@@ -27,9 +33,10 @@ function toolsOf(node: FullProtocolNode) {
   return {
     save,
     held: (key: string): Stamped => node.disk.get(key) ?? { stamp: 0, value: null },
-    ask: (message: object) => node.quorum<Stamped>(all, message, (all.length >> 1) + 1, { timeoutMs: 300 }),
+    ask: (message: object) =>
+      node.quorum<Stamped>(all, message, (all.length >> 1) + 1, { timeoutMs: 300 }),
     /** A stamp above `seen` that no node has used. */
-    nextStamp(seen: number): number {
+    nextStamp: (seen: number): number => {
       const round = Math.max(seen >> 3, node.disk.get<number>("round") ?? 0) + 1;
       save("round", round);
       return round * 8 + node.n;
@@ -44,16 +51,23 @@ const abd: Make = (node, bug) => {
   const { save, held, ask, nextStamp } = toolsOf(node);
   return {
     answer(_from, { kind, key, stamp, value }) {
-      if (kind === "store" && (stamp > held(key).stamp || bug === "older-overwrites")) save(key, { stamp, value });
+      if (kind === "store" && (stamp > held(key).stamp || bug === "older-overwrites"))
+        save(key, { stamp, value });
       return held(key);
     },
     async request({ op, key, value }) {
       const found = await ask({ kind: "query", key });
       if (!found.ok) return refusal("no majority");
       let next = newest(found.values);
-      if (op === "write") next = { stamp: bug === "stamp-reused" ? (next.stamp | 7) + 1 + node.n : nextStamp(next.stamp), value };
+      if (op === "write")
+        next = {
+          stamp: bug === "stamp-reused" ? (next.stamp | 7) + 1 + node.n : nextStamp(next.stamp),
+          value,
+        };
       else if (bug === "no-write-back") return next.value;
-      return (await ask({ kind: "store", key, ...next })).ok ? next.value : unknownOutcome("no majority");
+      return (await ask({ kind: "store", key, ...next })).ok
+        ? next.value
+        : unknownOutcome("no majority");
     },
   };
 };
@@ -65,7 +79,8 @@ const paxos: Make = (node, bug) => {
   return {
     answer(_from, { kind, key, stamp, value }) {
       if (stamp < promised(key)) return refusal("promised to another");
-      if (kind === "prepare" || bug !== "accept-does-not-promise") node.disk.set(`promise/${key}`, stamp);
+      if (kind === "prepare" || bug !== "accept-does-not-promise")
+        node.disk.set(`promise/${key}`, stamp);
       if (kind === "accept") save(key, { stamp, value });
       else if (bug !== "promise-not-synced") node.disk.sync();
       return held(key);
@@ -74,8 +89,13 @@ const paxos: Make = (node, bug) => {
       const stamp = nextStamp(promised(key));
       const { ok, values } = await ask({ kind: "prepare", key, stamp });
       if (!ok) return refusal("no majority");
-      const value = op === "write" ? written : newest(bug === "first-value" ? values.slice(0, 1) : values).value;
-      return (await ask({ kind: "accept", key, stamp, value })).ok ? value : unknownOutcome("no majority");
+      const value =
+        op === "write"
+          ? written
+          : newest(bug === "first-value" ? values.slice(0, 1) : values).value;
+      return (await ask({ kind: "accept", key, stamp, value })).ok
+        ? value
+        : unknownOutcome("no majority");
     },
   };
 };
@@ -138,7 +158,8 @@ const lock: Make = (node, bug) => {
         if (holder === owner) node.disk.set("lock", [null, token]);
         return reply();
       }
-      if (holder !== null && now() < sinceMs + leaseMs * (bug === "without-margin" ? 1 : 1.1)) return reply(false);
+      if (holder !== null && now() < sinceMs + leaseMs * (bug === "without-margin" ? 1 : 1.1))
+        return reply(false);
       sinceMs = now();
       node.disk.set("lock", [owner, token + 1]);
       if (bug !== "reply-before-sync") node.disk.sync();
@@ -152,7 +173,8 @@ const protocols: Record<string, Make> = { abd, paxos, backup, lock };
 
 export default defineModule({
   params: { bug: "abd" },
-  workload: ({ bug }) => (bug.startsWith("lock") ? { name: "lock", leaseMs: 500 } : { name: "kv", cas: false }),
+  workload: ({ bug }) =>
+    bug.startsWith("lock") ? { name: "lock", leaseMs: 500 } : { name: "kv", cas: false },
   protocol(node) {
     const [name = "", ...bug] = node.params.bug.split("-");
     return (protocols[name] as Make)(node, bug.join("-"));
