@@ -178,6 +178,7 @@ class Search {
     if (this.spent >= 1) return null;
     const run = this.#createRun(candidate, false);
     this.#options.progress?.({ runs: this.runs, size: sizeOf(this.best) });
+    if (this.#wanted.check.startsWith("finally:")) run.step(Infinity);
     while (!run.done && this.#violationIn(run) === undefined) run.step(run.nowUs + sliceUs);
     this.#events += run.world.kernel.taken;
     return this.#violationIn(run) === undefined ? null : run;

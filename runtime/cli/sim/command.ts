@@ -37,7 +37,7 @@ export const add: AddCommand = (program) => {
     .enablePositionalOptions()
     .argument(
       "[scenario...]",
-      "built-in names (see --list) or scenario files, run one after another",
+      "built-in names (see --list) or scenario files, run one after another; with --use, swarm by default",
     )
     .option("--list", "list the built-in scenarios")
     .option("--use <FILE>", "load a module with your own clients, properties, faults and more")

@@ -10,11 +10,11 @@ import {
 import { moduleOf } from "../../../runtime/cli/sim/module-file.ts";
 
 const maxRuns = 3000;
-/** The search for a bug ends when this many runs have found it. */
-const enough = 3;
 const chosen = process.argv.slice(2);
 
-function rowOf(bug: string, use: SimModule | undefined): string {
+/** @param isBrief whether to stop at the first failure, for protocols whose runs are costly */
+function rowOf(bug: string, use: SimModule | undefined, isBrief: boolean): string {
+  const enough = isBrief ? 1 : 3;
   const argumentsOf = (run: number) =>
     [
       { ...swarmScenario(`1/${run}`), params: { bug } },
@@ -25,7 +25,8 @@ function rowOf(bug: string, use: SimModule | undefined): string {
     if (runScenario(...argumentsOf(run)).violations.length > 0) failed.push(run);
   }
   if (failed[0] === undefined) process.exitCode = 1;
-  const size = failed[0] === undefined ? undefined : shrink(...argumentsOf(failed[0]))?.size;
+  const size =
+    isBrief || failed[0] === undefined ? undefined : shrink(...argumentsOf(failed[0]))?.size;
   const cells = [failed.join(", ") || `none of ${maxRuns}`, size?.nodes, size?.faults, size?.calls];
   return `| \`${bug}\` | ${cells.join(" | ")} |`;
 }
@@ -38,6 +39,6 @@ for (const file of ["../../../experiments/examples/zoo.ts", "./others.ts"]) {
   const { bugs } = (await import(file)) as { bugs: object };
   for (const bug of Array.isArray(bugs) ? (bugs as string[]) : Object.keys(bugs)) {
     if (chosen.length === 0 || chosen.includes(bug))
-      console.log(await allowAwait(() => rowOf(bug, use)));
+      console.log(await allowAwait(() => rowOf(bug, use, file === "./others.ts")));
   }
 }
