@@ -38,7 +38,10 @@ export interface SimModule<Params = Any, State = Any, Local = Any> {
    * decides.
    */
   readonly filters?: Named<
-    (message: Message, sim: Observer<Params, State, Local>) => Fate | undefined
+    // The type of a method, so that a function of an `Observer` fits too.
+    {
+      filter(this: void, message: Message, sim: Sim<Params, State, Local>): Fate | undefined;
+    }["filter"]
   >;
   /** Properties that must hold on a node whenever its data changes, it starts, or it has answered a client. */
   readonly always?: Named<Property<Params, State, Local>>;
@@ -53,7 +56,7 @@ export interface SimModule<Params = Any, State = Any, Local = Any> {
   /** Metrics, computed once at the end of the run. Return null if the run has no value. */
   readonly metrics?: Named<(sim: Sim<Params, State, Local>) => number | null>;
   /** Called with every event of the trace. */
-  readonly observe?: (event: TraceEvent, sim: Observer<Params, State, Local>) => void;
+  observe?(this: void, event: TraceEvent, sim: Sim<Params, State, Local>): void;
   /** Replaces the broadcast tree, unless it returns null. Called whenever a node starts. */
   readonly dissemination?: (node: Gossiper<Params>) => Dissemination | null;
   /** Replaces all of Patina on the nodes. Called whenever a node starts. */
@@ -63,7 +66,13 @@ export interface SimModule<Params = Any, State = Any, Local = Any> {
 
 /** A module as it is written for `defineModule`. */
 export interface ModuleDefinition<Params = Any, State = Any, Local = Any>
-  extends Omit<SimModule<Params, State, Local>, "protocol"> {
+  extends Omit<SimModule<Params, State, Local>, "protocol" | "filters" | "observe"> {
+  /** Called in order for each message that arrives while faults last. The first to return a fate decides. */
+  readonly filters?: Named<
+    (message: Message, sim: Observer<Params, State, Local>) => Fate | undefined
+  >;
+  /** Called with every event of the trace. */
+  readonly observe?: (event: TraceEvent, sim: Observer<Params, State, Local>) => void;
   /** Replaces all of Patina on the nodes. Called whenever a node starts. */
   readonly protocol?: (node: FullProtocolNode<Any, Params>) => Protocol<Any, Local>;
 }

@@ -48,7 +48,8 @@ export interface ClusterTest<Params, State> extends Omit<SimModule<Params, State
 
 /** A test of a module with its own `protocol`. */
 export interface ProtocolTest<Params, State, Local = Any>
-  extends Omit<ModuleDefinition<Params, State, Local>, "schema">,
+  extends Omit<ModuleDefinition<Params, State, Local>, "schema" | "filters" | "observe">,
+    Pick<SimModule<Params, State, Local>, "filters" | "observe">,
     Pick<ClusterTest<Params, State>, "maxTransactions" | "cluster" | "trace"> {
   /** Each is the data of one request, or a client. Not needed if the module has a `workload` or `clients`. */
   readonly transactions?: fc.Arbitrary<

@@ -3,6 +3,7 @@ import {
   createRun,
   defineScenario,
   type FullProtocolNode,
+  type ModuleDefinition,
   runScenario,
   runSweep,
   shrink,
@@ -88,11 +89,11 @@ describe("triggers", () => {
   });
 
   test("filters and observe begin faults", () => {
-    const filters: SimModule["filters"] = {
+    const filters: ModuleDefinition["filters"] = {
       crash: ({ to }, sim) => void (to === 1 && sim.fault({ kind: "crash", node: to }, 5)),
     };
     expect(seen({}, { filters })).toBe("ok n2@11 n1[]");
-    const observe: SimModule["observe"] = ({ k }, sim) =>
+    const observe: ModuleDefinition["observe"] = ({ k }, sim) =>
       void (k === "answer" && sim.fault({ kind: "pause", node: 2 }, 50));
     expect(seen({}, { observe })).toBe("ok n1@11 n2@60");
   });
