@@ -207,7 +207,7 @@ export class Orders {
     }
     const states: State[] = [];
     for (const one of (Array.isArray(made) ? made : [made]) as (Transition | null)[]) {
-      if (typeof one !== "object" || one === null || !("state" in one)) {
+      if (typeof one !== "object" || one === null || !isTransition(one)) {
         const form = "{ state, result } or a list of these";
         throw new CallError(
           call,
@@ -258,4 +258,10 @@ function freeze(value: unknown): void {
 
 function refuseChange(): never {
   throw new TypeError("a state is read-only; return a changed copy");
+}
+
+/** Any other key is probably a misspelt `result`, and would let every result pass. */
+function isTransition(made: object): boolean {
+  for (const key in made) if (key !== "state" && key !== "result") return false;
+  return "state" in made;
 }

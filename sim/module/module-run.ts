@@ -228,7 +228,9 @@ export class ModuleRun implements Check {
   untested(isWatched: boolean): Untested {
     // Listed calls are what shrinking has left of a failure. A mended protocol may refuse them all.
     const isListed = this.#world.scenario.calls !== undefined;
-    const failed = isListed ? null : failedCalls(this.history, this.workload !== null);
+    const failed = isListed
+      ? null
+      : (failedCalls(this.history, this.workload !== null) ?? this.workload?.whyUntested ?? null);
     const isBare = !this.#hasProperties && this.settling !== null && this.#scripts.length === 0;
     const [cutOff] = this.#hasProperties && this.history.length > 0 ? [] : this.#cutOff();
     return {

@@ -10,7 +10,7 @@ import { type Asked, clientsOf, type Cluster, usualTimeoutMs } from "../workload
 import { FinalClient, finalName } from "../workloads/final-client.ts";
 import { workloadOf } from "../workloads/read-workload.ts";
 import { reportOf } from "../workloads/report.ts";
-import type { Waits, Workload, WorkloadOptions } from "../workloads/workload.ts";
+import type { Done, Waits, Workload, WorkloadOptions } from "../workloads/workload.ts";
 import type { SimWorld } from "../world/world.ts";
 import type { Call } from "./api.ts";
 import { operationsOf } from "./operations.ts";
@@ -69,6 +69,15 @@ export class WorkloadRun {
 
   get isDone(): boolean {
     return this.#recovery !== null;
+  }
+
+  /** Says so if only the final client, which has no rival and meets no fault, changed anything. */
+  get whyUntested(): string | null {
+    const { isChange = ({ op }) => op !== "read" } = this.#workload;
+    const calls = this.#operations().filter(({ client }) => client !== finalName);
+    if (calls.some((call) => call.outcome === "ok" && isChange(call as Done))) return null;
+    const what = this.#options.name === "lock" ? "client held the lock" : "write succeeded";
+    return `no ${what} within durationMs`;
   }
 
   start(): void {

@@ -9,7 +9,7 @@ import type { Any, KeyValueStore } from "./api.ts";
 type RoundTrip = (path: string, thereUs: number, backUs: number, apply: () => Any) => Promise<Any>;
 
 export class KeyValueService {
-  readonly #values = new Map<string, string>();
+  readonly #values = new Map<string, string | undefined>();
   readonly #world: SimWorld;
   readonly #rng: Rng;
 
@@ -35,13 +35,13 @@ export class KeyValueService {
     return {
       read: (key) => ask("read", key, [], () => values.get(key)),
       write(key, value) {
-        const json = exactJson(value, "kv.write");
-        return ask("write", key, [json], () => void values.set(key, json));
+        const json = jsonOf(value, "kv.write");
+        return ask("write", key, [`${json}`], () => void values.set(key, json));
       },
       cas(key, expected, value) {
-        const from = expected === undefined ? undefined : exactJson(expected, "kv.cas");
-        const to = exactJson(value, "kv.cas");
-        return ask("cas", key, [`${from}`, to], () => {
+        const from = jsonOf(expected, "kv.cas");
+        const to = jsonOf(value, "kv.cas");
+        return ask("cas", key, [`${from}`, `${to}`], () => {
           const matches = canonical(values.get(key)) === canonical(from);
           if (matches) values.set(key, to);
           return `${matches}`;
@@ -49,6 +49,10 @@ export class KeyValueService {
       },
     };
   }
+}
+
+function jsonOf(value: unknown, path: string): string | undefined {
+  return value === undefined ? undefined : exactJson(value, path);
 }
 
 /** Equal for equal values, whatever the order of their keys. */

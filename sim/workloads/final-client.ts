@@ -81,6 +81,15 @@ export class FinalClient {
         return holds;
       tried.push(ended[before] as Operation);
     }
+    const denied = tried.find(({ result }) => result === false);
+    if (denied !== undefined) {
+      const holder = succeeded(ended, denied.op).findLast(
+        ({ key, result }) => key === denied.key && result !== false,
+      );
+      const released = succeeded(ended, "release").find(({ value }) => value === holder?.value);
+      const calls = [holder, released, denied].filter((call) => call !== undefined);
+      return this.#stuck("no acquire succeeded: the lock stayed taken", calls);
+    }
     return this.#stuck(`no ${tried[0]?.op ?? "call"} succeeded on any node`, tried);
   }
 
@@ -106,7 +115,10 @@ export class FinalClient {
   #stuck(what: string, calls: readonly Asked[]): Verdict {
     const named = calls.slice(0, 3);
     const errors = [...new Set(named.flatMap(({ error }) => error ?? []))].join("; ");
+    const hint = errors.includes("no answer from")
+      ? " (a slow protocol needs a longer timeoutMs; an async handler that returns undefined has not replied)"
+      : "";
     const reason = `${what} for ${this.#after.withinMs} ms after the faults ended`;
-    return violation("progress", errors === "" ? reason : `${reason}: ${errors}`, named);
+    return violation("progress", errors === "" ? reason : `${reason}: ${errors}${hint}`, named);
   }
 }

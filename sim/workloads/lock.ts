@@ -28,6 +28,8 @@ export function lock({ keys = 1, leaseMs, exclusive = true }: WorkloadOptions): 
       release: ["nothing, true or false", (reply) => reply === false || anAck[1](reply)],
     },
     reads: [],
+    isChange: (call) =>
+      isGranted(call) && (!exclusive || call.end < call.start + (leaseMs ?? Infinity)),
     *write(session) {
       const { rng } = session;
       const attempt = yield* acquire(session, rng.pick(names));

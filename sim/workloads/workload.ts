@@ -70,6 +70,8 @@ export interface Workload {
   write(session: Session): Waits<unknown>;
   /** Tries to make a change after the faults, without hiding their damage. Returns whether it succeeded. */
   probe(session: Session): Waits<boolean>;
+  /** Whether a successful call gave the checker something to check. By default, all but reads do. */
+  readonly isChange?: (call: Done) => boolean;
   /** What must hold of every history. */
   check(operations: readonly Operation[]): Verdict;
   /** What must hold of the last read on each node, sooner or later. Absent if reads are never stale. */

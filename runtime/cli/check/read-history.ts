@@ -171,8 +171,11 @@ function wholeCalls(entries: readonly Numbered[]): Operation[] {
     const until = field(entry, "end", "return") ?? null;
     const end = until === null ? null : timeOf(until, "end", line);
     const isLost = end === null || Boolean(entry.fields["error"]);
-    const said =
-      word(field(entry, "outcome", "type", "status", "ok")) ?? (isLost ? "unknown" : "ok");
+    const stated = word(field(entry, "outcome", "type", "status", "ok"));
+    // The end may be misspelt, and a call of unknown outcome is hardly checked.
+    if (end === null && stated === undefined && field(entry, "result", "output") != null)
+      throw new LineError(line, 'the call has a result, but has no "end"');
+    const said = stated ?? (isLost ? "unknown" : "ok");
     const outcome = outcomes.get(said);
     if (outcome === undefined)
       throw new LineError(line, `outcome must be ok, fail or unknown, not ${brief(said)}`);

@@ -69,10 +69,10 @@ async function runSingle(
     terminal.live ? progressOn(planned.name, terminal) : undefined,
   );
   terminal.clearProgress();
+  if (course !== undefined) plot?.(planned.name, result.ok, course);
   const files = [plan.trace, plan.dump, planned.plot].filter((path) => path !== null);
   if (flags.json === true) terminal.print(resultJson(result));
   else for (const line of runText(result, files, terminal.paint)) terminal.print(line);
-  if (course !== undefined) plot?.(planned.name, result.ok, course);
   if (planned.shrink !== null) {
     const { shrinkRun } = await import("./sim-shrink.ts");
     await shrinkRun(plan, seed, planned.shrink, terminal);

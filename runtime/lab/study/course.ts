@@ -51,8 +51,10 @@ export class CourseRecorder {
       this.#endStep();
     if (event.k === "send") this.#step.messages++;
     else if (event.k === "state") this.#hashes.set(event.n, event.hash);
-    else if (event.k === "local" && isObject(event.state)) this.#locals.set(event.n, event.state);
-    else if (event.k === "call") {
+    else if (event.k === "local") {
+      this.#hashes.set(event.n, JSON.stringify(event.state));
+      if (isObject(event.state)) this.#locals.set(event.n, event.state);
+    } else if (event.k === "call") {
       this.#calls++;
       this.#startedUs.set(event.id, event.t);
     } else if (event.k === "answer") this.#answer(event);

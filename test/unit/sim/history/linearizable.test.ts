@@ -155,6 +155,7 @@ test("a model may have several transitions: a session expires at any time, and s
 test.each<[Model, RegExp]>([
   [{ initial: new Set(), step: (state) => ({ state: state.add(1) }) }, /call 0.*read-only/],
   [{ initial: { a: [] }, step: (state) => ({ state, result: state.a.push(1) }) }, /not extensible/],
+  [{ initial: 0, step: () => ({ state: 0, output: 0 }) }, /must return \{ state, result \}/],
   [{ initial: 0, step: () => [true, 1] as never }, /must return \{ state, result \}/],
 ])("a model that modifies its state or returns none is refused (%#)", (model, message) => {
   expect(() => checkLinearizable(model, serial({}))).toThrow(message);

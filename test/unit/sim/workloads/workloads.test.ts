@@ -138,3 +138,18 @@ describe("workloads", () => {
     },
   );
 });
+
+test("a lock that only the final client gets has tested nothing", () => {
+  const { untested } = run("lock", (node) => ({
+    request: (_data, reply) => reply(node.nowMs > 2005),
+  }));
+  expect(untested).toEqual({ "failed-calls": "no client held the lock within durationMs" });
+});
+
+test("a lock that stays taken is reported with its last grant and release", () => {
+  let grants = 0;
+  const { violations } = run("lock", () => ({
+    request: ({ op }, reply) => reply(op === "release" || grants++ === 0),
+  }));
+  expect(violations[0]?.detail).toMatch(/stayed taken.*acquire.*release.*acquire/s);
+});

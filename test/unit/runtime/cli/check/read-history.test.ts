@@ -99,6 +99,7 @@ test.each([
   ["expected EDN, JSON", `${table[0]}\nhello`],
   ["invalid JSON", `${json[0]}\n{"process":1,}`],
   ["is never closed", `${json[0]}\n{"process":1,\n${json[1]}`],
+  ['has no "end"', '\n{"op":"read","result":9,"start":1,"finish":2}'],
   ["has no result", '\n{"op":"read","start":1,"end":2}'],
 ])("refuses by line: %s", (message, text) => {
   expect(() => readHistory(text)).toThrow(
