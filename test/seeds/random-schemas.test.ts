@@ -1,0 +1,11 @@
+import { expect, onTestFinished, test } from "vitest";
+import { sqliteStores } from "../../runtime/lab/disk/sqlite-disk.ts";
+import { drawScenario } from "../../sim/random-schema/scenario.ts";
+import { runScenario } from "../../sim/run/run.ts";
+
+test("CT06: seed sweep/9296: a rebuilt node needs no tombstone for an insert that no node holds", () => {
+  const [seed, storeFactory] = ["sweep/9296", sqliteStores()];
+  onTestFinished(() => storeFactory.dispose());
+  const result = runScenario(drawScenario(seed, 2), { seed, storeFactory });
+  expect(result).toMatchObject({ ok: true, violations: [] });
+});
