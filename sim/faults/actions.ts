@@ -50,7 +50,7 @@ export function strikeText(
   const names = (...group: number[]): string => group.map((i) => nodes[i]?.name).join(" ");
   const [near = [], far = []] = fault?.kind === "partition" ? fault.groups : [];
   const step = {
-    receive: `is about to receive ${name} from ${names(peer)}`,
+    receive: `${afterMs > 0 ? "receives" : "is about to receive"} ${name} from ${names(peer)}`,
     request: `is asked to ${name || "serve a request"}`,
     send: `sends ${name} to ${names(peer)}`,
     reply: name === "refusal" ? "refuses a request" : `replies to ${name || "a request"}`,
@@ -77,6 +77,6 @@ export function strikeText(
     duplicate: "copies of such messages stay in the network",
   }[action];
   const lastsMs = Math.min(forMs, Math.ceil(scenario.durationMs - kernel.nowUs / 1000));
-  const earlier = afterMs > 0 ? ` (${afterMs} ms ago)` : "";
-  return `${names(n)} ${step}${earlier}, and ${effect} for ${lastsMs} ms${heals ? "; earlier faults end" : ""}`;
+  const later = afterMs > 0 ? `${afterMs} ms later ` : "";
+  return `${names(n)} ${step}, and ${later}${effect} for ${lastsMs} ms${heals ? "; earlier faults end" : ""}`;
 }

@@ -67,7 +67,9 @@ export function operationText({ op, key, value, result, outcome }: Operation): s
   const given = [key, value].filter((part) => (part ?? null) !== null);
   const asked = [op, ...given.map(brief)].join(" ");
   if (outcome !== "ok") return `${asked} (${outcome === "fail" ? "failed" : "outcome unknown"})`;
-  const isAck = (value ?? null) !== null && (result === null || isEqual(result, value));
+  // Jepsen repeats the argument of a write. The same number from an `append` or `add` may be a position or a sum.
+  const isEcho = ["write", "put", "cas"].includes(op) && isEqual(result, value);
+  const isAck = (value ?? null) !== null && (result === null || isEcho);
   return result === undefined || isAck ? asked : `${asked} → ${brief(result)}`;
 }
 

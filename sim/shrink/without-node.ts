@@ -5,10 +5,16 @@ import type { Fault, Scenario, Workload } from "../scenario/scenario.ts";
 export function withoutNode(scenario: Scenario, node: number): Scenario | null {
   if (scenario.nodes.length <= 1) return null;
   const moved = (n: number): number => (n > node ? n - 1 : n);
+  // Default names follow the numbers, so that `n1` is the node whose `n` is 1.
+  const isNumbered = scenario.nodes.every(({ name }, n) => name === `n${n}`);
+  const renamed = <T extends { readonly name: string }>(one: T): T =>
+    isNumbered && /^n[1-9]\d*$/.test(one.name)
+      ? { ...one, name: `n${moved(Number(one.name.slice(1)))}` }
+      : one;
   const faults: Fault[] = [];
   for (const fault of scenario.faults) {
     const left = withoutNodeInFault(fault, node, moved);
-    if (left !== null) faults.push(left);
+    if (left !== null) faults.push(left.kind === "join" ? renamed(left) : left);
   }
   const workload: Workload[] = [];
   for (const work of scenario.workload) {
@@ -27,7 +33,7 @@ export function withoutNode(scenario: Scenario, node: number): Scenario | null {
   if (seeds?.length === 0) return null;
   return {
     ...scenario,
-    nodes: scenario.nodes.filter((_, n) => n !== node),
+    nodes: scenario.nodes.filter((_, n) => n !== node).map(renamed),
     faults,
     workload,
     ...(calls && { calls }),

@@ -38,6 +38,7 @@ test("FB06: a stale read shrinks to a story of one screen", () => {
   const options = { seed: seedOf(bug), use: zoo };
   const small = shrink({ ...swarmScenario(options.seed), params: { bug } }, options);
   expect(small?.size).toMatchObject({ nodes: 3, faults: 1, calls: 2 });
+  expect(small?.scenario.nodes.map(({ name }) => name)).toEqual(["n0", "n1", "n2"]);
   const trace: string[] = [];
   const run = createRun(small?.scenario as Scenario, {
     ...options,
@@ -45,7 +46,7 @@ test("FB06: a stale read shrinks to a story of one screen", () => {
   });
   run.step(Infinity);
   const story = run.world.violations.flatMap((violation) => shortStory(run, trace, violation));
-  expect(story.length).toBeLessThan(20);
+  expect(story.length).toBeLessThanOrEqual(32);
   expect(story.join("\n")).toMatch(
     /role=leader.*✗ \w+ asks n\d: write.*✗ \w+ asks n\d: read.*not linearizable/s,
   );

@@ -1,5 +1,7 @@
 /** Finds the part of a run that explains its first violation. */
+import { finalName } from "../../sim/workloads/final-client.ts";
 import { Kind } from "./kinds.ts";
+import { isFailure, type ModuleEvents } from "./module-events.ts";
 import { sideObject, type Trace } from "./trace.ts";
 import type { TraceIndex } from "./trace-index.ts";
 
@@ -12,11 +14,15 @@ export interface Failure {
   /** What led to it happened between these times. A check at the end of a run may report it long after `to`. */
   readonly from: number;
   readonly to: number;
+  /** Whether the times frame the moment at which progress stopped, rather than the calls. */
+  readonly isStall: boolean;
 }
 
 /** How far the frame reaches back from a violation that names no calls: about as much as can be labelled. */
 const maxSteps = 24;
 const maxMessages = 120;
+/** How many successful calls, and how many faults, the frame of a stall reaches back. */
+const maxBeforeStall = 4;
 /** These go on while nothing happens, or are due at the end of every run. */
 const routine: readonly number[] = [
   Kind.send,
@@ -31,16 +37,42 @@ export function failureOf(trace: Trace, { marks, module }: TraceIndex): Failure 
   const mark = marks.find(({ kind }) => kind === "violation");
   if (mark === undefined) return null;
   const { event, text } = mark;
-  const { calls: ids } = sideObject(trace, trace.ref[event] as number);
+  const { calls: ids, check } = sideObject(trace, trace.ref[event] as number);
   const calls = (Array.isArray(ids) ? ids : []).flatMap((id: number) => module.calls.get(id) ?? []);
+  const stall = check === "finally:progress" ? stallOf(trace, module, calls) : [];
+  const isStall = stall.length > 0;
+  const framed = isStall ? stall : calls;
   const events =
-    calls.length > 0
-      ? calls.flatMap((call) => [call, module.otherEnd.get(call) ?? call])
+    framed.length > 0
+      ? framed.flatMap((call) => [call, module.otherEnd.get(call) ?? call])
       : stepsBefore(trace, event);
   const times = events.map((i) => trace.t[i] as number).sort((a, b) => a - b);
   const [from, last] = [times[0] ?? 0, times.at(-1) ?? mark.t];
-  const isNear = calls.length === 0 && (mark.t - last <= 2 * (last - from) || last === from);
-  return { event, text, calls: new Set(calls), from, to: isNear ? mark.t : last };
+  const isNear = framed.length === 0 && (mark.t - last <= 2 * (last - from) || last === from);
+  return { event, text, calls: new Set(calls), from, to: isNear ? mark.t : last, isStall };
+}
+
+/** The last calls that succeeded and the faults around them. The final client's tries show only that it was too late. */
+function stallOf(
+  trace: Trace,
+  { calls, otherEnd }: ModuleEvents,
+  named: readonly number[],
+): number[] {
+  const isEarly = (call: number): boolean =>
+    sideObject(trace, trace.ref[call] as number)["client"] !== finalName;
+  const served = [...calls.values()]
+    .filter(
+      (call) =>
+        otherEnd.has(call) && !isFailure(trace, otherEnd.get(call) as number) && isEarly(call),
+    )
+    .slice(-maxBeforeStall);
+  const faults: number[] = [];
+  for (let i = 0; i < trace.count; i++) {
+    if (trace.kind[i] !== Kind.fault) continue;
+    faults.push(i);
+    if (i > (served.at(-1) ?? -1)) break;
+  }
+  return [...served, ...faults.slice(-maxBeforeStall), ...named.filter(isEarly)];
 }
 
 function stepsBefore({ kind, t, header }: Trace, violation: number): number[] {

@@ -1,5 +1,6 @@
 /** What a module adds to a trace: its clients' calls, its notes, and the states of its own protocol. */
 import { isObject } from "../../core/base/is-object.ts";
+import { finalName } from "../../sim/workloads/final-client.ts";
 import { formatValue } from "./format.ts";
 import { Kind } from "./kinds.ts";
 import type { JsonObject } from "./ingest/line-fields.ts";
@@ -82,15 +83,20 @@ export function moduleTitle(trace: Trace, i: number): string | null {
   const line = lineOf(trace, i);
   const name = nodeName(trace, trace.node[i] as number);
   const { client, error } = line;
+  const caller = client === finalName ? "the final client" : String(client);
   switch (trace.kind[i]) {
     case Kind.call:
-      return short(
-        `${String(client)} calls ${name}: ${statementsOf(line)[0] ?? stateText(line["data"])}`,
-      );
-    case Kind.answer:
+      return short(`${caller} calls ${name}: ${statementsOf(line)[0] ?? stateText(line["data"])}`);
+    case Kind.answer: {
+      // A protocol of one's own knows no HTTP statuses.
+      const text =
+        trace.header.module === "protocol"
+          ? answerText(line) || "ok"
+          : `${trace.value[i]} ${answerText(line)}`;
       return trace.value[i] === 0
-        ? `${name} does not answer ${String(client)}`
-        : short(`${name} answers ${String(client)}: ${trace.value[i]} ${answerText(line)}`.trim());
+        ? `${name} does not answer ${caller}`
+        : short(`${name} answers ${caller}: ${text}`.trim());
+    }
     case Kind.fail:
       return short(`a transaction fails on ${name}: ${String(error)}`);
     case Kind.note: {

@@ -26,8 +26,8 @@ import { EmptyImages } from "../disk/empty-images.ts";
 import { storesFrom } from "../disk/sqlite-disk.ts";
 import { allowAwait } from "./allow-await.ts";
 import { arbitraryOf, clusters, isArbitrary, steps } from "./arbitraries.ts";
-import { createRun } from "./run.ts";
-import { storyOf } from "./story.ts";
+import { createRun, type Run } from "./run.ts";
+import { shortStory } from "./short-story.ts";
 import { TestTally } from "./test-tally.ts";
 import { type ClusterCase, type Transaction, TransactionClients } from "./transactions.ts";
 
@@ -206,10 +206,11 @@ function prepare(test: AnyTest) {
     const use = { ...module, clients: { ...module.clients, ...clients.scripts } };
     const lines: string[] = [];
     const storeFactory = hasProtocol ? undefined : storesFrom(images, {}, fastFolder());
+    let run: Run;
     let result: RunResult;
     try {
       const seed = scenario.seed ?? "0";
-      const run = createRun(scenario, {
+      run = createRun(scenario, {
         seed,
         use,
         checks,
@@ -232,7 +233,10 @@ function prepare(test: AnyTest) {
     file ??= join(mkdtempSync(join(tmpdir(), "patina-failure-")), "trace.ndjson");
     mkdirSync(dirname(file), { recursive: true });
     writeFileSync(file, lines.join(""));
-    const story = [...storyOf(scenario, lines), `to watch it: npx patina replay ${file}`];
+    const story = [
+      ...shortStory(run, lines, result.violations[0]),
+      `to watch it: npx patina replay ${file}`,
+    ];
     stories.set(one, `\n${story.map((line) => `  ${line}\n`).join("")}`);
     throw new Error(why);
   };

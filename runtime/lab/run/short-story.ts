@@ -1,4 +1,5 @@
-/** Tells a shrunk run on one screen: its faults, its calls and the changes of role, up to the violation. */
+/** Tells a shrunk run on one screen: its faults, calls, states and messages, up to the violation. */
+import { isObject } from "../../../core/base/is-object.ts";
 import { parseTraceLine, type TraceEvent } from "../../../core/trace/trace-event.ts";
 import { operationText } from "../../../sim/history/operation.ts";
 import type { Call } from "../../../sim/module/api.ts";
@@ -6,13 +7,15 @@ import { operationsOf } from "../../../sim/module/operations.ts";
 import type { Run } from "../../../sim/run/run.ts";
 import { finalName } from "../../../sim/workloads/final-client.ts";
 import type { Violation } from "../../../sim/world/world.ts";
-import { settingOf, textOf } from "./story.ts";
+import { settingOf, textOf } from "./event-text.ts";
 
 const maxEvents = 30;
 const maxWidth = 110;
+/** A request with other fields than these is printed as JSON. */
+const operationFields = ["op", "key", "value", "from", "to", "owner"];
 
 /** What is left out first comes first. */
-const ranks = { failedCall: 0, state: 1, call: 2, fault: 3, conflict: 4 };
+const ranks = { message: 0, state: 1, failedCall: 2, role: 3, call: 4, fault: 5, conflict: 6 };
 
 interface Line {
   readonly t: number;
@@ -21,16 +24,19 @@ interface Line {
 }
 
 /** @param trace the lines of the run's trace */
-export function shortStory(run: Run, trace: readonly string[], violation: Violation): string[] {
-  const { check, detail, calls = [], atMs } = violation;
+export function shortStory(run: Run, trace: readonly string[], violation?: Violation): string[] {
+  const { calls = [], atMs = Infinity } = violation ?? {};
   const endMs =
     calls.length === 0 ? atMs : Math.max(...calls.map((id) => run.history[id]?.endMs ?? atMs));
   const events = trace.slice(1).map((line) => parseTraceLine(line) as TraceEvent);
-  const lines = linesOf(
+  let lines = linesOf(
     run,
     events.filter(({ t }) => t / 1000 <= endMs),
     calls,
   );
+  // A few of the messages or states would read as if there had been no others.
+  for (const detail of [ranks.message, ranks.state])
+    if (lines.length > maxEvents) lines = lines.filter(({ rank }) => rank !== detail);
   const kept = new Set(lines.toSorted((a, b) => a.rank - b.rank).slice(-maxEvents));
   const drift = (run.scenario.clocks.timerDriftPpmMax ?? 0) / 10_000;
   return [
@@ -39,12 +45,25 @@ export function shortStory(run: Run, trace: readonly string[], violation: Violat
     ...lines
       .filter((line) => kept.has(line))
       .map(({ t, text, rank }) => {
-        const short = text.length > maxWidth ? `${text.slice(0, maxWidth - 1)}…` : text;
+        const isOfNode = rank <= ranks.state || rank === ranks.role;
+        const short = isOfNode && text.length > maxWidth ? `${text.slice(0, maxWidth - 1)}…` : text;
         return `${(t / 1000).toFixed(1).padStart(8)} ms ${rank === ranks.conflict ? "✗" : " "} ${short}`;
       }),
     ...(kept.size < lines.length ? [`(the trace has ${lines.length - kept.size} more)`] : []),
-    `✗ ${check}: ${calls.length > 0 ? detail.split("\n")[0] : detail}`,
+    ...(violation === undefined ? [] : [verdictOf(run, violation)]),
   ];
+}
+
+function verdictOf({ world }: Run, { check, node, detail, calls = [] }: Violation): string {
+  const where = node === undefined ? "" : ` on ${world.nodes[node]?.name}`;
+  return `✗ ${check}${where}: ${calls.length > 0 ? detail.split("\n")[0] : detail}`;
+}
+
+function fieldsText(data: unknown): string {
+  if (!isObject(data)) return JSON.stringify(data);
+  return Object.entries(data)
+    .map(([key, value]) => `${key}=${typeof value === "string" ? value : JSON.stringify(value)}`)
+    .join(" ");
 }
 
 function linesOf(
@@ -59,6 +78,7 @@ function linesOf(
   );
   const told = new Set<number>();
   const roles = new Map<number, string>();
+  const sent = new Map<number, unknown>();
   return events.flatMap((event): Line | Line[] => {
     const line = (rank: number, text = textOf(event, name)) =>
       text === null ? [] : { t: event.t, text, rank };
@@ -68,26 +88,35 @@ function linesOf(
         if (event.k === "fault" && struckAt.has(event.t)) told.add(event.id);
         return told.has(event.id) ? [] : line(ranks.fault);
       case "note":
-        return event.client === "trigger" ? line(ranks.fault, event.text) : line(ranks.state);
+        return event.client === "trigger" ? line(ranks.fault, event.text) : line(ranks.role);
+      case "send":
+        if (event.data !== undefined) sent.set(event.m, event.data);
+        return [];
+      case "recv": {
+        if (!sent.has(event.m)) return [];
+        const text = fieldsText(sent.get(event.m)).replace(/^kind=/, "");
+        return line(ranks.message, `${name(event.n)} receives from ${name(event.from)}: ${text}`);
+      }
       case "local": {
         // Text and flags name a node's role; numbers change all the time.
         const fields = Object.entries(typeof event.state === "object" ? (event.state ?? {}) : {});
         const role = fields.filter(([, value]) => /string|boolean/.test(typeof value)).join();
         const before = roles.get(event.n) ?? role;
         roles.set(event.n, role);
-        const state = fields.map(
-          ([key, value]) => `${key}=${typeof value === "string" ? value : JSON.stringify(value)}`,
-        );
-        return role === before ? [] : line(ranks.state, `${name(event.n)}: ${state.join(" ")}`);
+        if (event.t === 0 && role === before) return [];
+        const text = `${name(event.n)}: ${fieldsText(event.state)}`;
+        return line(role === before ? ranks.state : ranks.role, text);
       }
       case "call":
       case "answer": {
         const call = history[event.id] as Call;
         const usual =
           call.answer?.ok === false && !call.answer.mayHaveRun ? ranks.failedCall : ranks.call;
-        const rank = conflicts.includes(call.id) ? ranks.conflict : usual;
-        if (call.client === finalName && rank !== ranks.conflict) return [];
+        // The last client's many tries matter only as the cause of states and messages.
+        const other = call.client === finalName ? ranks.state : usual;
+        const rank = conflicts.includes(call.id) ? ranks.conflict : other;
         if (typeof call.data?.op !== "string") return line(rank);
+        if (Object.keys(call.data).some((key) => !operationFields.includes(key))) return line(rank);
         if (event.k === "answer") return [];
         const text = operationsOf([call], () =>
           "owner" in call.data ? { value: call.data.owner } : {},

@@ -80,10 +80,11 @@ export class HistoryView extends CanvasView {
   }
 }
 
-/** The cursor in milliseconds; undefined while it is on the conflict, so that the picture holds still. */
+/** The cursor in milliseconds; while it is on the failure, a fixed time or none, so that the picture holds still. */
 function aroundOf({ loaded: { failure }, state: { t, event } }: Scene): number | undefined {
   if (failure === null || failure.calls.size === 0) return t / 1000;
-  return (t >= failure.from && t <= failure.to) || event >= failure.event ? undefined : t / 1000;
+  const still = failure.isStall ? failure.from / 1000 : undefined;
+  return (t >= failure.from && t <= failure.to) || event >= failure.event ? still : t / 1000;
 }
 
 function pictureOf(scene: Scene, width: number, height?: number): HistoryPicture {

@@ -255,6 +255,40 @@ test("the counterexample of an async protocol has its smallest request and the r
   await expect(done).rejects.toThrow(/asks n0: \{"put":7\}.*"stored 7"/s);
 });
 
+test("a story ends with an early conflict, however many calls follow", async () => {
+  const protocol = () => ({
+    request: ({ op }: { op: string }) => Promise.resolve(op === "read" ? [] : 0),
+  });
+  const cluster = { nodes: 2, durationMs: 3000 };
+  const done = assertCluster({ trace, cluster, workload: "log", protocol }, once);
+  await expect(done).rejects.toThrow(/ms ✗ c\d asks n\d: append.*✗ finally:log: /s);
+});
+
+test("a story with room has the messages, the states and a result that equals the argument", async () => {
+  const done = assertCluster(
+    {
+      trace,
+      cluster: { nodes: 2, durationMs: 300 },
+      maxTransactions: 1,
+      transactions: fc.constant({ op: "append", value: 4 }),
+      protocol(node) {
+        let last = 0;
+        return {
+          answer: (_, { value }) => (last = value),
+          request: ({ value }) =>
+            node
+              .quorum(node.peers, { kind: "copy", value }, 1, { timeoutMs: 100 })
+              .then(() => value),
+          state: () => ({ last }),
+        };
+      },
+      always: { silent: ({ history }) => !history[0]?.answer },
+    },
+    once,
+  );
+  await expect(done).rejects.toThrow(/append 4 → 4.*receives from n\d: copy value=4.*n\d: last=4/s);
+});
+
 test.each(["1", "2"])(
   "copies of an empty database give the same run as new ones, with the schema of seed %s",
   (seed) => {

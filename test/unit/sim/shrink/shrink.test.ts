@@ -77,6 +77,7 @@ test("SI26: removing a node removes every reference to it, and renumbers the oth
   );
   if (!parsed.ok) throw new Error(parsed.error);
   const fewer = withoutNode(parsed.scenario, 1);
+  expect(fewer?.nodes).toEqual(parsed.scenario.nodes.slice(0, -1));
   expect(fewer?.nodes).toHaveLength(3);
   expect(fewer?.workload.map((work) => ("nodes" in work ? work.nodes : work.node))).toEqual([
     [2],

@@ -185,6 +185,22 @@ describe("a failure", () => {
     const { from, to } = freshState(initialState, load(header(), ...events, end(13 * s)));
     expect([from, to]).toEqual([1 * s - 160, 1 * s + 2160]);
   });
+
+  test("of progress opens on the last success and the fault, not on the final client's tries", () => {
+    const call = (t: number, id: number, client: string) => [
+      { t, k: "call", n: 0, id, client, op: "request", statements: [], data: { op: "acquire" } },
+      { t: t + 10, k: "answer", n: 0, id, client, status: 200, value: id === 0 },
+    ];
+    const { failure, trace } = load(
+      header(3, { module: { clients: ["c0", "final"], protocol: true } }),
+      ...call(1 * s, 0, "c0"),
+      cut(2 * s, [0], [1]),
+      ...call(32 * s, 1, "final"),
+      { ...violation(33 * s), check: "finally:progress", calls: [1] },
+    );
+    expect(failure).toMatchObject({ from: 1 * s, to: 2 * s });
+    expect(titleOf(trace, 4)).toBe("n0 answers the final client: false");
+  });
 });
 
 describe("a module", () => {

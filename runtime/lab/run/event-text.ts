@@ -1,28 +1,8 @@
-/**
- * Summarizes a small run in a few lines: its faults, calls and answers, up to the first violation.
- */
-import { parseTraceLine, type TraceEvent } from "../../../core/trace/trace-event.ts";
+/** The setting and the events of a run in words. */
+import type { TraceEvent } from "../../../core/trace/trace-event.ts";
 import type { Fault, Scenario } from "../../../sim/scenario/scenario.ts";
 
-const maxLines = 60;
 const maxCharacters = 200;
-
-/** @param trace the lines of the run's trace */
-export function storyOf(scenario: Scenario, trace: readonly string[]): string[] {
-  const events = trace.slice(1).map((line) => parseTraceLine(line) as TraceEvent);
-  const end = events.findIndex(({ k }) => k === "violation");
-  const lines = events.slice(0, end < 0 ? undefined : end + 1).flatMap((event) => {
-    const text = textOf(event, (n) => scenario.nodes[n]?.name ?? `n${n}`);
-    return text === null ? [] : [`${(event.t / 1000).toFixed(1).padStart(8)} ms  ${text}`];
-  });
-  return [
-    settingOf(scenario),
-    ...(lines.length > maxLines
-      ? [`(${lines.length - maxLines} earlier lines are in the trace)`]
-      : []),
-    ...lines.slice(-maxLines),
-  ];
-}
 
 export function settingOf({ nodes, network: { latencyMs, loss, duplicate } }: Scenario): string {
   return [
@@ -57,8 +37,6 @@ export function textOf(event: TraceEvent, name: (n: number) => string): string |
     }
     case "note":
       return `${event.client ?? "note"}: ${event.text}`;
-    case "violation":
-      return `✗ ${event.check}${event.n === undefined ? "" : ` on ${name(event.n)}`}: ${event.detail}`;
     default:
       return null;
   }
