@@ -151,7 +151,7 @@ describe("settings and interrupts", () => {
       await client.ask("BEGIN; SET LOCAL statement_timeout = 60000; SHOW statement_timeout"),
     ).toContain("row 1min;");
     expect(await client.ask("COMMIT; SHOW statement_timeout")).toContain("row 90s;");
-    expect(await client.ask("SET TIME ZONE 'Asia/Tokyo'")).toBe("ERROR 0A000; ready I");
+    expect(await client.ask("SET DateStyle = German")).toBe("ERROR 0A000; ready I");
     expect(await client.ask("SHOW nothing")).toBe("ERROR 42704; ready I");
     expect(await client.ask("SET server_version = '1'")).toBe("ERROR 55P02; ready I");
     const id = client.greeting.find((line) => line.startsWith("key "))?.split(" ")[1];

@@ -9,8 +9,9 @@ import {
   type ScalarName,
   type Stored,
   type TextForm,
-  textForms,
+  styledForm,
   textOf,
+  usualStyle,
 } from "./text-forms.ts";
 
 export type Elements = readonly (Stored | null)[];
@@ -75,8 +76,8 @@ function unquote(spaced: string, literal: string): string | null {
 const quote = (text: string): string =>
   /^(?:null)?$|[{}",\\ \t-\r]/i.test(text) ? `"${text.replace(/["\\]/g, "\\$&")}"` : text;
 
-export function arrayForm(element: ScalarName): TextForm {
-  const form: TextForm = textForms[element];
+export function arrayForm(element: ScalarName, style = usualStyle): TextForm {
+  const form = styledForm(element, style);
   return {
     parse: (text) =>
       storedArray(splitArray(text).map((item) => (item === null ? null : form.parse(item)))),

@@ -20,9 +20,12 @@ import {
   type Stored,
   type TextForm,
   textForms,
+  styledForm,
   textOf,
+  usualStyle,
 } from "./text-forms.ts";
-import { clockText, day, floorTo, timestampText } from "./times.ts";
+import { clockText, dateText, day, floorTo, timestampText } from "./times.ts";
+import { fromLocal, toLocal } from "./time-zones.ts";
 
 const integerNames = { int2: "smallint", int4: "integer", int8: "bigint", oid: "oid" } as const;
 export const integerNameOf = (type: string) =>
@@ -39,17 +42,19 @@ function scalarName(type: string): ScalarName {
 const elementOf = (type: string): ScalarName | null =>
   type.endsWith("[]") ? scalarName(type.slice(0, -2)) : null;
 
-function formOf(type: string): TextForm {
+export function formOf(type: string, style = usualStyle): TextForm {
   const element = elementOf(type);
-  return element === null ? textForms[scalarName(type)] : arrayForm(element);
+  return element === null ? styledForm(scalarName(type), style) : arrayForm(element, style);
 }
 
 /** A cast to the same type checks the value and gives its usual stored form. */
-export function cast(value: Stored, from: string, to: string): Stored | null {
+export function cast(value: Stored, from: string, to: string, style = usualStyle): Stored | null {
   const [fromElement, toElement] = [elementOf(from), elementOf(to)];
   if (fromElement !== null && toElement !== null) {
     const elements = elementsOf(value, fromElement);
-    return storedArray(elements.map((v) => (v === null ? null : cast(v, fromElement, toElement))));
+    return storedArray(
+      elements.map((v) => (v === null ? null : cast(v, fromElement, toElement, style))),
+    );
   }
   if (from === "bool" && isText(to)) return String(booleanOf(value));
   if (from === "bool" && isNumber(to)) return booleanOf(value) ? 1n : 0n;
@@ -58,13 +63,14 @@ export function cast(value: Stored, from: string, to: string): Stored | null {
   if (from === "bytea" && to === "bytea") return bytesOf(value);
   if (from === "jsonb" && (to === "bool" || isNumber(to))) return castJsonb(textOf(value), to);
   if (isInstant(from) && (isInstant(to) || to === "time")) {
-    const instant = instantOf(value);
-    const midnight = floorTo(instant, day);
-    if (to === "time") return clockText(instant - midnight);
-    if (to === "date") return textForms.date.format(value);
-    return timestampText(from === "date" ? midnight : instant);
+    const stored = from === "date" ? floorTo(instantOf(value), day) : instantOf(value);
+    if (to === "timestamptz")
+      return timestampText(from === to ? stored : fromLocal(style.zone, stored));
+    const local = from === "timestamptz" ? toLocal(style.zone, stored) : stored;
+    if (to === "time") return clockText(local - floorTo(local, day));
+    return to === "date" ? dateText(local) : timestampText(local);
   }
-  return formOf(to).parse(formOf(from).format(value));
+  return formOf(to, style).parse(formOf(from, style).format(value));
 }
 
 function castNumber(value: Stored, from: string, to: string): Stored {
@@ -100,16 +106,18 @@ function castJsonb(document: string, to: string): Stored | null {
 }
 
 /** `to_json()`. */
-export function toJson(value: Stored | null, type: string): string {
+export function toJson(value: Stored | null, type: string, style = usualStyle): string {
   if (value === null) return "null";
   const element = elementOf(type);
   if (element !== null) {
-    const items = elementsOf(value, element).map((item) => toJson(item, element));
+    const items = elementsOf(value, element).map((item) => toJson(item, element, style));
     return `[${items.join(",")}]`;
   }
   if (type === "bool") return String(booleanOf(value));
-  const text = formOf(type).format(value);
+  const text = formOf(type, style).format(value);
   if (type.startsWith("json")) return text;
   if (isNumber(type) && type !== "oid" && !text.endsWith("Infinity")) return text;
-  return JSON.stringify(isInstant(type) ? text.replace(" ", "T").replace("+00", "+00:00") : text);
+  return JSON.stringify(
+    isInstant(type) ? text.replace(" ", "T").replace(/T[\d:.]+[+-]\d\d(?!:)/, "$&:00") : text,
+  );
 }

@@ -23,16 +23,19 @@ import {
   type Stored,
   textForms,
   textOf as text,
+  type TimeStyle,
+  usualStyle,
 } from "./text-forms.ts";
 import {
   addToInstant,
   extract,
   intervalArithmetic,
   intervalOf,
-  truncate,
+  truncateIn,
 } from "./time-arithmetic.ts";
 import { formatTime } from "./time-format.ts";
 import { dateText, day, floorTo, second, timestampText } from "./times.ts";
+import { fromLocal, toLocal, utc, zoneAtOffset, zoneCalled } from "./time-zones.ts";
 
 const int = (value: Stored): number => Number(integerOf(value, "integer"));
 const json = (value: Stored): Json => parseJson(text(value));
@@ -40,9 +43,12 @@ const json = (value: Stored): Json => parseJson(text(value));
 const strings = (array: Stored): string[] =>
   (json(array).items ?? []).filter((item) => item.text !== "null").map(stringOf);
 
+const styleOf = ([zone, intervals = ""]: readonly Stored[]): TimeStyle =>
+  zone === undefined ? usualStyle : { zone: text(zone), intervals: text(intervals) };
+
 /** Parameters with a default are optional. */
 const strict = {
-  pg_cast: (value, from, to) => cast(value, text(from), text(to)),
+  pg_cast: (value, from, to, ...style) => cast(value, text(from), text(to), styleOf(style)),
   pg_arith: (operator, type, a, b) => arithmetic(text(operator), text(type), a, b),
   pg_math: (name, type, x, places = 0n) => math(text(name), text(type), x, places),
   pg_fit: (value, size, scale = "") =>
@@ -52,8 +58,8 @@ const strict = {
     throw new PgError(text(code), text(message));
   },
 
-  pg_time_add: (time, interval, sign) =>
-    timestampText(addToInstant(instantOf(time), intervalOf(interval), integerOf(sign))),
+  pg_time_add: (time, interval, sign, zone = utc) =>
+    timestampText(addToInstant(instantOf(time), intervalOf(interval), integerOf(sign), text(zone))),
   pg_time_diff(a, b) {
     const micros = instantOf(a) - instantOf(b);
     return intervalText({ months: 0, days: Number(micros / day), micros: micros % day });
@@ -65,10 +71,20 @@ const strict = {
     const { months, days, micros } = intervalOf(interval);
     return checkedInteger(BigInt(months * 30 + days) * day + micros, "bigint");
   },
-  pg_date_trunc: (field, time) => timestampText(truncate(text(field), instantOf(time))),
+  pg_date_trunc: (field, time, zone = utc) =>
+    timestampText(truncateIn(text(zone), text(field), instantOf(time))),
+  /** The zone that an argument of the type `text` or `interval` means. */
+  pg_zone(given, type) {
+    if (type === "text") return zoneCalled(text(given));
+    const { months, days, micros } = intervalOf(given);
+    if (months === 0 && days === 0) return zoneAtOffset(micros);
+    throw new PgError("22023", "an interval time zone must not include months or days");
+  },
+  pg_at_zone: (time, type, zone) =>
+    timestampText((type === "timestamp" ? fromLocal : toLocal)(text(zone), instantOf(time))),
   /** A `numeric` is cut to 15 digits: rounded, the epoch of a day's last microsecond would be in the next day. */
-  pg_extract(field, type, value, result = "") {
-    const found = extract(text(field), text(type), value);
+  pg_extract(field, type, value, result = "", zone = utc) {
+    const found = extract(text(field), text(type), value, text(zone));
     if (result === "float8") return Number(found);
     if (result !== "numeric" || typeof found === "bigint" || Math.abs(found) < 1e9) return found;
     const micros = BigInt(found.toFixed(6).replace(".", ""));
@@ -76,7 +92,7 @@ const strict = {
       `${floorTo(micros, 10n ** BigInt(String(micros).replace("-", "").length - 15))}e-6`,
     );
   },
-  pg_to_char: (time, format) => formatTime(instantOf(time), text(format)),
+  pg_to_char: (time, format, zone = utc) => formatTime(instantOf(time), text(format), text(zone)),
   pg_to_timestamp(value) {
     // PostgreSQL rounds after moving to its own epoch. Clamping keeps infinity out of range.
     const epoch = 946_684_800;
@@ -138,7 +154,7 @@ const strict = {
     ),
   pg_jsonb_set: (document, path, value, create = 1n) =>
     jsonbText(withValue(json(document), json(path).items ?? [], json(value), booleanOf(create))),
-  pg_to_json: (value, type) => toJson(value, text(type)),
+  pg_to_json: (value, type, ...style) => toJson(value, text(type), styleOf(style)),
   pg_uuid(random) {
     const digits = textForms.uuid.format(random);
     const variant = (8 | (Number.parseInt(digits[19] as string, 16) & 3)).toString(16);

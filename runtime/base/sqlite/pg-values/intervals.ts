@@ -68,6 +68,21 @@ export function intervalText({ months, days, micros }: Interval): string {
   return parts.join(" ");
 }
 
+/** As `IntervalStyle = iso_8601` writes it. */
+export function isoIntervalText({ months, days, micros }: Interval): string {
+  const written = (counts: Record<string, number | bigint>): string =>
+    Object.entries(counts)
+      .map(([letter, n]) => (n ? `${n}${letter}` : ""))
+      .join("");
+  const date = written({ Y: Math.trunc(months / 12), M: months % 12, D: days });
+  const clock = written({
+    H: micros / hour,
+    M: (micros % hour) / minute,
+    S: Number(micros % minute) / 1e6,
+  });
+  return clock === "" ? `P${date || "T0S"}` : `P${date}T${clock}`;
+}
+
 const amount = String.raw`([+-]?(?:\d{1,19}(?:\.\d{0,30})?|\.\d{1,30}))`;
 const isoPart = (letter: string): string => `(?:${amount}${letter})?`;
 const isoSyntax = new RegExp(

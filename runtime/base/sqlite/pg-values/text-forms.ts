@@ -1,6 +1,6 @@
 /** For each of PostgreSQL's types, how its text becomes a stored value and back. */
 import { isUtf8 } from "node:buffer";
-import { intervalText, parseInterval } from "./intervals.ts";
+import { intervalText, isoIntervalText, parseInterval } from "./intervals.ts";
 import { checkJson, normalJsonb } from "./json.ts";
 import {
   checkedInteger,
@@ -13,7 +13,16 @@ import {
   parseNumeric,
 } from "./numbers.ts";
 import { invalidInput, PgError, trimmed } from "./pg-error.ts";
-import { clockText, dateText, parseTime, storedInstant, timestampText } from "./times.ts";
+import {
+  clockText,
+  dateText,
+  parseInstant,
+  parseTime,
+  storedInstant,
+  timestampText,
+  zonedText,
+} from "./times.ts";
+import { utc } from "./time-zones.ts";
 
 /** A value other than NULL as SQL functions see it: an INTEGER is a bigint, a REAL a number. */
 export type Stored = bigint | number | string | Uint8Array;
@@ -111,6 +120,10 @@ const floating = (type: FloatType): TextForm => ({
   parse: (text) => parseFloating(text, type),
   format: (value) => floatingText(floatOf(value), type),
 });
+const zoned = (zone: string): TextForm => ({
+  parse: (text) => timestampText(parseInstant(text, "timestamp with time zone", zone)),
+  format: (value) => zonedText(instantOf(value), zone),
+});
 const plainText = normalized(textOf);
 
 export const textForms = {
@@ -144,13 +157,7 @@ export const textForms = {
     },
     format: (value) => timestampText(instantOf(value)),
   },
-  timestamptz: {
-    parse(text) {
-      const { midnight, clock, offset } = parseTime(text, "timestamp with time zone");
-      return timestampText(midnight + clock - offset);
-    },
-    format: (value) => `${timestampText(instantOf(value))}+00`,
-  },
+  timestamptz: zoned(utc),
   interval: normalized((value) => intervalText(parseInterval(textOf(value)))),
   json: normalized((value) => checkJson(textOf(value))),
   jsonb: normalized((value) => normalJsonb(textOf(value))),
@@ -159,3 +166,25 @@ export const textForms = {
 } satisfies Record<string, TextForm>;
 
 export type ScalarName = keyof typeof textForms;
+
+/** A session's TimeZone and IntervalStyle. Stored values do not depend on them. */
+export interface TimeStyle {
+  readonly zone: string;
+  readonly intervals: string;
+}
+
+export const usualStyle: TimeStyle = { zone: utc, intervals: "postgres" };
+
+/** Whether the style changes the text of this type, which may be an array. */
+export const isStyled = (type: string, { zone, intervals }: TimeStyle): boolean =>
+  (zone !== utc && /^timestamptz\b/.test(type)) ||
+  (intervals === "iso_8601" && /^interval\b/.test(type));
+
+export function styledForm(type: ScalarName, style: TimeStyle): TextForm {
+  if (!isStyled(type, style)) return textForms[type];
+  if (type === "timestamptz") return zoned(style.zone);
+  return {
+    ...textForms.interval,
+    format: (value) => isoIntervalText(parseInterval(textOf(value))),
+  };
+}

@@ -1,4 +1,4 @@
-/** Arithmetic on times and intervals, `date_trunc` and `extract`, in UTC. */
+/** Arithmetic on times and intervals, `date_trunc` and `extract`. A time without a zone is computed as one in UTC. */
 import { divisionByZero } from "./arithmetic.ts";
 import {
   addIntervals,
@@ -22,17 +22,29 @@ import {
   parseTime,
   second,
 } from "./times.ts";
+import { fromLocal, offsetAt, toLocal, utc } from "./time-zones.ts";
 
 export const intervalOf = (value: Stored): Interval => parseInterval(textOf(value));
 
-/** Adds months, then days, then the rest. A day that the new month lacks becomes its last. */
-export function addToInstant(instant: bigint, interval: Interval, sign: bigint): bigint {
-  const date = dateOf(instant);
-  const year = date.getUTCFullYear();
-  const month = date.getUTCMonth() + 1 + Number(sign) * interval.months;
+/** Adds months, then days, both by the zone's calendar, and then the rest. */
+export function addToInstant(
+  instant: bigint,
+  { months, days, micros }: Interval,
+  sign: bigint,
+  zone: string,
+): bigint {
+  let sum = instant;
+  if (months !== 0) sum = fromLocal(zone, addMonths(toLocal(zone, sum), Number(sign) * months));
+  if (days !== 0) sum = fromLocal(zone, toLocal(zone, sum) + sign * BigInt(days) * day);
+  return sum + sign * micros;
+}
+
+/** A day that the new month lacks becomes its last. */
+function addMonths(local: bigint, months: number): bigint {
+  const date = dateOf(local);
+  const [year, month] = [date.getUTCFullYear(), date.getUTCMonth() + 1 + months];
   const midnight = midnightOf(year, month, Math.min(date.getUTCDate(), daysInMonth(year, month)));
-  const clock = instant - floorTo(instant, day);
-  return midnight + clock + sign * (BigInt(interval.days) * day + interval.micros);
+  return midnight + local - floorTo(local, day);
 }
 
 export function intervalArithmetic(operator: string, a: Interval, b: Stored): Interval {
@@ -52,7 +64,14 @@ const unknownUnit = (field: string): PgError =>
 /** Monday is 0. */
 const weekday = (instant: bigint): number => (dateOf(instant).getUTCDay() + 6) % 7;
 
-export function truncate(field: string, instant: bigint): bigint {
+/** Units below a day keep the offset, so an hour that the clocks repeat stays two hours. */
+export function truncateIn(zone: string, field: string, instant: bigint): bigint {
+  const offset = offsetAt(zone, instant);
+  const local = truncate(field, instant + offset);
+  return (unitOf(field) ?? "") in microsIn ? local - offset : fromLocal(zone, local);
+}
+
+function truncate(field: string, instant: bigint): bigint {
   const unit = unitOf(field);
   if (unit === undefined) throw unknownUnit(field);
   if (unit === "week") return floorTo(instant, day) - BigInt(weekday(instant)) * day;
@@ -66,15 +85,18 @@ export function truncate(field: string, instant: bigint): bigint {
 }
 
 /** @returns an INTEGER if the result is whole */
-export function extract(field: string, type: string, value: Stored): bigint | number {
+export function extract(field: string, type: string, value: Stored, zone = utc): bigint | number {
   const name = unitOf(field) ?? field.toLowerCase();
   let found: bigint | number | undefined;
   if (type === "interval") found = intervalField(name, intervalOf(value));
   else if (type === "time") found = clockField(name, parseTime(textOf(value), "time").clock);
   else {
     const instant = type === "date" ? floorTo(instantOf(value), day) : instantOf(value);
-    found = dateField(name, instant);
-    if (type !== "date") found ??= clockField(name, instant - floorTo(instant, day));
+    const offset = name === "epoch" ? 0n : offsetAt(zone, instant);
+    const local = instant + offset;
+    found = dateField(name, local);
+    if (type !== "date") found ??= clockField(name, local - floorTo(local, day));
+    if (type === "timestamptz") found ??= zoneField(name, offset);
   }
   if (found === undefined) throw unknownUnit(field);
   return Number.isInteger(found) ? BigInt(found) : found;
@@ -89,6 +111,12 @@ function clockField(name: string, micros: bigint): bigint | number | undefined {
   if (name === "second") return secondsIn(micros % minute);
   if (name === "millisecond") return Number(micros % minute) / 1000;
   return name === "microsecond" ? micros % minute : undefined;
+}
+
+function zoneField(name: string, offset: bigint): bigint | undefined {
+  if (name === "timezone_hour") return offset / hour;
+  if (name === "timezone_minute") return (offset % hour) / minute;
+  return name === "timezone" ? offset / second : undefined;
 }
 
 function intervalField(name: string, of: Interval): bigint | number | undefined {

@@ -1,7 +1,8 @@
 /** `to_char()` of a date or timestamp. */
 import { notSupported, quoted } from "./pg-error.ts";
 import { extract } from "./time-arithmetic.ts";
-import { dateOf, floorTo, second, timestampText } from "./times.ts";
+import { dateOf, floorTo, minute, second, timestampText } from "./times.ts";
+import { offsetAt, offsetText } from "./time-zones.ts";
 
 const months =
   "January February March April May June July August September October November December";
@@ -9,13 +10,14 @@ const days = "Sunday Monday Tuesday Wednesday Thursday Friday Saturday";
 
 /** Longer patterns come first. SSSS and IDDD are matched only to be refused. */
 const pattern =
-  /"([^"\\]*)"|(FM)?(SSSS|IDDD|YYYY|IYYY|YY|MONTH|MON|MM|MI|MS|DAY|DY|DDD|DD|D|HH24|HH12|HH|SS|US|IW|ID|Q|[AP]M)|[a-z"\\]/gi;
+  /"([^"\\]*)"|(FM)?(SSSS|IDDD|YYYY|IYYY|YY|MONTH|MON|MM|MI|MS|DAY|DY|DDD|DD|D|HH24|HH12|HH|SS|US|IW|ID|Q|OF|TZH|TZM|[AP]M)|[a-z"\\]/gi;
 
-export function formatTime(instant: bigint, format: string): string | null {
+export function formatTime(instant: bigint, format: string, zone: string): string | null {
   if (format === "") return null;
-  const date = dateOf(instant);
+  const offset = offsetAt(zone, instant);
+  const date = dateOf(instant + offset);
   const field = (name: string): number =>
-    Number(extract(name, "timestamp", timestampText(instant)));
+    Number(extract(name, "timestamp", timestampText(instant + offset)));
   const [year, hours] = [date.getUTCFullYear(), date.getUTCHours()];
   const micros = Number(instant - floorTo(instant, second));
   const month = months.split(" ")[date.getUTCMonth()] as string;
@@ -47,11 +49,18 @@ export function formatTime(instant: bigint, format: string): string | null {
     AM: hours < 12 ? "AM" : "PM",
     PM: hours < 12 ? "AM" : "PM",
   };
+  const OF = offsetText(offset - (offset % minute));
+  const offsets: Readonly<Record<string, string>> = {
+    OF,
+    TZH: OF.slice(0, 3),
+    TZM: OF.slice(4) || "00",
+  };
   return format.replace(pattern, (all, literal?: string, fill?: string, name: string = "") => {
     if (literal !== undefined) return literal;
     const [upper, lower] = [name.toUpperCase(), name.toLowerCase()];
     const word = fill === undefined ? words[upper] : words[upper]?.trimEnd();
     if (name === upper || name === lower) {
+      if (fill === undefined && offsets[upper] !== undefined) return offsets[upper];
       if (word !== undefined) return name === upper ? word.toUpperCase() : word.toLowerCase();
       const [value, width] = numbers[upper]?.() ?? [];
       const isPadded = fill === undefined || upper === "MS" || upper === "US";

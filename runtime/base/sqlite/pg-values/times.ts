@@ -4,6 +4,7 @@
  */
 import { roundEven } from "./numbers.ts";
 import { notSupported, PgError, quoted, trimmed } from "./pg-error.ts";
+import { fromLocal, offsetAt, offsetText, utc, zoneCalled } from "./time-zones.ts";
 
 export const second = 1_000_000n;
 export const minute = 60n * second;
@@ -36,6 +37,16 @@ export const dateText = (micros: bigint): string => dateOf(micros).toISOString()
 export const timestampText = (micros: bigint): string =>
   `${dateText(micros)} ${clockText(micros - floorTo(micros, day))}`;
 
+/** The local time with its offset. Programs use the first and last day for "never", and a zone moves those out of the range. */
+export function zonedText(instant: bigint, zone: string): string {
+  dateOf(instant);
+  const offset = offsetAt(zone, instant);
+  const local = instant + offset;
+  const clock = clockText(local - floorTo(local, day)) + offsetText(offset);
+  if (local < firstDay * day) return `0001-12-31 ${clock} BC`;
+  return `${local < dayBeyond * day ? dateText(local) : "10000-01-01"} ${clock}`;
+}
+
 /** @param micros not negative; may be more than a day. */
 export function clockText(micros: bigint): string {
   const two = (n: bigint): string => String(n).padStart(2, "0");
@@ -46,8 +57,8 @@ export function clockText(micros: bigint): string {
 }
 
 const datePart = String.raw`(?<year>\d{4,6})[-/](?<month>\d\d?)[-/](?<date>\d\d?)`;
-const clockPart = String.raw`(?<h>\d\d?):(?<m>\d\d?)(?::(?<s>\d\d?)(?<fraction>\.\d*)?)?(?: ?(?<half>[ap])m)?`;
-const zonePart = String.raw`(?: ?(?:z|utc|gmt|(?<sign>[+-])(?<zh>\d\d?)(?::(?<zm>\d\d)(?::(?<zs>\d\d))?)?|(?<sign4>[+-])(?<zh4>\d\d)(?<zm4>\d\d)))?`;
+const clockPart = String.raw`(?<h>\d\d?):(?<m>\d\d?)(?::(?<s>\d\d?)(?<fraction>\.\d*)?)?(?: ?(?<half>[ap])m(?![a-y]))?`;
+const zonePart = String.raw`(?: ?(?:(?<zone>z|[a-z]{3,4}|[a-z]{2,12}/[\w/+-]{1,40})|(?<sign>[+-])(?<zh>\d\d?)(?::(?<zm>\d\d)(?::(?<zs>\d\d))?)?|(?<sign4>[+-])(?<zh4>\d\d)(?<zm4>\d\d)))?`;
 const timestampSyntax = new RegExp(`^${datePart}(?:(?:t| +)${clockPart})?${zonePart}$`, "i");
 const timeSyntax = new RegExp(`^(?:${datePart} +)?${clockPart}${zonePart}$`, "i");
 const specialValues = /^(?:[+-]?infinity|now|today|tomorrow|yesterday|epoch|allballs)$| bc$/i;
@@ -55,8 +66,8 @@ const specialValues = /^(?:[+-]?infinity|now|today|tomorrow|yesterday|epoch|allb
 export interface TimeParts {
   readonly midnight: bigint;
   readonly clock: bigint;
-  /** East of Greenwich. */
-  readonly offset: bigint;
+  /** East of Greenwich. Null if the text has neither an offset nor a zone. */
+  readonly offset: bigint | null;
 }
 
 /** Reads ISO 8601 and the variants of it that drivers send. */
@@ -86,8 +97,24 @@ export function parseTime(text: string, type: string): TimeParts {
     throw new PgError("22009", `time zone displacement out of range: ${quoted(text)}`);
   }
   const east = BigInt((zh * 60 + zm) * 60 + zs) * second;
-  const offset = (found["sign"] ?? found["sign4"]) === "-" ? -east : east;
-  return { midnight: midnightOf(year, month, date), clock, offset };
+  const [sign, zone] = [found["sign"] ?? found["sign4"], found["zone"]];
+  const midnight = midnightOf(year, month, date);
+  if (sign !== undefined) return { midnight, clock, offset: sign === "-" ? -east : east };
+  if (zone === undefined) return { midnight, clock, offset: null };
+  return {
+    midnight,
+    clock,
+    offset: midnight + clock - fromLocal(zoneCalled(zone), midnight + clock),
+  };
+}
+
+/** @param zone applies if the text names none */
+export function parseInstant(text: string, type: string, zone: string): bigint {
+  // The one day before the year 1 that `zonedText` writes.
+  const [, early] = /^0001-12-31([ T].{1,30}) BC$/.exec(text) ?? [];
+  if (early !== undefined) return parseInstant(`0001-01-01${early}`, type, zone) - day;
+  const { midnight, clock, offset } = parseTime(text, type);
+  return offset === null ? fromLocal(zone, midnight + clock) : midnight + clock - offset;
 }
 
 /**
@@ -95,10 +122,7 @@ export function parseTime(text: string, type: string): TimeParts {
  * it can be one, else as seconds since 1970.
  */
 export function storedInstant(value: string | number | bigint): bigint {
-  if (typeof value === "string") {
-    const { midnight, clock, offset } = parseTime(value, "timestamp");
-    return midnight + clock - offset;
-  }
+  if (typeof value === "string") return parseInstant(value, "timestamp", utc);
   const n = Number(value);
   if (!Number.isFinite(n)) throw timestampOutOfRange();
   if (n < 0 || n >= 5_373_484.5) return BigInt(Math.round(n * 1e6));

@@ -17,6 +17,7 @@ import type {
 } from "../sql/statement.ts";
 import { Translator } from "../sql/translator.ts";
 import { type PlainColumn, plainColumn, type PlainType, plainType } from "../types/types.ts";
+import { unlimited } from "../../common/allowance.ts";
 
 export interface PlainQuery extends Omit<Query, "parameters" | "columns" | "bind" | "origin"> {
   readonly parameters: readonly PlainType[];
@@ -47,7 +48,7 @@ let last: Parsed | undefined;
 function translated(origin: Origin, principal: Principal): Translated {
   schema = origin.schema;
   if (last?.text !== origin.text || last.start > 0) [last] = translator.parse(origin.text);
-  return translator.translate(last as Parsed, origin.declared, principal);
+  return translator.translate(last as Parsed, origin.declared, principal, unlimited, origin.style);
 }
 
 /** The statements of a text, and where each starts, in bytes. */
@@ -75,6 +76,7 @@ export function translate(
     skipsLocked,
     parameters: parameters.map(plainType),
     columns: columns?.map(plainColumn) ?? null,
+    setsStyle: queryOf(plan).setsStyle,
     options: plan.kind === "copyOut" ? plan.options : null,
   };
 }

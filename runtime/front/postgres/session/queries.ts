@@ -19,7 +19,7 @@ export async function runQuery(
   const { pipeline, transaction, interrupt, connection } = session;
   const { verb, locks, columns } = query;
   if (verb !== "SELECT" || locks.length > 0 || !pipeline.isEmpty || transaction.isLogging) {
-    return pipeline.add({
+    pipeline.add({
       locks,
       statements: () => afterwards(bindQuery(session, query, portal.values), (one) => [one]),
       reply: ([result]) => {
@@ -29,6 +29,7 @@ export async function runQuery(
         return send();
       },
     });
+    return query.setsStyle ? pipeline.settle(false) : undefined;
   }
   const bound = bindQuery(session, query, portal.values);
   const statement = bound instanceof Promise ? await bound : bound;

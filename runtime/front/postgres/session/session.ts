@@ -241,6 +241,7 @@ export class Session {
   /** Translates a statement by the current schema. */
   #plan(source: Source | null, oids: readonly number[]): Translated | null | Promise<Translated> {
     const { transaction } = this.#state;
+    this.#state.statementMs = transaction.state === "none" ? undefined : Date.now();
     transaction.enter();
     if (source === null) return null;
     return transaction.state === "failed" ? planAfterFailure(source, oids) : source(oids);

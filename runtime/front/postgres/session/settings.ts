@@ -1,6 +1,14 @@
 /** A session's run-time parameters: SET, SHOW and RESET. Only those listed here exist, and custom ones with a dot. */
 import { catalogVersion } from "../system-catalogs/catalog.ts";
 import { notSupported, PgError } from "../errors.ts";
+import { parseInterval } from "../../../base/sqlite/pg-values/intervals.ts";
+import type { TimeStyle } from "../../../base/sqlite/pg-values/text-forms.ts";
+import {
+  checkedZone,
+  isUtc,
+  utc,
+  zoneAtOffset,
+} from "../../../base/sqlite/pg-values/time-zones.ts";
 
 interface Definition {
   /** As PostgreSQL spells it. */
@@ -64,7 +72,20 @@ function encoding(value: string, name: string): string {
   return only(/^'?(utf[-_]?8|unicode)'?$/i, "Use UTF8.", "UTF8")(value, name);
 }
 
-const utc = /^((etc\/)?(utc|uct|gmt|zulu|universal|greenwich)|z|(utc|gmt)?[+-]?00?(:00)?)$/i;
+/** A number of hours and an interval count east of Greenwich, unlike an offset in a zone's name. */
+function timeZone(value: string, name: string): string {
+  const offset = /^[+-]?\d+(\.\d*)?$/.test(value)
+    ? `${value} hours`
+    : /^interval *'(.*)'$/i.exec(value)?.[1];
+  if (offset === undefined) return checkedZone(value);
+  const { months, days, micros } = parseInterval(offset);
+  if (months !== 0 || days !== 0) throw invalid(value, name);
+  return checkedZone(zoneAtOffset(micros));
+}
+
+const intervalStyle = (value: string, name: string): string =>
+  only(/^(postgres|iso_8601)$/, "Use postgres or iso_8601.")(value.toLowerCase(), name);
+
 const [major = "0", minor = "0"] = catalogVersion.match(/\d+/g) ?? [];
 const levels = [
   "debug5",
@@ -87,13 +108,13 @@ const reported: readonly Row[] = [
   ["default_transaction_read_only", "off", flag],
   ["in_hot_standby", "off"],
   ["integer_datetimes", "on"],
-  ["IntervalStyle", "postgres", only(/^postgres$/i, "Use postgres.", "postgres")],
+  ["IntervalStyle", "postgres", intervalStyle],
   ["is_superuser", "off"],
   ["server_encoding", "UTF8"],
   ["server_version", catalogVersion],
   ["session_authorization", ""],
   ["standard_conforming_strings", "on", only(/^(on|true|1)$/i, "Write E'…' for escapes.", "on")],
-  ["TimeZone", "UTC", only(utc, "Sessions use UTC; convert times in the client.", "UTC")],
+  ["TimeZone", utc, timeZone],
 ];
 
 const unreported: readonly Row[] = [
@@ -166,10 +187,7 @@ export class Settings {
         if (/^(off|false|no|0)$/i.test(value)) continue;
         throw notSupported("replication connections are not supported");
       }
-      // JDBC always sends its machine's time zone, and must still be able to connect.
-      if (key === "timezone" && !utc.test(value))
-        warnings.push(new PgError("01000", `time zone "${value}" is ignored: sessions use UTC`));
-      else if (key === "extra_float_digits" && Number(value) < 1)
+      if (key === "extra_float_digits" && Number(value) < 1)
         warnings.push(new PgError("01000", `${key} is ignored: floats have all their digits`));
       else this.atStart.set(key, parsed(key, value));
     }
@@ -183,6 +201,11 @@ export class Settings {
     if (value !== undefined) return value;
     if (key.startsWith("transaction_")) return this.get(`default_${key}`);
     return definitions.get(key)?.initial ?? null;
+  }
+
+  get timeStyle(): TimeStyle {
+    const zone = this.get("timezone") as string;
+    return { zone: isUtc(zone) ? utc : zone, intervals: this.get("intervalstyle") as string };
   }
 
   /** @returns null for no limit. */

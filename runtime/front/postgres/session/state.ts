@@ -34,6 +34,7 @@ export class SessionState implements SessionFacts {
   /** The portals that may have unread rows. */
   readonly reading = new Set<Portal>();
   readonly interrupt = new Interrupt();
+  statementMs: number | undefined;
   readonly #isListenerReadOnly: boolean;
 
   constructor(

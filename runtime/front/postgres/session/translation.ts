@@ -37,11 +37,15 @@ function sourceOf(
   tree: WeakRef<Parsed> | null,
 ): Source {
   const { translator, service } = session.shared;
-  let known: { version: number; principal: Principal; plan: Translated } | undefined;
+  let known: { key: string; principal: Principal; plan: Translated } | undefined;
+  let literalZone: string | undefined;
   return (declared) => {
     const principal = service.permissions.principalOf(session.caller);
     const { statements, version } = service.node.schema();
-    if (known?.version === version && known.principal === principal) return known.plan;
+    const { zone, intervals } = session.settings.timeStyle;
+    const style = { zone, intervals, literalZone: (literalZone ??= zone) };
+    const key = `${version} ${zone} ${intervals}`;
+    if (known?.key === key && known.principal === principal) return known.plan;
     return withinAllowance(
       (allowance) => {
         if (text.length > allowedBytes) throw new OverAllowance();
@@ -49,17 +53,17 @@ function sourceOf(
         if (parsed === undefined)
           tree = new WeakRef((parsed = translator.parse(text)[0] as Parsed));
         try {
-          return translator.translate(parsed, declared, principal, allowance);
+          return translator.translate(parsed, declared, principal, allowance, style);
         } catch (error) {
           throw parsed.whole === whole ? error : moved(error, whole, start);
         }
       },
       async () => {
-        const origin = { text, declared, schema: { statements, version } };
+        const origin = { text, declared, schema: { statements, version }, style };
         const plan = await offloaded(session, origin, principal).catch((error: unknown) => {
           throw moved(error, whole, start);
         });
-        known = { version, principal, plan };
+        known = { key, principal, plan };
         return plan;
       },
     );
@@ -104,8 +108,8 @@ export function bindQuery(
     (allowance) => query.bind(values, session, allowance),
     async () => {
       // The first attempt may have made some of the calls. Repeating them changes nothing.
-      const { transactionMs, user, database, processId } = session;
-      const facts = { transactionMs, user, database, processId, atStart, changes };
+      const { transactionMs, statementMs, user, database, processId } = session;
+      const facts = { transactionMs, statementMs, user, database, processId, atStart, changes };
       const bound = await session.offload("bind", query.origin as Origin, values, facts);
       for (const call of bound.sets) session.set(...call);
       for (const call of bound.notifications) session.notify(...call);

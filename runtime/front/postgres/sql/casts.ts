@@ -2,7 +2,7 @@
 import type { TypeName } from "libpg-query";
 import type { PgFunctionName } from "../../../base/sqlite/pg-values/functions.ts";
 import { PgError } from "../errors.ts";
-import { metered, typeNamed as knownType } from "../types/types.ts";
+import { metered, styled, typeNamed as knownType } from "../types/types.ts";
 import type { Context } from "./context.ts";
 import type { RelationColumn } from "./relations.ts";
 import { builtInName, constantText, only, unsupported } from "./tree.ts";
@@ -65,16 +65,19 @@ export function convert(context: Context, value: Expr, type: Type): Expr {
   }
   if (literal !== undefined && (value.type === "unknown" || type.startsWith("float"))) {
     if (literal === null) return context.constant(type, null);
-    const read = () => pgType(type).fromText(literal);
+    const { zone, literalZone = zone } = context.style;
+    const read = () =>
+      styled(pgType(type), { ...context.style, zone: literalZone }).fromText(literal);
     return context.constant(type, metered(context.allowance, type, literal, read));
   }
   const scale = scaleOf(value);
   if (scale && texts.includes(type)) return context.call("pg_numeric_text", type, value, scale);
-  if (isSameValue(value.type, type)) return { ...value, type, scale };
+  const style = context.styleFor(value.type, type);
+  if (style.length === 0 && isSameValue(value.type, type)) return { ...value, type, scale };
   if (type === "float8" && numbers.includes(value.type) && value.known === undefined) {
     return { sql: `CAST(${value.sql} AS REAL)`, type };
   }
-  return context.call("pg_cast", type, value, value.type, type);
+  return context.call("pg_cast", type, value, value.type, type, ...style);
 }
 
 /** An expression that nothing gives a type is text. */

@@ -2,7 +2,8 @@
 import type { Node } from "libpg-query";
 import type { PgError } from "../errors.ts";
 import type { Command, Isolation, TransactionModes } from "./statement.ts";
-import { constantText, type Fields, kindOf, only, open, unsupported } from "./tree.ts";
+import { as, constantText, type Fields, kindOf, only, open, unsupported } from "./tree.ts";
+import { intervalText, microsIn, parseInterval } from "../../../base/sqlite/pg-values/intervals.ts";
 
 /** @returns null for any other statement @throws PgError */
 export function commandOf(tree: Node): Command | null {
@@ -74,9 +75,21 @@ function setCommand(statement: Fields<"VariableSetStmt">): Command {
   if (kind === "VAR_SET_MULTI" && name !== "transaction snapshot") {
     return { kind: "setTransaction", session: name !== "transaction", modes: modesOf(args) };
   }
-  const values = args.map(constantText);
+  const values = args.map(name === "timezone" ? zoneText : constantText);
   if (kind !== "VAR_SET_VALUE" || values.includes(undefined)) throw unsupported("this form of SET");
   return { kind: "set", name, value: values.join(", "), local };
+}
+
+/** The grammar allows INTERVAL '…' with no fields, HOUR or HOUR TO MINUTE. The last field is a bare number's unit, and ends the value. */
+function zoneText(node: Node): string | undefined {
+  const cast = as(node, "TypeCast");
+  if (cast === undefined) return constantText(node);
+  const fields = constantText(cast.typeName?.typmods?.[0]);
+  const unit = fields === "1024" ? "hour" : fields === "3072" ? "minute" : "second";
+  const text = constantText(cast.arg) ?? "";
+  const interval = parseInterval(/^[-+\d.]+$/.test(text) ? `${text} ${unit}` : text);
+  const micros = interval.micros - (interval.micros % (microsIn[unit] as bigint));
+  return `INTERVAL '${intervalText({ ...interval, micros })}'`;
 }
 
 const cursorHint = "Use your driver's cursor or fetch size, which needs no DECLARE.";

@@ -12,6 +12,8 @@ import { metered } from "../types/types.ts";
 import type { Relation, Right } from "./relations.ts";
 import type { Rows, Scope } from "./scope.ts";
 import { type Execution, type Expr, type Getter, list, type Type } from "./typed.ts";
+import { isStyled, usualStyle } from "../../../base/sqlite/pg-values/text-forms.ts";
+import type { StatementStyle } from "./statement.ts";
 
 /** Expressions and queries contain each other, so their modules reach each other through this. */
 export interface Rules {
@@ -33,6 +35,8 @@ export class Context {
   readonly allowance: Allowance;
   readonly locks = new Set<string>();
   skipsLocked = false;
+  style: StatementStyle = usualStyle;
+  setsStyle = false;
   /** Where in the text, in bytes, the innermost expression that failed is. */
   failedAt: number | undefined;
   /** Run at each execution, before the values are computed. */
@@ -104,6 +108,17 @@ export class Context {
         fromSqlExact(pgFunctions[name](...values.map(toSqlExact))),
       );
     });
+  }
+
+  /** The last arguments of a pg_ function whose result for these types may depend on the session's style. */
+  styleFor(...types: Type[]): Expr[] {
+    if (!types.some((type) => isStyled(type, this.style))) return [];
+    return [this.style.zone, this.style.intervals].map((text) => this.constant("text", text));
+  }
+
+  /** Likewise, for a function that takes only the zone. */
+  zoneFor(type: Type): Expr[] {
+    return type === "timestamptz" ? this.styleFor(type).slice(0, 1) : [];
   }
 
   /** Counts work, in characters printed. */

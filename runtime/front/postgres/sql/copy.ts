@@ -2,7 +2,7 @@
 import type { CopyStmt, Node, SelectStmt } from "libpg-query";
 import { quoteName } from "../../../../core/sql/quoting.ts";
 import { PgError } from "../errors.ts";
-import { fitting } from "../types/types.ts";
+import { fitting, styled } from "../types/types.ts";
 import type { Context } from "./context.ts";
 import { relationOf } from "./from.ts";
 import type { CopyIn, CopyOptions } from "./statement.ts";
@@ -67,7 +67,10 @@ export function copyIn(context: Context, statement: CopyStmt): CopyIn {
     table: relation.name,
     columns: columns.map(({ name, type, modifier }) => ({
       name,
-      type: modifier === null ? pgType(type) : fitting(pgType(type), modifier),
+      type: styled(
+        modifier === null ? pgType(type) : fitting(pgType(type), modifier),
+        context.style,
+      ),
     })),
     options,
   };

@@ -384,7 +384,11 @@ function series(context: Context, args: readonly Expr[], alias: string): Generat
     (arg, i) => convert(context, arg, isTime && i === 2 ? "interval" : type).sql,
   );
   const size = isTime ? `pg_interval_us(${step})` : step;
-  const next = isTime ? `pg_time_add(value, ${step}, 1)` : `value + ${step}`;
+  const zone = context
+    .zoneFor(type)
+    .map(({ sql }) => `, ${sql}`)
+    .join("");
+  const next = isTime ? `pg_time_add(value, ${step}, 1${zone})` : `value + ${step}`;
   const within = (value: string): string =>
     `CASE sign(${size}) WHEN 1 THEN ${value} <= ${to} WHEN -1 THEN ${value} >= ${to} WHEN 0 THEN pg_fail('22023', 'step size cannot equal zero') END`;
   const name = context.alias();

@@ -51,17 +51,31 @@ const extract = (result: Type): Overload[] =>
   ["timestamptz", "timestamp", "date", "interval", "time"].map((type) => ({
     args: ["text", type],
     make: (context, field, value) =>
-      context.call("pg_extract", result, field as Expr, type, value as Expr, result),
+      context.call(
+        "pg_extract",
+        result,
+        field as Expr,
+        type,
+        value as Expr,
+        result,
+        ...context.zoneFor(type),
+      ),
   }));
 const jsonType = `CASE json_type($1) WHEN 'text' THEN 'string' WHEN 'integer' THEN 'number' WHEN 'real' THEN 'number' WHEN 'true' THEN 'boolean' WHEN 'false' THEN 'boolean' ELSE json_type($1) END`;
 const arrayLength = `iif(json_type($1) <> 'array', pg_fail('22023', 'cannot get array length of a non-array'), json_array_length($1))`;
-const inUtc = (from: Type, to: Type): Overload => ({
-  args: ["text", from],
-  make: (context, zone, time) => {
-    if (!/^'(utc|gmt|etc\/utc)'$/i.test(zone?.sql ?? ""))
-      throw unsupported("a time zone other than UTC");
-    return convert(context, time as Expr, to);
-  },
+const timestamps = ["timestamptz", "timestamp"];
+const zoneOf = (context: Context, given: Expr): Expr =>
+  context.call("pg_zone", "text", given, given.type);
+const atZone = (from: Type, to: Type): Overload[] =>
+  ["text", "interval"].map((zoneType) => ({
+    args: [zoneType, from],
+    make: (context, zone, time) =>
+      context.call("pg_at_zone", to, time as Expr, from, zoneOf(context, zone as Expr)),
+  }));
+/** Also passes the session's zone, if a time of this type has one. */
+const inZone = (type: Type, { args, make }: Overload): Overload => ({
+  args,
+  make: (context, ...given) => make(context, ...given, ...context.zoneFor(type)),
 });
 
 /** A function of the session. Its arguments must be known before the statement runs. */
@@ -90,9 +104,8 @@ function setting(session: SessionFacts, name: Value, missingOk: Value = 0): Valu
   throw new PgError("42704", `unrecognized configuration parameter "${name as string}"`);
 }
 
-const now = ofSession(": timestamptz", ({ transactionMs }) =>
-  types.timestamptz.fromText(new Date(transactionMs).toISOString()),
-);
+const timeAt = (ms: number): Value => types.timestamptz.fromText(new Date(ms).toISOString());
+const now = ofSession(": timestamptz", ({ transactionMs }) => timeAt(transactionMs));
 const user = ofSession(": name", (session) => session.user);
 const database = ofSession(": name", (session) => session.database);
 const schema = overload(": name", "'public'");
@@ -153,19 +166,32 @@ const table: Readonly<Record<string, readonly Overload[]>> = {
 
   now: [now],
   transaction_timestamp: [now],
-  date_trunc: ["timestamptz", "timestamp"].map((type) =>
-    overload(`text ${type}: ${type}`, ["pg_date_trunc"]),
-  ),
+  statement_timestamp: [
+    ofSession(": timestamptz", (session) => timeAt(session.statementMs ?? session.transactionMs)),
+  ],
+  date_trunc: [
+    ...timestamps.map((type) => inZone(type, overload(`text ${type}: ${type}`, ["pg_date_trunc"]))),
+    {
+      args: ["text", "timestamptz", "text"],
+      make: (context, field, time, zone) =>
+        context.call(
+          "pg_date_trunc",
+          "timestamptz",
+          field as Expr,
+          time as Expr,
+          zoneOf(context, zone as Expr),
+        ),
+    },
+  ],
   extract: extract("numeric"),
   date_part: extract("float8"),
-  date: ["timestamptz", "timestamp"].map((type) =>
-    overload(`${type}: date`, `pg_cast($1, '${type}', 'date')`),
-  ),
-  to_char: ["timestamptz", "timestamp"].map((type) =>
-    overload(`${type} text: text`, ["pg_to_char"]),
-  ),
+  date: timestamps.map((type) => ({
+    args: [type],
+    make: (context, time) => convert(context, time as Expr, "date"),
+  })),
+  to_char: timestamps.map((type) => inZone(type, overload(`${type} text: text`, ["pg_to_char"]))),
   to_timestamp: [overload("float8: timestamptz", ["pg_to_timestamp"])],
-  timezone: [inUtc("timestamptz", "timestamp"), inUtc("timestamp", "timestamptz")],
+  timezone: [...atZone("timestamptz", "timestamp"), ...atZone("timestamp", "timestamptz")],
 
   json_typeof: [overload("json: text", jsonType)],
   jsonb_typeof: [overload("jsonb: text", jsonType)],
@@ -261,6 +287,8 @@ export function scalarFunction(
   if ((name === "set_config" || name === "pg_notify") && !context.evaluatedOnce.has(call)) {
     throw unsupported(`${name}() in this place`, `Send SELECT ${name}(...) by itself.`);
   }
+  if (name === "set_config")
+    context.setsStyle ||= /^(timezone|intervalstyle)?$/i.test(args[0]?.literal ?? "");
   // With a string as its second argument, it takes a regular expression.
   if (name === "substring" && args.slice(1).every(({ type }) => /^(unknown|text)$/.test(type))) {
     throw unsupported("substring() with a pattern", "Cast positions to integer.");

@@ -16,7 +16,8 @@ export function toJson(context: Context, given: Expr): string {
     return given.notNull ? object : `iif(${given.sql} IS NULL, NULL, ${object})`;
   }
   const { sql, type } = settled(context, given);
-  return isJson(type) ? sql : `pg_to_json(${sql}, '${type}')`;
+  if (isJson(type)) return sql;
+  return context.call("pg_to_json", "json", { sql, type }, type, ...context.styleFor(type)).sql;
 }
 
 /** The value as JSON text, in which NULL is null. */

@@ -78,7 +78,7 @@ export function compare(context: Context, name: string, left: Expr, right: Expr)
 
 /**
  * Conditions on a bare time column that the comparison implies, so that an index on it is used. However a time is
- * spelled, it begins with a date that is at most a day from the one in UTC, or it is a number, which sorts before text.
+ * spelled, it begins with a date that is at most two days from that in any zone, or it is a number, which sorts before text.
  */
 function wideRange(context: Context, { stored }: Expr, name: string, { known }: Expr): string[] {
   if (stored === undefined || known === undefined) return [];
@@ -93,8 +93,8 @@ function wideRange(context: Context, { stored }: Expr, name: string, { known }: 
   return [
     ...(name.startsWith("<")
       ? []
-      : [`(${stored} >= ${day(-1, "")} OR likelihood(${stored} < '', 0.0))`]),
-    ...(name.startsWith(">") ? [] : [`likely(${stored} < ${day(2, "~")})`]),
+      : [`(${stored} >= ${day(-2, "")} OR likelihood(${stored} < '', 0.0))`]),
+    ...(name.startsWith(">") ? [] : [`likely(${stored} < ${day(3, "~")})`]),
   ];
 }
 
@@ -102,7 +102,14 @@ const timeAdd = (args: string, type: Type, sign: number): Overload => ({
   args: args.split(" "),
   make: (context, ...operands) => {
     const [time, interval] = args.startsWith("interval") ? operands.reverse() : operands;
-    return context.call("pg_time_add", type, time as Expr, interval as Expr, sign);
+    return context.call(
+      "pg_time_add",
+      type,
+      time as Expr,
+      interval as Expr,
+      sign,
+      ...context.zoneFor(type),
+    );
   },
 });
 

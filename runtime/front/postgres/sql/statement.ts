@@ -4,6 +4,7 @@ import type { Value } from "../../../../core/crdt/value.ts";
 import type { Allowance } from "../../common/allowance.ts";
 import type { SchemaInfo, Statement } from "../../../engine/service/node-service.ts";
 import type { Column, PgType } from "../types/types.ts";
+import type { TimeStyle } from "../../../base/sqlite/pg-values/text-forms.ts";
 
 export type Isolation = "read committed" | "repeatable read" | "serializable";
 
@@ -50,18 +51,27 @@ export interface Parsed {
   readonly tree: Node;
 }
 
+/** The settings that a translation depends on. */
+export interface StatementStyle extends TimeStyle {
+  /** The zone in which the statement was prepared. As in PostgreSQL, its literals keep that meaning. */
+  readonly literalZone?: string;
+}
+
 /** All that another process needs to repeat a translation. */
 export interface Origin {
   readonly text: string;
   /** The oids of the parameters' types; 0 leaves one open. */
   readonly declared: readonly number[];
   readonly schema: Pick<SchemaInfo, "statements" | "version">;
+  readonly style: StatementStyle;
 }
 
 /** What functions such as now() and current_setting() need. Their results are bound as parameters. */
 export interface SessionFacts {
   /** When the transaction began, in ms since 1970. */
   readonly transactionMs: number;
+  /** When the statement arrived, if that was later. */
+  readonly statementMs?: number | undefined;
   readonly user: string;
   readonly database: string;
   readonly processId: number;
@@ -87,6 +97,8 @@ export interface Query {
   readonly locks: readonly string[];
   /** SKIP LOCKED, which must be refused inside a transaction block. */
   readonly skipsLocked: boolean;
+  /** It may change the style, so it must be bound before the next statement is translated. */
+  readonly setsStyle?: boolean | undefined;
   /** Absent if `bind` spends no allowance. */
   readonly origin?: Origin;
   /**

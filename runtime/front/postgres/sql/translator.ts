@@ -6,7 +6,7 @@ import { loadModule, type Node } from "libpg-query";
 import { type Allowance, unlimited } from "../../common/allowance.ts";
 import { operator, type Principal } from "../../../engine/rights/authenticator.ts";
 import { PgError } from "../errors.ts";
-import { typeOfOid } from "../types/types.ts";
+import { styled, typeOfOid } from "../types/types.ts";
 import { settled } from "./casts.ts";
 import { isCatalogQuery, typeLookup } from "./catalog-queries.ts";
 import { commandOf, refusalOf } from "./commands.ts";
@@ -17,10 +17,11 @@ import { parse, positionOf } from "./parse.ts";
 import { Relations, type Right } from "./relations.ts";
 import { Scope } from "./scope.ts";
 import { select } from "./select.ts";
-import type { Origin, Parsed, Query, Translated } from "./statement.ts";
+import type { Origin, Parsed, Query, StatementStyle, Translated } from "./statement.ts";
 import { as, kindOf, unsupported } from "./tree.ts";
 import { type Named, pgType, resultType, type Type } from "./typed.ts";
 import { insert, remove, update } from "./writes.ts";
+import { usualStyle } from "../../../base/sqlite/pg-values/text-forms.ts";
 
 type Schema = Origin["schema"];
 
@@ -34,7 +35,7 @@ interface Cached {
 /** A cached statement takes about 50 times as much memory as its text. */
 const maxCachedCharacters = 256 * 1024;
 const maxCachedLength = 16 * 1024;
-/** How many lists of parameter types are cached for one statement. */
+/** How many combinations of parameter types and style are cached for one statement. */
 const maxVariants = 16;
 
 export class Translator {
@@ -70,20 +71,22 @@ export class Translator {
     declared: readonly number[],
     principal: Principal,
     allowance = unlimited,
+    style: StatementStyle = usualStyle,
   ): Translated {
     const relations = this.#relations();
     const variants = this.#translated.get(parsed) ?? new Map<string, Cached>();
-    const key = declared.join();
+    const key = `${declared.join()} ${style.zone} ${style.literalZone} ${style.intervals}`;
     let cached = variants.get(key);
     if (cached === undefined) {
       const needs: [string, Right][] = [];
       const { statements, version } = this.#schema();
-      const origin = { text: parsed.text, declared, schema: { statements, version } };
+      const origin = { text: parsed.text, declared, schema: { statements, version }, style };
       const spentBefore = allowance.spent;
       const context = contextFor(declared.map(declaredType), allowance, (table, right) => {
         needs.push([table, right]);
         return relations.permitted(table, right, principal);
       });
+      context.style = style;
       cached = {
         translated: withOrigin(withPosition(parsed, context, relations), origin),
         needs,
@@ -198,11 +201,16 @@ function queryOf(tree: Node, context: Context): Query {
   return {
     kind: "query",
     verb: kindOf(tree).replace("Stmt", "").toUpperCase() as Query["verb"],
-    parameters: context.parameters.map(pgType),
-    columns: columns?.map(({ name, value }) => ({ name, type: resultType(value) })) ?? null,
+    parameters: context.parameters.map((type) => styled(pgType(type), context.style)),
+    columns:
+      columns?.map(({ name, value }) => ({
+        name,
+        type: styled(resultType(value), context.style),
+      })) ?? null,
     table,
     locks: [...context.locks],
     skipsLocked: context.skipsLocked,
+    setsStyle: context.setsStyle,
     bind: (values, session, allowance = unlimited) => bind({ values, session, allowance }),
   };
 }

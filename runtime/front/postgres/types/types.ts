@@ -2,6 +2,7 @@
 import type { Value } from "../../../../core/crdt/value.ts";
 import type { Allowance } from "../../common/allowance.ts";
 import { arrayForm } from "../../../base/sqlite/pg-values/arrays.ts";
+import { formOf } from "../../../base/sqlite/pg-values/casts.ts";
 import {
   fit,
   type Modifier,
@@ -10,10 +11,12 @@ import {
 } from "../../../base/sqlite/pg-values/modifiers.ts";
 import {
   decodeUtf8,
+  isStyled,
   type ScalarName,
   type Stored,
   type TextForm,
   textForms,
+  type TimeStyle,
 } from "../../../base/sqlite/pg-values/text-forms.ts";
 import { fromSqlExact, toSqlExact } from "../../../base/sqlite/sql-value.ts";
 import { PgError } from "../errors.ts";
@@ -28,6 +31,7 @@ export interface PlainType {
   /** See `fitting` and `numericWithScale`. */
   readonly modifier?: Modifier | undefined;
   readonly scale?: number | undefined;
+  readonly style?: TimeStyle | undefined;
 }
 
 export interface PlainColumn {
@@ -168,13 +172,28 @@ export function numericWithScale(scale: number): PgType {
   };
 }
 
-export const plainType = ({ name, modifier, scale }: PgType): PlainType => ({
+/** The type as a session with this style reads and writes its text. */
+export function styled(type: PgType, style: TimeStyle): PgType {
+  if (!isStyled(type.name, style)) return type;
+  const [form, usual] = [formOf(type.name, style), formOf(type.name)];
+  return {
+    ...type,
+    style,
+    fromText: (text) => type.fromText(usual.format(form.parse(text))),
+    toText: (value) => form.format(toSqlExact(value) as Stored),
+  };
+}
+
+export const plainType = ({ name, modifier, scale, style }: PgType): PlainType => ({
   name,
   modifier,
   scale,
+  style,
 });
 
-export function typeFrom({ name, modifier, scale }: PlainType): PgType {
+export function typeFrom({ style, ...plain }: PlainType): PgType {
+  if (style !== undefined) return styled(typeFrom(plain), style);
+  const { name, modifier, scale } = plain;
   if (scale !== undefined) return numericWithScale(scale);
   return modifier === undefined ? types[name] : fitting(types[name], modifier);
 }

@@ -239,10 +239,12 @@ describe("bad input", () => {
     const { address } = await served();
     const send = (...packets: Buffer[]): Promise<string[]> =>
       new WireClient(address).send(...packets);
-    const greeting = await send(startup(["_pq_.x", "1", "TimeZone", "Asia/Tokyo"], 0x3_0002));
+    const greeting = await send(
+      startup(["_pq_.x", "1", "TimeZone", "Asia/Tokyo", "extra_float_digits", "0"], 0x3_0002),
+    );
     expect(greeting.slice(0, 3)).toEqual(["v", "auth 0", "WARNING 01000"]);
     expect(greeting).toEqual(
-      expect.arrayContaining(["TimeZone=UTC", "integer_datetimes=on", "ready I"]),
+      expect.arrayContaining(["TimeZone=Asia/Tokyo", "integer_datetimes=on", "ready I"]),
     );
     expect(await send(startup([], 0x2_0000))).toEqual(["FATAL 0A000", "closed"]);
     expect(await send(Buffer.from("GET / HTTP/1.1\r\n\r\n"))).toEqual(["FATAL 08P01", "closed"]);

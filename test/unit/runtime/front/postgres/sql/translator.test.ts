@@ -245,7 +245,6 @@ test.each([
   "SELECT id INTO copy FROM users",
   "SELECT 1 FROM users GROUP BY ROLLUP (id)",
   "SELECT 1 FROM users, pg_class",
-  "SELECT now() AT TIME ZONE 'Europe/Paris'",
   "SELECT interval '1' day",
   "UPDATE users SET name = a FROM pairs RETURNING a",
   "COPY users FROM '/etc/passwd'",
