@@ -53,6 +53,30 @@ describe("through a listener", () => {
     expect(imageName).toContain(`-${dependencies["@electric-sql/pglite"]}-`);
   });
 
+  test("a declared type is the same in results and in the catalog", async () => {
+    const { rows, fields } = await pool.query(
+      "INSERT INTO typed (id, code, tags, ns) VALUES (1, 'a', $1, $2) RETURNING *",
+      [["x y"], [7]],
+    );
+    expect(rows).toMatchObject([{ id: 1, code: "a  ", tags: ["x y"], ns: [7], role: "user" }]);
+    const columns =
+      await rowsOf(`SELECT atttypid, format_type(atttypid, atttypmod) FROM pg_attribute
+      WHERE attrelid = 'typed'::regclass AND attnum > 0 ORDER BY attnum`);
+    expect(columns.map(([oid]) => oid)).toEqual(fields.map(({ dataTypeID }) => dataTypeID));
+    expect(columns.map(([, name]) => name).join()).toBe(
+      'integer,character(3),timestamp(3) without time zone,character varying(9)[],smallint[],inet,text,integer,"Role"',
+    );
+    const labels = "SELECT enumlabel FROM pg_enum WHERE enumtypid = $1 ORDER BY enumsortorder";
+    expect(await rowsOf(labels, fields.at(-1)?.dataTypeID)).toEqual([["user"], ["admin"]]);
+  });
+
+  test("text that a column's declared type would change is refused", async () => {
+    const insert = "INSERT INTO typed (id, zip) VALUES (2, $1) RETURNING zip";
+    for (const zip of ["01234", "12e3", "1.50", " 1", "99999999999999999999"])
+      await expect(rowsOf(insert, zip)).rejects.toMatchObject({ code: "0A000" });
+    expect(await rowsOf(insert, "1234")).toEqual([["1234"]]);
+  });
+
   test("psql lists and describes", needs("psql"), async () => {
     const commands = ["\\dt", "\\di", "\\d authors", "\\d+ books", "\\l", "\\dn", "\\du"];
     const args = [
@@ -86,6 +110,7 @@ describe("through a listener", () => {
       "books",
       "kv",
       "samples",
+      "typed",
     ]);
     expect(tables[1]?.columns).toMatchObject([
       { name: "id", dataType: "int8", isAutoIncrementing: true, isNullable: false },

@@ -7,7 +7,14 @@ import { difference, Twins } from "../../search/postgres/twins.ts";
 let twins: Twins;
 beforeAll(async () => {
   twins = await Twins.start();
-  await twins.fill(new Generator("examples").inserts());
+  const inserts = [
+    ...new Generator("examples").inserts(),
+    `INSERT INTO c (id, small, ratio, code, word, at, clock, ip, tags, ns, mood) VALUES
+      (101, 32767, 1.1, 'ab  ', 'ab ', '1999-01-01 10:00:00.5', '10:00:00.25', '10.0.0.1', '{a,NULL}', '{1,2}', 'happy'),
+      (102, -1, 2, 'é', 'é', '2024-12-31 23:59:59.5', '23:59:59.99', '9.0.0.1/8', '{}', '{2}', 'sad')`,
+    "INSERT INTO c (id, ip, mood) VALUES (103, '2001:0DB8:0::1', 'ok'), (104, '::ffff:1.2.3.4', NULL)",
+  ];
+  await twins.fill(inserts);
 });
 afterAll(() => twins.close());
 
@@ -77,6 +84,17 @@ describe("the same answer as PostgreSQL", () => {
     UPDATE b SET price = id * 1.005 RETURNING price::text
     INSERT INTO b (id, price) SELECT id + 100, id / 3.0 FROM a RETURNING price::text
     SELECT FROM a
+    SELECT *, id + 1, small / 2, ratio * 2, row_to_json(c) FROM c
+    SELECT sum(id), sum(small), max(small), avg(ratio), min(code), max(word), min(mood), max(mood) FROM c
+    SELECT code = 'ab ', code = word, code = word::text, code || '|', concat(code, ip), length(code), octet_length(code), code LIKE 'ab', 'abc'::char(2), word::char(5) FROM c
+    SELECT DISTINCT code, tags, mood FROM c WHERE code = ANY($1) OR code IN ($2, 'é') ORDER BY mood <- ["{ab}", "x "]
+    SELECT code FROM c UNION SELECT 'zz'
+    SELECT mood, mood > 'ok', mood::text < 'ok', mood = ANY($2) FROM c WHERE mood <> CAST($1::text AS "Mood") ORDER BY mood DESC <- ["ok", "{sad}"]
+    SELECT array_agg(DISTINCT mood ORDER BY mood), string_agg(code, ',' ORDER BY id), '{ok}'::text[]::"Mood"[] FROM c
+    SELECT ip, ip::text, host(ip), ip = '10.0.0.1/32' FROM c ORDER BY c.ip
+    SELECT tags @> ARRAY['a']::varchar(255)[], ns <@ $1, ns && '{1}', ns = ARRAY[1, 2], tags[2], 'b' = ANY(tags), cardinality(tags) FROM c <- ["{2,3}"]
+    UPDATE c SET ns = 0 || ns || ARRAY[9], tags = array_append(array_remove(tags, NULL), 'z') RETURNING array_cat(ns, NULL)
+    SELECT '2024-01-01 00:00:00.1235'::timestamptz(3), '10:00:00.5'::time(0)
     SELECT count(*), 'a' IS NULL, 'a' IS NOT NULL FROM a GROUP BY 2, 3
     SELECT s, id FROM a ORDER BY 'a' IS NOT NULL, b AND false, pg_is_in_recovery(), id
     SELECT 'Infinity'::float8, '-Infinity'::float8, (SELECT * FROM (SELECT 1 AS z) q)
@@ -131,6 +149,15 @@ describe("the same SQLSTATE as PostgreSQL", () => {
     SELECT * FROM jsonb_array_elements('{}')
     UPDATE b SET price = 999.995
     SELEC 1
+    UPDATE c SET small = small + 1
+    INSERT INTO c (id) VALUES ($1) <- ["2147483648"]
+    UPDATE c SET ratio = 1e39
+    UPDATE c SET code = 'abcde'
+    UPDATE c SET tags = '{long}'
+    UPDATE c SET ip = '10.0.0.256'
+    UPDATE c SET mood = word
+    SELECT word::"Mood" FROM c
+    SELECT 1 FROM c WHERE mood = $1 <- ["angry"]
     UPDATE a SET i = 'old'
     UPDATE a SET i = s
     UPDATE b SET twice = 1

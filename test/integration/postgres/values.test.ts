@@ -131,7 +131,7 @@ test.each(Object.entries(inputs))(
     const type = types[name as TypeName];
     const property = fc.asyncProperty(input, async (given) => {
       const theirs = await outcome(async () => {
-        const { row } = await ask("SELECT $1, $1", [[type.name, given]], [0, 1]);
+        const { row } = await ask("SELECT $1, $1", [[type.name as TypeName, given]], [0, 1]);
         return { text: String(row[0]), binary: row[1]!, again: String(row[0]) };
       });
       const ours = await outcome(() => {

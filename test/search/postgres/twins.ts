@@ -25,6 +25,25 @@ export const schema = [
   "CREATE VIEW totals AS SELECT a_id, count(*) AS n, max(t) AS latest FROM b GROUP BY a_id",
 ];
 
+/** The columns of the table c: as the schema declares each, and as PostgreSQL does if that differs. */
+export const declarations: readonly (readonly [name: string, ours: string, theirs?: string])[] = [
+  ["id", "INT4 NOT NULL PRIMARY KEY"],
+  ["small", "SMALLINT DEFAULT 3"],
+  ["ratio", "FLOAT4 DEFAULT 0.1"],
+  ["code", "CHAR(4) DEFAULT 'x'"],
+  ["word", "VARCHAR(4)"],
+  ["at", "TIMESTAMP(0)"],
+  ["clock", "TIME(1)"],
+  ["ip", "INET"],
+  ["tags", "VARCHAR ARRAY(3) DEFAULT '{a,b}'", "VARCHAR(3)[] DEFAULT '{a,b}'"],
+  ["ns", "INT4[]"],
+  ["mood", `ENUM TEXT CONSTRAINT "Mood" CHECK (mood IN ('sad', 'ok', 'happy'))`, '"Mood"'],
+];
+const tableC = (side: 1 | 2): string =>
+  `CREATE TABLE c (${declarations.map((one) => `${one[0]} ${one[side] ?? one[1]}`).join(", ")})`;
+const ourSchema = [...schema, tableC(1)];
+const theirSchema = [...schema, `CREATE TYPE "Mood" AS ENUM ('sad', 'ok', 'happy')`, tableC(2)];
+
 export const session: SessionFacts = {
   transactionMs: Date.UTC(2024, 1, 29, 12),
   user: "app",
@@ -98,13 +117,16 @@ export class Twins {
     this.#postgres = postgres;
     this.#translator = translator;
     addPgFunctions(this.#sqlite);
-    for (const statement of schema) this.#sqlite.exec(statement);
+    for (const statement of ourSchema) this.#sqlite.exec(statement);
   }
 
   static async start(socket?: string): Promise<Twins> {
     const postgres = await (socket === undefined ? embedded() : installed(socket));
-    await postgres.send(protocol.serialize.query(`SET TIME ZONE 'UTC'; ${schema.join(";")}`));
-    return new Twins(postgres, await Translator.load(() => ({ statements: schema, version: 1 })));
+    await postgres.send(protocol.serialize.query(`SET TIME ZONE 'UTC'; ${theirSchema.join(";")}`));
+    return new Twins(
+      postgres,
+      await Translator.load(() => ({ statements: ourSchema, version: 1 })),
+    );
   }
 
   async close(): Promise<void> {
@@ -114,8 +136,8 @@ export class Twins {
 
   /** Replaces the rows of both. */
   async fill(inserts: readonly string[]): Promise<void> {
-    await this.#postgres.send(protocol.serialize.query(`TRUNCATE a, b; ${inserts.join(";")}`));
-    this.#sqlite.exec("DELETE FROM a; DELETE FROM b");
+    await this.#postgres.send(protocol.serialize.query(`TRUNCATE a, b, c; ${inserts.join(";")}`));
+    this.#sqlite.exec("DELETE FROM a; DELETE FROM b; DELETE FROM c");
     for (const sql of inserts) {
       const { error, message } = this.#ours({ sql });
       if (error !== null) throw new Error(`${message}: ${sql}`);
@@ -124,7 +146,7 @@ export class Twins {
 
   /** A write is rolled back, and its answer ends with the rows that it left in the table. */
   async run(statement: Case): Promise<{ ours: Answer; theirs: Answer }> {
-    const table = /\b(?:INSERT INTO|UPDATE|DELETE FROM) ([ab])\b/i.exec(statement.sql)?.[1];
+    const table = /\b(?:INSERT INTO|UPDATE|DELETE FROM) ([abc])\b/i.exec(statement.sql)?.[1];
     if (table === undefined)
       return { ours: this.#ours(statement), theirs: await this.#theirs(statement) };
     this.#sqlite.exec("BEGIN");
@@ -214,6 +236,10 @@ function rounded(text: string | null): string | null {
   return String(Number(Number(text).toPrecision(12)) + 0);
 }
 
+/** Each server has its own oids for a schema's types. */
+const builtIn = (oid: number): number => Math.min(oid, 16_384);
+const described = ({ columns }: Answer) => columns.map(({ name, oid }) => [name, builtIn(oid)]);
+
 /** @returns how the answers differ; null if they agree */
 export function difference(sql: string, ours: Answer, theirs: Answer): string | null {
   const differ = (what: string, a: unknown, b: unknown): string | null => {
@@ -235,8 +261,8 @@ export function difference(sql: string, ours: Answer, theirs: Answer): string | 
   });
   const at = a.findIndex((row, i) => row !== b[i]);
   return (
-    differ("parameters", ours.parameters, theirs.parameters) ??
-    differ("columns", ours.columns, theirs.columns) ??
+    differ("parameters", ours.parameters.map(builtIn), theirs.parameters.map(builtIn)) ??
+    differ("columns", described(ours), described(theirs)) ??
     differ("count", [ours.count, a.length], [theirs.count, b.length]) ??
     (at < 0 ? null : `row: ${a[at]}, but PostgreSQL has ${b[at]}`)
   );

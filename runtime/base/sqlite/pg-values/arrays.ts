@@ -27,7 +27,11 @@ export function storedArray(elements: Elements): string {
 }
 
 export function elementsOf(array: Stored, element: ScalarName): Elements {
-  const { items, text } = parseJson(textOf(array));
+  const given = textOf(array);
+  // A default, or a value written over HTTP, may have PostgreSQL's spelling.
+  const { items, text } = parseJson(
+    given.startsWith("{") ? (arrayForm(element).parse(given) as string) : given,
+  );
   if (items === undefined) throw malformed(text);
   return items.map((item) => {
     if (item.text === "null") return null;
@@ -35,6 +39,17 @@ export function elementsOf(array: Stored, element: ScalarName): Elements {
     if (!/^[-\d]/.test(item.text)) return stringOf(item);
     return /^-?\d{1,19}$/.test(item.text) ? BigInt(item.text) : Number(item.text);
   });
+}
+
+/** `||`, `@>`, `<@`, `&&`, and `-` for `array_remove`. Equal elements must be spelled alike. */
+export function combineArrays(operator: string, a: Stored, b: Stored): Stored {
+  if (operator === "<@") return combineArrays("@>", b, a);
+  const [left, right] = [elementsOf(a, "text"), elementsOf(b, "text")];
+  if (operator === "||") return storedArray([...left, ...right]);
+  const members = new Set(operator === "-" ? right : left);
+  if (operator === "-") return storedArray(left.filter((one) => !members.has(one)));
+  members.delete(null);
+  return BigInt(right[operator === "&&" ? "some" : "every"]((one) => members.has(one)));
 }
 
 const malformed = (text: string): PgError =>

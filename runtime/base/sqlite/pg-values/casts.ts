@@ -1,5 +1,7 @@
 /** PostgreSQL's casts between stored values. SQLite's own CAST never fails, and knows only its storage classes. */
 import { arrayForm, elementsOf, storedArray } from "./arrays.ts";
+import { checkedLabel, enumOf, isEnum } from "./enums.ts";
+import { inetText, parseInet } from "./inet.ts";
 import { parseJson } from "./json.ts";
 import {
   decimalOf,
@@ -10,6 +12,7 @@ import {
   toNumeric,
 } from "./numbers.ts";
 import { PgError, quoted } from "./pg-error.ts";
+import { unpadded } from "./strings.ts";
 import {
   booleanOf,
   bytesOf,
@@ -36,6 +39,7 @@ const isNumber = (type: string): boolean => /^(?:int\d|float\d|numeric|oid)$/.te
 const isInstant = (type: string): boolean => /^(?:date|timestamp(?:tz)?)$/.test(type);
 
 function scalarName(type: string): ScalarName {
+  if (type.startsWith("enum_")) return "text";
   if (Object.hasOwn(textForms, type)) return type as ScalarName;
   throw new PgError("42704", `type ${quoted(type)} does not exist`);
 }
@@ -57,6 +61,8 @@ export function cast(value: Stored, from: string, to: string, style = usualStyle
     );
   }
   if (from === "bool" && isText(to)) return String(booleanOf(value));
+  if (from === "bpchar" && to !== from && isText(to)) return unpadded(textOf(value));
+  if (from === "inet" && isText(to)) return inetText(parseInet(textOf(value)), true);
   if (from === "bool" && isNumber(to)) return booleanOf(value) ? 1n : 0n;
   if (isNumber(from) && to === "bool") return booleanOf(value) ? 1n : 0n;
   if (isNumber(from) && isNumber(to)) return castNumber(value, from, to);
@@ -71,6 +77,16 @@ export function cast(value: Stored, from: string, to: string, style = usualStyle
     return to === "date" ? dateText(local) : timestampText(local);
   }
   return formOf(to, style).parse(formOf(from, style).format(value));
+}
+
+/** Checks text, or an array of texts, against an enum or an array of it. */
+export function labelled(value: Stored, type: string): Stored {
+  const name = type.replace("[]", "");
+  if (!isEnum(name)) return value;
+  const definition = enumOf(name);
+  for (const label of name === type ? [value] : elementsOf(value, "text"))
+    if (label !== null) checkedLabel(definition, textOf(label));
+  return value;
 }
 
 function castNumber(value: Stored, from: string, to: string): Stored {

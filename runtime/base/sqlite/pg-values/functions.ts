@@ -5,8 +5,9 @@
 import { hash } from "node:crypto";
 import { OpError } from "../../../../core/crdt/op-values.ts";
 import { arithmetic, math } from "./arithmetic.ts";
-import { storedArray } from "./arrays.ts";
-import { cast, toJson } from "./casts.ts";
+import { combineArrays, storedArray } from "./arrays.ts";
+import { cast, labelled, toJson } from "./casts.ts";
+import { hostOf, inetKey, parseInet } from "./inet.ts";
 import { intervalText } from "./intervals.ts";
 import { type Json, jsonbText, parseJson, stringOf } from "./json.ts";
 import { concatenated, contains, keysOf, without, withValue } from "./jsonb-operators.ts";
@@ -51,8 +52,8 @@ const strict = {
   pg_cast: (value, from, to, ...style) => cast(value, text(from), text(to), styleOf(style)),
   pg_arith: (operator, type, a, b) => arithmetic(text(operator), text(type), a, b),
   pg_math: (name, type, x, places = 0n) => math(text(name), text(type), x, places),
-  pg_fit: (value, size, scale = "") =>
-    fit(value, { size: int(size), scale: scale === "" ? null : int(scale) }),
+  pg_fit: (value, type, size, scale = "") =>
+    fit(value, text(type), { size: int(size), scale: scale === "" ? null : int(scale) }),
   pg_numeric_text: (value, scale) => withZeros(textForms.numeric.format(value), int(scale)),
   pg_fail(code, message) {
     throw new PgError(text(code), text(message));
@@ -111,6 +112,10 @@ const strict = {
   pg_lpad: (s, length, fill) => pad(text(s), int(length), text(fill), "left"),
   pg_rpad: (s, length, fill) => pad(text(s), int(length), text(fill), "right"),
   pg_repeat: (s, count) => repeat(text(s), int(count)),
+  pg_arrays: (operator, a, b) => combineArrays(text(operator), a, b),
+  pg_enum: (value, type) => labelled(value, text(type)),
+  pg_host: (inet) => hostOf(parseInet(text(inet))),
+  pg_inet_key: (inet) => inetKey(parseInet(text(inet))),
   pg_md5: (value) => hash("md5", bytesOf(value)),
 
   /** `->` and `->>`; with `isPath`, `#>` and `#>>`, in which a string may also be an index. */

@@ -1,31 +1,69 @@
-/** The sizes in `NUMERIC(10, 2)` and `VARCHAR(20)`, which SQLite ignores. */
+/** The sizes in `NUMERIC(10, 2)`, `VARCHAR(20)` and `TIMESTAMP(3)`, which SQLite ignores. */
+import { textToNumber } from "../../../../core/sql/sqlite-number.ts";
+import { elementsOf, storedArray } from "./arrays.ts";
 import { decimalOf, parseNumeric, roundNumeric } from "./numbers.ts";
-import { PgError } from "./pg-error.ts";
-import { left } from "./strings.ts";
-import { numericOf, type Stored, textOf } from "./text-forms.ts";
+import { notSupported, PgError, quoted } from "./pg-error.ts";
+import { left, unpadded } from "./strings.ts";
+import { instantOf, numericOf, type Stored, textOf } from "./text-forms.ts";
+import { clockText, day, parseTime, timestampText } from "./times.ts";
 
 export interface Modifier {
   readonly size: number;
-  /** Null for `VARCHAR`. */
+  /** Null except for `NUMERIC`. */
   readonly scale: number | null;
 }
 
-export function modifierOf(declared: string): Modifier | null {
-  const text = /\b(?:VARCHAR|CHARACTER\s+VARYING)\s*\(\s*([1-9]\d{0,6})\s*\)/i.exec(declared);
-  if (text !== null) return { size: Number(text[1]), scale: null };
-  const [, size, scale = 0] =
-    /\b(?:NUMERIC|DECIMAL)\s*\(\s*([1-9]\d{0,2})\s*(?:,\s*(\d{1,3})\s*)?\)/i.exec(declared) ?? [];
-  return size === undefined ? null : { size: Number(size), scale: Number(scale) };
+/** Marks a column of text or JSON in which SQLite converts whatever looks like a number. */
+export const numericAffinity: Modifier = { size: -1, scale: null };
+
+/** @returns null if the type takes no such modifier */
+export function modifierOf(type: string, size: number, scale = 0): Modifier | null {
+  if (/^numeric\b/.test(type))
+    return size >= 1 && size <= 1000 && scale >= 0 && scale <= 1000 ? { size, scale } : null;
+  if (type.startsWith("time")) return size >= 0 ? { size: Math.min(size, 6), scale: null } : null;
+  return /^(?:var|bp)char\b/.test(type) && size >= 1 && size <= 10_485_760
+    ? { size, scale: null }
+    : null;
 }
 
 /** The value that a column with this modifier stores. @throws PgError if it does not fit */
-export function fit(value: Stored, { size, scale }: Modifier): Stored {
-  if (scale === null) {
-    const text = textOf(value);
-    const kept = left(text, size);
-    if (!/[^ ]/.test(text.slice(kept.length))) return kept;
-    throw new PgError("22001", `value too long for type character varying(${size})`);
+export function fit(value: Stored, type: string, modifier: Modifier): Stored {
+  const { size, scale } = modifier;
+  if (type.endsWith("[]")) {
+    const fitted = (one: Stored | null) =>
+      one === null ? null : fit(one, type.slice(0, -2), modifier);
+    return storedArray(elementsOf(value, "text").map(fitted));
   }
+  if (size === numericAffinity.size) return unconverted(textOf(value), type);
+  if (scale !== null) return fitNumeric(value, size, scale);
+  if (type === "time") return clockText(roundMicros(parseTime(textOf(value), "time").clock, size));
+  if (type.startsWith("timestamp")) {
+    // PostgreSQL rounds a half away from the year 2000.
+    const epoch = 10_957n * day;
+    return timestampText(epoch + roundMicros(instantOf(value) - epoch, size));
+  }
+  const text = textOf(value);
+  const kept = left(text, size);
+  if (!/[^ ]/.test(text.slice(kept.length))) return type === "bpchar" ? unpadded(kept) : kept;
+  const name = type === "bpchar" ? "character" : "character varying";
+  throw new PgError("22001", `value too long for type ${name}(${size})`);
+}
+
+function roundMicros(micros: bigint, places: number): bigint {
+  const unit = 10n ** BigInt(6 - places);
+  return ((micros + (micros < 0n ? -unit : unit) / 2n) / unit) * unit;
+}
+
+function unconverted(text: string, type: string): string {
+  const n = textToNumber(text);
+  if (n === null || (textOf(n) === text && !text.includes("e"))) return text;
+  throw notSupported(
+    `the column's declared type would store ${quoted(text)} as the number ${textOf(n)}`,
+    `Declare the column ${type === "text" ? "" : `${type.toUpperCase()} `}TEXT.`,
+  );
+}
+
+function fitNumeric(value: Stored, size: number, scale: number): Stored {
   const rounded = roundNumeric(numericOf(value), scale);
   const decimal = decimalOf(rounded);
   if (decimal !== null && (decimal.digits === "" || decimal.point <= size - scale)) {

@@ -71,3 +71,10 @@ export function globOf(pattern: string, escape: string): string {
   if (isEscaped) throw new PgError("22025", "LIKE pattern must not end with escape character");
   return glob;
 }
+
+/** A `character(n)` without its trailing spaces, which do not count. */
+export function unpadded(text: string): string {
+  let end = text.length;
+  while (text[end - 1] === " ") end--;
+  return text.slice(0, end);
+}

@@ -2,6 +2,7 @@
 import { isUtf8 } from "node:buffer";
 import { intervalText, isoIntervalText, parseInterval } from "./intervals.ts";
 import { checkJson, normalJsonb } from "./json.ts";
+import { inetOf, inetText, parseInet } from "./inet.ts";
 import {
   checkedInteger,
   floatingText,
@@ -114,7 +115,8 @@ const normalized = (normal: (value: Stored) => string): TextForm => ({
 });
 const integer = (type: IntegerType): TextForm => ({
   parse: (text) => parseInteger(text, type),
-  format: (value) => String(integerOf(value, type)),
+  // A larger value, written over HTTP, stays readable.
+  format: (value) => String(integerOf(value)),
 });
 const floating = (type: FloatType): TextForm => ({
   parse: (text) => parseFloating(text, type),
@@ -162,6 +164,13 @@ export const textForms = {
   json: normalized((value) => checkJson(textOf(value))),
   jsonb: normalized((value) => normalJsonb(textOf(value))),
   uuid: normalized(uuidOf),
+  inet: {
+    parse: (text) => inetText(parseInet(text)),
+    format(value) {
+      const inet = inetOf(textOf(value));
+      return inet === null ? textOf(value) : inetText(inet);
+    },
+  },
   void: normalized(() => ""),
 } satisfies Record<string, TextForm>;
 

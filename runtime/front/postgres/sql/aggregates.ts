@@ -1,7 +1,9 @@
 /** Aggregate and window functions, and ORDER BY. */
 import type { FuncCall, Node, WindowDef } from "libpg-query";
+import { quoteText } from "../../../../core/sql/quoting.ts";
+import { enumOf, isEnum } from "../../../base/sqlite/pg-values/enums.ts";
 import { PgError } from "../errors.ts";
-import { argumentOf, isImplicit, settled, unified } from "./casts.ts";
+import { argumentOf, convert, isImplicit, settled, unified } from "./casts.ts";
 import type { Context } from "./context.ts";
 import { noFunction } from "./functions.ts";
 import { jsonResult, member, objectKey } from "./json.ts";
@@ -53,10 +55,13 @@ const decimal = (sql: string): Expr => ({
 
 const sumOrAverage: Aggregate = (_, apply, [value], name) => {
   const { sql, type } = value as Expr;
-  if (type === "interval" || type === "float4") throw unsupported(`${name}() of this type`);
+  if (type === "interval") throw unsupported(`${name}() of this type`);
   if (!numbers.includes(type)) return null;
   const result = apply(name, sql);
-  if (type === "float8") return { sql: result, type };
+  // PostgreSQL rounds a sum of reals at each step, so it depends on the order of the rows.
+  if (type === "float4" && name === "sum")
+    return { sql: `pg_cast(${result}, 'float8', 'float4')`, type };
+  if (type.startsWith("float")) return { sql: result, type: "float8" };
   if (name === "avg") return decimal(result);
   if (!isInteger(type)) return { ...decimal(result), scale: scaleOf(value as Expr) };
   return { sql: result, type: type === "int8" ? "numeric" : "int8" };
@@ -64,7 +69,12 @@ const sumOrAverage: Aggregate = (_, apply, [value], name) => {
 
 const extreme: Aggregate = (_, apply, [value], name) => {
   const { sql, type } = value as Expr;
-  if (type === "interval" || type === "bytea" || elementOf(type) !== null) {
+  if (type === "bpchar") return { sql: apply(name, distinctKey(value as Expr)), type };
+  if (isEnum(type)) {
+    const labels = quoteText(JSON.stringify(enumOf(type).labels));
+    return { sql: `(${labels} ->> ${apply(name, keyOf(value as Expr, "order"))})`, type };
+  }
+  if (/^(interval|bytea|inet)$/.test(type) || elementOf(type) !== null) {
     throw unsupported(`${name}() of this type`);
   }
   if (![...numbers, ...times, ...texts, "time"].includes(type)) return null;
@@ -99,9 +109,10 @@ const arrayAggregate: Aggregate = (_, apply, [value]) => {
   return { sql: `nullif(${apply("json_group_array", sql)}, '[]')`, type: `${type}[]` };
 };
 
-const stringAggregate: Aggregate = (_, apply, args) => {
-  if (args[0]?.type === "bytea") throw unsupported("string_agg() of bytea");
-  if (!args.every(({ type }) => isImplicit(type, "text"))) return null;
+const stringAggregate: Aggregate = (context, apply, given) => {
+  if (given[0]?.type === "bytea") throw unsupported("string_agg() of bytea");
+  if (!given.every(({ type }) => isImplicit(type, "text"))) return null;
+  const args = given.map((arg) => convert(context, arg, "text"));
   // With DISTINCT, SQLite allows only its default separator.
   return {
     sql: apply("group_concat", list(args[1]?.sql === "','" ? args.slice(0, 1) : args)),
@@ -187,14 +198,15 @@ function applier(scope: Scope, name: string, call: FuncCall, args: Expr[], over:
   if (name === "string_agg" && over.includes("ROWS BETWEEN"))
     throw unsupported("string_agg() over a ROWS frame");
   if (call.agg_distinct) {
-    const sql = distinctKey(args[0] as Expr);
+    const first = args[0] as Expr;
+    args[0] = { ...first, sql: distinctKey(first) };
     if (name.includes("json") || (args[1] !== undefined && args[1].sql !== "','")) {
       throw unsupported(
         `this form of ${name}(DISTINCT)`,
         "Aggregate a subquery with SELECT DISTINCT.",
       );
     }
-    if (keys.some((key) => key.sql !== sql)) {
+    if (keys.some((key) => key.sql !== keyOf(first, "order"))) {
       throw new PgError(
         "42P10",
         "in an aggregate with DISTINCT, ORDER BY expressions must appear in argument list",

@@ -1,5 +1,7 @@
 /** Conversions between types, by PostgreSQL's rules for when each is allowed. SQLite's own CAST never fails. */
 import type { TypeName } from "libpg-query";
+import { isEnum } from "../../../base/sqlite/pg-values/enums.ts";
+import { type Modifier, modifierOf } from "../../../base/sqlite/pg-values/modifiers.ts";
 import type { PgFunctionName } from "../../../base/sqlite/pg-values/functions.ts";
 import { PgError } from "../errors.ts";
 import { metered, styled, typeNamed as knownType } from "../types/types.ts";
@@ -18,6 +20,7 @@ import {
   texts,
   times,
   type Type,
+  withoutPadding,
 } from "./typed.ts";
 
 const [implicit, assignment, explicit, never] = [0, 1, 2, 3];
@@ -47,7 +50,7 @@ function isSameValue(from: Type, to: Type): boolean {
   const [fromElement, toElement] = [elementOf(from), elementOf(to)];
   if (fromElement !== null && toElement !== null) return isSameValue(fromElement, toElement);
   if (!isImplicit(from, to)) return from === "timestamptz" && to === "timestamp";
-  return from === to || (from !== "date" && !to.startsWith("float"));
+  return from === to || (from !== "date" && from !== "bpchar" && !to.startsWith("float"));
 }
 
 /** Converts without asking whether that is allowed. An open parameter or a quoted literal takes the type. */
@@ -74,6 +77,12 @@ export function convert(context: Context, value: Expr, type: Type): Expr {
   if (scale && texts.includes(type)) return context.call("pg_numeric_text", type, value, scale);
   const style = context.styleFor(value.type, type);
   if (style.length === 0 && isSameValue(value.type, type)) return { ...value, type, scale };
+  if (value.type === "bpchar" && texts.includes(type)) return { sql: withoutPadding(value), type };
+  if (isEnum(value.type) && texts.includes(type)) return { ...value, type };
+  if (isEnum(elementOf(type) ?? type)) {
+    const text = convert(context, value, isEnum(type) ? "text" : "text[]");
+    return context.call("pg_enum", type, text, type);
+  }
   if (type === "float8" && numbers.includes(value.type) && value.known === undefined) {
     return { sql: `CAST(${value.sql} AS REAL)`, type };
   }
@@ -96,6 +105,14 @@ export function argumentOf(context: Context, place: string, value: Expr, type: T
   throw new PgError("42804", `argument of ${place} ${types}`);
 }
 
+function fitted(context: Context, value: Expr, { size, scale }: Modifier): Expr {
+  const sizes = scale === null ? [size] : [size, scale];
+  return {
+    ...context.call("pg_fit", value.type, value, value.type, ...sizes),
+    scale: scale ?? undefined,
+  };
+}
+
 export function assigned(
   context: Context,
   value: Expr,
@@ -103,9 +120,7 @@ export function assigned(
 ): Expr {
   if (levelOf(value.type, type) <= assignment) {
     const converted = convert(context, value, type);
-    if (modifier === null) return converted;
-    const { size, scale } = modifier;
-    return context.call("pg_fit", type, converted, size, ...(scale === null ? [] : [scale]));
+    return modifier === null ? converted : fitted(context, converted, modifier);
   }
   const types = `is of type ${shown(type)} but expression is of type ${shown(value.type)}`;
   throw new PgError("42804", `column "${name}" ${types}`, {
@@ -134,15 +149,18 @@ export function unified(context: Context, place: string, values: readonly Expr[]
   throw new PgError(code, `${place} types ${types.map(shown).join(" and ")} cannot be matched`);
 }
 
-export function typeNamed(name: TypeName): Type {
+export function typeNamed(context: Context, name: TypeName): Type {
   const { names, arrayBounds = [] } = only(name, "names typmods typemod arrayBounds");
-  const type = builtInName(names) + "[]".repeat(arrayBounds.length);
-  if (knownType(type) && !/^(void|oid|(bp)?char|bytea\[)/.test(type)) return type;
+  const [given, suffix] = [builtInName(names), "[]".repeat(arrayBounds.length)];
+  const type = given + suffix;
+  if (!/^(void|oid|char|enum_|(bytea|bpchar)\[)/.test(type) && knownType(type)) return type;
+  const own = context.rules.enums.find(({ sqlName }) => sqlName === given.replace(/^public\./, ""));
+  if (own !== undefined && arrayBounds.length < 2) return own.name + suffix;
   throw unsupported(`type ${type}`);
 }
 
 export function cast(context: Context, value: Expr, name: TypeName): Expr {
-  const type = typeNamed(name);
+  const type = typeNamed(context, name);
   if (levelOf(value.type, type) === never) {
     const pair = [value.type, type];
     if (
@@ -154,18 +172,14 @@ export function cast(context: Context, value: Expr, name: TypeName): Expr {
     throw new PgError("42846", `cannot cast type ${shown(value.type)} to ${shown(type)}`);
   }
   const [size, scale = 0] = (name.typmods ?? []).map((node) => Number(constantText(node)));
-  if (size === undefined || (type.startsWith("timestamp") && size === 6)) {
-    return convert(context, value, type);
-  }
-  if (
-    !(size >= 1 && size <= 1e7 && scale >= 0 && scale <= size) ||
-    !/^(varchar|numeric)$/.test(type)
-  ) {
-    throw unsupported(`this modifier of type ${shown(type)}`, "Leave it out.");
-  }
   const converted = convert(context, value, type);
+  if (size === undefined || (type.startsWith("time") && size === 6)) return converted;
+  const modifier = modifierOf(type, size, scale);
+  if (modifier === null) throw unsupported(`this modifier of type ${shown(type)}`, "Leave it out.");
+  // A cast cuts text that an assignment would refuse.
   if (type === "varchar") return context.call("pg_left", type, converted, size);
-  return { ...context.call("pg_fit", type, converted, size, scale), scale };
+  if (type === "bpchar") return { sql: `pg_rpad(${converted.sql}, ${size}, ' ')`, type };
+  return fitted(context, converted, modifier);
 }
 
 /** One form of a function or operator. */

@@ -1,6 +1,8 @@
 /** Recognizes queries of the system catalogs, and answers those that drivers send on connecting. */
 import type { Node, RangeVar, TypeName } from "libpg-query";
 import { quoteText } from "../../../../core/sql/quoting.ts";
+import { isEnum } from "../../../base/sqlite/pg-values/enums.ts";
+import { withArrays } from "../types/enums.ts";
 import { type PgType, types } from "../types/types.ts";
 import type { Relations } from "./relations.ts";
 import type { Query } from "./statement.ts";
@@ -38,7 +40,6 @@ export function isCatalogQuery(tree: Node, relations: Relations): boolean {
   );
 }
 
-const all = Object.values(types);
 const row = (...values: readonly (string | number | null)[]): string =>
   `(${values.map((value) => (typeof value === "string" ? quoteText(value) : String(value))).join(", ")})`;
 
@@ -59,16 +60,16 @@ function answer(columns: string, sql: string, parameters: readonly PgType[] = []
 }
 
 /** postgres.js asks for the array type of every type. */
-function arrayTypes(): Query {
+function arrayTypes(all: readonly PgType[]): Query {
   const rows = all.flatMap(({ oid, array }) => (array === null ? [] : [row(oid, array.oid)]));
   return answer("oid:oid typarray:oid", `SELECT * FROM (VALUES ${rows.join(", ")}) ORDER BY 1`);
 }
 
-const typname = ({ name, element }: PgType): string =>
-  element === null ? name : `_${element.name}`;
+const typname = ({ name, sqlName, element }: PgType): string =>
+  element === null ? (isEnum(name) ? sqlName : name) : `_${typname(element)}`;
 
 /** psycopg asks for a type by name; SQLAlchemy has it ask for hstore. */
-function typeByName(declared: PgType | undefined): Query {
+function typeByName(all: readonly PgType[], declared: PgType | undefined): Query {
   const rows = all.map((type) =>
     row(typname(type), type.oid, type.array?.oid ?? 0, type.sqlName, ","),
   );
@@ -79,10 +80,12 @@ function typeByName(declared: PgType | undefined): Query {
 }
 
 /** asyncpg asks for array types by oid, and gets their element types first. */
-function typeTree(): Query {
+function typeTree(all: readonly PgType[]): Query {
   const describe = (type: PgType, depth: number, asked: PgType): string => {
     const { oid, element } = type;
-    const about = [oid, "pg_catalog", typname(type), "b", null, element?.oid ?? 0, element && ","];
+    const schema = isEnum((element ?? type).name) ? "public" : "pg_catalog";
+    const kind = isEnum(type.name) ? "e" : "b";
+    const about = [oid, schema, typname(type), kind, null, element?.oid ?? 0, element && ","];
     return row(...about, null, null, null, depth, "-", element?.sqlName ?? "-", "-", asked.oid);
   };
   const rows = all.flatMap((type) => [
@@ -97,16 +100,21 @@ function typeTree(): Query {
 }
 
 /** These need no right, and must not start the catalog's process. @returns null for any other query */
-export function typeLookup(text: string, declared: PgType | undefined): Query | null {
+export function typeLookup(
+  text: string,
+  declared: PgType | undefined,
+  enums: readonly PgType[],
+): Query | null {
+  const all = [...Object.values(types), ...withArrays(enums)];
   const words = text.trim().replace(/\s+/g, " ").toLowerCase();
   const arrays =
     "select b.oid, b.typarray from pg_catalog.pg_type a left join pg_catalog.pg_type b on b.oid = a.typelem where a.typcategory = 'a' group by b.oid, b.typarray order by b.oid";
   const byName =
     "select typname as name, oid, typarray as array_oid, oid::regtype::text as regtype, typdelim as delimiter from pg_type t where t.oid = to_regtype($1) order by t.oid";
-  if (words === arrays) return arrayTypes();
-  if (words === byName) return typeByName(declared);
+  if (words === arrays) return arrayTypes(all);
+  if (words === byName) return typeByName(all, declared);
   const isTree =
     words.startsWith("with recursive typeinfo_tree(") &&
     words.includes("as range_subtype_name from typeinfo_tree");
-  return isTree ? typeTree() : null;
+  return isTree ? typeTree(all) : null;
 }

@@ -8,7 +8,7 @@ import { fromSqlExact, toSqlExact } from "../../../base/sqlite/sql-value.ts";
 import { quoteText } from "../../../../core/sql/quoting.ts";
 import { maxVariables } from "../../../../core/sql/sql-text.ts";
 import { PgError } from "../errors.ts";
-import { metered } from "../types/types.ts";
+import { metered, type PgType } from "../types/types.ts";
 import type { Relation, Right } from "./relations.ts";
 import type { Rows, Scope } from "./scope.ts";
 import { type Execution, type Expr, type Getter, list, type Type } from "./typed.ts";
@@ -21,6 +21,7 @@ export interface Rules {
   readonly select: (statement: SelectStmt, outer: Scope) => Rows;
   /** @throws PgError if there is no such table or view, or the caller lacks the right */
   readonly relation: (name: string, right: Right) => Relation;
+  readonly enums: readonly PgType[];
 }
 
 /** Some operands are printed twice, so nested ones could double the text at each level. */

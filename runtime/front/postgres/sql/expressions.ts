@@ -59,14 +59,16 @@ const kinds: { readonly [K in Kind]?: readonly [string, (node: Fields<K>, scope:
     TypeCast: [
       "arg typeName",
       ({ arg, typeName = {} }, scope) => {
-        const type = typeNamed(typeName);
+        const type = typeNamed(scope.context, typeName);
         const element = elementOf(type);
         const elements = element === null ? undefined : as(arg, "A_ArrayExpr");
         if (elements === undefined) return cast(scope.context, scope.expr(arg), typeName);
         const { arrayBounds: _, ...elementName } = typeName;
-        const values = (elements.elements ?? []).map((node) =>
-          cast(scope.context, scope.expr(node), elementName),
-        );
+        const values = (elements.elements ?? []).map((node) => {
+          const value = scope.expr(node);
+          if (elementOf(value.type) !== null) throw unsupported("an array of several dimensions");
+          return cast(scope.context, value, elementName);
+        });
         return arrayOf(values, element as Type);
       },
     ],

@@ -29,6 +29,7 @@ import {
   isVolatile,
   joined,
   type Named,
+  padded,
   storedColumn,
   times,
   type Type,
@@ -137,7 +138,11 @@ export function columnsOf(relation: Relation, alias: string): RangeColumn[] {
   return relation.columns.map(({ name, type, notNull, untyped, modifier }) => {
     const sql = `${alias}.${quoteName(name)}`;
     const scale = modifier?.scale ?? undefined;
-    return { name, value: { ...storedColumn(sql, type, notNull, untyped), scale }, anyCase: true };
+    const value =
+      type === "bpchar" && modifier !== null
+        ? { ...padded(sql, modifier.size), notNull, unpadded: sql }
+        : { ...storedColumn(sql, type, notNull, untyped), scale };
+    return { name, value, anyCase: true };
   });
 }
 

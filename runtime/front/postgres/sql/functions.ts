@@ -5,6 +5,7 @@ import { PgError } from "../errors.ts";
 import { metered } from "../types/types.ts";
 import { types } from "../types/types.ts";
 import { applyBest, convert, type Overload, overload } from "./casts.ts";
+import { arrayFunction } from "./arrays.ts";
 import type { Context } from "./context.ts";
 import { buildArray, buildObject, jsonResult, toJson } from "./json.ts";
 import type { SessionFacts } from "./statement.ts";
@@ -143,7 +144,9 @@ const table: Readonly<Record<string, readonly Overload[]>> = {
   length: [...characters, overload("bytea: int4", "length($1)")],
   char_length: characters,
   character_length: characters,
-  octet_length: ["text", "bytea"].map((type) => overload(`${type}: int4`, "octet_length($1)")),
+  octet_length: ["text", "bpchar", "bytea"].map((type) =>
+    overload(`${type}: int4`, "octet_length($1)"),
+  ),
   lower: [overload("text: text", ["pg_lower"])],
   upper: [overload("text: text", ["pg_upper"])],
   btrim: trim("trim"),
@@ -162,6 +165,7 @@ const table: Readonly<Record<string, readonly Overload[]>> = {
   replace: [overload("text text text: text", "iif($3 IS NULL, NULL, replace($1, $2, $3))")],
   split_part: [overload("text text int4: text", ["pg_split_part"])],
   repeat: [overload("text int4: text", "pg_repeat($1, $2)")],
+  host: [overload("inet: text", ["pg_host"])],
   md5: ["text", "bytea"].map((type) => overload(`${type}: text`, ["pg_md5"])),
 
   now: [now],
@@ -235,8 +239,9 @@ export function noFunction(name: string, args: readonly Expr[]): PgError {
   });
 }
 
-/** The value as its type's output function writes it, which differs from a cast for booleans. */
+/** The value as its type's output function writes it, which differs from a cast for three types. */
 function output(context: Context, value: Expr): Expr {
+  if (value.type === "bpchar" || value.type === "inet") return value;
   const text = convert(context, value, "text");
   return value.type === "bool" ? { sql: `substr(${text.sql}, 1, 1)`, type: "text" } : text;
 }
@@ -265,7 +270,8 @@ function polymorphic(context: Context, name: string, args: readonly Expr[]): Exp
   if (elementOf(first.type) === null) return null;
   const length = `json_array_length(${first.sql})`;
   if (name === "cardinality" && args.length === 1) return { sql: length, type: "int4" };
-  if (name !== "array_length") return null;
+  if (second === undefined || args.length > 2) return null;
+  if (name !== "array_length") return arrayFunction(context, name, first, second);
   const make = (_: Context, dimension?: Expr): Expr => ({
     sql: `iif(${dimension?.sql} = 1, nullif(${length}, 0), NULL)`,
     type: "int4",

@@ -1,5 +1,8 @@
 /** The operators, chosen by the types of their operands. */
+import { quoteText } from "../../../../core/sql/quoting.ts";
+import { enumOf, isEnum } from "../../../base/sqlite/pg-values/enums.ts";
 import { PgError } from "../errors.ts";
+import { arrayKey, arrayOperator } from "./arrays.ts";
 import { applyBest, commonType, convert, type Overload, overload } from "./casts.ts";
 import type { Context } from "./context.ts";
 import { unsupported } from "./tree.ts";
@@ -14,6 +17,7 @@ import {
   texts,
   times,
   type Type,
+  withoutPadding,
 } from "./typed.ts";
 
 export const comparisons = new Set(["=", "<>", "<", "<=", ">", ">="]);
@@ -32,7 +36,15 @@ function notUnique(name: string): PgError {
 }
 
 /** SQL whose values are equal, or ordered, as PostgreSQL's are. */
-export function keyOf({ sql, type }: Expr, use: "equality" | "order"): string {
+export function keyOf(value: Expr, use: "equality" | "order"): string {
+  const { sql, type } = value;
+  if (type === "bpchar") return withoutPadding(value);
+  if (use === "equality" && elementOf(type) !== null) return arrayKey(value);
+  if (use === "order" && type === "inet") return `pg_inet_key(${sql})`;
+  if (use === "order" && isEnum(type)) {
+    const ranks = enumOf(type).labels.map((label, i) => `WHEN ${quoteText(label)} THEN ${i}`);
+    return `CASE ${sql} ${ranks.join(" ")} END`;
+  }
   if (type === "interval") return `pg_interval_us(${sql})`;
   if (type === "json") {
     const what = use === "order" ? "ordering" : "equality";
@@ -48,6 +60,7 @@ export function keyOf({ sql, type }: Expr, use: "equality" | "order"): string {
 
 /** For DISTINCT and UNION, which compare the values themselves. */
 export function distinctKey(value: Expr): string {
+  if (value.type === "bpchar") return `(${value.sql} COLLATE RTRIM)`;
   if (keyOf(value, "equality") === value.sql) return value.sql;
   throw unsupported(`DISTINCT on type ${shown(value.type)}`);
 }
@@ -57,7 +70,9 @@ export function comparable(context: Context, name: string, values: readonly Expr
   const common = commonType(values);
   const [first, last] = [values[0] as Expr, values.at(-1) as Expr];
   if (common === null || common === "json") throw noOperator(name, first, last);
-  const type = texts.includes(common) ? "text" : common;
+  const has = (type: Type): boolean => values.some((value) => value.type === type);
+  const ofText = has("bpchar") && !has("text") && !has("name") ? "bpchar" : "text";
+  const type = texts.includes(common) ? ofText : common;
   // SQLite compares integers with reals by value, and a converted column could not use its index.
   const isReady = (value: Expr): boolean => isInteger(value.type) && numbers.includes(type);
   const typeOf = (value: Expr): Type =>
@@ -166,7 +181,6 @@ function arithmetic(context: Context, name: string, left: Expr, right: Expr): Ex
 function concatenate(context: Context, left: Expr, right: Expr): Expr | null {
   const types = [left.type, right.type];
   const type = commonType([left, right]);
-  if (types.some((one) => elementOf(one) !== null)) throw unsupported("|| on arrays");
   if (type === "jsonb") {
     return applyBest(context, [overload("jsonb jsonb: jsonb", ["pg_jsonb_concat"])], [left, right]);
   }
@@ -191,7 +205,9 @@ export function like(
   escape?: Expr,
 ): Expr {
   if (text.type === "bytea") throw unsupported("LIKE on bytea");
-  const operands = [text, pattern, escape ?? context.constant("text", "\\")];
+  // A pattern sees the padding of character(n).
+  const subject = text.type === "bpchar" ? { sql: text.sql, type: "text" } : text;
+  const operands = [subject, pattern, escape ?? context.constant("text", "\\")];
   if (commonType(operands) === null) throw noOperator(name, text, pattern);
   const [a, b, c] = operands.map((one) => convert(context, one, "text")) as [Expr, Expr, Expr];
   const folded = (one: Expr): Expr =>
@@ -248,15 +264,18 @@ export function binary(context: Context, name: string, left: Expr, right: Expr):
   if (/^!?~~\*?$/.test(name)) return like(context, name, left, right);
   let result: Expr | null;
   const onJsonb = [left.type, right.type].includes("jsonb") ? jsonbOperators[name] : undefined;
-  if (onJsonb !== undefined) result = applyBest(context, onJsonb, [left, right]);
+  const hasArray = [left, right].some(({ type }) => elementOf(type) !== null);
+  if (hasArray && /^(\|\||@>|<@|&&)$/.test(name))
+    result = arrayOperator(context, name, left, right);
+  else if (onJsonb !== undefined) result = applyBest(context, onJsonb, [left, right]);
   else if (/^[-+*/%^]$/.test(name) && left.type !== "jsonb") {
     result = arithmetic(context, name, left, right);
   } else if (name === "||") result = concatenate(context, left, right);
   else if (/^[-#]>>?$/.test(name)) result = jsonStep(context, name, left, right);
   else if (name === "&" || name === "|") result = bitwise(context, name, left, right);
   else throw unsupported(`operator ${shown(left.type)} ${name} ${shown(right.type)}`);
-  if (result === null && [left.type, right.type].includes("time"))
-    throw unsupported(`${name} on type time`);
+  const partial = [left.type, right.type].find((type) => type === "time" || type === "inet");
+  if (result === null && partial) throw unsupported(`${name} on type ${partial}`);
   if (result === null) throw noOperator(name, left, right);
   return result;
 }

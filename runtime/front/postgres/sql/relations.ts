@@ -9,7 +9,9 @@ import type { Column } from "../../../base/sqlite/table-info.ts";
 import { quoteName } from "../../../../core/sql/quoting.ts";
 import { ownPrefix } from "../../../../core/schema/schema-source.ts";
 import { PgError } from "../errors.ts";
-import { modifierOfDeclared, typeOfDeclared } from "../types/types.ts";
+import { constraintsOf, objectsOf } from "../constraints.ts";
+import { enumAt, type EnumColumn, enumColumns, namesEnum } from "../types/enums.ts";
+import { modifierOfDeclared, type PgType, typeOfDeclared } from "../types/types.ts";
 import type { Type } from "./typed.ts";
 
 export type Right = "read" | "write";
@@ -41,6 +43,8 @@ interface Definition {
 }
 
 export class Relations {
+  readonly enums: readonly PgType[];
+  readonly #enumColumns: readonly EnumColumn[];
   readonly #copy: Db;
   readonly #inspector: SqlInspector;
   readonly #definitions: ReadonlyMap<string, Definition>;
@@ -52,6 +56,9 @@ export class Relations {
     this.#typesOfView = typesOfView;
     this.#inspector = new SqlInspector(() => statements);
     this.#copy = schemaCopy(statements);
+    const withEnums = objectsOf(statements.filter(namesEnum));
+    this.#enumColumns = enumColumns(this.#copy, constraintsOf(withEnums));
+    this.enums = [...new Set(this.#enumColumns.map(({ type }) => type))];
     const rows = this.#copy.prepare<[], Definition>(
       "SELECT name, type, sql FROM sqlite_schema WHERE type IN ('table', 'view')",
     );
@@ -101,7 +108,8 @@ export class Relations {
   #describe({ name, type, sql }: Definition): Relation {
     const infos = knownColumns(this.#copy, name);
     const isView = type === "view";
-    const isComputed = (info: Column): boolean => isView && /^(|NUM|BLOB)$/.test(info.type);
+    const isComputed = (info: Column): boolean =>
+      isView && (/^(|NUM|BLOB)$/.test(info.type) || namesEnum(info.type));
     // With USING, * lists the columns in another order in PostgreSQL.
     const isReordered = /\b(using|natural)\b/i.test(sql) && /(select|,)\s*\*/i.test(sql);
     const inferred = infos.some(isComputed) && !isReordered ? this.#typesOfView(sql) : [];
@@ -111,7 +119,8 @@ export class Relations {
       // SQLite's own names for a view's computed columns give only their affinity.
       const declared = isView && info.type === "NUM" ? "NUMERIC" : info.type;
       const columnType =
-        (isComputed(info) ? inferred[i] : undefined) ?? typeOfDeclared(declared).name;
+        (isComputed(info) ? inferred[i] : enumAt(this.#enumColumns, name, info.name)?.name) ??
+        typeOfDeclared(declared).name;
       return {
         name: info.name,
         type: columnType,

@@ -177,8 +177,8 @@ function setOperation(
     left.columns.map(({ value }) => value),
     right,
   );
-  const [a, b] = [pairs.map(([value]) => value), pairs.map(([, value]) => value)];
-  if (!all) a.forEach(distinctKey);
+  const keyed = (value: Expr): Expr => (all ? value : { ...value, sql: distinctKey(value) });
+  const [a, b] = [pairs.map(([value]) => keyed(value)), pairs.map(([, value]) => keyed(value))];
   const isUnchanged = a.every(({ sql }, i) => sql === left.columns[i]?.value.sql);
   const head = (isUnchanged ? left.compound : undefined) ?? operand(left, a);
   const compound = `${head} ${name} ${all ? "ALL " : ""}${operand(right, b)}`;

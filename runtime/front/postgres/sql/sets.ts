@@ -93,7 +93,7 @@ export function among(scope: Scope, name: string, left: Node, items: readonly No
 
 export function overArray(scope: Scope, name: string, all: boolean, left: Expr, right: Expr): Expr {
   const { context } = scope;
-  const element = left.type === "unknown" || texts.includes(left.type) ? "text" : left.type;
+  const element = /^(unknown|name|varchar)$/.test(left.type) ? "text" : left.type;
   if (/^(bytea|record)$|\]$/.test(element))
     throw unsupported(`ANY or ALL on type ${shown(element)}`);
   const array = right.type === "unknown" ? convert(context, right, `${element}[]`) : right;

@@ -13,6 +13,7 @@ import { commandOf, refusalOf } from "./commands.ts";
 import { Context } from "./context.ts";
 import { copiedQuery, copyIn, copyOptions } from "./copy.ts";
 import { expression } from "./expressions.ts";
+import { withArrays } from "../types/enums.ts";
 import { parse, positionOf } from "./parse.ts";
 import { Relations, type Right } from "./relations.ts";
 import { Scope } from "./scope.ts";
@@ -82,7 +83,7 @@ export class Translator {
       const { statements, version } = this.#schema();
       const origin = { text: parsed.text, declared, schema: { statements, version }, style };
       const spentBefore = allowance.spent;
-      const context = contextFor(declared.map(declaredType), allowance, (table, right) => {
+      const context = contextFor(relations, declared, allowance, (table, right) => {
         needs.push([table, right]);
         return relations.permitted(table, right, principal);
       });
@@ -122,11 +123,13 @@ export class Translator {
 }
 
 function contextFor(
-  declared: readonly Type[],
+  { enums }: Relations,
+  declared: readonly number[],
   allowance: Allowance,
   relation: Context["rules"]["relation"],
 ): Context {
-  return new Context({ expression, select, relation }, declared, allowance);
+  const types = declared.map((oid) => declaredType(oid, enums));
+  return new Context({ expression, select, relation, enums }, types, allowance);
 }
 
 function withOrigin(plan: Translated, origin: Origin): Translated {
@@ -134,10 +137,10 @@ function withOrigin(plan: Translated, origin: Origin): Translated {
   return plan.kind === "query" ? { ...plan, origin } : plan;
 }
 
-function declaredType(oid: number): Type {
+function declaredType(oid: number, enums: Relations["enums"]): Type {
   const unknownOid = 705;
   if (oid === 0 || oid === unknownOid) return "unknown";
-  const type = typeOfOid(oid);
+  const type = typeOfOid(oid) ?? withArrays(enums).find((one) => one.oid === oid);
   if (type === undefined || type.name === "bytea[]")
     throw unsupported(`a parameter of the type with oid ${oid}`);
   return type.name;
@@ -147,7 +150,7 @@ function declaredType(oid: number): Type {
 function typesOfView(sql: string, relations: Relations): readonly Type[] {
   try {
     const query = as(as(parse(sql)[0]?.tree, "ViewStmt")?.query, "SelectStmt") ?? {};
-    const context = contextFor([], unlimited, (table) =>
+    const context = contextFor(relations, [], unlimited, (table) =>
       relations.permitted(table, "read", operator),
     );
     const widened: Readonly<Record<Type, Type>> = { int2: "int8", int4: "int8", float4: "float8" };
@@ -188,7 +191,10 @@ function translated({ tree, text }: Parsed, context: Context, relations: Relatio
   if (!isCatalogQuery(tree, relations)) return queryOf(tree, context);
   const [first = "unknown"] = context.parameters;
   return (
-    typeLookup(text, first === "unknown" ? undefined : pgType(first)) ?? { kind: "catalog", text }
+    typeLookup(text, first === "unknown" ? undefined : pgType(first), relations.enums) ?? {
+      kind: "catalog",
+      text,
+    }
   );
 }
 

@@ -31,6 +31,8 @@ export interface Expr {
   readonly parameter?: number;
   /** The bare column, if `sql` normalizes what it holds. */
   readonly stored?: string;
+  /** A `character(n)` without its trailing spaces, where an index may have it. */
+  readonly unpadded?: string;
   /** The name of a scalar subquery's column. */
   readonly name?: string;
   /** A whole row, whose type is `record`. Its `sql` is NULL only if an outer join found no row. */
@@ -45,7 +47,7 @@ export interface Named {
 /** Each is converted implicitly to those after it. */
 export const numbers = ["int2", "int4", "int8", "numeric", "float4", "float8"];
 export const times = ["date", "timestamp", "timestamptz"];
-export const texts = ["name", "varchar", "text"];
+export const texts = ["name", "bpchar", "varchar", "text"];
 
 export const isInteger = (type: Type): boolean => /^int\d$/.test(type);
 export const isJson = (type: Type): boolean => type === "json" || type === "jsonb";
@@ -79,13 +81,21 @@ export const shown = (type: Type): string => typeNamed(type)?.sqlName ?? type;
  * it is compared. Results need not be, since the codecs accept the same spellings.
  */
 export function storedColumn(sql: string, type: Type, notNull: boolean, untyped: boolean): Expr {
-  if (!untyped && !/^(date|time(stamp(tz)?)?|jsonb?)$/.test(type)) return { sql, type, notNull };
+  if (!untyped && !/^(date|time(stamp(tz)?)?|jsonb?|float4)$|\]$/.test(type))
+    return { sql, type, notNull };
   const normal =
     type === "json" || texts.includes(type)
       ? `CAST(${sql} AS TEXT)`
       : `pg_cast(${sql}, '${type}', '${type}')`;
   return { sql: normal, type, notNull, stored: sql };
 }
+
+/** A `character(n)`. It is stored without trailing spaces, and computed with them. */
+export function padded(sql: string, size: number): Expr {
+  return { sql: `(${sql} || format('%*s', max(${size} - length(${sql}), 0), ''))`, type: "bpchar" };
+}
+
+export const withoutPadding = ({ sql, unpadded }: Expr): string => unpadded ?? `rtrim(${sql})`;
 
 export const bool = (sql: string): Expr => ({ sql, type: "bool" });
 

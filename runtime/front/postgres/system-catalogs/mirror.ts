@@ -1,10 +1,12 @@
 import { foldCase } from "../../../../core/schema/parse-schema.ts";
 import type { Db } from "../../../base/sqlite/db.ts";
+import { type EnumName, enumOf } from "../../../base/sqlite/pg-values/enums.ts";
 import { knownColumns, schemaCopy } from "../../../base/sqlite/schema-copy.ts";
 import { constantOf } from "../../../engine/store/schema/expression-defaults.ts";
 import { isWord, quoteName, quoteText } from "../../../../core/sql/quoting.ts";
 import type { SchemaObject } from "../../../../core/schema/schema-source.ts";
 import { type Constraint, constraintsOf, objectsOf } from "../constraints.ts";
+import { enumAt, type EnumColumn, enumColumns } from "../types/enums.ts";
 import { modifierOfDeclared, type PgType, typeOfDeclared } from "../types/types.ts";
 
 /** Alternatives: the first statement that PostgreSQL accepts counts. */
@@ -39,10 +41,12 @@ export function mirrorOf(statements: readonly string[]): Step[] {
   const steps: Step[] = [];
   const views: Step[] = [];
   const model = schemaCopy(statements);
+  const enums = enumColumns(model, constraints);
+  for (const type of new Set(enums.map((column) => column.type))) steps.push(...enumSteps(type));
   for (const object of objects) {
     const { kind, name } = object;
     if (kind === "index" || kind === "trigger") continue;
-    const relation = { name, columns: columnsOf(model, name) };
+    const relation = { name, columns: columnsOf(model, name, enums) };
     relations.set(foldCase(name), relation);
     if (kind === "view") views.push(...viewSteps(relation, object));
     else steps.push(...tableSteps(relation, constraints));
@@ -51,29 +55,51 @@ export function mirrorOf(statements: readonly string[]): Step[] {
   // A foreign key needs its parent's key.
   const isLate = ({ kind }: Constraint): number => Number(kind === "fkey");
   for (const constraint of constraints.toSorted((a, b) => isLate(a) - isLate(b))) {
+    if (enums.some(({ check }) => check === constraint)) continue;
     steps.push(constraintStep(constraint, relations));
   }
   return [...steps, ...views];
 }
 
-function columnsOf(model: Db, relation: string): Column[] {
+function columnsOf(model: Db, relation: string, enums: readonly EnumColumn[]): Column[] {
   const rows = knownColumns(model, relation);
   const keyLength = rows.filter(({ pk }) => pk > 0).length;
   return rows.map(({ name, type: declared, notnull, dflt_value: defaultSql, pk }) => ({
     name,
     type: typeOfDeclared(declared),
-    typeSql: typeSqlOf(declared),
+    typeSql: typeSqlOf(declared, enumAt(enums, relation, name)),
     notNull: notnull === 1,
     defaultSql,
     isIdentity: pk === 1 && keyLength === 1 && foldCase(declared) === "integer",
   }));
 }
 
-function typeSqlOf(declared: string): string {
-  const modifier = modifierOfDeclared(declared);
-  if (modifier === null) return typeOfDeclared(declared).name;
-  const { size, scale } = modifier;
-  return scale === null ? `varchar(${size})` : `numeric(${size}, ${scale})`;
+function typeSqlOf(declared: string, ofEnum: PgType | undefined): string {
+  if (ofEnum !== undefined) return `public.${quoteName(ofEnum.sqlName)}`;
+  const { name } = typeOfDeclared(declared);
+  const { size = -1, scale = null } = modifierOfDeclared(declared) ?? {};
+  return size < 0 ? name : name.replace(/^\w+/, `$&(${size}${scale === null ? "" : `, ${scale}`})`);
+}
+
+/** Creates the type, and gives it the oids that results have. PostgreSQL has no statement that chooses them. */
+function enumSteps({ name: internal, oid }: PgType): Step[] {
+  const { name, labels } = enumOf(internal as EnumName);
+  const type = `public.${quoteName(name)}`;
+  const moved = (column: string): string =>
+    `${column} = CASE ${column} WHEN base THEN ${oid} WHEN list THEN ${oid + 1} ELSE ${column} END`;
+  const update = (table: string, ...columns: string[]): string =>
+    `UPDATE ${table} SET ${columns.map(moved).join(", ")} FROM made WHERE ${columns[0]} IN (base, list)`;
+  return [
+    [`CREATE TYPE ${type} AS ENUM (${labels.map(quoteText).join(", ")})`],
+    ["RESET ROLE"],
+    [
+      `WITH made (base, list) AS (SELECT oid, typarray FROM pg_type WHERE oid = ${quoteText(type)}::regtype),
+        labels AS (${update("pg_enum", "enumtypid")}),
+        dependencies AS (${update("pg_depend", "objid", "refobjid")})
+      ${update("pg_type", "oid", "typarray", "typelem")}`,
+    ],
+    ["SET ROLE patina"],
+  ];
 }
 
 /** A view whose query PostgreSQL does not understand gets only its columns. */
@@ -81,7 +107,7 @@ function viewSteps({ name, columns }: Relation, { sql, tokens }: SchemaObject): 
   const queryAt = (tokens.find((token) => isWord(token, "AS"))?.end ?? 0) - (tokens[0]?.at ?? 0);
   const names = columns.map((column) => quoteName(column.name)).join(", ");
   const create = `CREATE VIEW ${quoteName(name)} ${names && `(${names})`} AS`;
-  const nulls = columns.map(({ type }) => `NULL::${type.name}`).join(", ");
+  const nulls = columns.map(({ typeSql }) => `NULL::${typeSql}`).join(", ");
   return [
     [`${create} ${sql.slice(queryAt)}`, `${create} SELECT ${nulls}`],
     [`COMMENT ON VIEW ${quoteName(name)} IS ${quoteText(sql)}`],
@@ -95,13 +121,13 @@ function tableSteps(
   const generated = constraints.flatMap((one) =>
     one.kind === "generated" && one.table === table ? [one] : [],
   );
-  const definitions = columns.map(({ name, type, typeSql, notNull, isIdentity }) => {
+  const definitions = columns.map(({ name, typeSql, notNull, isIdentity }) => {
     const expression = generated.find((one) => one.columns[0] === name)?.expression;
     const source = isIdentity
       ? " GENERATED BY DEFAULT AS IDENTITY"
       : expression === undefined
         ? ""
-        : ` GENERATED ALWAYS AS (${inSqlite(expression, type.name)}) STORED`;
+        : ` GENERATED ALWAYS AS (${inSqlite(expression, typeSql)}) STORED`;
     return `${quoteName(name)} ${typeSql}${notNull ? " NOT NULL" : ""}${source}`;
   });
   const defaults = columns.map((column) =>
@@ -121,7 +147,7 @@ function defaultsOf({ type, defaultSql }: Column): string[] {
   if (value === null) return [];
   try {
     const text = type.toText(value);
-    const isNumber = /^(?:int8|float8|numeric)$/.test(type.name);
+    const isNumber = /^(?:int\d|float\d|numeric)$/.test(type.name);
     return [isNumber ? text : quoteText(text), fallback];
   } catch {
     // SQLite allows a default of another type.

@@ -4,6 +4,7 @@ import {
   oneDimensionOnly,
   storedArray,
 } from "../../../base/sqlite/pg-values/arrays.ts";
+import { inetText, parseInet } from "../../../base/sqlite/pg-values/inet.ts";
 import { intervalText, parseInterval } from "../../../base/sqlite/pg-values/intervals.ts";
 import {
   type Decimal,
@@ -141,6 +142,22 @@ function numericWords({ negative, digits, point, scale }: Decimal): number[] {
   return [groups.length, weight, negative ? 0x4000 : 0, scale, ...groups];
 }
 
+/** The family (2 or 3), the prefix's length, whether it is a `cidr`, the number of bytes, the bytes. */
+const inet: BinaryForm = {
+  length: -1,
+  read(given) {
+    const [family, bits = 0, , length] = given;
+    const bytes = given.subarray(4);
+    const expected = family === 2 ? 4 : family === 3 ? 16 : -1;
+    if (length !== expected || bytes.length !== length || bits > 8 * length) throw badBinary();
+    return inetText({ bytes, bits });
+  },
+  write(value) {
+    const { bytes, bits } = parseInet(textOf(value));
+    return Buffer.from([bytes.length === 4 ? 2 : 3, bits, 0, bytes.length, ...bytes]);
+  },
+};
+
 export const binaryForms: Readonly<Record<ScalarName, BinaryForm>> = {
   bool: fixed(
     1,
@@ -214,6 +231,7 @@ export const binaryForms: Readonly<Record<ScalarName, BinaryForm>> = {
     (bytes) => textForms.uuid.format(bytes),
     (bytes, value) => bytes.write(textForms.uuid.format(value).replaceAll("-", ""), "hex"),
   ),
+  inet,
   void: { length: 4, read: () => "", write: () => Buffer.alloc(0) },
 };
 

@@ -1,12 +1,14 @@
 /** The PostgreSQL types that a node knows, each with its conversions between the wire and stored values. */
+import { hash } from "node:crypto";
 import type { Value } from "../../../../core/crdt/value.ts";
 import type { Allowance } from "../../common/allowance.ts";
 import { arrayForm } from "../../../base/sqlite/pg-values/arrays.ts";
-import { formOf } from "../../../base/sqlite/pg-values/casts.ts";
+import { formOf, labelled } from "../../../base/sqlite/pg-values/casts.ts";
 import {
   fit,
   type Modifier,
   modifierOf,
+  numericAffinity,
   withZeros,
 } from "../../../base/sqlite/pg-values/modifiers.ts";
 import {
@@ -18,6 +20,7 @@ import {
   textForms,
   type TimeStyle,
 } from "../../../base/sqlite/pg-values/text-forms.ts";
+import { type EnumName, enumOf, isEnum } from "../../../base/sqlite/pg-values/enums.ts";
 import { fromSqlExact, toSqlExact } from "../../../base/sqlite/sql-value.ts";
 import { PgError } from "../errors.ts";
 import { binaryArray, type BinaryForm, binaryForms } from "./binary-forms.ts";
@@ -27,7 +30,7 @@ export type TypeName = ScalarName | `${ScalarName}[]`;
 
 /** A type as it is sent to another process. */
 export interface PlainType {
-  readonly name: TypeName;
+  readonly name: TypeName | EnumName;
   /** See `fitting` and `numericWithScale`. */
   readonly modifier?: Modifier | undefined;
   readonly scale?: number | undefined;
@@ -72,6 +75,7 @@ const scalars: Readonly<Record<ScalarName, [oid: number, arrayOid: number, sqlNa
   json: [114, 199],
   float4: [700, 1021, "real"],
   float8: [701, 1022, "double precision"],
+  inet: [869, 1041],
   bpchar: [1042, 1014, "character"],
   varchar: [1043, 1015, "character varying"],
   date: [1082, 1182],
@@ -85,7 +89,13 @@ const scalars: Readonly<Record<ScalarName, [oid: number, arrayOid: number, sqlNa
   jsonb: [3802, 3807],
 };
 
-function define(name: TypeName, sqlName: string, oid: number, text: TextForm, binary: BinaryForm) {
+function define(
+  name: PgType["name"],
+  sqlName: string,
+  oid: number,
+  text: TextForm,
+  binary: BinaryForm,
+) {
   return {
     name,
     sqlName,
@@ -114,7 +124,31 @@ const byOid = new Map(all.map((type) => [type.oid, type]));
 
 export const types = Object.fromEntries(byName) as Readonly<Record<TypeName, PgType>>;
 export const typeOfOid = (oid: number): PgType | undefined => byOid.get(oid);
-export const typeNamed = (name: string): PgType | undefined => byName.get(name);
+
+/** @param name not a client's text, which might pass for an enum's internal name */
+export function typeNamed(name: string): PgType | undefined {
+  const scalar = name.replace(/\[\]$/, "");
+  if (!isEnum(scalar)) return byName.get(name);
+  return scalar === name ? enumType(scalar) : (enumType(scalar).array as PgType);
+}
+
+function enumType(internal: EnumName): PgType {
+  const { name } = enumOf(internal);
+  // Drivers keep oids, so they follow from the name: the same on every node, and above any that the catalog assigns.
+  const oid = 2 ** 30 + 2 * (hash("sha256", name, "buffer").readUInt32BE() >>> 3);
+  const checked = (suffix: string, text: TextForm, binary: BinaryForm) =>
+    define(
+      `${internal}${suffix}`,
+      name + suffix,
+      suffix ? oid + 1 : oid,
+      { ...text, parse: (given) => labelled(text.parse(given), internal + suffix) },
+      { ...binary, read: (bytes) => labelled(binary.read(bytes), internal + suffix) },
+    );
+  const scalar = checked("", textForms.text, { ...binaryForms.text, length: 4 });
+  const array = checked("[]", arrayForm("text"), binaryArray("text", oid));
+  [scalar.array, array.element] = [array, scalar];
+  return scalar;
+}
 
 /** The first match counts. After the types that SQLite lacks come its own rules of affinity, in their order. */
 const declaredTypes: readonly (readonly [RegExp, ScalarName])[] = [
@@ -127,6 +161,13 @@ const declaredTypes: readonly (readonly [RegExp, ScalarName])[] = [
   [/\bJSONB\b/i, "jsonb"],
   [/\bJSON\b/i, "json"],
   [/\bUUID\b/i, "uuid"],
+  [/\bINET\b/i, "inet"],
+  [/\b(?:INT2|SMALLINT|SMALLSERIAL|SERIAL2)\b/i, "int2"],
+  [/\b(?:INT4|SERIAL4?)\b/i, "int4"],
+  [/\bFLOAT4\b/i, "float4"],
+  [/\b(?:VARCHAR|CHAR(?:ACTER)?\s+VARYING)\b/i, "varchar"],
+  [/^(?:CHAR|CHARACTER|BPCHAR)\s*\(\s*[1-9]/i, "bpchar"],
+  [/POINT\b|RANGE\b/i, "text"],
   [/INT|SERIAL/i, "int8"],
   [/CHAR|CLOB|TEXT/i, "text"],
   [/BLOB|BYTEA/i, "bytea"],
@@ -136,19 +177,26 @@ const declaredTypes: readonly (readonly [RegExp, ScalarName])[] = [
 
 /** The type of a column that the schema declares as `declared`. */
 export function typeOfDeclared(declared: string): PgType {
-  return types[declaredTypes.find(([pattern]) => pattern.test(declared))?.[1] ?? "text"];
+  const type = types[declaredTypes.find(([pattern]) => pattern.test(declared))?.[1] ?? "text"];
+  if (!/\[\d*\]|\sARRAY\b/i.test(declared)) return type;
+  return type === types.bytea ? types.text : (type.array as PgType);
 }
 
 /** The size that the schema declares for a column, if its type has one. */
 export function modifierOfDeclared(declared: string): Modifier | null {
-  const modifier = modifierOf(declared);
-  const type = modifier?.scale === null ? types.text : types.numeric;
-  return typeOfDeclared(declared) === type ? modifier : null;
+  const { name } = typeOfDeclared(declared);
+  if (/^(?:text|jsonb?)$/.test(name)) {
+    const keepsText = /^$|CHAR|CLOB|TEXT|BLOB/i.test(declared) && !/INT/i.test(declared);
+    return keepsText ? null : numericAffinity;
+  }
+  const [, size, scale = 0] = /\(\s*(\d+)\s*(?:,\s*(\d+)\s*)?\)/.exec(declared) ?? [];
+  return modifierOf(name, Number(size), Number(scale));
 }
 
 /** The type for reading values into a column that has this modifier. */
 export function fitting(type: PgType, modifier: Modifier): PgType {
-  const fitted = (value: Value): Value => fromSqlExact(fit(toSqlExact(value) as Stored, modifier));
+  const fitted = (value: Value): Value =>
+    fromSqlExact(fit(toSqlExact(value) as Stored, type.name, modifier));
   return {
     ...type,
     modifier,
@@ -195,7 +243,8 @@ export function typeFrom({ style, ...plain }: PlainType): PgType {
   if (style !== undefined) return styled(typeFrom(plain), style);
   const { name, modifier, scale } = plain;
   if (scale !== undefined) return numericWithScale(scale);
-  return modifier === undefined ? types[name] : fitting(types[name], modifier);
+  const type = typeNamed(name) as PgType;
+  return modifier === undefined ? type : fitting(type, modifier);
 }
 
 export const plainColumn = ({ name, type }: Column): PlainColumn => ({

@@ -40,7 +40,7 @@ describe("types", () => {
       "INTERVAL",
     ];
     expect(declared.map((one) => typeOfDeclared(one).name).join(" ")).toBe(
-      "int8 float8 text text jsonb numeric timestamp interval",
+      "int8 float8 varchar text jsonb numeric timestamp interval",
     );
   });
 

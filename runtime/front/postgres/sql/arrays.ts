@@ -1,0 +1,59 @@
+/** The operators and functions of arrays, which SQLite holds as JSON. */
+import { commonType, convert } from "./casts.ts";
+import type { Context } from "./context.ts";
+import { unsupported } from "./tree.ts";
+import { bool, type Expr, elementOf, shown } from "./typed.ts";
+
+/** SQL whose values are the same text if the arrays are equal. */
+export function arrayKey({ sql, type, stored }: Expr): string {
+  if (/^(json|interval|bpchar)\[/.test(type))
+    throw unsupported(`comparing values of type ${shown(type)}`);
+  // A fraction has several spellings in JSON.
+  const isNormal = stored !== undefined || !/^(float|numeric)/.test(type);
+  return isNormal ? sql : `pg_cast(${sql}, '${type}', '${type}')`;
+}
+
+/** An array of this one element. */
+function wrapped(context: Context, element: Expr, array: Expr): Expr {
+  const { sql, type } =
+    element.type === "unknown" ? convert(context, element, array.type.slice(0, -2)) : element;
+  return { sql: `json_array(${sql})`, type: `${type}[]` };
+}
+
+function combined(context: Context, name: string, left: Expr, right: Expr): Expr | null {
+  const type = commonType([left, right]);
+  if (type === null) return null;
+  const [a, b] = [convert(context, left, type), convert(context, right, type)];
+  if (name === "||") {
+    return { sql: `coalesce(pg_arrays('||', ${a.sql}, ${b.sql}), ${a.sql}, ${b.sql})`, type };
+  }
+  const sql = `pg_arrays('${name}', ${arrayKey(a)}, ${arrayKey(b)})`;
+  return name === "-" ? { sql, type } : bool(sql);
+}
+
+/** One of `|| @> <@ &&`, with an array on at least one side. @returns null if the types do not fit */
+export function arrayOperator(
+  context: Context,
+  name: string,
+  left: Expr,
+  right: Expr,
+): Expr | null {
+  const side = (one: Expr, other: Expr): Expr =>
+    name === "||" && one.type !== "unknown" && elementOf(one.type) === null
+      ? wrapped(context, one, other)
+      : one;
+  return combined(context, name, side(left, right), side(right, left));
+}
+
+/** A function whose first argument is an array. @returns null if there is none for these types */
+export function arrayFunction(
+  context: Context,
+  name: string,
+  array: Expr,
+  other: Expr,
+): Expr | null {
+  if (name === "array_cat") return combined(context, "||", array, other);
+  if (name !== "array_append" && name !== "array_remove") return null;
+  const element = wrapped(context, other, array);
+  return combined(context, name === "array_append" ? "||" : "-", array, element);
+}

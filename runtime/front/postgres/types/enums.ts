@@ -1,0 +1,51 @@
+/**
+ * A schema declares an enum in SQL that any SQLite accepts and enforces:
+ * `role ENUM TEXT CONSTRAINT user_role CHECK (role IN ('reader', 'admin'))`. The check gives the name and the labels.
+ */
+import { tokenize } from "../../../../core/sql/sql-tokens.ts";
+import { isWord } from "../../../../core/sql/quoting.ts";
+import type { Db } from "../../../base/sqlite/db.ts";
+import { enumName } from "../../../base/sqlite/pg-values/enums.ts";
+import { knownColumns } from "../../../base/sqlite/schema-copy.ts";
+import type { Constraint } from "../constraints.ts";
+import { type PgType, typeNamed } from "./types.ts";
+
+export interface EnumColumn {
+  readonly check: Constraint;
+  readonly type: PgType;
+}
+
+export const namesEnum = (sql: string): boolean => /\bENUM\s+TEXT\b/i.test(sql);
+
+/** A column whose labels differ from those that an earlier one gave the same name stays text. */
+export function enumColumns(copy: Db, constraints: readonly Constraint[]): EnumColumn[] {
+  const named = new Map<string, PgType>();
+  return constraints.flatMap((check) => {
+    const labels = check.kind === "check" ? labelsOf(check.expression) : null;
+    if (labels === null) return [];
+    const column = knownColumns(copy, check.table).find(({ name }) => name === check.columns[0]);
+    if (!namesEnum(column?.type ?? "")) return [];
+    const name = enumName({ name: check.name, labels });
+    const type = named.get(check.name) ?? (typeNamed(name) as PgType);
+    named.set(check.name, type);
+    return type.name === name ? [{ check, type }] : [];
+  });
+}
+
+export function enumAt(
+  enums: readonly EnumColumn[],
+  table: string,
+  column: string,
+): PgType | undefined {
+  return enums.find(({ check }) => check.table === table && check.columns[0] === column)?.type;
+}
+
+export const withArrays = (enums: readonly PgType[]): PgType[] =>
+  enums.flatMap((type) => [type, type.array as PgType]);
+
+function labelsOf(expression: string): string[] | null {
+  const [, operator, ...list] = tokenize(expression);
+  const shape = list.map((token) => (token.kind === "punctuation" ? token.text : token.kind));
+  if (!isWord(operator, "IN") || !/^\(string(,string)*\)$/.test(shape.join(""))) return null;
+  return [...new Set(list.flatMap((token) => (token.kind === "string" ? [token.name] : [])))];
+}
