@@ -25,11 +25,13 @@ const page = join(dist, "visualizer/dist");
 run("vite", "build", "visualizer", "--outDir", page, "--emptyOutDir", "--logLevel", "error");
 const { bundle } = await import("./bundle.mjs");
 await bundle(dist);
-const { PgCatalog } = await import("../runtime/front/postgres/system-catalogs/catalog.ts");
+const { noClient, PgCatalog } = await import(
+  "../runtime/front/postgres/system-catalogs/catalog.ts"
+);
 const schema = () => ({ statements: [], version: 0 });
 const catalog = new PgCatalog({ schema, folder: join(dist, "pg-catalog") });
 // The first query creates the empty database.
-await catalog.describe("SELECT 1", [], { user: "patina", database: "patina" });
+await catalog.describe("SELECT 1", [], noClient);
 await catalog.close();
 
 function run(tool, ...args) {

@@ -1,7 +1,7 @@
 /** Behaviour must not depend on the wording of the project's own messages: errors have codes for that. */
 import type { Rule } from "./rules.ts";
 
-/** These match messages of SQLite or of the JavaScript runtime, which have no code of their own. */
+/** These match messages of SQLite, PostgreSQL or the JavaScript runtime, which have no code of their own. */
 const matchForeignMessages = [
   "runtime/cli/import/database/rewrite-schema.ts",
   "runtime/cli/import/database/run-sql-text.ts",
@@ -9,6 +9,7 @@ const matchForeignMessages = [
   "runtime/cli/shell/error-place.ts",
   "runtime/client/unreachable.ts",
   "runtime/front/postgres/errors.ts",
+  "runtime/front/postgres/system-catalogs/database.ts",
   "runtime/engine/rights/sql-inspector.ts",
   "runtime/engine/service/permissions.ts",
   "runtime/base/sqlite/db.ts",

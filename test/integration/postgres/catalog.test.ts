@@ -11,6 +11,7 @@ import {
   type CatalogOptions,
   catalogVersion,
   imageName,
+  noClient,
   PgCatalog,
 } from "../../../runtime/front/postgres/system-catalogs/catalog.ts";
 import { measureMemory } from "../../../runtime/base/process/memory-use.ts";
@@ -122,7 +123,7 @@ describe("through a listener", () => {
   test("a dashboard finds the columns of a table on the search path", async () => {
     const sql = `SELECT data_type FROM information_schema.columns
       WHERE table_name = (parse_ident($1))[1] AND column_name = ANY($2)
-        AND table_schema = ANY(string_to_array(current_setting('search_path'), ',')) ORDER BY 1`;
+        AND table_schema = ANY(string_to_array(current_setting('search_path'), ', ')) ORDER BY 1`;
     expect(await rowsOf(sql, "Samples", ["at", "doc"])).toEqual([
       ["jsonb"],
       ["timestamp with time zone"],
@@ -141,9 +142,16 @@ describe("through a listener", () => {
   });
 
   test.each([
-    ["SELECT set_config('role', 'none', true) FROM pg_am", "42501"],
-    ["SELECT pg_read_file('PG_VERSION') FROM pg_am", "42501"],
-    ["SELECT lo_create(0) FROM pg_am", "25006"],
+    ["SELECT set_config('role', 'none', true) FROM pg_am", "0A000"],
+    ["SELECT pg_read_file('PG_VERSION') FROM pg_am", "0A000"],
+    ["SELECT lo_create(0) FROM pg_am", "0A000"],
+    ["SELECT pg_try_advisory_lock(oid::int, 7) FROM pg_am", "0A000"],
+    ["SELECT (oid::int8).pg_try_advisory_lock FROM pg_am", "0A000"],
+    ["SELECT pg_notify('c', 'kv'::regclass::text)", "0A000"],
+    ["SELECT table_to_xml('kv'::regclass, true, true, '')", "0A000"],
+    ["SELECT txid_current() FROM pg_am", "0A000"],
+    ["SELECT current_timestamp FROM pg_am", "0A000"],
+    ["SELECT * FROM pg_locks", "0A000"],
     ["SELECT * FROM pg_authid", "42501"],
     ["SELECT * FROM pg_class, kv", "0A000"],
     ["DELETE FROM pg_class", "0A000"],
@@ -152,23 +160,58 @@ describe("through a listener", () => {
     await expect(rowsOf(sql)).rejects.toMatchObject({ code });
   });
 
-  test("a token must be able to read every table", async () => {
+  test("a catalog query sees the client's session", async () => {
+    const facts = `SELECT session_user, pg_backend_pid(), now(), version(), current_setting('app.tenant'),
+      current_setting('statement_timeout'), current_setting('transaction_read_only')`;
+    await rowsOf("BEGIN; SET LOCAL app.tenant = 'a'");
+    expect(await rowsOf(`${facts} FROM pg_database`)).toEqual(await rowsOf(facts));
+    await rowsOf("ROLLBACK");
+    expect(await rowsOf("SELECT current_setting('app.tenant', true) FROM pg_database")).toEqual([
+      [null],
+    ]);
+  });
+
+  test("every view of information_schema can be read", async () => {
+    const views = await rowsOf(
+      "SELECT viewname FROM pg_views WHERE schemaname = 'information_schema' AND viewname !~ '^_' AND has_table_privilege(schemaname || '.' || viewname, 'select')",
+    );
+    expect(views.length).toBeGreaterThan(50);
+    for (const [view] of views)
+      await rowsOf(`SELECT * FROM information_schema.${view as string} LIMIT 0`);
+  });
+
+  test("a token sees only the tables that it may use, with its own privileges", async () => {
     const narrow = createToken();
-    const entry = `[[api.tokens]]\nname = "narrow"\nhash = "${narrow.hash}"\nscram = "${scramVerifier(narrow.token)}"\nread = ["kv"]\n`;
+    const entry = `[[api.tokens]]\nname = "narrow"\nhash = "${narrow.hash}"\nscram = "${scramVerifier(narrow.token)}"\nread = ["kv"]\nwrite = ["books"]\n`;
     appendFileSync(cluster.plans[0]!.configFile, entry);
     await new PatinaClient({ address: cluster.node(0).api, token }).reload();
     const client = new pg.Client({ ...login, user: "narrow", password: narrow.token });
     await client.connect();
     onTestFinished(() => client.end());
-    for (const values of [[], [1]]) {
-      const sql = `SELECT relname FROM pg_class LIMIT ${values.length === 0 ? "1" : "$1"}`;
-      await expect(client.query(sql, values)).rejects.toMatchObject({ code: "42501" });
-    }
+    const ask = async (text: string) => (await client.query({ text, rowMode: "array" })).rows;
+    const tables = `SELECT relname, has_table_privilege(oid, 'select'), has_table_privilege(oid, 'insert')
+      FROM pg_class WHERE relnamespace = 2200 AND relkind = 'r' ORDER BY 1`;
+    const all = await rowsOf(tables);
+    expect(await ask(tables)).toEqual([
+      ["books", false, true],
+      ["kv", true, false],
+    ]);
+    const traces = `SELECT typname FROM pg_type WHERE typname ~ 'authors'
+      UNION ALL SELECT relname FROM pg_class WHERE relname ~ 'authors'
+      UNION ALL SELECT attname FROM pg_attribute WHERE attname = 'balance'
+      UNION ALL SELECT conname FROM pg_constraint WHERE pg_get_constraintdef(oid) ~ 'authors'`;
+    expect(await ask(traces)).toEqual([]);
+    await expect(ask("SELECT 'authors'::regclass")).rejects.toMatchObject({ code: "42P01" });
+    expect(await ask("SELECT word FROM pg_get_keywords() LIMIT 1")).toEqual([["abort"]]);
+    expect(await ask("SELECT 'kv'::regclass::oid")).toEqual(
+      await rowsOf("SELECT 'kv'::regclass::oid"),
+    );
+    expect(await rowsOf(tables)).toEqual(all);
   });
 });
 
 describe("the catalog's process", () => {
-  const who = { user: "none", database: "test" };
+  const who = { ...noClient, user: "none" };
   function open(options: Omit<CatalogOptions, "folder">) {
     // The node's empty database, if it has made one by now.
     const [folder = "catalog"] = globSync("**/*-pg-catalog", { cwd: cluster.dir });

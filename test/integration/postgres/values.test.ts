@@ -6,7 +6,7 @@ import {
   type PgFunctionName,
   pgFunctions,
 } from "../../../runtime/base/sqlite/pg-values/functions.ts";
-import { PgCatalog } from "../../../runtime/front/postgres/system-catalogs/catalog.ts";
+import { noClient, PgCatalog } from "../../../runtime/front/postgres/system-catalogs/catalog.ts";
 import { PgError } from "../../../runtime/front/postgres/errors.ts";
 import { type TypeName, typeOfOid, types } from "../../../runtime/front/postgres/types/types.ts";
 import { fromSqlExact, toSqlExact } from "../../../runtime/base/sqlite/sql-value.ts";
@@ -23,7 +23,7 @@ async function ask(sql: string, given: readonly Given[], resultFormats: number[]
   const parameterOids = given.map(([type]) => types[type].oid);
   const values = given.map(([, text]) => Buffer.from(text));
   const request = { sql, parameterOids, parameterFormats: [], values, resultFormats };
-  const { rows, fields } = await postgres.execute(request, { user: "test", database: "test" });
+  const { rows, fields } = await postgres.execute(request, noClient);
   return { row: rows[0] ?? [], type: typeOfOid(fields[0]?.oid ?? 0)! };
 }
 

@@ -56,13 +56,12 @@ function checked(session: SessionState, query: Query): Query {
 }
 
 async function askCatalog(session: SessionState, portal: Portal, sql: string): Promise<void> {
-  const { service, catalog } = session.shared;
+  const { catalog } = session.shared;
   const { values, valueFormats: parameterFormats, resultFormats } = portal.binding;
   const { parameterOids } = portal.prepared;
-  service.permissions.access(session.caller, "reader");
   const request = { sql, parameterOids, parameterFormats, values, resultFormats };
   const signal = session.interrupt.arm(session.timeoutMs);
-  const { rows } = await catalog.execute(request, session, signal);
+  const { rows } = await catalog.execute(request, session.who, signal);
   portal.open({ rows: rows as Value[][], columns: null, tag: (count) => `SELECT ${count}` });
 }
 

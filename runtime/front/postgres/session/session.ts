@@ -257,13 +257,8 @@ export class Session {
         plan?.kind === "query" ? plan.parameters.map(({ oid }) => oid) : declaredOids;
       return { source, declaredOids, parameterOids, fields: fieldsOf(plan) };
     }
-    const { shared, caller } = this.#state;
-    shared.service.permissions.access(caller, "reader");
-    const { parameters, fields } = await shared.catalog.describe(
-      plan.text,
-      declaredOids,
-      this.#state,
-    );
+    const { shared, who } = this.#state;
+    const { parameters, fields } = await shared.catalog.describe(plan.text, declaredOids, who);
     const described = fields.map((field) => ({ name: field.name, type: field }));
     return { source, declaredOids, parameterOids: parameters, fields: described };
   }

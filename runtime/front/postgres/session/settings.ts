@@ -208,6 +208,13 @@ export class Settings {
     return { zone: isUtc(zone) ? utc : zone, intervals: this.get("intervalstyle") as string };
   }
 
+  /** Every parameter's value, also those of custom ones. */
+  all(): Record<string, string | null> {
+    const { local, session } = this.changes;
+    const keys = [definitions, this.atStart, session, local].flatMap((map) => [...map.keys()]);
+    return Object.fromEntries(keys.map((key) => [key, this.get(key)]));
+  }
+
   /** @returns null for no limit. */
   milliseconds(key: string): number | null {
     const value = this.get(key) ?? "0";

@@ -6,6 +6,7 @@ import { PgError } from "../errors.ts";
 import type { Jobs } from "../offload/jobs.ts";
 import type { Shared } from "../server/shared.ts";
 import type { SessionFacts } from "../sql/statement.ts";
+import type { Who } from "../system-catalogs/messages.ts";
 import type { Connection } from "../wire/connection.ts";
 import { checkNotification, Listening } from "./channels.ts";
 import { Interrupt } from "./interrupt.ts";
@@ -68,6 +69,14 @@ export class SessionState implements SessionFacts {
 
   get transactionMs(): number {
     return this.transaction.startedMs;
+  }
+
+  /** The session as the system catalogs must show it. */
+  get who(): Who {
+    const { user, database, processId } = this;
+    const principal = this.shared.service.permissions.principalOf(this.caller);
+    const session = { processId, now: new Date(this.transactionMs), settings: this.settings.all() };
+    return { user, database, principal, session };
   }
 
   get timeoutMs(): number | null {

@@ -40,6 +40,14 @@ export function isCatalogQuery(tree: Node, relations: Relations): boolean {
   );
 }
 
+/** These keywords would read the clock of the catalog's own transaction. @throws PgError */
+export function refuseTimeKeywords(tree: Node): void {
+  walk(tree, (key, value) => {
+    const name = key === "op" && /^SVFOP_(\w*(?:DATE|TIME(?:STAMP)?))/.exec(value as string)?.[1];
+    if (name) throw unsupported(`${name} in a query of the system catalogs`, "Use now().");
+  });
+}
+
 const row = (...values: readonly (string | number | null)[]): string =>
   `(${values.map((value) => (typeof value === "string" ? quoteText(value) : String(value))).join(", ")})`;
 

@@ -6,7 +6,7 @@ import { PgError } from "../errors.ts";
 import { applyBest, commonType, convert, isImplicit, overload, settled, unified } from "./casts.ts";
 import type { Context } from "./context.ts";
 import { condition } from "./expressions.ts";
-import { noFunction } from "./functions.ts";
+import { keywordOf, noFunction } from "./functions.ts";
 import { compare } from "./operators.ts";
 import type { Relation, Right } from "./relations.ts";
 import { isNamed, pick, type Range, type RangeColumn, type Rows, type Scope } from "./scope.ts";
@@ -310,16 +310,21 @@ function tableFunction(scope: Scope, node: RangeFunction): Source {
     ordinality,
     alias: given,
   } = only(node, "lateral ordinality functions alias");
-  const call = open(as(functions[0], "List")?.items?.[0], "FuncCall", "funcname args funcformat");
-  const name = builtInName(call.funcname);
+  const item = as(functions[0], "List")?.items?.[0];
+  const keyword = as(item, "SQLValueFunction");
+  const call = keyword ? {} : open(item, "FuncCall", "funcname args funcformat");
+  const name = keyword ? keywordOf(keyword) : builtInName(call.funcname);
   const args = (call.args ?? []).map((arg) => scope.expr(arg));
   const alias = context.alias();
-  const isSeries = name === "generate_series" && scope.references.own === 0;
   const elements = jsonElements(context, name, args);
-  if (name !== "unnest" && !isSeries && !elements) throw unsupported(`function ${name}() in FROM`);
-  const { sql, values } = isSeries
-    ? series(context, args, alias)
-    : unnest(elements ? [elements] : args, alias);
+  const isArray = name === "unnest" || elements !== null;
+  if (!isArray && scope.references.own > 0)
+    throw unsupported(`function ${name}() of another table's column in FROM`);
+  const { sql, values } = isArray
+    ? unnest(elements ? [elements] : args, alias)
+    : name === "generate_series"
+      ? series(context, args, alias)
+      : oneRow(scope.expr(item), alias);
   const scalar = values.length === 1;
   const column = elements ? "value" : (scalar && given?.aliasname) || name;
   const columns = values.map((value) => ({ name: column, value }));
@@ -338,6 +343,14 @@ function tableFunction(scope: Scope, node: RangeFunction): Source {
 interface Generated {
   readonly sql: string;
   readonly values: readonly Expr[];
+}
+
+/** Any function that does not return a set, such as `current_schema()`. */
+function oneRow({ sql, type, scale }: Expr, alias: string): Generated {
+  return {
+    sql: `(SELECT 0 AS key, ${sql} AS value)`,
+    values: [{ sql: `${alias}.value`, type, scale }],
+  };
 }
 
 /** For `jsonb_array_elements()` and the like, the array of their rows. */

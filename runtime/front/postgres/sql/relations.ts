@@ -81,12 +81,7 @@ export class Relations {
    */
   permitted(name: string, right: Right, principal: Principal): Relation {
     const relation = this.#find(name);
-    const tables = relation === undefined ? ["*"] : (relation.reads ?? [relation.name]);
-    const isRead = right === "read" || relation?.reads !== null;
-    const [reads, writes] = isRead ? [tables, []] : [[], tables];
-    if (
-      whyDenied(principal, { type: "statement", readonly: isRead, reads, writes, savepoint: false })
-    ) {
+    if (!this.allows(name, right, principal)) {
       throw new PgError("42501", `permission denied for table ${name}`, {
         hint: `Either there is no such table, or the token ${principal.name} may not ${right} it.`,
       });
@@ -95,6 +90,14 @@ export class Relations {
     if (relation.columns.length === 0)
       throw new PgError("0A000", `view "${name}" reads an internal table; query it over HTTP`);
     return relation;
+  }
+
+  allows(name: string, right: Right, principal: Principal): boolean {
+    const relation = this.#find(name);
+    const tables = relation === undefined ? ["*"] : (relation.reads ?? [relation.name]);
+    const readonly = right === "read" || relation?.reads !== null;
+    const [reads, writes] = readonly ? [tables, []] : [[], tables];
+    return !whyDenied(principal, { type: "statement", readonly, reads, writes, savepoint: false });
   }
 
   #find(name: string): Relation | undefined {

@@ -8,7 +8,7 @@ import { operator, type Principal } from "../../../engine/rights/authenticator.t
 import { PgError } from "../errors.ts";
 import { styled, typeOfOid } from "../types/types.ts";
 import { settled } from "./casts.ts";
-import { isCatalogQuery, typeLookup } from "./catalog-queries.ts";
+import { isCatalogQuery, refuseTimeKeywords, typeLookup } from "./catalog-queries.ts";
 import { commandOf, refusalOf } from "./commands.ts";
 import { Context } from "./context.ts";
 import { copiedQuery, copyIn, copyOptions } from "./copy.ts";
@@ -189,6 +189,7 @@ function translated({ tree, text }: Parsed, context: Context, relations: Relatio
   }
   if (!/^(Select|Insert|Update|Delete)Stmt$/.test(kindOf(tree))) throw refusalOf(tree);
   if (!isCatalogQuery(tree, relations)) return queryOf(tree, context);
+  refuseTimeKeywords(tree);
   const [first = "unknown"] = context.parameters;
   return (
     typeLookup(text, first === "unknown" ? undefined : pgType(first), relations.enums) ?? {

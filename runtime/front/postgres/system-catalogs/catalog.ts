@@ -6,6 +6,7 @@ import { existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { programFolder } from "../../../base/program-folder.ts";
 import type { Calls } from "../../../base/process/rpc.ts";
+import { operator } from "../../../engine/rights/authenticator.ts";
 import type { SchemaInfo } from "../../../engine/service/node-service.ts";
 import { PgError } from "../errors.ts";
 import { JobProcess } from "../job-process.ts";
@@ -34,6 +35,14 @@ export interface CatalogOptions {
   readonly queryMs?: number;
   readonly idleMs?: number;
 }
+
+/** Asks the questions that come from no client. */
+export const noClient: Who = {
+  user: "patina",
+  database: "patina",
+  principal: operator,
+  session: { processId: 0, now: new Date(0), settings: {} },
+};
 
 const startMs = 120_000;
 
@@ -70,16 +79,12 @@ export class PgCatalog {
     return this.#process.close();
   }
 
-  async #ask(
-    question: CatalogQuestion,
-    { user, database }: Who,
-    signal?: AbortSignal,
-  ): Promise<CatalogAnswer> {
+  async #ask(question: CatalogQuestion, who: Who, signal?: AbortSignal): Promise<CatalogAnswer> {
     await this.#open();
     const answer = await this.#process.call(
       "a catalog query",
       this.#options.queryMs ?? 10_000,
-      (calls) => calls.call("ask", question, { user, database }),
+      (calls) => calls.call("ask", question, who),
       signal,
     );
     if (!("code" in answer)) return answer;

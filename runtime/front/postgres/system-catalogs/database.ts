@@ -4,8 +4,13 @@
  */
 import { mkdirSync, openAsBlob, renameSync, rmSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
+import { isDeepStrictEqual } from "node:util";
 import { PGlite } from "@electric-sql/pglite";
+import { quoteName } from "../../../../core/sql/quoting.ts";
+import type { Principal } from "../../../engine/rights/authenticator.ts";
+import { Relations } from "../sql/relations.ts";
 import { withLengths } from "../types/binary-forms.ts";
+import { replaceSessionFunctions, revokeOtherFunctions } from "./functions.ts";
 import type { CatalogAnswer, CatalogFailure, CatalogQuestion, Who } from "./messages.ts";
 import { mirrorOf, sqliteFunction } from "./mirror.ts";
 
@@ -54,16 +59,19 @@ export async function createImage(image: string): Promise<void> {
 
 export class CatalogDatabase {
   readonly #db: PGlite;
-  #who: Who | null = null;
+  readonly #relations: Relations;
+  /** The client for which the open transaction has changed names and privileges. */
+  #client: Omit<Who, "session"> | null = null;
 
-  private constructor(db: PGlite) {
+  private constructor(db: PGlite, statements: readonly string[]) {
     this.#db = db;
+    this.#relations = new Relations(statements, () => []);
   }
 
   static async open(image: string, statements: readonly string[]): Promise<CatalogDatabase> {
     const loadDataDir = await openAsBlob(image, { type: "application/gzip" });
     const db = await PGlite.create({ ...options, loadDataDir });
-    await db.exec("SET ROLE patina");
+    await db.exec(`${replaceSessionFunctions}; SET ROLE patina`);
     for (const step of mirrorOf(statements)) {
       for (const sql of step) {
         const refusal = await db.query(sql).then(
@@ -73,14 +81,22 @@ export class CatalogDatabase {
         if (refusal === null) break;
       }
     }
-    await db.exec("RESET ROLE");
-    return new CatalogDatabase(db);
+    await db.exec(`RESET ROLE;
+      -- Without it, a rollback has no user to return to.
+      SET SESSION AUTHORIZATION patina_system;
+      REVOKE CREATE ON SCHEMA public FROM patina;
+      ${revokeOtherFunctions}`);
+    return new CatalogDatabase(db, statements);
   }
 
   async ask(question: CatalogQuestion, who: Who): Promise<CatalogAnswer | CatalogFailure> {
-    await this.#rename(who);
-    await this.#db.exec(`BEGIN READ ONLY;
-      SELECT set_config('role', pg_get_userbyid(${clientRole}), true)`);
+    try {
+      await this.#become(who);
+    } catch (error) {
+      this.#client = null;
+      const { code = "XX000", message } = error as Partial<CatalogFailure> & Error;
+      return { code, message, fields: {} };
+    }
     const chunks: Buffer[] = [];
     let bytes = 0;
     await this.#db.execProtocolRawStream(messagesOf(question), {
@@ -90,16 +106,58 @@ export class CatalogDatabase {
     });
     if (bytes <= maxAnswerBytes) {
       const answer = answerOf(Buffer.concat(chunks), "values" in question);
-      if (answer !== overflow) await this.#db.exec("ROLLBACK");
-      return answer;
+      if (answer !== overflow) await this.#db.exec("ROLLBACK TO question");
+      return "code" in answer ? explained(answer) : answer;
     }
     const message = `the result of a catalog query is larger than ${maxAnswerBytes} bytes`;
     return { code: "54000", message, fields: { hint: "select fewer rows" } };
   }
 
+  /** The transaction stays open for the client's next question, since hiding many tables is slow. */
+  async #become({ session, ...client }: Who): Promise<void> {
+    if (!isDeepStrictEqual(client, this.#client)) {
+      await this.#db.exec("ROLLBACK; BEGIN");
+      await this.#restrict(client.principal);
+      await this.#rename(client);
+      await this.#db.exec("SET TRANSACTION READ ONLY; SAVEPOINT question");
+      this.#client = client;
+    }
+    await this.#db.query(
+      `SELECT pg_stat_clear_snapshot(), set_config('patina.session', $1, true),
+        (SELECT count(set_config(key, value, true)) FROM json_each_text($1::json -> 'settings')
+          WHERE key IN ('timezone', 'intervalstyle', 'search_path', 'application_name')),
+        set_config('session_authorization', pg_get_userbyid(${clientRole}), true)`,
+      [JSON.stringify(session)],
+    );
+  }
+
+  /** Drops what the token may not use, and revokes what it may not do. The rest keeps its oids, which clients hold on to. */
+  async #restrict(principal: Principal): Promise<void> {
+    if (principal.admin) return;
+    const { rows } = await this.#db.query<{ name: string; isView: boolean }>(
+      `SELECT relname AS name, relkind = 'v' AS "isView" FROM pg_class
+      WHERE relnamespace = 'public'::regnamespace AND relkind IN ('r', 'v') ORDER BY 2 DESC`,
+    );
+    const changes = rows.map(({ name, isView }) => {
+      const reads = this.#relations.allows(name, "read", principal);
+      const writes = !isView && this.#relations.allows(name, "write", principal);
+      const relation = `public.${quoteName(name)}`;
+      if (reads && writes) return "";
+      if (!reads && !writes)
+        return `DROP ${isView ? "VIEW" : "TABLE"} IF EXISTS ${relation} CASCADE`;
+      return `REVOKE ${reads ? "INSERT, UPDATE, DELETE, TRUNCATE" : "SELECT"} ON ${relation} FROM patina`;
+    });
+    await this.#db.exec(changes.join(";"));
+    if (principal.read.has("*")) return;
+    const unused = await this.#db.query<{ sql: string }>(
+      `SELECT 'DROP TYPE ' || oid::regtype || ' CASCADE' AS sql FROM pg_type
+      WHERE typtype = 'e' AND NOT EXISTS (SELECT FROM pg_attribute WHERE atttypid IN (pg_type.oid, typarray))`,
+    );
+    for (const { sql } of unused.rows) await this.#db.exec(sql);
+  }
+
   /** Gives the role and the database the client's names. ALTER cannot rename the current database. */
-  async #rename(who: Who): Promise<void> {
-    if (who.user === this.#who?.user && who.database === this.#who.database) return;
+  async #rename(who: Pick<Who, "user" | "database">): Promise<void> {
     await this.#db.query(
       `WITH renamed AS (UPDATE pg_database SET datname = $2::text::name)
       UPDATE pg_authid SET rolname = $1::text::name
@@ -108,8 +166,16 @@ export class CatalogDatabase {
         AND $1 NOT IN ('', 'none')`,
       [who.user, who.database],
     );
-    this.#who = who;
   }
+}
+
+/** No token has the privilege to call a function that `functions.ts` leaves out. */
+function explained(failure: CatalogFailure): CatalogFailure {
+  const name = /^permission denied for function (\w+)$/.exec(failure.message)?.[1];
+  if (name === undefined) return failure;
+  const message = `function ${name}() is not supported in a query of the system catalogs`;
+  const hint = "Look up names and oids in one statement, and call the function in another.";
+  return { code: "0A000", message, fields: { hint } };
 }
 
 const int16s = (words: readonly number[]): Buffer =>

@@ -1,10 +1,21 @@
 /** What the front end and the catalog's process say to each other. */
+import type { Principal } from "../../../engine/rights/authenticator.ts";
 import type { ErrorFields } from "../errors.ts";
 
-/** The names that the client gave when it connected. */
+/** The client that asks, with the names that it gave when it connected. */
 export interface Who {
   readonly user: string;
   readonly database: string;
+  readonly principal: Principal;
+  readonly session: CatalogSession;
+}
+
+interface CatalogSession {
+  readonly processId: number;
+  /** When the transaction began. */
+  readonly now: Date;
+  /** By names in lower case. */
+  readonly settings: Readonly<Record<string, string | null>>;
 }
 
 export interface CatalogField {

@@ -163,9 +163,6 @@ describe("passwords", () => {
     await expect(client.query("SELECT * FROM hidden")).rejects.toMatchObject({ code: "42501" });
     await expect(client.query("LISTEN hidden")).rejects.toMatchObject({ code: "42501" });
     await expect(client.query("NOTIFY kv")).rejects.toMatchObject({ code: "42501" });
-    await expect(client.query("SELECT relname FROM pg_class")).rejects.toMatchObject({
-      code: "42501",
-    });
     service.reloadTokens([token("two")]);
     expect((await client.query("SELECT * FROM kv")).rows).toEqual([]);
     const ended = once(client, "error");

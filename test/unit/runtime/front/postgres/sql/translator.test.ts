@@ -213,6 +213,9 @@ test("drivers' first queries are answered without the catalog", () => {
     ),
   ).toEqual([["on", "off", "", ""]]);
   expect(calls).toEqual(["jit=off", "c!x"]);
+  expect(rows("SELECT * FROM current_schema(), current_user, upper('a') WITH ORDINALITY")).toEqual([
+    ["public", "app", "A", 1],
+  ]);
   const arrays =
     "select b.oid, b.typarray from pg_catalog.pg_type a\n left join pg_catalog.pg_type b on b.oid = a.typelem where a.typcategory = 'A' group by b.oid, b.typarray order by b.oid";
   expect(rows(arrays)).toContainEqual([20, 1016]);
