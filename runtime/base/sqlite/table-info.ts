@@ -53,6 +53,20 @@ export function keyOf(db: Readable, table: string): string[] {
   return key.sort((a, b) => a.pk - b.pk).map(({ name }) => name);
 }
 
+/** The indexes that have every row. An expression is null among the columns. */
+export function fullIndexesOf(
+  db: Readable,
+  table: string,
+): { unique: boolean; columns: (string | null)[] }[] {
+  const sql = `SELECT l."unique", json_group_array(i.name ORDER BY i.seqno) AS names
+    FROM pragma_index_list(?) l, pragma_index_info(l.name) i WHERE NOT l.partial GROUP BY l.name`;
+  const rows = db.prepare(sql).all(table) as { unique: number; names: string }[];
+  return rows.map(({ unique, names }) => ({
+    unique: unique === 1,
+    columns: JSON.parse(names) as (string | null)[],
+  }));
+}
+
 export const rowidNames = ["rowid", "_rowid_", "oid"];
 
 export function hasRowid(db: Readable, table: string): boolean {

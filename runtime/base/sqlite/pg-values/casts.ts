@@ -27,7 +27,7 @@ import {
   textOf,
   usualStyle,
 } from "./text-forms.ts";
-import { clockText, dateText, day, floorTo, timestampText } from "./times.ts";
+import { clockText, dateText, day, floorTo, timestampText, usualTimestamp } from "./times.ts";
 import { fromLocal, toLocal } from "./time-zones.ts";
 
 const integerNames = { int2: "smallint", int4: "integer", int8: "bigint", oid: "oid" } as const;
@@ -53,6 +53,8 @@ export function formOf(type: string, style = usualStyle): TextForm {
 
 /** A cast to the same type checks the value and gives its usual stored form. */
 export function cast(value: Stored, from: string, to: string, style = usualStyle): Stored | null {
+  if (from === to && isInstant(to) && typeof value !== "object")
+    return usualTimestamp(value).slice(0, to === "date" ? 10 : undefined);
   const [fromElement, toElement] = [elementOf(from), elementOf(to)];
   if (fromElement !== null && toElement !== null) {
     const elements = elementsOf(value, fromElement);

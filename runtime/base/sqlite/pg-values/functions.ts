@@ -37,6 +37,7 @@ import {
 import { formatTime } from "./time-format.ts";
 import { dateText, day, floorTo, second, timestampText } from "./times.ts";
 import { fromLocal, toLocal, utc, zoneAtOffset, zoneCalled } from "./time-zones.ts";
+import { spellingsOf, timeBounds, timeRanges } from "./spellings.ts";
 
 const int = (value: Stored): number => Number(integerOf(value, "integer"));
 const json = (value: Stored): Json => parseJson(text(value));
@@ -94,6 +95,15 @@ const strict = {
     );
   },
   pg_to_char: (time, format, zone = utc) => formatTime(instantOf(time), text(format), text(zone)),
+  pg_spellings: (value, type) =>
+    JSON.stringify(spellingsOf(cast(value, text(type), text(type)) as string, text(type))),
+  pg_time_bound: (time, form, side, days) =>
+    timeBounds[form === "unix" || form === "julian" ? form : "text"](
+      instantOf(time) + integerOf(side) * integerOf(days) * day,
+      integerOf(side),
+    ),
+  pg_time_ranges: (times, days) =>
+    JSON.stringify(timeRanges(strings(times).map(instantOf), integerOf(days) * day)),
   pg_to_timestamp(value) {
     // PostgreSQL rounds after moving to its own epoch. Clamping keeps infinity out of range.
     const epoch = 946_684_800;

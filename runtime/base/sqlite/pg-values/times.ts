@@ -27,8 +27,11 @@ export const daysInMonth = (year: number, month: number): number =>
 const timestampOutOfRange = (): PgError =>
   new PgError("22008", "timestamp out of range", { hint: "the years 1 to 9999 are supported" });
 
+export const isInRange = (micros: bigint): boolean =>
+  micros >= firstDay * day && micros < dayBeyond * day;
+
 export function dateOf(micros: bigint): Date {
-  if (micros < firstDay * day || micros >= dayBeyond * day) throw timestampOutOfRange();
+  if (!isInRange(micros)) throw timestampOutOfRange();
   return new Date(Number(floorTo(micros, 1000n) / 1000n));
 }
 
@@ -117,6 +120,18 @@ export function parseInstant(text: string, type: string, zone: string): bigint {
   return offset === null ? fromLocal(zone, midnight + clock) : midnight + clock - offset;
 }
 
+export const julianDaysBelow = 5_373_484.5;
+
+const plainSyntax =
+  /^([1-9]\d{3}-(?!02-29|02-30)(?:(?:0[1-9]|1[0-2])-(?:0[1-9]|[12]\d|30)|(?:0[13578]|1[02])-31))(?:[ T]((?:[01]\d|2[0-3]):[0-5]\d:[0-5]\d)(?:(\.\d{0,5}[1-9])0*|\.0+)?Z?)?$/;
+
+/** The usual form of a stored time. Sorting calls it for every row, so a text that is plainly in UTC is not computed. */
+export function usualTimestamp(value: string | number | bigint): string {
+  const found = typeof value === "string" ? plainSyntax.exec(value) : null;
+  if (found === null) return timestampText(storedInstant(value));
+  return `${found[1]} ${found[2] ?? "00:00:00"}${found[3] ?? ""}`;
+}
+
 /**
  * The instant in a column, whoever wrote it. A number is read as SQLite's modifier `auto` reads it: as a Julian day if
  * it can be one, else as seconds since 1970.
@@ -125,6 +140,6 @@ export function storedInstant(value: string | number | bigint): bigint {
   if (typeof value === "string") return parseInstant(value, "timestamp", utc);
   const n = Number(value);
   if (!Number.isFinite(n)) throw timestampOutOfRange();
-  if (n < 0 || n >= 5_373_484.5) return BigInt(Math.round(n * 1e6));
+  if (n < 0 || n >= julianDaysBelow) return BigInt(Math.round(n * 1e6));
   return BigInt(Math.round((n - 2_440_587.5) * 86_400_000)) * 1000n;
 }

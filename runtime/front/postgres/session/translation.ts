@@ -43,7 +43,8 @@ function sourceOf(
     const principal = service.permissions.principalOf(session.caller);
     const { statements, version } = service.node.schema();
     const { zone, intervals } = session.settings.timeStyle;
-    const style = { zone, intervals, literalZone: (literalZone ??= zone) };
+    const readable = principal.admin || principal.read.has("*") ? undefined : principal.read;
+    const style = { zone, intervals, readable, literalZone: (literalZone ??= zone) };
     const key = `${version} ${zone} ${intervals}`;
     if (known?.key === key && known.principal === principal) return known.plan;
     return withinAllowance(

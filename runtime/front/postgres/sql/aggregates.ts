@@ -15,6 +15,7 @@ import { type Expr, elementOf, isInteger, list, numbers, scaleOf, texts, times }
 export interface SortKey {
   readonly sql: string;
   readonly direction: string;
+  readonly value?: Expr;
 }
 
 /** @param resolve finds the expression that an item of ORDER BY means */
@@ -34,7 +35,7 @@ export function sortKeys(
         : sort.sortby_nulls === "SORTBY_NULLS_FIRST";
     // An order of NULLs that is not SQLite's own can keep it from using an index.
     const nulls = value.notNull ? "" : ` NULLS ${nullsFirst ? "FIRST" : "LAST"}`;
-    return [{ sql, direction: `${descending ? " DESC" : ""}${nulls}` }];
+    return [{ sql, value, direction: `${descending ? " DESC" : ""}${nulls}` }];
   });
 }
 
@@ -169,6 +170,8 @@ export function aggregate(scope: Scope, name: string, call: FuncCall): Expr {
       return value.type === "record" || neighbors.test(name) ? value : settled(context, value);
     });
     const over = call.over === undefined ? "" : ` OVER (${windowOf(scope, call.over)})`;
+    const column = /^(min|max)$/.test(name) && !isWindow && !call.agg_filter && args[0];
+    scope.needs.push(column ? { column, latest: name === "max", count: "1" } : null);
     const found = aggregates.get(name);
     if (found === undefined) {
       if (!isWindow) throw new PgError("42809", `window function ${name} requires an OVER clause`);

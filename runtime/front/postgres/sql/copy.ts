@@ -9,6 +9,7 @@ import type { CopyIn, CopyOptions } from "./statement.ts";
 import { as, constantText, only, open, strings, unsupported } from "./tree.ts";
 import { pgType } from "./typed.ts";
 import { distinctColumns, refuseGenerated, writable } from "./writes.ts";
+import { aroundInserted } from "./unique-keys.ts";
 
 export function copyOptions(statement: CopyStmt): CopyOptions {
   if (statement.filename !== undefined) {
@@ -65,6 +66,7 @@ export function copyIn(context: Context, statement: CopyStmt): CopyIn {
   return {
     kind: "copyIn",
     table: relation.name,
+    around: aroundInserted(context, relation, columns),
     columns: columns.map(({ name, type, modifier }) => ({
       name,
       type: styled(
@@ -77,10 +79,11 @@ export function copyIn(context: Context, statement: CopyStmt): CopyIn {
 }
 
 /** SQLite's INSERT of this many rows, with a `?` for each value, row by row. */
-export function insertOf({ table, columns }: CopyIn, rows: number): string {
+export function insertOf({ table, columns, around }: CopyIn, rows: number): string {
   const names = columns.map(({ name }) => quoteName(name)).join(", ");
   const row = `(${columns.map(() => "?").join(", ")})`;
-  return `INSERT INTO ${quoteName(table)} (${names}) VALUES ${row}${`, ${row}`.repeat(rows - 1)}`;
+  const values = `VALUES ${row}${`, ${row}`.repeat(rows - 1)}`;
+  return `INSERT INTO ${quoteName(table)} (${names}) ${around.join(values)}`;
 }
 
 /** The query whose rows COPY TO sends. */

@@ -323,7 +323,7 @@ function operation({ kind, name: names, lexpr, rexpr }: A_Expr, scope: Scope): E
     }
     case "AEXPR_OP_ANY":
     case "AEXPR_OP_ALL":
-      return overArray(scope, name, kind === "AEXPR_OP_ALL", left, scope.expr(rexpr));
+      return overArray(scope, name, kind === "AEXPR_OP_ALL", left, rexpr);
     default:
       throw unsupported(kind === "AEXPR_SIMILAR" ? "SIMILAR TO" : "BETWEEN SYMMETRIC");
   }

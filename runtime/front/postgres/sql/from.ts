@@ -135,13 +135,16 @@ export function relationOf(context: Context, name: RangeVar, right: Right): Rela
 }
 
 export function columnsOf(relation: Relation, alias: string): RangeColumn[] {
-  return relation.columns.map(({ name, type, notNull, untyped, modifier }) => {
+  return relation.columns.map(({ name, type, notNull, untyped, modifier, isIndexed }) => {
     const sql = `${alias}.${quoteName(name)}`;
+    const indexed = isIndexed
+      ? { table: quoteName(relation.name), name: quoteName(name) }
+      : undefined;
     const scale = modifier?.scale ?? undefined;
     const value =
       type === "bpchar" && modifier !== null
         ? { ...padded(sql, modifier.size), notNull, unpadded: sql }
-        : { ...storedColumn(sql, type, notNull, untyped), scale };
+        : { ...storedColumn(sql, type, notNull, untyped), scale, indexed };
     return { name, value, anyCase: true };
   });
 }

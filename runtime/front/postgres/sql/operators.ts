@@ -19,6 +19,7 @@ import {
   type Type,
   withoutPadding,
 } from "./typed.ts";
+import { implied } from "./time-indexes.ts";
 
 export const comparisons = new Set(["=", "<>", "<", "<=", ">", ">="]);
 
@@ -86,31 +87,15 @@ export function compare(context: Context, name: string, left: Expr, right: Expr)
   const tests = [`${keyOf(a, use)} ${name} ${keyOf(b, use)}`];
   if (times.includes(a.type) && /^(=|[<>]=?)$/.test(name)) {
     const flipped = name.replace(/[<>]/, (sign) => (sign === "<" ? ">" : "<"));
-    tests.unshift(...wideRange(context, left, name, b), ...wideRange(context, right, flipped, a));
+    for (const [before, after] of [
+      implied(context, left, a, name, b),
+      implied(context, right, b, flipped, a),
+    ]) {
+      tests.unshift(...before);
+      tests.push(...after);
+    }
   }
   return { sql: `(${tests.join(" AND ")})`, type: "bool" };
-}
-
-/**
- * Conditions on a bare time column that the comparison implies, so that an index on it is used. However a time is
- * spelled, it begins with a date that is at most two days from that in any zone, or it is a number, which sorts before text.
- */
-function wideRange(context: Context, { stored }: Expr, name: string, { known }: Expr): string[] {
-  if (stored === undefined || known === undefined) return [];
-  const day = (days: number, otherwise: string): string =>
-    context.bound("text", (execution) => {
-      const time = known(execution);
-      if (typeof time !== "string") return null;
-      const ms = Date.parse(time.slice(0, 10)) + days * 86_400_000;
-      const text = Number.isNaN(ms) ? "" : new Date(ms).toISOString().slice(0, 10);
-      return /^\d{4}-/.test(text) && /^\d{4}-/.test(time) ? text : otherwise;
-    }).sql;
-  return [
-    ...(name.startsWith("<")
-      ? []
-      : [`(${stored} >= ${day(-2, "")} OR likelihood(${stored} < '', 0.0))`]),
-    ...(name.startsWith(">") ? [] : [`likely(${stored} < ${day(3, "~")})`]),
-  ];
 }
 
 const timeAdd = (args: string, type: Type, sign: number): Overload => ({

@@ -5,7 +5,7 @@ import type { Principal } from "../../../engine/rights/authenticator.ts";
 import { whyDenied } from "../../../engine/rights/rights.ts";
 import { SqlInspector } from "../../../engine/rights/sql-inspector.ts";
 import { knownColumns, schemaCopy } from "../../../base/sqlite/schema-copy.ts";
-import type { Column } from "../../../base/sqlite/table-info.ts";
+import { type Column, fullIndexesOf } from "../../../base/sqlite/table-info.ts";
 import { quoteName } from "../../../../core/sql/quoting.ts";
 import { ownPrefix } from "../../../../core/schema/schema-source.ts";
 import { PgError } from "../errors.ts";
@@ -24,6 +24,8 @@ export interface RelationColumn {
   readonly untyped: boolean;
   readonly notNull: boolean;
   readonly isKey: boolean;
+  /** An index begins with it. */
+  readonly isIndexed: boolean;
   readonly generated: boolean;
   /** As SQLite's SQL. NULL makes the node generate a key. */
   readonly default: string;
@@ -32,6 +34,7 @@ export interface RelationColumn {
 export interface Relation {
   readonly name: string;
   readonly columns: readonly RelationColumn[];
+  readonly uniqueKeys: readonly (readonly RelationColumn[])[];
   /** The tables that a view reads; null for a table. */
   readonly reads: readonly string[] | null;
 }
@@ -116,6 +119,7 @@ export class Relations {
     // With USING, * lists the columns in another order in PostgreSQL.
     const isReordered = /\b(using|natural)\b/i.test(sql) && /(select|,)\s*\*/i.test(sql);
     const inferred = infos.some(isComputed) && !isReordered ? this.#typesOfView(sql) : [];
+    const indexes = fullIndexesOf(this.#copy, name);
     const keys = infos.filter(({ pk }) => pk > 0);
     const columns = infos.map((info, i): RelationColumn => {
       const isRowid = info.pk > 0 && keys.length === 1 && /^integer$/i.test(info.type);
@@ -131,13 +135,17 @@ export class Relations {
         untyped: columnType === "text" && !/CHAR|CLOB|TEXT/i.test(declared),
         notNull: !isView && (info.notnull === 1 || isRowid),
         isKey: info.pk > 0,
+        isIndexed: indexes.some((index) => index.columns[0] === info.name),
         generated: info.hidden > 1,
         default: isRowid ? "NULL" : defaultOf(info.dflt_value),
       };
     });
-    if (!isView) return { name, columns, reads: null };
+    const uniqueKeys = indexes
+      .filter((index) => index.unique && !index.columns.includes(null))
+      .map((index) => index.columns.flatMap((part) => columns.filter((one) => one.name === part)));
+    if (!isView) return { name, columns, uniqueKeys, reads: null };
     const found = this.#inspector.inspect(`SELECT * FROM ${quoteName(name)}`);
-    return { name, columns, reads: found.type === "statement" ? found.reads : ["*"] };
+    return { name, columns, uniqueKeys, reads: found.type === "statement" ? found.reads : ["*"] };
   }
 }
 

@@ -6,6 +6,7 @@ import type { Context } from "./context.ts";
 import { Grouping } from "./grouping.ts";
 import { unsupported } from "./tree.ts";
 import type { Expr, Named } from "./typed.ts";
+import type { End } from "./time-indexes.ts";
 
 export interface RangeColumn extends Named {
   /** The name comes from the schema, where case does not matter. */
@@ -42,6 +43,8 @@ export interface Rows {
   /** `one`: exactly one row. `optional`: at most one. */
   readonly size?: "one" | "optional";
   readonly limit?: Expr;
+  /** The rows that ORDER BY and LIMIT keep. */
+  readonly end?: End | undefined;
 }
 
 export interface CommonTable {
@@ -64,6 +67,8 @@ export class Scope {
   /** The clause being translated, which decides whether aggregates are allowed. */
   clause = "FROM";
   hasAggregate = false;
+  /** The rows that each aggregate and window function needs; null for all. */
+  readonly needs: (End | null)[] = [];
   readonly grouping = new Grouping();
   /** How many references were resolved here, and how many passed on to an outer query. */
   readonly references = { own: 0, outer: 0 };

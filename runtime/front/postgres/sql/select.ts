@@ -22,6 +22,7 @@ import {
   walk,
 } from "./tree.ts";
 import { type Expr, isVolatile, list, type Named, shown } from "./typed.ts";
+import { type End, isRepeatable, isTimeColumn, nearEnds } from "./time-indexes.ts";
 
 const selectList = (expressions: readonly string[]): string =>
   expressions.map((sql, i) => `${sql} AS c${i}`).join(", ") || "NULL";
@@ -274,13 +275,17 @@ function plain(scope: Scope, statement: SelectStmt): Rows {
   });
   const keys = groups.map(({ value }) => term(keyOf(value, "equality")));
   const grouping = groups.length === 0 ? "" : ` GROUP BY ${keys.join(", ")}`;
-  const body = `${from === null ? "" : ` FROM ${from}`}${where}${grouping}${having}`;
+  let body = `${from === null ? "" : ` FROM ${from}`}${where}${grouping}${having}`;
   const inOrder = (node: Node): Expr => scope.within("ORDER BY", () => scope.expr(node));
   const print = (expressions: readonly string[]): string =>
     `SELECT ${selectList(expressions)}${body}`;
   let rows: Rows;
   if (distinctClause === undefined) {
     rows = ordered(scope, statement, { columns: targets, print, simple: true }, inOrder);
+    const ends = endsNeeded(scope, statement, rows);
+    // A table before a RIGHT or FULL join would be NULL in some rows.
+    if (from !== null && ends.length > 0 && isRepeatable(body) && !/ (RIGHT|FULL) JOIN /.test(from))
+      body = nearEnds(context, from, where, ends) + having;
   } else if (Object.keys(distinctClause[0] ?? {}).length > 0) {
     rows = distinctOn(scope, statement, { columns: targets, print, simple: true }, inOrder);
   } else {
@@ -325,6 +330,18 @@ function plain(scope: Scope, statement: SelectStmt): Rows {
     !havingClause &&
     (scope.hasAggregate || !whereClause);
   return { ...rows, size: isCertain ? "one" : "optional" };
+}
+
+/** The earliest or latest rows by which a query of tables can be answered. None if it needs all rows. */
+function endsNeeded({ needs, ranges }: Scope, statement: SelectStmt, { end }: Rows): End[] {
+  if (statement.groupClause || statement.lockingClause || ranges.length > 16) return [];
+  if (needs.length > 4 || !ranges.every(({ key = [] }) => key.length > 0)) return [];
+  const ends = needs.length > 0 ? needs : [end];
+  const isOwnTime = (one: End | null | undefined): one is End =>
+    !!one &&
+    isTimeColumn(one.column) &&
+    ranges.some(({ columns }) => columns.some(({ value }) => value.stored === one.column.stored));
+  return ends.every(isOwnTime) ? ends : [];
 }
 
 /** Numbers the rows of each group in the order of ORDER BY, and keeps the first. */
@@ -443,7 +460,17 @@ function ordered(
     return rows.print(expressions) + orderBy(numbered) + range;
   };
   const size = limit?.sql === "(1)" ? ({ size: "optional" } as const) : {};
-  return { columns: rows.columns, print, simple: false, ...size, ...(limit && { limit }) };
+  const [first] = keys;
+  const end = first?.value &&
+    limit && {
+      column: first.value,
+      latest: first.direction.includes("DESC"),
+      count: offset
+        ? `iif(${limit.sql} < 0, -1, CAST(${limit.sql} + ${offset.sql} AS INTEGER))`
+        : limit.sql,
+      withNulls: true,
+    };
+  return { columns: rows.columns, print, end, simple: false, ...size, ...(limit && { limit }) };
 }
 
 function rowCount(scope: Scope, clause: "LIMIT" | "OFFSET", node: Node): Expr {

@@ -17,6 +17,7 @@ import {
   texts,
   type Type,
 } from "./typed.ts";
+import { amongTimes, isTimeColumn } from "./time-indexes.ts";
 
 export function arrayOf(values: readonly Expr[], element: Type): Expr {
   if (element === "bytea" || elementOf(element) !== null)
@@ -81,18 +82,44 @@ function typedList(context: Context, values: readonly Expr[]): readonly Expr[] {
   return values.map((value) => (value.type === "unknown" ? convert(context, value, type) : value));
 }
 
+/** Whether `amongTimes` serves a test of these rows, of which the first is the subject. */
+function isTimeLookup({ clause }: Scope, rows: readonly (readonly Expr[])[]): boolean {
+  const [column, second] = rows[0] ?? [];
+  if (column?.indexed === undefined || second !== undefined || !isTimeColumn(column)) return false;
+  return /^(WHERE|JOIN)/.test(clause) && commonType(rows.flat()) === column.type;
+}
+
+/** Translates, and tells whether the result is the same for every row: it names no column of this or an outer query. */
+function withConstancy<T>({ references }: Scope, translate: () => T): [T, isConstant: boolean] {
+  const before = references.own + references.outer;
+  return [translate(), references.own + references.outer === before];
+}
+
 export function among(scope: Scope, name: string, left: Node, items: readonly Node[]): Expr {
-  const given = [left, ...items].map((node) => operands(scope, node));
+  const tested = operands(scope, left);
+  const [listed, isConstant] = withConstancy(scope, () =>
+    items.map((node) => operands(scope, node)),
+  );
+  const given = [tested, ...listed];
   const rows = given.every((row) => row.length === 1)
     ? typedList(scope.context, given.flat()).map((value) => [value])
     : given;
   const [subject = [], ...candidates] = comparableRows(scope.context, "=", rows);
   const values = `${subject.length > 1 ? "VALUES " : ""}${candidates.map(tuple).join(", ")}`;
+  if (name === "=" && isConstant && isTimeLookup(scope, rows))
+    return bool(amongTimes(scope.context, tested[0] as Expr, `VALUES ${values}`));
   return bool(`(${tuple(subject)} ${name === "=" ? "IN" : "NOT IN"} (${values}))`);
 }
 
-export function overArray(scope: Scope, name: string, all: boolean, left: Expr, right: Expr): Expr {
+export function overArray(
+  scope: Scope,
+  name: string,
+  all: boolean,
+  left: Expr,
+  node: Node | undefined,
+): Expr {
   const { context } = scope;
+  const [right, isConstant] = withConstancy(scope, () => scope.expr(node));
   const element = /^(unknown|name|varchar)$/.test(left.type) ? "text" : left.type;
   if (/^(bytea|record)$|\]$/.test(element))
     throw unsupported(`ANY or ALL on type ${shown(element)}`);
@@ -102,7 +129,7 @@ export function overArray(scope: Scope, name: string, all: boolean, left: Expr, 
   const alias = context.alias();
   // A NULL array gives NULL, as an array of one NULL does.
   const from = `FROM json_each(coalesce(${array.sql}, '[null]')) AS ${alias}`;
-  return quantified(context, name, all, [left], {
+  return quantified(scope, name, all, [left], isConstant, {
     columns: [{ name: "", value: elementValue(`${alias}.value`, type) }],
     print: (values) => `SELECT ${values.join()} AS c0 ${from}`,
     simple: true,
@@ -111,12 +138,14 @@ export function overArray(scope: Scope, name: string, all: boolean, left: Expr, 
 
 /** `left op ANY (rows)` or `left op ALL (rows)`. */
 function quantified(
-  context: Context,
+  scope: Scope,
   name: string,
   all: boolean,
   left: readonly Expr[],
+  isConstant: boolean,
   rows: Rows,
 ): Expr {
+  const { context } = scope;
   const right = rows.columns.map(({ value }) => settled(context, value));
   if (right.length !== left.length) {
     throw new PgError(
@@ -126,6 +155,8 @@ function quantified(
   }
   if (name === (all ? "<>" : "=")) {
     const [a, b = []] = comparableRows(context, name, [left, right]);
+    if (!all && isConstant && isTimeLookup(scope, [left, right]))
+      return bool(amongTimes(context, left[0] as Expr, rows.print(b)));
     return bool(`(${tuple(a)} ${all ? "NOT IN" : "IN"} (${rows.print(b)}))`);
   }
   if (left.length > 1) throw unsupported(`${name} ANY or ALL on rows`);
@@ -148,10 +179,17 @@ export function subquery(
 ): Expr {
   const { context } = scope;
   const statement = as(subselect, "SelectStmt") ?? {};
-  const rows = scope.select(statement);
+  const [rows, isConstant] = withConstancy(scope, () => scope.select(statement));
   if (kind === "ANY_SUBLINK" || kind === "ALL_SUBLINK") {
     const name = operName === undefined ? "=" : builtInName(operName);
-    return quantified(context, name, kind === "ALL_SUBLINK", operands(scope, testexpr), rows);
+    return quantified(
+      scope,
+      name,
+      kind === "ALL_SUBLINK",
+      operands(scope, testexpr),
+      isConstant,
+      rows,
+    );
   }
   const values = rows.columns.map(({ value }) => settled(context, value));
   const query = rows.print(values.map(({ sql }) => sql));

@@ -51,10 +51,12 @@ export interface Parsed {
   readonly tree: Node;
 }
 
-/** The settings that a translation depends on. */
+/** What a translation depends on in its session. */
 export interface StatementStyle extends TimeStyle {
   /** The zone in which the statement was prepared. As in PostgreSQL, its literals keep that meaning. */
   readonly literalZone?: string;
+  /** The tables that the token may read, unless it may read all. */
+  readonly readable?: ReadonlySet<string> | undefined;
 }
 
 /** All that another process needs to repeat a translation. */
@@ -119,6 +121,8 @@ export interface CopyOptions {
 
 export interface CopyIn {
   readonly kind: "copyIn";
+  /** See `aroundInserted`. */
+  readonly around: readonly [string, string];
   readonly table: string;
   readonly columns: readonly Column[];
   readonly options: CopyOptions;

@@ -33,6 +33,8 @@ export interface Expr {
   readonly stored?: string;
   /** A `character(n)` without its trailing spaces, where an index may have it. */
   readonly unpadded?: string;
+  /** The quoted names of the table and column, if an index begins with the column. */
+  readonly indexed?: { readonly table: string; readonly name: string } | undefined;
   /** The name of a scalar subquery's column. */
   readonly name?: string;
   /** A whole row, whose type is `record`. Its `sql` is NULL only if an outer join found no row. */

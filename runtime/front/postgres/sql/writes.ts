@@ -19,6 +19,7 @@ import { select, valuesLists, withClause } from "./select.ts";
 import { targetsOf } from "./targets.ts";
 import { as, builtInName, only, open, strings, unsupported } from "./tree.ts";
 import type { Named } from "./typed.ts";
+import { aroundInserted, respelled } from "./unique-keys.ts";
 
 export interface Write {
   readonly sql: string;
@@ -158,6 +159,7 @@ export function insert(statement: InsertStmt, outer: Scope): Write {
     // Without WHERE, SQLite would read ON CONFLICT as a join's ON.
     source = `SELECT * FROM (${rows.print(values)}) WHERE 1`;
   }
+  source = aroundInserted(outer.context, relation, columns).join(source);
   const list = columns.map(({ name }) => quoteName(name)).join(", ");
   const conflict = statement.onConflictClause ? onConflict(target, statement.onConflictClause) : "";
   return target.returning(
@@ -220,7 +222,7 @@ function assignments(scope: Scope, relation: Relation, items: readonly Node[] = 
     targets.map(({ name = "" }) => name),
     "42601",
   );
-  const parts = columns.flatMap((column, i) => {
+  const values = columns.map((column, i) => {
     let node = targets[i]?.val;
     const several = as(node, "MultiAssignRef");
     if (several !== undefined) {
@@ -231,7 +233,10 @@ function assignments(scope: Scope, relation: Relation, items: readonly Node[] = 
         throw new PgError("42601", "number of columns does not match number of values");
       node = row[(several.colno ?? 1) - 1];
     }
-    const value = stored(scope, column, node);
+    return stored(scope, column, node);
+  });
+  const parts = respelled(scope.context, relation, columns, values).flatMap((value, i) => {
+    const column = columns[i] as RelationColumn;
     return column.generated ? [] : [`${quoteName(column.name)} = ${value}`];
   });
   if (parts.length === 0) throw unsupported("setting only generated columns");

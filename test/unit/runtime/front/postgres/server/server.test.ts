@@ -38,6 +38,7 @@ const dir = suiteFolder();
 const node = new SmallNode([
   "CREATE TABLE kv (k TEXT PRIMARY KEY NOT NULL, v TEXT)",
   "CREATE TABLE hidden (k TEXT PRIMARY KEY NOT NULL)",
+  "CREATE TABLE readings (at TIMESTAMPTZ PRIMARY KEY NOT NULL)",
 ]);
 afterAll(() => {
   node.close();
@@ -168,6 +169,18 @@ describe("passwords", () => {
     const ended = once(client, "error");
     service.reloadTokens([token("one")]);
     expect(await ended).toMatchObject([{ code: "28P01", severity: "FATAL" }]);
+  });
+
+  test("a table whose key has several spellings needs no more rights than any other", async () => {
+    const write = ["readings"];
+    const { login } = await served([
+      { ...token("both"), read: write, write },
+      { ...token("writer"), write },
+    ]);
+    const [both, writer] = [await login({ password: "both" }), await login({ password: "writer" })];
+    await both.query("INSERT INTO readings VALUES ($1)", ["2024-01-01"]);
+    await writer.query("INSERT INTO readings VALUES ($1)", ["2024-01-02"]);
+    expect((await both.query("SELECT at FROM readings")).rowCount).toBe(2);
   });
 
   test("a token without a verifier is sent in clear text, and only where nobody can read it", async () => {

@@ -1,0 +1,106 @@
+/** Where an index may have a value, given that other front ends store it as their clients spell it. */
+import {
+  dateText,
+  day,
+  floorTo,
+  hour,
+  isInRange,
+  second,
+  storedInstant,
+  timestampText,
+} from "./times.ts";
+
+const unixTime = (instant: bigint): number => Number(instant) / 1e6;
+const julianDay = (instant: bigint): number => (Number(instant / 1000n) + 210_866_760e6) / 86_400e3;
+/** No offset is as large. */
+const maxOffset = 16n * hour;
+
+/**
+ * The three ways to store a time. Each gives a value below (`side` -1) or above (1) all that mean the instant. A text
+ * begins with its local date.
+ */
+export const timeBounds = {
+  text(instant: bigint, side: bigint): string {
+    const local = instant + side * maxOffset;
+    return (
+      (isInRange(local) ? dateText(local) : local < 0n ? "" : "9999-12-31") + (side < 0n ? "" : "~")
+    );
+  },
+  unix: (instant: bigint, side: bigint) => unixTime(instant + side * second),
+  julian: (instant: bigint, side: bigint) => julianDay(instant + side * second),
+};
+
+type Range = [low: string | number, high: string | number];
+
+/** Ranges that hold every time from one of the instants to `length` after it. Those that overlap are joined. */
+export function timeRanges(instants: readonly bigint[], length: bigint): Range[] {
+  const sorted = BigInt64Array.from(instants).sort();
+  return Object.values(timeBounds).flatMap((bound) => {
+    const ranges: Range[] = [];
+    for (const instant of sorted) {
+      const [low, high, last] = [bound(instant, -1n), bound(instant + length, 1n), ranges.at(-1)];
+      if (last !== undefined && low <= last[1]) last[1] = high;
+      else ranges.push([low, high]);
+    }
+    return ranges;
+  });
+}
+
+const two = (n: number): string => String(n).padStart(2, "0");
+const hoursAndMinutes = (minutes: number): string =>
+  `${two(Math.floor(minutes / 60))}:${two(minutes % 60)}`;
+const partHours = [-9.5, -3.5, -2.5, 3.5, 4.5, 5.5, 5.75, 6.5, 8.75, 9.5, 10.5, 12.75, 13.75];
+/** Those that zones have today, in minutes and as text. */
+const offsets = [...Array.from({ length: 26 }, (_, i) => i - 11), ...partHours].map(
+  (hours) => [hours * 60, (hours < 0 ? "-" : "+") + hoursAndMinutes(Math.abs(hours) * 60)] as const,
+);
+
+/** What may follow the minutes of a time of day: the shortest seconds, milliseconds, microseconds, or nothing. */
+function secondsOf(clock: string): string[] {
+  const shortest = clock.slice(5);
+  const padded = [7, 10].map((length) =>
+    (shortest.length > 3 ? shortest : `${shortest}.`).padEnd(length, "0"),
+  );
+  return [...new Set([shortest, ...padded]), ...(shortest === ":00" ? [""] : [])];
+}
+
+function inUtc(instant: bigint): (string | number)[] {
+  const [date = "", clock = ""] = timestampText(instant).split(" ");
+  const found: (string | number)[] = clock === "00:00:00" ? [date] : [];
+  for (const seconds of secondsOf(clock)) {
+    for (const zone of ["", "Z", "+00", "+00:00"]) {
+      const time = clock.slice(0, 5) + seconds + zone;
+      found.push(`${date} ${time}`, `${date}T${time}`);
+    }
+  }
+  return found.concat(
+    [unixTime(instant), julianDay(instant)].filter((n) => storedInstant(n) === instant),
+  );
+}
+
+function withOffsets(instant: bigint): string[] {
+  if (!isInRange(instant - day) || !isInRange(instant + day)) return [];
+  const dates = [-day, 0n, day].map((shift) => dateText(instant + shift));
+  const minutes = Number((instant - floorTo(instant, day)) / (60n * second));
+  const [shortest, padded] = secondsOf(timestampText(instant).slice(11));
+  const found: string[] = [];
+  for (const [offset, zone] of offsets) {
+    const local = 1440 + minutes + offset;
+    const [date, clock] = [dates[Math.floor(local / 1440)], hoursAndMinutes(local % 1440)];
+    found.push(`${date}T${clock}${shortest}${zone}`, `${date} ${clock}${shortest}${zone}`);
+    if (padded !== undefined) found.push(`${date}T${clock}${padded}${zone}`);
+  }
+  return found;
+}
+
+/** How common libraries write a UUID, date or time. @param usual its usual stored form, which comes first */
+export function spellingsOf(usual: string, type: string): (string | number)[] {
+  if (type === "uuid")
+    return [usual, usual.replaceAll("-", ""), `{${usual}}`].flatMap((text) => [
+      text,
+      text.toUpperCase(),
+    ]);
+  if (type === "time") return secondsOf(usual).map((seconds) => usual.slice(0, 5) + seconds);
+  const instant = storedInstant(usual);
+  return [usual, ...inUtc(instant), ...(type === "date" ? [] : withOffsets(instant))];
+}

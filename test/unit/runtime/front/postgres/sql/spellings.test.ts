@@ -1,0 +1,184 @@
+/** Indexes and unique keys over values that other front ends stored in their own spellings. */
+import Database from "better-sqlite3";
+import { describe, expect, test } from "vitest";
+import { addPgFunctions } from "../../../../../../runtime/base/sqlite/pg-values/functions.ts";
+import { operator } from "../../../../../../runtime/engine/rights/authenticator.ts";
+import { bound } from "../../../../../../runtime/engine/service/query-rules.ts";
+import { insertOf } from "../../../../../../runtime/front/postgres/sql/copy.ts";
+import type { CopyIn, Query } from "../../../../../../runtime/front/postgres/sql/statement.ts";
+import { Translator } from "../../../../../../runtime/front/postgres/sql/translator.ts";
+import { session } from "../../../../../search/postgres/twins.ts";
+
+const statements = [
+  "CREATE TABLE events (id INTEGER PRIMARY KEY, owner INTEGER, at TIMESTAMPTZ, d DATE, seen TIMESTAMP NOT NULL)",
+  "CREATE INDEX by_at ON events (at)",
+  "CREATE INDEX by_d ON events (d)",
+  "CREATE INDEX by_owner ON events (owner, seen)",
+  `CREATE TABLE keyed (id INTEGER PRIMARY KEY, at TIMESTAMPTZ UNIQUE, d DATE UNIQUE, t TIME UNIQUE, u UUID UNIQUE,
+    i INTERVAL UNIQUE)`,
+  "CREATE TABLE readings (u UUID, at TIMESTAMP, kind TEXT DEFAULT 'a', PRIMARY KEY (u, at, kind))",
+];
+const translator = await Translator.load(() => ({ statements, version: 1 }));
+const db = new Database(":memory:");
+let calls = 0;
+addPgFunctions({
+  function: (name, options, run: (...args: unknown[]) => unknown) =>
+    db.function(name, options, (...args: unknown[]) => (calls++, run(...args))),
+});
+db.exec(statements.join(";"));
+
+const style = { zone: "America/New_York", intervals: "postgres" };
+const translate = (sql: string) =>
+  translator.translate(translator.parse(sql)[0]!, [], operator, undefined, style);
+
+function rows(text: string, prefix = ""): unknown[][] {
+  const { sql, parameters } = (translate(text) as Query).bind([], session);
+  return db
+    .prepare(prefix + sql)
+    .raw()
+    .all(bound(parameters)) as unknown[][];
+}
+
+describe("an index on times in mixed spellings", () => {
+  const count = 3000;
+  const iso = (ms: number): string => new Date(ms).toISOString();
+  const spellings = [
+    iso,
+    (ms: number) => iso(ms).slice(0, 19).replace("T", " "),
+    (ms: number) => iso(ms + 15 * 3600e3).replace("Z", "+15"),
+    (ms: number) => ms / 1000,
+    (ms: number) => iso(ms - 12 * 3600e3).replace("Z", "-12:00"),
+    (ms: number) => ms / 86_400e3 + 2_440_587.5,
+    (ms: number) => iso(ms + 5.5 * 3600e3).replace(":00.000Z", "+05:30"),
+  ];
+  const insert = db.prepare("INSERT INTO events VALUES (?, ?, ?, ?, ?)");
+  for (let id = 0; id < count; id++) {
+    const time = spellings[id % 7]!(Date.UTC(2024, 0, 1, 5 * (id >> 1)));
+    const optional = id % 1000 === 999 ? null : time;
+    insert.run(id, id % 3, optional, optional, time);
+  }
+
+  /** An expression in place of each column leaves SQLite nothing but to compare all normalized values. */
+  const byScan = (sql: string): unknown[][] =>
+    rows(sql.replace(/\b(\w\.)?(at|d|seen)\b/g, "coalesce($&)"));
+
+  test.each([
+    "SELECT id FROM events ORDER BY at DESC, id LIMIT 20",
+    "SELECT id FROM events ORDER BY at DESC NULLS LAST, id LIMIT 5 OFFSET 20",
+    "SELECT id FROM events ORDER BY d DESC, id LIMIT 20",
+    "SELECT id FROM events WHERE owner = 1 ORDER BY seen DESC, id LIMIT 20",
+    "SELECT e.id FROM events e JOIN events o ON o.id = e.owner ORDER BY e.at DESC, 1 LIMIT 20",
+    "SELECT id FROM events WHERE at < '2024-06-01' ORDER BY at DESC, id LIMIT 20",
+    "SELECT id FROM events ORDER BY at, id LIMIT 20",
+    "SELECT max(at) FROM events",
+    "SELECT min(at), max(at), min(d) FROM events",
+    "SELECT id FROM events WHERE at = '2024-01-06Z' ORDER BY id",
+    "SELECT id FROM events WHERE d = timestamptz '2024-01-06' ORDER BY id",
+    "SELECT id FROM events WHERE at IN ('2024-01-06Z', '2024-01-11Z', NULL) ORDER BY id",
+    "SELECT id FROM events WHERE d = ANY('{2024-02-29,2024-03-01,0001-01-01,9999-12-31}') ORDER BY id",
+    "SELECT id FROM events WHERE at IN (SELECT at FROM events WHERE id < 9) ORDER BY id",
+    "SELECT a.id, b.id FROM events a JOIN events b ON a.at = b.at WHERE a.id BETWEEN 50 AND 57 ORDER BY 1, 2",
+    "SELECT a.id, b.id FROM events a LEFT JOIN events b ON a.d = b.d WHERE a.id IN (998, 999) ORDER BY 1, 2",
+  ])("is used: %s", (sql) => {
+    const expected = byScan(sql);
+    expect(expected).not.toEqual([]);
+    for (const statistics of [
+      "ANALYZE",
+      "DELETE FROM sqlite_stat1; DROP TABLE IF EXISTS sqlite_stat4; ANALYZE sqlite_schema",
+    ]) {
+      db.exec(statistics);
+      calls = 0;
+      expect(rows(sql)).toEqual(expected);
+      const used = calls;
+      const plan = rows(sql, "EXPLAIN QUERY PLAN ")
+        .map((row) => row[3])
+        .join("\n");
+      expect(used, plan).toBeLessThan(count / 4);
+      expect(plan).toMatch(/INDEX by_\w+ \((owner=|\w+>\? AND \w+<)/);
+    }
+  });
+
+  test.each([
+    "SELECT id FROM events WHERE id > 2990 ORDER BY at, id LIMIT 20",
+    "SELECT id FROM events WHERE at IS NULL ORDER BY at, id LIMIT 2",
+    "SELECT id FROM events ORDER BY at, id LIMIT ALL OFFSET 2990",
+    "SELECT id, count(*) OVER () FROM events ORDER BY at, id LIMIT 2",
+    "SELECT max(at), count(*) FROM events",
+    "SELECT max(at) FILTER (WHERE id < 9) FROM events",
+    "SELECT max(at) FROM events WHERE id < 0",
+    "SELECT (SELECT max(b.at) FROM events b WHERE b.id < a.id * 99) FROM events a WHERE id < 5",
+    "SELECT a.id FROM events a LEFT JOIN events b ON b.id = a.id + 2 ORDER BY b.seen DESC, 1 LIMIT 9",
+    "SELECT count(*) FROM events WHERE NOT at IN ('2024-01-06Z', NULL)",
+    "SELECT count(*) FROM events WHERE NOT at = ANY('{}')",
+    "SELECT count(*) FROM events WHERE NOT at = seen OR NOT d = '2024-01-06'",
+  ])("changes no result: %s", (sql) => expect(rows(sql)).toEqual(byScan(sql)));
+
+  test("gives way to the index of a selective filter", () => {
+    db.exec("BEGIN; UPDATE events SET owner = id % 50; ANALYZE");
+    const plan = rows(
+      "SELECT * FROM events WHERE owner = 1 ORDER BY at DESC LIMIT 20",
+      "EXPLAIN QUERY PLAN ",
+    );
+    db.exec("ROLLBACK");
+    expect(plan.at(-2)?.[3]).toContain("by_owner");
+  });
+});
+
+describe("a unique key", () => {
+  const uuid = "a0eebc99-9c0b-4ef8-bb6d-6bb9bd380a11";
+
+  test.each([
+    ["at", "2024-01-31T23:59:59Z", "2024-01-31 18:59:59"],
+    ["at", "2024-01-31T23:59:59.500Z", "2024-01-31 23:59:59.5Z"],
+    ["at", "2024-02-01T05:29:59.000+05:30", "2024-01-31 23:59:59Z"],
+    ["at", "2024-01-31 16:00:00-08:00", "2024-02-01Z"],
+    ["at", "2024-02-01", "2024-02-01Z"],
+    ["at", 1_706_745_599, "2024-01-31 23:59:59Z"],
+    ["at", 2_460_341.5, "2024-02-01Z"],
+    ["d", "2024-02-01T00:00:00.000Z", "2024-02-01"],
+    ["t", "09:30", "09:30:00"],
+    ["u", uuid.toUpperCase(), uuid],
+    ["i", "P1D", "24 hours"],
+  ])("%s that is stored as %s conflicts with %s", (column, stored, written) => {
+    db.exec("DELETE FROM keyed");
+    db.prepare(`INSERT INTO keyed (id, ${column}) VALUES (1, ?), (2, NULL)`).run(stored);
+    const insert = `INSERT INTO keyed (${column}) VALUES ('${written}')`;
+    expect(() => rows(`${insert} RETURNING id`)).toThrow("UNIQUE");
+    expect(() =>
+      rows(
+        `WITH w AS (SELECT 1) INSERT INTO keyed (${column}) SELECT '${written}' FROM w RETURNING id`,
+      ),
+    ).toThrow("UNIQUE");
+    expect(() =>
+      rows(`UPDATE keyed SET ${column} = '${written}' WHERE id = 2 RETURNING id`),
+    ).toThrow("UNIQUE");
+    const copy = translate(`COPY keyed (${column}) FROM STDIN`) as CopyIn;
+    expect(() =>
+      db.prepare(insertOf(copy, 1)).run(copy.columns[0]?.type.fromText(written)),
+    ).toThrow("UNIQUE");
+    expect(
+      rows(`${insert} ON CONFLICT (${column}) DO UPDATE SET id = 7 RETURNING id, ${column}`),
+    ).toEqual([[7, stored]]);
+  });
+
+  test("of several columns takes a stored spelling only if all are equal", () => {
+    db.prepare("INSERT INTO readings (u, at) VALUES (?, '2024-01-01T00:00Z')").run(
+      uuid.toUpperCase(),
+    );
+    const values = `('${uuid}', '2024-01-01'), ('${uuid}', '2024-01-02')`;
+    expect(
+      rows(`INSERT INTO readings VALUES ${values} ON CONFLICT DO NOTHING RETURNING *`),
+    ).toEqual([[uuid, "2024-01-02 00:00:00", "a"]]);
+  });
+
+  test("of intervals holds within one statement, and a row can change its own spelling", () => {
+    expect(
+      rows(
+        "INSERT INTO keyed (i) VALUES ('1 mon'), ('30 days') ON CONFLICT DO NOTHING RETURNING i",
+      ),
+    ).toEqual([["1 mon"]]);
+    expect(rows("UPDATE keyed SET i = '30 days' WHERE i = '1 mon' RETURNING i")).toEqual([
+      ["30 days"],
+    ]);
+  });
+});
