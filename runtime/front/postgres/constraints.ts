@@ -5,7 +5,7 @@
 import { foldCase } from "../../../core/schema/parse-schema.ts";
 import type { Token } from "../../../core/sql/sql-tokens.ts";
 import { isPunctuation, isWord } from "../../../core/sql/quoting.ts";
-import { type SchemaObject, storedObjects } from "../../../core/schema/schema-source.ts";
+import { type SchemaObject, storedObjects, targetOf } from "../../../core/schema/schema-source.ts";
 
 export type Constraint = {
   readonly table: string;
@@ -64,6 +64,35 @@ function textOf({ sql, tokens }: SchemaObject, items: readonly Item[] = []): str
 export function objectsOf(statements: readonly string[]): readonly SchemaObject[] {
   // One at a time, since the statements of Patina's own tables are refused.
   return statements.flatMap((text) => storedObjects([text]));
+}
+
+export type ForeignKey = Extract<Constraint, { kind: "fkey" }>;
+
+export const isDeferred = ({ actions }: ForeignKey): boolean => /INITIALLY DEFERRED/i.test(actions);
+
+interface Parts {
+  readonly constraints: readonly Constraint[];
+  readonly foreignKeys: readonly ForeignKey[];
+  /** By the names of their tables, in lower case. */
+  readonly triggers: ReadonlyMap<string, readonly SchemaObject[]>;
+}
+
+const parsed = new WeakMap<readonly string[], Parts>();
+
+/** Parses each schema once. */
+export function partsOf(statements: readonly string[]): Parts {
+  const known = parsed.get(statements);
+  if (known !== undefined) return known;
+  const objects = objectsOf(statements);
+  const constraints = constraintsOf(objects);
+  const triggers = objects.filter(({ kind }) => kind === "trigger");
+  const parts = {
+    constraints,
+    foreignKeys: constraints.filter((one) => one.kind === "fkey"),
+    triggers: Map.groupBy(triggers, (trigger) => foldCase(targetOf(trigger))),
+  };
+  parsed.set(statements, parts);
+  return parts;
 }
 
 export function constraintsOf(objects: readonly SchemaObject[]): Constraint[] {

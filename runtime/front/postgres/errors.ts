@@ -3,7 +3,7 @@ import { foldCase } from "../../../core/schema/parse-schema.ts";
 import { PgError } from "../../base/sqlite/pg-values/pg-error.ts";
 import { ServiceError, type ServiceErrorCode } from "../../engine/service/node-service.ts";
 import { TransactionError } from "../../engine/service/transaction-error.ts";
-import { type Constraint, constraintsOf, objectsOf } from "./constraints.ts";
+import { partsOf } from "./constraints.ts";
 
 export { type ErrorFields, notSupported, PgError } from "../../base/sqlite/pg-values/pg-error.ts";
 
@@ -59,6 +59,15 @@ const ofMessage: readonly (readonly [RegExp, string])[] = [
   [/^too many |too (?:large|deep|complex)/, "54000"],
 ];
 
+/** What PostgreSQL allows and the translator passes on, but SQLite refuses. */
+const beyondSqlite: readonly (readonly [RegExp, string])[] = [
+  [
+    /^HAVING clause on a non-aggregate/,
+    "HAVING without GROUP BY or an aggregate in the select list",
+  ],
+  [/^no such column: "?#\d/, "a reference to an outer query in this place"],
+];
+
 /** @param schema the node's statements, which are needed to name a violated constraint */
 export function toPgError(error: unknown, schema: readonly string[] = []): PgError {
   if (error instanceof PgError) return error;
@@ -84,11 +93,11 @@ function statementError({ message, sqlite }: ServiceError, schema: readonly stri
   // Only the message of an error in a SQL function reaches this process (pg-values/functions.ts).
   const own = /^(.*) \(SQLSTATE (\w{5})\)$/s.exec(message);
   if (own !== null) return new PgError(own[2] as string, own[1] as string);
+  const what = beyondSqlite.find(([pattern]) => pattern.test(message))?.[1];
+  if (what !== undefined) return new PgError("0A000", `${what} is not supported`);
   if (sqlite?.startsWith("SQLITE_CONSTRAINT")) return new PgError("23000", message);
   return new PgError(ofMessage.find(([pattern]) => pattern.test(message))?.[1] ?? "42000", message);
 }
-
-const parsed = new WeakMap<readonly string[], readonly Constraint[]>();
 
 /** SQLite names the table and columns of a key, the name or expression of a check, and nothing of a foreign key. */
 function constraintError(code: string, message: string, schema: readonly string[]): PgError {
@@ -101,9 +110,7 @@ function constraintError(code: string, message: string, schema: readonly string[
     const what = `null value in column "${column}" of relation "${table}" violates not-null constraint`;
     return new PgError(code, what, { schema: "public", table, column });
   }
-  const all = parsed.get(schema) ?? constraintsOf(objectsOf(schema));
-  parsed.set(schema, all);
-  const found = all.filter((one) => {
+  const found = partsOf(schema).constraints.filter((one) => {
     if (one.kind === "check")
       return code === "23514" && [one.name, one.expression].includes(subject);
     const isKey = one.kind === "pkey" || one.kind === "key" || (one.kind === "index" && one.unique);

@@ -28,9 +28,14 @@ export interface SharedCluster {
   readonly token: string;
 }
 
-export async function sharedCluster(nodes: number, hasToken: boolean): Promise<SharedCluster> {
+/** @param more further statements of the schema */
+export async function sharedCluster(
+  nodes: number,
+  hasToken: boolean,
+  more = "",
+): Promise<SharedCluster> {
   const settings = { "db.synchronous": "normal", "api.body_limit_bytes": 4 * 2 ** 20 };
-  const cluster = await LocalCluster.create({ nodes, schema, settings });
+  const cluster = await LocalCluster.create({ nodes, schema: schema + more, settings });
   const [plain = 0, readonly = 0, sqlite = 0] = await freePorts(3);
   const { token, hash } = createToken();
   const lines = [

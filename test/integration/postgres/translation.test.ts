@@ -36,6 +36,8 @@ describe("the same answer as PostgreSQL", () => {
     SELECT CAST(2.7 AS integer), 2.5::int, 2.5::float8::int, CAST('2024-01-15' AS date), 'yes'::boolean, true::text
     SELECT count(*) > '1', count(*), max(i + 1) > '5' AS Foo, 1 AS "Bar", date '2024-01-31' + interval '1 month' FROM a
     SELECT 'n' || 1 + 2, substr('hello', -1, 4), round(1234.5, -2), random() BETWEEN 0 AND 1, (ARRAY[4, 5])[1]
+    SELECT s ~ p, s !~* p, s, p FROM unnest(ARRAY['', 'Ab', E'a\nb', 'a-]', 'aab 12', '{\.', NULL]) s, unnest(ARRAY['', '^b', 'a$', 'a.b', '^(a|B)+$', 'a{2}b', 'a{1,}?b\Z', '[]-]', '[^a-z]', '\d\d', '[\s.]', '\W', '\b', '\B', '\yb', '{', '\.', '[[:upper:]]', '(?i)AB', '\x41', '(?:)*|x']) p
+    SELECT 'É' ~* 'é', 'é' ~ '^\w$', '😀' ~ '^.$', U&'\212A' ~* 'k', repeat('a', 5000) ~ '^(a+)+b', 'a'::char(2) ~ 'a$'
     SELECT 1 UNION SELECT 2 INTERSECT SELECT 3
     (SELECT id FROM a ORDER BY id LIMIT 2) UNION ALL (SELECT 2.5) UNION ALL SELECT NULL ORDER BY id DESC
     SELECT -2147483648, 2147483648, 0x1F, 1_000, 1e3, 0.12345678901234567::float8, E'a\n', $$?$$, ':a'
@@ -121,6 +123,12 @@ describe("the same SQLSTATE as PostgreSQL", () => {
     cases(`
     SELECT id / 0 FROM a
     SELECT sqrt(-1)
+    SELECT 'a' ~ '(a'
+    SELECT 'a' ~ 'a**'
+    SELECT 'a' ~ '[b-a]'
+    SELECT 'a' ~ 'a{256}'
+    SELECT 1 ~ 'a'
+    SELECT * FROM max(1)
     SELECT 9223372036854775807 + id FROM a
     SELECT CAST('12abc' AS integer)
     SELECT 1 LIMIT $1 <- ["-1"]

@@ -14,6 +14,7 @@ import { concatenated, contains, keysOf, without, withValue } from "./jsonb-oper
 import { fit, withZeros } from "./modifiers.ts";
 import { checkedInteger, roundEven } from "./numbers.ts";
 import { PgError } from "./pg-error.ts";
+import { matches } from "./regular-expressions.ts";
 import { changeCase, globOf, left, pad, repeat, right, splitPart, substring } from "./strings.ts";
 import {
   booleanOf,
@@ -114,6 +115,8 @@ const strict = {
   pg_upper: (s) => changeCase(text(s), "toUpperCase"),
   pg_lower: (s) => changeCase(text(s), "toLowerCase"),
   pg_glob: (pattern, escape) => globOf(text(pattern), text(escape)),
+  pg_matches: (s, pattern, ignoresCase) =>
+    BigInt(matches(text(s), text(pattern), booleanOf(ignoresCase))),
   pg_substr: (s, from, count = "") =>
     substring(text(s), int(from), count === "" ? Infinity : int(count)),
   pg_left: (s, count) => left(text(s), int(count)),

@@ -77,6 +77,7 @@ export function translate(
     parameters: parameters.map(plainType),
     columns: columns?.map(plainColumn) ?? null,
     setsStyle: queryOf(plan).setsStyle,
+    use: queryOf(plan).use,
     options: plan.kind === "copyOut" ? plan.options : null,
   };
 }

@@ -4,9 +4,13 @@ import { PgError, notSupported } from "../errors.ts";
 import type { Command, Query } from "../sql/statement.ts";
 import { plain } from "../wire/outbox.ts";
 import { copyIn, copyOut } from "./copy.ts";
+import { declareCursor, fetchRows } from "./cursors.ts";
+import { explain } from "./explain.ts";
 import { Portal } from "./portal.ts";
 import { runQuery } from "./queries.ts";
+import { setConstraints } from "./set-constraints.ts";
 import type { SessionState } from "./state.ts";
+import { truncate } from "./truncate.ts";
 
 /** Answers now, or adds a step to the pipeline. @param maxRows 0 for all @throws PgError, ServiceError */
 export async function execute(
@@ -20,8 +24,13 @@ export async function execute(
   const send = (): Promise<void> => portal.send(session, maxRows);
   portal.isStarted = true;
   if (!isStarted) session.shared.counts.pg_statements_total++;
-  if (plan.kind === "query" && !isStarted)
-    return await runQuery(session, portal, checked(session, plan), send);
+  if (plan.kind === "query" && !isStarted) {
+    const { use } = checked(session, plan);
+    if (use?.kind === "cursor") return declareCursor(session, portal, plan, use);
+    if (use?.kind === "explain") return explain(session, portal, plan, use, send);
+    return await runQuery(session, portal, plan, send);
+  }
+  if (plan.kind === "truncate" && !isStarted) return truncate(session, plan);
   if (plan.kind === "commit" && transaction.state !== "failed") return commit(session, plan.chain);
   await pipeline.settle(false);
   if (isStarted) {
@@ -29,6 +38,7 @@ export async function execute(
     session.interrupt.arm(session.timeoutMs, portal.controller);
     return send();
   }
+  if (plan.kind === "fetch") return fetchRows(session, portal, plan, maxRows);
   if (plan.kind === "copyIn") return copyIn(session, plan);
   if (plan.kind === "copyOut") {
     await runQuery(session, portal, checked(session, plan.query), () =>
@@ -90,7 +100,7 @@ function needBlock({ transaction }: SessionState, command: string): void {
     throw new PgError("25P01", `${command} can only be used in transaction blocks`);
 }
 
-type Other = Exclude<Command, { kind: "show" }>;
+type Other = Exclude<Command, { kind: "show" | "fetch" | "truncate" }>;
 
 /** @returns the command tag */
 async function carryOut(session: SessionState, command: Other): Promise<string> {
@@ -128,6 +138,9 @@ async function carryOut(session: SessionState, command: Other): Promise<string> 
     case "set":
       session.set(command.name, command.value, command.local);
       return "SET";
+    case "setConstraints":
+      await setConstraints(session, command.defers);
+      return "SET CONSTRAINTS";
     case "reset":
       if (command.name === null) settings.resetAll();
       else session.set(command.name, null, false);

@@ -17,6 +17,8 @@ export interface Step {
   readonly locks?: readonly string[];
   /** Gets a result for each of the statements. */
   readonly reply: (results: readonly StatementResult[]) => void | Promise<void>;
+  /** Adds to the error of the step's statements what only the step knows. */
+  readonly detailed?: (error: unknown) => unknown;
   /** Called instead of `reply` if an earlier step fails: the client takes this step's message to be skipped. */
   readonly undo?: (() => void) | undefined;
 }
@@ -115,7 +117,7 @@ export class Pipeline {
         if (connection.isFull) await connection.drain();
         if (slice.isOver) await slice.next();
       }
-      if (cause !== null) throw cause;
+      if (cause !== null) throw steps[answered]?.detailed?.(cause) ?? cause;
     } catch (error) {
       undo(steps.slice(answered));
       if (!isCommitted) throw error;

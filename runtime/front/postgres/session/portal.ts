@@ -59,6 +59,10 @@ export class Portal {
   /** The decoded parameters of a query. */
   readonly values: readonly Value[];
   isStarted = false;
+  /** A cursor WITH HOLD belongs to the session once its transaction has committed. */
+  lifetime: "transaction" | "unless rolled back" | "session" = "transaction";
+  /** How many rows were read. */
+  position = 0;
   #controller: AbortController | null = null;
   #result: Omit<Result, "rows"> | null = null;
   #rows: Rows = [];
@@ -102,13 +106,28 @@ export class Portal {
 
   /** Sends the next rows, and then the command tag or PortalSuspended. @param maxRows 0 for all @throws PgError */
   async send(session: SessionState, maxRows: number): Promise<void> {
+    const { out } = session.connection;
+    const sent = await this.sendRows(session, maxRows, this.binding.resultFormats);
+    if (maxRows <= 0 || sent < maxRows) return out.commandComplete(this.#opened.tag(sent));
+    await this.suspend(session);
+    out.plain(plain.portalSuspended);
+  }
+
+  get #opened(): Omit<Result, "rows"> {
+    if (this.#result === null) throw new PgError("55000", "portal cannot be run again");
+    return this.#result;
+  }
+
+  /** @returns how many it sent @throws PgError */
+  sendRows(
+    session: SessionState,
+    maxRows: number,
+    resultFormats: readonly number[],
+  ): Promise<number> {
     const { connection } = session;
     const { out } = connection;
-    const result = this.#result;
-    if (result === null) throw new PgError("55000", "portal cannot be run again");
-    const { resultFormats } = this.binding;
-    const sent = await this.each(connection, maxRows, (row) => {
-      const { columns } = result;
+    const { columns } = this.#opened;
+    return this.each(connection, maxRows, (row) => {
       if (columns === null) return out.dataRow(row as readonly Cell[]);
       return withinAllowance(
         (allowance) => out.dataRow(encodeRow(columns, row, resultFormats, allowance)),
@@ -118,11 +137,13 @@ export class Portal {
           ),
       );
     });
-    if (maxRows <= 0 || sent < maxRows) return out.commandComplete(result.tag(sent));
+  }
+
+  /** Keeps the remaining rows for later, within the session's limits. @throws PgError */
+  async suspend(session: SessionState): Promise<void> {
     // Reading ahead frees the reader at once if this was the last row, as it is for clients that fetch one row.
     if (this.#next === this.#rows.length && this.isReading) await this.#fetch();
     if (this.isOpen) session.keepOpen(this);
-    out.plain(plain.portalSuspended);
     if (!this.isReading) return;
     // A suspended query keeps a reader's snapshot, and with it the write-ahead log.
     this.#expiry = setTimeout(() => {
@@ -152,6 +173,7 @@ export class Portal {
       const writing = write(row);
       if (writing !== undefined) await writing;
       this.#next++;
+      this.position++;
       sent++;
       if (!connection.isFull) continue;
       await connection.drain();

@@ -1,13 +1,28 @@
 /** Runs a portal's query: a plain read goes to a reader at once, and anything else to the writer, by the pipeline. */
 import { afterwards } from "../../../engine/service/permissions.ts";
 import { sizeOfStatements } from "../../../engine/service/query-rules.ts";
+import { notSupported } from "../errors.ts";
 import { checkSize } from "../offload/jobs.ts";
 import type { Query } from "../sql/statement.ts";
-import type { Portal } from "./portal.ts";
+import { withDuplicateKey } from "./duplicate-key.ts";
+import { Portal, unbound } from "./portal.ts";
 import type { SessionState } from "./state.ts";
-import { bindQuery } from "./translation.ts";
+import { bindQuery, sourcesOf } from "./translation.ts";
 
 const selected = (rows: number): string => `SELECT ${rows}`;
+
+/** A portal for a query that the session runs as part of a client's statement. @throws PgError */
+export async function ownPortal(
+  session: SessionState,
+  text: string,
+): Promise<{ portal: Portal; query: Query }> {
+  const [source = null, second] = await sourcesOf(session, text);
+  const query = await source?.([]);
+  if (query?.kind !== "query" || query.parameters.length > 0 || second !== undefined)
+    throw notSupported("only one query without parameters is supported in this place");
+  const prepared = { source, declaredOids: [], parameterOids: [], fields: query.columns };
+  return { portal: new Portal(prepared, query, unbound, []), query };
+}
 
 /** @param send is called once the portal has its result. @throws PgError, ServiceError */
 export async function runQuery(
@@ -28,6 +43,7 @@ export async function runQuery(
         portal.open({ rows, columns, tag: verb === "SELECT" ? selected : () => tag });
         return send();
       },
+      detailed: (error) => withDuplicateKey(error, session, query, portal.values),
     });
     return query.setsStyle ? pipeline.settle(false) : undefined;
   }

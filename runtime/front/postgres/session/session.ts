@@ -14,6 +14,7 @@ import { plainType, types } from "../types/types.ts";
 import type { Connection } from "../wire/connection.ts";
 import { frontendTypes, type Message, violation } from "../wire/inbox.ts";
 import { type Field, plain } from "../wire/outbox.ts";
+import { caughtInsertOf, runCaughtInsert } from "./caught-insert.ts";
 import { type Dialect, dialects } from "./dialects.ts";
 import { execute } from "./execute.ts";
 import { type Binding, Portal, type Prepared, type Source, unbound } from "./portal.ts";
@@ -222,6 +223,8 @@ export class Session {
     state.statements.set("", null);
     const unnamed = state.portals.get("");
     if (unnamed !== undefined) pipeline.reply(() => unnamed.close(), state.portals.set("", null));
+    const insert = state.transaction.state === "block" ? caughtInsertOf(text) : null;
+    if (insert !== null) return runCaughtInsert(state, insert);
     const sources = await this.#dialect(state, text);
     for (const source of sources.length === 0 ? [null] : sources) {
       const plan = await this.#plan(source, []);
@@ -255,7 +258,7 @@ export class Session {
     if (plan?.kind !== "catalog") {
       const parameterOids =
         plan?.kind === "query" ? plan.parameters.map(({ oid }) => oid) : declaredOids;
-      return { source, declaredOids, parameterOids, fields: fieldsOf(plan) };
+      return { source, declaredOids, parameterOids, fields: fieldsOf(plan, this.#state) };
     }
     const { shared, who } = this.#state;
     const { parameters, fields } = await shared.catalog.describe(plan.text, declaredOids, who);
@@ -284,11 +287,13 @@ export class Session {
     const { portals, pipeline, connection } = this.#state;
     const [name, statement] = [message.string(), message.string()];
     const binding = bindingOf(message);
-    const prepared = this.#statement(statement);
+    let prepared = this.#statement(statement);
     const replaced = portals.get(name);
     if (name !== "" && replaced !== undefined)
       throw new PgError("42P03", `portal "${name}" already exists`);
     return afterwards(this.#plan(prepared.source, prepared.declaredOids), (plan) => {
+      // Another cursor may have the name by now.
+      if (plan?.kind === "fetch") prepared = { ...prepared, fields: fieldsOf(plan, this.#state) };
       checkBinding(binding, prepared, statement);
       if (plan?.kind === "query") checkUnchanged(prepared, plan);
       const parameters = plan?.kind === "query" ? plan.parameters : [];
@@ -383,10 +388,12 @@ function aborted(): PgError {
   return new PgError("25P02", why);
 }
 
-function fieldsOf(plan: Translated | null): readonly Field[] | null {
+function fieldsOf(plan: Translated | null, { portals }: SessionState): readonly Field[] | null {
+  if (plan?.kind === "fetch" && plan.verb === "FETCH")
+    return portals.get(plan.name)?.prepared.fields ?? null;
   if (plan?.kind === "show")
     return shownColumns(plan.name).map((name) => ({ name, type: types.text }));
-  return plan?.kind === "query" ? plan.columns : null;
+  return plan?.kind === "query" && plan.use?.kind !== "cursor" ? plan.columns : null;
 }
 
 /** The statement or portal that a Describe or Close names. */
@@ -437,7 +444,8 @@ function checkUnchanged(
   { fields, parameterOids }: Prepared,
   plan: Extract<Translated, { kind: "query" }>,
 ): void {
-  const { columns, parameters } = plan;
+  const { parameters } = plan;
+  const columns = plan.use?.kind === "cursor" ? null : plan.columns;
   const isSame =
     columns?.length === fields?.length &&
     (columns ?? []).every(

@@ -2,7 +2,7 @@
 import { foldCase } from "../../../../core/schema/parse-schema.ts";
 import { holds } from "../../../engine/rights/authenticator.ts";
 import type { Caller } from "../../../engine/service/permissions.ts";
-import { PgError } from "../errors.ts";
+import { notSupported, PgError } from "../errors.ts";
 import type { Jobs } from "../offload/jobs.ts";
 import type { Shared } from "../server/shared.ts";
 import type { SessionFacts } from "../sql/statement.ts";
@@ -12,7 +12,7 @@ import { checkNotification, Listening } from "./channels.ts";
 import { Interrupt } from "./interrupt.ts";
 import { Pipeline } from "./pipeline.ts";
 import { Named, type Portal, type Prepared } from "./portal.ts";
-import { Settings } from "./settings.ts";
+import { constraintsMode, Settings } from "./settings.ts";
 import { Transaction } from "./transaction.ts";
 
 /** Each holds rows, and perhaps a reader's snapshot. */
@@ -58,7 +58,7 @@ export class SessionState implements SessionFacts {
       service,
       caller,
       this.settings,
-      () => this.closePortals(),
+      (isCommitted) => this.#endPortals(isCommitted),
       this.holder("notifications and savepoints"),
     );
     this.pipeline = new Pipeline(this);
@@ -122,6 +122,11 @@ export class SessionState implements SessionFacts {
 
   /** @throws PgError */
   checkWritable(command: string): void {
+    if (this.settings.changes.local.get(constraintsMode) === "immediate")
+      throw notSupported(
+        `${command} after SET CONSTRAINTS ALL IMMEDIATE is not supported`,
+        "Send SET CONSTRAINTS ALL DEFERRED first.",
+      );
     if (!this.#isListenerReadOnly && !this.transaction.isReadOnly) return;
     const fields = this.#isListenerReadOnly ? { hint: "This listener has readonly = true." } : {};
     throw new PgError("25006", `cannot execute ${command} in a read-only transaction`, fields);
@@ -157,6 +162,19 @@ export class SessionState implements SessionFacts {
   closePortalsAfter(number: number): void {
     for (const portal of this.reading) if (portal.number > number) portal.close();
     this.portals.remove((portal) => portal.number > number);
+  }
+
+  /** At the end of a transaction, which only cursors WITH HOLD outlive. */
+  #endPortals(isCommitted: boolean): void {
+    this.portals.remove((portal) => {
+      if (isCommitted && portal.lifetime === "unless rolled back") portal.lifetime = "session";
+      return portal.lifetime !== "session";
+    });
+    for (const portal of this.reading) {
+      if (portal.lifetime === "session") continue;
+      portal.close();
+      this.reading.delete(portal);
+    }
   }
 
   closePortals(): void {

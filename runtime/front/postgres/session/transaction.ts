@@ -41,7 +41,7 @@ export class Transaction {
   readonly #service: ClientService;
   readonly #caller: Caller;
   readonly #settings: Settings;
-  readonly #ended: () => void;
+  readonly #ended: (isCommitted: boolean) => void;
   readonly #hold: (bytes: number) => void;
   /** The size of the notifications, and of the settings that savepoints keep. */
   #bytes = 0;
@@ -55,7 +55,7 @@ export class Transaction {
     service: ClientService,
     caller: Caller,
     settings: Settings,
-    ended: () => void,
+    ended: (isCommitted: boolean) => void,
     hold: (bytes: number) => void,
   ) {
     this.#hold = hold;
@@ -161,14 +161,14 @@ export class Transaction {
     assert(this.state !== "failed", "a failed block never commits");
     assert(this.#open === null, "statements are committed before their transaction ends");
     const actions = this.#actions;
-    this.#end();
+    this.#end(true);
     return actions.length === 0 ? undefined : runAll(new Map(actions).values());
   }
 
   rollback(): void {
     if (this.state === "none") return;
     this.#settings.changes = this.#changesAtStart;
-    this.#end();
+    this.#end(false);
   }
 
   /** After an error. A block then waits for its rollback. */
@@ -223,7 +223,7 @@ export class Transaction {
     this.#open = null;
   }
 
-  #end(): void {
+  #end(isCommitted: boolean): void {
     this.#dropStatements();
     this.state = "none";
     this.hasQueried = false;
@@ -231,7 +231,7 @@ export class Transaction {
     this.#actions = [];
     this.#resize(0);
     this.#settings.endTransaction();
-    this.#ended();
+    this.#ended(isCommitted);
   }
 }
 

@@ -1,7 +1,7 @@
 /** The statements that a session carries out itself, and the reasons for refusing all others. */
 import type { Node } from "libpg-query";
-import type { PgError } from "../errors.ts";
-import type { Command, Isolation, TransactionModes } from "./statement.ts";
+import { PgError } from "../errors.ts";
+import type { Command, Fetch, Isolation, TransactionModes } from "./statement.ts";
 import { as, constantText, type Fields, kindOf, only, open, unsupported } from "./tree.ts";
 import { intervalText, microsIn, parseInterval } from "../../../base/sqlite/pg-values/intervals.ts";
 
@@ -18,6 +18,23 @@ export function commandOf(tree: Node): Command | null {
   if ("ClosePortalStmt" in tree) {
     return { kind: "close", name: tree.ClosePortalStmt.portalname ?? null };
   }
+  if ("FetchStmt" in tree) {
+    const { portalname: name = "", howMany = 0, ismove, direction: way = "" } = tree.FetchStmt;
+    const direction = way.slice("FETCH_".length).toLowerCase() as Fetch["direction"];
+    return {
+      kind: "fetch",
+      verb: ismove ? "MOVE" : "FETCH",
+      name,
+      direction,
+      count: Number(howMany),
+    };
+  }
+  if ("TruncateStmt" in tree) return truncateCommand(tree.TruncateStmt);
+  if ("ConstraintsSetStmt" in tree) {
+    const { constraints, deferred: defers = false } = tree.ConstraintsSetStmt;
+    if (constraints) throw unsupported("SET CONSTRAINTS with names", "Use SET CONSTRAINTS ALL.");
+    return { kind: "setConstraints", defers };
+  }
   if ("ListenStmt" in tree) return { kind: "listen", name: tree.ListenStmt.conditionname ?? "" };
   if ("UnlistenStmt" in tree) {
     return { kind: "unlisten", name: tree.UnlistenStmt.conditionname ?? null };
@@ -29,6 +46,20 @@ export function commandOf(tree: Node): Command | null {
   if (!("DiscardStmt" in tree)) return null;
   const { target = "DISCARD_ALL" } = tree.DiscardStmt;
   return { kind: "discard", all: target === "DISCARD_ALL", tag: target.replace("_", " ") };
+}
+
+function truncateCommand(statement: Fields<"TruncateStmt">): Command {
+  const { relations = [], behavior, restart_seqs: restarts = false } = statement;
+  const tables = relations.map((node) => {
+    const { schemaname = "public", relname = "" } = open(
+      node,
+      "RangeVar",
+      "schemaname relname inh relpersistence",
+    );
+    if (schemaname === "public") return relname;
+    throw new PgError("42P01", `relation "${schemaname}.${relname}" does not exist`);
+  });
+  return { kind: "truncate", tables, cascades: behavior === "DROP_CASCADE", restarts };
 }
 
 function transactionCommand(statement: Fields<"TransactionStmt">): Command {
@@ -92,16 +123,11 @@ function zoneText(node: Node): string | undefined {
   return `INTERVAL '${intervalText({ ...interval, micros })}'`;
 }
 
-const cursorHint = "Use your driver's cursor or fetch size, which needs no DECLARE.";
 const prepareHint = "Use your driver's prepared statements.";
 const refusals: Readonly<Record<string, readonly [what: string, hint: string]>> = {
-  TruncateStmt: ["TRUNCATE", "Use DELETE FROM."],
   MergeStmt: ["MERGE", "Use INSERT ... ON CONFLICT."],
-  ExplainStmt: ["EXPLAIN", "Run EXPLAIN QUERY PLAN in `patina query`."],
   VacuumStmt: ["VACUUM or ANALYZE", "The node maintains its database itself."],
   LockStmt: ["LOCK", "Use SELECT ... FOR UPDATE."],
-  DeclareCursorStmt: ["DECLARE", cursorHint],
-  FetchStmt: ["FETCH or MOVE", cursorHint],
   PrepareStmt: ["PREPARE", prepareHint],
   ExecuteStmt: ["EXECUTE", prepareHint],
   DoStmt: ["DO", "Send the statements in a transaction."],

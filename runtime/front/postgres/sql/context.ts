@@ -46,6 +46,12 @@ export class Context {
   conditional = 0;
   /** The calls that may change the session: those that are certain to be evaluated exactly once. */
   readonly evaluatedOnce = new Set<unknown>();
+  /** True in DECLARE and EXPLAIN, where no call is certain to be evaluated. */
+  isPostponed = false;
+  /** The names of the tables in FROM, by their aliases. */
+  readonly tables = new Map<string, string>();
+  /** What the statement assigns to each column; null for a default or for several values. */
+  assigned = new Map<string, Expr | null>();
   readonly #getters: Getter[] = [];
   readonly #references = new Map<number, Expr>();
   readonly #constants = new Map<string, Expr>();

@@ -152,6 +152,7 @@ export function columnsOf(relation: Relation, alias: string): RangeColumn[] {
 function table(scope: Scope, name: RangeVar): Source {
   const { relname = "" } = name;
   const alias = scope.context.alias();
+  scope.context.tables.set(alias, name.alias ? `${relname} ${name.alias.aliasname}` : relname);
   const common = name.schemaname === undefined ? scope.commonTable(relname) : undefined;
   if (common !== undefined) {
     return single(

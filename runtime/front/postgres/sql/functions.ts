@@ -303,8 +303,9 @@ export function scalarFunction(
     throw unsupported("to_char() of anything but a date or timestamp", "Format it in the client.");
   }
   const result = applyBest(context, table[name] ?? [], args);
-  if (result === null) throw noFunction(name, args);
-  return result;
+  if (result !== null) return result;
+  if (table[name]?.some((one) => one.args.length === args.length)) throw noFunction(name, args);
+  throw unsupported(`function ${name}() with ${args.length} arguments`);
 }
 
 const keywords: Readonly<Record<string, readonly [Overload, Type]>> = {

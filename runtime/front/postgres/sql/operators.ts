@@ -202,6 +202,13 @@ export function like(
   return { sql: `(${folded(a).sql} ${not}GLOB ${glob.sql})`, type: "bool" };
 }
 
+/** A match can be slow, so it is never computed in advance. It sees the padding of a `char(n)`. */
+function matching(context: Context, name: string, text: Expr, pattern: Expr): Expr | null {
+  const sql = `(${name.startsWith("!") ? "NOT " : ""}pg_matches($1, $2, ${Number(name.endsWith("*"))}))`;
+  const subject = text.type === "bpchar" ? { sql: text.sql, type: "text" } : text;
+  return applyBest(context, [overload("text text: bool", sql)], [subject, pattern]);
+}
+
 function jsonStep(context: Context, name: string, document: Expr, step: Expr): Expr | null {
   if (document.type === "unknown") throw notUnique(`unknown ${name} ${shown(step.type)}`);
   if (!isJson(document.type)) return null;
@@ -257,6 +264,7 @@ export function binary(context: Context, name: string, left: Expr, right: Expr):
     result = arithmetic(context, name, left, right);
   } else if (name === "||") result = concatenate(context, left, right);
   else if (/^[-#]>>?$/.test(name)) result = jsonStep(context, name, left, right);
+  else if (/^!?~\*?$/.test(name)) result = matching(context, name, left, right);
   else if (name === "&" || name === "|") result = bitwise(context, name, left, right);
   else throw unsupported(`operator ${shown(left.type)} ${name} ${shown(right.type)}`);
   const partial = [left.type, right.type].find((type) => type === "time" || type === "inet");

@@ -130,6 +130,7 @@ export class Scope {
       return found.value;
     }
     if (qualifier === undefined && this.#find((scope) => scope.#range(name))) return this.row(name);
+    if (/^([xc]m(in|ax)|ctid|tableoid)$/.test(name)) throw unsupported(`the system column ${name}`);
     const shown = qualifier === undefined ? `"${name}"` : `${qualifier}.${name}`;
     throw new PgError("42703", `column ${shown} does not exist`);
   }

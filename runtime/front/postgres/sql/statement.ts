@@ -38,8 +38,48 @@ export type Command =
   | { readonly kind: "reset" | "deallocate" | "close" | "unlisten"; readonly name: string | null }
   | { readonly kind: "listen"; readonly name: string }
   | { readonly kind: "notify"; readonly name: string; readonly payload: string }
+  | { readonly kind: "setConstraints"; readonly defers: boolean }
+  | Fetch
+  | Truncate
   /** `all` is false for DISCARD PLANS, SEQUENCES and TEMP, which have nothing to do. */
   | { readonly kind: "discard"; readonly all: boolean; readonly tag: string };
+
+export interface Fetch {
+  readonly kind: "fetch";
+  readonly verb: "FETCH" | "MOVE";
+  readonly name: string;
+  readonly direction: "forward" | "backward" | "absolute" | "relative";
+  /** ALL is the largest integer. */
+  readonly count: number;
+}
+
+export interface Truncate {
+  readonly kind: "truncate";
+  readonly tables: readonly string[];
+  readonly cascades: boolean;
+  readonly restarts: boolean;
+}
+
+export interface Declaration {
+  readonly kind: "cursor";
+  readonly name: string;
+  readonly withHold: boolean;
+}
+
+export interface Explanation {
+  readonly kind: "explain";
+  /** The client's names for the aliases in SQLite's statement. */
+  readonly tables: ReadonlyMap<string, string>;
+}
+
+/** A column that a statement sets to one value, which is known before it runs. */
+export interface GivenColumn extends Column {
+  readonly compute: (
+    values: readonly Value[],
+    session: SessionFacts,
+    allowance: Allowance,
+  ) => Value;
+}
 
 /** One statement of a text. A text of only comments and semicolons has none. */
 export interface Parsed {
@@ -93,6 +133,10 @@ export interface Query {
   readonly parameters: readonly PgType[];
   /** Null for a write without RETURNING. */
   readonly columns: readonly Column[] | null;
+  /** Present if the query stands in DECLARE or EXPLAIN. */
+  readonly use?: Declaration | Explanation | undefined;
+  /** By names in lower case. Absent for a statement that was offloaded. */
+  readonly given?: ReadonlyMap<string, GivenColumn>;
   /** The table that is written. */
   readonly table: string | null;
   /** The tables of FOR UPDATE and FOR SHARE, in lower case. */

@@ -3,6 +3,7 @@
  * a statement means what it means in PostgreSQL, or it is refused.
  */
 import { loadModule, type Node } from "libpg-query";
+import { foldCase } from "../../../../core/schema/parse-schema.ts";
 import { type Allowance, unlimited } from "../../common/allowance.ts";
 import { operator, type Principal } from "../../../engine/rights/authenticator.ts";
 import { PgError } from "../errors.ts";
@@ -15,10 +16,18 @@ import { copiedQuery, copyIn, copyOptions } from "./copy.ts";
 import { expression } from "./expressions.ts";
 import { withArrays } from "../types/enums.ts";
 import { parse, positionOf } from "./parse.ts";
+import { cursorFor, explanationOf } from "./query-uses.ts";
 import { Relations, type Right } from "./relations.ts";
 import { Scope } from "./scope.ts";
 import { select } from "./select.ts";
-import type { Origin, Parsed, Query, StatementStyle, Translated } from "./statement.ts";
+import type {
+  GivenColumn,
+  Origin,
+  Parsed,
+  Query,
+  StatementStyle,
+  Translated,
+} from "./statement.ts";
 import { as, kindOf, unsupported } from "./tree.ts";
 import { type Named, pgType, resultType, type Type } from "./typed.ts";
 import { insert, remove, update } from "./writes.ts";
@@ -187,7 +196,14 @@ function translated({ tree, text }: Parsed, context: Context, relations: Relatio
     if (query.parameters.length > 0) throw new PgError("42P02", "there is no parameter $1");
     return { kind: "copyOut", query, options };
   }
-  if (!/^(Select|Insert|Update|Delete)Stmt$/.test(kindOf(tree))) throw refusalOf(tree);
+  const [cursor, explain] = [as(tree, "DeclareCursorStmt"), as(tree, "ExplainStmt")];
+  const inner = (cursor ?? explain)?.query ?? tree;
+  if (!/^(Select|Insert|Update|Delete)Stmt$/.test(kindOf(inner))) throw refusalOf(inner);
+  context.isPostponed = inner !== tree;
+  if (context.isPostponed && isCatalogQuery(inner, relations))
+    throw unsupported("DECLARE or EXPLAIN for the system catalogs", "Send the query by itself.");
+  if (cursor) return cursorFor(queryOf(inner, context), cursor);
+  if (explain) return explanationOf(queryOf(inner, context), explain, context);
   if (!isCatalogQuery(tree, relations)) return queryOf(tree, context);
   refuseTimeKeywords(tree);
   const [first = "unknown"] = context.parameters;
@@ -214,12 +230,27 @@ function queryOf(tree: Node, context: Context): Query {
         name,
         type: styled(resultType(value), context.style),
       })) ?? null,
+    given: givenColumns(context),
     table,
     locks: [...context.locks],
     skipsLocked: context.skipsLocked,
     setsStyle: context.setsStyle,
     bind: (values, session, allowance = unlimited) => bind({ values, session, allowance }),
   };
+}
+
+function givenColumns({ assigned, style }: Context): Map<string, GivenColumn> {
+  const given = new Map<string, GivenColumn>();
+  for (const [name, value] of assigned) {
+    if (value?.known === undefined) continue;
+    const { known } = value;
+    given.set(foldCase(name), {
+      name,
+      type: styled(resultType(value), style),
+      compute: (values, session, allowance) => known({ values, session, allowance }),
+    });
+  }
+  return given;
 }
 
 function statementOf(
@@ -232,7 +263,7 @@ function statementOf(
   const { context } = scope;
   const statement = as(tree, "SelectStmt") ?? {};
   const { targetList = [], op: _, limitOption: __, ...clauses } = statement;
-  if (Object.keys(clauses).length === 0) {
+  if (Object.keys(clauses).length === 0 && !context.isPostponed) {
     for (const target of targetList)
       context.evaluatedOnce.add(as(as(target, "ResTarget")?.val, "FuncCall"));
   }

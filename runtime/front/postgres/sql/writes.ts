@@ -106,9 +106,14 @@ export function refuseGenerated({ name, generated }: RelationColumn): void {
 }
 
 function stored(scope: Scope, column: RelationColumn, node: Node | undefined): string {
+  const { context } = scope;
+  const isFirst = !context.assigned.has(column.name);
+  context.assigned.set(column.name, null);
   if (as(node, "SetToDefault") !== undefined) return column.default;
   refuseGenerated(column);
-  return assigned(scope.context, scope.expr(node), column).sql;
+  const value = assigned(context, scope.expr(node), column);
+  if (isFirst) context.assigned.set(column.name, value);
+  return value.sql;
 }
 
 const where = (scope: Scope, node: Node | undefined): string =>
@@ -200,7 +205,19 @@ function onConflict(target: Target, clause: OnConflictClause): string {
     columns: columnsOf(relation, "excluded"),
     witness: null,
   });
-  return ` ON CONFLICT${index} DO UPDATE SET ${assignments(scope, relation, targetList)}${where(scope, whereClause)}`;
+  const inserted = [...scope.context.assigned];
+  const set = assignments(scope, relation, targetList);
+  // Only these have the same value whether the row is inserted or updated.
+  const copied = new Set(targetList?.map(copiedColumn));
+  scope.context.assigned = new Map(inserted.filter(([name]) => copied.has(name)));
+  return ` ON CONFLICT${index} DO UPDATE SET ${set}${where(scope, whereClause)}`;
+}
+
+/** The column of `c = excluded.c`. */
+function copiedColumn(assignment: Node): string | undefined {
+  const { name, val } = as(assignment, "ResTarget") ?? {};
+  const source = as(val, "ColumnRef")?.fields?.map((field) => as(field, "String")?.sval);
+  return source?.[0] === "excluded" && source[1] === name ? name : undefined;
 }
 
 /** It names a part of an index in the schema, so it is SQLite's lower() that is meant. */

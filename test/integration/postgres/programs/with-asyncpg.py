@@ -20,6 +20,9 @@ async def main():
         async with pool.acquire() as conn, conn.transaction():
             async for (k,) in conn.cursor("SELECT k FROM kv WHERE k LIKE 'as%' ORDER BY k", prefetch=2):
                 assert await conn.execute("UPDATE kv SET v = 'seen' WHERE k = $1", k) == "UPDATE 1"
+            cursor = await conn.cursor("SELECT generate_series(1, 5)")
+            assert await cursor.forward(3) == 3
+            assert (await cursor.fetchrow())[0] == 4
         assert await pool.fetchval("SELECT count(*) FROM kv WHERE v = 'seen'") == 6
     print("ok")
 

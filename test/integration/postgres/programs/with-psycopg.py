@@ -29,4 +29,10 @@ with psycopg.connect() as conn:
         with cur.copy("COPY kv (k, v) FROM STDIN") as copy:
             copy.write_row(("py-copy", "a\tb"))
     assert conn.execute("SELECT count(*), max(v) FROM kv WHERE k LIKE %s", ("py%",)).fetchone() == (21, "a\tb")
+    for binary in [False, True]:
+        with conn.cursor("named", binary=binary, withhold=True) as cur:
+            cur.execute("SELECT g FROM generate_series(1, %s) g", (250,))
+            conn.commit()
+            cur.scroll(10)
+            assert [g for (g,) in cur] == list(range(11, 251))
 print("ok")
