@@ -14,7 +14,7 @@ beforeAll(async () => {
       (102, -1, 2, 'é', 'é', '2024-12-31 23:59:59.5', '23:59:59.99', '9.0.0.1/8', '{}', '{2}', 'sad')`,
     "INSERT INTO c (id, ip, mood) VALUES (103, '2001:0DB8:0::1', 'ok'), (104, '::ffff:1.2.3.4', NULL)",
   ];
-  await twins.fill(inserts);
+  await twins.load(inserts);
 });
 afterAll(() => twins.close());
 
@@ -86,6 +86,13 @@ describe("the same answer as PostgreSQL", () => {
     UPDATE b SET price = id * 1.005 RETURNING price::text
     INSERT INTO b (id, price) SELECT id + 100, id / 3.0 FROM a RETURNING price::text
     SELECT FROM a
+    SELECT (25000000 + 0.00000004)::text, (1e30 + 0.5)::text, (10 / 4.0)::text, (1 / 3.0 * 3)::text, 1e30 + 1 > 1e30, ($1::numeric * 2)::text <- ["1.50"]
+    SELECT sum(v)::text, avg(v)::text, coalesce(sum(v * v), 0)::text FROM (VALUES (60000000000.0001), (60000000000.0002)) t(v)
+    SELECT avg(id)::text, json_build_array(1.50, greatest(2.50, NULL, 1)), (CASE WHEN true THEN 1.10 ELSE 0 END)::text, (SELECT 2 / 3.0)::text FROM a
+    SELECT v::text FROM (SELECT id * 0.1 - 1e25 AS v FROM a) t WHERE v > 0.2 - 1e25 ORDER BY t.v DESC
+    SELECT extract(epoch from t)::text, extract(second from t)::text, to_timestamp(extract(epoch from t)) = t FROM a
+    UPDATE b SET price = $1 WHERE id < $2::numeric RETURNING price::text, round($1, 20)::text <- ["23.788099999999999999999999996", "23.788099999999996"]
+    UPDATE a SET n = $1 RETURNING n::text, n = $1 <- ["0.30000000000000004"]
     SELECT *, id + 1, small / 2, ratio * 2, row_to_json(c) FROM c
     SELECT sum(id), sum(small), max(small), avg(ratio), min(code), max(word), min(mood), max(mood) FROM c
     SELECT code = 'ab ', code = word, code = word::text, code || '|', concat(code, ip), length(code), octet_length(code), code LIKE 'ab', 'abc'::char(2), word::char(5) FROM c
@@ -157,6 +164,7 @@ describe("the same SQLSTATE as PostgreSQL", () => {
     SELECT * FROM jsonb_array_elements('{}')
     UPDATE b SET price = 999.995
     SELEC 1
+    SELECT sum(1e308::float8) FROM a
     UPDATE c SET small = small + 1
     INSERT INTO c (id) VALUES ($1) <- ["2147483648"]
     UPDATE c SET ratio = 1e39
@@ -180,6 +188,15 @@ describe("the same SQLSTATE as PostgreSQL", () => {
     expect(theirs.error).not.toBeNull();
     expect(ours.error, ours.message).toBe(theirs.error);
   });
+});
+
+test.each([
+  ["UPDATE a SET n = 2500000000000 + id * 0.00000004", "22003"],
+  ["SELECT 2.0 ^ 64", "0A000"],
+  ["SELECT 'a' = ANY(ARRAY[['a', 'b'], ['c', 'd']]::text[])", "0A000"],
+])("%s is refused, since its answer would differ", async (sql, code) => {
+  const { ours, theirs } = await twins.run({ sql });
+  expect([ours.error, theirs.error]).toEqual([code, null]);
 });
 
 test("generated statements over generated rows have PostgreSQL's answers", async () => {

@@ -18,7 +18,7 @@ export async function search(twins: Twins, count: number, seed: string): Promise
   const tally: Tally = { same: 0, failed: 0, refused: 0, unevaluated: 0, differences: [] };
   const generator = new Generator(seed);
   for (let n = 0; n < count; n++) {
-    if (n % 200 === 0) await twins.fill(generator.inserts());
+    if (n % 200 === 0) await twins.load(generator.inserts());
     const statement = generator.next();
     const { ours, theirs } = await twins.run(statement);
     const found = difference(statement.sql, ours, theirs);

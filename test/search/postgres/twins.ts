@@ -135,7 +135,7 @@ export class Twins {
   }
 
   /** Replaces the rows of both. */
-  async fill(inserts: readonly string[]): Promise<void> {
+  async load(inserts: readonly string[]): Promise<void> {
     await this.#postgres.send(protocol.serialize.query(`TRUNCATE a, b, c; ${inserts.join(";")}`));
     this.#sqlite.exec("DELETE FROM a; DELETE FROM b; DELETE FROM c");
     for (const sql of inserts) {

@@ -1,20 +1,10 @@
 /** Arithmetic that fails where PostgreSQL's does. SQLite gives NULL for a division by zero and a REAL for an overflow. */
-import { isInt64 } from "../../../../core/crdt/value.ts";
 import { integerNameOf, numericResult } from "./casts.ts";
-import {
-  checkedInteger,
-  type Decimal,
-  decimalOf,
-  numericText,
-  parseNumeric,
-  refusedNaN,
-  roundEven,
-  roundNumeric,
-} from "./numbers.ts";
+import { decimalArithmetic, divisionByZero, isInfinite, roundNumeric } from "./decimals.ts";
+import { checkedInteger, maxDigits, numericText, refusedNaN, roundEven } from "./numbers.ts";
 import { notSupported, PgError, quoted } from "./pg-error.ts";
 import { floatOf, integerOf, numericOf, type Stored } from "./text-forms.ts";
 
-export const divisionByZero = (): PgError => new PgError("22012", "division by zero");
 const unknown = (name: string): PgError => notSupported(`${quoted(name)} is not supported`);
 
 function apply<N extends number | bigint>(operator: string, a: N, b: N): N {
@@ -41,13 +31,15 @@ export function arithmetic(operator: string, type: string, a: Stored, b: Stored)
   const integer = integerNameOf(type);
   if (integer !== undefined)
     return checkedInteger(apply(operator, integerOf(a), integerOf(b)), integer);
+  if (type === "numeric" && operator !== "^") {
+    const operands = [numericOf(a), numericOf(b)] as const;
+    if (!operands.some(isInfinite)) return decimalArithmetic(operator, ...operands);
+  }
   const [x, y] = [floatOf(a), floatOf(b)];
-  if (type === "numeric" && operator !== "^" && Number.isFinite(x) && Number.isFinite(y))
-    return decimalArithmetic(operator, numericOf(a), numericOf(b));
   const exact = operator === "^" ? power(x, y) : apply(operator, x, y);
   const result = type === "float4" ? Math.fround(exact) : exact;
   checkedFloat(result, [x, y], x === 0 || y === 0 || !"*/^".includes(operator));
-  return type === "numeric" ? numericResult(result) : result;
+  return type === "numeric" ? approximated(result) : result;
 }
 
 function power(x: number, y: number): number {
@@ -59,31 +51,25 @@ function power(x: number, y: number): number {
   return x === 1 || (x === -1 && !Number.isFinite(y)) ? 1 : x ** y;
 }
 
-/** Computes in decimal and rounds once: in binary, 1.1 - 1 and 0.3 % 0.1 are wrong within 15 digits. */
-function decimalArithmetic(operator: string, a: bigint | number, b: bigint | number): Stored {
-  const decimals = [a, b].map((n) => decimalOf(numericText(n)) as Decimal);
-  const scale = Math.max(...decimals.map((decimal) => decimal.scale));
-  const [x = 0n, y = 0n] = decimals.map(({ negative, digits, point }) =>
-    BigInt(`${negative ? "-" : ""}0${digits.padEnd(point + scale, "0")}`),
+/** Roots, powers and logarithms have the 15 digits of a double. They must at least cover the whole part. */
+function approximated(result: number): Stored {
+  if (Math.abs(result) < 1e15 || !Number.isFinite(result)) return numericResult(result);
+  throw notSupported(
+    "this numeric result would have only 15 correct digits",
+    "Cast to double precision.",
   );
-  // A quotient gets enough places for 20 significant digits.
-  const places = operator === "/" ? 20 + String(y).length : operator === "*" ? 2 * scale : scale;
-  const unit = 10n ** BigInt(places);
-  const units = apply(operator, operator === "/" ? x * unit : x, y);
-  if (units % unit === 0n && isInt64(units / unit)) return units / unit;
-  return numericResult(checkedFloat(Number(`${units}e-${places}`), []));
 }
 
 export function math(name: string, type: string, value: Stored, places: Stored = 0n): Stored {
   const isNumeric = type === "numeric";
-  if (isNumeric && (name === "round" || name === "trunc")) {
-    const digits = Math.max(-400, Math.min(400, Number(integerOf(places))));
-    return parseNumeric(roundNumeric(numericOf(value), digits, name === "trunc"));
+  if (isNumeric && name === "abs") return numericText(numericOf(value)).replace("-", "");
+  if (isNumeric && /^(?:round|trunc|floor|ceil)$/.test(name)) {
+    const digits = Math.max(-maxDigits - 1, Math.min(maxDigits + 1, Number(integerOf(places))));
+    return roundNumeric(numericOf(value), digits, name);
   }
-  if (isNumeric && typeof value === "bigint" && (name === "floor" || name === "ceil")) return value;
-  const x = isNumeric ? Number(numericResult(numericOf(value))) : floatOf(value);
+  const x = floatOf(value);
   const result = checkedFloat(floatMath(name, x), [x], name !== "exp");
-  return isNumeric ? numericResult(result) : result;
+  return isNumeric ? approximated(result) : result;
 }
 
 function floatMath(name: string, x: number): number {

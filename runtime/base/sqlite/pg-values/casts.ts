@@ -1,16 +1,10 @@
 /** PostgreSQL's casts between stored values. SQLite's own CAST never fails, and knows only its storage classes. */
 import { arrayForm, elementsOf, storedArray } from "./arrays.ts";
+import { isInfinite, roundNumeric } from "./decimals.ts";
 import { checkedLabel, enumOf, isEnum } from "./enums.ts";
 import { inetText, parseInet } from "./inet.ts";
 import { parseJson } from "./json.ts";
-import {
-  decimalOf,
-  parseFloating,
-  parseNumeric,
-  roundEven,
-  roundNumeric,
-  toNumeric,
-} from "./numbers.ts";
+import { decimalOf, parseFloating, parseNumeric, roundEven, toNumeric } from "./numbers.ts";
 import { PgError, quoted } from "./pg-error.ts";
 import { unpadded } from "./strings.ts";
 import {
@@ -93,24 +87,25 @@ export function labelled(value: Stored, type: string): Stored {
 
 function castNumber(value: Stored, from: string, to: string): Stored {
   const n = from.startsWith("float") ? floatOf(value) : numericOf(value);
-  if (to === "float8") return Number(n);
+  if (to === "float8") return floatOf(n);
   if (to === "float4") return parseFloating(String(n), "real");
-  if (to === "numeric")
-    return numericResult(from === "float4" ? Number(Number(n).toPrecision(6)) : n);
+  if (to === "numeric") {
+    if (!from.startsWith("float")) return parseNumeric(String(n));
+    return numericResult(Number(from === "float4" ? Number(n).toPrecision(6) : n));
+  }
   if (typeof n === "bigint") return formOf(to).parse(String(n));
   // A REAL in an integer expression this large is the result of an overflow.
-  const overflowed = integerNameOf(from) !== undefined && Math.abs(n) > Number.MAX_SAFE_INTEGER;
-  if (!Number.isFinite(n) || overflowed)
-    throw new PgError("22003", `${integerNameOf(to)} out of range`);
-  const whole = from.startsWith("float") ? roundEven(n) : parseNumeric(roundNumeric(n, 0));
+  const overflowed =
+    integerNameOf(from) !== undefined && Math.abs(Number(n)) > Number.MAX_SAFE_INTEGER;
+  if (isInfinite(n) || overflowed) throw new PgError("22003", `${integerNameOf(to)} out of range`);
+  const whole = from.startsWith("float") ? roundEven(Number(n)) : roundNumeric(n, 0);
   return formOf(to).parse(String(BigInt(whole)));
 }
 
-/** The stored form of a computed `numeric`. */
-export function numericResult(n: bigint | number): bigint | number {
-  if (typeof n === "bigint") return n;
+/** The stored form of a `numeric` that was computed as a double. */
+export function numericResult(n: number): bigint | number {
   const rounded = toNumeric(n);
-  return Number.isSafeInteger(rounded) ? BigInt(rounded) : rounded;
+  return parseNumeric(String(rounded));
 }
 
 function castJsonb(document: string, to: string): Stored | null {
@@ -120,7 +115,7 @@ function castJsonb(document: string, to: string): Stored | null {
   if (to === "bool" || decimalOf(text) === null)
     throw new PgError("22023", `cannot cast jsonb ${quoted(text)} to type ${to}`);
   if (to.startsWith("float")) return formOf(to).parse(text);
-  return castNumber(parseNumeric(text), "numeric", to);
+  return castNumber(text, "numeric", to);
 }
 
 /** `to_json()`. */

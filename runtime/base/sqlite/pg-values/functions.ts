@@ -7,12 +7,13 @@ import { OpError } from "../../../../core/crdt/op-values.ts";
 import { arithmetic, math } from "./arithmetic.ts";
 import { combineArrays, storedArray } from "./arrays.ts";
 import { cast, labelled, toJson } from "./casts.ts";
+import { numericKey, Sum } from "./decimals.ts";
 import { hostOf, inetKey, parseInet } from "./inet.ts";
 import { intervalText } from "./intervals.ts";
 import { type Json, jsonbText, parseJson, stringOf } from "./json.ts";
 import { concatenated, contains, keysOf, without, withValue } from "./jsonb-operators.ts";
 import { fit, withZeros } from "./modifiers.ts";
-import { checkedInteger, roundEven } from "./numbers.ts";
+import { checkedInteger, parseNumeric, roundEven } from "./numbers.ts";
 import { PgError } from "./pg-error.ts";
 import { matches } from "./regular-expressions.ts";
 import { changeCase, globOf, left, pad, repeat, right, splitPart, substring } from "./strings.ts";
@@ -22,6 +23,7 @@ import {
   floatOf,
   instantOf,
   integerOf,
+  numericOf,
   type Stored,
   textForms,
   textOf as text,
@@ -36,7 +38,7 @@ import {
   truncateIn,
 } from "./time-arithmetic.ts";
 import { formatTime } from "./time-format.ts";
-import { dateText, day, floorTo, second, timestampText } from "./times.ts";
+import { dateText, day, second, timestampText } from "./times.ts";
 import { fromLocal, toLocal, utc, zoneAtOffset, zoneCalled } from "./time-zones.ts";
 import { spellingsOf, timeBounds, timeRanges } from "./spellings.ts";
 
@@ -56,7 +58,20 @@ const strict = {
   pg_math: (name, type, x, places = 0n) => math(text(name), text(type), x, places),
   pg_fit: (value, type, size, scale = "") =>
     fit(value, text(type), { size: int(size), scale: scale === "" ? null : int(scale) }),
-  pg_numeric_text: (value, scale) => withZeros(textForms.numeric.format(value), int(scale)),
+  pg_numeric_text: (value, scale) => withZeros(value, int(scale)),
+  /** One of SQLite's numbers, for an exact result. */
+  pg_number(value, mayRound) {
+    const text = textForms.numeric.format(value);
+    const isExact = !booleanOf(mayRound) || !/^-?\d{1,15}\./.test(text);
+    return parseNumeric(isExact ? text : String(Number(text)));
+  },
+  /** GREATEST or LEAST, with empty text for NULL. Of equal values the first counts. */
+  pg_numeric_extreme(name, ...values) {
+    const present = values.filter((value) => value !== "");
+    const keys = present.map((value) => numericKey(numericOf(value)));
+    return present[keys.indexOf(keys.toSorted().at(name === "LEAST" ? 0 : -1) ?? "")] ?? null;
+  },
+  pg_numeric_key: (value) => numericKey(numericOf(value)),
   pg_fail(code, message) {
     throw new PgError(text(code), text(message));
   },
@@ -85,14 +100,14 @@ const strict = {
   },
   pg_at_zone: (time, type, zone) =>
     timestampText((type === "timestamp" ? fromLocal : toLocal)(text(zone), instantOf(time))),
-  /** A `numeric` is cut to 15 digits: rounded, the epoch of a day's last microsecond would be in the next day. */
   pg_extract(field, type, value, result = "", zone = utc) {
     const found = extract(text(field), text(type), value, text(zone));
     if (result === "float8") return Number(found);
-    if (result !== "numeric" || typeof found === "bigint" || Math.abs(found) < 1e9) return found;
-    const micros = BigInt(found.toFixed(6).replace(".", ""));
-    return Number(
-      `${floorTo(micros, 10n ** BigInt(String(micros).replace("-", "").length - 15))}e-6`,
+    if (result !== "numeric" || type === "date") return found;
+    const name = text(field).toLowerCase();
+    return withZeros(
+      String(found),
+      /^(?:epoch|s)/.test(name) ? 6 : /^(?:millis|ms)/.test(name) ? 3 : 0,
     );
   },
   pg_to_char: (time, format, zone = utc) => formatTime(instantOf(time), text(format), text(zone)),
@@ -198,20 +213,31 @@ export const pgFunctions = Object.fromEntries(
 /** A connection of better-sqlite3 or of node:sqlite. */
 interface Connection {
   function(name: string, options: object, run: unknown): unknown;
+  aggregate(name: string, options: never): unknown;
 }
 
 export function addPgFunctions(db: Connection): void {
   // `directOnly` keeps them out of schemas, which nodes of other releases must be able to use.
   const options = { varargs: true, safeIntegers: true, deterministic: true, directOnly: true };
-  for (const [name, run] of Object.entries(pgFunctions)) {
-    db.function(name, options, (...values: (Stored | null)[]) => {
-      try {
-        return run(...values);
-      } catch (error) {
-        // The statement is at fault, not the store. Only its message and hint reach the front end.
-        const { code = "22000", message, fields } = error as Partial<PgError>;
-        throw new OpError("SQLITE_ERROR", `${message} (SQLSTATE ${code})`, fields?.hint);
-      }
-    });
-  }
+  for (const [name, run] of Object.entries(pgFunctions)) db.function(name, options, reporting(run));
+  const [step, inverse] = [1n, -1n].map((sign) =>
+    reporting((sum: Sum, value: Stored | null = null) => {
+      if (value !== null) sum.add(numericOf(value), sign);
+      return sum;
+    }),
+  );
+  const result = reporting((sum: Sum) => sum.result());
+  db.aggregate("pg_sum", { ...options, start: () => new Sum(), step, inverse, result } as never);
+}
+
+function reporting<Args extends unknown[]>(run: (...args: Args) => unknown): typeof run {
+  return (...args) => {
+    try {
+      return run(...args);
+    } catch (error) {
+      // The statement is at fault, not the store. Only its message and hint reach the front end.
+      const { code = "22000", message, fields } = error as Partial<PgError>;
+      throw new OpError("SQLITE_ERROR", `${message} (SQLSTATE ${code})`, fields?.hint);
+    }
+  };
 }

@@ -1,7 +1,8 @@
 /** The sizes in `NUMERIC(10, 2)`, `VARCHAR(20)` and `TIMESTAMP(3)`, which SQLite ignores. */
 import { textToNumber } from "../../../../core/sql/sqlite-number.ts";
 import { elementsOf, storedArray } from "./arrays.ts";
-import { decimalOf, parseNumeric, roundNumeric } from "./numbers.ts";
+import { roundNumeric } from "./decimals.ts";
+import { decimalOf, numericText, parseNumeric, toNumeric } from "./numbers.ts";
 import { notSupported, PgError, quoted } from "./pg-error.ts";
 import { left, unpadded } from "./strings.ts";
 import { instantOf, numericOf, type Stored, textOf } from "./text-forms.ts";
@@ -74,8 +75,15 @@ function fitNumeric(value: Stored, size: number, scale: number): Stored {
   });
 }
 
-/** Adds zeros up to `scale` decimal places. It never rounds, since other clients may have stored more. */
-export function withZeros(text: string, scale: number): string {
+/**
+ * Adds zeros up to `scale` decimal places. Other clients may have stored more places. Those are kept, apart from the
+ * error that SQLite's binary arithmetic leaves beyond 15 digits.
+ */
+export function withZeros(value: Stored, scale: number): string {
+  const exact = numericText(numericOf(value));
+  const isLonger =
+    scale > 0 && typeof value === "number" && (exact.split(".")[1] ?? "").length > scale;
+  const text = isLonger ? numericText(toNumeric(value)) : exact;
   if (scale === 0 || text.endsWith("Infinity")) return text;
   const [whole, fraction = ""] = text.split(".");
   return `${whole}.${fraction.padEnd(scale, "0")}`;

@@ -96,7 +96,7 @@ export function decimalText({ negative, digits, point, scale }: Decimal): string
   return `${negative ? "-" : ""}${whole}${scale > 0 ? `.${fraction.padEnd(scale, "0")}` : ""}`;
 }
 
-/** A `numeric` is stored as an INTEGER or a REAL. One that neither holds exactly is refused. */
+/** A `numeric` is stored as an INTEGER or a REAL. A REAL stands for its shortest text, and any other number is refused. */
 export function parseNumeric(text: string): bigint | number {
   const bare = trimmed(text);
   const decimal = decimalOf(bare);
@@ -108,33 +108,33 @@ export function parseNumeric(text: string): bigint | number {
     const n = BigInt(decimalText({ ...decimal, scale: 0 }));
     if (isInt64(n)) return n;
   }
-  if (decimal.digits.length <= exactDigits && Math.abs(decimal.point) < 308) return Number(bare);
+  const stored = decimalOf(String(Number(bare)));
+  if (stored?.digits === decimal.digits && stored.point === decimal.point) return Number(bare);
   throw new PgError("22003", `numeric value ${quoted(text)} cannot be stored exactly`, {
     hint: `round it to ${exactDigits} significant digits, or store it as text`,
   });
 }
 
-/** Rounds a REAL to the digits that a `numeric` has, so that 0.1 + 0.2 is 0.3. */
+/** Rounds as a cast from `double precision` does, so that 0.1 + 0.2 is 0.3. */
 export function toNumeric(n: number): number {
   const rounded = Number(n.toPrecision(exactDigits));
   return Number.isFinite(rounded) ? rounded : n;
 }
 
-export function numericText(n: bigint | number): string {
-  if (typeof n === "bigint" || !Number.isFinite(n)) return String(n);
-  const decimal = decimalOf(n.toPrecision(exactDigits)) as Decimal;
-  return decimalText({ ...decimal, scale: Math.max(0, decimal.digits.length - decimal.point) });
-}
+/** The digits that a `numeric` may have on each side of the point, which bounds the work of an operation. */
+export const maxDigits = 1000;
 
-/** Rounds half away from zero, in decimal: in binary, 1.005 is below the half. */
-export function roundNumeric(n: bigint | number, places: number, truncate = false): string {
-  const decimal = decimalOf(numericText(n));
-  if (decimal === null) return String(n);
-  const kept = decimal.point + places;
-  if (kept >= decimal.digits.length) return numericText(n);
-  const isUp = !truncate && (decimal.digits[kept] ?? "0") >= "5";
-  const units = BigInt(decimal.digits.slice(0, Math.max(kept, 0))) + (isUp ? 1n : 0n);
-  return `${decimal.negative ? "-" : ""}${units}e${-places}`;
+/** The value without an exponent. Text keeps all its digits and trailing zeros. */
+export function numericText(n: bigint | number | string): string {
+  const text = String(n);
+  if (typeof n !== "string" && !text.includes("e")) return text;
+  const decimal = decimalOf(trimmed(text));
+  if (decimal === null) return String(parseNumeric(text));
+  if (decimal.point <= maxDigits && decimal.scale <= maxDigits) return decimalText(decimal);
+  throw new PgError(
+    "22003",
+    `a numeric can have at most ${maxDigits} digits on each side of the point`,
+  );
 }
 
 /** Rounds half to even, as C's `rint` does. */

@@ -64,8 +64,8 @@ export function integerOf(value: Stored, type: IntegerType = "bigint"): bigint {
 export const floatOf = (value: Stored): number =>
   isNumber(value) ? Number(value) : parseFloating(textOf(value), "double precision");
 
-export const numericOf = (value: Stored): bigint | number =>
-  isNumber(value) ? value : parseNumeric(textOf(value));
+export const numericOf = (value: Stored): bigint | number | string =>
+  isNumber(value) ? value : numericText(textOf(value));
 
 export const instantOf = (value: Stored): bigint =>
   storedInstant(isNumber(value) ? value : textOf(value));

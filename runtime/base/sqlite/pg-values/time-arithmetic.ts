@@ -1,5 +1,5 @@
 /** Arithmetic on times and intervals, `date_trunc` and `extract`. A time without a zone is computed as one in UTC. */
-import { divisionByZero } from "./arithmetic.ts";
+import { divisionByZero } from "./decimals.ts";
 import {
   addIntervals,
   type Interval,

@@ -18,6 +18,9 @@ export interface SortKey {
   readonly value?: Expr;
 }
 
+const sortKey = (value: Expr): string =>
+  value.exact ? `pg_numeric_key(${value.exact.sql})` : keyOf(value, "order");
+
 /** @param resolve finds the expression that an item of ORDER BY means */
 export function sortKeys(
   items: readonly Node[] | undefined,
@@ -26,7 +29,7 @@ export function sortKeys(
   return (items ?? []).flatMap((item) => {
     const sort = open(item, "SortBy", "node sortby_dir sortby_nulls");
     const value = resolve(sort.node as Node);
-    const sql = keyOf(value, "order");
+    const sql = sortKey(value);
     if (value.known !== undefined) return [];
     const descending = sort.sortby_dir === "SORTBY_DESC";
     const nullsFirst =
@@ -48,24 +51,32 @@ export function orderBy(keys: readonly SortKey[]): string {
 type Apply = (name: string, args: string) => string;
 type Aggregate = (context: Context, apply: Apply, args: Expr[], name: string) => Expr | null;
 
-/** Sums of reals are rounded, as all arithmetic on numeric is. */
-const decimal = (sql: string): Expr => ({
-  sql: `pg_arith('+', 'numeric', ${sql}, 0)`,
-  type: "numeric",
-});
+/** SQLite gives infinity for an overflow, and NULL for NaN. */
+function ofFloats(apply: Apply, name: string, { sql, type }: Expr): Expr {
+  const [result, largest] = [apply(name, sql), apply("max", `abs(${sql})`)];
+  const overflow = "pg_fail('22003', 'value out of range: overflow')";
+  const infinite = `coalesce(${result}, pg_fail('0A000', 'NaN is not supported'))`;
+  const checked = `CASE WHEN abs(${result}) < 9e999 THEN ${result} WHEN ${largest} < 9e999 THEN ${overflow} WHEN ${largest} THEN ${infinite} END`;
+  if (type === "float8" || name === "avg") return { sql: checked, type: "float8" };
+  // PostgreSQL rounds at each step, so its sum depends on the order of the rows.
+  return { sql: `pg_cast(${checked}, 'float8', 'float4')`, type };
+}
 
-const sumOrAverage: Aggregate = (_, apply, [value], name) => {
-  const { sql, type } = value as Expr;
+const sumOrAverage: Aggregate = (context, apply, [given], name) => {
+  const value = given as Expr;
+  const { type } = value;
   if (type === "interval") throw unsupported(`${name}() of this type`);
   if (!numbers.includes(type)) return null;
-  const result = apply(name, sql);
-  // PostgreSQL rounds a sum of reals at each step, so it depends on the order of the rows.
-  if (type === "float4" && name === "sum")
-    return { sql: `pg_cast(${result}, 'float8', 'float4')`, type };
-  if (type.startsWith("float")) return { sql: result, type: "float8" };
-  if (name === "avg") return decimal(result);
-  if (!isInteger(type)) return { ...decimal(result), scale: scaleOf(value as Expr) };
-  return { sql: result, type: type === "int8" ? "numeric" : "int8" };
+  if (type.startsWith("float")) return ofFloats(apply, name, value);
+  const { sql } = context.exact(value);
+  // SQLite's own sum is faster, and fails beyond 64 bits.
+  const sum =
+    isInteger(type) && (name === "sum" || type !== "int8")
+      ? { sql: apply("sum", sql), type: type === "int8" ? "numeric" : "int8" }
+      : context.numeric({ sql: apply("pg_sum", sql), type: "numeric" }, value.rounded);
+  if (name === "sum") return { ...sum, scale: scaleOf(value) };
+  const rows = { sql: apply("count", (value.exact ?? value).sql), type: "int8" };
+  return context.call("pg_arith", "numeric", "/", "numeric", sum, rows);
 };
 
 const extreme: Aggregate = (_, apply, [value], name) => {
@@ -122,7 +133,7 @@ const stringAggregate: Aggregate = (context, apply, given) => {
 };
 
 const count: Aggregate = (_, apply, [value]) => ({
-  sql: apply("count", value?.sql ?? "*"),
+  sql: apply("count", (value?.exact ?? value)?.sql ?? "*"),
   type: "int8",
   notNull: true,
 });
@@ -202,14 +213,14 @@ function applier(scope: Scope, name: string, call: FuncCall, args: Expr[], over:
     throw unsupported("string_agg() over a ROWS frame");
   if (call.agg_distinct) {
     const first = args[0] as Expr;
-    args[0] = { ...first, sql: distinctKey(first) };
+    args[0] = { ...first, sql: distinctKey(first), exact: undefined };
     if (name.includes("json") || (args[1] !== undefined && args[1].sql !== "','")) {
       throw unsupported(
         `this form of ${name}(DISTINCT)`,
         "Aggregate a subquery with SELECT DISTINCT.",
       );
     }
-    if (keys.some((key) => key.sql !== keyOf(first, "order"))) {
+    if (keys.some((key) => key.sql !== sortKey(first))) {
       throw new PgError(
         "42P10",
         "in an aggregate with DISTINCT, ORDER BY expressions must appear in argument list",

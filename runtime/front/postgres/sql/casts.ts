@@ -4,7 +4,7 @@ import { isEnum } from "../../../base/sqlite/pg-values/enums.ts";
 import { type Modifier, modifierOf } from "../../../base/sqlite/pg-values/modifiers.ts";
 import type { PgFunctionName } from "../../../base/sqlite/pg-values/functions.ts";
 import { PgError } from "../errors.ts";
-import { metered, styled, typeNamed as knownType } from "../types/types.ts";
+import { metered, styled, typeNamed as knownType, types as knownTypes } from "../types/types.ts";
 import type { Context } from "./context.ts";
 import type { RelationColumn } from "./relations.ts";
 import { builtInName, constantText, only, unsupported } from "./tree.ts";
@@ -64,29 +64,42 @@ export function convert(context: Context, value: Expr, type: Type): Expr {
       throw new PgError("42P08", `inconsistent types deduced for parameter $${parameter}`);
     }
     context.parameters[parameter - 1] = type;
-    return { ...value, type };
+    return context.parameter(parameter);
   }
   if (literal !== undefined && (value.type === "unknown" || type.startsWith("float"))) {
     if (literal === null) return context.constant(type, null);
+    if (type === "numeric") return numericLiteral(context, literal);
     const { zone, literalZone = zone } = context.style;
     const read = () =>
       styled(pgType(type), { ...context.style, zone: literalZone }).fromText(literal);
     return context.constant(type, metered(context.allowance, type, literal, read));
   }
   const scale = scaleOf(value);
-  if (scale && texts.includes(type)) return context.call("pg_numeric_text", type, value, scale);
   const style = context.styleFor(value.type, type);
   if (style.length === 0 && isSameValue(value.type, type)) return { ...value, type, scale };
   if (value.type === "bpchar" && texts.includes(type)) return { sql: withoutPadding(value), type };
+  if (type === "numeric" && texts.includes(value.type))
+    return context.numeric(context.call("pg_numeric_text", type, value, 0));
   if (isEnum(value.type) && texts.includes(type)) return { ...value, type };
   if (isEnum(elementOf(type) ?? type)) {
     const text = convert(context, value, isEnum(type) ? "text" : "text[]");
     return context.call("pg_enum", type, text, type);
   }
-  if (type === "float8" && numbers.includes(value.type) && value.known === undefined) {
+  if (type === "float8" && numbers.includes(value.type) && !value.known && !value.exact) {
     return { sql: `CAST(${value.sql} AS REAL)`, type };
   }
   return context.call("pg_cast", type, value, value.type, type, ...style);
+}
+
+export function numericLiteral(context: Context, literal: string): Expr {
+  const { numeric } = knownTypes;
+  const text = metered(context.allowance, "numeric", literal, () => numeric.toText(literal));
+  // Any 15 digits fit one of SQLite's numbers.
+  const value =
+    text.length > 15
+      ? context.numeric(context.constant("numeric", text))
+      : context.constant("numeric", numeric.fromText(text));
+  return { ...value, literal: text };
 }
 
 /** An expression that nothing gives a type is text. */

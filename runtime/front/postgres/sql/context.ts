@@ -11,7 +11,7 @@ import { PgError } from "../errors.ts";
 import { metered, type PgType } from "../types/types.ts";
 import type { Relation, Right } from "./relations.ts";
 import type { Rows, Scope } from "./scope.ts";
-import { type Execution, type Expr, type Getter, list, type Type } from "./typed.ts";
+import { type Execution, type Expr, type Getter, list, scaleOf, type Type } from "./typed.ts";
 import { isStyled, usualStyle } from "../../../base/sqlite/pg-values/text-forms.ts";
 import type { StatementStyle } from "./statement.ts";
 
@@ -77,7 +77,8 @@ export class Context {
       this.#references.get(number) ??
       this.bound("unknown", ({ values }) => values[number - 1] ?? null);
     this.#references.set(number, reference);
-    return { ...reference, type: this.parameters[number - 1] as Type, parameter: number };
+    const value = { ...reference, type: this.parameters[number - 1] as Type };
+    return { ...(value.type === "numeric" ? this.numeric(value) : value), parameter: number };
   }
 
   /** A value that is computed for each execution. No statement contains NUL, which therefore marks its place. */
@@ -105,6 +106,48 @@ export class Context {
    */
   call(name: PgFunctionName, type: Type, ...given: readonly (Expr | string | number)[]): Expr {
     const args = given.map((arg) => (typeof arg === "object" ? arg : this.constant("text", arg)));
+    const result = this.#call(
+      name,
+      type,
+      args.map((arg) => this.exact(arg)),
+    );
+    if (type !== "numeric" || !/^pg_(arith|math|extract)$/.test(name)) return result;
+    const rounds = /^'([/^]|sqrt|exp|ln|log10)'$/.test(args[0]?.sql ?? "");
+    return this.numeric(result, rounds || args.some(({ rounded }) => rounded));
+  }
+
+  /** The form of a value that pg_ functions and results take: for a `numeric`, with all digits and trailing zeros. */
+  exact(value: Expr): Expr {
+    const scale = scaleOf(value);
+    if (value.exact !== undefined || !scale) return value.exact ?? value;
+    return this.#call("pg_numeric_text", "numeric", [value, this.constant("int4", scale)]);
+  }
+
+  /** The inverse of `exact`. */
+  numeric(exact: Expr, rounded = false): Expr {
+    const number = this.#call("pg_number", "numeric", [
+      exact,
+      this.constant("bool", Number(rounded)),
+    ]);
+    return { ...number, exact, stored: exact.sql, rounded };
+  }
+
+  /** An expression whose result is one of `values`, which have the same type. */
+  choice(values: readonly Expr[], print: (values: readonly Expr[]) => string): Expr {
+    const { type, scale } = values[0] as Expr;
+    if (!values.some((value) => value.exact ?? scaleOf(value)))
+      return { sql: print(values), type, scale };
+    const sql = print(values.map((value) => this.exact(value)));
+    return {
+      ...this.numeric(
+        { sql, type },
+        values.some(({ rounded }) => rounded),
+      ),
+      scale,
+    };
+  }
+
+  #call(name: PgFunctionName, type: Type, args: readonly Expr[]): Expr {
     const getters = args.map(({ known }) => known);
     if (this.conditional > 0 || !getters.every((getter) => getter !== undefined)) {
       return { sql: `${name}(${list(args)})`, type };

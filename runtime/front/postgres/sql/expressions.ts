@@ -2,9 +2,17 @@
 import type { A_Const, A_Expr, Node } from "libpg-query";
 import { integerValue } from "../../../../core/crdt/value.ts";
 import { PgError } from "../errors.ts";
-import { types } from "../types/types.ts";
 import { aggregate, isAggregate } from "./aggregates.ts";
-import { argumentOf, cast, commonType, convert, settled, typeNamed, unified } from "./casts.ts";
+import {
+  argumentOf,
+  cast,
+  commonType,
+  convert,
+  numericLiteral,
+  settled,
+  typeNamed,
+  unified,
+} from "./casts.ts";
 import type { Context } from "./context.ts";
 import { keywordFunction, scalarFunction } from "./functions.ts";
 import { binary, comparable, compare, comparisons, keyOf, like, prefix } from "./operators.ts";
@@ -119,9 +127,7 @@ const kinds: { readonly [K in Kind]?: readonly [string, (node: Fields<K>, scope:
           );
           const notNull = values.some((value) => value.notNull);
           return {
-            sql: `coalesce(${list(values)}, NULL)`,
-            type: (values[0] as Expr).type,
-            scale: (values[0] as Expr).scale,
+            ...scope.context.choice(values, (all) => `coalesce(${list(all)}, NULL)`),
             notNull,
           };
         }),
@@ -136,6 +142,11 @@ const kinds: { readonly [K in Kind]?: readonly [string, (node: Fields<K>, scope:
           args.map((arg) => scope.expr(arg)),
         );
         const first = values[0] as Expr;
+        if (first.type === "numeric") {
+          const pick = (all: readonly Expr[]): string =>
+            `pg_numeric_extreme('${name}', ${all.map(({ sql }) => `coalesce(${sql}, '')`).join(", ")})`;
+          return scope.context.choice(values, pick);
+        }
         if (keyOf(first, "order") !== first.sql || values.length > 20)
           throw unsupported(`this form of ${name}`);
         // SQLite's min() and max() give NULL if any argument is NULL.
@@ -239,15 +250,7 @@ function constant(context: Context, { ival, fval, boolval, sval }: A_Const): Exp
     const type = BigInt.asIntN(32, integer) === integer ? "int4" : "int8";
     return context.constant(type, integerValue(integer));
   }
-  // More digits than numeric can hold are an error only if the literal does not become a float.
-  if (literal.length > 15 || /e/i.test(literal)) {
-    const value = context.bound("numeric", ({ allowance }) => {
-      allowance.spend(literal.length);
-      return types.numeric.fromText(literal);
-    });
-    return { ...value, literal };
-  }
-  return { ...context.constant("numeric", types.numeric.fromText(literal)), literal };
+  return numericLiteral(context, literal);
 }
 
 function caseOf({ arg, args = [], defresult }: Fields<"CaseExpr">, scope: Scope): Expr {
@@ -262,12 +265,11 @@ function caseOf({ arg, args = [], defresult }: Fields<"CaseExpr">, scope: Scope)
   });
   if (subject !== undefined && args.length > 1) refuseRepeating(subject);
   const last = scope.expr(defresult ?? { A_Const: { isnull: true } });
-  const [otherwise, ...values] = unified(context, "CASE", [
-    last,
-    ...branches.map(({ value }) => value),
-  ]) as [Expr, ...Expr[]];
-  const whens = branches.map(({ test }, i) => `WHEN ${test} THEN ${values[i]?.sql}`);
-  return { sql: `CASE ${whens.join(" ")} ELSE ${otherwise.sql} END`, type: otherwise.type };
+  const results = unified(context, "CASE", [last, ...branches.map(({ value }) => value)]);
+  return context.choice(results, ([otherwise, ...values]) => {
+    const whens = branches.map(({ test }, i) => `WHEN ${test} THEN ${values[i]?.sql}`);
+    return `CASE ${whens.join(" ")} ELSE ${otherwise?.sql} END`;
+  });
 }
 
 function operation({ kind, name: names, lexpr, rexpr }: A_Expr, scope: Scope): Expr {
@@ -298,12 +300,10 @@ function operation({ kind, name: names, lexpr, rexpr }: A_Expr, scope: Scope): E
             : null;
       const isTime = left.type !== "unknown" && /^(date|timestamp)/.test(left.type);
       const value = isTime ? left : convert(context, a, type ?? a.type);
-      if (!isTime && keyOf(a, "equality") === a.sql)
+      if (!isTime && value.type !== "numeric" && keyOf(a, "equality") === a.sql)
         return { sql: `nullif(${value.sql}, ${b.sql})`, type: value.type };
-      return {
-        sql: `iif(${compare(context, "=", a, b).sql}, NULL, ${value.sql})`,
-        type: value.type,
-      };
+      const isEqual = compare(context, "=", a, b).sql;
+      return context.choice([value], (one) => `iif(${isEqual}, NULL, ${list(one)})`);
     }
     case "AEXPR_LIKE":
     case "AEXPR_ILIKE": {

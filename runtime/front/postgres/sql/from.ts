@@ -182,10 +182,11 @@ export function derived(
     // OFFSET keeps SQLite from copying the expressions into the outer query, once for each use.
     sql: isVolatile(query) ? `SELECT * FROM (${query}) LIMIT -1 OFFSET 0` : query,
     columns: (alias) =>
-      values.map(({ type, notNull = false, stored, scale }, i) => {
+      values.map(({ type, notNull = false, stored, scale, exact, rounded }, i) => {
         const sql = `${alias}.c${i}`;
-        const value =
-          stored === undefined
+        const value = exact
+          ? { ...context.numeric({ sql, type }, rounded), notNull, scale }
+          : stored === undefined
             ? { sql, type, notNull, scale }
             : storedColumn(sql, type, notNull, true);
         return { name: (rows.columns[i] as Named).name, value };

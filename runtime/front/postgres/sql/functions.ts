@@ -113,9 +113,8 @@ const schema = overload(": name", "'public'");
 
 const table: Readonly<Record<string, readonly Overload[]>> = {
   abs: [
-    ...["float8", "float4", "numeric", "int8"].map((type) =>
-      overload(`${type}: ${type}`, "abs($1)"),
-    ),
+    ...["float8", "float4", "int8"].map((type) => overload(`${type}: ${type}`, "abs($1)")),
+    overload("numeric: numeric", ["pg_math", "abs", "numeric"]),
     ...["int4", "int2"].map((type) =>
       overload(`${type}: ${type}`, `pg_cast(abs($1), 'int8', '${type}')`),
     ),

@@ -15,7 +15,7 @@ export function toJson(context: Context, given: Expr): string {
     const object = joined(["'{'", ...parts, "'}'"], "||");
     return given.notNull ? object : `iif(${given.sql} IS NULL, NULL, ${object})`;
   }
-  const { sql, type } = settled(context, given);
+  const { sql, type } = context.exact(settled(context, given));
   if (isJson(type)) return sql;
   return context.call("pg_to_json", "json", { sql, type }, type, ...context.styleFor(type)).sql;
 }

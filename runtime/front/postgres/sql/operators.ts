@@ -66,6 +66,9 @@ export function distinctKey(value: Expr): string {
   throw unsupported(`DISTINCT on type ${shown(value.type)}`);
 }
 
+const isConstant = ({ known, parameter, literal }: Expr): boolean =>
+  (known ?? parameter ?? literal) !== undefined;
+
 /** Converts values so that they can be compared with each other. */
 export function comparable(context: Context, name: string, values: readonly Expr[]): Expr[] {
   const common = commonType(values);
@@ -83,6 +86,11 @@ export function comparable(context: Context, name: string, values: readonly Expr
 
 export function compare(context: Context, name: string, left: Expr, right: Expr): Expr {
   const [a, b] = comparable(context, name, [left, right]) as [Expr, Expr];
+  // A column and a constant are compared as SQLite's numbers, so that an index can be used.
+  if ([a, b].some((one) => one.exact && (!isConstant(one) || [a, b].every(isConstant)))) {
+    const [x, y] = [a, b].map((value) => context.call("pg_numeric_key", "text", value).sql);
+    return { sql: `(${x} ${name} ${y})`, type: "bool" };
+  }
   const use = /^(=|<>|IS)/.test(name) ? "equality" : "order";
   const tests = [`${keyOf(a, use)} ${name} ${keyOf(b, use)}`];
   if (times.includes(a.type) && /^(=|[<>]=?)$/.test(name)) {

@@ -192,18 +192,22 @@ export function subquery(
     );
   }
   const values = rows.columns.map(({ value }) => settled(context, value));
-  const query = rows.print(values.map(({ sql }) => sql));
-  if (kind === "EXISTS_SUBLINK") return { ...bool(`(EXISTS (${query}))`), notNull: true };
+  const print = (all: readonly Expr[]): string => rows.print(all.map(({ sql }) => sql));
+  if (kind === "EXISTS_SUBLINK") return { ...bool(`(EXISTS (${print(values)}))`), notNull: true };
   if (values.length !== 1) throw new PgError("42601", "subquery must return only one column");
-  const { type, scale } = values[0] as Expr;
+  const { type } = values[0] as Expr;
   if (kind === "ARRAY_SUBLINK") {
-    return { ...arrayOf([], type), sql: `(SELECT json_group_array(c0) FROM (${query}))` };
+    return { ...arrayOf([], type), sql: `(SELECT json_group_array(c0) FROM (${print(values)}))` };
   }
   if (kind !== "EXPR_SUBLINK") throw unsupportedSyntax(kind ?? "SubLink");
   const { name } = rows.columns[0] as Named;
-  if (rows.size !== undefined) return { sql: `(${query})`, type, scale, name };
   // SQLite would take the first of several rows.
   const error =
     "pg_fail('21000', 'more than one row returned by a subquery used as an expression')";
-  return { sql: `(SELECT iif(count(*) > 1, ${error}, c0) FROM (${query}))`, type, scale, name };
+  const value = context.choice(values, (one) =>
+    rows.size === undefined
+      ? `(SELECT iif(count(*) > 1, ${error}, c0) FROM (${print(one)}))`
+      : `(${print(one)})`,
+  );
+  return { ...value, name };
 }

@@ -29,7 +29,7 @@ import type {
   Translated,
 } from "./statement.ts";
 import { as, kindOf, unsupported } from "./tree.ts";
-import { type Named, pgType, resultType, type Type } from "./typed.ts";
+import { type Named, parameterType, pgType, resultType, type Type } from "./typed.ts";
 import { insert, remove, update } from "./writes.ts";
 import { usualStyle } from "../../../base/sqlite/pg-values/text-forms.ts";
 
@@ -224,7 +224,7 @@ function queryOf(tree: Node, context: Context): Query {
   return {
     kind: "query",
     verb: kindOf(tree).replace("Stmt", "").toUpperCase() as Query["verb"],
-    parameters: context.parameters.map((type) => styled(pgType(type), context.style)),
+    parameters: context.parameters.map((type) => styled(parameterType(type), context.style)),
     columns:
       columns?.map(({ name, value }) => ({
         name,

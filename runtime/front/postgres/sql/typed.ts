@@ -27,6 +27,10 @@ export interface Expr {
   readonly literal?: string | null;
   /** The decimal places that a `numeric` is written with, if they are known. */
   readonly scale?: number | undefined;
+  /** A `numeric` with all its digits, perhaps as text, which is then also `stored`. `sql` is SQLite's number for it. */
+  readonly exact?: Expr | undefined;
+  /** It comes from a quotient or the like, which PostgreSQL rounds too. So `sql` rounds instead of failing. */
+  readonly rounded?: boolean | undefined;
   /** The number of a parameter whose type was open. */
   readonly parameter?: number;
   /** The bare column, if `sql` normalizes what it holds. */
@@ -72,8 +76,11 @@ const maxScale = 1000;
 /** The type that writes a result column. */
 export function resultType(value: Expr): PgType {
   const scale = scaleOf(value);
-  return scale ? numericWithScale(scale) : pgType(value.type);
+  return scale && !value.exact ? numericWithScale(scale) : pgType(value.type);
 }
+
+export const parameterType = (type: Type): PgType =>
+  type === "numeric" ? numericWithScale(0) : pgType(type);
 
 /** The type's name in messages. */
 export const shown = (type: Type): string => typeNamed(type)?.sqlName ?? type;

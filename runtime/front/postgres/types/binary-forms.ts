@@ -4,12 +4,15 @@ import {
   oneDimensionOnly,
   storedArray,
 } from "../../../base/sqlite/pg-values/arrays.ts";
+import { roundNumeric } from "../../../base/sqlite/pg-values/decimals.ts";
 import { inetText, parseInet } from "../../../base/sqlite/pg-values/inet.ts";
 import { intervalText, parseInterval } from "../../../base/sqlite/pg-values/intervals.ts";
 import {
   type Decimal,
   decimalOf,
   type IntegerType,
+  maxDigits,
+  numericText,
   parseNumeric,
   refusedNaN,
 } from "../../../base/sqlite/pg-values/numbers.ts";
@@ -112,19 +115,25 @@ const numericSpecials: Readonly<Record<number, string>> = {
 };
 
 /** Four words (number of digits, weight of the first, sign, scale), then the digits in base 10,000. */
+export function readNumeric(bytes: Buffer): string {
+  if (bytes.length < 8 || bytes.length !== 8 + 2 * bytes.readUInt16BE()) throw badBinary();
+  const special = numericSpecials[bytes.readUInt16BE(4)];
+  if (special !== undefined) return numericText(special);
+  const sign = numericSigns[bytes.readUInt16BE(4)];
+  const groups = Array.from({ length: bytes.readUInt16BE() }, (_, i) =>
+    String(bytes.readUInt16BE(8 + 2 * i)).padStart(4, "0"),
+  );
+  if (sign === undefined || groups.some((group) => group.length > 4)) throw badBinary();
+  return roundNumeric(
+    `${sign}0.${groups.join("")}e${4 * (bytes.readInt16BE(2) + 1)}`,
+    Math.min(bytes.readUInt16BE(6), maxDigits),
+    "trunc",
+  );
+}
+
 const numeric: BinaryForm = {
   length: -1,
-  read(bytes) {
-    if (bytes.length < 8 || bytes.length !== 8 + 2 * bytes.readUInt16BE()) throw badBinary();
-    const special = numericSpecials[bytes.readUInt16BE(4)];
-    if (special !== undefined) return parseNumeric(special);
-    const sign = numericSigns[bytes.readUInt16BE(4)];
-    const groups = Array.from({ length: bytes.readUInt16BE() }, (_, i) =>
-      String(bytes.readUInt16BE(8 + 2 * i)).padStart(4, "0"),
-    );
-    if (sign === undefined || groups.some((group) => group.length > 4)) throw badBinary();
-    return parseNumeric(`${sign}0.${groups.join("")}e${4 * (bytes.readInt16BE(2) + 1)}`);
-  },
+  read: (bytes) => parseNumeric(readNumeric(bytes)),
   write(value) {
     const text = textForms.numeric.format(value);
     const words = text.endsWith("Infinity")

@@ -23,7 +23,7 @@ import {
 import { type EnumName, enumOf, isEnum } from "../../../base/sqlite/pg-values/enums.ts";
 import { fromSqlExact, toSqlExact } from "../../../base/sqlite/sql-value.ts";
 import { PgError } from "../errors.ts";
-import { binaryArray, type BinaryForm, binaryForms } from "./binary-forms.ts";
+import { binaryArray, type BinaryForm, binaryForms, readNumeric } from "./binary-forms.ts";
 
 export type { ScalarName };
 export type TypeName = ScalarName | `${ScalarName}[]`;
@@ -197,26 +197,26 @@ export function modifierOfDeclared(declared: string): Modifier | null {
 export function fitting(type: PgType, modifier: Modifier): PgType {
   const fitted = (value: Value): Value =>
     fromSqlExact(fit(toSqlExact(value) as Stored, type.name, modifier));
+  const given = type === types.numeric ? numericWithScale(0) : type;
   return {
     ...type,
     modifier,
-    fromText: (text) => fitted(type.fromText(text)),
-    fromBinary: (bytes) => fitted(type.fromBinary(bytes)),
+    fromText: (text) => fitted(given.fromText(text)),
+    fromBinary: (bytes) => fitted(given.fromBinary(bytes)),
   };
 }
 
-/** `numeric`, written with at least this many decimal places. */
+/** `numeric`, read as text with all its digits, and written with at least this many decimal places. */
 export function numericWithScale(scale: number): PgType {
   const { numeric } = types;
+  const toText = (value: Value): string => withZeros(toSqlExact(value) as Stored, scale);
   return {
     ...numeric,
     scale,
-    toText: (value) => withZeros(numeric.toText(value), scale),
-    toBinary(value) {
-      const bytes = numeric.toBinary(value);
-      bytes.writeUInt16BE(Math.max(scale, bytes.readUInt16BE(6)), 6);
-      return bytes;
-    },
+    fromText: (text) => numeric.toText(text),
+    fromBinary: readNumeric,
+    toText,
+    toBinary: (value) => numeric.toBinary(toText(value)),
   };
 }
 

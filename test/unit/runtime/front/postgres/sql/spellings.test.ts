@@ -22,6 +22,7 @@ const translator = await Translator.load(() => ({ statements, version: 1 }));
 const db = new Database(":memory:");
 let calls = 0;
 addPgFunctions({
+  aggregate: (name, options) => db.aggregate(name, options),
   function: (name, options, run: (...args: unknown[]) => unknown) =>
     db.function(name, options, (...args: unknown[]) => (calls++, run(...args))),
 });

@@ -77,7 +77,7 @@ test("a column's size applies to writes and COPY, and its scale to results", () 
   expect(price?.type.fromText("-1.005")).toEqual(price?.type.fromText("-1.01"));
   expect(() => price?.type.fromText("1000")).toThrow("overflow");
   const { columns } = translate(
-    "SELECT sum(price), max(price * price), avg(price) FROM sized",
+    "SELECT min(price), max(price * price), avg(price) FROM sized",
   ) as Query;
   expect(columns?.map(({ type }) => type.toText(5))).toEqual(["5.00", "5.0000", "5"]);
   expect(columns?.[0]?.type.toBinary(5).toString("hex")).toBe("00010000000000020005");
