@@ -2,7 +2,7 @@
 import { machineMs } from "../../base/process/clock.ts";
 import type { Replay, Statement, StatementResult } from "../service/node-service.ts";
 import { bound, refuseWrites } from "../service/query-rules.ts";
-import { ReplayRun } from "../service/replay-run.ts";
+import { ReplayRun, rehearsed } from "../service/replay-run.ts";
 import type { PlainResult } from "../service/result.ts";
 import { sqlFailure } from "../service/sql-failure.ts";
 import type { Db, Statement as Prepared } from "../../base/sqlite/db.ts";
@@ -26,7 +26,7 @@ export function rehearse(db: Db, { statements, replay }: Rehearsal): PlainResult
     return { rowsAffected: 0, seconds: (machineMs() - fromMs) / 1000, answer };
   };
   const run = new ReplayRun(replay, { tape: null });
-  let end: { code?: string; message?: string } = {};
+  let end: { code?: string; message?: string } = rehearsed;
   try {
     functions.prepare([...replay.log, ...statements]);
     run.run(statements, functions, execute);

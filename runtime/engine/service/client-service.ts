@@ -39,7 +39,12 @@ import {
   type WholeResult,
   Withdrawal,
 } from "./node-service.ts";
-import { type BeginOptions, OpenTransaction, type TransactionHost } from "./open-transaction.ts";
+import {
+  type BeginOptions,
+  OpenTransaction,
+  type TransactionHost,
+  type UsedTables,
+} from "./open-transaction.ts";
 import { ParameterBinder } from "./parameter-binder.ts";
 import {
   type Access,
@@ -52,7 +57,7 @@ import { type ListedTable, listTables } from "./table-list.ts";
 import { foldCase } from "../../../core/schema/parse-schema.ts";
 import type { Value } from "../../../core/crdt/value.ts";
 import type { CellOrigin } from "../store/merge/row-origins.ts";
-import { TableTurns } from "./table-turns.ts";
+import { LockHolders } from "./lock-holders.ts";
 import { type TransactionLimits, transactionLimits } from "./transaction-log.ts";
 import { TimeSlice } from "../../base/process/time-slice.ts";
 
@@ -172,9 +177,9 @@ export class ClientService {
       binder: this.#binder,
       held: this.#held,
       running: this.running,
-      turns: new TableTurns(room.limits.turnMs),
+      holders: new LockHolders(),
       room,
-      permit: (caller, statement, writes) => this.#permitWrite(caller, statement, writes),
+      permit: (...args) => this.#permitWrite(...args),
     };
     this.#forgetSchema = node.onSchema(() => {
       this.#inspections.forget();
@@ -293,6 +298,7 @@ export class ClientService {
     caller: Caller,
     statement: Statement,
     writes: Set<string>,
+    inspected?: (tables: UsedTables) => void,
   ): boolean | Promise<boolean> {
     const pragma = transactionPragma(statement.sql);
     // Triggers may enforce rules, or keep an audit log.
@@ -300,6 +306,7 @@ export class ClientService {
     if (pragma !== null) return false;
     return afterwards(this.permissions.statement(caller, statement), ({ inspection }) => {
       if (inspection.type !== "statement") return inspection.readonly;
+      inspected?.(inspection);
       for (const table of inspection.writes) writes.add(table);
       if (inspection.reads[0] === "sqlite_schema") refusePragma(statement);
       if (inspection.reads.some(isForQueries)) {

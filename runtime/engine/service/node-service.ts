@@ -134,6 +134,10 @@ export interface StatementRecord {
   readonly keys: GeneratedKeys;
   /** A digest of its result. */
   readonly digest: string;
+  /** The locks that it took. Absent if a reader ran it. */
+  readonly locks?: readonly string[];
+  /** If present, it does not run again, and `digest` covers the transaction's locked rows in these tables. */
+  readonly reads?: readonly string[];
 }
 
 /** A statement that has run in an open transaction, with what is needed to run it again. */
@@ -150,7 +154,31 @@ export interface Replay {
   readonly timeMs: number;
   /** Determines the random values of the request's statements. */
   readonly seed: string;
+  /** Absent if the request neither takes locks nor can meet any. */
+  readonly locking?: {
+    /** The numbers of the transaction and of the request. */
+    readonly id: number;
+    readonly request: number;
+    /** How many statements `log` leaves out at its start, because the writer has them. */
+    readonly from: number;
+    /** The open transactions. Each holds the locks of its first `length` statements, sent if the writer lacks them. */
+    readonly holders: readonly {
+      readonly id: number;
+      readonly length: number;
+      readonly isRunning: boolean;
+      readonly locks: readonly (readonly string[])[] | null;
+    }[];
+    readonly isReadCommitted: boolean;
+    /** The tables in which it may lock rows. */
+    readonly tables: readonly string[];
+    /** For each new statement, the tables that it reads; null if it must repeat even if it has no effect. */
+    readonly reads: readonly (readonly string[] | null)[];
+    /** How long the log takes to run, if the rehearsal is to be kept open; otherwise null. */
+    readonly costMs: number | null;
+  };
 }
+
+export type Locking = NonNullable<Replay["locking"]>;
 
 /** How far a request with `replay` got before it was rolled back. */
 export interface ReplayReport {
@@ -163,6 +191,12 @@ export interface ReplayReport {
   readonly moreKeys: readonly (readonly [position: number, keys: GeneratedKeys])[];
   /** How long the log took. */
   readonly replayMs: number;
+  /** The statement failed because these transactions hold a lock. `waits` is false for NOWAIT. */
+  readonly blocked?:
+    | { readonly by: readonly number[]; readonly table: string; readonly waits: boolean }
+    | undefined;
+  /** Nothing ran, because the writer lacks logs or locks. */
+  readonly isIncomplete?: boolean;
 }
 
 /**

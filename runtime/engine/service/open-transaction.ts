@@ -1,11 +1,12 @@
 /**
- * A transaction over several round trips. The writer is never held for it. The transaction keeps a log of its
- * statements, with a digest of each result. For every round trip the writer runs the log and the new statements, and
- * rolls back: a rehearsal. To commit, it runs the log once more. If any result differs from what the client was shown,
- * the transaction fails with a conflict. Until its first write or lock, a reader rehearses it. See `writer/DESIGN.md`.
+ * A transaction over several round trips. It keeps a log of its statements, with the locks and a digest of the result of
+ * each. The writer runs new statements after the log, without committing: a rehearsal. To commit, it runs the log once
+ * more. Locks keep other sessions from changing the results. If another write has, the transaction fails with a
+ * conflict. Until its first write or lock, a reader rehearses it. See `writer/DESIGN.md`.
  */
 import { randomUUID } from "node:crypto";
 import { assert } from "../../../core/base/assert.ts";
+import { foldCase } from "../../../core/schema/parse-schema.ts";
 import { machineMs } from "../../base/process/clock.ts";
 import { TimeSlice } from "../../base/process/time-slice.ts";
 import type { ConcurrencyLimit } from "./concurrency-limit.ts";
@@ -13,6 +14,7 @@ import { type HeldRights, withCurrentSchema } from "./held-rights.ts";
 import { withoutHiddenValues } from "./hidden-values.ts";
 import {
   type NodeService,
+  type Replay,
   type ReplayReport,
   ServiceError,
   type Statement,
@@ -22,8 +24,9 @@ import {
 } from "./node-service.ts";
 import type { ParameterBinder } from "./parameter-binder.ts";
 import type { Caller, Permissions } from "./permissions.ts";
-import type { TableTurns } from "./table-turns.ts";
-import { cancelled, conflict } from "./transaction-error.ts";
+import type { Holder, LockHolders } from "./lock-holders.ts";
+import { LockOwner } from "./locks.ts";
+import { cancelled, conflict, TransactionError } from "./transaction-error.ts";
 import { type LogEntry, type LogRoom, TransactionLog } from "./transaction-log.ts";
 
 export type Isolation = "read committed" | "repeatable read" | "serializable";
@@ -33,6 +36,8 @@ export interface BeginOptions {
   readonly readOnly: boolean;
   /** The time that SQL's time functions return throughout, in ms since 1970. Default: now. */
   readonly timeMs?: number | undefined;
+  /** The session, if it can hold other locks too. */
+  readonly owner?: LockOwner;
 }
 
 export interface RunOptions {
@@ -42,6 +47,8 @@ export interface RunOptions {
   readonly signal?: AbortSignal | undefined;
   /** The tables in which the statements lock rows (FOR UPDATE). */
   readonly locks?: readonly string[] | undefined;
+  /** How long they may wait for locks, within their timeout. */
+  readonly lockTimeoutMs?: number | null;
 }
 
 export interface Ran {
@@ -50,6 +57,8 @@ export interface Ran {
   readonly error: ServiceError | null;
 }
 
+export type UsedTables = Readonly<Record<"reads" | "writes", readonly string[]>>;
+
 /** The parts of `ClientService` that all its transactions share. */
 export interface TransactionHost {
   readonly node: NodeService;
@@ -57,15 +66,18 @@ export interface TransactionHost {
   readonly binder: ParameterBinder;
   readonly held: HeldRights;
   readonly running: ConcurrencyLimit;
-  readonly turns: TableTurns;
+  readonly holders: LockHolders;
   readonly room: LogRoom;
   /** @param writes receives the tables written @returns whether the statement only reads @throws ServiceError */
   readonly permit: (
     caller: Caller,
     statement: Statement,
     writes: Set<string>,
+    inspected?: (tables: UsedTables) => void,
   ) => boolean | Promise<boolean>;
 }
+
+type Failed = Extract<TransactResult, { type: "failed" }>;
 
 /** One call of `run` or `commit`. */
 interface Call {
@@ -77,8 +89,16 @@ interface Call {
 
 /** The statements of a call, up to the first that is refused. */
 interface Batch {
-  readonly permitted: readonly Pick<LogEntry, "statement" | "writes">[];
+  readonly permitted: readonly (Pick<LogEntry, "statement" | "writes"> & {
+    readonly tables: UsedTables | undefined;
+  })[];
   readonly refusal: ServiceError | null;
+}
+
+/** A request that must be sent again, once these transactions have released a lock. */
+interface Retry {
+  readonly by: readonly number[];
+  readonly request: number;
 }
 
 export class OpenTransaction {
@@ -87,6 +107,7 @@ export class OpenTransaction {
   readonly #options: BeginOptions;
   readonly #timeMs: number;
   readonly #log: TransactionLog;
+  readonly #holder: Holder;
   readonly #written = new Set<string>();
   readonly #locked = new Set<string>();
   /** The schema that the log was written for. */
@@ -102,6 +123,7 @@ export class OpenTransaction {
     this.#options = options;
     this.#timeMs = options.timeMs ?? Date.now();
     this.#log = new TransactionLog(host.room);
+    this.#holder = host.holders.create(options.owner ?? new LockOwner(), this.#log);
   }
 
   /** While this is false, reads that lock nothing should be sent as ordinary queries, which spares the writer. */
@@ -138,6 +160,7 @@ export class OpenTransaction {
       while (entries[length]?.writes === false) length++;
     }
     this.#log.truncate(length);
+    this.#host.holders.released(this.#holder);
   }
 
   /** Ends the transaction. May be called at any time, and more than once. */
@@ -145,8 +168,7 @@ export class OpenTransaction {
     this.#isEnded = true;
     this.#call?.withdrawal.withdraw(cancelled());
     this.#log.truncate(0);
-    for (const table of this.#locked) this.#host.turns.release(table, this);
-    this.#locked.clear();
+    this.#host.holders.released(this.#holder);
   }
 
   async #perform(call: Call): Promise<Ran> {
@@ -157,7 +179,7 @@ export class OpenTransaction {
     if (statements.length === 0 && !(commits && this.#log.entries.some(({ writes }) => writes))) {
       return { results: [], error: null };
     }
-    const { node, held, running } = this.#host;
+    const { held } = this.#host;
     const cancel = (): void => withdrawal.withdraw(cancelled(), true);
     if (options.signal?.aborted === true) cancel();
     options.signal?.addEventListener("abort", cancel);
@@ -169,12 +191,7 @@ export class OpenTransaction {
     const watched = held.watch(permitAgain, (why) => withdrawal.withdraw(why));
     this.#call = call;
     try {
-      running.enter();
-      return await withCurrentSchema(
-        node,
-        () => this.#permit(call),
-        (batch, schemaVersion) => this.#send(call, batch, schemaVersion),
-      ).finally(() => running.leave());
+      return await this.#sendUntilFree(call);
     } catch (error) {
       if (error instanceof ServiceError) return { results: [], error };
       throw error;
@@ -182,6 +199,36 @@ export class OpenTransaction {
       this.#call = null;
       held.forget(watched);
       options.signal?.removeEventListener("abort", cancel);
+    }
+  }
+
+  async #sendUntilFree(call: Call): Promise<Ran> {
+    const { node, running, holders } = this.#host;
+    const { options, withdrawal } = call;
+    let waitedMs = 0;
+    for (let fromMs: number | undefined; ; waitedMs = machineMs() - fromMs) {
+      const timeoutMs = options.timeoutMs === null ? null : options.timeoutMs - waitedMs;
+      // A waiting call does not count as running, or waiters could keep the holder from committing.
+      running.enter();
+      const sent = await withCurrentSchema(
+        node,
+        () => this.#permit(call),
+        (batch, schemaVersion) => this.#send(call, batch, schemaVersion, timeoutMs),
+      ).finally(() => running.leave());
+      if ("results" in sent) return sent;
+      fromMs ??= machineMs();
+      const owners = holders.ownersOf(sent.by, sent.request);
+      if (owners.length === 0 || withdrawal.why !== null) continue;
+      const withdrawn = new AbortController();
+      withdrawal.withdrawn = () => withdrawn.abort();
+      const limitMs = Math.min(options.timeoutMs ?? Infinity, options.lockTimeoutMs ?? Infinity);
+      try {
+        await this.#holder.owner.waitFor(owners, limitMs - waitedMs, withdrawn.signal);
+      } catch (error) {
+        if ((error as TransactionError).reason === "locked" && limitMs === options.timeoutMs)
+          throw new ServiceError("timeout", "canceling statement due to statement timeout");
+        throw withdrawal.why ?? error;
+      }
     }
   }
 
@@ -204,12 +251,13 @@ export class OpenTransaction {
     try {
       for (const given of statements) {
         const statement = binder.bind(given);
-        const reads = permit(this.#caller, statement, this.#written);
+        let tables: UsedTables | undefined;
+        const reads = permit(this.#caller, statement, this.#written, (used) => (tables = used));
         const writes = !(reads instanceof Promise ? await reads : reads);
         if (writes && this.#options.readOnly) {
           throw new ServiceError("not_readonly", "cannot write in a read-only transaction");
         }
-        permitted.push({ statement, writes });
+        permitted.push({ statement, writes, tables });
         if (slice.isOver) await slice.next();
       }
       return { permitted, refusal: null };
@@ -219,21 +267,25 @@ export class OpenTransaction {
     }
   }
 
-  async #send(call: Call, { permitted, refusal }: Batch, schemaVersion: number): Promise<Ran> {
+  async #send(
+    call: Call,
+    { permitted, refusal }: Batch,
+    schemaVersion: number,
+    leftMs: number | null,
+  ): Promise<Ran | Retry> {
+    const { node, holders, permissions } = this.#host;
     const { withdrawal } = call;
     if (refusal !== null && permitted.length === 0) throw refusal;
     const statements = permitted.map(({ statement }) => statement);
     const writes = permitted.some((one) => one.writes);
-    // A transaction that takes turns must not wait for a reader meanwhile.
-    const locks = this.#locked.size + (call.options.locks?.length ?? 0) > 0;
-    const onlyReads = !writes && !locks && !this.#log.entries.some((one) => one.writes);
+    const { locks = [] } = call.options;
+    for (const table of locks) this.#locked.add(table);
+    const onlyReads = !writes && locks.length === 0 && this.#log.lockedLength === 0;
     // The statements before a refused one are rehearsed for their results.
     const commits = call.commits && refusal === null && !onlyReads;
-    let { timeoutMs } = call.options;
+    let timeoutMs = leftMs;
     if (!call.commits) {
       this.#log.admit(statements, onlyReads);
-      const waitedMs = await this.#takeTurns(call);
-      if (timeoutMs !== null) timeoutMs -= waitedMs;
       if (!writes && !onlyReads) {
         timeoutMs = Math.min(timeoutMs ?? Infinity, this.#host.room.limits.readMs);
       }
@@ -241,56 +293,88 @@ export class OpenTransaction {
     // The client's timeout is for its new statements.
     if (timeoutMs !== null) timeoutMs += this.#log.ms;
     if (withdrawal.why !== null) throw withdrawal.why;
-    const log = this.#log.entries.map(({ logged }) => logged);
-    const replay = { log, commits, onlyReads, timeMs: this.#timeMs, seed: randomUUID() };
+    if (!commits && !onlyReads) holders.add(this.#holder);
+    const replay = this.#replay(permitted, commits, onlyReads);
     const request = { statements, timeoutMs, idempotencyKey: null, withdrawal, schemaVersion };
-    const limit = commits ? this.#host.permissions.principalOf(this.#caller).limit : undefined;
-    const result = await this.#host.node.transact({ ...request, replay, limit });
-    if (result.type === "committed") return { results: result.results, error: null };
+    const limit = commits ? permissions.principalOf(this.#caller).limit : undefined;
+    try {
+      const result = await node.transact({ ...request, replay, limit });
+      if (result.type === "committed") return { results: result.results, error: null };
+      return this.#rehearsed(call, { permitted, refusal }, replay, result);
+    } catch (error) {
+      // The writer may have given it locks that did not enter the log.
+      holders.released(this.#holder);
+      throw error;
+    } finally {
+      this.#holder.isRunning = false;
+    }
+  }
+
+  #replay(permitted: Batch["permitted"], commits: boolean, onlyReads: boolean): Replay {
+    const { holders, room } = this.#host;
+    const { entries, copied, ms } = this.#log;
+    // What commits never depends on the writer's copy.
+    const from = commits || onlyReads ? 0 : copied;
+    const log = entries.slice(from).map(({ logged }) => logged);
+    const replay = { log, commits, onlyReads, timeMs: this.#timeMs, seed: randomUUID() };
+    if (onlyReads || holders.isEmpty) return replay;
+    const isReadCommitted = this.#options.isolation === "read committed";
+    const tables = [...this.#locked, ...this.#written].map(foldCase);
+    const reads = isReadCommitted && !commits ? this.#readsOf(permitted, tables) : [];
+    const costMs = !commits && entries.length >= room.limits.keptFrom ? ms : null;
+    const own = { id: this.#holder.id, from, isReadCommitted, tables, reads, costMs };
+    return { ...replay, locking: { ...own, ...holders.next() } };
+  }
+
+  /** See `Locking.reads`. The writer does not see which rows of a local table change, so what uses those must repeat. */
+  #readsOf(permitted: Batch["permitted"], locked: readonly string[]): (string[] | null)[] {
+    const replicated = this.#host.node.schema().tables.map(foldCase);
+    const local = locked.filter((table) => !replicated.includes(table));
+    return permitted.map(({ statement, writes, tables }) => {
+      if (tables === undefined || (writes && tables.writes.length === 0)) return null;
+      if (local.length > 0 && /last_insert_rowid/i.test(statement.sql)) return null;
+      const used = [...tables.reads, ...tables.writes].map(foldCase);
+      return used.some((table) => local.includes(table)) ? null : used;
+    });
+  }
+
+  /** Takes the result of a request that did not commit. */
+  #rehearsed(call: Call, batch: Batch, { locking }: Replay, result: Failed): Ran | Retry {
     const { replay: report } = result;
-    if (withdrawal.why !== null) throw withdrawal.why;
+    if (call.withdrawal.why !== null) throw call.withdrawal.why;
     if (report === undefined) throw result.error;
+    const { results, blocked, isIncomplete = false } = report;
+    if (locking !== undefined) {
+      const { request } = locking;
+      this.#log.copied = isIncomplete ? 0 : this.#log.entries.length;
+      if (isIncomplete) this.#host.holders.restore(request);
+      if (isIncomplete || blocked?.waits === true) return { by: blocked?.by ?? [], request };
+    }
     this.#log.replayed(report.replayMs);
     if (report.end === "conflict") throw conflict("update");
-    if (!call.commits) this.#record(call, permitted, report);
-    const error = report.end === "rehearsed" ? refusal : this.#shown(result);
-    return { results: report.results, error };
+    if (!call.commits) this.#record(batch.permitted, report);
+    if (report.end === "rehearsed") return { results, error: batch.refusal };
+    if (blocked === undefined) return { results, error: this.#shown(result) };
+    const why = `could not obtain lock on row in relation "${blocked.table}"`;
+    return { results, error: new TransactionError("locked", why) };
   }
 
-  /** @returns how long that took, in ms */
-  async #takeTurns({ options: { locks = [], timeoutMs }, withdrawal }: Call): Promise<number> {
-    if (locks.length === 0) return 0;
-    const { turns, room } = this.#host;
-    const fromMs = machineMs();
-    const untilMs = fromMs + Math.min(room.limits.turnWaitMs, timeoutMs ?? Infinity);
-    const withdrawn = new AbortController();
-    withdrawal.withdrawn = () => withdrawn.abort();
-    for (const table of locks.toSorted()) {
-      if (withdrawal.why !== null) break;
-      // One attempt for each table: a transaction that has lost its turn would only lose more by waiting again.
-      if (this.#locked.has(table)) continue;
-      this.#locked.add(table);
-      await turns.take(table, this, Math.max(0, untilMs - machineMs()), withdrawn.signal);
-    }
-    return machineMs() - fromMs;
-  }
-
-  #record({ options }: Call, permitted: Batch["permitted"], report: ReplayReport): void {
+  #record(permitted: Batch["permitted"], report: ReplayReport): void {
     for (const [i, keys] of report.moreKeys) {
       const entry = this.#log.entries[i] as LogEntry;
       entry.logged = { ...entry.logged, keys };
+      this.#log.copied = Math.min(this.#log.copied, i);
     }
-    const locks = (options.locks?.length ?? 0) > 0;
     report.records.forEach((record, i) => {
       const { statement, writes } = permitted[i] as Batch["permitted"][number];
-      if (!writes && !locks && !this.isLogging) return;
+      if (record.locks === undefined && !this.isLogging) return;
       const logged = { sql: statement.sql, parameters: statement.parameters, ...record };
-      const ms = (report.results[i] as StatementResult).seconds * 1000;
+      const ms = record.reads ? 0 : (report.results[i] as StatementResult).seconds * 1000;
       this.#log.add({ logged, statement, writes, ms });
     });
   }
 
-  #shown({ error }: Extract<TransactResult, { type: "failed" }>): ServiceError {
+  #shown({ error }: Failed): ServiceError {
     const principal = this.#host.permissions.principalOf(this.#caller);
     return withoutHiddenValues(error, principal, this.#written, this.#schema);
   }

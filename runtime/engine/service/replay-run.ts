@@ -1,11 +1,12 @@
 /**
  * One run of a transaction that spans several round trips (`service/open-transaction.ts`): its log, whose results must
- * repeat, and then its new statements. A rehearsal ends by throwing, so the store undoes it like any failed transaction.
+ * repeat, and then its new statements.
  */
 import { createHash } from "node:crypto";
 import { OpError } from "../../../core/crdt/op-values.ts";
 import { machineMs } from "../../base/process/clock.ts";
 import type {
+  LoggedStatement,
   Replay,
   ReplayReport,
   Statement,
@@ -17,19 +18,32 @@ import type { RepeatableFunctions } from "../store/repeatable-functions.ts";
 import { type GeneratedKeys, KeyTape, type KeyRuns } from "../store/tables/key-runs.ts";
 import { plainValue } from "./request-fingerprint.ts";
 
-const rehearsed = new OpError("REHEARSED", "the rehearsal was rolled back");
+/** Thrown to end a rehearsal, so that the store undoes it like any failed transaction. */
+export const rehearsed = new OpError("REHEARSED", "the rehearsal was rolled back");
 const differs = new OpError("DIFFERS", "a logged statement gave another result");
+
+/** Runs statements under row locks (`writer/process/row-locks.ts`). */
+export interface StatementLocks {
+  readonly blocked: ReplayReport["blocked"];
+  repeat(logged: LoggedStatement, execute: () => StatementResult): StatementResult;
+  /** @param index the statement's place in its request */
+  run(index: number, execute: () => StatementResult): [StatementResult, Partial<StatementRecord>];
+  /** Covers the transaction's locked rows in these tables. */
+  digestOf(tables: readonly string[]): string;
+}
 
 export class ReplayRun {
   readonly #replay: Replay;
   readonly #keys: Pick<KeyRuns, "tape">;
+  readonly #locks: StatementLocks | undefined;
   readonly #results: StatementResult[] = [];
   readonly #records: StatementRecord[] = [];
   readonly #moreKeys: [number, GeneratedKeys][] = [];
   #replayMs = 0;
   #isInLog = true;
 
-  constructor(replay: Replay, keys: Pick<KeyRuns, "tape">) {
+  constructor(replay: Replay, keys: Pick<KeyRuns, "tape">, locks?: StatementLocks) {
+    this.#locks = locks;
     this.#replay = replay;
     this.#keys = keys;
   }
@@ -38,7 +52,7 @@ export class ReplayRun {
    * @param functions null if nothing has to repeat
    * @param execute runs a statement, and then lets the functions vary again
    * @returns the results of the new statements
-   * @throws unless the transaction is to commit
+   * @throws if one fails, or the log does not repeat
    */
   run(
     statements: readonly Statement[],
@@ -56,9 +70,15 @@ export class ReplayRun {
         this.#keys.tape = null;
       }
     };
-    log.forEach(({ sql, parameters, seed, keys, digest }, i) => {
+    log.forEach((logged, i) => {
+      const { sql, parameters, seed, keys, digest, reads } = logged;
+      if (reads !== undefined) {
+        if (this.#locks?.digestOf(reads) !== digest) throw differs;
+        return;
+      }
       const tape = new KeyTape(keys);
-      const result = taped({ sql, parameters: withoutPrefixes(parameters) }, seed, tape);
+      const again = () => taped({ sql, parameters: withoutPrefixes(parameters) }, seed, tape);
+      const result = this.#locks?.repeat(logged, again) ?? again();
       if (digestOf(result) !== digest) throw differs;
       // A trigger may insert more rows than last time, and a new statement may show their keys.
       if (tape.hasGrown) this.#moreKeys.push([i, tape.keys]);
@@ -66,16 +86,18 @@ export class ReplayRun {
     this.#replayMs = machineMs() - fromMs;
     this.#isInLog = false;
     statements.forEach((statement, i) => {
-      if (commits && functions === null) {
+      if (commits && functions === null && this.#locks === undefined) {
         this.#results.push(execute(statement));
         return;
       }
       const [seed, tape] = [`${this.#replay.seed} ${i}`, new KeyTape([])];
-      const result = taped(statement, seed, tape);
+      const first = () => taped(statement, seed, tape);
+      const [result, record] = this.#locks?.run(i, first) ?? [first(), undefined];
       this.#results.push(result);
-      if (!commits) this.#records.push({ seed, keys: tape.keys, digest: digestOf(result) });
+      if (commits) return;
+      const digest = record?.digest ?? digestOf(result);
+      this.#records.push({ ...record, seed, keys: tape.keys, digest });
     });
-    if (!commits) throw rehearsed;
     return this.#results;
   }
 
@@ -91,6 +113,7 @@ export class ReplayRun {
       records: this.#records,
       moreKeys: this.#moreKeys,
       replayMs: this.#replayMs,
+      blocked: this.#locks?.blocked,
     };
   }
 }

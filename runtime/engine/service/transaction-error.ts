@@ -2,7 +2,7 @@
 import { ServiceError } from "./node-service.ts";
 
 /** `conflict`: running the whole transaction again may succeed. */
-export type TransactionErrorReason = "conflict" | "too_large" | "cancelled";
+export type TransactionErrorReason = "conflict" | "too_large" | "cancelled" | "locked" | "deadlock";
 
 export class TransactionError extends ServiceError {
   readonly reason: TransactionErrorReason;

@@ -10,13 +10,12 @@ export const transactionLimits = {
   allLogsBytes: 128 * 1024 * 1024,
   /** How long the logged statements may take to run once. Other writes and merges wait that long. */
   replayMs: 2_000,
-  /** The same for all round trips together. It grows with the square of their number. */
+  /** The same for all round trips together. */
   allReplaysMs: 60_000,
   /** The timeout of a round trip that only reads, if it occupies the writer. */
   readMs: 10_000,
-  /** How long a transaction keeps its turn at a table, and how long one waits for it. */
-  turnMs: 1_000,
-  turnWaitMs: 5_000,
+  /** From this many statements on, the writer keeps a rehearsal open. A shorter log is cheap to run again. */
+  keptFrom: 16,
 };
 
 export type TransactionLimits = Readonly<typeof transactionLimits>;
@@ -41,6 +40,8 @@ const entryBytes = 256;
 
 export class TransactionLog {
   readonly entries: LogEntry[] = [];
+  /** How many of the entries the writer has a copy of. */
+  copied = 0;
   readonly #room: LogRoom;
   #bytes = 0;
   #ms = 0;
@@ -53,6 +54,11 @@ export class TransactionLog {
   /** How long the statements took when they first ran. */
   get ms(): number {
     return this.#ms;
+  }
+
+  /** How many statements the writer must know the locks of. Once it has run one, it runs all that follow. */
+  get lockedLength(): number {
+    return this.entries.at(-1)?.logged.locks === undefined ? 0 : this.entries.length;
   }
 
   /** Call before each rehearsal. @throws TransactionError if it would exceed a limit */
@@ -87,11 +93,13 @@ export class TransactionLog {
   }
 
   truncate(length: number): void {
+    this.copied = Math.min(this.copied, length);
     for (const entry of this.entries.splice(length)) this.#count(entry, -1);
   }
 
-  #count({ statement, ms }: LogEntry, sign: 1 | -1): void {
-    const bytes = sign * bytesOf([statement]);
+  #count({ statement, logged, ms }: LogEntry, sign: 1 | -1): void {
+    const ofLocks = (logged.locks ?? []).reduce((sum, lock) => sum + lock.length, 0);
+    const bytes = sign * (bytesOf([statement]) + ofLocks);
     this.#bytes += bytes;
     this.#room.bytes += bytes;
     this.#ms += sign * ms;

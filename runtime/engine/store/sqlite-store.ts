@@ -34,7 +34,11 @@ import { checkStore, checkTail, type Problem } from "./check/check-store.ts";
 import { loadCredentials, saveCredential } from "./database/credentials.ts";
 import { Engine, type Sealer } from "./database/engine.ts";
 import { rangeDigests, readRows } from "./merge/key-range.ts";
-import { type LocalTransaction, SqlSession } from "./local/local-transaction.ts";
+import {
+  type LocalTransaction,
+  type OpenTransaction,
+  SqlSession,
+} from "./local/local-transaction.ts";
 import { LocalWriter, type MemberOutcome } from "./local/local-writer.ts";
 import { type CellOrigin, rowOrigins } from "./merge/row-origins.ts";
 import { mergeRowStates } from "./merge/repair-rows.ts";
@@ -347,14 +351,23 @@ export class SqliteStore implements Store {
    */
   commitGroup(
     wallMs: number,
-    bodies: readonly ((transaction: LocalTransaction) => void)[],
+    bodies: readonly ((transaction: OpenTransaction) => void)[],
   ): readonly MemberOutcome[] {
     if (bodies.length === 0) return [];
     const members = bodies.map((body) => () => this.#runBody(body));
     return this.#work.guard(() => this.#writer.group(wallMs, members));
   }
 
-  #runBody(body: (transaction: LocalTransaction) => void): void {
+  /** See `LocalWriter.rehearse`. Nothing else may use the store before `endRehearsal`. */
+  rehearse(body: (open: () => OpenTransaction) => void): MemberOutcome | null {
+    return this.#work.guard(() => this.#writer.rehearse(() => body(() => this.#session.open())));
+  }
+
+  endRehearsal(): void {
+    this.#writer.endRehearsal();
+  }
+
+  #runBody(body: (transaction: OpenTransaction) => void): void {
     const transaction = this.#session.open();
     body(transaction);
     transaction.finish();

@@ -26,7 +26,13 @@ const ofService: Partial<Record<ServiceErrorCode, string>> = {
   body_too_large: "54000",
 };
 
-const ofTransaction = { conflict: "40001", too_large: "54000", cancelled: "57014" };
+const ofTransaction = {
+  conflict: "40001",
+  too_large: "54000",
+  cancelled: "57014",
+  locked: "55P03",
+  deadlock: "40P01",
+};
 
 const ofSqlite: Readonly<Record<string, string>> = {
   SQLITE_CONSTRAINT_PRIMARYKEY: "23505",

@@ -78,7 +78,7 @@ test("node-postgres: eight connections that move money keep the sum", async () =
         await move(client, n + done);
         done++;
       } catch (error) {
-        if ((error as pg.DatabaseError).code !== "40001") throw error;
+        if ((error as pg.DatabaseError).code !== "40P01") throw error;
         await client.query("ROLLBACK");
       }
     }

@@ -16,6 +16,7 @@ import { fit, withZeros } from "./modifiers.ts";
 import { checkedInteger, parseNumeric, roundEven } from "./numbers.ts";
 import { PgError } from "./pg-error.ts";
 import { matches } from "./regular-expressions.ts";
+import { rowLockingFunctions } from "./row-locking.ts";
 import { changeCase, globOf, left, pad, repeat, right, splitPart, substring } from "./strings.ts";
 import {
   booleanOf,
@@ -220,6 +221,8 @@ export function addPgFunctions(db: Connection): void {
   // `directOnly` keeps them out of schemas, which nodes of other releases must be able to use.
   const options = { varargs: true, safeIntegers: true, deterministic: true, directOnly: true };
   for (const [name, run] of Object.entries(pgFunctions)) db.function(name, options, reporting(run));
+  for (const [name, run] of Object.entries(rowLockingFunctions))
+    db.function(name, { ...options, deterministic: false }, run);
   const [step, inverse] = [1n, -1n].map((sign) =>
     reporting((sum: Sum, value: Stored | null = null) => {
       if (value !== null) sum.add(numericOf(value), sign);

@@ -100,7 +100,7 @@ export class OpenTransaction implements LocalTransaction {
   readonly #session: SqlSession;
   readonly #batch: InsertBatch;
   readonly #savepoints: Savepoint[] = [];
-  readonly #answering = new ResultCollector();
+  readonly results = new ResultCollector();
   /** The statement that was run last. */
   #last: Prepared | null = null;
   /** Whether the current statement runs in a savepoint of its own. */
@@ -116,6 +116,11 @@ export class OpenTransaction implements LocalTransaction {
     this.#batch = waiting;
   }
 
+  /** Its changes to replicated tables, up to the last `flush`. */
+  get changes(): Pick<Capture, "length" | "at"> {
+    return this.#capture;
+  }
+
   /** Call after the last statement. @throws the error that ended the transaction earlier, if any. */
   finish(): void {
     if (this.#doomedBy !== null) throw this.#doomedBy;
@@ -125,7 +130,7 @@ export class OpenTransaction implements LocalTransaction {
   run(sql: string, parameters: Parameters = [], take?: TakeRows): number {
     const pragma = transactionPragma(sql);
     if (pragma !== null) {
-      this.#flushBatch();
+      this.flush();
       if (pragma === "fire_triggers") this.#capture.firesTriggers = false;
       else this.#session.deferForeignKeys();
       return 0;
@@ -165,7 +170,7 @@ export class OpenTransaction implements LocalTransaction {
       return { changes: changes + this.#change(prepared, parameters), answer: null };
     }
     const read = (from: Statement) =>
-      this.#answering.read(from, iterateBound(from.raw().safeIntegers(), parameters));
+      this.results.read(from, iterateBound(from.raw().safeIntegers(), parameters));
     const beside = aside === null ? null : read(aside);
     const answer = joined(read(statement), beside);
     // RETURNING returns one row for each changed row.
@@ -194,7 +199,7 @@ export class OpenTransaction implements LocalTransaction {
   /** @param work runs the statement. It is called again if OR IGNORE finds rows to skip only afterwards. */
   #execute<T>(prepared: Prepared, parameters: Parameters, work: () => T): T {
     const mark = this.#begin(prepared, parameters);
-    const { room } = this.#answering;
+    const { room } = this.results;
     try {
       let done = work();
       while (!this.#end(prepared, mark)) {
@@ -202,7 +207,7 @@ export class OpenTransaction implements LocalTransaction {
         this.#capture.cut(mark);
         this.#announce(prepared, parameters);
         this.#session.asides.left.begin();
-        this.#answering.room = room;
+        this.results.room = room;
         done = work();
       }
       return done;
@@ -251,7 +256,7 @@ export class OpenTransaction implements LocalTransaction {
   #begin(prepared: Prepared, parameters: Parameters): number {
     // After a rollback the statement would still run, outside the transaction, and no version would record it.
     if (this.#doomedBy !== null) throw ended();
-    this.#flushBatch();
+    this.flush();
     this.#announce(prepared, parameters);
     this.#wrapped = this.#needsSavepoint(prepared) || this.#reachesAside(prepared);
     if (this.#wrapped) this.#db.exec("SAVEPOINT patina_statement");
@@ -269,7 +274,8 @@ export class OpenTransaction implements LocalTransaction {
     return kind.type === "statement" && !statement.readonly && this.#session.asides.any;
   }
 
-  #flushBatch(): void {
+  /** Inserts the rows that were deferred to a batch. */
+  flush(): void {
     try {
       this.#batch.settle();
     } catch (error) {

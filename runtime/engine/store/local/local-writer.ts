@@ -29,6 +29,8 @@ export class LocalWriter {
   readonly #capture: Capture;
   readonly #path: string;
   readonly #chunkBytes: number;
+  /** While a rehearsal is open: the length of `engine.freed` before it. */
+  #freedBefore: number | null = null;
 
   constructor(engine: Engine, capture: Capture, { path, chunkBytes }: LocalWriterOptions) {
     this.#engine = engine;
@@ -61,6 +63,37 @@ export class LocalWriter {
     } finally {
       this.#stopDeferring();
     }
+  }
+
+  /**
+   * Begins or continues a transaction that never commits. Unless `body` fails, it stays open until `endRehearsal`.
+   * @returns null if it stays open
+   */
+  rehearse(body: () => void): MemberOutcome | null {
+    try {
+      if (this.#freedBefore === null) {
+        this.#freedBefore = this.#engine.freed.length;
+        this.#prepareTriggers();
+        this.#engine.begin("local");
+        this.#capture.on = true;
+        this.#capture.firesTriggers = true;
+      }
+      body();
+      return null;
+    } catch (thrown) {
+      const error = falseCorruptionError(this.#engine.db, thrown) ?? thrown;
+      this.endRehearsal();
+      return this.#outcomeOf(error);
+    }
+  }
+
+  endRehearsal(): void {
+    if (this.#freedBefore === null) return;
+    this.#engine.freed.length = this.#freedBefore;
+    this.#forget();
+    this.#engine.rollbackRows();
+    this.#freedBefore = null;
+    this.#stopDeferring();
   }
 
   /** SQLite resets the pragma itself, but only setting it recompiles the statements that were prepared without RESTRICT. */

@@ -1,5 +1,5 @@
 /** The UNIQUE constraints and indexes of a replicated table, other than its primary key. */
-import { isPunctuation, isWord } from "../../../../core/sql/quoting.ts";
+import { isPunctuation, isWord, quoteName } from "../../../../core/sql/quoting.ts";
 import { foldCase } from "../../../../core/schema/parse-schema.ts";
 import { TableParser } from "../../../../core/schema/parse-table.ts";
 import type { TableSchema } from "../../../../core/crdt/schema.ts";
@@ -47,6 +47,29 @@ export function uniqueIndexesOf(db: Db, schema: TableSchema): UniqueIndex[] {
       return { name, columns: read, collations, workedOut: true };
     })
     .sort((a, b) => (a.name < b.name ? -1 : 1));
+}
+
+/** As SQL: the condition for a row to be in the index, and values that are equal for rows that conflict in it. */
+export function indexedBy(db: Db, index: UniqueIndex): { terms: string[]; where: string } {
+  const sql = statementOf(db, "index", index.name);
+  const tokens = tokenize(sql).filter(({ kind }) => kind !== "directive");
+  const text = (from: number, to: number): string => sql.slice(tokens[from]?.at, tokens[to]?.end);
+  const written: string[] = [];
+  let at = tokens.findIndex((token) => isPunctuation(token, "(")) + 1;
+  for (let depth = 1, from = at; depth > 0 && at < tokens.length; at++) {
+    if (isPunctuation(tokens[at], "(")) depth++;
+    if (isPunctuation(tokens[at], ")")) depth--;
+    if (depth > 1 || (depth === 1 && !isPunctuation(tokens[at], ","))) continue;
+    const hasOrder = isWord(tokens[at - 1], "ASC") || isWord(tokens[at - 1], "DESC");
+    written.push(text(from, at - (hasOrder ? 2 : 1)));
+    from = at + 1;
+  }
+  const keys = db.prepare("SELECT * FROM pragma_index_xinfo(?) WHERE key").all(index.name);
+  const terms = (keys as IndexColumn[]).map(({ name, coll }, i) => {
+    const fold = { nocase: "lower", rtrim: "rtrim" }[foldCase(coll)] ?? "";
+    return `${fold}(${name === null ? written[i] : quoteName(name)})`;
+  });
+  return { terms, where: isWord(tokens[at], "WHERE") ? text(at + 1, tokens.length - 1) : "1" };
 }
 
 /** The stored columns among `names`, plus those that the generated ones among them are computed from. */

@@ -12,12 +12,19 @@ import { ChangeListeners } from "../change-listeners.ts";
 import type { CommittedGroup, TransactAnswer, TransactCommand } from "../messages.ts";
 import { readProgress } from "../progress.ts";
 import { recover, type Refusal, refusals } from "../recovery.ts";
+import { type KeptRehearsal, yieldsAtMs } from "../precedence.ts";
 import type { TransactRequest, TransactResult } from "../../service/node-service.ts";
 import { sizeOfStatements } from "../../service/query-rules.ts";
 import { failedResult, type PlainResult, resultOf } from "../../service/result.ts";
 import { classOfCode } from "../../../base/sqlite/error-class.ts";
 import type { StoreEnd } from "./store-client.ts";
-import { earliestOf, type Group, TransactionQueue, type Waiting } from "./transaction-queue.ts";
+import {
+  earliestOf,
+  keptBy,
+  type Group,
+  TransactionQueue,
+  type Waiting,
+} from "./transaction-queue.ts";
 
 export interface TransactionClientOptions {
   /** The file in which the writer process records what it is running. */
@@ -50,6 +57,9 @@ export class TransactionClient {
   /** When the store last answered a group. */
   #answeredMs = machineMs();
   #killed = false;
+  /** The rehearsal that the writer keeps open, as far as is known here. */
+  #kept: (KeptRehearsal & { readonly id: number }) | null = null;
+  #keptTimer: NodeJS.Timeout | undefined;
   #closing = false;
   #idle: (() => void) | null = null;
   /** The listeners for the rows that commits and merges change, called in commit order. */
@@ -125,6 +135,7 @@ export class TransactionClient {
         bytes: sizeOfStatements(request.statements) + (replay ? sizeOfStatements(replay.log) : 0),
         withdrawal,
         done: (result) => resolve(resultOf(result)),
+        sinceMs: machineMs(),
         crashes: 0,
         answered: false,
       };
@@ -188,11 +199,22 @@ export class TransactionClient {
     if (first === undefined) return true;
     // After a crash each transaction runs alone, so that another crash is attributed to the right one.
     const isSuspect = first.members[0]?.crashes !== 0;
+    if (keptBy(first.members[0] as Waiting) !== null) return false;
     return second === undefined && !isSuspect && this.#queue.size >= worthSendingAhead;
   }
 
+  /** Whether the queue waits for the next request of the kept rehearsal. */
+  #waitsForKept(): boolean {
+    if (this.#kept === null || this.#queue.size === 0) return false;
+    clearTimeout(this.#keptTimer);
+    const waitMs = yieldsAtMs(this.#kept, this.#queue.sinceMs) - machineMs();
+    if (waitMs <= 0 || this.#queue.prefer(this.#kept.id)) this.#kept = null;
+    else this.#keptTimer = setTimeout(() => this.#pump(), waitMs);
+    return this.#kept !== null;
+  }
+
   #pump(): void {
-    if (!this.#ready || !this.#maySend()) return;
+    if (!this.#ready || !this.#maySend() || this.#waitsForKept()) return;
     const next = this.#queue.next();
     if (next === null) {
       this.#idle?.();
@@ -237,6 +259,10 @@ export class TransactionClient {
     this.#options.answering();
     if (answer.type === "group") {
       assert(answer.results.length === members.length, "groups are answered in order, and whole");
+      const [first] = answer.results;
+      const isRehearsed = first?.type === "failed" && first.replay?.end === "rehearsed";
+      const kept = isRehearsed ? keptBy(members[0] as Waiting) : null;
+      this.#kept = kept && { ...kept, answeredMs: this.#answeredMs };
       this.#queue.putBack(
         members.filter((member, i) => {
           const result = answer.results[i] as PlainResult;

@@ -22,6 +22,8 @@ export interface Waiting {
   /** Whether the writer process was killed because this transaction used too much memory. It is then not retried. */
   isTooLarge?: boolean;
   answered: boolean;
+  /** When it was queued, by `machineMs`. */
+  readonly sinceMs?: number;
 }
 
 /** Transactions that are committed together. */
@@ -75,7 +77,7 @@ export class TransactionQueue {
     const members: Waiting[] = [];
     let bytes = 0;
     for (const waiting of this.#waiting) {
-      const alone = waiting.crashes > 0;
+      const alone = waiting.crashes > 0 || keptBy(waiting) !== null;
       const full =
         members.length >= thresholds.groupTransactions ||
         bytes + waiting.bytes > thresholds.groupBytes;
@@ -89,6 +91,18 @@ export class TransactionQueue {
     this.#bytes -= bytes;
     assert(this.#waiting.length > 0 || this.#bytes === 0, "an empty queue holds no bytes");
     return { group: this.#nextGroup++, members };
+  }
+
+  /** When the transaction at the front was queued. */
+  get sinceMs(): number {
+    return this.#waiting[0]?.sinceMs ?? 0;
+  }
+
+  /** Moves the request of this open transaction to the front. @returns false if there is none */
+  prefer(id: number): boolean {
+    const found = this.#waiting.find(({ transaction }) => transaction.replay?.locking?.id === id);
+    if (found !== undefined && this.take(found)) this.putBack([found]);
+    return found !== undefined;
   }
 
   /** Removes the transactions that are past their deadline. */
@@ -123,6 +137,13 @@ export class TransactionQueue {
   earliestMs(): number {
     return earliestOf(this.#waiting);
   }
+}
+
+/** The rehearsal that the writer will keep open after this request; null if none. */
+export function keptBy({ transaction }: Waiting): { id: number; costMs: number } | null {
+  const locking = transaction.replay?.locking;
+  if (locking === undefined || locking.costMs === null) return null;
+  return { id: locking.id, costMs: locking.costMs };
 }
 
 /** The earliest deadline of the unanswered transactions, by `machineMs`; Infinity if none has one. */

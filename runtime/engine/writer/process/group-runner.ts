@@ -6,10 +6,10 @@ import { assert } from "../../../../core/base/assert.ts";
 import { OpError } from "../../../../core/crdt/op-values.ts";
 import { WriteLimits } from "./write-limits.ts";
 import { machineMs } from "../../../base/process/clock.ts";
-import type { Parameters, Statement, StatementResult } from "../../service/node-service.ts";
+import type { Parameters, Replay, Statement, StatementResult } from "../../service/node-service.ts";
 import { failedResult, type PlainResult, withoutSigns } from "../../service/result.ts";
 import { changedNothing, sqlFailure } from "../../service/sql-failure.ts";
-import type { LocalTransaction, TakeRows } from "../../store/local/local-transaction.ts";
+import type { OpenTransaction, TakeRows } from "../../store/local/local-transaction.ts";
 import type { MemberOutcome } from "../../store/local/local-writer.ts";
 import { RepeatableFunctions } from "../../store/repeatable-functions.ts";
 import type { SqliteStore } from "../../store/sqlite-store.ts";
@@ -17,7 +17,10 @@ import type { CommittedGroup, CommittedVersion, GroupTransaction } from "../mess
 import type { Heads, OutcomeTable } from "./outcome-table.ts";
 import { keptSeconds } from "./packed-result.ts";
 import { refusals } from "../recovery.ts";
-import { ReplayRun } from "../../service/replay-run.ts";
+import type { KeptRehearsal } from "../precedence.ts";
+import { OpenLogs } from "./open-logs.ts";
+import { RowLocks } from "./row-locks.ts";
+import { ReplayRun, rehearsed } from "../../service/replay-run.ts";
 import { requestFingerprint } from "../../service/request-fingerprint.ts";
 
 export interface GroupAnswer {
@@ -37,7 +40,26 @@ interface Attempt {
   idle: boolean;
   /** Set if the transaction has a log, or is rehearsed. */
   replay?: ReplayRun;
+  locks?: RowLocks | undefined;
 }
+
+/** A rehearsal whose SQLite transaction is still open. */
+interface Kept extends KeptRehearsal {
+  readonly transaction: OpenTransaction;
+  readonly locks: RowLocks;
+  /** That of its last statement, which no other statement has. */
+  readonly seed: string | undefined;
+}
+
+const incomplete = new OpError("INCOMPLETE", "the writer lacks logs or locks");
+const nothingRan = {
+  end: "failed",
+  results: [],
+  records: [],
+  moreKeys: [],
+  replayMs: 0,
+  isIncomplete: true,
+} as const;
 
 /** All clients share one connection, where these functions would reveal another token's writes. */
 const asksConnection = /\b(?:last_insert_rowid|changes)\b/i;
@@ -52,6 +74,8 @@ export class GroupRunner {
   readonly #outcomes: OutcomeTable;
   readonly #begins: (group: number, member: number) => void;
   readonly #limits = new WriteLimits();
+  #logs = new OpenLogs();
+  #kept: Kept | null = null;
   #lastGroup = 0;
   /** Null until a statement has to repeat. */
   #functions: RepeatableFunctions | null = null;
@@ -85,16 +109,33 @@ export class GroupRunner {
     this.#withdrawn.set(group, (this.#withdrawn.get(group) ?? new Set<number>()).add(member));
   }
 
+  get kept(): KeptRehearsal | null {
+    return this.#kept;
+  }
+
+  /** Rolls back the rehearsal that was kept open, if any. Call before any other use of the store. */
+  endRehearsal(): void {
+    this.#store.endRehearsal();
+    this.#kept = null;
+  }
+
+  /** Frees what is kept for open transactions. They send it again if they go on. */
+  shrink(): void {
+    this.endRehearsal();
+    this.#logs = new OpenLogs();
+  }
+
   /** Runs transactions one after another and commits them together. */
   run(wallMs: number, group: number, members: readonly GroupTransaction[]): GroupAnswer {
     this.#lastGroup = group;
     const attempts: Attempt[] = members.map((member, index) => {
       return { member, index, beganMs: machineMs(), statement: 0, result: null, idle: false };
     });
-    const runs = attempts.map((attempt) => (transaction: LocalTransaction): void => {
-      this.#runMember(group, attempt, transaction);
-    });
-    const outcomes = this.#store.commitGroup(wallMs, runs);
+    const costMs = members.length === 1 ? (members[0]?.replay?.locking?.costMs ?? null) : null;
+    const outcomes =
+      costMs === null
+        ? this.#commit(wallMs, group, attempts)
+        : [this.#rehearse(group, attempts[0] as Attempt, costMs)];
     assert(outcomes.length === members.length, "each member of a group has one outcome");
     this.#withdrawn.delete(group);
     const answer: GroupAnswer = { committed: [], results: [] };
@@ -108,7 +149,39 @@ export class GroupRunner {
     return answer;
   }
 
-  #runMember(group: number, attempt: Attempt, transaction: LocalTransaction): void {
+  #commit(wallMs: number, group: number, attempts: readonly Attempt[]): readonly MemberOutcome[] {
+    this.endRehearsal();
+    const runs = attempts.map((attempt) => (transaction: OpenTransaction): void => {
+      this.#runMember(group, attempt, transaction);
+      if (attempt.member.replay?.commits === false && !attempt.idle) throw rehearsed;
+    });
+    return this.#store.commitGroup(wallMs, runs);
+  }
+
+  /** Runs a rehearsal and keeps it open. If it continues the one that is open, its log need not run. */
+  #rehearse(group: number, attempt: Attempt, costMs: number): MemberOutcome {
+    const { replay, statements } = attempt.member;
+    assert(replay?.commits === false, "a transaction that is kept open never commits");
+    const continues = this.#kept?.seed === replay.log.at(-1)?.seed;
+    if (!continues || statements.some(([sql]) => asksConnection.test(sql))) this.endRehearsal();
+    const { code, message: error } = rehearsed;
+    let next: Kept | null = null;
+    try {
+      const failure = this.#store.rehearse((open) => {
+        const transaction = this.#kept?.transaction ?? open();
+        this.#runMember(group, attempt, transaction);
+        const { locks } = attempt;
+        const seed = attempt.replay?.report(code, false).records.at(-1)?.seed;
+        if (locks && seed) next = { transaction, locks, seed, costMs, answeredMs: machineMs() };
+      });
+      return failure ?? { type: "failed", code, error };
+    } finally {
+      this.#kept = next;
+      if (next === null) this.endRehearsal();
+    }
+  }
+
+  #runMember(group: number, attempt: Attempt, transaction: OpenTransaction): void {
     const { member, index } = attempt;
     // Report progress before reading the clock. A parent that sees no such report after the deadline then knows that
     // the transaction will not start.
@@ -145,9 +218,9 @@ export class GroupRunner {
       this.#store.engine.checkSize = (bytes) => this.#limits.charge(now, limit, bytes);
     }
     const heads = this.#heads;
-    if (statements.some(asksCounts) || member.replay?.log.some(asksCounts) === true)
-      this.#store.engine.db.exec(resetCounts);
+    if (statements.some(asksCounts)) this.#store.engine.db.exec(resetCounts);
     const results = this.#runStatements(statements, attempt, transaction);
+    if (member.replay?.commits === false) return;
     const seconds = keptSeconds(machineMs() - now);
     const result = { type: "committed", version: null, results, seconds } as const;
     attempt.result = result;
@@ -169,7 +242,7 @@ export class GroupRunner {
   #runStatements(
     statements: readonly Statement[],
     attempt: Attempt,
-    transaction: LocalTransaction,
+    transaction: OpenTransaction,
   ): StatementResult[] {
     const { replay, mustChange } = attempt.member;
     const execute = ({ sql, parameters }: Statement): StatementResult => {
@@ -193,11 +266,28 @@ export class GroupRunner {
       });
     }
     const { db, keys } = this.#store.engine;
-    const repeats = replay.log.length > 0 || !replay.commits;
+    const log = this.#logToRun(attempt, replay, transaction);
+    if (log.some(asksCounts)) db.exec(resetCounts);
+    const repeats = log.length > 0 || !replay.commits;
     const functions = repeats ? (this.#functions ??= new RepeatableFunctions(db)) : null;
-    functions?.prepare([...replay.log, ...statements]);
-    attempt.replay = new ReplayRun(replay, keys);
+    functions?.prepare([...log, ...statements]);
+    attempt.replay = new ReplayRun({ ...replay, log }, keys, attempt.locks);
     return attempt.replay.run(statements, functions, execute);
+  }
+
+  /** Also gives the attempt its locks. */
+  #logToRun(attempt: Attempt, replay: Replay, transaction: OpenTransaction): Replay["log"] {
+    const { log, locking, commits } = replay;
+    if (locking === undefined) return log;
+    const own = this.#logs.follow(locking, log);
+    if (own === null) throw incomplete;
+    if (this.#kept === null) {
+      attempt.locks = new RowLocks(this.#store.engine, transaction, own, { locking, commits });
+      return own.statements;
+    }
+    attempt.locks = this.#kept.locks;
+    attempt.locks.resume(locking);
+    return [];
   }
 
   #resultOf(attempt: Attempt, outcome: MemberOutcome): PlainResult {
@@ -206,7 +296,9 @@ export class GroupRunner {
     if (outcome.type === "failed") {
       const { code, error: message, hint = null } = outcome;
       const error = sqlFailure({ code, message, hint });
-      const replay = attempt.replay?.report(code, error.code === "sql");
+      if (idle && code === rehearsed.code) return result as PlainResult;
+      const replay =
+        code === incomplete.code ? nothingRan : attempt.replay?.report(code, error.code === "sql");
       if (replay === undefined) return failedResult(statement, error, seconds);
       return { type: "failed", statement: replay.results.length, error, seconds, replay };
     }
@@ -228,7 +320,7 @@ export class GroupRunner {
 
 /** Parameters that do not fit the statement are the client's error, as a misspelt column is. */
 function runBound(
-  transaction: LocalTransaction,
+  transaction: OpenTransaction,
   sql: string,
   parameters: Parameters,
   take: TakeRows,

@@ -19,6 +19,7 @@ import { Scheduler } from "./scheduler.ts";
 
 const server = new StoreServer();
 const turns = new Scheduler();
+turns.kept = () => server.kept;
 let isOpenToClients = false;
 const pipe: ParentPipe<StoreCommand> = new ParentPipe((command) =>
   turns.add("node", () => {

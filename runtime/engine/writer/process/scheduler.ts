@@ -3,6 +3,7 @@
  * bounded time. Tasks run one at a time, and new messages are read between them.
  */
 import { machineMs } from "../../../base/process/clock.ts";
+import { type KeptRehearsal, yieldsAtMs } from "../precedence.ts";
 
 /** The longest that the node's commands wait behind client transactions. */
 const maxNodeWaitMs = 20;
@@ -17,12 +18,15 @@ interface Task {
 type Schedule = (turn: () => void) => void;
 
 export class Scheduler {
+  /** The rehearsal that the node's next command would undo. */
+  kept: () => KeptRehearsal | null = () => null;
   readonly #clients: Task[] = [];
   readonly #node: Task[] = [];
   readonly #now: () => number;
   readonly #atOnce: Schedule;
   readonly #soon: Schedule;
   #scheduled = false;
+  #timer: NodeJS.Timeout | undefined;
 
   /**
    * @param atOnce calls back right after the current read from a connection
@@ -49,13 +53,21 @@ export class Scheduler {
     when(() => {
       this.#scheduled = false;
       const task = this.#next();
+      if (task === undefined) return;
       if (this.#clients.length + this.#node.length > 0) this.#schedule(this.#soon);
-      task?.run();
+      task.run();
     });
   }
 
   #next(): Task | undefined {
     const [first] = this.#node;
+    const kept = this.kept();
+    const waitMs = first && kept ? yieldsAtMs(kept, first.sinceMs) - this.#now() : 0;
+    if (waitMs > 0) {
+      clearTimeout(this.#timer);
+      this.#timer = setTimeout(() => this.#schedule(this.#soon), waitMs);
+      return this.#clients.shift();
+    }
     const overdue = first !== undefined && this.#now() - first.sinceMs > maxNodeWaitMs;
     return overdue || this.#clients.length === 0 ? this.#node.shift() : this.#clients.shift();
   }

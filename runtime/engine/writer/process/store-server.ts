@@ -34,6 +34,7 @@ import { CommandRefusedError } from "./command-refusals.ts";
 import type { UpgradeCopy } from "../../store/copies/upgrade-copy.ts";
 import type { SqliteStore } from "../../store/sqlite-store.ts";
 import type { SqliteStoreOptions } from "../../store/store-options.ts";
+import type { KeptRehearsal } from "../precedence.ts";
 import { ProgressWriter } from "../progress.ts";
 import { thresholds } from "../../../base/process/thresholds.ts";
 import { classOfCode } from "../../../base/sqlite/error-class.ts";
@@ -48,6 +49,8 @@ export interface GroupDone {
 const lockPollMs = 20;
 /** How often the store checks whether another program has written a local table that has listeners. */
 const outsideWritesMs = 250;
+/** A rehearsal holds the file's lock, which another program may need, so it is kept no longer for an idle client. */
+const keptIdleMs = 250;
 const hourMs = 3_600_000;
 /** The first scrub starts this long after startup, when a node has usually caught up. */
 const scrubFirstMs = 600_000;
@@ -63,11 +66,13 @@ export class StoreServer {
   /** The mode of the database file at the last check. */
   #mode: number | undefined;
   #reports: ChangeReports | null = null;
+  #idle: NodeJS.Timeout | undefined;
   #outsideWrites: NodeJS.Timeout | undefined;
 
   carryOut(command: StoreCommand): StoreAnswer {
     try {
       this.#progress?.atJob();
+      this.#endRehearsal();
       return this.#dispatch(command);
     } catch (error) {
       return this.#failed(error);
@@ -96,12 +101,22 @@ export class StoreServer {
   runGroup({ group, members }: GroupCommand): GroupDone {
     try {
       const { results, committed } = this.#opened().groups.run(Date.now(), group, members);
+      if (this.kept !== null)
+        (this.#idle ??= setTimeout(() => this.#endRehearsal(), keptIdleMs).unref()).refresh();
       // A client's commit is reported before it is answered.
       this.#reports?.flush();
       return { answer: { type: "group", results }, committed };
     } catch (error) {
       return { answer: this.#failed(error), committed: [] };
     }
+  }
+
+  get kept(): KeptRehearsal | null {
+    return this.#store?.groups.kept ?? null;
+  }
+
+  #endRehearsal(): void {
+    this.#store?.groups.endRehearsal();
   }
 
   /** Reports SQLite's errors about the file as store errors, wherever they were thrown. */
@@ -125,6 +140,7 @@ export class StoreServer {
 
   /** Reports only the requested tables from now on: first null, then the changes, each with the new versions. */
   listen(order: ListenOrder | null, onChanges: ReportChanges): void {
+    this.#endRehearsal();
     this.#reports ??= new ChangeReports(onChanges);
     listenTo(this.#opened().sqlite, order, this.#reports);
     clearInterval(this.#outsideWrites);
@@ -133,6 +149,8 @@ export class StoreServer {
   }
 
   #noticeOutsideWrites(): void {
+    // No other program can write meanwhile, and earlier writes are noticed afterwards.
+    if (this.kept !== null) return;
     try {
       this.#store?.sqlite.engine.changes.noticeOutsideWrites();
     } catch (error) {
@@ -143,6 +161,7 @@ export class StoreServer {
 
   /** Frees caches. */
   shrink(): void {
+    this.#store?.groups.shrink();
     this.#store?.maintenance.shrink();
   }
 

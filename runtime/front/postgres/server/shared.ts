@@ -3,6 +3,7 @@ import { randomInt } from "node:crypto";
 import { Backlogs, InputBudget } from "../../common/client-memory.ts";
 import type { FrontContext } from "../../common/front-end.ts";
 import type { ClientService } from "../../../engine/service/client-service.ts";
+import { type LockOwner, LockTable } from "../../../engine/service/locks.ts";
 import { PgCatalog } from "../system-catalogs/catalog.ts";
 import { PgError, toPgError } from "../errors.ts";
 import { Offload } from "../offload/offload.ts";
@@ -40,6 +41,7 @@ export class Shared {
   readonly offload: Offload;
   readonly logins = new LoginLimit();
   readonly channels = new Channels();
+  readonly advisoryLocks = new LockTable<LockOwner>();
   /** By process ID. */
   readonly sessions = new Map<
     number,

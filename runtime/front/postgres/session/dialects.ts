@@ -90,7 +90,6 @@ async function planOf(
           })),
     table: null,
     locks: [],
-    skipsLocked: false,
     bind: (values) => ({ sql, parameters: values.slice(0, count) }),
   };
 }

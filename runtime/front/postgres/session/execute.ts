@@ -1,6 +1,6 @@
 /** Executes a portal: a query, a query of the system catalogs, COPY, or a command that the session carries out itself. */
 import type { Value } from "../../../../core/crdt/value.ts";
-import { PgError, notSupported } from "../errors.ts";
+import { PgError } from "../errors.ts";
 import type { Command, Query } from "../sql/statement.ts";
 import { plain } from "../wire/outbox.ts";
 import { copyIn, copyOut } from "./copy.ts";
@@ -56,12 +56,6 @@ export async function execute(
 function checked(session: SessionState, query: Query): Query {
   if (query.verb !== "SELECT") session.checkWritable(query.verb);
   else if (query.locks.length > 0) session.checkWritable("SELECT FOR UPDATE");
-  if (query.skipsLocked && session.transaction.isBlock) {
-    throw notSupported(
-      "SKIP LOCKED is not supported inside a transaction block",
-      "Claim the row with a single UPDATE … RETURNING, outside a block.",
-    );
-  }
   return query;
 }
 
@@ -174,6 +168,7 @@ async function carryOut(session: SessionState, command: Other): Promise<string> 
         throw new PgError("25001", "DISCARD ALL cannot run inside a transaction block");
       session.closePortals();
       statements.clear();
+      transaction.advisory.unlockAll();
       listening.stop(null);
       settings.resetAll();
       return command.tag;

@@ -98,7 +98,8 @@ export class Pipeline {
     let isCommitted = false;
     connection.flush();
     try {
-      const options = { timeoutMs, locks, signal: interrupt.arm(null) };
+      const lockTimeoutMs = this.#session.settings.milliseconds("lock_timeout");
+      const options = { timeoutMs, lockTimeoutMs, locks, signal: interrupt.arm(null) };
       this.isCommitting = isLast;
       const { results, error } = await transaction.run(statements, options, isLast);
       this.isCommitting = false;

@@ -1,4 +1,5 @@
 /** Runs a portal's query: a plain read goes to a reader at once, and anything else to the writer, by the pipeline. */
+import type { Value } from "../../../../core/crdt/value.ts";
 import { afterwards } from "../../../engine/service/permissions.ts";
 import { sizeOfStatements } from "../../../engine/service/query-rules.ts";
 import { notSupported } from "../errors.ts";
@@ -33,10 +34,11 @@ export async function runQuery(
 ): Promise<void> {
   const { pipeline, transaction, interrupt, connection } = session;
   const { verb, locks, columns } = query;
+  const values = query.advisory ? await withAdvisory(session, query, portal.values) : portal.values;
   if (verb !== "SELECT" || locks.length > 0 || !pipeline.isEmpty || transaction.isLogging) {
     pipeline.add({
       locks,
-      statements: () => afterwards(bindQuery(session, query, portal.values), (one) => [one]),
+      statements: () => afterwards(bindQuery(session, query, values), (one) => [one]),
       reply: ([result]) => {
         const tag = `${verb === "INSERT" ? "INSERT 0" : verb} ${result?.rowsAffected}`;
         const rows = columns === null ? [] : (result?.answer?.rows ?? []);
@@ -47,7 +49,7 @@ export async function runQuery(
     });
     return query.setsStyle ? pipeline.settle(false) : undefined;
   }
-  const bound = bindQuery(session, query, portal.values);
+  const bound = bindQuery(session, query, values);
   const statement = bound instanceof Promise ? await bound : bound;
   checkSize(sizeOfStatements([statement]), session.shared.maxExpandedBytes);
   transaction.hasQueried = true;
@@ -72,4 +74,22 @@ export async function runQuery(
     session.keepOpen(portal);
   }
   await send();
+}
+
+/** Makes the query's calls of advisory lock functions. @returns the parameters, followed by their results */
+async function withAdvisory(
+  session: SessionState,
+  query: Query,
+  parameters: readonly Value[],
+): Promise<Value[]> {
+  const { pipeline, transaction, interrupt, connection, settings } = session;
+  await pipeline.settle(false);
+  const signal = interrupt.arm(session.timeoutMs);
+  if (connection.isClosed) interrupt.raise("a lost connection");
+  const values = [...parameters];
+  for (const call of query.advisory?.(parameters, session) ?? [])
+    values.push(
+      await transaction.advisory.call(call, settings.milliseconds("lock_timeout"), signal),
+    );
+  return values;
 }

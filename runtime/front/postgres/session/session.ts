@@ -81,6 +81,7 @@ export class Session {
       right.release();
       state.pipeline.clear();
       state.transaction.rollback();
+      state.transaction.advisory.unlockAll();
       state.closePortals();
       state.statements.clear();
       state.listening.stop(null);

@@ -8,6 +8,7 @@ import type { Shared } from "../server/shared.ts";
 import type { SessionFacts } from "../sql/statement.ts";
 import type { Who } from "../system-catalogs/messages.ts";
 import type { Connection } from "../wire/connection.ts";
+import { AdvisoryLocks } from "./advisory-locks.ts";
 import { checkNotification, Listening } from "./channels.ts";
 import { Interrupt } from "./interrupt.ts";
 import { Pipeline } from "./pipeline.ts";
@@ -60,6 +61,7 @@ export class SessionState implements SessionFacts {
       this.settings,
       (isCommitted) => this.#endPortals(isCommitted),
       this.holder("notifications and savepoints"),
+      new AdvisoryLocks(shared.advisoryLocks, (message) => this.warn("01000", message)),
     );
     this.pipeline = new Pipeline(this);
     this.listening = new Listening(channels, connection, service, caller);

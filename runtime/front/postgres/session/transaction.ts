@@ -16,6 +16,7 @@ import type { Caller } from "../../../engine/service/permissions.ts";
 import { PgError } from "../errors.ts";
 import { bytesIn } from "../offload/jobs.ts";
 import type { TransactionModes } from "../sql/statement.ts";
+import type { AdvisoryLocks } from "./advisory-locks.ts";
 import type { Changes, Settings } from "./settings.ts";
 
 const maxSavepoints = 10_000;
@@ -24,6 +25,7 @@ const maxActions = 10_000;
 interface Savepoint {
   readonly name: string;
   readonly position: number;
+  readonly advisory: number;
   readonly changes: Changes;
   readonly actions: number;
   readonly bytes: number;
@@ -38,6 +40,7 @@ export class Transaction {
   startedMs = 0;
   /** Whether a query has run, which fixes the isolation level. */
   hasQueried = false;
+  readonly advisory: AdvisoryLocks;
   readonly #service: ClientService;
   readonly #caller: Caller;
   readonly #settings: Settings;
@@ -57,7 +60,9 @@ export class Transaction {
     settings: Settings,
     ended: (isCommitted: boolean) => void,
     hold: (bytes: number) => void,
+    advisory: AdvisoryLocks,
   ) {
+    this.advisory = advisory;
     this.#hold = hold;
     this.#service = service;
     this.#caller = caller;
@@ -88,7 +93,10 @@ export class Transaction {
   get #statements(): OpenTransaction {
     this.hasQueried = true;
     const modes = { isolation: this.#isolation, readOnly: this.isReadOnly, timeMs: this.startedMs };
-    return (this.#open ??= this.#service.begin(this.#caller, modes));
+    return (this.#open ??= this.#service.begin(this.#caller, {
+      ...modes,
+      owner: this.advisory.owner,
+    }));
   }
 
   /** Begins an implicit transaction if there is none. */
@@ -175,7 +183,10 @@ export class Transaction {
   fail(): void {
     if (!this.isBlock) return this.rollback();
     this.state = "failed";
-    if (this.#savepoints.length === 0) this.#dropStatements();
+    // What no rollback can keep is undone now, so that a deadlock ends without the client.
+    const last = this.#savepoints.at(-1);
+    if (last === undefined) this.#dropStatements();
+    else this.#undoAfter(last);
   }
 
   savepoint(name: string, portal: number): void {
@@ -189,6 +200,7 @@ export class Transaction {
     this.#savepoints.push({
       name,
       position,
+      advisory: this.advisory.position,
       changes,
       actions: this.#actions.length,
       bytes: this.#bytes,
@@ -203,8 +215,9 @@ export class Transaction {
   /** @returns the number of the last portal that survives */
   rollbackTo(name: string): number {
     this.#savepoints.length = this.#indexOf(name) + 1;
-    const { position, changes, actions, bytes, portal } = this.#savepoints.at(-1) as Savepoint;
-    this.#statements.rollbackTo(position);
+    const savepoint = this.#savepoints.at(-1) as Savepoint;
+    const { changes, actions, bytes, portal } = savepoint;
+    this.#undoAfter(savepoint);
     this.#settings.changes = changes;
     this.#actions.length = actions;
     this.#resize(bytes);
@@ -218,8 +231,14 @@ export class Transaction {
     return i;
   }
 
+  #undoAfter({ position, advisory }: Savepoint): void {
+    this.#open?.rollbackTo(position);
+    this.advisory.releaseFrom(advisory);
+  }
+
   #dropStatements(): void {
     this.#open?.rollback();
+    this.advisory.releaseFrom(0);
     this.#open = null;
   }
 

@@ -35,9 +35,9 @@ export class Context {
   /** That of the translation. Each execution has its own. */
   readonly allowance: Allowance;
   readonly locks = new Set<string>();
-  skipsLocked = false;
   style: StatementStyle = usualStyle;
   setsStyle = false;
+  readonly advisory: { readonly name: string; readonly key: readonly Getter[] }[] = [];
   /** Where in the text, in bytes, the innermost expression that failed is. */
   failedAt: number | undefined;
   /** Run at each execution, before the values are computed. */

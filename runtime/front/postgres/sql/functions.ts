@@ -8,6 +8,7 @@ import { applyBest, convert, type Overload, overload } from "./casts.ts";
 import { arrayFunction } from "./arrays.ts";
 import type { Context } from "./context.ts";
 import { buildArray, buildObject, jsonResult, toJson } from "./json.ts";
+import { advisoryCall, advisoryFunctions } from "./locking.ts";
 import type { SessionFacts } from "./statement.ts";
 import { unsupported } from "./tree.ts";
 import { type Expr, elementOf, list, numbers, shown, times, type Type } from "./typed.ts";
@@ -214,8 +215,6 @@ const table: Readonly<Record<string, readonly Overload[]>> = {
   current_database: [database],
   pg_backend_pid: [ofSession(": int4", (session) => session.processId)],
   pg_is_in_recovery: [overload(": bool", "(0)")],
-  // Pools call it to reset a connection. No advisory lock can be taken, so there is none to release.
-  pg_advisory_unlock_all: [overload(": void", "''")],
   current_setting: [ofSession("text: text", setting), ofSession("text bool: text", setting)],
   set_config: [
     ofSession("text text bool: text", (session, name, value, local) =>
@@ -284,6 +283,11 @@ export function scalarFunction(
   args: readonly Expr[],
   call: FuncCall,
 ): Expr {
+  if (advisoryFunctions.test(name)) {
+    const result = advisoryCall(context, name, args, call);
+    if (result === null) throw noFunction(name, args);
+    return result;
+  }
   if (!Object.hasOwn(table, name)) {
     const result = polymorphic(context, name, args);
     if (result !== null) return result;

@@ -6,7 +6,7 @@ import { argumentOf, settled, unified } from "./casts.ts";
 import type { Context } from "./context.ts";
 import { condition } from "./expressions.ts";
 import { derived, fromClause, renamed } from "./from.ts";
-
+import { LockingClauses } from "./locking.ts";
 import { distinctKey, keyOf } from "./operators.ts";
 import { pick, type Rows, type Scope } from "./scope.ts";
 import { bareName, refuseMany, targetNamed, targetsOf } from "./targets.ts";
@@ -260,7 +260,8 @@ function plain(scope: Scope, statement: SelectStmt): Rows {
     node === undefined
       ? ""
       : ` ${clause} ${scope.within(clause, () => condition(scope, clause, node))}`;
-  const where = filter("WHERE", whereClause);
+  const locking = new LockingClauses(scope, statement);
+  const where = locking.where(filter("WHERE", whereClause));
   const having = filter("HAVING", havingClause);
   const groups = groupClause.map((node) => {
     const name = bareName(node);
@@ -310,7 +311,7 @@ function plain(scope: Scope, statement: SelectStmt): Rows {
       );
     });
   }
-  lock(scope, statement);
+  rows = locking.around(rows);
   if (groups.length > 0 || scope.hasAggregate || havingClause)
     scope.grouping.check(groups, scope.ranges);
   if (groups.length > 0) return rows;
@@ -394,37 +395,6 @@ function distinctOn(
     return { name, value: at(first, isVolatile(value.sql) ? i : values.findIndex(isSame)) };
   });
   return ordered(scope, statement, { ...first, columns }, (node) => at(first, place(node)));
-}
-
-function lock(scope: Scope, { lockingClause = [], groupClause, distinctClause }: SelectStmt): void {
-  for (const node of lockingClause) {
-    const { lockedRels, waitPolicy } = open(
-      node,
-      "LockingClause",
-      "lockedRels strength waitPolicy",
-    );
-    if (scope.hasAggregate || groupClause || distinctClause) {
-      throw unsupported(
-        "FOR UPDATE with aggregates, GROUP BY or DISTINCT",
-        "Lock the rows in a subquery.",
-      );
-    }
-    const ranges =
-      lockedRels?.map((name) => scope.range(as(name, "RangeVar")?.relname ?? "")) ?? scope.ranges;
-    for (const { table } of ranges) {
-      if (table === undefined) continue;
-      // A lock keeps writers waiting, so it needs their right, as in PostgreSQL.
-      scope.context.rules.relation(table, "write");
-      scope.context.locks.add(table);
-    }
-    if (ranges.some(({ subquery }) => subquery)) {
-      throw unsupported(
-        "FOR UPDATE of a subquery",
-        "Put it inside the subquery, or use FOR UPDATE OF.",
-      );
-    }
-    scope.context.skipsLocked ||= waitPolicy === "LockWaitSkip";
-  }
 }
 
 /** Adds ORDER BY, LIMIT and OFFSET. @param other translates a sort key that names no result column */

@@ -125,6 +125,11 @@ export interface SessionFacts {
   notify(channel: string, payload: string): void;
 }
 
+export interface AdvisoryCall {
+  readonly name: string;
+  readonly key: readonly (number | bigint | null)[];
+}
+
 export interface Query {
   readonly kind: "query";
   /** Begins the command tag. All but SELECT write. */
@@ -141,10 +146,10 @@ export interface Query {
   readonly table: string | null;
   /** The tables of FOR UPDATE and FOR SHARE, in lower case. */
   readonly locks: readonly string[];
-  /** SKIP LOCKED, which must be refused inside a transaction block. */
-  readonly skipsLocked: boolean;
   /** It may change the style, so it must be bound before the next statement is translated. */
   readonly setsStyle?: boolean | undefined;
+  /** Its calls of advisory lock functions, if any. `bind` takes their results after the parameters. */
+  readonly advisory?: (values: readonly Value[], session: SessionFacts) => AdvisoryCall[];
   /** Absent if `bind` spends no allowance. */
   readonly origin?: Origin;
   /**

@@ -15,6 +15,7 @@ import { Context } from "./context.ts";
 import { copiedQuery, copyIn, copyOptions } from "./copy.ts";
 import { expression } from "./expressions.ts";
 import { withArrays } from "../types/enums.ts";
+import { advisoryCalls } from "./locking.ts";
 import { parse, positionOf } from "./parse.ts";
 import { cursorFor, explanationOf } from "./query-uses.ts";
 import { Relations, type Right } from "./relations.ts";
@@ -233,8 +234,8 @@ function queryOf(tree: Node, context: Context): Query {
     given: givenColumns(context),
     table,
     locks: [...context.locks],
-    skipsLocked: context.skipsLocked,
     setsStyle: context.setsStyle,
+    ...advisoryCalls(context),
     bind: (values, session, allowance = unlimited) => bind({ values, session, allowance }),
   };
 }

@@ -13,6 +13,7 @@ import { PgError } from "../errors.ts";
 import { assigned, settled } from "./casts.ts";
 import { condition } from "./expressions.ts";
 import { columnsOf, fromClause, relationOf } from "./from.ts";
+import { chosenRows } from "./locking.ts";
 import { columnNamed, type Relation, type RelationColumn } from "./relations.ts";
 import type { Range, Scope } from "./scope.ts";
 import { select, valuesLists, withClause } from "./select.ts";
@@ -232,7 +233,12 @@ function indexPart(relation: Relation, node: Node): string {
   return `${call}(${quoteName(columnNamed(relation, column).name)})`;
 }
 
-function assignments(scope: Scope, relation: Relation, items: readonly Node[] = []): string {
+function assignments(
+  scope: Scope,
+  relation: Relation,
+  items: readonly Node[] = [],
+  locking = (value: string) => value,
+): string {
   const targets = items.map((item) => open(item, "ResTarget", "name val"));
   const columns = distinctColumns(
     relation,
@@ -252,9 +258,12 @@ function assignments(scope: Scope, relation: Relation, items: readonly Node[] = 
     }
     return stored(scope, column, node);
   });
+  const first = columns.find(({ generated }) => !generated);
   const parts = respelled(scope.context, relation, columns, values).flatMap((value, i) => {
     const column = columns[i] as RelationColumn;
-    return column.generated ? [] : [`${quoteName(column.name)} = ${value}`];
+    return column.generated
+      ? []
+      : [`${quoteName(column.name)} = ${column === first ? locking(value) : value}`];
   });
   if (parts.length === 0) throw unsupported("setting only generated columns");
   return parts.join(", ");
@@ -267,8 +276,12 @@ export function update(statement: UpdateStmt, outer: Scope): Write {
   const scope = target.scope("UPDATE");
   const from = fromClause(scope, statement.fromClause);
   // PostgreSQL infers the types of parameters from WHERE first.
-  const filter = where(scope, statement.whereClause);
-  const set = assignments(scope, target.relation, statement.targetList);
+  const { where: filter, locking } = chosenRows(
+    target.relation,
+    "update",
+    where(scope, statement.whereClause),
+  );
+  const set = assignments(scope, target.relation, statement.targetList, locking);
   // With FROM, SQLite computes all new values first, so that subqueries do not see rows that are already changed.
   const tables = from ?? ((prefix + set).includes("SELECT ") ? "(SELECT 1)" : null);
   const rest = `${tables === null ? "" : ` FROM ${tables}`}${filter}`;
@@ -288,7 +301,7 @@ export function remove(statement: DeleteStmt, outer: Scope): Write {
   const filter = where(scope, statement.whereClause);
   const rest = using === null ? filter : ` WHERE EXISTS (SELECT 1 FROM ${using}${filter})`;
   return target.returning(
-    `${prefix}DELETE FROM ${target.sql}${rest}`,
+    `${prefix}DELETE FROM ${target.sql}${chosenRows(target.relation, "delete", rest).where}`,
     statement.returningClause,
     scope,
   );

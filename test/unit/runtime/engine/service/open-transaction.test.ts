@@ -6,8 +6,8 @@ import { createToken } from "../../../../../runtime/engine/rights/token.ts";
 import type { StatementResult } from "../../../../../runtime/engine/service/node-service.ts";
 import type { OpenTransaction } from "../../../../../runtime/engine/service/open-transaction.ts";
 import { operator } from "../../../../../runtime/engine/service/permissions.ts";
-import { TableTurns } from "../../../../../runtime/engine/service/table-turns.ts";
 import type { TransactionLimits } from "../../../../../runtime/engine/service/transaction-log.ts";
+import { OpenTransaction as StoreTransaction } from "../../../../../runtime/engine/store/local/local-transaction.ts";
 import { fullState, sql, storeMaker, sync } from "../store/stores.ts";
 import { commit, endOf, run, shown, statementsOf, WriterInProcess } from "./writer-in-process.ts";
 
@@ -21,12 +21,15 @@ function writerOf(schema: string, limits: Partial<TransactionLimits> = {}): Writ
   return writer;
 }
 
-const lock = (open: OpenTransaction, text: string, signal?: AbortSignal) =>
-  open.run(statementsOf([text]), { timeoutMs: null, locks: ["account"], signal });
+/** As SELECT … FOR UPDATE is translated. */
+function lock(open: OpenTransaction, id: number, signal?: AbortSignal) {
+  const text = `SELECT id FROM account WHERE id = ${id} AND pg_lock_row('x', 'account', id)`;
+  return open.run(statementsOf([text]), { timeoutMs: null, locks: ["account"], signal });
+}
 
 describe("isolation", () => {
-  test("interleaved transactions commit as shown or fail, and equal a serial run", async () => {
-    const writer = writerOf(accounts);
+  test.each([0, 16])("interleaved transactions commit as shown or fail, and equal a serial run (kept from %i)", async (keptFrom) => {
+    const writer = writerOf(accounts, { keptFrom });
     const model = new Database(":memory:").exec(accounts);
     const id = fc.integer({ min: 1, max: 3 });
     const statement = fc
@@ -97,60 +100,33 @@ describe("isolation", () => {
     expect(writer.store.sqlite.check()).toEqual([]);
   });
 
-  test.each([true, false])(
-    "eight connections that move money keep the sum (FOR UPDATE: %s)",
-    async (locks) => {
-      const writer = writerOf(accounts, { turnMs: 60_000, turnWaitMs: 60_000 });
-      await commit(writer.begin(), "INSERT INTO account VALUES (0, 500), (1, 500), (2, 500)");
-      const move = async (from: number, to: number, amount: number): Promise<string> => {
-        const open = writer.begin(locks ? "read committed" : "repeatable read");
-        for (const [key, change] of [
-          [from, -amount],
-          [to, amount],
-        ] as const) {
-          const query = `SELECT n FROM account WHERE id = ${key}`;
-          const read = await (locks ? lock(open, query) : run(open, query));
-          const n = Number(read.results[0]?.answer?.rows[0]?.[0]) + change;
-          const ran = read.error
-            ? read
-            : await run(open, ["UPDATE account SET n = ? WHERE id = ?", n, key]);
-          if (ran.error === null) continue;
-          open.rollback();
-          return endOf(ran);
-        }
-        return await commit(open);
-      };
-      const expected = [500, 500, 500];
-      const failures: string[] = [];
-      const connection = async (_: unknown, c: number): Promise<void> => {
-        for (let i = 0; i < 10; i++) {
-          const [from, to] = [(c + i) % 3, (c + i + 1 + (c % 2)) % 3];
-          for (let end; (end = await move(from, to, c + 1)) === "conflict"; ) failures.push(end);
-          expected[from] = (expected[from] as number) - c - 1;
-          expected[to] = (expected[to] as number) + c + 1;
-        }
-      };
-      await Promise.all(Array.from({ length: 8 }, connection));
-      expect(writer.rows("SELECT n FROM account ORDER BY id").flat()).toEqual(expected);
-      expect(failures.length === 0).toBe(locks);
-    },
-  );
-
-  test("READ COMMITTED checks reads only from the first write or lock", async () => {
+  test("at READ COMMITTED a write that takes no locks conflicts only with locked rows that were read", async () => {
     const writer = writerOf(accounts + notes);
-    const [early, late, locked] = [writer.begin(), writer.begin(), writer.begin()];
-    const [count, insert] = ["SELECT count(*) FROM account", "INSERT INTO note (body) VALUES ('')"];
-    await shown(early, count);
-    expect(early.isLogging).toBe(false);
-    await shown(early, count, insert);
-    await shown(late, insert, count);
-    await lock(locked, count);
-    await commit(writer.begin(), "INSERT INTO account VALUES (1, 1)");
-    expect([await commit(early), await commit(late), await commit(locked, insert)]).toEqual([
-      "ok",
-      "conflict",
-      "conflict",
-    ]);
+    await commit(writer.begin(), "INSERT INTO account VALUES (1, 0), (2, 0), (3, 0)");
+    const opens = [writer.begin(), writer.begin(), writer.begin(), writer.begin()] as const;
+    const [reading, blind, updating, locking] = opens;
+    const [sum, insert] = ["SELECT sum(n) FROM account", "INSERT INTO note (body) VALUES ('')"];
+    await shown(reading, sum);
+    expect(reading.isLogging).toBe(false);
+    await shown(reading, insert, sum);
+    await shown(blind, "UPDATE account SET n = n + 1 WHERE id = 1", "SELECT * FROM note");
+    await shown(updating, "UPDATE account SET n = n + 1 WHERE id = 2", sum);
+    await lock(locking, 3);
+    await shown(locking, sum, insert);
+    sql(writer.store.sqlite, "UPDATE account SET n = 10");
+    const ends = await Promise.all(opens.map((open) => commit(open)));
+    expect(ends).toEqual(["ok", "ok", "conflict", "conflict"]);
+    expect(writer.rows("SELECT n FROM account").flat()).toEqual([11, 10, 10]);
+  });
+
+  test("unique values are locked as their index compares them", async () => {
+    const writer = writerOf(`CREATE TABLE u (id INTEGER PRIMARY KEY, a TEXT COLLATE NOCASE UNIQUE, b TEXT);
+      CREATE UNIQUE INDEX initial ON u (substr(b, 1, 1) DESC) WHERE id < 5;`);
+    await shown(writer.begin(), "INSERT INTO u VALUES (1, 'a', 'bx'), (2, NULL, NULL)");
+    const ends: string[] = [];
+    for (const row of ["3, 'A', NULL", "3, NULL, 'by'", "3, NULL, NULL", "5, 'b', 'bx'"])
+      ends.push(endOf(await run(writer.begin(), `INSERT INTO u VALUES (${row})`)));
+    expect(ends).toEqual(["locked", "locked", "ok", "ok"]);
   });
 
   test("the stricter levels check a read that a rollback to a savepoint passed over", async () => {
@@ -339,7 +315,10 @@ describe("with other features", () => {
         "UPDATE own SET v = 2",
         "INSERT INTO near (v) VALUES (1)",
       ];
-      await shown(writer.begin(), ...writes);
+      const first = writer.begin();
+      await shown(first, ...writes);
+      for (let i = 0; i < 20; i++) await shown(first, ...writes);
+      first.rollback();
       await Promise.all(writes.map((write) => shown(writer.begin(), write)));
       expect([state(), reported, sqlite.check()]).toEqual([before, [], []]);
     },
@@ -348,8 +327,10 @@ describe("with other features", () => {
   test("a merge in between adds to a counter, and conflicts only with what was shown", async () => {
     const { writer, other } = await withRowAside();
     const [blind, reading, freeing] = [writer.begin(), writer.begin(), writer.begin()];
-    await shown(blind, "UPDATE hits SET n = n + 10");
-    await shown(reading, "UPDATE hits SET n = n + 1 RETURNING n");
+    sql(other, "INSERT INTO hits VALUES ('shop', 1)");
+    sync(other, writer.store.sqlite);
+    await shown(blind, "UPDATE hits SET n = n + 10 WHERE page = 'home'");
+    await shown(reading, "UPDATE hits SET n = n + 1 WHERE page = 'shop' RETURNING n");
     await shown(freeing, "UPDATE person SET email = 'y' WHERE id = (SELECT id FROM person)");
     sql(other, "UPDATE hits SET n = n + 100");
     sync(other, writer.store.sqlite);
@@ -358,7 +339,7 @@ describe("with other features", () => {
       "ok",
       "ok",
     ]);
-    expect(writer.rows("SELECT n, (SELECT count(*) FROM person) FROM hits")).toEqual([[111, 2]]);
+    expect(writer.rows("SELECT n, (SELECT count(*) FROM person) FROM hits")).toEqual([[111, 2], [101, 2]]);
     sync(writer.store.sqlite, other);
     expect(fullState(other)).toEqual(fullState(writer.store.sqlite));
   });
@@ -442,36 +423,47 @@ describe("limits", () => {
     },
   );
 
-  test("a wait for a turn can be cancelled, and ends without the turn in time", async () => {
-    const writer = writerOf(accounts, { turnMs: 60_000, turnWaitMs: 20 });
-    const [holder, query] = [writer.begin(), "SELECT * FROM account"];
-    await lock(holder, query);
-    const cancel = new AbortController();
-    const waiting = lock(writer.begin(), query, cancel.signal);
-    setImmediate(() => cancel.abort());
-    expect([endOf(await waiting), endOf(await lock(writer.begin(), query))]).toEqual([
-      "cancelled",
-      "ok",
-    ]);
-    holder.rollback();
+  test("a wait for a lock can be cancelled, and ends when the holder returns to a savepoint", async () => {
+    const writer = writerOf(accounts);
+    await commit(writer.begin(), "INSERT INTO account VALUES (1, 1)");
+    const [holder, cancel] = [writer.begin(), new AbortController()];
+    await lock(holder, 1);
+    writer.restart();
+    const waiting = [lock(writer.begin(), 1, cancel.signal), lock(writer.begin(), 1)];
+    expect(endOf(await run(writer.begin(), "DELETE FROM account"))).toBe("locked");
+    cancel.abort();
+    holder.rollbackTo(0);
+    expect((await Promise.all(waiting)).map(endOf)).toEqual(["cancelled", "ok"]);
   });
 
-  test("an idle owner loses its turn to the next in line", async () => {
-    vi.useFakeTimers();
-    onTestFinished(() => void vi.useRealTimers());
-    const turns = new TableTurns(1000);
-    const owners = [{}, {}, {}] as const;
-    const served: number[] = [];
-    const { signal } = new AbortController();
-    owners.forEach(
-      (owner, i) => void turns.take("t", owner, 5000, signal).then(() => served.push(i)),
-    );
-    await vi.advanceTimersByTimeAsync(1000);
-    turns.release("t", owners[0]);
-    await vi.advanceTimersByTimeAsync(1);
-    expect(served).toEqual([0, 1]);
-    turns.release("t", owners[1]);
-    await vi.advanceTimersByTimeAsync(1);
-    expect(served).toEqual([0, 1, 2]);
+  test("a statement that writes very many rows locks their table", async () => {
+    const writer = writerOf(accounts + notes);
+    const rows = "WITH RECURSIVE r (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM r LIMIT 100010)";
+    await shown(writer.begin(), `${rows} INSERT INTO account SELECT i, 0 FROM r`);
+    expect(endOf(await run(writer.begin(), "INSERT INTO account VALUES (0, 0)"))).toBe("locked");
+    expect(endOf(await run(writer.begin(), large))).toBe("ok");
+  });
+
+  test("a long transaction runs its log again only after other work, a savepoint or a restart", async () => {
+    const writer = writerOf(notes + accounts, { keptFrom: 0 });
+    const runs = vi.spyOn(StoreTransaction.prototype, "run");
+    onTestFinished(() => runs.mockRestore());
+    const open = writer.begin();
+    const keys: unknown[] = [];
+    const insert = async (): Promise<number> => {
+      runs.mockClear();
+      for (let i = 0; i < 100; i++)
+        keys.push(...(await shown(open, "INSERT INTO note (body) VALUES ('') RETURNING id")));
+      return runs.mock.calls.length;
+    };
+    expect([await insert(), await insert()]).toEqual([100, 100]);
+    await commit(writer.begin(), "INSERT INTO account SELECT 1, count(*) FROM note");
+    expect(await insert()).toBe(300);
+    open.rollbackTo((keys.length = 50));
+    expect(await insert()).toBe(150);
+    writer.restart();
+    expect([await insert(), await commit(open)]).toEqual([250, "ok"]);
+    expect(writer.rows("SELECT id FROM note")).toEqual(keys);
+    expect([writer.rows("SELECT n FROM account"), writer.store.sqlite.check()]).toEqual([[[0]], []]);
   });
 });

@@ -40,8 +40,9 @@ export function endOf({ error }: Ran): string {
   return error instanceof TransactionError ? error.reason : (error.sqlite ?? error.code);
 }
 
+/** A statement that would wait for a lock fails instead. */
 export const run = (open: OpenTransaction, ...given: Given[]): Promise<Ran> =>
-  open.run(statementsOf(given), { timeoutMs: null });
+  open.run(statementsOf(given), { timeoutMs: null, lockTimeoutMs: 0 });
 
 export const commit = async (open: OpenTransaction, ...given: Given[]): Promise<string> =>
   endOf(await open.commit(statementsOf(given), { timeoutMs: null }));
@@ -91,6 +92,7 @@ export class WriterInProcess {
   }
 
   rows(sql: string): unknown[][] {
+    this.store.groups.endRehearsal();
     return this.store.sqlite.engine.db.prepare(sql).raw().all() as unknown[][];
   }
 
@@ -100,12 +102,14 @@ export class WriterInProcess {
   }
 
   restart(): void {
+    this.store.groups.endRehearsal();
     this.store.sqlite.close();
     this.store = this.#open(null);
     this.#schema = this.#readSchema();
   }
 
   close(): void {
+    this.store.groups.endRehearsal();
     this.service.close();
     this.store.sqlite.close();
     rmSync(this.#folder, { recursive: true, force: true });

@@ -208,10 +208,10 @@ test("drivers' first queries are answered without the catalog", () => {
   ).toEqual([["PostgreSQL 19.0 (Patina)", "public", "app", 7, "2024-02-29 12:00:00"]]);
   expect(
     rows(
-      "SELECT current_setting('jit'), set_config('jit', 'off', false), pg_notify('c', $1), pg_advisory_unlock_all()",
+      "SELECT current_setting('jit'), set_config('jit', 'off', false), pg_notify('c', $1)",
       ["x"],
     ),
-  ).toEqual([["on", "off", "", ""]]);
+  ).toEqual([["on", "off", ""]]);
   expect(calls).toEqual(["jit=off", "c!x"]);
   expect(rows("SELECT * FROM current_schema(), current_user, upper('a') WITH ORDINALITY")).toEqual([
     ["public", "app", "A", 1],
@@ -243,7 +243,7 @@ test.each([
   "SELECT format('%s', 1)",
   "SELECT sqlite_version()",
   "SELECT constructor()",
-  "SELECT pg_advisory_lock(1)",
+  "SELECT pg_advisory_lock(1) FROM users",
   "SELECT pg_notify('c', 'x') FROM users",
   "SELECT id INTO copy FROM users",
   "SELECT 1 FROM users GROUP BY ROLLUP (id)",

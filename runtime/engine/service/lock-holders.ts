@@ -1,0 +1,71 @@
+/**
+ * The open transactions that hold row locks. The writer checks locks against a copy, which each request brings up to
+ * date (`writer/process/open-logs.ts`). So a release needs no message, and a restart of the writer loses no lock.
+ */
+import type { LockOwner } from "./locks.ts";
+import type { Locking } from "./node-service.ts";
+import type { TransactionLog } from "./transaction-log.ts";
+
+export interface Holder {
+  readonly id: number;
+  readonly owner: LockOwner;
+  readonly log: TransactionLog;
+  /** Whether a request is under way, which may take locks that the log does not have yet. */
+  isRunning: boolean;
+  /** The number of the last request before it released a lock. */
+  releasedAt: number;
+}
+
+export class LockHolders {
+  readonly #holders = new Map<number, Holder>();
+  #ids = 0;
+  #requests = 0;
+  /** The number of the request that carries all locks, or will. */
+  #restoresAt = 0;
+
+  create(owner: LockOwner, log: TransactionLog): Holder {
+    return { id: ++this.#ids, owner, log, isRunning: false, releasedAt: 0 };
+  }
+
+  get isEmpty(): boolean {
+    return this.#holders.size === 0;
+  }
+
+  /** Call before a request that may take locks. */
+  add(holder: Holder): void {
+    this.#holders.set(holder.id, holder);
+    holder.isRunning = true;
+  }
+
+  /** Call when its log has become shorter, or a request's locks have not entered it. */
+  released(holder: Holder): void {
+    if (holder.log.entries.length === 0) this.#holders.delete(holder.id);
+    holder.releasedAt = this.#requests;
+    holder.owner.released();
+  }
+
+  /** What the next request tells the writer. */
+  next(): Pick<Locking, "request" | "holders"> {
+    const request = ++this.#requests;
+    const holders = [...this.#holders.values()].map(({ id, isRunning, log }) => {
+      const locks =
+        request === this.#restoresAt ? log.entries.map(({ logged }) => logged.locks ?? []) : null;
+      return { id, length: log.lockedLength, isRunning, locks };
+    });
+    return { request, holders };
+  }
+
+  /** Call if the writer lacked locks at this request. */
+  restore(request: number): void {
+    if (request >= this.#restoresAt) this.#restoresAt = this.#requests + 1;
+  }
+
+  /** Whom a blocked request must wait for: nobody, if one of them has released locks since it was sent. */
+  ownersOf(ids: readonly number[], request: number): LockOwner[] {
+    const owners = ids.flatMap((id) => {
+      const holder = this.#holders.get(id);
+      return holder !== undefined && holder.releasedAt < request ? [holder.owner] : [];
+    });
+    return owners.length === ids.length ? owners : [];
+  }
+}

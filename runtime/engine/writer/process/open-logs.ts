@@ -1,0 +1,88 @@
+/** The writer's copy of the logs and locks of open transactions. The main thread has the originals. */
+import { LockTable } from "../../service/locks.ts";
+import type { Locking, LoggedStatement } from "../../service/node-service.ts";
+
+export class OpenLog {
+  readonly statements: LoggedStatement[] = [];
+  lockCount = 0;
+  readonly #id: number;
+  readonly #table: LockTable<number>;
+  /** By the position of the statement that took them. */
+  readonly #locks: (readonly string[] | undefined)[] = [];
+
+  constructor(id: number, table: LockTable<number>) {
+    this.#id = id;
+    this.#table = table;
+  }
+
+  /** For how many statements the locks are known. */
+  get length(): number {
+    return this.#locks.length;
+  }
+
+  blockers(lock: string): number[] {
+    return this.#table.blockers(lock, this.#id);
+  }
+
+  take(position: number, locks: readonly string[]): void {
+    if (position < this.length) return;
+    this.#locks[position] = locks;
+    this.lockCount += locks.length;
+    for (const lock of locks) this.#table.take(lock, this.#id);
+  }
+
+  releaseFrom(position: number): void {
+    for (const locks of this.#locks.splice(position)) {
+      this.lockCount -= locks?.length ?? 0;
+      for (const lock of locks ?? []) this.#table.release(lock, this.#id);
+    }
+  }
+}
+
+export class OpenLogs {
+  readonly #table = new LockTable<number>();
+  readonly #logs = new Map<number, OpenLog>();
+  #request = 0;
+  #isComplete = false;
+  /** Requests that were queued before this copy began may not list the locks that were granted last. */
+  #isRestored = false;
+
+  /**
+   * Brings the copy up to date with a request.
+   * @param tail the request's log, from `locking.from` on
+   * @returns the request's own log; null if something is missing, as after a restart
+   */
+  follow(locking: Locking, tail: readonly LoggedStatement[]): OpenLog | null {
+    const { id, from, request, holders } = locking;
+    // A request that was overtaken, or runs a second time, has an outdated list.
+    if (request > this.#request) {
+      this.#request = request;
+      this.#keepOnly(holders);
+    }
+    const own = this.#logs.get(id) ?? new OpenLog(id, this.#table);
+    if (!this.#isComplete || own.statements.length < from) return null;
+    own.statements.length = from;
+    for (const statement of tail) own.statements.push(statement);
+    own.releaseFrom(own.statements.length);
+    this.#logs.set(id, own);
+    return own;
+  }
+
+  #keepOnly(holders: Locking["holders"]): void {
+    const ended = new Map(this.#logs);
+    this.#isRestored ||= holders.some(({ locks }) => locks !== null);
+    this.#isComplete = this.#isRestored;
+    for (const { id, length, isRunning, locks } of holders) {
+      const log = this.#logs.get(id) ?? new OpenLog(id, this.#table);
+      this.#logs.set(id, log);
+      ended.delete(id);
+      locks?.forEach((taken, position) => log.take(position, taken));
+      if (!isRunning) log.releaseFrom(length);
+      this.#isComplete &&= log.length >= length;
+    }
+    for (const [id, log] of ended) {
+      log.releaseFrom(0);
+      this.#logs.delete(id);
+    }
+  }
+}

@@ -1,0 +1,143 @@
+/** The sessions of one node wait for each other's locks as in PostgreSQL. */
+import pg from "pg";
+import { beforeEach, expect, onTestFinished, test } from "vitest";
+import { sharedCluster } from "./shared-cluster.ts";
+
+const { ports } = await sharedCluster(1, false);
+
+/** Gives the last statement's rows as text, or the SQLSTATE. */
+async function session(first = "") {
+  const client = new pg.Client({ host: "127.0.0.1", port: ports.plain, user: "app" });
+  await client.connect();
+  onTestFinished(() => client.end());
+  await client.query(first);
+  const ask = (text: string, ...values: unknown[]): Promise<string> =>
+    client.query({ text, values, rowMode: "array" }).then(
+      (results) => [results].flat().at(-1)?.rows.join(" ") ?? "",
+      (error: pg.DatabaseError) => `ERROR ${error.code}`,
+    );
+  return Object.assign(ask, { end: () => client.end() });
+}
+
+const impatient = "SET lock_timeout = 1";
+const locked = "ERROR 55P03";
+const add = (id: number): string =>
+  `UPDATE accounts SET balance = balance + 1 WHERE id = ${id} RETURNING balance`;
+
+beforeEach(async () => {
+  await session(`DELETE FROM accounts; DELETE FROM books; DELETE FROM authors; DELETE FROM kv;
+    INSERT INTO accounts (id) VALUES (1), (2), (3); INSERT INTO authors (id, name) VALUES (1, 'Ann')`);
+});
+
+test("an advisory lock is counted, outlasts a rollback, and ends with its session", async () => {
+  const [a, b] = [await session("BEGIN"), await session()];
+  expect(await a("SELECT pg_advisory_lock($1), pg_try_advisory_lock($1)", 7)).toBe(",true");
+  expect(await a("ROLLBACK; SELECT pg_advisory_unlock(7)")).toBe("true");
+  expect(
+    await b("SELECT pg_try_advisory_lock(7), pg_advisory_unlock(7), pg_try_advisory_lock(0, 7)"),
+  ).toBe("false,false,true");
+  const waiting = b("SELECT pg_advisory_lock(7)");
+  await a.end();
+  expect(await waiting).toBe("");
+  await b("DISCARD ALL");
+  expect(await (await session())("SELECT pg_try_advisory_lock(7)")).toBe("true");
+});
+
+test("a transaction's advisory locks end with it, or with their savepoint", async () => {
+  const [a, b] = [await session("BEGIN"), await session(impatient)];
+  await a("SELECT pg_advisory_xact_lock_shared(1); SAVEPOINT s; SELECT pg_advisory_xact_lock(2)");
+  const tries =
+    "SELECT pg_try_advisory_xact_lock_shared(1), pg_try_advisory_xact_lock(1), pg_try_advisory_xact_lock(2)";
+  expect(await b("SELECT pg_advisory_lock(2)")).toBe(locked);
+  expect(await b(tries)).toBe("true,false,false");
+  await a("ROLLBACK TO s");
+  expect(await b(tries)).toBe("true,false,true");
+  await a("COMMIT");
+  expect(await b(tries)).toBe("true,true,true");
+});
+
+test.each([
+  "SELECT pg_try_advisory_lock('kv'::regclass::int, 7)",
+  "SELECT pg_try_advisory_lock(id) FROM accounts",
+  "SELECT CASE WHEN false THEN pg_try_advisory_lock(1) END",
+  "SELECT id FROM accounts OFFSET 1 FOR UPDATE SKIP LOCKED",
+])("refused: %s", async (text) => {
+  expect(await (await session())(text)).toBe("ERROR 0A000");
+});
+
+test.each([
+  ["SELECT 1 FROM accounts WHERE id = 1 FOR UPDATE", add(1), add(2)],
+  ["SELECT 1 FROM accounts ORDER BY balance, id DESC LIMIT 1 FOR UPDATE", add(3), add(1)],
+  ["SELECT 1 FROM accounts FOR SHARE", "DELETE FROM accounts", "SELECT FROM accounts FOR SHARE"],
+  ["UPDATE accounts SET balance = 0 WHERE id < 9", add(1), "INSERT INTO accounts VALUES (4, 4)"],
+  ["DELETE FROM accounts WHERE id > 2 OR id = 1", add(3), "INSERT INTO accounts VALUES (4, 4)"],
+  ["INSERT INTO kv VALUES ('a')", "INSERT INTO kv VALUES ('a')", "INSERT INTO kv VALUES ('b')"],
+  ["INSERT INTO books VALUES (1, 1, '')", "DELETE FROM authors", "UPDATE authors SET active = false"],
+])("%s holds up %s, but not %s", async (held, waits, passes) => {
+  const [a, b] = [await session(`BEGIN; ${held}`), await session(impatient)];
+  expect(await b(waits)).toBe(locked);
+  expect(await b(passes)).not.toMatch(/ERROR/);
+  expect(await a("INSERT INTO kv VALUES ('last'); COMMIT")).toBe("");
+  expect(await b(waits)).not.toBe(locked);
+});
+
+test("NOWAIT fails on a held row, also after the writer has restarted, and statement_timeout ends a wait", async () => {
+  const [a, b] = [await session(`BEGIN; ${add(1)}`), await session()];
+  const nowait = "SELECT id FROM accounts FOR UPDATE NOWAIT";
+  expect(await b(nowait)).toBe(locked);
+  const endless = `WITH RECURSIVE r (i) AS (SELECT 1 UNION ALL SELECT i FROM r) INSERT INTO accounts (id) SELECT count(*) FROM r`;
+  for (const text of [add(1), endless])
+    expect(await b(`SET statement_timeout = 300; ${text}`)).toBe("ERROR 57014");
+  expect([await b(nowait), await a("COMMIT"), await b(nowait)]).toEqual([locked, "", "1 2 3"]);
+});
+
+test("SKIP LOCKED gives each worker another job, which it keeps when an earlier one is free again", async () => {
+  const next = "SELECT id FROM accounts WHERE balance = 0 ORDER BY id LIMIT 1 FOR UPDATE SKIP LOCKED";
+  const claim = `UPDATE accounts SET balance = 5 WHERE id IN (${next}) RETURNING id`;
+  const [a, b, c] = [await session("BEGIN"), await session("BEGIN"), await session("BEGIN")];
+  expect([await a(next), await b(next), await c(claim)]).toEqual(["1", "2", "3"]);
+  expect(await (await session())(claim)).toBe("");
+  await a("ROLLBACK");
+  expect([await b(`${add(2)}; COMMIT`), await c("COMMIT")]).toEqual(["", ""]);
+  expect(await a("SELECT balance FROM accounts ORDER BY id")).toBe("0 1 5");
+});
+
+test.each([add(2), "SELECT pg_advisory_xact_lock(2)"])(
+  "a deadlock fails one of the two: %s",
+  async (other) => {
+    const [a, b] = [await session(`BEGIN; ${add(1)}`), await session(`BEGIN; ${other}`)];
+    const ends = await Promise.all([a(other), b(add(1))]);
+    expect(ends.filter((end) => end.startsWith("ERROR"))).toEqual(["ERROR 40P01"]);
+  },
+);
+
+test.each([
+  ["COMMIT", "ERROR 23505"],
+  ["ROLLBACK", "Bo"],
+])("a second insert of a unique value waits for the first's %s", async (end, expected) => {
+  const insert = "INSERT INTO authors (name) VALUES ('Bo') RETURNING name";
+  const [a, b] = [await session(`BEGIN; ${insert}`), await session("BEGIN")];
+  const second = b(insert);
+  expect(await (await session(impatient))(insert)).toBe(locked);
+  expect([await a(end), await second]).toEqual(["", expected]);
+});
+
+test("ordinary transactions do not fail, beside each other and beside single statements", async () => {
+  const work = ["INSERT INTO books (author_id, title) VALUES (1, '') RETURNING id", "SELECT count(*) FROM books", add(1), "SELECT sum(balance) FROM accounts"];
+  const balances = new Set<string>();
+  // The last client's transactions are long enough to be kept open.
+  const client = async (length: number): Promise<void> => {
+    const ask = await session();
+    for (let i = 1; i <= 20; i++) {
+      if (length > 0 && (i - 1) % length === 0) await ask("BEGIN");
+      for (const text of i % length === 0 ? [...work, "COMMIT"] : work) {
+        const answer = await ask(text);
+        expect(answer).not.toMatch(/ERROR/);
+        if (text === add(1)) balances.add(answer);
+      }
+    }
+  };
+  await Promise.all([0, 1, 1, 2, 10].map(client));
+  expect(balances.size).toBe(100);
+  expect(await (await session())("SELECT count(*) FROM books")).toBe("100");
+});
