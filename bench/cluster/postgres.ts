@@ -27,14 +27,19 @@ Needs pgbench. PostgreSQL (initdb, postgres) and corrosion are measured too if t
 const connections = 16;
 const rows = 1000;
 /** Counted in statements, because code is compiled by how often it runs. */
-const warmUp = { read: 25_000, insert: 5000 };
+const warmUp = { read: 25_000, insert: 5000, transaction: 500 };
 const idleClients = 500;
 const value = "x".repeat(64);
 const fill = `INSERT INTO bench (id, v) VALUES ${Array.from({ length: rows }, (_, i) => `(${i}, '${value}')`).join()}`;
+const anyRow = `\\set id random(0, ${rows - 1})`;
+const select = "SELECT id, v FROM bench WHERE id = :id;";
+// Each client's keys rise, as those over HTTP do.
+const insertNext = `\\set n :n + ${connections}\n\\set id :n + :client_id\nINSERT INTO bench (id, v) VALUES (:id, '${value}');`;
 const scripts = {
-  read: `\\set id random(0, ${rows - 1})\nSELECT id, v FROM bench WHERE id = :id;`,
-  // Each client's keys rise, as those over HTTP do.
-  insert: `\\set n :n + ${connections}\n\\set id :n + :client_id\nINSERT INTO bench (id, v) VALUES (:id, '${value}');`,
+  // These two have the statements of pgbench's select-only and simple-update, for a table that every server can create.
+  read: `${anyRow}\n${select}`,
+  transaction: `${anyRow}\nBEGIN;\nUPDATE bench SET v = :n WHERE id = :id;\n${select}\n${insertNext}\nCOMMIT;`,
+  insert: insertNext,
 };
 
 type Kind = keyof typeof scripts;
@@ -62,8 +67,8 @@ export async function run(args: readonly string[]): Promise<void> {
     const { figures, delays } = await patina(plan);
     if (has("initdb")) figures.push(await postgres(plan));
     if (has("corrosion")) figures.push(await corrosion(plan));
-    const head = ["", "reads a second", "CPU of a read", "inserts a second", "CPU of an insert"];
-    const table = formatTable([head, ...figures], ["left", "right", "right", "right", "right"]);
+    const head = ["", "reads a second", "CPU of a read", "inserts a second", "CPU of an insert", "transactions a second", "CPU of one"];
+    const table = formatTable([head, ...figures], head.map((_, i) => (i === 0 ? "left" : "right")));
     process.stdout.write(`${[...table, "", ...delays].join("\n")}\n`);
   } finally {
     for (const stop of plan.stops) await stop();
@@ -78,10 +83,12 @@ async function measure(
   pid: number,
   load: Load,
   { seconds }: Plan,
+  hasTransactions = true,
 ): Promise<string[]> {
   process.stderr.write(`${name}…\n`);
   const cells = [name];
-  for (const kind of ["read", "insert"] as const) {
+  for (const kind of ["read", "insert", "transaction"] as const) {
+    if (kind === "transaction" && !hasTransactions) return [...cells, "", ""];
     for (let count = 0; count < warmUp[kind]; ) count += await load(kind, (nextId += 1e7));
     const before = cpuOfTree(pid) + cpuOfEnded(pid);
     const count = await load(kind, (nextId += 1e7));
@@ -155,7 +162,7 @@ async function patina(plan: Plan): Promise<{ figures: string[][]; delays: string
   };
   const figures = [
     await measure("Patina, PostgreSQL's protocol", node.pid, pgbench(port, plan), plan),
-    await measure("Patina, HTTP", node.pid, http, plan),
+    await measure("Patina, HTTP", node.pid, http, plan, false),
   ];
   await node.end("SIGKILL");
   const pair = await start([port, otherPort]);
@@ -225,5 +232,5 @@ async function corrosion(plan: Plan): Promise<string[]> {
   const { pid, postgresPort, stop } = await startCorrosion(join(plan.dir, "corrosion"));
   plan.stops.push(stop);
   await prepare(postgresPort, fill);
-  return measure("Corrosion", pid, pgbench(postgresPort, plan), plan);
+  return measure("Corrosion", pid, pgbench(postgresPort, plan), plan, false);
 }

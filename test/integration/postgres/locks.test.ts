@@ -3,7 +3,7 @@ import pg from "pg";
 import { beforeEach, expect, onTestFinished, test } from "vitest";
 import { sharedCluster } from "./shared-cluster.ts";
 
-const { ports } = await sharedCluster(1, false);
+const { cluster, ports } = await sharedCluster(2, false);
 
 /** Gives the last statement's rows as text, or the SQLSTATE. */
 async function session(first = "") {
@@ -57,7 +57,6 @@ test("a transaction's advisory locks end with it, or with their savepoint", asyn
 });
 
 test.each([
-  "SELECT pg_try_advisory_lock('kv'::regclass::int, 7)",
   "SELECT pg_try_advisory_lock(id) FROM accounts",
   "SELECT CASE WHEN false THEN pg_try_advisory_lock(1) END",
   "SELECT id FROM accounts OFFSET 1 FOR UPDATE SKIP LOCKED",
@@ -140,4 +139,16 @@ test("ordinary transactions do not fail, beside each other and beside single sta
   await Promise.all([0, 1, 1, 2, 10].map(client));
   expect(balances.size).toBe(100);
   expect(await (await session())("SELECT count(*) FROM books")).toBe("100");
+});
+
+test("merges and other writes get past a long transaction that never pauses, and outlast its rollback", async () => {
+  const [long, other] = [await session("BEGIN"), await session()];
+  const insert = () => long("INSERT INTO books (title) VALUES (''); SELECT count(*) FROM kv");
+  for (let i = 0; i < 50; i++) await insert();
+  const writes = [0, 1].map((i) =>
+    cluster.node(i).transact([`INSERT INTO kv VALUES ('${i}', '')`]),
+  );
+  for (let seen = ""; seen !== "2"; ) expect((seen = await insert())).not.toMatch(/ERROR/);
+  await Promise.all([...writes, long("ROLLBACK")]);
+  expect(await other("SELECT count(*), (SELECT count(*) FROM books) FROM kv")).toBe("2,0");
 });

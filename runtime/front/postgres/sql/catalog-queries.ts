@@ -4,7 +4,6 @@ import { quoteText } from "../../../../core/sql/quoting.ts";
 import { isEnum } from "../../../base/sqlite/pg-values/enums.ts";
 import { withArrays } from "../types/enums.ts";
 import { type PgType, types } from "../types/types.ts";
-import { advisoryFunctions } from "./locking.ts";
 import type { Relations } from "./relations.ts";
 import type { Query } from "./statement.ts";
 import { builtInName, unsupported, walk } from "./tree.ts";
@@ -18,9 +17,7 @@ export function isCatalogQuery(tree: Node, relations: Relations): boolean {
   const tables: RangeVar[] = [];
   const common = new Set<unknown>();
   let [calls, writes] = [false, !("SelectStmt" in tree)];
-  let locks = false;
   walk(tree, (key, value) => {
-    locks ||= key === "funcname" && advisoryFunctions.test(builtInName(value as Node[]));
     if (key === "RangeVar" || key === "relation") tables.push(value as RangeVar);
     else if (key === "ctename") common.add(value);
     else if (key === "funcname") calls ||= catalogFunctions.test(builtInName(value as Node[]));
@@ -28,8 +25,6 @@ export function isCatalogQuery(tree: Node, relations: Relations): boolean {
       calls ||= /^(reg|oid$)/.test(builtInName((value as TypeName).names));
     else writes ||= /^(Insert|Update|Delete|Merge)Stmt$|^intoClause$/.test(key);
   });
-  // The catalogs have one session for all clients, so a lock taken there would exclude nobody.
-  if (locks) return false;
   const isSystem = ({ schemaname, relname = "" }: RangeVar): boolean =>
     schemaname === undefined
       ? relname.startsWith("pg_") && !relations.has(relname) && !common.has(relname)
