@@ -67,8 +67,19 @@ export async function run(args: readonly string[]): Promise<void> {
     const { figures, delays } = await patina(plan);
     if (has("initdb")) figures.push(await postgres(plan));
     if (has("corrosion")) figures.push(await corrosion(plan));
-    const head = ["", "reads a second", "CPU of a read", "inserts a second", "CPU of an insert", "transactions a second", "CPU of one"];
-    const table = formatTable([head, ...figures], head.map((_, i) => (i === 0 ? "left" : "right")));
+    const head = [
+      "",
+      "reads a second",
+      "CPU of a read",
+      "inserts a second",
+      "CPU of an insert",
+      "transactions a second",
+      "CPU of one",
+    ];
+    const table = formatTable(
+      [head, ...figures],
+      head.map((_, i) => (i === 0 ? "left" : "right")),
+    );
     process.stdout.write(`${[...table, "", ...delays].join("\n")}\n`);
   } finally {
     for (const stop of plan.stops) await stop();

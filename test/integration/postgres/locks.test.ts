@@ -71,7 +71,11 @@ test.each([
   ["UPDATE accounts SET balance = 0 WHERE id < 9", add(1), "INSERT INTO accounts VALUES (4, 4)"],
   ["DELETE FROM accounts WHERE id > 2 OR id = 1", add(3), "INSERT INTO accounts VALUES (4, 4)"],
   ["INSERT INTO kv VALUES ('a')", "INSERT INTO kv VALUES ('a')", "INSERT INTO kv VALUES ('b')"],
-  ["INSERT INTO books VALUES (1, 1, '')", "DELETE FROM authors", "UPDATE authors SET active = false"],
+  [
+    "INSERT INTO books VALUES (1, 1, '')",
+    "DELETE FROM authors",
+    "UPDATE authors SET active = false",
+  ],
 ])("%s holds up %s, but not %s", async (held, waits, passes) => {
   const [a, b] = [await session(`BEGIN; ${held}`), await session(impatient)];
   expect(await b(waits)).toBe(locked);
@@ -91,7 +95,8 @@ test("NOWAIT fails on a held row, also after the writer has restarted, and state
 });
 
 test("SKIP LOCKED gives each worker another job, which it keeps when an earlier one is free again", async () => {
-  const next = "SELECT id FROM accounts WHERE balance = 0 ORDER BY id LIMIT 1 FOR UPDATE SKIP LOCKED";
+  const next =
+    "SELECT id FROM accounts WHERE balance = 0 ORDER BY id LIMIT 1 FOR UPDATE SKIP LOCKED";
   const claim = `UPDATE accounts SET balance = 5 WHERE id IN (${next}) RETURNING id`;
   const [a, b, c] = [await session("BEGIN"), await session("BEGIN"), await session("BEGIN")];
   expect([await a(next), await b(next), await c(claim)]).toEqual(["1", "2", "3"]);
@@ -122,7 +127,12 @@ test.each([
 });
 
 test("ordinary transactions do not fail, beside each other and beside single statements", async () => {
-  const work = ["INSERT INTO books (author_id, title) VALUES (1, '') RETURNING id", "SELECT count(*) FROM books", add(1), "SELECT sum(balance) FROM accounts"];
+  const work = [
+    "INSERT INTO books (author_id, title) VALUES (1, '') RETURNING id",
+    "SELECT count(*) FROM books",
+    add(1),
+    "SELECT sum(balance) FROM accounts",
+  ];
   const balances = new Set<string>();
   // The last client's transactions are long enough to be kept open.
   const client = async (length: number): Promise<void> => {

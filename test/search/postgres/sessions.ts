@@ -55,7 +55,11 @@ const statement = fc
     ),
   );
 /** Session 0 sends no BEGIN. */
-const history = fc.array(fc.tuple(fc.nat(2), statement), { minLength: 1, maxLength: 80, size: "max" });
+const history = fc.array(fc.tuple(fc.nat(2), statement), {
+  minLength: 1,
+  maxLength: 80,
+  size: "max",
+});
 
 async function answer(client: pg.Client, text: string): Promise<string> {
   try {
@@ -107,7 +111,12 @@ try {
   await cluster.startAll();
   for (const client of [...theirs, ...ours]) await client.connect();
   await theirs[0]?.query(`CREATE SCHEMA ${space}; ${schema}`);
-  const options = { numRuns: Number(count), seed: Number(seed), unbiased: true, endOnFailure: true };
+  const options = {
+    numRuns: Number(count),
+    seed: Number(seed),
+    unbiased: true,
+    endOnFailure: true,
+  };
   await fc.assert(fc.asyncProperty(history, compare), options).finally(async () => {
     for (const client of theirs) await client.query("ROLLBACK; RESET lock_timeout");
     await theirs[0]?.query(`DROP SCHEMA ${space} CASCADE`);

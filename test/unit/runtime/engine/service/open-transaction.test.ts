@@ -28,77 +28,80 @@ function lock(open: OpenTransaction, id: number, signal?: AbortSignal) {
 }
 
 describe("isolation", () => {
-  test.each([0, 16])("interleaved transactions commit as shown or fail, and equal a serial run (kept from %i)", async (keptFrom) => {
-    const writer = writerOf(accounts, { keptFrom });
-    const model = new Database(":memory:").exec(accounts);
-    const id = fc.integer({ min: 1, max: 3 });
-    const statement = fc
-      .tuple(fc.nat(6), id, fc.nat(5))
-      .map(
-        ([kind, key, n]) =>
-          [
-            `SELECT n FROM account WHERE id = ${key}`,
-            "SELECT count(*), sum(n) FROM account",
-            `INSERT INTO account VALUES (${key}, ${n})`,
-            `UPDATE account SET n = n + ${n} WHERE id = ${key}`,
-            `UPDATE account SET n = n - ${n} WHERE id = ${key} RETURNING n`,
-            `UPDATE account SET n = (SELECT max(n) FROM account) WHERE id = ${key}`,
-            `DELETE FROM account WHERE id = ${key}`,
-          ][kind] as string,
+  test.each([0, 16])(
+    "interleaved transactions commit as shown or fail, and equal a serial run (kept from %i)",
+    async (keptFrom) => {
+      const writer = writerOf(accounts, { keptFrom });
+      const model = new Database(":memory:").exec(accounts);
+      const id = fc.integer({ min: 1, max: 3 });
+      const statement = fc
+        .tuple(fc.nat(6), id, fc.nat(5))
+        .map(
+          ([kind, key, n]) =>
+            [
+              `SELECT n FROM account WHERE id = ${key}`,
+              "SELECT count(*), sum(n) FROM account",
+              `INSERT INTO account VALUES (${key}, ${n})`,
+              `UPDATE account SET n = n + ${n} WHERE id = ${key}`,
+              `UPDATE account SET n = n - ${n} WHERE id = ${key} RETURNING n`,
+              `UPDATE account SET n = (SELECT max(n) FROM account) WHERE id = ${key}`,
+              `DELETE FROM account WHERE id = ${key}`,
+            ][kind] as string,
+        );
+      const action = fc.oneof(
+        { weight: 3, arbitrary: statement },
+        { weight: 2, arbitrary: fc.constantFrom("commit", "commit", "savepoint", "back") },
       );
-    const action = fc.oneof(
-      { weight: 3, arbitrary: statement },
-      { weight: 2, arbitrary: fc.constantFrom("commit", "commit", "savepoint", "back") },
-    );
-    // The clients that act in one round share a group.
-    const rounds = fc.array(
-      fc.array(fc.option(action, { freq: 3 }), { minLength: 3, maxLength: 3 }),
-      { minLength: 8, maxLength: 20 },
-    );
-    const ends = new Set<string>();
-    const fresh = () => ({
-      open: writer.begin("serializable"),
-      seen: [] as [string, StatementResult][],
-      saved: [0, 0],
-    });
-    const property = fc.asyncProperty(rounds, async (all) => {
-      const reset = ["DELETE FROM account", "INSERT INTO account VALUES (1, 4), (2, 4)"];
-      await commit(writer.begin(), ...reset);
-      model.exec(reset.join(";"));
-      const clients = [fresh(), fresh(), fresh()];
-      const act = async (what: string | null, i: number): Promise<void> => {
-        const client = clients[i] as ReturnType<typeof fresh>;
-        const { open, seen } = client;
-        if (what === "savepoint") client.saved = [open.savepoint(), seen.length];
-        else if (what === "back") {
-          open.rollbackTo(client.saved[0] as number);
-          seen.length = client.saved[1] as number;
-        } else if (what === "commit") {
-          const end = await commit(open);
-          ends.add(end);
-          clients[i] = fresh();
-          // A transaction that only reads has its place in the serial order at its last statement.
-          if (end !== "ok" || seen.every(([text]) => text.startsWith("SELECT"))) return;
-          for (const [text, { rowsAffected, answer }] of seen) {
-            const serial = model.prepare(text);
-            if (serial.reader) expect(serial.raw().all()).toEqual(answer?.rows);
-            else expect(serial.run().changes).toBe(rowsAffected);
+      // The clients that act in one round share a group.
+      const rounds = fc.array(
+        fc.array(fc.option(action, { freq: 3 }), { minLength: 3, maxLength: 3 }),
+        { minLength: 8, maxLength: 20 },
+      );
+      const ends = new Set<string>();
+      const fresh = () => ({
+        open: writer.begin("serializable"),
+        seen: [] as [string, StatementResult][],
+        saved: [0, 0],
+      });
+      const property = fc.asyncProperty(rounds, async (all) => {
+        const reset = ["DELETE FROM account", "INSERT INTO account VALUES (1, 4), (2, 4)"];
+        await commit(writer.begin(), ...reset);
+        model.exec(reset.join(";"));
+        const clients = [fresh(), fresh(), fresh()];
+        const act = async (what: string | null, i: number): Promise<void> => {
+          const client = clients[i] as ReturnType<typeof fresh>;
+          const { open, seen } = client;
+          if (what === "savepoint") client.saved = [open.savepoint(), seen.length];
+          else if (what === "back") {
+            open.rollbackTo(client.saved[0] as number);
+            seen.length = client.saved[1] as number;
+          } else if (what === "commit") {
+            const end = await commit(open);
+            ends.add(end);
+            clients[i] = fresh();
+            // A transaction that only reads has its place in the serial order at its last statement.
+            if (end !== "ok" || seen.every(([text]) => text.startsWith("SELECT"))) return;
+            for (const [text, { rowsAffected, answer }] of seen) {
+              const serial = model.prepare(text);
+              if (serial.reader) expect(serial.raw().all()).toEqual(answer?.rows);
+              else expect(serial.run().changes).toBe(rowsAffected);
+            }
+          } else if (what !== null) {
+            const ran = await run(open, what);
+            if (ran.error === null) seen.push([what, ran.results[0] as StatementResult]);
           }
-        } else if (what !== null) {
-          const ran = await run(open, what);
-          if (ran.error === null) seen.push([what, ran.results[0] as StatementResult]);
+        };
+        for (const round of [...all, ["commit", "commit", "commit"]]) {
+          await Promise.all(round.map(act));
+          const query = "SELECT * FROM account ORDER BY id";
+          expect(writer.rows(query)).toEqual(model.prepare(query).raw().all());
         }
-      };
-      for (const round of [...all, ["commit", "commit", "commit"]]) {
-        await Promise.all(round.map(act));
-        const query = "SELECT * FROM account ORDER BY id";
-        expect(writer.rows(query)).toEqual(model.prepare(query).raw().all());
-      }
-    });
-    await fc.assert(property, { numRuns: 60 });
-    expect(ends).toEqual(new Set(["ok", "conflict"]));
-    expect(writer.store.sqlite.check()).toEqual([]);
-  });
+      });
+      await fc.assert(property, { numRuns: 60 });
+      expect(ends).toEqual(new Set(["ok", "conflict"]));
+      expect(writer.store.sqlite.check()).toEqual([]);
+    },
+  );
 
   test("at READ COMMITTED a write that takes no locks conflicts only with locked rows that were read", async () => {
     const writer = writerOf(accounts + notes);
@@ -120,7 +123,8 @@ describe("isolation", () => {
   });
 
   test("unique values are locked as their index compares them", async () => {
-    const writer = writerOf(`CREATE TABLE u (id INTEGER PRIMARY KEY, a TEXT COLLATE NOCASE UNIQUE, b TEXT);
+    const writer =
+      writerOf(`CREATE TABLE u (id INTEGER PRIMARY KEY, a TEXT COLLATE NOCASE UNIQUE, b TEXT);
       CREATE UNIQUE INDEX initial ON u (substr(b, 1, 1) DESC) WHERE id < 5;`);
     await shown(writer.begin(), "INSERT INTO u VALUES (1, 'a', 'bx'), (2, NULL, NULL)");
     const ends: string[] = [];
@@ -339,7 +343,10 @@ describe("with other features", () => {
       "ok",
       "ok",
     ]);
-    expect(writer.rows("SELECT n, (SELECT count(*) FROM person) FROM hits")).toEqual([[111, 2], [101, 2]]);
+    expect(writer.rows("SELECT n, (SELECT count(*) FROM person) FROM hits")).toEqual([
+      [111, 2],
+      [101, 2],
+    ]);
     sync(writer.store.sqlite, other);
     expect(fullState(other)).toEqual(fullState(writer.store.sqlite));
   });
@@ -464,6 +471,9 @@ describe("limits", () => {
     writer.restart();
     expect([await insert(), await commit(open)]).toEqual([250, "ok"]);
     expect(writer.rows("SELECT id FROM note")).toEqual(keys);
-    expect([writer.rows("SELECT n FROM account"), writer.store.sqlite.check()]).toEqual([[[0]], []]);
+    expect([writer.rows("SELECT n FROM account"), writer.store.sqlite.check()]).toEqual([
+      [[0]],
+      [],
+    ]);
   });
 });

@@ -114,15 +114,18 @@ test("in the store clients go before the node, until that has waited for too lon
 test.each([
   [10, 250],
   [100, 100],
-])("beside a kept rehearsal with a statement every %i ms, a merge runs by %i ms", (pauseMs, atMs) => {
-  let [nowMs, answeredMs, mergedMs] = [0, 0, 0];
-  const now = (turn: () => void): void => turn();
-  const turns = new Scheduler(() => nowMs, now, now);
-  turns.kept = () => ({ costMs: 1000, answeredMs });
-  turns.add("node", () => (mergedMs = nowMs));
-  while ((nowMs += pauseMs) < 1000) turns.add("client", () => (answeredMs = nowMs));
-  expect(mergedMs).toBe(atMs);
-});
+])(
+  "beside a kept rehearsal with a statement every %i ms, a merge runs by %i ms",
+  (pauseMs, atMs) => {
+    let [nowMs, answeredMs, mergedMs] = [0, 0, 0];
+    const now = (turn: () => void): void => turn();
+    const turns = new Scheduler(() => nowMs, now, now);
+    turns.kept = () => ({ costMs: 1000, answeredMs });
+    turns.add("node", () => (mergedMs = nowMs));
+    while ((nowMs += pauseMs) < 1000) turns.add("client", () => (answeredMs = nowMs));
+    expect(mergedMs).toBe(atMs);
+  },
+);
 
 describe("after the writer process exits", () => {
   const result: PlainResult = { type: "committed", version: 7, results: [], seconds: 0 };

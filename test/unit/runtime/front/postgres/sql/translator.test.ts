@@ -207,10 +207,9 @@ test("drivers' first queries are answered without the catalog", () => {
     rows("SELECT pg_catalog.version(), current_schema(), current_user, pg_backend_pid(), now()"),
   ).toEqual([["PostgreSQL 19.0 (Patina)", "public", "app", 7, "2024-02-29 12:00:00"]]);
   expect(
-    rows(
-      "SELECT current_setting('jit'), set_config('jit', 'off', false), pg_notify('c', $1)",
-      ["x"],
-    ),
+    rows("SELECT current_setting('jit'), set_config('jit', 'off', false), pg_notify('c', $1)", [
+      "x",
+    ]),
   ).toEqual([["on", "off", ""]]);
   expect(calls).toEqual(["jit=off", "c!x"]);
   expect(rows("SELECT * FROM current_schema(), current_user, upper('a') WITH ORDINALITY")).toEqual([
