@@ -3,8 +3,10 @@
  * date (`writer/process/open-logs.ts`). So a release needs no message, and a restart of the writer loses no lock.
  */
 import type { LockOwner } from "./locks.ts";
-import type { Locking } from "./node-service.ts";
+import type { Replay } from "./node-service.ts";
 import type { TransactionLog } from "./transaction-log.ts";
+
+export type Locking = NonNullable<Replay["locking"]>;
 
 export interface Holder {
   readonly id: number;

@@ -178,8 +178,6 @@ export interface Replay {
   };
 }
 
-export type Locking = NonNullable<Replay["locking"]>;
-
 /** How far a request with `replay` got before it was rolled back. */
 export interface ReplayReport {
   /** `conflict`: a logged statement failed or gave another result. `failed`: see the result's error. */

@@ -6,8 +6,8 @@ import { hash } from "node:crypto";
 import { OpError } from "../../../../core/crdt/op-values.ts";
 import { foldCase } from "../../../../core/schema/parse-schema.ts";
 import { type RowLocker, rowLocking } from "../../../base/sqlite/pg-values/row-locking.ts";
+import type { Locking } from "../../service/lock-holders.ts";
 import type {
-  Locking,
   LoggedStatement,
   ReplayReport,
   StatementRecord,
