@@ -161,9 +161,9 @@ describe("through a listener", () => {
   });
 
   test("a catalog query sees the client's session", async () => {
-    const facts = `SELECT session_user, pg_backend_pid(), now(), version(), current_setting('app.tenant'),
+    const facts = `SELECT session_user, pg_backend_pid(), now()::text, version(), current_setting('app.tenant'),
       current_setting('statement_timeout'), current_setting('transaction_read_only')`;
-    await rowsOf("BEGIN; SET LOCAL app.tenant = 'a'");
+    await rowsOf("BEGIN; SET LOCAL app.tenant = 'a'; SET LOCAL TIME ZONE 'America/New_York'");
     expect(await rowsOf(`${facts} FROM pg_database`)).toEqual(await rowsOf(facts));
     await rowsOf("ROLLBACK");
     expect(await rowsOf("SELECT current_setting('app.tenant', true) FROM pg_database")).toEqual([
@@ -196,7 +196,7 @@ describe("through a listener", () => {
       ["books", false, true],
       ["kv", true, false],
     ]);
-    const traces = `SELECT typname FROM pg_type WHERE typname ~ 'authors'
+    const traces = `SELECT typname FROM pg_type WHERE typname ~ 'authors|Role'
       UNION ALL SELECT relname FROM pg_class WHERE relname ~ 'authors'
       UNION ALL SELECT attname FROM pg_attribute WHERE attname = 'balance'
       UNION ALL SELECT conname FROM pg_constraint WHERE pg_get_constraintdef(oid) ~ 'authors'`;

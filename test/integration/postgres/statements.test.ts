@@ -184,6 +184,7 @@ test("these statements need the rights of the queries that they run", async () =
 test("what SQLite or RE2 cannot do is refused", () =>
   expectAnswers(String.raw`
     SELECT 1 FROM kv HAVING true => 0A000
+    SELECT jsonb_path_query_first('[]', '$.size()') => 0A000
     SELECT 'aa' ~ '^a+$' => true
     SELECT 'aa' ~ '(a)\1' => 0A000
     SELECT 'aa' ~ 'a(?=a)' => 0A000

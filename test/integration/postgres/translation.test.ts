@@ -38,6 +38,10 @@ describe("the same answer as PostgreSQL", () => {
     SELECT 'n' || 1 + 2, substr('hello', -1, 4), round(1234.5, -2), random() BETWEEN 0 AND 1, (ARRAY[4, 5])[1]
     SELECT s ~ p, s !~* p, s, p FROM unnest(ARRAY['', 'Ab', E'a\nb', 'a-]', 'aab 12', '{\.', NULL]) s, unnest(ARRAY['', '^b', 'a$', 'a.b', '^(a|B)+$', 'a{2}b', 'a{1,}?b\Z', '[]-]', '[^a-z]', '\d\d', '[\s.]', '\W', '\b', '\B', '\yb', '{', '\.', '[[:upper:]]', '(?i)AB', '\x41', '(?:)*|x']) p
     SELECT 'É' ~* 'é', 'é' ~ '^\w$', '😀' ~ '^.$', U&'\212A' ~* 'k', repeat('a', 5000) ~ '^(a+)+b', 'a'::char(2) ~ 'a$'
+    SELECT stddev(id)::text, stddev_pop(price)::text, variance(price)::text, var_pop(id + 9007199254740993)::text, stddev(1)::text, stddev(id) FILTER (WHERE id = 1), var_pop(id) FILTER (WHERE false) FROM b
+    SELECT id, (stddev_samp(id * id) OVER (ORDER BY id ROWS 2 PRECEDING))::text FROM a
+    SELECT x, x >= '1.0', rank() OVER (ORDER BY x) FROM jsonb_array_elements('[[], null, "", "a", "ab", -1.5, -1, 0, 1, 1.0, 9, 10, true, false, [null], [[]], [9], [1, 2], {}, {"b": 1}, {"aa": 0}, {"aa": 1, "c": 1}, {"b": 1, "d": 1}]') x
+    SELECT jsonb_path_query_first(x, '$."a"'), jsonb_path_query_first(x, '$[0].a[1]'), jsonb_path_query_first(x, '$[*].a'), jsonb_path_query_first('{"a": 2}', '$.a')::int FROM jsonb_array_elements('[1, {"a": null}, [{}, {"a": 1}], [[{"a": 2}]], {"a": [3, {"b": 4}]}]') x
     SELECT 1 UNION SELECT 2 INTERSECT SELECT 3
     (SELECT id FROM a ORDER BY id LIMIT 2) UNION ALL (SELECT 2.5) UNION ALL SELECT NULL ORDER BY id DESC
     SELECT -2147483648, 2147483648, 0x1F, 1_000, 1e3, 0.12345678901234567::float8, E'a\n', $$?$$, ':a'

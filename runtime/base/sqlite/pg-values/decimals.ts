@@ -77,6 +77,28 @@ export function roundNumeric(n: Numeric, places: number, mode = "round"): string
   return written({ units, scale: places });
 }
 
+/** A variance or standard deviation of `count` finite values. @param name the aggregate's, such as stddev_pop */
+export function spread(name: string, count: bigint, sum: Numeric, squares: Numeric): string | null {
+  const divisor = count * (name.endsWith("_pop") ? count : count - 1n);
+  if (divisor <= 0n) return null;
+  if (isInfinite(squares)) throw refusedNaN();
+  const dividend = fixedOf(
+    decimalArithmetic(
+      "-",
+      decimalArithmetic("*", count, squares),
+      decimalArithmetic("*", sum, sum),
+    ),
+  );
+  if (dividend.units <= 0n) return "0";
+  const variance = divide(dividend, fixedOf(divisor));
+  if (name.startsWith("var")) return written(variance);
+  // Newton's method finds twice the root, so that it can be rounded.
+  const square = 4n * unitsAt(variance, 2 * variance.scale);
+  let root = 1n << BigInt(2 * square.toString(16).length);
+  while (root * root > square) root = (root + square / root) / 2n;
+  return written({ units: (root + 1n) / 2n, scale: variance.scale });
+}
+
 /** Text that sorts as the numbers do. */
 export function numericKey(n: Numeric): string {
   if (isInfinite(n)) return Number(n) < 0 ? "0" : "4";

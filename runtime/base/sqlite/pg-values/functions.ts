@@ -7,11 +7,19 @@ import { OpError } from "../../../../core/crdt/op-values.ts";
 import { arithmetic, math } from "./arithmetic.ts";
 import { combineArrays, storedArray } from "./arrays.ts";
 import { cast, labelled, toJson } from "./casts.ts";
-import { numericKey, Sum } from "./decimals.ts";
+import { numericKey, Sum, spread } from "./decimals.ts";
 import { hostOf, inetKey, parseInet } from "./inet.ts";
 import { intervalText } from "./intervals.ts";
 import { type Json, jsonbText, parseJson, stringOf } from "./json.ts";
-import { concatenated, contains, keysOf, without, withValue } from "./jsonb-operators.ts";
+import {
+  atPath,
+  concatenated,
+  contains,
+  jsonbKey,
+  keysOf,
+  without,
+  withValue,
+} from "./jsonb-operators.ts";
 import { fit, withZeros } from "./modifiers.ts";
 import { checkedInteger, parseNumeric, roundEven } from "./numbers.ts";
 import { PgError } from "./pg-error.ts";
@@ -73,6 +81,8 @@ const strict = {
     return present[keys.indexOf(keys.toSorted().at(name === "LEAST" ? 0 : -1) ?? "")] ?? null;
   },
   pg_numeric_key: (value) => numericKey(numericOf(value)),
+  pg_spread: (name, count, sum, squares) =>
+    spread(text(name), integerOf(count), numericOf(sum), numericOf(squares)),
   pg_fail(code, message) {
     throw new PgError(text(code), text(message));
   },
@@ -181,6 +191,8 @@ const strict = {
     const found = keysOf(json(document));
     return BigInt(strings(keys)[quantifier === "all" ? "every" : "some"]((key) => found.has(key)));
   },
+  pg_jsonb_key: (document) => jsonbKey(json(document)),
+  pg_jsonb_path: (document, path) => atPath(json(document), text(path))[0]?.text ?? null,
   pg_jsonb_concat: (a, b) => jsonbText(concatenated(json(a), json(b))),
   pg_jsonb_delete: (document, what) =>
     jsonbText(

@@ -1,7 +1,8 @@
 /** Searching and changing `jsonb` documents. A changed document has no `text`; `jsonbText` writes it. */
+import { numericKey } from "./decimals.ts";
 import { type Json, stringOf } from "./json.ts";
 import { decimalOf } from "./numbers.ts";
-import { PgError, quoted } from "./pg-error.ts";
+import { notSupported, PgError, quoted } from "./pg-error.ts";
 
 const isScalar = (json: Json): boolean => json.items === undefined && json.members === undefined;
 const isString = (json: Json): boolean => json.text.startsWith('"');
@@ -84,4 +85,42 @@ export function withValue(
     return isAdded ? { text: "", items: index < 0 ? [value, ...items] : [...items, value] } : json;
   };
   return path.length === 0 ? document : set(document, 0);
+}
+
+/** Text that sorts as `jsonb` does: by kind, then by size, then by parts. @param json has its keys in `jsonb`'s order */
+export function jsonbKey(json: Json, isWhole = true): string {
+  const { text, items, members } = json;
+  const size = (count: number): string => String(count).padStart(10, "0");
+  const ofString = (value: string): string => `${Buffer.from(value).toString("hex")} `;
+  // PostgreSQL documents this exception.
+  if (isWhole && items?.length === 0) return "0";
+  if (members) {
+    const parts = Array.from(members, ([key, value]) => ofString(key) + jsonbKey(value, false));
+    return `6${size(members.size)}${parts.join("")}`;
+  }
+  if (items) return `5${size(items.length)}${items.map((item) => jsonbKey(item, false)).join("")}`;
+  if (text === "true" || text === "false") return `4${text}`;
+  if (text === "null") return "1";
+  return text.startsWith('"') ? `2${ofString(stringOf(json))}` : `3${numericKey(text)} `;
+}
+
+const pathStep = /\.(?:([a-z_]\w*)|"([^"\\]*)")|\[(0|[1-9]\d{0,8}|\*)\]/giy;
+
+/** What a `jsonpath` of keys and subscripts finds. In its default mode, a value and an array of it are alike. */
+export function atPath(json: Json, path: string): readonly Json[] {
+  const steps = path.slice(1);
+  if (!path.startsWith("$") || steps.replace(pathStep, "") !== "")
+    throw notSupported(
+      `the JSON path ${quoted(path)} is not supported`,
+      "Use only keys and subscripts, as in $.a[0].",
+    );
+  let found: readonly Json[] = [json];
+  for (const [, name, key = name, index] of steps.matchAll(pathStep)) {
+    found = found.flatMap((one) => {
+      const items = one.items ?? [one];
+      if (key !== undefined) return items.flatMap((item) => item.members?.get(key) ?? []);
+      return index === "*" ? items : (items[Number(index)] ?? []);
+    });
+  }
+  return found;
 }

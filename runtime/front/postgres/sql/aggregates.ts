@@ -10,7 +10,17 @@ import { jsonResult, member, objectKey } from "./json.ts";
 import { distinctKey, keyOf } from "./operators.ts";
 import type { Scope } from "./scope.ts";
 import { constantText, only, open, unsupported } from "./tree.ts";
-import { type Expr, elementOf, isInteger, list, numbers, scaleOf, texts, times } from "./typed.ts";
+import {
+  type Expr,
+  elementOf,
+  isInteger,
+  isVolatile,
+  list,
+  numbers,
+  scaleOf,
+  texts,
+  times,
+} from "./typed.ts";
 
 export interface SortKey {
   readonly sql: string;
@@ -79,6 +89,27 @@ const sumOrAverage: Aggregate = (context, apply, [given], name) => {
   return context.call("pg_arith", "numeric", "/", "numeric", sum, rows);
 };
 
+const spreads = ["stddev", "stddev_pop", "stddev_samp", "variance", "var_pop", "var_samp"];
+
+const spread: Aggregate = (context, apply, [given], name) => {
+  const value = given as Expr;
+  if (!numbers.includes(value.type)) return null;
+  if (value.type.startsWith("float"))
+    throw unsupported(`${name}() of this type`, "Cast it to numeric.");
+  if (isVolatile(value.sql))
+    throw unsupported(`${name}() of a random value`, "Compute it in a subquery.");
+  const { sql } = context.exact(value);
+  const sums = [
+    apply("count", sql),
+    apply("pg_sum", sql),
+    apply("pg_sum", `pg_arith('*', 'numeric', ${sql}, ${sql})`),
+  ];
+  return context.numeric(
+    { sql: `pg_spread('${name}', ${sums.join(", ")})`, type: "numeric" },
+    true,
+  );
+};
+
 const extreme: Aggregate = (_, apply, [value], name) => {
   const { sql, type } = value as Expr;
   if (type === "bpchar") return { sql: apply(name, distinctKey(value as Expr)), type };
@@ -143,6 +174,7 @@ const aggregates = new Map<string, readonly [number, Aggregate]>([
   ["count", [1, count]],
   ["sum", [1, sumOrAverage]],
   ["avg", [1, sumOrAverage]],
+  ...spreads.map((name) => [name, [1, spread]] as const),
   ["min", [1, extreme]],
   ["max", [1, extreme]],
   ["bool_and", [1, logical]],
@@ -214,7 +246,11 @@ function applier(scope: Scope, name: string, call: FuncCall, args: Expr[], over:
   if (call.agg_distinct) {
     const first = args[0] as Expr;
     args[0] = { ...first, sql: distinctKey(first), exact: undefined };
-    if (name.includes("json") || (args[1] !== undefined && args[1].sql !== "','")) {
+    if (
+      name.includes("json") ||
+      spreads.includes(name) ||
+      (args[1] !== undefined && args[1].sql !== "','")
+    ) {
       throw unsupported(
         `this form of ${name}(DISTINCT)`,
         "Aggregate a subquery with SELECT DISTINCT.",

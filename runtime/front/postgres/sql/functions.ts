@@ -201,6 +201,7 @@ const table: Readonly<Record<string, readonly Overload[]>> = {
   jsonb_typeof: [overload("jsonb: text", jsonType)],
   json_array_length: [overload("json: int4", arrayLength)],
   jsonb_array_length: [overload("jsonb: int4", arrayLength)],
+  jsonb_path_query_first: [overload("jsonb text: jsonb", "pg_jsonb_path($1, $2)")],
   jsonb_set: ["", " bool"].map((create) =>
     overload(`jsonb text[] jsonb${create}: jsonb`, ["pg_jsonb_set"]),
   ),

@@ -47,11 +47,12 @@ export function keyOf(value: Expr, use: "equality" | "order"): string {
     return `CASE ${sql} ${ranks.join(" ")} END`;
   }
   if (type === "interval") return `pg_interval_us(${sql})`;
+  if (type === "jsonb" && use === "order") return `pg_jsonb_key(${sql})`;
   if (type === "json") {
     const what = use === "order" ? "ordering" : "equality";
     throw new PgError("42883", `could not identify an ${what} operator for type json`);
   }
-  if (type === "record" || elementOf(type) !== null || (type === "jsonb" && use === "order")) {
+  if (type === "record" || elementOf(type) !== null) {
     throw unsupported(
       `${use === "order" ? "ordering" : "comparing"} values of type ${shown(type)}`,
     );
