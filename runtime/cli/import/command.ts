@@ -6,16 +6,19 @@ import { repeated, wholeNumber } from "../common/options.ts";
 export const add: AddCommand = (program) => {
   const choice = (flags: string, help: string, ...choices: string[]): Option =>
     new Option(flags, help).choices(choices);
-  const formats = ["csv", "tsv", "json", "ndjson", "sql", "sqlite"];
+  const formats = ["csv", "tsv", "json", "ndjson", "sql", "sqlite", "pg_dump"];
   program
     .command("import")
-    .description("Loads a CSV, TSV, JSON or SQL file or a SQLite database through a node's API.")
+    .description(
+      "Loads a CSV, TSV, JSON, SQL or pg_dump file or a SQLite database through a node's API.",
+    )
     .argument("[file]", "the file, which may be gzipped; - is standard input", "-")
     .option(
       "--table <NAME>",
       "the table to fill (default: the file's name); of a database, the tables to import, separated by commas",
     )
     .option("--create", "create missing tables by a change of the cluster's schema")
+    .option("--schema-file <FILE>", "write the translated schema of a pg_dump file here")
     .option("--key <COLUMNS>", "the primary key of a new table, separated by commas")
     .option(
       "--type <COLUMN=TYPE>",
@@ -71,6 +74,7 @@ export const add: AddCommand = (program) => {
       "patina import people.csv --dry-run",
       "patina import hosts.csv --create --all-text --type port=INTEGER",
       "patina import shop.db --create",
+      "patina import dump.sql --create --schema-file schema.sql",
       "patina import orders.ndjson.gz --table orders --on-conflict update",
     )
     .loads(async () => (await import("./import.ts")).importCommand);

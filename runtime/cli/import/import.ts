@@ -8,11 +8,13 @@ import { exitCodeOf, hintOf, withNode } from "../common/find-node.ts";
 import { tableCell } from "../common/row-format.ts";
 import { formatTable } from "../common/table.ts";
 import type { Terminal } from "../common/terminal.ts";
+import { schemaPlanCommand } from "../schema/schema.ts";
 import { createObjects, missingObjects } from "./create-objects.ts";
 import { Input } from "./input.ts";
 import { Journal } from "./journal.ts";
 import { Loader, type Tally } from "./loader.ts";
 import { formatOf, openSource } from "./open-source.ts";
+import { schemaFileOf, writeSchemaFile } from "./postgres/schema-file.ts";
 import { RepeatedKeys } from "./repeated-keys.ts";
 import type { Format, Group, ImportFlags, Item, Row, SchemaObject, Source } from "./source.ts";
 import { tableOf } from "./statements.ts";
@@ -80,6 +82,16 @@ export async function importFile(
     );
     source = await openSource(format, { input, flags, client });
     for (const note of source.notes) terminal.talk(note);
+    const { dump } = source;
+    if (dump !== undefined) {
+      const isPlan = !dump.hasData && flags.create !== true && flags.dryRun !== true;
+      const file = flags.schemaFile ?? (isPlan ? schemaFileOf(path) : undefined);
+      if (file !== undefined) {
+        writeSchemaFile(file, dump);
+        terminal.talk(`wrote the schema to ${file}`);
+        if (isPlan) return void (await schemaPlanCommand([file], flags, terminal));
+      }
+    }
     // This may wait for another run, which may create what is missing.
     if (flags.dryRun !== true && !source.isRepeatable)
       journal = await Journal.open(node, input, flags, source.table, signal);
@@ -161,9 +173,10 @@ async function load(
   if (flags.json === true) {
     const tables = Object.fromEntries(tally.tables);
     const created = missing.map(({ name }) => name);
+    const notes = source.dump?.notes;
     const seconds = Math.round(ms) / 1000;
     terminal.print(
-      JSON.stringify({ rows: written(), existing, earlier, tables, created, seconds }),
+      JSON.stringify({ rows: written(), existing, earlier, tables, created, seconds, notes }),
     );
     return;
   }
@@ -233,7 +246,9 @@ async function dryRun(run: Run, format: Format, missing: readonly SchemaObject[]
     for (const line of formatTable([columns, ...rows], aligns)) terminal.print(line);
   }
   const needsCreate = missing.length > 0 && flags.create !== true;
-  terminal.talk(`dry run: nothing was written${needsCreate ? "; new tables need --create" : ""}`);
+  terminal.talk(
+    `dry run: nothing ${flags.schemaFile === undefined ? "" : "else "}was written${needsCreate ? "; new tables need --create" : ""}`,
+  );
 }
 
 function percent(part: number | null): string {

@@ -6,7 +6,12 @@ import type { Format, Opening, Source } from "./source.ts";
 /** @throws CliError */
 export async function openSource(format: Format, opening: Opening): Promise<Source> {
   const { input, flags } = opening;
+  if (flags.schemaFile !== undefined && format !== "pg_dump")
+    throw usageError(
+      "--schema-file is for the output of pg_dump; patina schema show prints any schema",
+    );
   switch (format) {
+    case "pg_dump":
     case "sqlite":
     case "sql":
       if (flags.type !== undefined || flags.allText === true)
@@ -21,6 +26,7 @@ export async function openSource(format: Format, opening: Opening): Promise<Sour
 }
 
 const saveAsCsv = "save the sheet as CSV, and import that";
+const restore = "convert it with pg_restore -f dump.sql, and import that";
 const unpack = "unpack it, or pipe its content to standard input";
 
 /** By their first bytes, read as Latin-1. */
@@ -32,13 +38,18 @@ const binaryFiles: readonly (readonly [start: string, what: string])[] = [
   ["BZh91AY", `compressed with bzip2; ${unpack}`],
   ["PAR1\x15", "a Parquet file; convert it to CSV or NDJSON"],
   ["%PDF-", "a PDF document; import the data as CSV or JSON"],
-  ["PGDMP", "a PostgreSQL archive; export its tables as CSV"],
+  ["PGDMP", `in pg_dump's custom format; ${restore}`],
+  ["toc.dat\0", `in pg_dump's tar format; ${restore}`],
   ["\xff\xfe\0\0", "UTF-32 text; save it as UTF-8"],
   ["\0\0\xfe\xff", "UTF-32 text; save it as UTF-8"],
 ];
 
 const sqlStart =
   /^(?:PRAGMA\s+\w+|BEGIN\s*(?:;|TRANSACTION|IMMEDIATE|EXCLUSIVE)|(?:CREATE|DROP)\s+(?:\w+\s+)?(?:TABLE|INDEX|VIEW|TRIGGER)\s|(?:INSERT|REPLACE)\s+(?:OR\s+\w+\s+)?INTO\s|--.*\r?\n|\/\*)/i;
+
+/** Rails removes the first comment from its structure.sql. */
+const dumpStart =
+  /^(?:(?:--.*)?\r?\n)*(?:-- PostgreSQL database (?:cluster )?dump|\\restrict |SET statement_timeout = 0;)/;
 
 /** @throws CliError for a file that is empty or in no format that can be imported. */
 export function formatOf({ head, name, path, encoding }: Input, given?: Format): Format {
@@ -49,8 +60,9 @@ export function formatOf({ head, name, path, encoding }: Input, given?: Format):
   const binary = binaryFiles.find(([bytes]) => start.startsWith(bytes));
   if (binary !== undefined) throw usageError(`${name} is ${binary[1]}`);
   if (start.startsWith("ustar", 257)) throw usageError(`${name} is a tar archive; ${unpack}`);
-  if (given !== undefined) return given;
   const text = new TextDecoder(encoding).decode(head).trimStart();
+  if ((given ?? "sql") === "sql" && dumpStart.test(text)) return "pg_dump";
+  if (given !== undefined) return given;
   if (text === "") throw usageError(`${name} is empty`);
   if (text.slice(0, 200).split("\n")[0]?.includes("\0") === true || /\0{4}/.test(text))
     throw usageError(`${name} is a binary file, not CSV, TSV, JSON, SQL or a SQLite database`);

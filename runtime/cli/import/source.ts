@@ -5,7 +5,7 @@ import type { NodeFlags } from "../common/find-node.ts";
 import type { Input } from "./input.ts";
 import type { Line } from "./formats/records.ts";
 
-export type Format = "csv" | "tsv" | "json" | "ndjson" | "sql" | "sqlite";
+export type Format = "csv" | "tsv" | "json" | "ndjson" | "sql" | "sqlite" | "pg_dump";
 
 /** What to do with a row whose key exists. `fail` passes over a row that is there with the same values. */
 export type OnConflict = "fail" | "skip" | "update";
@@ -13,6 +13,7 @@ export type OnConflict = "fail" | "skip" | "update";
 export interface ImportFlags extends NodeFlags {
   readonly table?: string;
   readonly create?: true;
+  readonly schemaFile?: string;
   readonly key?: string;
   readonly type?: readonly string[];
   readonly allText?: true;
@@ -73,7 +74,17 @@ export interface SchemaObject {
   readonly isLate?: boolean;
 }
 
+/** What the output of pg_dump has besides its rows. */
+export interface Dump {
+  /** All of it, whatever the cluster has. */
+  readonly schema: readonly SchemaObject[];
+  /** What was left out or has another meaning, a sentence each. */
+  readonly notes: readonly string[];
+  readonly hasData: boolean;
+}
+
 export interface Source {
+  readonly dump?: Dump | undefined;
   /** Where the rows go, if the file is one table. */
   readonly table?: string;
   /** What was understood, for `--dry-run`: pairs such as "delimiter" and "semicolon". */

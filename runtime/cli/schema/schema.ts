@@ -1,3 +1,4 @@
+import { shellWord } from "../../../core/base/shell-word.ts";
 import { planLines } from "../../client/wire/plan-lines.ts";
 import { readSchemaFiles } from "../../engine/config/schema-files.ts";
 import { ConfigError } from "../../engine/config/config-error.ts";
@@ -40,7 +41,9 @@ export async function schemaPlanCommand(
   for (const line of planLines(plan)) terminal.print(line);
   const isDestructive = plan.loses.length > 0 || plan.anew.length > 0;
   const allow = isDestructive ? "--allow-destructive " : "";
-  terminal.print(`to apply: patina schema apply ${allow}--plan ${plan.plan} ${paths.join(" ")}`);
+  terminal.print(
+    `to apply: patina schema apply ${allow}--plan ${plan.plan} ${paths.map(shellWord).join(" ")}`,
+  );
   return exitCodes.ok;
 }
 

@@ -10,7 +10,7 @@ import { PatinaClient } from "../../../runtime/client/client.ts";
 import { LocalCluster } from "../../../runtime/lab/cluster/local-cluster.ts";
 import { temporaryFolder } from "../../support/patina-process.ts";
 
-export function sharedNode(schema: string) {
+export function sharedNode(schema: string, settings: Record<string, string> = {}) {
   const folder = temporaryFolder();
   let cluster: LocalCluster;
   let client: PatinaClient;
@@ -18,7 +18,7 @@ export function sharedNode(schema: string) {
   beforeAll(async () => {
     const dir = folder.path("");
     vi.stubEnv("XDG_STATE_HOME", dir);
-    cluster = await LocalCluster.create({ dir, nodes: 1, schema });
+    cluster = await LocalCluster.create({ dir, nodes: 1, schema, settings });
     client = new PatinaClient({ address: (await cluster.start(0)).api });
   });
   afterAll(async () => {
@@ -46,7 +46,7 @@ export function sharedNode(schema: string) {
       db.close();
       return path;
     },
-    text(sql: string): string {
+    text(sql: string | Buffer): string {
       const path = newPath("sql");
       writeFileSync(path, sql);
       return path;

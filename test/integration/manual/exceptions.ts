@@ -52,6 +52,7 @@ printf 'id,name\\n2,Bob\\n' | gzip > more.csv.gz`,
 const service =
   "it changes the system's own folders and services; test/integration/node/service.test.ts has its like";
 const proxies = "it runs for ever; test/integration/cli/templates.test.ts does the same";
+const dumps = "it needs PostgreSQL; test/integration/postgres/import.test.ts does the same";
 const goesOn = "it goes on until Ctrl-C; test/integration/http/subscriptions.test.ts has its like";
 
 /** By page and first line. Their `patina` commands are still held against the program. */
@@ -60,6 +61,9 @@ export const cannotRun: Readonly<Record<string, string>> = {
     "it installs the project and runs these tests; test/integration/cli/demo.test.ts runs the demo",
   "docs/coming-from/consul.md: consul kv export -http-addr=127.0.0.1:8500 > kv.json":
     "it needs Consul; test/integration/consul/sync.test.ts does the same",
+  "docs/coming-from/postgresql.md: pg_dump shop -f shop.sql": dumps,
+  "docs/coming-from/postgresql.md: pg_dump --schema-only scratch | patina import --schema-file schema.sql":
+    dumps,
   "docs/live-queries.md: curl -sN http://127.0.0.1:8080/v1/subscriptions -H 'content-type: application/json' \\":
     goesOn,
   'docs/live-queries.md: curl -sN "http://127.0.0.1:8080/v1/subscriptions/$ID?from=3"': goesOn,

@@ -1,4 +1,4 @@
-/** A SQLite database, or SQL text, as the source of an import. */
+/** A SQLite database, SQL text or the output of pg_dump as the source of an import. */
 import { statSync } from "node:fs";
 import { join } from "node:path";
 import Database from "better-sqlite3";
@@ -11,7 +11,7 @@ import type { SchemaObject } from "../../../../core/schema/schema-source.ts";
 import { readTrigger } from "../../../base/sqlite/text/trigger-text.ts";
 import { CliError, exitCodes, usageError } from "../../common/exit-codes.ts";
 import { objectsOf, sameName } from "../../schema/schema-model.ts";
-import type { Group, Opening, Source } from "../source.ts";
+import type { Dump, Group, Opening, Source } from "../source.ts";
 import { bytesOf, tableOf } from "../statements.ts";
 import { checkRows } from "./check-rows.ts";
 import { SchemaRewrite } from "./rewrite-schema.ts";
@@ -25,7 +25,10 @@ const portionBytes = 64 * 1024;
 const triggersOff = "PRAGMA fire_triggers = OFF";
 
 /** @throws CliError, PatinaError */
-export async function openDatabase(format: "sqlite" | "sql", opening: Opening): Promise<Source> {
+export async function openDatabase(
+  format: "sqlite" | "sql" | "pg_dump",
+  opening: Opening,
+): Promise<Source> {
   const { input, client } = opening;
   const cluster = objectsOf((await client?.schema()) ?? []);
   const model = schemaCopy(cluster.map(({ sql }) => sql));
@@ -37,14 +40,31 @@ export async function openDatabase(format: "sqlite" | "sql", opening: Opening): 
   try {
     model.pragma("foreign_keys = OFF");
     let path = join(await input.scratch(), "text.db");
+    let dump: Dump | undefined;
     if (format === "sqlite") path = await input.file();
+    else if (format === "pg_dump")
+      dump = await (await import("../postgres/restore-dump.ts")).restoreDump(input, path, model);
     else await (await import("./run-sql-text.ts")).runSqlText(input, path, model);
+    for (const note of dump?.notes ?? []) input.onNote(note);
+    // A dump without rows is only planned, so its tables need not match the cluster's.
+    if (dump?.hasData === false && dump.schema.length > 0 && opening.flags.create !== true) {
+      const notes = dump.schema.flatMap((object) => object.notes ?? []);
+      return {
+        dump,
+        schema: dump.schema,
+        facts: [],
+        notes,
+        isRepeatable: true,
+        read: () => [],
+        close,
+      };
+    }
     db = await openSnapshot(path, input);
     // SQLite reads the missing part of the last page as zeros, and those as rows of NULLs.
     if (statSync(path).size % (db.pragma("page_size", { simple: true }) as number) !== 0) {
       throw new CliError(exitCodes.failure, `cannot read ${input.name}: the file is cut short`);
     }
-    return { ...(await sourceOf(db, model, cluster, opening)), close };
+    return { ...(await sourceOf(db, model, cluster, opening)), dump, close };
   } catch (error) {
     close();
     throw readError(input.name, error);

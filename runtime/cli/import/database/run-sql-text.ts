@@ -23,9 +23,13 @@ const otherDialects = [
   [
     /PostgreSQL|^SET (?:client_encoding|search_path)|FROM stdin;|^\\c /im,
     "PostgreSQL",
-    "psql --csv",
+    "Run it there, and import the output of pg_dump",
   ],
-  [/MySQL|MariaDB|^\/\*!\d{5}|\bENGINE ?=|^USE [`\w]+;/im, "MySQL", "mysql --batch"],
+  [
+    /MySQL|MariaDB|^\/\*!\d{5}|\bENGINE ?=|^USE [`\w]+;/im,
+    "MySQL",
+    "Save each table with mysql --batch, and import those files",
+  ],
 ] as const;
 const otherFiles = "an imported file cannot use other files; remove this statement";
 
@@ -93,10 +97,10 @@ export async function runSqlText(input: Input, path: string, node: Db): Promise<
 
 function dialectHint({ head }: Input): string {
   const text = head.toString("latin1");
-  const [, system, command] = otherDialects.find(([sign]) => sign.test(text)) ?? [];
+  const [, system, advice] = otherDialects.find(([sign]) => sign.test(text)) ?? [];
   return system === undefined
     ? ""
-    : `; this looks like SQL for ${system}, and only SQLite's is read. Save each table with ${command}, and import those files`;
+    : `; this looks like SQL for ${system}, and only SQLite's is read. ${advice}`;
 }
 
 /** Creates a stand-in for a table of the cluster. It has no key, so that the node generates those that are left out. */

@@ -29,14 +29,20 @@ export class Decoder {
   /** @throws CliError if the given encoding is unknown. */
   constructor(name: string, head: Buffer, given: string | undefined) {
     this.#name = name;
-    const stated = markedEncoding(head) ?? aliases.get(given?.toLowerCase() ?? "") ?? given;
+    const stated =
+      markedEncoding(head) ??
+      aliases.get(given?.toLowerCase() ?? "") ??
+      given ??
+      dumpEncoding(head);
     const known = stated ?? wideEncoding(head);
     if (known !== stated) this.guess = `read as ${known}; --encoding names another encoding`;
     this.#isOpen = known === undefined;
     try {
       this.#decoder = strict(known ?? "utf-8");
     } catch {
-      throw usageError(`--encoding: unknown encoding ${given}; try utf-8 or windows-1252`);
+      throw usageError(
+        `${given === undefined ? name : "--encoding"}: unknown encoding ${known}; try utf-8 or windows-1252`,
+      );
     }
   }
 
@@ -100,6 +106,17 @@ function markedEncoding(head: Buffer): string | undefined {
   if (mark === "efbbbf") return "utf-8";
   if (mark.startsWith("fffe")) return "utf-16le";
   return mark.startsWith("feff") ? "utf-16be" : undefined;
+}
+
+/** The encoding that the output of pg_dump states. SQL_ASCII stands for any. */
+function dumpEncoding(head: Buffer): string | undefined {
+  const setting =
+    /^--\s+-- PostgreSQL database dump.*?\nSET client_encoding = '(?!SQL_ASCII)(\w+)'/s;
+  const name = setting.exec(head.toString("latin1", 0, 2048))?.[1];
+  return name
+    ?.replace("WIN", "windows-")
+    .replace("LATIN", "l")
+    .replace(/_|(?<=KOI8)/g, "-");
 }
 
 /** UTF-16 without a byte-order mark: every other byte of digits, delimiters and Latin letters is zero. */

@@ -142,7 +142,8 @@ export function refusalOf(tree: Node): PgError {
     return unsupported("managing roles and privileges", "Rights belong to tokens: see api.tokens.");
   }
   if (/^(Create|Alter|Drop|Rename|Index|View|Comment|Define|Rule|Composite)/.test(kind)) {
-    const hint = "Edit the schema files, then run `patina schema apply`.";
+    const hint =
+      "Run migrations on a scratch PostgreSQL, then `pg_dump --schema-only | patina import` (docs/coming-from/postgresql.md). Or edit the schema files, then run `patina schema apply`.";
     return unsupported("changing the schema over this connection", hint);
   }
   return unsupported(`this statement (${kind})`);

@@ -6,6 +6,7 @@ import { constantOf } from "../../../engine/store/schema/expression-defaults.ts"
 import { isWord, quoteName, quoteText } from "../../../../core/sql/quoting.ts";
 import type { SchemaObject } from "../../../../core/schema/schema-source.ts";
 import { type Constraint, constraintsOf, objectsOf } from "../constraints.ts";
+import { postgresDefaults } from "../sql/defaults.ts";
 import { enumAt, type EnumColumn, enumColumns } from "../types/enums.ts";
 import { modifierOfDeclared, type PgType, typeOfDeclared } from "../types/types.ts";
 
@@ -142,6 +143,8 @@ function defaultsOf({ type, defaultSql }: Column): string[] {
   if (defaultSql === null) return [];
   const fallback = inSqlite(defaultSql, type.name);
   if (/^current_(?:timestamp|date|time)$/i.test(defaultSql)) return [defaultSql, fallback];
+  const imported = postgresDefaults.get(defaultSql);
+  if (imported !== undefined) return [imported, fallback];
   const value = constantOf(defaultSql);
   if (value === undefined) return [fallback];
   if (value === null) return [];

@@ -1,0 +1,90 @@
+/** Declares PostgreSQL's types so that the listener shows them as they were (docs/postgres.md, "Types"). */
+import type * as Pg from "libpg-query";
+import { nameInSql } from "../../../../core/schema/schema-text.ts";
+import { quoteName } from "../../../../core/sql/quoting.ts";
+import { as, builtInName, constantText, strings } from "../../../front/postgres/sql/tree.ts";
+import {
+  fitting,
+  modifierOfDeclared,
+  type PgType,
+  typeOfDeclared,
+} from "../../../front/postgres/types/types.ts";
+
+export interface ColumnType {
+  /** PostgreSQL's name, without its schema. */
+  readonly name: string;
+  readonly declared: string;
+  /** Types of one family store equal values alike. */
+  readonly family: string;
+  /** The decimal places of a `numeric` or a time. */
+  readonly scale?: number | undefined;
+  readonly labels?: readonly string[];
+  /** Those of a domain, the innermost first. */
+  readonly constraints?: readonly Pg.Constraint[];
+  /** It has no equivalent, so its values are kept as text. */
+  readonly isText?: boolean;
+}
+
+/** The types that a dump defines, by their qualified names. */
+interface OwnTypes {
+  readonly enums: ReadonlyMap<string, readonly string[]>;
+  readonly domains: ReadonlyMap<string, ColumnType>;
+}
+
+const families: Readonly<Record<string, string>> = {
+  int: "int2 int4 int8 oid",
+  text: "text varchar name",
+  timestamp: "timestamp timestamptz",
+};
+const ownFamilies =
+  "bool numeric float4 float8 bpchar bytea uuid date time interval json jsonb inet".split(" ");
+const declarations: Readonly<Record<string, string>> = {
+  bool: "BOOLEAN",
+  int2: "SMALLINT",
+  int8: "BIGINT",
+  oid: "BIGINT",
+  name: "TEXT",
+  bpchar: "CHAR",
+  bytea: "BLOB",
+  json: "JSON TEXT",
+  jsonb: "JSONB TEXT",
+};
+
+export function columnType(dump: OwnTypes, { arrayBounds, ...scalar }: Pg.TypeName): ColumnType {
+  if (arrayBounds !== undefined) {
+    const { name, family, declared, isText } = columnType(dump, scalar);
+    const isLost = isText === true || family === "enum" || family === "bytea";
+    const array = isLost ? "TEXT ARRAY" : declared.replace(/(?=\()|$/, " ARRAY");
+    return { name: `${name}[]`, family: "array", declared: array, isText: isLost };
+  }
+  const [qualified, name = ""] = [builtInName(scalar.names), strings(scalar.names).at(-1)];
+  const labels = dump.enums.get(qualified);
+  if (labels !== undefined) return { name, family: "enum", declared: "ENUM TEXT", labels };
+  const domain = dump.domains.get(qualified);
+  if (domain !== undefined) return domain;
+  const family =
+    Object.keys(families).find((one) => families[one]?.split(" ").includes(qualified)) ??
+    ownFamilies.find((one) => one === qualified);
+  if (family === undefined) return { name, family: qualified, declared: "TEXT", isText: true };
+  const sizes =
+    name === "interval" ? [] : (scalar.typmods ?? []).map((one) => Number(constantText(one)));
+  const declared =
+    (declarations[name] ?? name.toUpperCase()) + (sizes.length > 0 ? `(${sizes.join(", ")})` : "");
+  return { name, family, declared, scale: family.startsWith("time") ? sizes[0] : sizes[1] };
+}
+
+export function domainType(dump: OwnTypes, domain: Pg.CreateDomainStmt): ColumnType {
+  const base = columnType(dump, domain.typeName ?? {});
+  const own = (domain.constraints ?? []).flatMap((one) => as(one, "Constraint") ?? []);
+  return { ...base, constraints: [...(base.constraints ?? []), ...own] };
+}
+
+/** Converts a dump's text to what the listener would store in such a column. */
+export function readerOf(declared: string): PgType {
+  const [type, modifier] = [typeOfDeclared(declared), modifierOfDeclared(declared)];
+  return modifier === null ? type : fitting(type, modifier);
+}
+
+/** Capitals are quoted too, since the system catalogs read checks and views as PostgreSQL does. */
+export const identifier = (name: string): string =>
+  /[A-Z]|^(?:true|false|user)$/.test(name) ? quoteName(name) : nameInSql(name);

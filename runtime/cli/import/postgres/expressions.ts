@@ -1,0 +1,322 @@
+/**
+ * Translates the expressions of a schema, from a closed list. The listener's translator cannot serve: its SQL calls
+ * `pg_` functions, and a schema must work in any SQLite. pg_dump writes out every cast, so few types need inferring.
+ */
+import type * as Pg from "libpg-query";
+import { quoteText } from "../../../../core/sql/quoting.ts";
+import { parseInterval } from "../../../base/sqlite/pg-values/intervals.ts";
+import { decimalOf } from "../../../base/sqlite/pg-values/numbers.ts";
+import { bufferOf } from "../../../base/sqlite/pg-values/text-forms.ts";
+import { toSqlExact } from "../../../base/sqlite/sql-value.ts";
+import { currentTime, randomUuid, timeUuid } from "../../../front/postgres/sql/defaults.ts";
+import {
+  as,
+  builtInName,
+  constantText,
+  kindOf,
+  only,
+  strings,
+  unsupported,
+  unsupportedSyntax,
+} from "../../../front/postgres/sql/tree.ts";
+import { type ColumnType, columnType, readerOf } from "./column-types.ts";
+import type { Definitions } from "./definitions.ts";
+
+export interface Term {
+  /** It can be an operand without further parentheses. */
+  readonly sql: string;
+  /** As in `ColumnType`. */
+  readonly family: string;
+  /** The decimal places of a `numeric`, if they are known. */
+  readonly scale?: number | undefined;
+  /** The text of a constant. */
+  readonly literal?: string | undefined;
+  /** Present if this is the current time, moved by these modifiers of SQLite. */
+  readonly shifts?: readonly string[];
+}
+
+export interface Scope {
+  readonly dump: Definitions;
+  readonly place: "default" | "index" | "row" | "view";
+  /** By name; in a view also as `table.column`. */
+  readonly columns: ReadonlyMap<string, Term>;
+}
+
+const bool = (sql: string): Term => ({ sql: `(${sql})`, family: "bool" });
+const list = (terms: readonly Term[]): string => terms.map(({ sql }) => sql).join(", ");
+const isNumber = ({ family }: Term): boolean => /^(?:int|numeric|float8)$/.test(family);
+const scaleOf = ({ family, scale }: Term): number => (family === "int" ? 0 : (scale ?? Number.NaN));
+
+/** @throws PgError that names what has no translation */
+export function translate(scope: Scope, node: Pg.Node | undefined): Term {
+  const of = (one: Pg.Node | undefined): Term => translate(scope, one);
+  if (node === undefined || as(node, "A_Const")?.isnull) return { sql: "NULL", family: "null" };
+  if ("A_Const" in node) return constant(node);
+  if ("ColumnRef" in node) {
+    const name = strings(node.ColumnRef.fields).join(".");
+    return scope.columns.get(name) ?? refuse(`column ${name}`);
+  }
+  if ("TypeCast" in node) {
+    const [term, type] = [
+      of(node.TypeCast.arg),
+      columnType(scope.dump, node.TypeCast.typeName ?? {}),
+    ];
+    const mayCut =
+      term.literal === undefined && term.family !== "null" && type.declared.includes("CHAR(");
+    return mayCut ? refuse(`casting to ${type.declared}`) : cast(term, type);
+  }
+  if ("A_Expr" in node) return operation(scope, node.A_Expr);
+  if ("FuncCall" in node) return call(scope, node.FuncCall);
+  if ("BoolExpr" in node) {
+    const word = (node.BoolExpr.boolop ?? "").replace("_EXPR", "");
+    const operands = (node.BoolExpr.args ?? []).map((one) => of(one).sql).join(` ${word} `);
+    return bool(word === "NOT" ? `NOT ${operands}` : operands);
+  }
+  if ("NullTest" in node || "BooleanTest" in node) {
+    const test: Pg.NullTest & Pg.BooleanTest =
+      "NullTest" in node ? node.NullTest : node.BooleanTest;
+    const words = (test.nulltesttype ?? test.booltesttype ?? "").replaceAll("_", " ");
+    return bool(`${of(test.arg).sql} ${words.replace("UNKNOWN", "NULL")}`);
+  }
+  if ("CoalesceExpr" in node) {
+    const terms = (node.CoalesceExpr.args ?? []).map(of);
+    return oneOf(`coalesce(${list(terms)})`, terms);
+  }
+  if ("CaseExpr" in node) {
+    const { arg, args = [], defresult } = node.CaseExpr;
+    const branches = args.map((one) => {
+      const { expr, result } = as(one, "CaseWhen") ?? {};
+      return { ...of(result), when: arg ? compare(of(arg), "=", of(expr)) : of(expr) };
+    });
+    const [text, other] = [
+      branches.map(({ when, sql }) => `WHEN ${when.sql} THEN ${sql}`),
+      of(defresult),
+    ];
+    return oneOf(`CASE ${text.join(" ")} ELSE ${other.sql} END`, [...branches, other]);
+  }
+  if ("A_ArrayExpr" in node) {
+    const texts = (node.A_ArrayExpr.elements ?? []).map(
+      (one) => of(one).literal ?? refuse("ARRAY of other than constants"),
+    );
+    const literal = `{${texts.map((text) => `"${text.replace(/["\\]/g, "\\$&")}"`).join()}}`;
+    return { sql: quoteText(literal), family: "unknown", literal };
+  }
+  if (!("SQLValueFunction" in node)) throw unsupportedSyntax(kindOf(node));
+  const { op = "", typmod = -1 } = node.SQLValueFunction;
+  const family = /TIMESTAMP|TIME|DATE/.exec(op)?.[0] ?? refuse(op.replace("SVFOP_", ""));
+  return now(scope, family.toLowerCase(), typmod < 0 ? undefined : typmod);
+}
+
+function refuse(what: string): never {
+  throw unsupported(what);
+}
+
+function constant(node: { A_Const: Pg.A_Const }): Term {
+  const { sval, boolval, bsval } = node.A_Const;
+  if (bsval) refuse("a bit string");
+  const literal = constantText(node) ?? "";
+  if (sval) return { sql: quoteText(literal), family: "unknown", literal };
+  const family = boolval ? "bool" : /^-?\d+$/.test(literal) ? "int" : "numeric";
+  return { sql: literal, family, literal, scale: decimalOf(literal)?.scale };
+}
+
+function now({ place }: Scope, family: string, places?: number): Term {
+  if (place !== "default" && place !== "view") refuse("a condition on the current time");
+  return clock(family, places, []);
+}
+
+function clock(family: string, scale: number | undefined, shifts: readonly string[]): Term {
+  return { sql: currentTime(family, scale, shifts), family, scale, shifts };
+}
+
+/** An expression that has the value of one of `terms`. */
+function oneOf(sql: string, terms: readonly Term[]): Term {
+  const values = terms.filter(({ family }) => family !== "null");
+  const families = [...new Set(values.map(({ family }) => family))];
+  if (families.length > 1) refuse(`mixing ${families.join(" and ")}`);
+  return { sql, family: families[0] ?? "null", scale: Math.max(0, ...values.map(scaleOf)) };
+}
+
+/** The value as a column of this type stores it. @throws PgError */
+export function cast(term: Term, type: ColumnType): Term {
+  const { sql, family: from, literal, shifts } = term;
+  const { family, scale } = type;
+  if (from === "null") return term;
+  if (literal !== undefined) {
+    const reader = readerOf(type.declared);
+    const value = reader.fromText(literal) ?? "";
+    const stored = family === "bool" ? String(Number(value) === 1) : sqlOf(toSqlExact(value));
+    // A further cast starts from the value as this type has rounded it.
+    const text = scale === undefined ? literal : reader.toText(value);
+    return { sql: stored, family, literal: text, scale: scale ?? decimalOf(text)?.scale };
+  }
+  if (shifts !== undefined && from === "date" && family === "timestamp")
+    return clock(family, 0, [...shifts, "start of day"]);
+  if (shifts !== undefined && /^(?:date|time|timestamp)$/.test(family))
+    return clock(family, Math.min(scale ?? 3, term.scale ?? 3), shifts);
+  if (family === "numeric" && (from === "int" || from === "numeric")) return rounded(term, scale);
+  if (family === "int" && from === "numeric")
+    return { sql: `CAST(round(${sql}) AS INTEGER)`, family };
+  if (from === family && (scale ?? 6) >= (term.scale ?? 6)) return term;
+  if (/^(?:bool int|(?:uuid|enum|bpchar) text)$/.test(`${from} ${family}`)) return { sql, family };
+  if (family === "float8" && isNumber(term)) return { sql: `CAST(${sql} AS FLOAT)`, family };
+  if (family === "text" && from === "int") return { sql: `CAST(${sql} AS TEXT)`, family };
+  if (family === "date" && from === "timestamp")
+    return { sql: `date(substr(${sql}, 1, 10))`, family };
+  return refuse(`casting ${from} to ${family}`);
+}
+
+function sqlOf(value: unknown): string {
+  if (value instanceof Uint8Array) return `x'${bufferOf(value).toString("hex")}'`;
+  return typeof value === "string" ? quoteText(value) : String(value).replace("Infinity", "9e999");
+}
+
+/** Rounds in decimal: in binary, 1.005 is below the half. */
+function rounded(term: Term, scale: number | undefined): Term {
+  const has = scaleOf(term);
+  if (scale === undefined || has <= scale) return { sql: term.sql, family: "numeric", scale: has };
+  if (!(has <= 15 && scale >= 0)) refuse("rounding a numeric of unknown scale");
+  const sql = `(round(round(${term.sql} * 1e${has}) / 1e${has - scale}) / 1e${scale})`;
+  return { sql, family: "numeric", scale };
+}
+
+/** Refuses values whose stored forms do not compare as they do. @returns their SQL */
+export function comparable({ sql, family }: Term, isOrdered: boolean): string {
+  const hasOrder = /^(?:null|bool|int|numeric|float\d|text|bytea|uuid|date|time|timestamp)$/.test(
+    family,
+  );
+  const hasEquality = /^(?:enum|bpchar|jsonb|inet|array)$/.test(family);
+  return hasOrder || (hasEquality && !isOrdered)
+    ? sql
+    : refuse(`comparing values of type ${family}`);
+}
+
+function compare(left: Term, operator: string, right: Term): Term {
+  if (![left, right].every((one) => isNumber(one) || one.family === "float4"))
+    oneOf("", [left, right]);
+  const [a, b] = [left, right].map((one) => comparable(one, /^[<>]=?$/.test(operator)));
+  return bool(`${a} ${operator} ${b}`);
+}
+
+function operation(scope: Scope, { kind, name, lexpr, rexpr }: Pg.A_Expr): Term {
+  const operator = builtInName(name);
+  const left = translate(scope, lexpr ?? { A_Const: { ival: {} } });
+  if (kind === "AEXPR_OP_ANY" || kind === "AEXPR_OP_ALL") {
+    const isAny = kind === "AEXPR_OP_ANY";
+    const nodes = as(as(rexpr, "TypeCast")?.arg ?? rexpr, "A_ArrayExpr")?.elements;
+    if (nodes === undefined || operator !== (isAny ? "=" : "<>")) refuse("this ANY or ALL");
+    const items = nodes.map((one) => translate(scope, one));
+    for (const item of items) compare(left, operator, item);
+    return bool(`${left.sql} ${isAny ? "" : "NOT "}IN (${list(items)})`);
+  }
+  const right = translate(scope, rexpr);
+  if (kind === "AEXPR_DISTINCT") return compare(left, "IS DISTINCT FROM", right);
+  if (kind === "AEXPR_NULLIF") {
+    compare(left, "=", right);
+    return oneOf(`nullif(${list([left, right])})`, [left]);
+  }
+  if (kind !== "AEXPR_OP") throw unsupportedSyntax(kind ?? "");
+  if (/^(?:[<>]=?|=|<>)$/.test(operator)) return compare(left, operator, right);
+  if (/^[-+*/%]$/.test(operator) && isNumber(left) && isNumber(right))
+    return arithmetic(left, operator, right);
+  if (operator === "||" && [left, right].every(({ family }) => /^(?:text|int|uuid)$/.test(family)))
+    return { sql: `(${left.sql} || ${right.sql})`, family: "text" };
+  if (/^!?~~$/.test(operator) && left.family === "text" && right.literal !== undefined) {
+    // SQLite's LIKE ignores case.
+    const pattern = right.literal.replace(/\\?(.)/gs, (all, sign: string) =>
+      all === "%" ? "*" : all === "_" ? "?" : sign.replace(/[*?[]/, "[$&]"),
+    );
+    return bool(`${left.sql} ${operator === "~~" ? "" : "NOT "}GLOB ${quoteText(pattern)}`);
+  }
+  if (
+    /^[-+]$/.test(operator) &&
+    left.shifts &&
+    right.literal &&
+    /^int(?:erval)?$/.test(right.family)
+  )
+    return shifted(left, operator === "-" ? -1 : 1, right);
+  return refuse(`operator ${operator} on ${left.family}`);
+}
+
+function arithmetic(left: Term, operator: string, right: Term): Term {
+  const sql = `(${left.sql} ${operator} ${right.sql})`;
+  const divides = operator === "/" || operator === "%";
+  // Dividing by zero gives NULL in SQLite, which passes a check.
+  if (divides && !Number(right.literal)) refuse("dividing by other than a constant");
+  if (left.family === "int" && right.family === "int") return { sql, family: "int" };
+  if (left.family === "float8" || right.family === "float8")
+    return { sql: `(1.0 * ${sql.slice(1)}`, family: "float8" };
+  const [a, b] = [scaleOf(left), scaleOf(right)];
+  const scale = operator === "*" ? a + b : Math.max(a, b);
+  if (divides) refuse("dividing a numeric");
+  if (!(scale <= 15)) refuse("arithmetic on a numeric of unknown scale");
+  return exact(sql, scale);
+}
+
+/** Removes the error of binary fractions, so that 0.1 + 0.2 is 0.3. */
+function exact(sql: string, scale: number): Term {
+  return { sql: scale === 0 ? sql : `round(${sql}, ${scale})`, family: "numeric", scale };
+}
+
+/** @param by an interval, or a number of days */
+function shifted({ family, scale, shifts = [] }: Term, sign: number, by: Term): Term {
+  const isDays = by.family === "int";
+  const { months, days, micros } = parseInterval(`${by.literal}${isDays ? " days" : ""}`);
+  const isWidened = family === "date" && !isDays;
+  return clock(isWidened ? "timestamp" : family, scale, [
+    ...shifts,
+    ...(isWidened ? ["start of day"] : []),
+    ...(months === 0 ? [] : [`${sign * months} months`, "floor"]),
+    `${sign * (days * 86_400 + Number(micros) / 1e6)} seconds`,
+  ]);
+}
+
+/** A call with the families of its arguments; SQLite's function, if it has another name; the result, if not the first argument's. */
+const functions: readonly (readonly [call: RegExp, name?: string | null, family?: string])[] = [
+  [/^(?:char_|character_)?length\((?:text|bpchar|bytea)\)/, "length", "int"],
+  [/^octet_length\((?:text|bytea)\)/, null, "int"],
+  [/^(?:strpos|position)\(text, text\)/, "instr", "int"],
+  [/^(?:cardinality\(array|jsonb?_array_length\(jsonb?)\)/, "json_array_length", "int"],
+  [/^btrim\(text/, "trim"],
+  [/^(?:[lr]trim|replace)\(text/],
+  [/^(?:abs|floor|ceil)\((?:int|numeric|float8)\)/],
+  [/^jsonb?_build_object\(\)/, "json_object", "jsonb"],
+  [/^jsonb?_build_array\(\)/, "json_array", "jsonb"],
+  [/^sum\((?:int|float8)\)/],
+];
+
+function call(scope: Scope, node: Pg.FuncCall): Term {
+  const { funcname, args = [] } = only(node, "funcname args funcformat agg_star");
+  const name = builtInName(funcname);
+  const terms = args.map((one) => translate(scope, one));
+  const [first = { sql: "*", family: "" }, second] = terms;
+  const signature = `${name}(${terms.map(({ family }) => family).join(", ")})`;
+  // Extensions define these in any schema.
+  if (/(?:^|\.)(?:gen_random_uuid|uuid_generate_v4|uuidv[47])\(\)$/.test(signature))
+    return { sql: name.endsWith("7") ? timeUuid : randomUuid, family: "uuid" };
+  if (/^(?:now|(?:transaction|statement|clock)_timestamp)$/.test(name))
+    return now(scope, "timestamp");
+  if (name === "timezone" && /^utc$/i.test(first.literal ?? "") && second) return second;
+  if (signature === "random()")
+    return { sql: "((random() & 9007199254740991) / 9007199254740992.0)", family: "float8" };
+  if (name === "round" && first.family === "numeric")
+    return rounded(first, second ? Number(second.literal) : 0);
+  if (/^num_(?:non)?nulls$/.test(name)) {
+    const tests = terms.map(({ sql }) => `(${sql} IS ${name === "num_nulls" ? "" : "NOT "}NULL)`);
+    return { sql: `(${tests.join(" + ")})`, family: "int" };
+  }
+  // SQLite's fold only ASCII. An index with them refuses no row that PostgreSQL accepts; a check might.
+  if (/^(?:lower|upper)\(text\)/.test(signature) && scope.place === "index")
+    return { sql: `${name}(${first.sql})`, family: "text" };
+  if (name === "count") return { sql: `count(${first.sql})`, family: "int" };
+  if (name === "min" || name === "max") return oneOf(`${name}(${comparable(first, true)})`, terms);
+  if (signature === "sum(numeric)" && scaleOf(first) <= 15)
+    return exact(`sum(${first.sql})`, scaleOf(first));
+  const [, renamed, family = first.family] =
+    functions.find(([known]) => known.test(signature)) ?? refuse(`function ${signature}`);
+  return {
+    sql: `${renamed ?? name}(${list(terms)})`,
+    family,
+    scale: family === "numeric" ? first.scale : undefined,
+  };
+}

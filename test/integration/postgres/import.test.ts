@@ -1,0 +1,211 @@
+/**
+ * Imports dumps, and compares the node with a PostgreSQL (PGlite) that has restored them. The files in `dumps/` are
+ * pg_dump's output for one database, without most comments: with `--clean --create` in the time zone of India, and with
+ * `--rows-per-insert 2`.
+ */
+import { readFileSync, writeFileSync } from "node:fs";
+import { gzipSync } from "node:zlib";
+import { PGlite } from "@electric-sql/pglite";
+import pg from "pg";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { freePorts } from "../../../runtime/lab/cluster/free-ports.ts";
+import { sharedNode } from "../cli/shared-node.ts";
+
+const [port = 0] = await freePorts(1);
+const node = sharedNode("", { "api.pg.addr": `127.0.0.1:${port}` });
+const [copy = "", inserts = ""] = ["copy", "inserts"].map((name) =>
+  readFileSync(new URL(`dumps/${name}.sql`, import.meta.url), "utf8"),
+);
+const schemaOnly = copy
+  .replace(/^COPY .*?^\\\.$/gms, "")
+  .replace(/^SELECT pg_catalog.setval.*/gm, "");
+const dumpOf = (sql: string): string =>
+  `--\n-- PostgreSQL database dump\n${sql}\n-- PostgreSQL database dump complete\n`;
+
+const asText = (text: string): string => text;
+const client = new pg.Client({
+  host: "127.0.0.1",
+  port,
+  user: "app",
+  types: { getTypeParser: () => asText },
+});
+const ours = async (text: string) => (await client.query({ text, rowMode: "array" })).rows;
+let postgres: PGlite;
+let printed: string;
+
+beforeAll(async () => {
+  printed = await node.import(node.text(copy));
+  await client.connect();
+  postgres = await PGlite.create();
+  await postgres.exec(
+    `${inserts.replace(/^\\\w+ key$/gm, "")} SET search_path = public; SET TimeZone = UTC`,
+  );
+}, 120_000);
+afterAll(() => Promise.all([client.end(), postgres.close()]));
+
+/** The rows, or the SQLSTATE, here and in PostgreSQL. Nothing is kept. */
+async function outcomes(sql: string): Promise<unknown[]> {
+  const parsers = Object.fromEntries(Object.keys(postgres.parsers).map((oid) => [oid, asText]));
+  const theirs = async (text: string) =>
+    (await postgres.query(text, [], { rowMode: "array", parsers })).rows;
+  return await Promise.all(
+    [ours, theirs].map(async (run) => {
+      await run("BEGIN");
+      const outcome = await run(sql).catch((error: { code: string }) => error.code);
+      await run("ROLLBACK");
+      return outcome;
+    }),
+  );
+}
+
+test.each([
+  'SELECT * FROM "People" ORDER BY mood',
+  "SELECT * FROM teams ORDER BY id",
+  "SELECT * FROM samples ORDER BY id",
+  "SELECT id, price, tax, n, total, half FROM lines ORDER BY id",
+  "SELECT person, team FROM people_teams ORDER BY person",
+  "SELECT * FROM events ORDER BY id",
+  "SELECT * FROM sizes",
+  `INSERT INTO samples DEFAULT VALUES RETURNING note, data, ratio, big, doc, tags, counts, span, day = at::date,
+    abs(extract(epoch FROM at - now())) < 600, round(extract(epoch FROM due - at)::float8 / 60), id::text LIKE '________-____-4%'`,
+  `INSERT INTO "People" (team, email, active) VALUES (99, 'ANN@x_y', false) RETURNING id > 2, mood, share, state`,
+  "INSERT INTO teams (name, captain) VALUES ('new', 1) RETURNING id > 5000",
+  "INSERT INTO lines (price, n) VALUES (0.145, 1) RETURNING id > 3, total",
+])("gives PostgreSQL's rows: %s", async (sql) => {
+  const [here, there] = await outcomes(sql);
+  expect(there).toContainEqual(expect.any(Array));
+  expect(here).toEqual(there);
+});
+
+test.each([
+  [`UPDATE "People" SET email = 'a@X_y'`, "23514"],
+  [`UPDATE "People" SET email = 'a@xyz'`, "23514"],
+  [`UPDATE "People" SET share = 101`, "23514"],
+  [`UPDATE "People" SET share = NULL`, "23502"],
+  [`UPDATE "People" SET "order" = 'no  '`, "23514"],
+  [`UPDATE "People" SET state = 'odd'`, "23514"],
+  [`UPDATE "People" SET left_at = '2019-12-31 22:00Z'`, "23514"],
+  [`UPDATE "People" SET email = 'ANN@x_y', left_at = NULL WHERE id = 2`, "23505"],
+  ["UPDATE lines SET price = 0.1, tax = 0.2", "23514"],
+  ["UPDATE lines SET price = NULL, n = NULL", "23514"],
+  ["UPDATE teams SET captain = 99", "23503"],
+])("refuses what PostgreSQL refuses: %s", async (sql, code) => {
+  expect(await outcomes(sql)).toEqual([code, code]);
+});
+
+test("a generated key fits the columns that refer to it", async () => {
+  await ours("BEGIN");
+  const [[team] = []] = await ours(
+    "INSERT INTO teams (name, captain) VALUES ('x', 1) RETURNING id",
+  );
+  expect(await ours(`INSERT INTO people_teams VALUES (1, ${team}) RETURNING team`)).toEqual([
+    [team],
+  ]);
+  await ours("ROLLBACK");
+});
+
+test("names everything that it leaves out", () => {
+  expect(
+    printed.split("\n").filter((line) => /^left out|kept as|ASCII|rownum/.test(line)),
+  ).toMatchInlineSnapshot(`
+    [
+      "left out CREATE FUNCTION public.one()",
+      "left out CREATE FUNCTION public.touch()",
+      "left out CREATE TRIGGER touched BEFORE UPDATE ON public.teams",
+      "left out sequence tickets",
+      "left out table audit.teams: only the schema public is imported",
+      "left out constraint People_phone_check of People: operator ~ on text is not supported",
+      "left out generated column lines.hash: function md5(text) is not supported",
+      "samples.words: values of type tsvector are kept as text",
+      "left out the default of samples.author: CURRENT_USER is not supported",
+      "one_email: ignores the case of ASCII letters only",
+      "left out index samples_doc: USING gin is not supported",
+      "left out view ranks: a window function in this place is not supported",
+      "people_teams: added the column rownum INTEGER PRIMARY KEY, because it has no primary key",
+    ]
+  `);
+});
+
+const windows = (text: string): Buffer =>
+  Buffer.from(`\ufeff${text.replaceAll("\n", "\r\n")}`, "utf16le");
+
+test.each([
+  ["INSERT statements, gzipped", gzipSync(inserts)],
+  ["INSERT statements in UTF-16 with CRLF", windows(inserts)],
+  ["COPY in UTF-16 with CRLF", windows(copy)],
+  [
+    "a dump of the data alone",
+    dumpOf(
+      copy
+        .match(/^COPY .*?^\\\.$/gms)
+        ?.join("\n")
+        .replace(/events_\w+/g, "events") ?? "",
+    ),
+  ],
+])("reads the same rows from %s", async (_, content) => {
+  expect(await node.import(node.text(content), {})).toMatch(/imported 0 rows.*; 14 already there/);
+});
+
+describe("a dump of the schema alone", () => {
+  test("gives an empty plan if nothing has changed", async () => {
+    const schemaFile = node.newPath("sql");
+    expect(await node.import(node.text(schemaOnly), { schemaFile })).toMatch(
+      /the cluster has this schema$/,
+    );
+  });
+
+  test("changes nothing, and prints a plan that can be applied", async () => {
+    const name = node.newPath("sql");
+    const migrated = schemaOnly.replace(
+      "captain bigint NOT NULL",
+      "$&, open boolean DEFAULT true NOT NULL",
+    );
+    const output = await node.import(node.text(migrated), { schemaFile: name });
+    const [, plan = ""] =
+      /added: 1 column \(teams.open\)\nto apply: patina schema apply --plan (\w+)/.exec(output) ??
+      [];
+    await expect(ours("SELECT open FROM teams")).rejects.toThrow("does not exist");
+    await node.client().applySchema([{ name, text: readFileSync(name, "utf8") }], { plan });
+    expect(await ours("SELECT open FROM teams")).toEqual([["t"], ["t"]]);
+  });
+
+  test("does not replace a file of the user's", async () => {
+    const schemaFile = node.newPath("sql");
+    writeFileSync(schemaFile, "-- mine");
+    await expect(node.import(node.text(schemaOnly), { schemaFile })).rejects.toThrow(
+      "not written by patina import",
+    );
+    expect(readFileSync(schemaFile, "utf8")).toBe("-- mine");
+  });
+});
+
+test("reads a long INSERT in the stated encoding, from the dump's only schema", async () => {
+  const rows = Array.from({ length: 3000 }, (_, i) => `\t(${i}, '\xff),\n\r\n${"x".repeat(50)}')`);
+  const dump = dumpOf(`SET client_encoding = 'WIN1251';
+CREATE TABLE app.many (id integer, v text);
+INSERT INTO app.many VALUES\n${rows.join(",\n")} ON CONFLICT DO NOTHING;`);
+  await node.import(node.text(Buffer.from(dump, "latin1")));
+  expect(await ours("SELECT left(v, 7), count(DISTINCT id) FROM many GROUP BY v")).toEqual([
+    ["я),\n\r\nx", "3000"],
+  ]);
+});
+
+const table = "CREATE TABLE public.t (at date);";
+test.each([
+  ["cut short", copy.slice(0, copy.indexOf("\\.\n"))],
+  ["cut short", copy.slice(0, copy.lastIndexOf("ALTER TABLE"))],
+  ["custom format; convert it with pg_restore", "PGDMP\x01\x0e\0"],
+  ["pg_dumpall", "--\n-- PostgreSQL database cluster dump\n"],
+  ["line 3: commands of psql", dumpOf("\\i other.sql")],
+  ["line 3: syntax error", dumpOf("CREATE TABEL t;")],
+  ["line 3: no such table: t", dumpOf("COPY public.t (at) FROM stdin;\n\\.")],
+  [
+    'line 5, column at: date "infinity"',
+    dumpOf(`${table}\nCOPY public.t (at) FROM stdin;\ninfinity\n\\.`),
+  ],
+  ['table "T" already exists', dumpOf(table + table.replace(".t", '."T"'))],
+])("refuses a dump and creates nothing: %s", async (message, content) => {
+  const before = await node.client().schema();
+  await expect(node.import(node.text(content))).rejects.toThrow(message);
+  expect(await node.client().schema()).toEqual(before);
+});
