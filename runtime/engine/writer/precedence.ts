@@ -1,11 +1,12 @@
 /**
  * How long other work waits for a rehearsal that is kept open. Running that work undoes the rehearsal, whose log must
- * then run again. Waiting in proportion to that cost makes the log grow by a factor between two such runs.
+ * then run again. Waiting at least as long as that takes keeps these runs to a fixed share of the transaction's time.
  */
 
-/** The longest wait for the client's next statement, and for all of them. */
+/** The longest wait for the client's next statement. */
 const maxPauseMs = 25;
-const maxWaitMs = 250;
+/** A cheap log is given several times its cost, up to this. */
+const shortWaitMs = 250;
 const waitPerCost = 8;
 
 export interface KeptRehearsal {
@@ -15,10 +16,10 @@ export interface KeptRehearsal {
   readonly answeredMs: number;
 }
 
-/** When work that has waited since `sinceMs` goes first. */
+/** When work goes first that could have run since `sinceMs`. */
 export function yieldsAtMs({ costMs, answeredMs }: KeptRehearsal, sinceMs: number): number {
   return Math.min(
     answeredMs + Math.min(costMs, maxPauseMs),
-    sinceMs + Math.min(waitPerCost * costMs, maxWaitMs),
+    sinceMs + Math.max(costMs, Math.min(waitPerCost * costMs, shortWaitMs)),
   );
 }

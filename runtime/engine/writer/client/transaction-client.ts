@@ -135,7 +135,6 @@ export class TransactionClient {
         bytes: sizeOfStatements(request.statements) + (replay ? sizeOfStatements(replay.log) : 0),
         withdrawal,
         done: (result) => resolve(resultOf(result)),
-        sinceMs: machineMs(),
         crashes: 0,
         answered: false,
       };
@@ -205,9 +204,10 @@ export class TransactionClient {
 
   /** Whether the queue waits for the next request of the kept rehearsal. */
   #waitsForKept(): boolean {
-    if (this.#kept === null || this.#queue.size === 0) return false;
+    const { first } = this.#queue;
+    if (this.#kept === null || first === undefined) return false;
     clearTimeout(this.#keptTimer);
-    const waitMs = yieldsAtMs(this.#kept, this.#queue.sinceMs) - machineMs();
+    const waitMs = yieldsAtMs(this.#kept, (first.deferredMs ??= machineMs())) - machineMs();
     if (waitMs <= 0 || this.#queue.prefer(this.#kept.id)) this.#kept = null;
     else this.#keptTimer = setTimeout(() => this.#pump(), waitMs);
     return this.#kept !== null;

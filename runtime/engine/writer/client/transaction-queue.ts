@@ -22,8 +22,8 @@ export interface Waiting {
   /** Whether the writer process was killed because this transaction used too much memory. It is then not retried. */
   isTooLarge?: boolean;
   answered: boolean;
-  /** When it was queued, by `machineMs`. */
-  readonly sinceMs?: number;
+  /** When it first gave way to a kept rehearsal, by `machineMs`. */
+  deferredMs?: number;
 }
 
 /** Transactions that are committed together. */
@@ -93,9 +93,8 @@ export class TransactionQueue {
     return { group: this.#nextGroup++, members };
   }
 
-  /** When the transaction at the front was queued. */
-  get sinceMs(): number {
-    return this.#waiting[0]?.sinceMs ?? 0;
+  get first(): Waiting | undefined {
+    return this.#waiting[0];
   }
 
   /** Moves the request of this open transaction to the front. @returns false if there is none */

@@ -12,6 +12,8 @@ export type Asker = "client" | "node";
 
 interface Task {
   readonly sinceMs: number;
+  /** When it first gave way to a kept rehearsal. */
+  deferredMs?: number;
   run(): void;
 }
 
@@ -62,7 +64,8 @@ export class Scheduler {
   #next(): Task | undefined {
     const [first] = this.#node;
     const kept = this.kept();
-    const waitMs = first && kept ? yieldsAtMs(kept, first.sinceMs) - this.#now() : 0;
+    const waitMs =
+      first && kept ? yieldsAtMs(kept, (first.deferredMs ??= this.#now())) - this.#now() : 0;
     if (waitMs > 0) {
       clearTimeout(this.#timer);
       this.#timer = setTimeout(() => this.#schedule(this.#soon), waitMs);

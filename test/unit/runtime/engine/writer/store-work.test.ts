@@ -120,7 +120,7 @@ test.each([
     let [nowMs, answeredMs, mergedMs] = [0, 0, 0];
     const now = (turn: () => void): void => turn();
     const turns = new Scheduler(() => nowMs, now, now);
-    turns.kept = () => ({ costMs: 1000, answeredMs });
+    turns.kept = () => ({ costMs: 100, answeredMs });
     turns.add("node", () => (mergedMs = nowMs));
     while ((nowMs += pauseMs) < 1000) turns.add("client", () => (answeredMs = nowMs));
     expect(mergedMs).toBe(atMs);
