@@ -56,6 +56,16 @@ test("a transaction's advisory locks end with it, or with their savepoint", asyn
   expect(await b(tries)).toBe("true,true,true");
 });
 
+test("hashtext() gives PostgreSQL's keys, and EXPLAIN takes no lock", async () => {
+  const [a, b] = [await session(), await session()];
+  const sum =
+    "SELECT sum(hashtext(left('é, and names of every length', i))) FROM generate_series(0, 28) i";
+  expect(await a(sum)).toBe("1604639137");
+  const take = "SELECT pg_try_advisory_lock(hashtext($1))";
+  await b(`EXPLAIN ${take}`, "nightly");
+  expect([await a(take, "nightly"), await b(take, "nightly")]).toEqual(["true", "false"]);
+});
+
 test.each([
   "SELECT pg_try_advisory_lock(id) FROM accounts",
   "SELECT CASE WHEN false THEN pg_try_advisory_lock(1) END",

@@ -9,6 +9,7 @@ import { combineArrays, storedArray } from "./arrays.ts";
 import { cast, labelled, toJson } from "./casts.ts";
 import { numericKey, Sum, spread } from "./decimals.ts";
 import { hostOf, inetKey, parseInet } from "./inet.ts";
+import { hashtext } from "./hashtext.ts";
 import { intervalText } from "./intervals.ts";
 import { type Json, jsonbText, parseJson, stringOf } from "./json.ts";
 import {
@@ -155,6 +156,7 @@ const strict = {
   pg_enum: (value, type) => labelled(value, text(type)),
   pg_host: (inet) => hostOf(parseInet(text(inet))),
   pg_inet_key: (inet) => inetKey(parseInet(text(inet))),
+  pg_hashtext: (value) => BigInt(hashtext(text(value))),
   pg_md5: (value) => hash("md5", bytesOf(value)),
 
   /** `->` and `->>`; with `isPath`, `#>` and `#>>`, in which a string may also be an index. */

@@ -166,6 +166,7 @@ const table: Readonly<Record<string, readonly Overload[]>> = {
   split_part: [overload("text text int4: text", ["pg_split_part"])],
   repeat: [overload("text int4: text", "pg_repeat($1, $2)")],
   host: [overload("inet: text", ["pg_host"])],
+  hashtext: [overload("text: int4", ["pg_hashtext"])],
   md5: ["text", "bytea"].map((type) => overload(`${type}: text`, ["pg_md5"])),
 
   now: [now],
