@@ -71,6 +71,18 @@ describe("through a listener", () => {
     expect(await rowsOf(labels, fields.at(-1)?.dataTypeID)).toEqual([["user"], ["admin"]]);
   });
 
+  test("RETURNING shows the value that a MAX column keeps", async () => {
+    const upsert = `INSERT INTO typed (id, best) VALUES (3, 5), (4, $1)
+      ON CONFLICT (id) DO UPDATE SET best = excluded.best RETURNING best`;
+    expect(await rowsOf(upsert, 2)).toEqual([[5], [2]]);
+    expect(await rowsOf(upsert, null)).toEqual([[5], [2]]);
+    expect(await rowsOf("UPDATE typed SET best = 3 WHERE id > 2 RETURNING best")).toEqual([
+      [5],
+      [3],
+    ]);
+    expect(await rowsOf("SELECT avg(best::numeric) FROM typed")).toEqual([["4.0000000000000000"]]);
+  });
+
   test("text that a column's declared type would change is refused", async () => {
     const insert = "INSERT INTO typed (id, zip) VALUES (2, $1) RETURNING zip";
     for (const zip of ["01234", "12e3", "1.50", " 1", "99999999999999999999"])

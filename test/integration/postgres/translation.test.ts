@@ -90,6 +90,8 @@ describe("the same answer as PostgreSQL", () => {
     UPDATE b SET price = id * 1.005 RETURNING price::text
     INSERT INTO b (id, price) SELECT id + 100, id / 3.0 FROM a RETURNING price::text
     SELECT FROM a
+    INSERT INTO c (id) SELECT 200 RETURNING yes = true, tag = 'a0eebc99-9c0b-4ef8-bb6d-6bb9bd380a11', cost::text, gross::text, length(bytes)
+    SELECT '[1.0, 10, 2.50]'::jsonb = '[1, 10.00, 2.5]', '"\"1.0"'::jsonb = '"\"1"'
     SELECT (25000000 + 0.00000004)::text, (1e30 + 0.5)::text, (10 / 4.0)::text, (1 / 3.0 * 3)::text, 1e30 + 1 > 1e30, ($1::numeric * 2)::text <- ["1.50"]
     SELECT sum(v)::text, avg(v)::text, coalesce(sum(v * v), 0)::text FROM (VALUES (60000000000.0001), (60000000000.0002)) t(v)
     SELECT avg(id)::text, json_build_array(1.50, greatest(2.50, NULL, 1)), (CASE WHEN true THEN 1.10 ELSE 0 END)::text, (SELECT 2 / 3.0)::text FROM a
@@ -100,8 +102,9 @@ describe("the same answer as PostgreSQL", () => {
     SELECT *, id + 1, small / 2, ratio * 2, row_to_json(c) FROM c
     SELECT sum(id), sum(small), max(small), avg(ratio), min(code), max(word), min(mood), max(mood) FROM c
     SELECT code = 'ab ', code = word, code = word::text, code || '|', concat(code, ip), length(code), octet_length(code), code LIKE 'ab', 'abc'::char(2), word::char(5) FROM c
-    SELECT DISTINCT code, tags, mood FROM c WHERE code = ANY($1) OR code IN ($2, 'é') ORDER BY mood <- ["{ab}", "x "]
+    SELECT DISTINCT code, tags, mood FROM c WHERE code = ANY($1) OR code IN ($2, 'é') <- ["{ab}", "x "]
     SELECT code FROM c UNION SELECT 'zz'
+    SELECT gross::text FROM taxed
     SELECT mood, mood > 'ok', mood::text < 'ok', mood = ANY($2) FROM c WHERE mood <> CAST($1::text AS "Mood") ORDER BY mood DESC <- ["ok", "{sad}"]
     SELECT array_agg(DISTINCT mood ORDER BY mood), string_agg(code, ',' ORDER BY id), '{ok}'::text[]::"Mood"[] FROM c
     SELECT ip, ip::text, host(ip), ip = '10.0.0.1/32' FROM c ORDER BY c.ip
@@ -168,6 +171,7 @@ describe("the same SQLSTATE as PostgreSQL", () => {
     SELECT * FROM jsonb_array_elements('{}')
     UPDATE b SET price = 999.995
     SELEC 1
+    INSERT INTO b (id) VALUES (1), (1) ON CONFLICT (id) DO UPDATE SET i = 5
     SELECT sum(1e308::float8) FROM a
     UPDATE c SET small = small + 1
     INSERT INTO c (id) VALUES ($1) <- ["2147483648"]
@@ -196,11 +200,22 @@ describe("the same SQLSTATE as PostgreSQL", () => {
 
 test.each([
   ["UPDATE a SET n = 2500000000000 + id * 0.00000004", "22003"],
+  [
+    "INSERT INTO b (id) VALUES (1), (2) ON CONFLICT (id) DO UPDATE SET i = (SELECT sum(i) FROM b)",
+    "0A000",
+  ],
   ["SELECT 2.0 ^ 64", "0A000"],
   ["SELECT 'a' = ANY(ARRAY[['a', 'b'], ['c', 'd']]::text[])", "0A000"],
 ])("%s is refused, since its answer would differ", async (sql, code) => {
   const { ours, theirs } = await twins.run({ sql });
   expect([ours.error, theirs.error]).toEqual([code, null]);
+});
+
+test("what a row written over HTTP shows is what WHERE finds", async () => {
+  await twins.writeAsIs("INSERT INTO c (id, cost, code) VALUES (300, 0.1 + 0.2, 'a ')");
+  const sql = `SELECT yes, cost FROM c WHERE id = 300 AND yes AND cost = 0.3 AND code = 'a'
+    AND tag = 'a0eebc99-9c0b-4ef8-bb6d-6bb9bd380a11'`;
+  expect((await twins.run({ sql })).ours.rows).toEqual([["t", "0.30"]]);
 });
 
 test("generated statements over generated rows have PostgreSQL's answers", async () => {

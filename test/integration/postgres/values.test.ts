@@ -116,6 +116,10 @@ const inputs: Partial<Record<TypeName, fc.Arbitrary<string>>> = {
   json: fc.oneof(json, from('[]{}1",: ', 4)),
   jsonb: fc.oneof(json, one('"\\u0000"', '"\\ud800"', "[1,]")),
   uuid: fc.oneof(fc.uuid(), joined("{", fc.uuid(), one("}", "")), one("A0".repeat(16), "a0")),
+  inet: joined(
+    one("10.0.0.1", "::", "::FFFF:1.2.3.4", "1:0:0:2:0:0:0:3", "1:2:3:4:5:6:0:8", "1::x"),
+    maybe(joined("/", between(0, 130))),
+  ),
   "int8[]": arrayOf(int8),
   "float8[]": arrayOf(float8),
   "bool[]": arrayOf(one("t", "f")),

@@ -1,5 +1,6 @@
 /** Generates rows and statements from a grammar, in which `<type>` stands for an expression of that type. */
 import seedrandom from "seedrandom";
+import type { TimeStyle } from "../../../runtime/base/sqlite/pg-values/text-forms.ts";
 import type { Case } from "./twins.ts";
 
 /** Values as text, for rows, literals and parameters. */
@@ -67,7 +68,7 @@ const samples = {
 };
 type Type = keyof typeof samples;
 
-const columns: Record<"a" | "b", Partial<Record<Type, readonly string[]>>> = {
+const columns: Record<"a" | "b" | "c", Partial<Record<Type, readonly string[]>>> = {
   a: {
     int8: ["id", "i"],
     float8: ["f"],
@@ -81,6 +82,34 @@ const columns: Record<"a" | "b", Partial<Record<Type, readonly string[]>>> = {
     bytea: ["y"],
   },
   b: { int8: ["id", "a_id", "i", "twice"], text: ["s", "k"], timestamptz: ["t"] },
+  c: {
+    int8: ["id"],
+    int4: ["small", "ns[1]"],
+    float8: ["ratio"],
+    numeric: ["cost", "gross"],
+    text: ["code", "word", "tags[1]", "mood::text", "ip::text"],
+    bool: ["yes"],
+    timestamptz: ["at", "seen"],
+    uuid: ["tag"],
+    bytea: ["bytes"],
+  },
+};
+
+/** Values for the table c, in spellings that clients of either API may write. */
+const declared: Readonly<Record<string, readonly string[]>> = {
+  small: samples.int4,
+  ratio: samples.float8,
+  code: ["", "a", "ab ", "Ash", "é", "12"],
+  word: ["", "a", "ab ", "ab", "true"],
+  at: ["2024-01-31 00:00:00", "2024-03-10T02:30:00"],
+  ip: ["10.0.0.1", "10.0.0.1/32", "9.1.0.0/16", "9.0.0.1/8", "2001:DB8:0::1"],
+  tags: ["{}", "{a,NULL}", '{"a b",A}'],
+  ns: ["{}", "{1,2}", "{2, 1}"],
+  yes: [...samples.bool, "1", "0", "TRUE", "Off", "on"],
+  tag: samples.uuid,
+  seen: samples.timestamptz,
+  cost: [...samples.numeric, "19.99"],
+  mood: ["sad", "ok", "happy"],
 };
 
 /** `{x¦y}` is one of its parts. `T` is the same type throughout a form. `<T?>` may be a bare literal or parameter. */
@@ -301,10 +330,46 @@ const statements: readonly (readonly [tables: string, form: string])[] = [
     `UPDATE a x SET {i = <{int8?¦numeric¦float8}>¦f = <{float8?¦int8}>¦n = <numeric?>¦s = <{text?¦date¦jsonb}>¦b = <bool?>¦t = <{timestamptz?¦date}>¦d = <{date?¦timestamptz}>¦j = <jsonb?>¦(u, y) = (<uuid?>, <bytea?>)}${where}{¦ RETURNING x.id, <any>}`,
   ],
   ["x:a y:b", "UPDATE a x SET s = <text>, i = DEFAULT FROM b y WHERE y.id = x.i AND <bool>"],
+  ["x:c", `SELECT <any>, <any> FROM c x${where}`],
+  ["x:c", `SELECT <aggregate>, <aggregate> FROM c x${where}`],
+  ["x:c", `SELECT id, <column> AS v FROM {c¦(SELECT * FROM c)} x ORDER BY v${sort}, id`],
+  [
+    "x:c",
+    "SELECT {DISTINCT <column>¦count(DISTINCT <column>)¦{min¦max¦to_json¦concat}(<column>)¦<column>::text¦coalesce(<column>, <value>)} FROM c x",
+  ],
+  [
+    "x:c",
+    `SELECT <column>, count(*) FROM c x WHERE <column> {${compared} <value>¦{¦NOT }IN (<value>, <value>)} GROUP BY 1`,
+  ],
+  [
+    "x:c",
+    "SELECT (<exact> {+¦-¦*¦/¦%} <exact> {+¦*¦/} <exact>)::text, <exact> * 3 > <exact> / 7 FROM c x",
+  ],
+  ["x:c", "SELECT {¦round¦floor¦ceil¦trunc¦abs}({sum¦avg}(<exact> {*¦/} <exact>))::text FROM c x"],
+  [
+    "x:c",
+    `UPDATE c x SET {<column> = {<value>¦DEFAULT}¦{small¦ratio¦cost} = <{numeric¦float8}>¦{code¦word} = <text>¦at = <timestamptz>}${where} RETURNING *`,
+  ],
+  [
+    "",
+    "INSERT INTO c (id, <column>) VALUES ({1¦20}, <value>), ({20¦21}, DEFAULT) ON CONFLICT (id) DO UPDATE SET <column> = excluded.<column>",
+  ],
   ["x:a", "DELETE FROM a x WHERE <bool>{¦ RETURNING *}"],
   ["x:a y:b", "DELETE FROM a x USING b y WHERE y.a_id = x.id AND <bool>"],
 ];
 
+/** Numbers whose results are compared digit by digit. */
+const exact = [
+  "cost",
+  "gross",
+  "id",
+  "3.0",
+  "(-0.00000004)",
+  "25000000.50",
+  "1e20",
+  "9999.9999",
+  "0.30000000000000004",
+];
 const all = Object.keys(samples) as Type[];
 const ordered: readonly Type[] = [
   "int8",
@@ -342,7 +407,33 @@ export class Generator {
       value("timestamptz"),
       id < 4 ? quoted(samples.text[id] as string) : "NULL",
     ]);
-    return [`INSERT INTO a VALUES ${a}`, `INSERT INTO b VALUES ${b}`];
+    return [
+      `INSERT INTO a VALUES ${a}`,
+      `INSERT INTO b VALUES ${b}`,
+      this.#insertDeclared(1, "DEFAULT"),
+    ];
+  }
+
+  /** It is also SQLite's SQL. */
+  untranslatedInsert(): string {
+    return this.#insertDeclared(6, "NULL");
+  }
+
+  #insertDeclared(firstId: number, absent: string): string {
+    const value = (texts: readonly string[]): string =>
+      this.#random() < 0.2 ? absent : quoted(this.#pick(texts));
+    const rows = Array.from(
+      { length: 5 },
+      (_, i) => `(${firstId + i}, ${absent}, ${Object.values(declared).map(value).join(", ")})`,
+    );
+    return `INSERT INTO c (id, bytes, ${Object.keys(declared).join(", ")}) VALUES ${rows.join(", ")}`;
+  }
+
+  style(): TimeStyle {
+    return {
+      zone: this.#pick(["UTC", "UTC", "America/New_York", "Asia/Kolkata"]),
+      intervals: this.#pick(["postgres", "iso_8601"]),
+    };
   }
 
   /** `strict`: no order of evaluation can avoid an error in it. */
@@ -368,8 +459,12 @@ export class Generator {
     while (text.includes("¦"))
       text = text.replace(/\{([^{}]*)\}/g, (_, parts: string) => this.#pick(parts.split("¦")));
     const O = this.#pick(ordered);
+    const [column, values] = this.#pick(Object.entries(declared));
     return text.replace(/<(\w+)(\??)>/g, (_, name: string, mayBeOpen: string) => {
       if (name === "aggregate") return this.#expand(this.#pick(aggregates), depth - 1);
+      if (name === "column") return column;
+      if (name === "value") return this.#open(this.#pick(values));
+      if (name === "exact") return this.#pick(exact);
       if (name === "ints")
         return this.#open(this.#pick(["{}", "{1,2}", "{3,NULL}", "{-7,100,5}", null]));
       if (name === "count") return this.#open(this.#pick(["0", "2", "5", null]));

@@ -1,4 +1,5 @@
 /** Runs generated statements on PostgreSQL and through the translator, and compares the answers. */
+import { usualStyle } from "../../../runtime/base/sqlite/pg-values/text-forms.ts";
 import { Generator } from "./generator.ts";
 import { difference, type Twins } from "./twins.ts";
 
@@ -18,7 +19,12 @@ export async function search(twins: Twins, count: number, seed: string): Promise
   const tally: Tally = { same: 0, failed: 0, refused: 0, unevaluated: 0, differences: [] };
   const generator = new Generator(seed);
   for (let n = 0; n < count; n++) {
-    if (n % 200 === 0) await twins.load(generator.inserts());
+    if (n % 200 === 0) {
+      await twins.set(usualStyle);
+      await twins.load(generator.inserts());
+      await twins.writeAsIs(generator.untranslatedInsert());
+      await twins.set(generator.style());
+    }
     const statement = generator.next();
     const { ours, theirs } = await twins.run(statement);
     const found = difference(statement.sql, ours, theirs);
@@ -34,5 +40,6 @@ export async function search(twins: Twins, count: number, seed: string): Promise
         `${statement.sql} ${JSON.stringify(statement.parameters)}\n  ${found}`,
       );
   }
+  await twins.set(usualStyle);
   return tally;
 }

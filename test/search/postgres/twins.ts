@@ -4,6 +4,7 @@ import { connect } from "node:net";
 import { PGlite, protocol } from "@electric-sql/pglite";
 import Database from "better-sqlite3";
 import { addPgFunctions } from "../../../runtime/base/sqlite/pg-values/functions.ts";
+import { type TimeStyle, usualStyle } from "../../../runtime/base/sqlite/pg-values/text-forms.ts";
 import { toPgError } from "../../../runtime/front/postgres/errors.ts";
 import type { SessionFacts } from "../../../runtime/front/postgres/sql/statement.ts";
 import { Translator } from "../../../runtime/front/postgres/sql/translator.ts";
@@ -37,12 +38,24 @@ export const declarations: readonly (readonly [name: string, ours: string, their
   ["ip", "INET"],
   ["tags", "VARCHAR ARRAY(3) DEFAULT '{a,b}'", "VARCHAR(3)[] DEFAULT '{a,b}'"],
   ["ns", "INT4[]"],
+  ["yes", "BOOLEAN DEFAULT 'true'"],
+  ["tag", "UUID DEFAULT 'A0EEBC99-9C0B-4EF8-BB6D-6BB9BD380A11'"],
+  ["seen", "TIMESTAMPTZ DEFAULT '2024-02-01T09:00:00Z'"],
+  ["cost", "NUMERIC(8, 2) DEFAULT 1.005"],
+  ["gross", "NUMERIC(9, 2) GENERATED ALWAYS AS (cost * 1.19) STORED"],
+  ["bytes", String.raw`BYTEA DEFAULT '\x00'`],
   ["mood", `ENUM TEXT CONSTRAINT "Mood" CHECK (mood IN ('sad', 'ok', 'happy'))`, '"Mood"'],
 ];
 const tableC = (side: 1 | 2): string =>
   `CREATE TABLE c (${declarations.map((one) => `${one[0]} ${one[side] ?? one[1]}`).join(", ")})`;
-const ourSchema = [...schema, tableC(1)];
-const theirSchema = [...schema, `CREATE TYPE "Mood" AS ENUM ('sad', 'ok', 'happy')`, tableC(2)];
+const taxed = "CREATE VIEW taxed AS SELECT 19.99 * 1.19 AS gross";
+const ourSchema = [...schema, taxed, tableC(1)];
+const theirSchema = [
+  ...schema,
+  taxed,
+  `CREATE TYPE "Mood" AS ENUM ('sad', 'ok', 'happy')`,
+  tableC(2),
+];
 
 export const session: SessionFacts = {
   transactionMs: Date.UTC(2024, 1, 29, 12),
@@ -112,6 +125,7 @@ export class Twins {
   readonly #postgres: Server;
   readonly #sqlite = new Database(":memory:");
   readonly #translator: Translator;
+  #style = usualStyle;
 
   private constructor(postgres: Server, translator: Translator) {
     this.#postgres = postgres;
@@ -144,6 +158,19 @@ export class Twins {
     }
   }
 
+  /** Writes as a client of the HTTP API does, without translation. */
+  async writeAsIs(sql: string): Promise<void> {
+    this.#sqlite.exec(sql);
+    const { error, message } = await this.#theirs({ sql });
+    if (error !== null) throw new Error(`${message}: ${sql}`);
+  }
+
+  async set(style: TimeStyle): Promise<void> {
+    this.#style = style;
+    const settings = `SET TimeZone = '${style.zone}'; SET IntervalStyle = ${style.intervals}`;
+    await this.#postgres.send(protocol.serialize.query(settings));
+  }
+
   /** A write is rolled back, and its answer ends with the rows that it left in the table. */
   async run(statement: Case): Promise<{ ours: Answer; theirs: Answer }> {
     const table = /\b(?:INSERT INTO|UPDATE|DELETE FROM) ([abc])\b/i.exec(statement.sql)?.[1];
@@ -165,7 +192,13 @@ export class Twins {
   #ours({ sql, parameters = [] }: Case): Answer {
     try {
       const [parsed] = this.#translator.parse(sql);
-      const query = this.#translator.translate(parsed as NonNullable<typeof parsed>, [], operator);
+      const query = this.#translator.translate(
+        parsed as NonNullable<typeof parsed>,
+        [],
+        operator,
+        undefined,
+        this.#style,
+      );
       if (query.kind !== "query") throw new Error(`not a query: ${sql}`);
       const values = parameters.map((text, i) =>
         text === null ? null : (query.parameters[i]?.fromText(text) ?? null),
@@ -230,7 +263,7 @@ export class Twins {
   }
 }
 
-/** The manual's differences: numeric has 15 digits and no scale, and there is no negative zero. */
+/** The manual's differences: a stored numeric has no scale, a root has 15 digits, and there is no negative zero. */
 function rounded(text: string | null): string | null {
   if (text === null || !/^-?\d+(\.\d+(e.*)?|e[-+]\d+)$|^-0$/.test(text)) return text;
   return String(Number(Number(text).toPrecision(12)) + 0);

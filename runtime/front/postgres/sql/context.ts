@@ -37,6 +37,8 @@ export class Context {
   readonly locks = new Set<string>();
   style: StatementStyle = usualStyle;
   setsStyle = false;
+  /** It is a write with RETURNING. */
+  returns = false;
   readonly advisory: { readonly name: string; readonly key: readonly Getter[] }[] = [];
   /** Where in the text, in bytes, the innermost expression that failed is. */
   failedAt: number | undefined;

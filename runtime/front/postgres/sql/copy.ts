@@ -5,6 +5,7 @@ import { PgError } from "../errors.ts";
 import { fitting, styled } from "../types/types.ts";
 import type { Context } from "./context.ts";
 import { relationOf } from "./from.ts";
+import { leftToConvert } from "./relations.ts";
 import type { CopyIn, CopyOptions } from "./statement.ts";
 import { as, constantText, only, open, strings, unsupported } from "./tree.ts";
 import { pgType } from "./typed.ts";
@@ -63,10 +64,12 @@ export function copyIn(context: Context, statement: CopyStmt): CopyIn {
     ? distinctColumns(relation, strings(statement.attlist))
     : relation.columns.filter(({ generated }) => !generated);
   columns.forEach(refuseGenerated);
+  const defaults = leftToConvert(relation, columns);
   return {
     kind: "copyIn",
+    defaults,
     table: relation.name,
-    around: aroundInserted(context, relation, columns),
+    around: aroundInserted(context, relation, [...columns, ...defaults]),
     columns: columns.map(({ name, type, modifier }) => ({
       name,
       type: styled(
@@ -79,9 +82,9 @@ export function copyIn(context: Context, statement: CopyStmt): CopyIn {
 }
 
 /** SQLite's INSERT of this many rows, with a `?` for each value, row by row. */
-export function insertOf({ table, columns, around }: CopyIn, rows: number): string {
-  const names = columns.map(({ name }) => quoteName(name)).join(", ");
-  const row = `(${columns.map(() => "?").join(", ")})`;
+export function insertOf({ table, columns, defaults, around }: CopyIn, rows: number): string {
+  const names = [...columns, ...defaults].map(({ name }) => quoteName(name)).join(", ");
+  const row = `(${[...columns.map(() => "?"), ...defaults.map((one) => one.default)].join(", ")})`;
   const values = `VALUES ${row}${`, ${row}`.repeat(rows - 1)}`;
   return `INSERT INTO ${quoteName(table)} (${names}) ${around.join(values)}`;
 }

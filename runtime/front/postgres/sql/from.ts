@@ -8,7 +8,7 @@ import type { Context } from "./context.ts";
 import { condition } from "./expressions.ts";
 import { keywordOf, noFunction } from "./functions.ts";
 import { compare } from "./operators.ts";
-import type { Relation, Right } from "./relations.ts";
+import type { Relation, RelationColumn, Right } from "./relations.ts";
 import { isNamed, pick, type Range, type RangeColumn, type Rows, type Scope } from "./scope.ts";
 import { elementValue } from "./sets.ts";
 import {
@@ -135,18 +135,35 @@ export function relationOf(context: Context, name: RangeVar, right: Right): Rela
 }
 
 export function columnsOf(relation: Relation, alias: string): RangeColumn[] {
-  return relation.columns.map(({ name, type, notNull, untyped, modifier, isIndexed }) => {
-    const sql = `${alias}.${quoteName(name)}`;
+  return relation.columns.map((column) => {
+    const { name, isIndexed } = column;
     const indexed = isIndexed
       ? { table: quoteName(relation.name), name: quoteName(name) }
       : undefined;
-    const scale = modifier?.scale ?? undefined;
-    const value =
-      type === "bpchar" && modifier !== null
-        ? { ...padded(sql, modifier.size), notNull, unpadded: sql }
-        : { ...storedColumn(sql, type, notNull, untyped), scale, indexed };
+    const value = { ...valueOf(column, `${alias}.${quoteName(name)}`), indexed };
     return { name, value, anyCase: true };
   });
+}
+
+function valueOf(column: RelationColumn, sql: string): Expr {
+  const { type, notNull, modifier, comparedAsStored } = column;
+  const scale = modifier?.scale ?? undefined;
+  if (type === "bpchar" && modifier !== null)
+    return {
+      ...padded(sql, modifier.size),
+      notNull,
+      [comparedAsStored ? "unpadded" : "bare"]: sql,
+    };
+  if (type === "numeric" && column.computed) {
+    // SQLite computes in binary, which gives 15 digits, and does not round to the scale.
+    const decimal = `iif(typeof(${sql}) = 'real', pg_cast(${sql}, 'float8', 'numeric'), ${sql})`;
+    const rounded = scale === undefined ? decimal : `pg_fit(${decimal}, 'numeric', 1000, ${scale})`;
+    return { sql: rounded, type, notNull, scale };
+  }
+  if (type === "numeric")
+    return { sql, type, notNull, scale, ...(!comparedAsStored && { bare: sql }) };
+  const hasSpellings = column.untyped || (!comparedAsStored && /^(bool|uuid|inet)$/.test(type));
+  return storedColumn(sql, type, notNull, hasSpellings);
 }
 
 function table(scope: Scope, name: RangeVar): Source {

@@ -47,7 +47,7 @@ export function keyOf(value: Expr, use: "equality" | "order"): string {
     return `CASE ${sql} ${ranks.join(" ")} END`;
   }
   if (type === "interval") return `pg_interval_us(${sql})`;
-  if (type === "jsonb" && use === "order") return `pg_jsonb_key(${sql})`;
+  if (type === "jsonb") return `pg_jsonb_key(${sql})`;
   if (type === "json") {
     const what = use === "order" ? "ordering" : "equality";
     throw new PgError("42883", `could not identify an ${what} operator for type json`);
@@ -63,7 +63,7 @@ export function keyOf(value: Expr, use: "equality" | "order"): string {
 /** For DISTINCT and UNION, which compare the values themselves. */
 export function distinctKey(value: Expr): string {
   if (value.type === "bpchar") return `(${value.sql} COLLATE RTRIM)`;
-  if (keyOf(value, "equality") === value.sql) return value.sql;
+  if (value.type === "jsonb" || keyOf(value, "equality") === value.sql) return value.sql;
   throw unsupported(`DISTINCT on type ${shown(value.type)}`);
 }
 
@@ -82,7 +82,27 @@ export function comparable(context: Context, name: string, values: readonly Expr
   const isReady = (value: Expr): boolean => isInteger(value.type) && numbers.includes(type);
   const typeOf = (value: Expr): Type =>
     type === "float4" && value.type === "numeric" ? "float8" : type;
-  return values.map((value) => (isReady(value) ? value : convert(context, value, typeOf(value))));
+  const converted = values.map((value) =>
+    isReady(value) ? value : convert(context, value, typeOf(value)),
+  );
+  const columns = converted.map((one) => one.bare ?? one.unpadded ?? one.stored ?? one.sql);
+  const tables = new Set(columns.map((sql) => /^("[^"]+")\.(?!value$)/.exec(sql)?.[1]));
+  const isJoin = name === "=" && tables.size > 1 && !tables.has(undefined);
+  if (!isJoin) return converted.map(asShown);
+  if (!/^(uuid|inet|bpchar)$/.test(type)) return converted;
+  // SQLite can build an index for a join only on bare columns.
+  return converted.map((one, i) => ({
+    ...one,
+    [type === "bpchar" ? "unpadded" : "sql"]: columns[i],
+  }));
+}
+
+/** A `numeric(p, s)` that SQLite computed is compared as it is shown, without the error of binary arithmetic. */
+function asShown(value: Expr): Expr {
+  const { bare, scale } = value;
+  if (bare === undefined || !scale) return value;
+  const shownValue = `pg_number(pg_numeric_text(${bare}, ${scale}), 0)`;
+  return { ...value, sql: `iif(${bare} = round(${bare}, ${scale}), ${bare}, ${shownValue})` };
 }
 
 export function compare(context: Context, name: string, left: Expr, right: Expr): Expr {

@@ -1,4 +1,5 @@
-import { foldCase } from "../../../../core/schema/parse-schema.ts";
+import { foldCase, parseSchema } from "../../../../core/schema/parse-schema.ts";
+import { tokenize } from "../../../../core/sql/sql-tokens.ts";
 import type { Db } from "../../../base/sqlite/db.ts";
 import type { Modifier } from "../../../base/sqlite/pg-values/modifiers.ts";
 import type { Principal } from "../../../engine/rights/authenticator.ts";
@@ -10,6 +11,7 @@ import { quoteName } from "../../../../core/sql/quoting.ts";
 import { ownPrefix } from "../../../../core/schema/schema-source.ts";
 import { PgError } from "../errors.ts";
 import { constraintsOf, objectsOf } from "../constraints.ts";
+import { convertedDefault } from "../types/declared-defaults.ts";
 import { enumAt, type EnumColumn, enumColumns, namesEnum } from "../types/enums.ts";
 import { modifierOfDeclared, type PgType, typeOfDeclared } from "../types/types.ts";
 import type { Type } from "./typed.ts";
@@ -27,8 +29,16 @@ export interface RelationColumn {
   /** An index begins with it. */
   readonly isIndexed: boolean;
   readonly generated: boolean;
+  /** It is generated, or an expression in a view. */
+  readonly computed: boolean;
   /** As SQLite's SQL. NULL makes the node generate a key. */
   readonly default: string;
+  /** `default` converts the schema's, so an INSERT must not leave the column out. */
+  readonly convertsDefault: boolean;
+  /** Its values are taken to have their usual spelling, since normalizing them would make an index useless. */
+  readonly comparedAsStored: boolean;
+  /** The merge policy, if it makes a write that does not go beyond the current value change nothing. */
+  readonly extreme: "max" | "min" | null;
 }
 
 export interface Relation {
@@ -111,6 +121,16 @@ export class Relations {
     return relation;
   }
 
+  /** Also those in expressions and in WHERE. */
+  #namesInIndexes(table: string): Set<string> {
+    const texts = this.#copy.prepare<[string], string>(
+      `SELECT coalesce(s.sql, quote(i.name)) FROM pragma_index_list(?) l
+        JOIN pragma_index_info(l.name) i LEFT JOIN sqlite_schema s ON s.name = l.name`,
+    );
+    const tokens = texts.pluck().all(table).flatMap(tokenize);
+    return new Set(tokens.flatMap((token) => ("name" in token ? [foldCase(token.name)] : [])));
+  }
+
   #describe({ name, type, sql }: Definition): Relation {
     const infos = knownColumns(this.#copy, name);
     const isView = type === "view";
@@ -120,6 +140,10 @@ export class Relations {
     const isReordered = /\b(using|natural)\b/i.test(sql) && /(select|,)\s*\*/i.test(sql);
     const inferred = infos.some(isComputed) && !isReordered ? this.#typesOfView(sql) : [];
     const indexes = fullIndexesOf(this.#copy, name);
+    const inIndexes = this.#namesInIndexes(name);
+    const parsed =
+      /\b(max|min)\b/i.test(sql) && !objectsOf([sql])[0]?.local ? parseSchema([sql]) : null;
+    const policies = (parsed?.ok && parsed.tables[0]?.columns) || [];
     const keys = infos.filter(({ pk }) => pk > 0);
     const columns = infos.map((info, i): RelationColumn => {
       const isRowid = info.pk > 0 && keys.length === 1 && /^integer$/i.test(info.type);
@@ -128,16 +152,31 @@ export class Relations {
       const columnType =
         (isComputed(info) ? inferred[i] : enumAt(this.#enumColumns, name, info.name)?.name) ??
         typeOfDeclared(declared).name;
+      const modifier = modifierOfDeclared(declared);
+      const converted = convertedDefault(
+        this.#copy,
+        defaultOf(info.dflt_value),
+        columnType,
+        modifier,
+      );
+      const policy = policies.find((one) => one.name === info.name)?.policy;
+      // Rows that other clients insert have the schema's own default. A key keeps its index all the same.
+      const isUsual = converted === null || info.pk > 0 || columnType === "numeric";
       return {
         name: info.name,
         type: columnType,
-        modifier: modifierOfDeclared(declared),
+        modifier,
         untyped: columnType === "text" && !/CHAR|CLOB|TEXT/i.test(declared),
         notNull: !isView && (info.notnull === 1 || isRowid),
         isKey: info.pk > 0,
         isIndexed: indexes.some((index) => index.columns[0] === info.name),
         generated: info.hidden > 1,
-        default: isRowid ? "NULL" : defaultOf(info.dflt_value),
+        computed: info.hidden > 1 || isComputed(info),
+        default: isRowid ? "NULL" : (converted ?? defaultOf(info.dflt_value)),
+        convertsDefault: converted !== null,
+        comparedAsStored:
+          (isView && columnType !== "bool") || (isUsual && inIndexes.has(foldCase(info.name))),
+        extreme: policy === "max" || policy === "min" ? policy : null,
       };
     });
     const uniqueKeys = indexes
@@ -156,6 +195,13 @@ function defaultOf(text: string | null): string {
   const name = isKeyword ? null : /^(?:([a-z_]\w*)|"([^"']*)")$/i.exec(text);
   return name === null ? `(${text}\n)` : `'${name[1] ?? name[2]}'`;
 }
+
+/** The columns that an INSERT into `given` must also fill. */
+export const leftToConvert = (
+  relation: Relation,
+  given: readonly RelationColumn[],
+): RelationColumn[] =>
+  relation.columns.filter((column) => column.convertsDefault && !given.includes(column));
 
 export function columnNamed(relation: Relation, name: string): RelationColumn {
   const column = relation.columns.find((one) => foldCase(one.name) === foldCase(name));

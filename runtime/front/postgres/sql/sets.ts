@@ -76,8 +76,14 @@ export function compareRows(scope: Scope, name: string, sides: readonly Node[]):
 
 /** An open item of IN takes its type from the left side and the other items without columns. */
 function typedList(context: Context, values: readonly Expr[]): readonly Expr[] {
-  const type = commonType(values.filter(({ sql }, i) => i === 0 || !sql.includes('".')));
-  if (type === null || type === "json" || values[0]?.type === "unknown" || texts.includes(type))
+  const listed = values.filter(({ sql }, i) => i === 0 || !sql.includes('".'));
+  const type = commonType(listed);
+  if (
+    type === null ||
+    type === "json" ||
+    values[0]?.type === "unknown" ||
+    (listed.length < 3 && texts.includes(type))
+  )
     return values;
   return values.map((value) => (value.type === "unknown" ? convert(context, value, type) : value));
 }
@@ -95,6 +101,12 @@ function withConstancy<T>({ references }: Scope, translate: () => T): [T, isCons
   return [translate(), references.own + references.outer === before];
 }
 
+/** An open member of a row takes its type from the left side alone. */
+function typedLike(context: Context, left: Expr | undefined, value: Expr): Expr {
+  if (value.type !== "unknown" || left === undefined || left.type === "unknown") return value;
+  return comparable(context, "=", [left, value])[1] as Expr;
+}
+
 export function among(scope: Scope, name: string, left: Node, items: readonly Node[]): Expr {
   const tested = operands(scope, left);
   const [listed, isConstant] = withConstancy(scope, () =>
@@ -103,7 +115,7 @@ export function among(scope: Scope, name: string, left: Node, items: readonly No
   const given = [tested, ...listed];
   const rows = given.every((row) => row.length === 1)
     ? typedList(scope.context, given.flat()).map((value) => [value])
-    : given;
+    : given.map((row) => row.map((value, i) => typedLike(scope.context, given[0]?.[i], value)));
   const [subject = [], ...candidates] = comparableRows(scope.context, "=", rows);
   const values = `${subject.length > 1 ? "VALUES " : ""}${candidates.map(tuple).join(", ")}`;
   if (name === "=" && isConstant && isTimeLookup(scope, rows))

@@ -172,6 +172,8 @@ export interface CopyIn {
   readonly kind: "copyIn";
   /** See `aroundInserted`. */
   readonly around: readonly [string, string];
+  /** See `leftToConvert`. */
+  readonly defaults: readonly { readonly name: string; readonly default: string }[];
   readonly table: string;
   readonly columns: readonly Column[];
   readonly options: CopyOptions;

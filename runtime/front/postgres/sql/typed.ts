@@ -37,6 +37,8 @@ export interface Expr {
   readonly stored?: string;
   /** A `character(n)` without its trailing spaces, where an index may have it. */
   readonly unpadded?: string;
+  /** A column of `character(n)` or `numeric(p, s)` that no index has. */
+  readonly bare?: string;
   /** The quoted names of the table and column, if an index begins with the column. */
   readonly indexed?: { readonly table: string; readonly name: string } | undefined;
   /** The name of a scalar subquery's column. */
@@ -92,11 +94,18 @@ export const shown = (type: Type): string => typeNamed(type)?.sqlName ?? type;
 export function storedColumn(sql: string, type: Type, notNull: boolean, untyped: boolean): Expr {
   if (!untyped && !/^(date|time(stamp(tz)?)?|jsonb?|float4)$|\]$/.test(type))
     return { sql, type, notNull };
-  const normal =
-    type === "json" || texts.includes(type)
-      ? `CAST(${sql} AS TEXT)`
-      : `pg_cast(${sql}, '${type}', '${type}')`;
-  return { sql: normal, type, notNull, stored: sql };
+  return { sql: normalized(sql, type), type, notNull, stored: sql };
+}
+
+function normalized(sql: string, type: Type): string {
+  if (type === "json" || texts.includes(type)) return `CAST(${sql} AS TEXT)`;
+  // Numbers sort before text, and the words for false before "on". A function would send look-ups to a reader process.
+  if (type === "bool")
+    return `CASE WHEN ${sql} < '' THEN ${sql} <> 0 ELSE ${sql} >= 'on' OR ${sql} = 'ON' OR ${sql} BETWEEN 'On' AND 'Z' END`;
+  const cast = `pg_cast(${sql}, '${type}', '${type}')`;
+  return type === "uuid"
+    ? `iif(length(${sql}) = 36 AND ${sql} = lower(${sql}), ${sql}, ${cast})`
+    : cast;
 }
 
 /** A `character(n)`. It is stored without trailing spaces, and computed with them. */

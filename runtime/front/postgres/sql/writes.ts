@@ -8,13 +8,14 @@ import type {
   ReturningClause,
   UpdateStmt,
 } from "libpg-query";
-import { quoteName } from "../../../../core/sql/quoting.ts";
+import { holds } from "../../../engine/rights/authenticator.ts";
+import { quoteName, quoteText } from "../../../../core/sql/quoting.ts";
 import { PgError } from "../errors.ts";
 import { assigned, settled } from "./casts.ts";
 import { condition } from "./expressions.ts";
 import { columnsOf, fromClause, relationOf } from "./from.ts";
 import { chosenRows } from "./locking.ts";
-import { columnNamed, type Relation, type RelationColumn } from "./relations.ts";
+import { columnNamed, leftToConvert, type Relation, type RelationColumn } from "./relations.ts";
 import type { Range, Scope } from "./scope.ts";
 import { select, valuesLists, withClause } from "./select.ts";
 import { targetsOf } from "./targets.ts";
@@ -127,6 +128,7 @@ export function insert(statement: InsertStmt, outer: Scope): Write {
   if (statement.override === "OVERRIDING_USER_VALUE") throw unsupported("OVERRIDING USER VALUE");
   const prefix = withClause(outer, statement.withClause);
   const target = new Target(outer, statement.relation);
+  outer.context.returns = statement.returningClause !== undefined;
   const { relation } = target;
   const names = statement.cols?.map((node) => open(node, "ResTarget", "name").name ?? "");
   const given = (count: number): readonly RelationColumn[] => {
@@ -154,7 +156,9 @@ export function insert(statement: InsertStmt, outer: Scope): Write {
     const scope = Object.assign(outer.inner(), { clause: "VALUES" });
     const print = (row: Node[]): string =>
       used.map((i) => stored(scope, all[i] as RelationColumn, row[i])).join(", ");
-    source = `VALUES ${rows.map((row) => `(${print(row) || any.default})`).join(", ")}`;
+    const rest = leftToConvert(relation, columns).map((column) => `, ${column.default}`);
+    outer.context.count(rest.join("").length * rows.length);
+    source = `VALUES ${rows.map((row) => `(${print(row) || any.default}${rest.join("")})`).join(", ")}`;
   } else {
     const rows = select(query, outer);
     columns = given(rows.columns.length);
@@ -163,16 +167,44 @@ export function insert(statement: InsertStmt, outer: Scope): Write {
       (column, i) => assigned(outer.context, (rows.columns[i] as Named).value, column).sql,
     );
     // Without WHERE, SQLite would read ON CONFLICT as a join's ON.
-    source = `SELECT * FROM (${rows.print(values)}) WHERE 1`;
+    source = `SELECT ${["*", ...leftToConvert(relation, columns).map((one) => one.default)].join(", ")} FROM (${rows.print(values)}) WHERE 1`;
   }
+  columns = [...columns, ...leftToConvert(relation, columns)];
   source = aroundInserted(outer.context, relation, columns).join(source);
   const list = columns.map(({ name }) => quoteName(name)).join(", ");
   const conflict = statement.onConflictClause ? onConflict(target, statement.onConflictClause) : "";
+  if (query !== undefined && query.valuesLists?.length !== 1) {
+    // SQLite's subquery would see the statement's earlier rows.
+    if (conflict.split(` ${target.sql} AS "#`).some((rest) => /^\d/.test(rest)))
+      throw unsupported("a subquery of the written table in ON CONFLICT of several rows");
+    source = oncePerKey(relation, columns, source, statement.onConflictClause);
+  }
   return target.returning(
     `${prefix}INSERT INTO ${target.sql} (${list}) ${source}${conflict}`,
     statement.returningClause,
   );
 }
+
+/** PostgreSQL refuses to upsert a row twice, where SQLite would let the last value win. */
+function oncePerKey(
+  relation: Relation,
+  columns: readonly RelationColumn[],
+  source: string,
+  { action, infer, whereClause }: OnConflictClause = {},
+): string {
+  if (action !== "ONCONFLICT_UPDATE" || whereClause || infer?.whereClause) return source;
+  const names = columns.map(({ name }) => quoteName(name));
+  const key = conflictKey(relation, infer?.indexElems);
+  if (!key.every((part) => names.some((name) => part.includes(name)))) return source;
+  const error = "pg_fail('21000', 'ON CONFLICT DO UPDATE command cannot affect row a second time')";
+  const twice = `SELECT ${error} FROM "#upserted" WHERE ${key.join(" IS NOT NULL AND ")} IS NOT NULL GROUP BY ${key.join(", ")} HAVING count(*) > 1`;
+  return `WITH "#upserted" (${names.join(", ")}) AS MATERIALIZED (${source}) SELECT * FROM "#upserted" WHERE (${twice}) IS NULL`;
+}
+
+/** @param parts undefined for the primary key */
+const conflictKey = (relation: Relation, parts: readonly Node[] | undefined): string[] =>
+  parts?.map((node) => indexPart(relation, node)) ??
+  relation.columns.filter(({ isKey }) => isKey).map(({ name }) => quoteName(name));
 
 function onConflict(target: Target, clause: OnConflictClause): string {
   const { action, infer, targetList, whereClause } = only(
@@ -182,16 +214,14 @@ function onConflict(target: Target, clause: OnConflictClause): string {
   const { relation } = target;
   let index = "";
   if (infer !== undefined) {
-    const { indexElems = [], conname } = only(infer, "indexElems whereClause conname");
+    const { indexElems, conname } = only(infer, "indexElems whereClause conname");
     if (conname !== undefined && conname !== `${relation.name}_pkey`) {
       throw unsupported(
         "ON CONSTRAINT with anything but the primary key",
         "List the constraint's columns.",
       );
     }
-    const keys = relation.columns.filter(({ isKey }) => isKey).map(({ name }) => quoteName(name));
-    const parts =
-      conname === undefined ? indexElems.map((node) => indexPart(relation, node)) : keys;
+    const parts = conflictKey(relation, indexElems);
     index = ` (${parts.join(", ")})${where(target.scope("index predicates"), infer.whereClause)}`;
   }
   if (action === "ONCONFLICT_NOTHING") return ` ON CONFLICT${index} DO NOTHING`;
@@ -233,6 +263,26 @@ function indexPart(relation: Relation, node: Node): string {
   return `${call}(${quoteName(columnNamed(relation, column).name)})`;
 }
 
+/** The store takes back a losing write to a MAX or MIN column only at the commit, after RETURNING has shown it. */
+function beyondCurrent(
+  { context }: Scope,
+  relation: Relation,
+  column: RelationColumn,
+  value: string,
+): string {
+  const { extreme, name } = column;
+  const { readable } = context.style;
+  if (extreme === null || (readable && !holds(readable, relation.name))) return value;
+  const current = `${quoteName(relation.name)}.${quoteName(name)}`;
+  const winner = `coalesce(${extreme}(${current} COLLATE BINARY, ${value}), ${current}, ${value})`;
+  // The default of a column that was added later loses to any write, and only the store knows which this is.
+  const message = quoteText(
+    `RETURNING is not supported for a write that does not go beyond the default of the ${extreme.toUpperCase()} column "${name}"`,
+  );
+  const unsure = context.returns ? `pg_fail('0A000', ${message})` : value;
+  return `iif(${current} = ${column.default} AND ${winner} = ${current} AND ${value} IS NOT ${current}, ${unsure}, ${winner})`;
+}
+
 function assignments(
   scope: Scope,
   relation: Relation,
@@ -256,7 +306,7 @@ function assignments(
         throw new PgError("42601", "number of columns does not match number of values");
       node = row[(several.colno ?? 1) - 1];
     }
-    return stored(scope, column, node);
+    return beyondCurrent(scope, relation, column, stored(scope, column, node));
   });
   const first = columns.find(({ generated }) => !generated);
   const parts = respelled(scope.context, relation, columns, values).flatMap((value, i) => {
@@ -273,6 +323,7 @@ export function update(statement: UpdateStmt, outer: Scope): Write {
   only(statement, "relation targetList whereClause fromClause returningClause withClause");
   const prefix = withClause(outer, statement.withClause);
   const target = new Target(outer, statement.relation);
+  outer.context.returns = statement.returningClause !== undefined;
   const scope = target.scope("UPDATE");
   const from = fromClause(scope, statement.fromClause);
   // PostgreSQL infers the types of parameters from WHERE first.

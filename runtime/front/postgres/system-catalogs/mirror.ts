@@ -149,7 +149,7 @@ function defaultsOf({ type, defaultSql }: Column): string[] {
   if (value === undefined) return [fallback];
   if (value === null) return [];
   try {
-    const text = type.toText(value);
+    const text = type.name === "bytea" && typeof value === "string" ? value : type.toText(value);
     const isNumber = /^(?:int\d|float\d|numeric)$/.test(type.name);
     return [isNumber ? text : quoteText(text), fallback];
   } catch {
