@@ -268,11 +268,15 @@ export type Workload =
 
 /** What a crash does to a disk. `torn` loses everything since the store's last checkpoint. */
 export type DiskFate = "kept" | "torn" | "lost";
+/** The values of `DiskFate`. */
 export const diskFates = ["kept", "torn", "lost"] as const;
 
+/** The values of `StepKind`. */
 export const stepKinds = ["receive", "request", "send", "reply", "write", "sync", "state"] as const;
+/** A step of a node at which a trigger can fire. */
 export type StepKind = (typeof stepKinds)[number];
 
+/** The values of `TriggerAction`. */
 export const triggerActions = [
   "crash",
   "blackout",
@@ -288,6 +292,7 @@ export const triggerActions = [
   "delay",
   "duplicate",
 ] as const;
+/** What a trigger does to the node that takes the step. */
 export type TriggerAction = (typeof triggerActions)[number];
 /** The actions on the messages of one kind that arrive at the node. */
 export const messageActions: readonly TriggerAction[] = ["drop", "delay", "duplicate"];

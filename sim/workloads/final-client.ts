@@ -116,7 +116,7 @@ export class FinalClient {
     const named = calls.slice(0, 3);
     const errors = [...new Set(named.flatMap(({ error }) => error ?? []))].join("; ");
     const hint = errors.includes("no answer from")
-      ? " (a slow protocol needs a longer timeoutMs; an async handler that returns undefined has not replied)"
+      ? " (a slow protocol needs a longer timeoutMs; a handler must call reply, or be async and return a value or null)"
       : "";
     const reason = `${what} for ${this.#after.withinMs} ms after the faults ended`;
     return violation("progress", errors === "" ? reason : `${reason}: ${errors}${hint}`, named);
