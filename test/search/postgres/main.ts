@@ -4,7 +4,7 @@ import { search } from "./search.ts";
 import { Twins } from "./twins.ts";
 
 const usage =
-  "usage: npm run search:postgres -- [HOW MANY] [SEED] [SOCKET OF A SERVER WITH LC_COLLATE=C, INSTEAD OF PGLITE]";
+  "usage: npm run search:postgres -- [HOW MANY] [SEED] [SOCKET OF A SERVER WITH LC_COLLATE=C AND A UTF-8 LC_CTYPE, INSTEAD OF PGLITE]";
 const [count = "100000", seed = "postgres", socket] = scriptOptions(usage, {
   allowPositionals: true,
 }).positionals;

@@ -101,7 +101,7 @@ function normalized(sql: string, type: Type): string {
   if (type === "json" || texts.includes(type)) return `CAST(${sql} AS TEXT)`;
   // Numbers sort before text, and the words for false before "on". A function would send look-ups to a reader process.
   if (type === "bool")
-    return `CASE WHEN ${sql} < '' THEN ${sql} <> 0 ELSE ${sql} >= 'on' OR ${sql} = 'ON' OR ${sql} BETWEEN 'On' AND 'Z' END`;
+    return `CASE WHEN ${sql} = 0 THEN 0 WHEN ${sql} < '' OR ${sql} >= 'on' OR ${sql} = 'ON' OR ${sql} BETWEEN 'On' AND 'Z' THEN 1 WHEN ${sql} IS NOT NULL THEN 0 END`;
   const cast = `pg_cast(${sql}, '${type}', '${type}')`;
   return type === "uuid"
     ? `iif(length(${sql}) = 36 AND ${sql} = lower(${sql}), ${sql}, ${cast})`
