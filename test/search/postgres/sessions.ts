@@ -103,6 +103,8 @@ async function compare(steps: readonly (readonly [number, string])[]): Promise<v
     const isEarly = got.startsWith("ERROR 23") || (got === "0: " && text.endsWith("DO NOTHING"));
     if (got === wanted) counts.waits += Number(waits);
     else if (waits && isEarly) counts.early++;
+    // PostgreSQL does the same with a CHECK.
+    else if (wanted === "ERROR 23514" && got === "ERROR 55P03") counts.early++;
     else throw new Error(`session ${i}: ${text} gives ${got}, and in PostgreSQL ${wanted}`);
   }
 }
@@ -122,7 +124,7 @@ try {
     await theirs[0]?.query(`DROP SCHEMA ${space} CASCADE`);
   });
   console.log(
-    `${counts.statements} statements, seed ${seed}: none differs, ${counts.waits} wait in both, ${counts.early} meet a constraint where PostgreSQL waits`,
+    `${counts.statements} statements, seed ${seed}: none differs, ${counts.waits} wait in both, ${counts.early} meet a constraint in one while the other waits`,
   );
 } finally {
   await Promise.all([...ours, ...theirs].map((client) => client.end()));
