@@ -64,7 +64,9 @@ export async function importFile(
   signal?: AbortSignal,
 ): Promise<void> {
   const input = await Input.open(path, flags.encoding, signal);
-  input.onNote = (note) => terminal.talk(note);
+  // --quiet must not hide that rows or constraints are missing.
+  input.onNote = (note) =>
+    note.startsWith("left out ") ? terminal.complain(note) : terminal.talk(note);
   let source: Source | undefined;
   let journal: Journal | null = null;
   const reading = setInterval(() => {

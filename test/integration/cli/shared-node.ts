@@ -27,7 +27,7 @@ export function sharedNode(schema: string, settings: Record<string, string> = {}
   });
   const lines: string[] = [];
   const say = (line: string): void => void lines.push(line);
-  const terminal = { ...processTerminal({ quiet: true }), print: say, talk: say };
+  const terminal = { ...processTerminal({ quiet: true }), print: say, talk: say, complain: say };
   const newPath = (extension: string): string => folder.path(`${++files}.${extension}`);
   return {
     newPath,
