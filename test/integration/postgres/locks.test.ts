@@ -3,7 +3,11 @@ import pg from "pg";
 import { beforeEach, expect, onTestFinished, test } from "vitest";
 import { sharedCluster } from "./shared-cluster.ts";
 
-const { cluster, ports } = await sharedCluster(2, false);
+const { cluster, ports } = await sharedCluster(
+  2,
+  false,
+  "CREATE VIEW balances AS SELECT id, balance FROM accounts;",
+);
 
 /** Gives the last statement's rows as text, or the SQLSTATE. */
 async function session(first = "") {
@@ -171,4 +175,21 @@ test("merges and other writes get past a long transaction that never pauses, and
   for (let seen = ""; seen !== "2"; ) expect((seen = await insert())).not.toMatch(/ERROR/);
   await Promise.all([...writes, long("ROLLBACK")]);
   expect(await other("SELECT count(*), (SELECT count(*) FROM books) FROM kv")).toBe("2,0");
+});
+
+test("FOR UPDATE of a view takes turns, and fails if a row that it read has changed", async () => {
+  const [a, b] = [await session("BEGIN"), await session(impatient)];
+  const read = "SELECT balance FROM balances WHERE id = 1 FOR UPDATE";
+  expect([await a(read), await b(read)]).toEqual(["0", locked]);
+  expect(await b(`${read} NOWAIT`)).toBe("ERROR 0A000");
+  expect(await b(add(1))).toBe("1");
+  expect(await a(`${add(2)}; COMMIT`)).toBe("ERROR 40001");
+});
+
+test("FOR UPDATE of an outer join locks the rows of both sides", async () => {
+  const [a, b] = [await session("BEGIN"), await session(impatient)];
+  const join = "SELECT name FROM accounts c LEFT JOIN authors u ON u.id = c.id ORDER BY c.id";
+  expect(await a(`${join} FOR UPDATE`)).toBe("Ann  ");
+  expect(await b("DELETE FROM authors WHERE id = 1")).toBe(locked);
+  expect([await a(add(1)), await a("COMMIT")]).toEqual(["1", ""]);
 });

@@ -62,10 +62,11 @@ export class LockingClauses {
     this.#scope.context.rules.relation(table, "write");
     this.#scope.context.locks.add(table);
     const values = (range.key ?? []).map((i) => (columns[i] as Named).value);
-    if (values.length === 0)
-      throw unsupported("FOR UPDATE of a view or a table without a primary key");
-    if (range.nullable)
-      throw unsupported("FOR UPDATE of the nullable side of an outer join", "Use FOR UPDATE OF.");
+    // Rows without a key share one lock, which cannot tell whether a given row is held.
+    if ((values.length === 0 || range.nullable) && policy !== "LockWaitBlock")
+      throw unsupported(
+        "NOWAIT or SKIP LOCKED on a view, a table without a primary key or the nullable side of an outer join",
+      );
     if (policy === "LockWaitSkip" && this.#hasOffset) throw unsupported("SKIP LOCKED with OFFSET");
     return [{ table, key: values.map(({ stored, sql }) => stored ?? sql), mode, policy }];
   }
