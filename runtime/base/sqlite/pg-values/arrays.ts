@@ -58,9 +58,11 @@ const malformed = (text: string): PgError =>
 export const oneDimensionOnly = (): PgError =>
   notSupported("only arrays of one dimension that start at 1 are supported");
 
+const otherShape = /^(?:\{\s*\{|\[-?\d+:)/;
+
 function splitArray(literal: string): (string | null)[] {
   const text = trimmed(literal);
-  if (/^(?:\{\s*\{|\[-?\d+:)/.test(text)) throw oneDimensionOnly();
+  if (otherShape.test(text)) throw oneDimensionOnly();
   if (!text.startsWith("{") || !text.endsWith("}")) throw malformed(literal);
   if (trimmed(text.slice(1, -1)) === "") return [];
   const elements: (string | null)[] = [];
@@ -97,6 +99,8 @@ export function arrayForm(element: ScalarName, style = usualStyle): TextForm {
     parse: (text) =>
       storedArray(splitArray(text).map((item) => (item === null ? null : form.parse(item)))),
     format(array) {
+      // Release 0.3.0 stored any array as its text, which must stay readable.
+      if (typeof array === "string" && otherShape.test(array)) return array;
       const texts = elementsOf(array, element).map((value) =>
         value === null ? "NULL" : quote(form.format(value)),
       );

@@ -123,8 +123,10 @@ const strict = {
     );
   },
   pg_to_char: (time, format, zone = utc) => formatTime(instantOf(time), text(format), text(zone)),
-  pg_spellings: (value, type) =>
-    JSON.stringify(spellingsOf(cast(value, text(type), text(type)) as string, text(type))),
+  pg_spellings: (value, type, size) =>
+    JSON.stringify(
+      spellingsOf(cast(value, text(type), text(type)) as string, text(type), Number(size)),
+    ),
   pg_time_bound: (time, form, side, days) =>
     timeBounds[form === "unix" || form === "julian" ? form : "text"](
       instantOf(time) + integerOf(side) * integerOf(days) * day,

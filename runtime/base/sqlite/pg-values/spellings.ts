@@ -1,4 +1,7 @@
 /** Where an index may have a value, given that other front ends store it as their clients spell it. */
+import { elementsOf } from "./arrays.ts";
+import { formOf } from "./casts.ts";
+import { textOf } from "./text-forms.ts";
 import {
   dateText,
   day,
@@ -93,8 +96,26 @@ function withOffsets(instant: bigint): string[] {
   return found;
 }
 
-/** How common libraries write a UUID, date or time. @param usual its usual stored form, which comes first */
-export function spellingsOf(usual: string, type: string): (string | number)[] {
+/** Of a wide `character(n)`, only this many trailing spaces and the full padding are looked up. */
+const fewSpaces = 8;
+
+/**
+ * How common libraries write a value.
+ * @param usual its usual stored form, which comes first
+ * @param size that of a `character(n)`
+ */
+export function spellingsOf(usual: string, type: string, size: number): (string | number)[] {
+  if (type === "bpchar") {
+    const room = usual.endsWith(" ") ? 0 : Math.max(0, size - Array.from(usual).length);
+    return [...Array(Math.min(room, fewSpaces)).keys(), room].map((n) => usual + " ".repeat(n));
+  }
+  if (type === "inet") return [usual, `${usual}/32`, `${usual}/128`, usual.toUpperCase()];
+  if (type.endsWith("[]")) {
+    const quoted = elementsOf(usual, "text").map((one) =>
+      one === null ? "NULL" : `"${textOf(one).replace(/["\\]/g, "\\$&")}"`,
+    );
+    return [usual, formOf(type).format(usual), `{${quoted.join()}}`];
+  }
   if (type === "uuid")
     return [usual, usual.replaceAll("-", ""), `{${usual}}`].flatMap((text) => [
       text,

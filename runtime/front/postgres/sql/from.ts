@@ -148,10 +148,13 @@ export function columnsOf(relation: Relation, alias: string): RangeColumn[] {
 function valueOf(column: RelationColumn, sql: string): Expr {
   const { type, notNull, modifier, comparedAsStored } = column;
   const scale = modifier?.scale ?? undefined;
+  const spelled = comparedAsStored ? { sql, size: modifier?.size ?? 0 } : undefined;
+  if (type === "inet" && spelled) return { sql, type, notNull, spelled };
   if (type === "bpchar" && modifier !== null)
     return {
       ...padded(sql, modifier.size),
       notNull,
+      spelled,
       [comparedAsStored ? "unpadded" : "bare"]: sql,
     };
   if (type === "numeric" && column.computed) {

@@ -18,6 +18,7 @@ import {
   times,
   type Type,
   withoutPadding,
+  amongSpellings,
 } from "./typed.ts";
 import { implied } from "./time-indexes.ts";
 
@@ -113,6 +114,9 @@ export function compare(context: Context, name: string, left: Expr, right: Expr)
     return { sql: `(${x} ${name} ${y})`, type: "bool" };
   }
   const use = /^(=|<>|IS)/.test(name) ? "equality" : "order";
+  const [column, other, key] = left.spelled ? [left, right, b] : [right, left, a];
+  if (column.spelled && /^(=|<>)$/.test(name) && isConstant(other))
+    return amongSpellings(column, `VALUES (${keyOf(key, use)})`, name === "<>");
   const tests = [`${keyOf(a, use)} ${name} ${keyOf(b, use)}`];
   if (times.includes(a.type) && /^(=|[<>]=?)$/.test(name)) {
     const flipped = name.replace(/[<>]/, (sign) => (sign === "<" ? ">" : "<"));

@@ -7,6 +7,7 @@ import { binary, comparable, keyOf } from "./operators.ts";
 import type { Rows, Scope } from "./scope.ts";
 import { as, builtInName, only, unsupported, unsupportedSyntax } from "./tree.ts";
 import {
+  amongSpellings,
   bool,
   type Expr,
   elementOf,
@@ -118,6 +119,8 @@ export function among(scope: Scope, name: string, left: Node, items: readonly No
     : given.map((row) => row.map((value, i) => typedLike(scope.context, given[0]?.[i], value)));
   const [subject = [], ...candidates] = comparableRows(scope.context, "=", rows);
   const values = `${subject.length > 1 ? "VALUES " : ""}${candidates.map(tuple).join(", ")}`;
+  if (isConstant && tested.length === 1 && tested[0]?.spelled)
+    return amongSpellings(tested[0], `VALUES ${values}`, name !== "=");
   if (name === "=" && isConstant && isTimeLookup(scope, rows))
     return bool(amongTimes(scope.context, tested[0] as Expr, `VALUES ${values}`));
   return bool(`(${tuple(subject)} ${name === "=" ? "IN" : "NOT IN"} (${values}))`);
@@ -167,6 +170,8 @@ function quantified(
   }
   if (name === (all ? "<>" : "=")) {
     const [a, b = []] = comparableRows(context, name, [left, right]);
+    if (isConstant && left.length === 1 && left[0]?.spelled)
+      return amongSpellings(left[0], rows.print(b), all);
     if (!all && isConstant && isTimeLookup(scope, [left, right]))
       return bool(amongTimes(context, left[0] as Expr, rows.print(b)));
     return bool(`(${tuple(a)} ${all ? "NOT IN" : "IN"} (${rows.print(b)}))`);

@@ -39,6 +39,8 @@ export interface Expr {
   readonly unpadded?: string;
   /** A column of `character(n)` or `numeric(p, s)` that no index has. */
   readonly bare?: string;
+  /** An indexed column of `character(n)` or `inet`, which release 0.3.0 stored as its clients spelled it. */
+  readonly spelled?: { readonly sql: string; readonly size: number } | undefined;
   /** The quoted names of the table and column, if an index begins with the column. */
   readonly indexed?: { readonly table: string; readonly name: string } | undefined;
   /** The name of a scalar subquery's column. */
@@ -116,6 +118,13 @@ export function padded(sql: string, size: number): Expr {
 export const withoutPadding = ({ sql, unpadded }: Expr): string => unpadded ?? `rtrim(${sql})`;
 
 export const bool = (sql: string): Expr => ({ sql, type: "bool" });
+
+/** `column IN (query)` for a `spelled` column, in a form that uses its index. */
+export function amongSpellings({ spelled, type }: Expr, query: string, isNegated: boolean): Expr {
+  const each = `json_each(coalesce(pg_spellings(c0, '${type}', ${spelled?.size}), '[null]'))`;
+  const all = `WITH "#keys" (c0) AS (${query}) SELECT value FROM "#keys", ${each}`;
+  return bool(`(${spelled?.sql} ${isNegated ? "NOT IN" : "IN"} (${all}))`);
+}
 
 /** Whether it may give another value each time it is evaluated. */
 export const isVolatile = (sql: string): boolean => /\(random(blob)?\(/.test(sql);

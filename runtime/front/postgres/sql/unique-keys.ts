@@ -13,7 +13,7 @@ type Key = readonly RelationColumn[];
 type Written = (column: RelationColumn) => string | undefined;
 
 const hasSpellings = ({ type }: RelationColumn): boolean =>
-  /^(date|time(stamp(tz)?)?|uuid|interval)$/.test(type);
+  /^(date|time(stamp(tz)?)?|uuid|interval|bpchar|inet)$|\]$/.test(type);
 const of = (table: string, { name }: RelationColumn): string => `${table}.${quoteName(name)}`;
 const [found, newRows, newRow] = ['"#found"', '"#rows"', '"#row"'];
 
@@ -43,7 +43,9 @@ function rowsWith(table: string, key: Key, written: Written): string {
       // Without it, every combination of the columns' spellings would be tried.
       if (lists.length > 0)
         shortcuts.push(`(SELECT 1 FROM ${source} WHERE ${tests.join(" AND ")})`);
-      lists.push(`json_each(pg_spellings(${value}, '${column.type}')) AS "#s${i}"`);
+      lists.push(
+        `json_each(pg_spellings(${value}, '${column.type}', ${column.modifier?.size ?? 0})) AS "#s${i}"`,
+      );
       tests.push(`${stored} = "#s${i}".value`);
     }
   }

@@ -7,6 +7,7 @@ import { bound } from "../../../../../../runtime/engine/service/query-rules.ts";
 import { insertOf } from "../../../../../../runtime/front/postgres/sql/copy.ts";
 import type { CopyIn, Query } from "../../../../../../runtime/front/postgres/sql/statement.ts";
 import { Translator } from "../../../../../../runtime/front/postgres/sql/translator.ts";
+import { types } from "../../../../../../runtime/front/postgres/types/types.ts";
 import { session } from "../../../../../search/postgres/twins.ts";
 
 const statements = [
@@ -15,7 +16,7 @@ const statements = [
   "CREATE INDEX by_d ON events (d)",
   "CREATE INDEX by_owner ON events (owner, seen)",
   `CREATE TABLE keyed (id INTEGER PRIMARY KEY, at TIMESTAMPTZ UNIQUE, d DATE UNIQUE, t TIME UNIQUE, u UUID UNIQUE,
-    i INTERVAL UNIQUE)`,
+    i INTERVAL UNIQUE, code CHAR(4) UNIQUE, ip INET UNIQUE, tags TEXT[] UNIQUE)`,
   "CREATE TABLE readings (u UUID, at TIMESTAMP, kind TEXT DEFAULT 'a', PRIMARY KEY (u, at, kind))",
 ];
 const translator = await Translator.load(() => ({ statements, version: 1 }));
@@ -140,6 +141,10 @@ describe("a unique key", () => {
     ["t", "09:30", "09:30:00"],
     ["u", uuid.toUpperCase(), uuid],
     ["i", "P1D", "24 hours"],
+    ["code", "ab  ", "ab  "],
+    ["ip", "10.0.0.1/32", "10.0.0.1/32"],
+    ["tags", "{a,b}", "{a,b}"],
+    ["tags", '{"a","b"}', "{a,b}"],
   ])("%s that is stored as %s conflicts with %s", (column, stored, written) => {
     db.exec("DELETE FROM keyed");
     db.prepare(`INSERT INTO keyed (id, ${column}) VALUES (1, ?), (2, NULL)`).run(stored);
@@ -181,5 +186,29 @@ describe("a unique key", () => {
     expect(rows("UPDATE keyed SET i = '30 days' WHERE i = '1 mon' RETURNING i")).toEqual([
       ["30 days"],
     ]);
+  });
+});
+
+describe("what 0.3.0 stored as text", () => {
+  test.each([
+    ["code = 'ab  '", [1]],
+    ["'ab'::text = code", [1]],
+    ["code IN ('ab', 'cd ', NULL)", [1, 2]],
+    ["code = ANY('{ab}')", [1]],
+    ["ip = '10.0.0.1'", [1]],
+    ["code <> 'ab'", [2]],
+    ["code NOT IN ('ab', NULL)", []],
+  ])("is found by %s", (condition, ids) => {
+    db.exec(`DELETE FROM keyed;
+      INSERT INTO keyed (id, code, ip) VALUES (1, 'ab  ', '10.0.0.1/32'), (2, 'cd', '::1'), (3, NULL, NULL)`);
+    const query = `SELECT id FROM keyed WHERE ${condition}`;
+    expect(rows(query).flat()).toEqual(ids);
+    expect(rows(query, "EXPLAIN QUERY PLAN ").join().includes("=?)")).toBe(
+      !/<>|NOT/.test(condition),
+    );
+  });
+
+  test("stays readable as an array of two dimensions", () => {
+    expect(types["text[]"].toText("{{a,b},{c,d}}")).toBe("{{a,b},{c,d}}");
   });
 });
