@@ -1,0 +1,181 @@
+/** One node's part in agreement: every node forwards requests, and a few vote. `DESIGN.md` has the protocol. */
+import { unreachable } from "../base/assert.ts";
+import type { Address } from "../base/ids.ts";
+import type { Rng } from "../base/rng.ts";
+import {
+  checkCommand,
+  type Command,
+  failure,
+  type Failure,
+  isForNode,
+  type Result,
+  type VoterStatus,
+} from "./commands.ts";
+import type { AgreementConfig } from "./config.ts";
+import { Forwarder } from "./forwarder.ts";
+import { notLeader, statusOf } from "./leader.ts";
+import { Ledger } from "./ledger.ts";
+import type {
+  AgreementEffect,
+  AgreementEvent,
+  AgreementMessage,
+  Context,
+  Stored,
+} from "./messages.ts";
+import { allKeys, type Change, type Group, hasVoter, isAgreed, isNewerGroup } from "./state.ts";
+import { Voter } from "./voter.ts";
+
+export interface AgreementOptions {
+  readonly address: Address;
+  readonly config: AgreementConfig;
+  /** Must differ from one process to the next. */
+  readonly rng: Rng;
+  readonly nowMs: number;
+  /** The voter's file, synced since it was opened; null if there is none, or it is a copy. */
+  readonly stored: Stored | null;
+}
+
+export class Agreement {
+  readonly #context: Context;
+  readonly #ledger: Ledger;
+  readonly #voter: Voter;
+  readonly #forwarder: Forwarder;
+  /** Messages from this node to itself. */
+  readonly #own: AgreementMessage[] = [];
+  #published: Group | null = null;
+
+  constructor({ address, config, rng, nowMs, stored }: AgreementOptions) {
+    const send = (to: Address, message: AgreementMessage): void => {
+      const isReliable = message.kind === "request" || message.kind === "reply";
+      if (to === address) this.#own.push(message);
+      else this.#context.out.push({ type: "send", to, message, isReliable });
+    };
+    this.#context = { address, config, rng, nowMs, out: [], send };
+    const freshId = [rng.uint32(), rng.uint32()]
+      .map((n) => n.toString(16).padStart(8, "0"))
+      .join("");
+    this.#ledger = new Ledger(this.#context, stored, freshId);
+    this.#voter = new Voter(this.#context, this.#ledger);
+    this.#forwarder = new Forwarder(this.#context);
+  }
+
+  /** The newest group that this node knows. */
+  get group(): Group | null {
+    const own = this.#ledger.group;
+    return own !== null && isNewerGroup(own, this.#published) ? own : this.#published;
+  }
+
+  get status(): VoterStatus {
+    return statusOf(this.#ledger, this.#voter.leader);
+  }
+
+  /** Whether the machine needs ticks. */
+  get isActive(): boolean {
+    return this.#forwarder.waiting > 0 || this.#isVoter;
+  }
+
+  get #isVoter(): boolean {
+    const { group } = this;
+    return (
+      group !== null &&
+      group.id === this.#ledger.group?.id &&
+      hasVoter(group.voters, this.#ledger.ballot.id)
+    );
+  }
+
+  /** @param nowMs a monotonic clock, read after the event happened */
+  handle(event: AgreementEvent, nowMs: number, out: AgreementEffect[]): void {
+    this.#context.nowMs = nowMs;
+    this.#context.out = out;
+    this.#handle(event);
+    const { address } = this.#context;
+    do {
+      for (const message of this.#own.splice(0)) this.#receive(address, message);
+      const { ballot } = this.#ledger;
+      if (this.#voter.leader !== null) this.#forwarder.heard(address, ballot.group, ballot.term);
+      this.#voter.leader?.advance();
+      if (this.group !== null) this.#forwarder.flush(this.group);
+    } while (this.#own.length > 0);
+  }
+
+  #handle(event: AgreementEvent): void {
+    switch (event.type) {
+      case "tick":
+        if (this.#isVoter) this.#voter.tick();
+        return this.#forwarder.tick(this.group);
+      case "message":
+        return this.#receive(event.from, event.message);
+      case "request": {
+        const { id, command, to = this.#context.address } = event;
+        const isLost = this.group === null && !isForNode(command);
+        const result = isLost
+          ? failure("noGroup", "the cluster has no agreement group")
+          : checkCommand(command);
+        if (result === null) return this.#forwarder.request(id, command, to);
+        return void this.#context.out.push({ type: "answer", id, result });
+      }
+      case "cancel":
+        return this.#forwarder.cancel(event.id);
+      case "stored":
+        return this.#ledger.stored();
+      case "group":
+        if (!isNewerGroup(event.group, this.#published)) return;
+        this.#published = event.group;
+        if (!this.#isVoter) this.#voter.follow();
+        return;
+      case "resign":
+        return this.#voter.resign();
+      default:
+        unreachable(event);
+    }
+  }
+
+  #receive(from: Address, message: AgreementMessage): void {
+    const { group, term } = this.#ledger.ballot;
+    if (message.kind === "request") this.#serve(from, message.id, message.command);
+    else if (message.kind === "reply") this.#forwarder.replied(from, message.id, message.result);
+    else if (message.kind === "who") {
+      if (this.#voter.leader !== null) this.#context.send(from, { kind: "leader", group, term });
+    } else if (message.group >= (this.#published?.id ?? 0)) {
+      if (message.kind !== "leader") this.#voter.receive(from, message);
+      if (message.kind === "leader" || message.kind === "append")
+        this.#forwarder.heard(from, message.group, message.term);
+    }
+  }
+
+  #serve(from: Address, id: number, command: Command): void {
+    const reply = (result: Result): void => this.#context.send(from, { kind: "reply", id, result });
+    const refusal = checkCommand(command) ?? (command.op === "found" ? this.#found(command) : null);
+    if (refusal !== null) return reply(refusal);
+    const { leader } = this.#voter;
+    if (!isForNode(command))
+      return leader === null ? reply(notLeader) : leader.request(from, id, command);
+    if (command.op === "enlist" && !this.#ledger.hasFile) this.#ledger.setBallot({});
+    this.#ledger.afterSync(() => reply({ is: "status", status: this.status }));
+  }
+
+  /** Only the first voter may found a group, and only once, so that its first stamp names one state. */
+  #found({ group, delayMs, keys }: Command & { op: "found" }): Failure | null {
+    const ledger = this.#ledger;
+    if (group.voters[0]?.id !== ledger.ballot.id)
+      return failure("invalid", "this node is not the group's first voter");
+    if (group.id <= Math.max(ledger.ballot.group, ledger.lastStamp.index))
+      return failure("invalid", "this node already has this group or a newer one");
+    const rows: Change[] = [{ table: "group", name: "", value: group }];
+    if (delayMs > 0) rows.push({ table: "delay", name: allKeys, value: delayMs });
+    for (const entry of keys ?? ledger.state.under("")) {
+      const isEphemeral = ledger.state.tables.session.get(entry.session)?.deletesKeys === true;
+      if (isAgreed(group, entry.key) && !isEphemeral)
+        rows.push({
+          table: "key",
+          name: entry.key,
+          value: { ...entry, session: "", modifyIndex: group.id },
+        });
+    }
+    this.#voter.follow();
+    ledger.ballot = { ...ledger.ballot, group: group.id, term: 0, vote: "" };
+    ledger.replace({ term: 0, index: group.id }, rows);
+    this.#voter.campaign();
+    return null;
+  }
+}

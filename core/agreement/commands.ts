@@ -1,0 +1,226 @@
+/** What can be asked of a group, and what it answers. */
+import { utf8Length } from "../base/utf8.ts";
+import { limits } from "./config.ts";
+import {
+  type Entry,
+  entryBytes,
+  type Group,
+  type Session,
+  type Stamp,
+  sum,
+  type VoterName,
+} from "./state.ts";
+
+/** The verbs of Consul's transactions. */
+export const verbs = [
+  "set",
+  "cas",
+  "lock",
+  "unlock",
+  "delete",
+  "delete-cas",
+  "delete-tree",
+  "get",
+  "get-or-empty",
+  "get-tree",
+  "check-index",
+  "check-session",
+  "check-not-exists",
+] as const;
+
+export interface Operation {
+  readonly verb: (typeof verbs)[number];
+  readonly key: string;
+  readonly value?: Uint8Array;
+  readonly flags?: string;
+  readonly index?: number;
+  readonly session?: string;
+}
+
+/** Why an operation did not apply. `stale`: the index differs. `delayed`: a lock delay is running. */
+export const reasons = [
+  "missing",
+  "exists",
+  "stale",
+  "held",
+  "notHolder",
+  "delayed",
+  "noSession",
+] as const;
+export type Reason = (typeof reasons)[number];
+
+/** A read with `after` blocks until its index is above that one, or the host cancels it. */
+export type Read =
+  | { readonly op: "get" | "list"; readonly key: string; readonly after?: number }
+  | {
+      readonly op: "sessions";
+      readonly id?: string;
+      readonly node?: string;
+      readonly after?: number;
+    };
+
+export type LeaderCommand =
+  | Read
+  /** All or nothing. */
+  | { readonly op: "txn"; readonly operations: readonly Operation[] }
+  /** The id must be random: one that is used again would revive an ended session. */
+  | { readonly op: "create"; readonly session: Omit<Session, "createIndex"> }
+  | { readonly op: "renew" | "destroy"; readonly id: string }
+  /** Applies if the group still has this `version`. */
+  | {
+      readonly op: "configure";
+      readonly version: number;
+      readonly wanted: readonly VoterName[];
+      readonly prefixes: readonly string[];
+    }
+  | { readonly op: "status" };
+
+/** For one node, whether or not a group has a leader. */
+export type NodeCommand =
+  /** Both give the node's status. `enlist` first creates its file, so that its id can be named in a group. */
+  | { readonly op: "inspect" | "enlist" }
+  /**
+   * Starts a group at its first voter, with `keys`, or else with the keys that the node has from an earlier group.
+   * No lock is granted for `delayMs`.
+   */
+  | {
+      readonly op: "found";
+      readonly group: Group;
+      readonly delayMs: number;
+      readonly keys?: readonly Entry[];
+    };
+
+export type Command = LeaderCommand | NodeCommand;
+
+export interface VoterStatus {
+  /** "" if the node has no file. */
+  readonly id: string;
+  readonly isLeader: boolean;
+  readonly term: number;
+  readonly stamp: Stamp;
+  readonly group: Group | null;
+  readonly keys: number;
+  readonly sessions: number;
+  readonly bytes: number;
+  /** At the leader: the ids of those that answer and keep up, its own too. */
+  readonly healthy: readonly string[];
+}
+
+/** Only after `unknown` may the command take effect. `notLeader` never reaches a client. */
+export const failureCodes = [
+  "unknown",
+  "unavailable",
+  "notLeader",
+  "noGroup",
+  "notAgreed",
+  "busy",
+  "tooLarge",
+  "full",
+  "invalid",
+] as const;
+
+export interface Failure {
+  readonly is: "failure";
+  readonly code: (typeof failureCodes)[number];
+  readonly why: string;
+}
+
+export type Result =
+  | Failure
+  /** Of a transaction: one entry for each key written, checked or read. Only those read have their value. */
+  | { readonly is: "keys"; readonly index: number; readonly entries: readonly Entry[] }
+  /** A transaction changed nothing, because of the operations at these positions. */
+  | {
+      readonly is: "conflict";
+      readonly failed: readonly { readonly at: number; readonly reason: Reason }[];
+    }
+  /** Of `renew` and `destroy`: empty if there is no such session. */
+  | { readonly is: "sessions"; readonly index: number; readonly sessions: readonly Session[] }
+  | { readonly is: "status"; readonly status: VoterStatus }
+  /** A majority has confirmed that a blocking read must go on waiting. It never reaches a client. */
+  | { readonly is: "unchanged" };
+
+export const failure = (code: Failure["code"], why: string): Failure => ({
+  is: "failure",
+  code,
+  why,
+});
+
+export const isForNode = (command: Command): command is NodeCommand =>
+  command.op === "inspect" || command.op === "enlist" || command.op === "found";
+
+export const isBlocking = (command: Command): command is Read & { after: number } =>
+  "after" in command && command.after !== undefined;
+
+export const isReadVerb = (verb: Operation["verb"]): boolean => /^(get|check)/.test(verb);
+
+/** Whether a command may be sent again although it may have run. */
+export function isRepeatable(command: Command): boolean {
+  if (command.op === "txn") return command.operations.every(({ verb }) => isReadVerb(verb));
+  return !["create", "destroy", "configure", "found"].includes(command.op);
+}
+
+export function keysOf(command: Command): readonly { key: string; value?: Uint8Array }[] {
+  if (command.op === "txn") return command.operations;
+  return "key" in command ? [command] : [];
+}
+
+export const commandBytes = (command: Command): number =>
+  command.op === "create"
+    ? limits.sessionBytes
+    : limits.rowBytes + sum(keysOf(command), entryBytes);
+
+/** The limit that a command exceeds whatever the state, if any. */
+export function checkCommand(command: Command): Failure | null {
+  const keys = keysOf(command);
+  if (keys.length > limits.operations)
+    return failure("tooLarge", `a transaction may have at most ${limits.operations} operations`);
+  if (keys.some(({ key }) => utf8Length(key) > limits.keyBytes))
+    return failure("invalid", `the key is longer than ${limits.keyBytes} bytes`);
+  if (sum(keys, ({ value }) => value?.length ?? 0) > limits.valueBytes)
+    return failure(
+      "tooLarge",
+      `the values of one request may have at most ${limits.valueBytes} bytes`,
+    );
+  if (command.op === "create") {
+    const { id, node, details } = command.session;
+    if (id === "" || utf8Length(id + node + details) > limits.sessionBytes)
+      return failure("tooLarge", `a session's names may have at most ${limits.sessionBytes} bytes`);
+  }
+  if (command.op !== "configure" && command.op !== "found") return null;
+  const { wanted, prefixes } = command.op === "found" ? command.group : command;
+  const distinct = new Set(wanted.flatMap(({ id, address }) => [id, `@${address}`]));
+  if (wanted.length === 0 || wanted.length > limits.voters || distinct.size < 2 * wanted.length)
+    return failure("invalid", `a group needs 1 to ${limits.voters} different voters`);
+  if (
+    prefixes.length > limits.prefixes ||
+    prefixes.some((one) => one === "" || utf8Length(one) > limits.keyBytes)
+  )
+    return failure(
+      "invalid",
+      `a group may have ${limits.prefixes} prefixes of 1 to ${limits.keyBytes} bytes`,
+    );
+  return null;
+}
+
+/** Counts waiting requests against their limits. */
+export class Places {
+  #count = 0;
+  #bytes = 0;
+
+  take(command: Command): Failure | null {
+    // Watchers and writers must leave room for renewals, or a flood of them would end sessions.
+    const share = isBlocking(command) ? 0.5 : command.op === "renew" ? 1 : 0.75;
+    const bytes = this.#bytes + commandBytes(command);
+    if (this.#count >= share * limits.waiting || bytes > share * limits.waitingBytes)
+      return failure("busy", "too many requests are waiting for agreement; try again later");
+    this.#count++;
+    this.#bytes = bytes;
+    return null;
+  }
+
+  free(command: Command): void {
+    this.#count--;
+    this.#bytes -= commandBytes(command);
+  }
+}

@@ -1,0 +1,48 @@
+/** The limits and timing of agreement. */
+
+export const limits = {
+  /** The whole state is kept in memory, and sent to a voter that is far behind. */
+  stateBytes: 16 * 1024 * 1024,
+  /** What a row counts besides its text, so that the state has fewer than 65,536 rows. */
+  rowBytes: 256,
+  keyBytes: 2048,
+  /** Of a value, and of all values of a transaction. This and `operations` are Consul's limits. */
+  valueBytes: 512 * 1024,
+  operations: 64,
+  /** Of the entries in one answer. A transaction could read the state many times. */
+  answerBytes: 16 * 1024 * 1024,
+  /** Of a session's name, node and details together. */
+  sessionBytes: 8 * 1024,
+  idBytes: 64,
+  voters: 5,
+  prefixes: 64,
+  /** Requests that wait at one node, or at the leader. Blocking reads may take half of the places. */
+  waiting: 8192,
+  waitingBytes: 32 * 1024 * 1024,
+} as const;
+
+export interface AgreementConfig {
+  /** How often the host sends `tick`. */
+  readonly tickMs: number;
+  readonly heartbeatMs: number;
+  /** A voter that hears no leader campaigns after between one and two of these. */
+  readonly electionMs: number;
+  /** How long a request may go without a majority. It must be well below the shortest TTL (AG13). */
+  readonly requestMs: number;
+  /** A blocking read is confirmed by a round this often. */
+  readonly confirmMs: number;
+  /** A round, or a message to a follower, takes no more once it has this size. */
+  readonly batchBytes: number;
+  /** The size of the recent steps that a voter remembers for followers that lag. */
+  readonly recentBytes: number;
+}
+
+export const agreementConfig: AgreementConfig = {
+  tickMs: 50,
+  heartbeatMs: 100,
+  electionMs: 600,
+  requestMs: 5000,
+  confirmMs: 1000,
+  batchBytes: 256 * 1024,
+  recentBytes: 4 * 1024 * 1024,
+};

@@ -1,0 +1,261 @@
+/** Runs commands on a leader's state, and ends sessions and lock delays by its clock. It lasts for one term. */
+import { unreachable } from "../base/assert.ts";
+import {
+  failure,
+  keysOf,
+  type LeaderCommand,
+  type Operation,
+  type Read,
+  type Reason,
+  type Result,
+} from "./commands.ts";
+import { limits } from "./config.ts";
+import type { Context } from "./messages.ts";
+import { obstacle, perform } from "./operations.ts";
+import {
+  type Change,
+  changeBytes,
+  type Entry,
+  entryBytes,
+  type Group,
+  isAgreed,
+  type Session,
+  type State,
+  sum,
+  type VoterName,
+} from "./state.ts";
+
+/** Forgetting a deletion raises the index of every list, which only wakes their readers once. */
+const maxDeletions = 1024;
+
+const tooLarge = failure(
+  "tooLarge",
+  `the answer is larger than ${limits.answerBytes} bytes; ask for less`,
+);
+const full = failure(
+  "full",
+  `agreed keys and sessions may take ${limits.stateBytes} bytes; delete some`,
+);
+
+export class Executor {
+  readonly #context: Context;
+  readonly #state: State;
+  /** Each command that changes something takes the next index. */
+  index: number;
+  /** What this round has read and written. */
+  workBytes = 0;
+  #changes: Change[] = [];
+  /** Undoes the running command. */
+  #undo: Change[] = [];
+  readonly #endsAtMs = { session: new Map<string, number>(), delay: new Map<string, number>() };
+  /** When keys were deleted. All other deletions were at or before `#forgottenIndex`. */
+  readonly #deletions = new Map<string, number>();
+  #forgottenIndex: number;
+  #sessionsIndex: number;
+
+  constructor(context: Context, state: State, index: number) {
+    this.#context = context;
+    this.#state = state;
+    this.index = index;
+    this.#forgottenIndex = index;
+    this.#sessionsIndex = index;
+  }
+
+  get #group(): Group {
+    return this.#state.group as Group;
+  }
+
+  /** Ends a round. */
+  takeChanges(): Change[] {
+    this.workBytes = 0;
+    return this.#changes.splice(0);
+  }
+
+  /** Call with committed rows. A new leader passes all of them, so an election shortens no timer (AG11). */
+  startTimers(changes: readonly Change[]): void {
+    for (const { table, name, value } of changes) {
+      if (table !== "session" && table !== "delay") continue;
+      // As in Consul. Patroni relies on twice the TTL that it asks for.
+      const ms = table === "delay" ? (value ?? 0) : 2 * (value?.ttlMs ?? 0);
+      if (ms === 0) this.#endsAtMs[table].delete(name);
+      else this.#endsAtMs[table].set(name, this.#context.nowMs + ms);
+    }
+  }
+
+  expire(): void {
+    const { nowMs } = this.#context;
+    for (const [name, atMs] of this.#endsAtMs.delay)
+      if (atMs <= nowMs) this.#write({ table: "delay", name, value: null });
+    for (const [id, atMs] of this.#endsAtMs.session) if (atMs <= nowMs) this.#end(id);
+    this.#keep();
+  }
+
+  setVoters(voters: readonly VoterName[]): void {
+    this.#changeGroup({ voters });
+    this.#keep();
+  }
+
+  /** @returns null if the answer is the leader's status */
+  run(command: LeaderCommand): Result | null {
+    const outside = keysOf(command).find(({ key }) => !isAgreed(this.#group, key));
+    if (outside !== undefined)
+      return failure("notAgreed", `key "${outside.key}" is not under an agreed prefix`);
+    const maxBytes = Math.max(this.#state.bytes, limits.stateBytes);
+    let result = this.#run(command);
+    if (this.#state.bytes > maxBytes && (command.op === "txn" || command.op === "create"))
+      result = full;
+    if (result?.is === "failure" || result?.is === "conflict") {
+      this.#changes.length -= this.#undo.length;
+      for (const change of this.#undo.splice(0).toReversed()) this.#state.apply(change);
+    }
+    this.#keep();
+    return result;
+  }
+
+  #run(command: LeaderCommand): Result | null {
+    switch (command.op) {
+      case "get":
+      case "list":
+      case "sessions":
+        return this.#read(command);
+      case "txn":
+        return this.#transact(command.operations);
+      case "create": {
+        const session = { ...command.session, createIndex: this.index + 1 };
+        if (this.#find(session.id).length > 0)
+          return failure("invalid", `session "${session.id}" already exists`);
+        this.#write({ table: "session", name: session.id, value: session });
+        if (session.ttlMs > this.#group.longestTtlMs)
+          this.#changeGroup({ longestTtlMs: session.ttlMs });
+        return { is: "sessions", index: session.createIndex, sessions: [session] };
+      }
+      case "renew":
+      case "destroy": {
+        const sessions = this.#find(command.id);
+        if (command.op === "destroy") this.#end(command.id);
+        else
+          this.startTimers(sessions.map((value) => ({ table: "session", name: value.id, value })));
+        return { is: "sessions", index: this.#sessionsIndex, sessions };
+      }
+      case "configure": {
+        const { version, wanted, prefixes } = command;
+        if (version !== this.#group.version)
+          return failure("invalid", "the group has changed meanwhile; try again");
+        this.#changeGroup({ wanted, prefixes });
+        const left = this.#state.under("").find(({ key }) => !isAgreed(this.#group, key));
+        return left === undefined
+          ? null
+          : failure(
+              "invalid",
+              `the prefix still has keys, such as "${left.key}"; delete them first`,
+            );
+      }
+      case "status":
+        return null;
+      default:
+        return unreachable(command);
+    }
+  }
+
+  #read(read: Read): Result {
+    // An index from the future comes from another store, and would block for ever.
+    const isKnown = (index: number): boolean =>
+      read.after !== undefined && index <= read.after && read.after <= this.index;
+    if (read.op === "sessions") {
+      if (isKnown(this.#sessionsIndex)) return { is: "unchanged" };
+      const all =
+        read.id === undefined ? [...this.#state.tables.session.values()] : this.#find(read.id);
+      const sessions = all.filter(({ node }) => node === (read.node ?? node));
+      const bytes = sum(sessions, (value) =>
+        changeBytes({ table: "session", name: value.id, value }),
+      );
+      this.workBytes += all.length + bytes;
+      return bytes > limits.answerBytes
+        ? tooLarge
+        : { is: "sessions", index: this.#sessionsIndex, sessions };
+    }
+    const entry = this.#state.tables.key.get(read.key);
+    let entries = entry === undefined ? [] : [entry];
+    let index = entry?.modifyIndex ?? this.#deletions.get(read.key) ?? this.#forgottenIndex;
+    if (read.op === "list") {
+      entries = this.#state.under(read.key);
+      index = entries.reduce((most, one) => Math.max(most, one.modifyIndex), this.#forgottenIndex);
+      for (const [key, at] of this.#deletions)
+        if (at > index && key.startsWith(read.key)) index = at;
+    }
+    this.workBytes += entries.length;
+    if (isKnown(index)) return { is: "unchanged" };
+    const bytes = sum(entries, entryBytes);
+    this.workBytes += bytes;
+    return bytes > limits.answerBytes ? tooLarge : { is: "keys", index, entries };
+  }
+
+  #transact(operations: readonly Operation[]): Result {
+    const failed: { at: number; reason: Reason }[] = [];
+    const answers: Entry[][] = [];
+    let bytes = 0;
+    for (const [at, operation] of operations.entries()) {
+      const reason = obstacle(this.#state, operation);
+      if (reason !== null) failed.push({ at, reason });
+      else if (bytes <= limits.answerBytes) {
+        const entries = perform(this.#state, operation, this.index + 1, (change) =>
+          this.#write(change),
+        );
+        answers.push(entries);
+        bytes += sum(entries, entryBytes);
+      }
+    }
+    this.workBytes += bytes;
+    if (bytes > limits.answerBytes) return tooLarge;
+    if (failed.length > 0) return { is: "conflict", failed };
+    return {
+      is: "keys",
+      index: this.index + Math.sign(this.#undo.length),
+      entries: answers.flat(),
+    };
+  }
+
+  #find(id: string): Session[] {
+    const session = this.#state.tables.session.get(id);
+    return session === undefined ? [] : [session];
+  }
+
+  #end(id: string): void {
+    const [session] = this.#find(id);
+    if (session === undefined) return;
+    this.#write({ table: "session", name: id, value: null });
+    for (const entry of this.#state.heldBy(id)) {
+      const released = { ...entry, session: "", modifyIndex: this.index + 1 };
+      this.#write({ table: "key", name: entry.key, value: session.deletesKeys ? null : released });
+      if (session.lockDelayMs > 0)
+        this.#write({ table: "delay", name: entry.key, value: session.lockDelayMs });
+    }
+  }
+
+  #changeGroup(change: Partial<Group>): void {
+    this.#write({
+      table: "group",
+      name: "",
+      value: { ...this.#group, ...change, version: this.index + 1 },
+    });
+  }
+
+  #write(change: Change): void {
+    this.#undo.push(this.#state.apply(change));
+    this.#changes.push(change);
+    this.workBytes += changeBytes(change);
+  }
+
+  /** Ends a command, whose changes stay. */
+  #keep(): void {
+    if (this.#undo.length > 0) this.index++;
+    for (const { table, name } of this.#undo.splice(0)) {
+      if (table === "session") this.#sessionsIndex = this.index;
+      if (table === "key" && !this.#state.tables.key.has(name))
+        this.#deletions.set(name, this.index);
+    }
+    if (this.#deletions.size <= maxDeletions) return;
+    this.#deletions.clear();
+    this.#forgottenIndex = this.index;
+  }
+}

@@ -1,0 +1,252 @@
+/**
+ * Agreement's messages, which are one kind on the channel `host`, and the rows of a voter's file. Members are written
+ * in the order given here, and a variant or a word as its position: add only at the end of such lists.
+ */
+import type { Address } from "../base/ids.ts";
+import { maxAddressBytes } from "../wire/limits.ts";
+import { Reader } from "../wire/reader.ts";
+import { WireError } from "../wire/wire-error.ts";
+import { Writer } from "../wire/writer.ts";
+import {
+  type Command,
+  failureCodes,
+  type Operation,
+  reasons,
+  type Result,
+  verbs,
+  type VoterStatus,
+} from "./commands.ts";
+import { limits } from "./config.ts";
+import type { AgreementMessage } from "./messages.ts";
+import type { Change, Entry, Group, Session, Stamp, VoterName } from "./state.ts";
+
+/** The channel's version, and the kind. */
+const header = Uint8Array.of(1, 32);
+const maxRows = (2 * limits.stateBytes) / limits.rowBytes;
+
+/** Counts the items of all lists together, which bounds the work of one message. */
+class Input extends Reader {
+  itemsLeft = maxRows;
+}
+
+interface Codec<T> {
+  write(w: Writer, value: T): void;
+  read(r: Input): T;
+}
+type Members<T> = { readonly [K in keyof Required<T>]: Codec<T[K]> };
+type Variant<T, Tag extends keyof T, Name> = T extends unknown
+  ? Name extends T[Tag]
+    ? Omit<T, Tag>
+    : never
+  : never;
+
+const whole: Codec<number> = { write: (w, n) => w.varint(n), read: (r) => r.varint() };
+const text = (maxBytes: number): Codec<string> => ({
+  write: (w, s) => w.string(s),
+  read: (r) => r.string(maxBytes),
+});
+/** Copied, so that a small value does not keep a large message in memory. */
+const value: Codec<Uint8Array> = {
+  write: (w, b) => w.bytes(b),
+  read: (r) => new Uint8Array(r.bytes(limits.valueBytes)),
+};
+
+const oneOf = <T>(words: readonly T[]): Codec<T> => ({
+  write: (w, word) => w.u8(words.indexOf(word)),
+  read(r) {
+    const word = words[r.u8()];
+    if (word === undefined) throw new WireError("unknown variant");
+    return word;
+  },
+});
+const flag = oneOf([false, true]);
+
+const or = <T, const None>(codec: Codec<T>, none: None): Codec<T | None> => ({
+  write(w, one) {
+    flag.write(w, one !== none);
+    if (one !== none) codec.write(w, one as T);
+  },
+  read: (r) => (flag.read(r) ? codec.read(r) : none),
+});
+const optional = <T>(codec: Codec<T>): Codec<T | undefined> => or(codec, undefined);
+
+const list = <T>(codec: Codec<T>, most = maxRows): Codec<readonly T[]> => ({
+  write(w, items) {
+    w.varint(items.length);
+    for (const item of items) codec.write(w, item);
+  },
+  read(r) {
+    const length = r.count(1, Math.min(most, r.itemsLeft));
+    r.itemsLeft -= length;
+    return Array.from({ length }, () => codec.read(r));
+  },
+});
+
+function record<T>(members: Members<T>): Codec<T> {
+  const names = Object.keys(members) as (keyof T)[];
+  return {
+    write(w, object) {
+      for (const name of names) members[name].write(w, object[name]);
+    },
+    read(r) {
+      const object = {} as T;
+      for (const name of names) object[name] = members[name].read(r);
+      return object;
+    },
+  };
+}
+
+function union<T, Tag extends keyof T>(
+  tag: Tag,
+  variants: { [Name in T[Tag] & string]: Members<Variant<T, Tag, Name>> },
+): Codec<T> {
+  const names = oneOf(Object.keys(variants) as T[Tag][]);
+  const codecs = new Map<unknown, Codec<T>>(
+    Object.entries(variants).map(([name, members]) => [name, record(members as Members<T>)]),
+  );
+  return {
+    write(w, object) {
+      names.write(w, object[tag]);
+      codecs.get(object[tag])?.write(w, object);
+    },
+    read(r) {
+      const name = names.read(r);
+      const object = codecs.get(name)?.read(r) as T;
+      object[tag] = name;
+      return object;
+    },
+  };
+}
+
+const id = text(limits.idBytes);
+const key = text(limits.keyBytes);
+const flags = text(20);
+const details = text(limits.sessionBytes);
+const stamp = record<Stamp>({ term: whole, index: whole });
+/** While a group changes, it has its old voters and its new ones. */
+const voters = list(
+  record<VoterName>({ id, address: text(maxAddressBytes) as Codec<Address> }),
+  64,
+);
+const prefixes = list(key, limits.prefixes);
+const group = record<Group>({
+  id: whole,
+  version: whole,
+  voters,
+  wanted: voters,
+  prefixes,
+  longestTtlMs: whole,
+});
+const entry = record<Entry>({
+  key,
+  value,
+  flags,
+  createIndex: whole,
+  modifyIndex: whole,
+  lockIndex: whole,
+  session: id,
+  token: whole,
+});
+const newSession = {
+  id,
+  node: details,
+  ttlMs: whole,
+  lockDelayMs: whole,
+  deletesKeys: flag,
+  details,
+};
+const session = record<Session>({ ...newSession, createIndex: whole });
+const change = union<Change, "table">("table", {
+  key: { name: key, value: or(entry, null) },
+  session: { name: id, value: or(session, null) },
+  delay: { name: key, value: or(whole, null) },
+  group: { name: id, value: or(group, null) },
+});
+
+const after = optional(whole);
+const operation = record<Operation>({
+  verb: oneOf(verbs),
+  key,
+  value: optional(value),
+  flags: optional(flags),
+  index: optional(whole),
+  session: optional(id),
+});
+const command = union<Command, "op">("op", {
+  get: { key, after },
+  list: { key, after },
+  sessions: { id: optional(id), node: optional(details), after },
+  txn: { operations: list(operation, limits.operations) },
+  create: { session: record(newSession) },
+  renew: { id },
+  destroy: { id },
+  configure: { version: whole, wanted: voters, prefixes },
+  status: {},
+  inspect: {},
+  enlist: {},
+  found: { group, delayMs: whole, keys: optional(list(entry)) },
+});
+
+const status = record<VoterStatus>({
+  id,
+  isLeader: flag,
+  term: whole,
+  stamp,
+  group: or(group, null),
+  keys: whole,
+  sessions: whole,
+  bytes: whole,
+  healthy: list(id),
+});
+const result = union<Result, "is">("is", {
+  failure: { code: oneOf(failureCodes), why: details },
+  keys: { index: whole, entries: list(entry) },
+  conflict: { failed: list(record({ at: whole, reason: oneOf(reasons) })) },
+  sessions: { index: whole, sessions: list(session) },
+  status: { status },
+  unchanged: {},
+});
+
+const ballot = { group: whole, term: whole, from: id, to: id };
+const message = union<AgreementMessage, "kind">("kind", {
+  poll: { ...ballot, stamp },
+  support: ballot,
+  canvass: { ...ballot, stamp },
+  vote: ballot,
+  stale: ballot,
+  takeOver: ballot,
+  append: {
+    ...ballot,
+    round: whole,
+    steps: list(record({ base: stamp, stamp, changes: list(change) })),
+  },
+  part: { ...ballot, round: whole, stamp, at: whole, total: whole, rows: list(change) },
+  ack: { ...ballot, round: whole, stamp, received: whole },
+  who: {},
+  leader: { group: whole, term: whole },
+  request: { id: whole, command },
+  reply: { id: whole, result },
+});
+
+export function encodeAgreement(one: AgreementMessage): Uint8Array {
+  const w = new Writer();
+  w.raw(header);
+  message.write(w, one);
+  return w.finish();
+}
+
+/** Null for a message of another kind. @throws WireError if the bytes are malformed. */
+export function decodeAgreement(bytes: Uint8Array): AgreementMessage | null {
+  if (header.some((byte, i) => bytes[i] !== byte)) return null;
+  if (bytes.length > 2 * limits.stateBytes) throw new WireError("the message is too long");
+  return message.read(new Input(bytes, header.length));
+}
+
+export function encodeRow(row: Change): Uint8Array {
+  const w = new Writer();
+  change.write(w, row);
+  return w.finish();
+}
+
+/** @throws WireError if the bytes are malformed. */
+export const decodeRow = (bytes: Uint8Array): Change => change.read(new Input(bytes));
