@@ -47,6 +47,7 @@ const floors: Readonly<Record<string, readonly string[]>> = {
     "check local migration",
     "copies merge schema",
     "database",
+    "sequences",
     "capture",
     "tables",
     "clocks",

@@ -20,6 +20,7 @@ import { decodeRedoRecord, encodeRedoRecord, type RedoRecord } from "./redo-reco
 import { IndexKeeping } from "../tables/index-keeping.ts";
 import { ChangeFeed } from "../tables/change-feed.ts";
 import { KeyRuns } from "../tables/key-runs.ts";
+import { NumberPool } from "../sequences/number-pool.ts";
 import { RefCounts } from "../log/ref-counts.ts";
 import { type RefChanges, Origins } from "../log/log-origin.ts";
 import { ArrivalLog } from "../log/arrival-log.ts";
@@ -79,6 +80,7 @@ export class Engine {
   readonly waiting: ClockBuffer;
   readonly indexes: IndexKeeping;
   readonly keys: KeyRuns;
+  readonly numbers: NumberPool;
   readonly changes: ChangeFeed;
   readonly collected: Collected;
   readonly inserts: InsertLog;
@@ -159,6 +161,7 @@ export class Engine {
     this.arrivals = new ArrivalLog(this.statements);
     this.region = new StoredRegion(db, this.statements);
     this.keys = new KeyRuns(db, this.statements, identity.actor);
+    this.numbers = new NumberPool(db, () => this.identity.actor);
     this.clock = new HybridClock(undefined, driftMs);
     this.#own = this.actors.findOrAdd(identity.actor);
   }

@@ -31,6 +31,7 @@
  * - `patina_inserted`: which rows this node's own versions inserted (`insert-log.ts`).
  * - `patina_arrived`: which received version brought each row (`arrival-log.ts`).
  * - `patina_began`: when the database was last empty (`began.ts`).
+ * - `patina_ranges`: the numbers that sequences may give on this node (`number-pool.ts`).
  * - `patina_left_out`: writes that a rebuild could not bring into the cluster (`left-out-table.ts`).
  * - `patina_rival`: for some tables, the rows that aside rows conflict with (`rivals.ts`).
  * - `patina_span`: clocks of many consecutive rows as one row (`clock-ranges.ts`). `n`: their table.

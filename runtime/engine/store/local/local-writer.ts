@@ -213,6 +213,7 @@ export class LocalWriter {
     }
     this.#capture.on = false;
     this.#engine.keys.save();
+    this.#engine.numbers.save();
   }
 
   #forget(): void {

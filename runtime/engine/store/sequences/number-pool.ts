@@ -1,0 +1,119 @@
+/** The numbers that this node's sequences may give (`core/sequence`), stored in `patina_ranges`. */
+import type { ActorId } from "../../../../core/base/ids.ts";
+import type { Interval } from "../../../../core/base/interval-set.ts";
+import { OpError } from "../../../../core/crdt/op-values.ts";
+import { type Need, Ranges, type SavedRanges } from "../../../../core/sequence/ranges.ts";
+import type { Db } from "../../../base/sqlite/db.ts";
+
+/** The codes of a statement that finds no number. `awaited` and `taken` may succeed once other nodes have answered. */
+export const shortageCodes = {
+  awaited: "SQLITE_SEQUENCE_AWAITED",
+  taken: "SQLITE_SEQUENCE_TAKEN",
+  exhausted: "SQLITE_SEQUENCE_EXHAUSTED",
+} as const;
+
+/** Where a pool gets more numbers. */
+export interface NumberSource {
+  /** A range that the node may have without asking anybody; null if there is none. */
+  claimAlone(ranges: Ranges, need: Need): Interval | null;
+  /** Begins to ask other nodes, and returns the statement's error; null if there are none. */
+  ask?(need: Need): OpError | null;
+}
+
+export class NumberPool {
+  /** By default the store is a cluster of its own. */
+  source: NumberSource = { claimAlone: (ranges, need) => ranges.free(need, 1) };
+  /** Set when the reserve may have become too small. The source clears it. */
+  mayBeLow = false;
+  readonly #db: Db;
+  readonly #author: () => ActorId;
+  #ranges: Ranges | undefined;
+  #wanted: readonly Interval[] = [];
+  /** For each maximum, the highest number given since `want`. */
+  readonly #reached = new Map<number, number>();
+  /** How far the running transaction has advanced its sequences. */
+  #advanced = 0;
+
+  constructor(db: Db, author: () => ActorId) {
+    this.#db = db;
+    this.#author = author;
+  }
+
+  get ranges(): Ranges {
+    const author = this.#author();
+    if (this.#ranges?.author !== author)
+      this.#ranges = new Ranges(author, this.#ranges?.toSave() ?? readRanges(this.#db));
+    return this.#ranges;
+  }
+
+  /**
+   * The least number of `from`, `from + step`, … up to `max` that this node owns. A running statement may call it.
+   * @throws OpError with one of `shortageCodes`
+   */
+  next(from: number, max: number, step: number): number {
+    const { ranges } = this;
+    const need = { from, max, count: 2 * (this.#advanced += step) };
+    // A single node counts without gaps, even if it owns higher numbers.
+    if (!ranges.granted.has(from)) this.#claimAlone(need);
+    do {
+      const n = ranges.take(from, max, step);
+      if (n === null) continue;
+      if (n > (this.#reached.get(max) ?? 0)) this.#reached.set(max, n);
+      this.mayBeLow ||= ranges.isUnsaved;
+      return n;
+    } while (this.#claimAlone(need));
+    const message = `no sequence number is left from ${from} to ${max}`;
+    throw this.source.ask?.(need) ?? new OpError(shortageCodes.exhausted, message, widerHint);
+  }
+
+  #claimAlone(need: Need): boolean {
+    const range = this.source.claimAlone(this.ranges, need);
+    if (range !== null) this.ranges.gain(range);
+    return range !== null;
+  }
+
+  /** The owned ranges from this number on, ascending. */
+  owned(from: number): Interval[] {
+    return this.ranges.owned(from, Number.MAX_SAFE_INTEGER);
+  }
+
+  /** Keeps a reserve in these windows: the next number and the maximum of every sequence. */
+  want(windows: readonly Interval[]): void {
+    this.#wanted = windows;
+    this.#reached.clear();
+    if (windows.length === 0) return;
+    this.mayBeLow = true;
+    // The file cannot be read while a statement runs.
+    void this.ranges;
+  }
+
+  get windows(): Interval[] {
+    const reached = Array.from(this.#reached, ([max, n]): Interval => [n + 1, max]);
+    return [...this.#wanted, ...reached].filter(([from, max]) => from <= max);
+  }
+
+  get isUnsaved(): boolean {
+    return this.#ranges?.isUnsaved === true;
+  }
+
+  /** Call at the end of a transaction's statements. It may yet roll back, so only a call outside one is final. */
+  save(): void {
+    this.#advanced = 0;
+    if (!this.isUnsaved) return;
+    this.#db.exec(
+      "CREATE TABLE IF NOT EXISTS patina_ranges (one INTEGER PRIMARY KEY, state TEXT NOT NULL)",
+    );
+    const state = JSON.stringify(this.ranges.toSave());
+    this.#db.prepare("REPLACE INTO patina_ranges VALUES (1, ?)").run(state);
+    if (!this.#db.inTransaction) this.ranges.isUnsaved = false;
+  }
+}
+
+export const widerHint = "give the column a wider type, or the sequence a higher MAXVALUE";
+
+function readRanges(db: Db): SavedRanges | undefined {
+  if (db.prepare("SELECT 1 FROM sqlite_schema WHERE name = 'patina_ranges'").get() === undefined)
+    return undefined;
+  const state = db.prepare("SELECT state FROM patina_ranges").pluck().get() as string | undefined;
+  return state === undefined ? undefined : (JSON.parse(state) as SavedRanges);
+}
