@@ -129,6 +129,33 @@ export async function turn(): Promise<void> {
   while (!messages.take()) await new Promise((resolve) => setImmediate(resolve));
 }
 
+const gathered: (() => void)[] = [];
+/** The steps of the batch that is running. */
+let batch: (() => void)[] | null = null;
+
+/**
+ * Resolves once this turn's sockets have all been read. The callers then resume one after another, with no I/O between
+ * them, so their queries can share a snapshot.
+ */
+export function gatherInput(): Promise<void> {
+  if (gathered.length === 0) setImmediate(() => runBatch((batch = gathered.splice(0)), 0));
+  return new Promise((resolve) => gathered.push(resolve));
+}
+
+function runBatch(steps: readonly (() => void)[], at: number): void {
+  const step = steps[at];
+  if (step === undefined) batch = null;
+  // A tick that a microtask schedules follows all microtasks, so `turn` sees what each caller has spent.
+  else void Promise.resolve().then(() => process.nextTick(runBatch, steps, at + 1));
+  step?.();
+}
+
+/** Calls back after the running batch, if there is one, and before any socket is read again. */
+export function afterBatch(callback: () => void): void {
+  if (batch === null) process.nextTick(callback);
+  else batch.push(callback);
+}
+
 /** For a long loop: `if (slice.isOver) await slice.next()` after each step. */
 export class TimeSlice {
   #sinceMs = performance.now();

@@ -2,11 +2,12 @@
  * Runs queries that are certain to be short (`base/sqlite/analysis/bounded-query.ts`) directly on the main thread, without starting or
  * waiting for a process. Any other query, and any that fails here, goes to a reader process.
  *
- * Queries of one batch (`http/routes/query-batch.ts`) share a snapshot, so that its locks are taken once. The snapshot ends
+ * Queries of one batch (`http/routes/query-batch.ts`, `gatherInput`) share a snapshot, so that its locks are taken once. The snapshot ends
  * before any socket is read again, so a query always sees everything that was committed before it arrived.
  */
 import type { SchemaInfo, Statement as Query, WholeResult } from "../service/node-service.ts";
 import type { Statement } from "../../base/sqlite/db.ts";
+import { afterBatch } from "../../base/process/time-slice.ts";
 import { storedStatements } from "../store/file/stored-statements.ts";
 import { fromSqlExact } from "../../base/sqlite/sql-value.ts";
 import { batchBytes, batchRows, type Row } from "./messages.ts";
@@ -127,7 +128,7 @@ export class InlineReader {
     this.#holding = true;
     if (this.#ending) return;
     this.#ending = true;
-    process.nextTick(() => {
+    afterBatch(() => {
       this.#ending = false;
       this.refresh();
     });

@@ -16,6 +16,8 @@ export interface Holder {
   isRunning: boolean;
   /** The number of the last request before it released a lock. */
   releasedAt: number;
+  /** Its entry in the last request. Requests that share an entry serialize it once for their whole group. */
+  listed?: Locking["holders"][number];
 }
 
 export class LockHolders {
@@ -49,10 +51,13 @@ export class LockHolders {
   /** What the next request tells the writer. */
   next(): Pick<Locking, "request" | "holders"> {
     const request = ++this.#requests;
-    const holders = [...this.#holders.values()].map(({ id, isRunning, log }) => {
+    const holders = [...this.#holders.values()].map((holder) => {
+const { id, isRunning, log, listed } = holder;
       const locks =
         request === this.#restoresAt ? log.entries.map(({ logged }) => logged.locks ?? []) : null;
-      return { id, length: log.lockedLength, isRunning, locks };
+      const length = log.lockedLength;
+if (listed?.length === length && listed.isRunning === isRunning && listed.locks === locks) return listed;
+return (holder.listed = { id, length, isRunning, locks });
     });
     return { request, holders };
   }

@@ -25,6 +25,7 @@ const poolBytes = 4096;
 
 export class RepeatableFunctions {
   readonly #db: Db;
+  readonly #version: Statement;
   /** An empty database, which computes the original functions. */
   readonly #originals: Db = new Database(":memory:").defaultSafeIntegers();
   /** Its statements, by function and number of arguments. */
@@ -43,6 +44,7 @@ export class RepeatableFunctions {
 
   constructor(db: Db) {
     this.#db = db;
+    this.#version = db.prepare("PRAGMA schema_version").pluck() as Statement;
   }
 
   /** Call before the connection closes, if the process goes on. */
@@ -77,7 +79,7 @@ export class RepeatableFunctions {
    * in indexes, generated columns and CHECKs. SQLite refuses "now" there, which a replacement could not do.
    */
   #readSchema(): { readonly varying: Set<string>; readonly pure: Set<string> } {
-    const version = this.#db.pragma("schema_version", { simple: true }) as number;
+    const version = this.#version.get() as number;
     if (version === this.#schema.version) return this.#schema;
     const objects = this.#db
       .prepare("SELECT type, sql FROM sqlite_schema WHERE sql IS NOT NULL")

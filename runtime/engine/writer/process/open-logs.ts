@@ -6,6 +6,8 @@ import type { LoggedStatement } from "../../service/node-service.ts";
 export class OpenLog {
   readonly statements: LoggedStatement[] = [];
   lockCount = 0;
+  /** The number of the last request that listed it. */
+  listedAt = 0;
   readonly #id: number;
   readonly #table: LockTable<number>;
   /** By the position of the statement that took them. */
@@ -70,18 +72,18 @@ export class OpenLogs {
   }
 
   #keepOnly(holders: Locking["holders"]): void {
-    const ended = new Map(this.#logs);
     this.#isRestored ||= holders.some(({ locks }) => locks !== null);
     this.#isComplete = this.#isRestored;
     for (const { id, length, isRunning, locks } of holders) {
       const log = this.#logs.get(id) ?? new OpenLog(id, this.#table);
       this.#logs.set(id, log);
-      ended.delete(id);
+      log.listedAt = this.#request;
       locks?.forEach((taken, position) => log.take(position, taken));
       if (!isRunning) log.releaseFrom(length);
       this.#isComplete &&= log.length >= length;
     }
-    for (const [id, log] of ended) {
+    for (const [id, log] of this.#logs) {
+if (log.listedAt === this.#request) continue;
       log.releaseFrom(0);
       this.#logs.delete(id);
     }

@@ -3,7 +3,7 @@ import { randomInt } from "node:crypto";
 import { assert } from "../../../../core/base/assert.ts";
 import type { PgConfig } from "../../../engine/config/node-config.ts";
 import { withinAllowance } from "../../common/allowance.ts";
-import { TimeSlice, turn } from "../../../base/process/time-slice.ts";
+import { gatherInput, TimeSlice, turn } from "../../../base/process/time-slice.ts";
 import { afterwards, type Caller } from "../../../engine/service/permissions.ts";
 import { notSupported, PgError } from "../errors.ts";
 import { bytesIn } from "../offload/jobs.ts";
@@ -120,6 +120,7 @@ export class Session {
     } finally {
       clearTimeout(timer);
       this.#isWaiting = false;
+      await gatherInput();
       await turn();
       this.#slice = new TimeSlice();
     }
