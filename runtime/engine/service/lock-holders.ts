@@ -52,12 +52,13 @@ export class LockHolders {
   next(): Pick<Locking, "request" | "holders"> {
     const request = ++this.#requests;
     const holders = [...this.#holders.values()].map((holder) => {
-const { id, isRunning, log, listed } = holder;
+      const { id, isRunning, log, listed } = holder;
       const locks =
         request === this.#restoresAt ? log.entries.map(({ logged }) => logged.locks ?? []) : null;
       const length = log.lockedLength;
-if (listed?.length === length && listed.isRunning === isRunning && listed.locks === locks) return listed;
-return (holder.listed = { id, length, isRunning, locks });
+      if (listed?.length === length && listed.isRunning === isRunning && listed.locks === locks)
+        return listed;
+      return (holder.listed = { id, length, isRunning, locks });
     });
     return { request, holders };
   }

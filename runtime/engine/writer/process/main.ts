@@ -59,6 +59,7 @@ function admitClients(key: SocketKey): void {
         const { answer, committed } = server.runGroup(command);
         // Answer the clients first: the node takes a while to process a version.
         clients.send(answer);
+        if (command.members.every(({ replay }) => replay?.commits === false)) return;
         pipe.send({ type: "committed", versions: committed } satisfies StoreAnswer);
       });
     },

@@ -83,7 +83,7 @@ export class OpenLogs {
       this.#isComplete &&= log.length >= length;
     }
     for (const [id, log] of this.#logs) {
-if (log.listedAt === this.#request) continue;
+      if (log.listedAt === this.#request) continue;
       log.releaseFrom(0);
       this.#logs.delete(id);
     }

@@ -96,7 +96,8 @@ export class Pipeline {
     const isLast = commits && failure === null;
     let answered = 0;
     let isCommitted = false;
-    connection.flush();
+    // A BindComplete alone, of five bytes, is not worth a packet.
+    if (connection.out.length > 5) connection.flush();
     try {
       const lockTimeoutMs = this.#session.settings.milliseconds("lock_timeout");
       const options = { timeoutMs, lockTimeoutMs, locks, signal: interrupt.arm(null) };

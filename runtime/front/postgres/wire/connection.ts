@@ -1,5 +1,6 @@
 /** A client's socket as a source of messages and a sink for answers. Neither direction buffers without limit. */
 import type { Duplex } from "node:stream";
+import { afterBatch } from "../../../base/process/time-slice.ts";
 import { type Backlogs, discard, type InputBudget } from "../../common/client-memory.ts";
 import { defaultTimeouts } from "../../common/client-timeouts.ts";
 import { type PgError, toPgError } from "../errors.ts";
@@ -88,7 +89,7 @@ export class Connection {
       signal?.throwIfAborted();
       const message = this.take(types, maxBytes);
       if (message !== null || this.#isClosed) return message;
-      this.flush();
+      afterBatch(() => this.flush());
       this.socket.resume();
       await new Promise<void>((resolve) => (this.#wakeReader = resolve));
     }
