@@ -31,7 +31,7 @@ export interface CatalogOptions {
   readonly config: CatalogConfig;
   readonly node: Pick<
     NodeService,
-    "transact" | "onChange" | "members" | "onMember" | "unready" | "hasCaughtUp"
+    "transact" | "onChange" | "members" | "onMember" | "unready" | "hasCaughtUp" | "agreement"
   >;
   /** The database. */
   readonly path: string;

@@ -10,6 +10,7 @@ import type { RowEffect } from "../store/plan/row-effects.ts";
 import type { SchemaSource } from "../../../core/schema/schema-source.ts";
 import type { GeneratedKeys } from "../store/tables/key-runs.ts";
 import type { Principal } from "../rights/authenticator.ts";
+import type { AgreementApi } from "./agreement-service.ts";
 import type { CatalogCommand, CatalogStatus } from "./catalog-service.ts";
 import type { LiveQueries } from "./live.ts";
 import type { ReleasedErrorCode } from "./released-codes.ts";
@@ -479,6 +480,7 @@ export interface NodeService {
     wish?: ChangeFilter,
   ): () => void;
   readonly live: LiveQueries;
+  readonly agreement?: AgreementApi;
   /** Waits until the version is applied here. @returns false when time ran out first. */
   waitApplied(actorId: string, version: number, timeoutMs: number): Promise<boolean>;
   /**
