@@ -15,6 +15,7 @@ import { oddSignIn } from "../base/confusables.ts";
 import { foldCase, nullableKeys } from "./parse-schema.ts";
 import { regionalWord, TableParser, wholeRowsWords } from "./parse-table.ts";
 import { SchemaError, type Token, tokenize, upperCase } from "../sql/sql-tokens.ts";
+import { refusePostgresForms, whyNotDeclared } from "./sequences.ts";
 
 export interface SchemaSource {
   /** File name, for messages. */
@@ -230,6 +231,7 @@ function readObject(source: SchemaSource, statement: readonly Token[], line: num
       "a schema file can contain only CREATE TABLE, VIRTUAL TABLE, INDEX, VIEW and TRIGGER";
     throw new SchemaError(`${found}: ${mend}`, first.at);
   }
+  refusePostgresForms(words);
   let at = 1;
   if (isWord(words[at], "TEMP") || isWord(words[at], "TEMPORARY")) {
     throw new SchemaError("a schema file cannot create temporary objects; remove TEMP", first.at);
@@ -265,13 +267,16 @@ function readObject(source: SchemaSource, statement: readonly Token[], line: num
   refuseOwnNames(words, kind, name);
   const on = kind === "index" ? tableAfterOn(words, at + 1, first.at) : name;
   const last = statement[statement.length - 1] as Token;
+  const sql = source.text.slice(first.at, last.end);
+  const why = whyNotDeclared({ kind, name, sql });
+  if (why !== null) throw new SchemaError(why, first.at);
   return {
     kind,
     name,
     table: on,
     local: (kind === "table" || isVirtual) && saysLocal(statement),
     unique,
-    sql: source.text.slice(first.at, last.end),
+    sql,
     tokens: words,
     source: source.name,
     line,

@@ -54,6 +54,24 @@ test.skipIf(dir === null)(
   },
 );
 
+test.skipIf(dir === null)(
+  "a released node accepts sequences, and merges their keys and floors",
+  () => {
+    const [a, b, old] = [open("a", []), open("b", []), openReleased()];
+    const text = `CREATE VIEW s /* patina: sequence */ AS SELECT 7 AS start;
+    CREATE TABLE t (id SERIAL PRIMARY KEY, n ALWAYS INT4 IDENTITY CONSTRAINT s NOT NULL)`;
+    a.changeSchema(t0, [{ name: "s.sql", text }]);
+    sql(a, "INSERT INTO t DEFAULT VALUES", "SELECT setval('t_id_seq', 40), setval('s', 50)");
+    sync(a, old);
+    sync(old, b);
+    sql(b, "INSERT INTO t DEFAULT VALUES");
+    syncAll(b, a, old);
+    expect(rows(old, "t").flat()).toEqual([1, 7, 41, 51]);
+    expect(fullState(old)).toEqual(fullState(a));
+    expect(old.cluster.left).toEqual([]);
+  },
+);
+
 test.skipIf(dir === null)("SC21: a released node has the same rows after a new default", () => {
   const [a, old] = [open("a", []), openReleased()];
   for (const [i, more] of ["", ", w INT", ", w INT DEFAULT 1", ", w INT DEFAULT 2"].entries()) {

@@ -33,6 +33,9 @@ import { VirtualTriggers } from "../../base/sqlite/text/virtual-triggers.ts";
 import { addMissingFunctions, needsJsonbReplaced, withoutJsonb } from "./stand-ins.ts";
 import { textVariables } from "../../base/sqlite/analysis/text-variables.ts";
 import { withoutTargets } from "./upsert-targets.ts";
+import { rightTo, type SequenceMap, sequencesOf } from "../../../core/schema/sequences.ts";
+import { mayUseSequence, sequencesCalled } from "../../base/sqlite/text/sequence-calls.ts";
+import { tokensOf } from "../store/local/local-statement.ts";
 
 export type Inspection =
   | {
@@ -106,6 +109,7 @@ export class SqlInspector {
   #incomplete = false;
   #probe: Probe = new Probe();
   #triggers = new VirtualTriggers([]);
+  #sequences: SequenceMap = new Map();
 
   constructor(schema: () => readonly string[]) {
     this.#schema = schema;
@@ -136,7 +140,7 @@ export class SqlInspector {
   inspect(sql: string): Inspection {
     const known = this.#cache.get(sql);
     if (known !== undefined) return known;
-    const found = this.#analyze(sql);
+    const found = this.#withSequences(sql, this.#analyze(sql));
     if (sql.length <= maxCachedLength) {
       this.#cache.set(sql, found);
       if (this.#cache.size > maxCached) this.#forgetOldest();
@@ -181,6 +185,19 @@ export class SqlInspector {
       this.#cache.delete(oldest);
       return;
     }
+  }
+
+  /** Changing a sequence counts as writing its table. */
+  #withSequences(sql: string, found: Inspection): Inspection {
+    if (!("readonly" in found) || !mayUseSequence(sql) || firstWord(sql) === "EXPLAIN")
+      return found;
+    const rights = sequencesCalled(tokensOf(sql)).map((name) => {
+      const sequence = this.#sequences.get(name);
+      return sequence === undefined ? name : rightTo(sequence);
+    });
+    if (rights.length === 0) return found;
+    if (found.type === "opaque") return { ...found, readonly: false };
+    return { ...found, readonly: false, writes: [...new Set([...found.writes, ...rights])] };
   }
 
   #analyze(sql: string): Inspection {
@@ -338,6 +355,7 @@ export class SqlInspector {
     const copy = new DatabaseSync(":memory:", { enableForeignKeyConstraints: foreignKeys });
     const objects = storedObjects(this.#statements());
     this.#triggers = new VirtualTriggers(objects);
+    this.#sequences = sequencesOf(objects);
     this.#replacesJsonb = needsJsonbReplaced(copy, objects);
     addMissingFunctions(copy);
     const spelled = this.#statements().map((statement) => this.#spelled(statement));

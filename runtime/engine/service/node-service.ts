@@ -15,6 +15,7 @@ import type { CatalogCommand, CatalogStatus } from "./catalog-service.ts";
 import type { LiveQueries } from "./live.ts";
 import type { ReleasedErrorCode } from "./released-codes.ts";
 import type { OperatorCommand } from "./operator-command.ts";
+import type { CurrentValues } from "../../base/sqlite/current-values.ts";
 
 /** Bound parameters: by position for plain `?`, or by name with the prefix that SQLite shows (`:a`, `@a`, `$a`, `?1`). */
 export type Parameters = readonly Value[] | Readonly<Record<string, Value>>;
@@ -224,6 +225,8 @@ export interface StatementResult {
   readonly seconds: number;
   /** The rows of a SELECT or a RETURNING clause; absent if the statement returns none. */
   readonly answer?: WholeResult;
+  /** The last values that it took from sequences, if any. */
+  readonly currentValues?: CurrentValues;
 }
 
 /** The result of `NodeService.transact`. */

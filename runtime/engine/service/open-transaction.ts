@@ -28,6 +28,7 @@ import type { Holder, LockHolders } from "./lock-holders.ts";
 import { LockOwner } from "./locks.ts";
 import { cancelled, conflict, TransactionError } from "./transaction-error.ts";
 import { type LogEntry, type LogRoom, TransactionLog } from "./transaction-log.ts";
+import { maySetSequence } from "../../base/sqlite/text/sequence-calls.ts";
 
 export type Isolation = "read committed" | "repeatable read" | "serializable";
 
@@ -332,6 +333,7 @@ export class OpenTransaction {
     const local = locked.filter((table) => !replicated.includes(table));
     return permitted.map(({ statement, writes, tables }) => {
       if (tables === undefined || (writes && tables.writes.length === 0)) return null;
+      if (maySetSequence(statement.sql)) return null;
       if (local.length > 0 && /last_insert_rowid/i.test(statement.sql)) return null;
       const used = [...tables.reads, ...tables.writes].map(foldCase);
       return used.some((table) => local.includes(table)) ? null : used;

@@ -6,6 +6,7 @@ import { foldCase } from "../../../core/schema/parse-schema.ts";
 import type { Token } from "../../../core/sql/sql-tokens.ts";
 import { isPunctuation, isWord } from "../../../core/sql/quoting.ts";
 import { type SchemaObject, storedObjects, targetOf } from "../../../core/schema/schema-source.ts";
+import { type SequenceMap, sequencesOf } from "../../../core/schema/sequences.ts";
 
 export type Constraint = {
   readonly table: string;
@@ -71,6 +72,8 @@ export type ForeignKey = Extract<Constraint, { kind: "fkey" }>;
 export const isDeferred = ({ actions }: ForeignKey): boolean => /INITIALLY DEFERRED/i.test(actions);
 
 interface Parts {
+  readonly objects: readonly SchemaObject[];
+  readonly sequences: SequenceMap;
   readonly constraints: readonly Constraint[];
   readonly foreignKeys: readonly ForeignKey[];
   /** By the names of their tables, in lower case. */
@@ -87,6 +90,8 @@ export function partsOf(statements: readonly string[]): Parts {
   const constraints = constraintsOf(objects);
   const triggers = objects.filter(({ kind }) => kind === "trigger");
   const parts = {
+    objects,
+    sequences: sequencesOf(objects),
     constraints,
     foreignKeys: constraints.filter((one) => one.kind === "fkey"),
     triggers: Map.groupBy(triggers, (trigger) => foldCase(targetOf(trigger))),

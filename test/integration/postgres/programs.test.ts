@@ -7,7 +7,10 @@ import { expect, test } from "vitest";
 import { needs, skipFor } from "../../support/needs.ts";
 import { sharedCluster } from "./shared-cluster.ts";
 
-const { cluster, ports, token } = await sharedCluster(1, true);
+const schema = `
+CREATE TABLE writers (id SERIAL PRIMARY KEY, name VARCHAR NOT NULL);
+CREATE TABLE novels (id SERIAL PRIMARY KEY, author_id INT4 NOT NULL REFERENCES writers, title VARCHAR NOT NULL);`;
+const { cluster, ports, token } = await sharedCluster(1, true, schema);
 const cwd = join(import.meta.dirname, "programs");
 const env = {
   ...Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith("PG"))),

@@ -1,9 +1,6 @@
 /** Cursors, TRUNCATE, EXPLAIN, SET CONSTRAINTS and the details of errors, on a real node. */
-import { appendFileSync } from "node:fs";
-import pg from "pg";
-import { expect, onTestFinished, test } from "vitest";
-import { PatinaClient } from "../../../runtime/client/client.ts";
-import { createToken, scramVerifier } from "../../../runtime/engine/rights/token.ts";
+import { expect, test } from "vitest";
+import { sessionsOn } from "./sessions.ts";
 import { sharedCluster } from "./shared-cluster.ts";
 
 const schema = `
@@ -12,37 +9,8 @@ CREATE TABLE players (id INTEGER PRIMARY KEY, team INTEGER REFERENCES teams);
 CREATE TABLE seats (id INTEGER PRIMARY KEY, "Hall" VARCHAR(9), day DATE, UNIQUE ("Hall", day));
 CREATE TABLE audited (id INTEGER PRIMARY KEY);
 CREATE TRIGGER audit AFTER DELETE ON audited BEGIN INSERT INTO kv (k) VALUES (old.id); END;`;
-const { cluster, ports, token } = await sharedCluster(1, true, schema);
-
-/** `ask` gives the last statement's values, or the SQLSTATE. */
-async function connect(more: pg.ClientConfig = {}) {
-  const db = new pg.Client({
-    host: "127.0.0.1",
-    port: ports.plain,
-    user: "app",
-    password: token,
-    ...more,
-  });
-  await db.connect();
-  onTestFinished(() => db.end());
-  const ask = (text: string, ...values: unknown[]) =>
-    db.query({ text, values, rowMode: "array" }).then(
-      (result) => [result].flat().at(-1)?.rows.join(" "),
-      (error: unknown) => (error as pg.DatabaseError).code,
-    );
-  const detail = (text: string, ...values: unknown[]) =>
-    db.query(text, values).catch((error: unknown) => (error as pg.DatabaseError).detail);
-  return { db, ask, detail };
-}
-
-/** Runs each line's statements, and expects what stands after `=>`. */
-async function expectAnswers(lines: string, more: pg.ClientConfig = {}): Promise<void> {
-  const { ask } = await connect(more);
-  for (const line of lines.trim().split("\n")) {
-    const [sql = "", expected = ""] = line.split(" => ");
-    expect(await ask(sql), sql.slice(0, 200)).toBe(expected);
-  }
-}
+const shared = await sharedCluster(1, true, schema);
+const { connect, expectAnswers, loginWith } = sessionsOn(shared);
 
 const nine = "FOR SELECT generate_series(1, 9)";
 
@@ -164,11 +132,7 @@ test("the function of Sequelize's findOrCreate() catches a unique violation, and
 });
 
 test("these statements need the rights of the queries that they run", async () => {
-  const narrow = createToken();
-  const entry = `[[api.tokens]]\nname = "narrow"\nhash = "${narrow.hash}"\nscram = "${scramVerifier(narrow.token)}"\nwrite = ["kv", "authors"]\n`;
-  appendFileSync(cluster.plan(0).configFile, entry);
-  await new PatinaClient({ address: cluster.node(0).api, token }).reload();
-  const login = { user: "narrow", password: narrow.token };
+  const login = await loginWith("narrow", 'write = ["kv", "authors"]');
   const lines = `
     TRUNCATE authors CASCADE => 42501
     TRUNCATE audited => 42501

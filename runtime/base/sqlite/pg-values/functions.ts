@@ -51,6 +51,8 @@ import { formatTime } from "./time-format.ts";
 import { dateText, day, second, timestampText } from "./times.ts";
 import { fromLocal, toLocal, utc, zoneAtOffset, zoneCalled } from "./time-zones.ts";
 import { spellingsOf, timeBounds, timeRanges } from "./spellings.ts";
+import { currentValueFunctions, sequenceError } from "../current-values.ts";
+import { sequenceWriters } from "../text/sequence-calls.ts";
 
 const int = (value: Stored): number => Number(integerOf(value, "integer"));
 const json = (value: Stored): Json => parseJson(text(value));
@@ -239,6 +241,15 @@ export function addPgFunctions(db: Connection): void {
   for (const [name, run] of Object.entries(pgFunctions)) db.function(name, options, reporting(run));
   for (const [name, run] of Object.entries(rowLockingFunctions))
     db.function(name, { ...options, deterministic: false }, run);
+  // The store replaces these on the connection that writes.
+  const varying = { varargs: true, directOnly: true };
+  for (const [name, run] of currentValueFunctions({})) db.function(name, varying, run);
+  for (const name of sequenceWriters) {
+    db.function(name, varying, (sequence: unknown) => {
+      if (sequence === null) return null;
+      throw sequenceError("0A000", "the name of a sequence must be a string constant");
+    });
+  }
   const [step, inverse] = [1n, -1n].map((sign) =>
     reporting((sum: Sum, value: Stored | null = null) => {
       if (value !== null) sum.add(numericOf(value), sign);

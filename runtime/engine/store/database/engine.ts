@@ -39,6 +39,7 @@ import type { Roots } from "./roots.ts";
 import { StoredRegion } from "./stored-region.ts";
 import type { Thresholds } from "../../../base/process/thresholds.ts";
 import { mark } from "../../../base/process/marks.ts";
+import { Sequences } from "../sequences/sequences.ts";
 
 export interface StoreIdentity {
   readonly actor: ActorId;
@@ -81,6 +82,7 @@ export class Engine {
   readonly indexes: IndexKeeping;
   readonly keys: KeyRuns;
   readonly numbers: NumberPool;
+  readonly sequences: Sequences;
   readonly changes: ChangeFeed;
   readonly collected: Collected;
   readonly inserts: InsertLog;
@@ -162,6 +164,7 @@ export class Engine {
     this.region = new StoredRegion(db, this.statements);
     this.keys = new KeyRuns(db, this.statements, identity.actor);
     this.numbers = new NumberPool(db, () => this.identity.actor);
+    this.sequences = new Sequences(db, this.statements, this.numbers, this.keys);
     this.clock = new HybridClock(undefined, driftMs);
     this.#own = this.actors.findOrAdd(identity.actor);
   }
@@ -509,6 +512,7 @@ export class Engine {
     try {
       this.inTransaction(() => {
         this.fold();
+        this.sequences.positions.saveExactly();
         this.#saveState(true);
       });
     } finally {

@@ -32,6 +32,7 @@
  * - `patina_arrived`: which received version brought each row (`arrival-log.ts`).
  * - `patina_began`: when the database was last empty (`began.ts`).
  * - `patina_ranges`: the numbers that sequences may give on this node (`number-pool.ts`).
+ * - `patina_position`: how far this node has counted in each sequence (`positions.ts`).
  * - `patina_left_out`: writes that a rebuild could not bring into the cluster (`left-out-table.ts`).
  * - `patina_rival`: for some tables, the rows that aside rows conflict with (`rivals.ts`).
  * - `patina_span`: clocks of many consecutive rows as one row (`clock-ranges.ts`). `n`: their table.

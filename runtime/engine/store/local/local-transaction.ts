@@ -19,6 +19,8 @@ import { firstWord } from "../../../../core/sql/sql-text.ts";
 import type { TablePlan } from "../tables/table-plan.ts";
 import { type Prepared, UserStatements } from "./user-statements.ts";
 import { InsertBatch } from "./insert-batch.ts";
+import { runOp } from "./run-op.ts";
+import type { CurrentValues } from "../../../base/sqlite/current-values.ts";
 
 /** Statement parameters: positional, or named without the prefix character. */
 export type Parameters = readonly Value[] | Readonly<Record<string, Value>>;
@@ -35,6 +37,9 @@ export interface LocalTransaction {
   /** Returns all rows, with exact values. */
   all(sql: string, parameters?: Parameters): readonly (readonly Value[])[];
 }
+
+/** How many values of a sequence the triggers of one statement are assumed to take. */
+const valuesForTriggers = 1024;
 
 export class SqlSession {
   readonly #engine: Engine;
@@ -67,6 +72,7 @@ export class SqlSession {
   /** Returns the handle for a transaction that has just begun. */
   open(): OpenTransaction {
     this.#batch.begin();
+    this.#engine.sequences.beginTransaction();
     return new OpenTransaction(this.#engine, this.#capture, this, this.#batch);
   }
 
@@ -75,10 +81,36 @@ export class SqlSession {
     this.#capture.frames.begin(changes);
     this.#capture.keysAside.begin(changes);
     for (const plan of this.#statements.asked) this.#engine.keys.look(plan);
+    this.#openSequencesOfTriggers();
+  }
+
+  #openSequencesOfTriggers(): void {
+    for (const name of this.#statements.sequencesOfTriggers)
+      this.#engine.sequences.open(name, valuesForTriggers);
+  }
+
+  /** Call before each run of a statement. */
+  openSequences({ sequences: use, statement }: Prepared): void {
+    const { sequences } = this.#engine;
+    sequences.beginStatement(use?.called);
+    if (use === null) return;
+    for (const name of use.used) sequences.open(name, use.count);
+    if (!statement.readonly) this.#openSequencesOfTriggers();
+  }
+
+  /** Call after it has succeeded. */
+  closeSequences({ sequences, statement }: Prepared): CurrentValues | undefined {
+    if (sequences === null) return undefined;
+    return this.#engine.sequences.endStatement(statement.reader, (op) => {
+      this.expectTriggers();
+      runOp(this.#engine, op);
+    });
   }
 
   /** Call before running operations, which may affect any table. */
   expectOperations(): void {
+    this.#engine.sequences.beginTransaction();
+    this.#engine.sequences.beginStatement();
     this.expectTriggers();
     this.#capture.keysAside.begin(anyTable);
   }
@@ -101,6 +133,8 @@ export class OpenTransaction implements LocalTransaction {
   readonly #batch: InsertBatch;
   readonly #savepoints: Savepoint[] = [];
   readonly results = new ResultCollector();
+  /** What the last call of `run` took from sequences. */
+  currentValues: CurrentValues | undefined;
   /** The statement that was run last. */
   #last: Prepared | null = null;
   /** Whether the current statement runs in a savepoint of its own. */
@@ -128,6 +162,7 @@ export class OpenTransaction implements LocalTransaction {
   }
 
   run(sql: string, parameters: Parameters = [], take?: TakeRows): number {
+    this.currentValues = undefined;
     const pragma = transactionPragma(sql);
     if (pragma !== null) {
       this.flush();
@@ -200,20 +235,24 @@ export class OpenTransaction implements LocalTransaction {
   #execute<T>(prepared: Prepared, parameters: Parameters, work: () => T): T {
     const mark = this.#begin(prepared, parameters);
     const { room } = this.results;
+    let done: T;
     try {
-      let done = work();
+      this.#session.openSequences(prepared);
+      done = work();
       while (!this.#end(prepared, mark)) {
         this.#db.exec("ROLLBACK TO patina_statement");
         this.#capture.cut(mark);
         this.#announce(prepared, parameters);
         this.#session.asides.left.begin();
         this.results.room = room;
+        this.#session.openSequences(prepared);
         done = work();
       }
-      return done;
     } catch (error) {
       throw this.#failed(prepared, mark, error as Error);
     }
+    this.currentValues = this.#session.closeSequences(prepared);
+    return done;
   }
 
   /** @returns whether the statement's row was deferred to a batch. */

@@ -52,6 +52,7 @@ export class LocalWriter {
       const outcome = this.#commitChanges(wallMs);
       engine.commit();
       engine.keys.committed();
+      engine.sequences.positions.committed();
       this.#placeFreed();
       return outcome;
     } catch (error) {
@@ -136,6 +137,7 @@ export class LocalWriter {
       }
       engine.commitGroup();
       engine.keys.committed();
+      engine.sequences.positions.committed();
     } catch (error) {
       engine.freed.length = freed;
       this.#forget();
@@ -213,6 +215,7 @@ export class LocalWriter {
     }
     this.#capture.on = false;
     this.#engine.keys.save();
+    this.#engine.sequences.positions.save();
     this.#engine.numbers.save();
   }
 
@@ -220,6 +223,7 @@ export class LocalWriter {
     this.#capture.on = false;
     this.#capture.fail();
     this.#engine.keys.failed();
+    this.#engine.sequences.positions.failed();
   }
 
   #commitChanges(wallMs: number): CommitOutcome {

@@ -28,10 +28,11 @@ export class MissingKey {
   /** @param written the original SQL. */
   static of(
     plan: TablePlan,
-    { key, columns: inOrder }: KeyedTable,
+    { key, serials, columns: inOrder }: KeyedTable,
     { columns, count }: InsertForm,
     written: string,
-  ): MissingKey {
+  ): MissingKey | null {
+    if (key === null || serials.length > 0) return null;
     const given = columns ?? inOrder;
     const place = given.findIndex((name) => foldCase(name) === foldCase(key));
     if (place >= 0) return new MissingKey(plan, written, place, false);

@@ -10,7 +10,13 @@ import { upsertAssignments } from "../../../base/sqlite/text/upsert-text.ts";
 import { type AsideStatement, asideStatement } from "./aside-statement.ts";
 import type { Db, Statement } from "../../../base/sqlite/db.ts";
 import type { Engine } from "../database/engine.ts";
-import { askForKey, type FindTable, keyedTables, mainVerb } from "../tables/keyless-insert.ts";
+import {
+  askForKey,
+  type FindTable,
+  keyedTables,
+  mainVerb,
+  nextValueSql,
+} from "../tables/keyless-insert.ts";
 import { nextKeySql } from "../tables/key-runs.ts";
 import {
   type ClassifiedStatement,
@@ -23,6 +29,8 @@ import { PlainInsert } from "./plain-insert.ts";
 import type { TablePlan } from "../tables/table-plan.ts";
 import { changedBy, writtenBy } from "../../../base/sqlite/text/trigger-text.ts";
 import { mayBatch } from "./insert-batch.ts";
+import { sequencesCalled } from "../../../base/sqlite/text/sequence-calls.ts";
+import { isWord } from "../../../../core/sql/quoting.ts";
 
 export interface Prepared {
   readonly kind: StatementKind;
@@ -39,12 +47,24 @@ export interface Prepared {
   readonly missing: MissingKey | null;
   /** The tables for which the statement may request generated keys (`key-runs.ts`). */
   readonly asks: readonly TablePlan[];
+  /** Null if the schema has no sequence and the statement names none. */
+  readonly sequences: SequenceUse | null;
   /** The same statement for aside rows; null if it cannot affect any. */
   readonly aside: AsideStatement | null;
   /** Set for an upsert into a table with counters. */
   readonly upsert: CountingUpsert | null;
   /** The statement's table, if it has the comment `patina: whole rows`. */
   readonly wholeIn: TablePlan | null;
+}
+
+/** Sequences have their folded names. */
+interface SequenceUse {
+  /** Those that the statement names. */
+  readonly called: readonly string[];
+  /** Also those of the columns that it leaves out. */
+  readonly used: readonly string[];
+  /** At most how many values it takes. */
+  readonly count: number;
 }
 
 /** The statement's first tokens: enough to identify the table that it writes. */
@@ -67,6 +87,8 @@ export class UserStatements {
   #find: FindTable = () => null;
   /** The tables for which triggers may request generated keys. */
   #asked = none;
+  /** Likewise, the sequences. */
+  sequencesOfTriggers: readonly string[] = [];
 
   constructor(engine: Engine) {
     this.#engine = engine;
@@ -95,6 +117,9 @@ export class UserStatements {
       const asks = nextKeySql(schema.name);
       return triggers.some((sql) => sql.includes(asks));
     });
+    this.sequencesOfTriggers = [...this.#engine.sequences.declared.keys()].filter((name) =>
+      triggers.some((sql) => sql.includes(nextValueSql(name))),
+    );
     this.#prepared.clear();
     this.#last = null;
   }
@@ -123,8 +148,12 @@ export class UserStatements {
   #make({ kind, sql, tokens, insert: form }: ClassifiedStatement): Prepared {
     const prepare = (text: string) => this.#db.prepare(text) as Statement;
     const plan = form === null ? undefined : this.#plainInsertTables.get(foldCase(form.table));
+    const mayAsk = kind.type === "statement" && kind.inserts;
+    const asking = mayAsk ? askForKey(sql, tokens, this.#find) : null;
+    const serials = asking?.table.serials.map(([, sequence]) => sequence) ?? [];
+    const sequences = this.#sequenceUse(tokens, serials);
     const insert =
-      form === null || plan === undefined
+      form === null || plan === undefined || serials.length > 0
         ? null
         : PlainInsert.of(
             plan,
@@ -134,14 +163,13 @@ export class UserStatements {
           );
     const changes = changedBy(firstWords(tokens));
     const writes = writtenBy(firstWords(tokens));
-    const mayAsk = kind.type === "statement" && kind.inserts;
     const find = (table: string) => this.#tables.get(table);
     const target = find(changes ?? "") ?? null;
     const assigned = target?.rules.hasCounters === true ? upsertAssignments(tokens) : [];
     const upsert = assigned.length > 0 ? new CountingUpsert(this.#db, sql, tokens, assigned) : null;
     const isWhole = sql.includes(wholeRowsWords) && says(tokenize(sql), wholeRowsWords);
-    const common = { kind, changes, writes, insert, upsert, wholeIn: isWhole ? target : null };
-    const asking = mayAsk ? askForKey(sql, tokens, this.#find) : null;
+    const wholeIn = isWhole ? target : null;
+    const common = { kind, changes, writes, insert, upsert, sequences, wholeIn };
     if (asking === null) {
       const statement = prepare(sql);
       const asks = this.#asked;
@@ -153,9 +181,16 @@ export class UserStatements {
     const plain = insert === null ? statement : prepare(sql);
     const own = this.#engine.plans.get(asking.table.name) as TablePlan;
     const missing = form === null ? null : MissingKey.of(own, asking.table, form, sql);
-    const asks = [own, ...this.#asked.filter((other) => other !== own)];
+    const asks = asking.table.key === null ? this.#asked : [...new Set([own, ...this.#asked])];
     const aside = asideStatement(asking.sql, tokensOf(asking.sql), find);
     return { ...common, statement, plain, missing, asks, aside };
+  }
+
+  #sequenceUse(tokens: readonly Token[], serials: readonly string[]): SequenceUse | null {
+    const called = [...new Set(sequencesCalled(tokens))];
+    if (called.length === 0 && this.#engine.sequences.declared.size === 0) return null;
+    const scans = isWord(tokens[0], "UPDATE") || tokens.some((token) => isWord(token, "FROM"));
+    return { called, used: [...called, ...serials], count: scans ? Infinity : tokens.length };
   }
 
   #prepareAsking(asking: string, written: string): Statement {

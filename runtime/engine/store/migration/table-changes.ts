@@ -79,6 +79,10 @@ export class TableChanges {
     };
     const plans = [...engine.plans.values()].filter(asksMore);
     if (plans.length > 0) this.#owner.putFailingAside(plans.map(({ schema }) => schema.name));
+    // The table of the cluster's schema also holds the floors of sequences.
+    if (engine.sequences.declared.size > 0)
+      this.#cluster.makeTable((stored, how) => this.apply(stored, how));
+    engine.sequences.follow();
     return changed;
   }
 
@@ -167,6 +171,7 @@ export class TableChanges {
   adoptPlans(): void {
     const engine = this.#engine;
     engine.adopt(loadPlans(engine.db, engine.plans));
+    engine.sequences.adopt();
     this.adoptGone();
     const schemas = [...engine.plans.values()].map(({ schema }) => schema);
     const own = schemas.filter(({ name }) => name !== schemaTable);

@@ -1,22 +1,27 @@
 /**
  * Rewrites INSERTs that leave the key to SQLite, in a replicated table with an INTEGER PRIMARY KEY, to get the key from
  * `key-runs.ts`. The key may be missing from the column list, be a NULL literal, or be NULL from a parameter or a
- * SELECT. Everything else is left as written.
+ * SELECT. Columns with a sequence are added to a list that lacks them. Everything else
+ * is left as written.
  */
 import { columnNames, rowidNames } from "../../../base/sqlite/table-info.ts";
-import { isPunctuation, isWord, quoteName } from "../../../../core/sql/quoting.ts";
+import { isPunctuation, isWord, quoteName, quoteText } from "../../../../core/sql/quoting.ts";
 import { foldCase } from "../../../../core/schema/parse-schema.ts";
 import type { ColumnSchema, TableSchema } from "../../../../core/crdt/schema.ts";
 import { type Token, tokenize } from "../../../../core/sql/sql-tokens.ts";
 import type { Db } from "../../../base/sqlite/db.ts";
 import { nextKeySql } from "./key-runs.ts";
 import { type Edit, edited } from "../../../../core/sql/sql-edits.ts";
+import { sequenceColumns, sequencesOf } from "../../../../core/schema/sequences.ts";
+import { storedSchema } from "../file/stored-statements.ts";
 
 /** A table whose keys are generated. */
 export interface KeyedTable {
   readonly name: string;
-  /** The name of the table's INTEGER PRIMARY KEY column. */
-  readonly key: string;
+  /** The name of the table's INTEGER PRIMARY KEY column; null if the table only has sequences. */
+  readonly key: string | null;
+  /** The columns with a sequence, and its folded name. */
+  readonly serials: readonly (readonly [column: string, sequence: string])[];
   /** The table's columns, as returned by `columnNames`. */
   readonly columns: readonly string[];
 }
@@ -24,14 +29,22 @@ export interface KeyedTable {
 /** Finds a table by name, ignoring case. Null if its keys are not generated here. */
 export type FindTable = (name: string) => KeyedTable | null;
 
-/** A lookup of the replicated tables whose keys are generated here. */
+/** The SQL expression for the next value of a sequence, by its folded name. */
+export const nextValueSql = (name: string): string => `patina_next_value(${quoteText(name)})`;
+
+/** A lookup of the tables whose keys are generated here. @param schemas the replicated tables */
 export function keyedTables(db: Db, schemas: Iterable<TableSchema>): FindTable {
   const tables = new Map<string, KeyedTable>();
-  for (const { name, columns, keyColumns, rowidKey } of schemas) {
-    if (!rowidKey) continue;
-    const key = (columns[keyColumns[0] as number] as ColumnSchema).name;
-    tables.set(foldCase(name), { name, key, columns: columnNames(db, name) });
-  }
+  const sequences = sequencesOf(storedSchema(db));
+  const add = (name: string, key: string | null): void => {
+    const serials = sequenceColumns(sequences, name).map(
+      (column) => [column.name, foldCase(column.sequence.name)] as const,
+    );
+    tables.set(foldCase(name), { name, key, serials, columns: columnNames(db, name) });
+  };
+  for (const { columns } of sequences.values()) for (const { table } of columns) add(table, null);
+  for (const { name, columns, keyColumns, rowidKey } of schemas)
+    if (rowidKey) add(name, (columns[keyColumns[0] as number] as ColumnSchema).name);
   return (name) => tables.get(foldCase(name)) ?? null;
 }
 
@@ -89,6 +102,14 @@ function closing(tokens: readonly Token[], open: number): number {
   return tokens.length;
 }
 
+/** Position of the INTEGER PRIMARY KEY among these folded names; −1 if it is not listed. */
+function placeOfKey({ key, columns }: KeyedTable, listed: readonly string[]): number {
+  if (key === null) return -1;
+  const named = new Set(columns.map(foldCase));
+  const names = [foldCase(key), ...rowidNames.filter((name) => !named.has(name))];
+  return listed.findLastIndex((name) => names.includes(name));
+}
+
 class Insert {
   readonly #tokens: readonly Token[];
   readonly #from: number;
@@ -118,35 +139,41 @@ class Insert {
     if (this.#isWord(at, "AS")) at += 2;
     const list = this.#is(at, "(") ? at : null;
     if (list !== null) at = closing(this.#tokens, list) + 1;
-    const place = list === null ? table.columns.indexOf(table.key) : this.#placeOf(table, list, at);
-    const count = list === null ? table.columns.length : (at - list - 1) / 2;
-    const next = nextKeySql(table.name);
-    // SQLite evaluates the key expression of a single row a second time for BEFORE triggers, but a subquery only once.
-    const once = `(SELECT ${next})`;
-    if (this.#isWord(at, "DEFAULT")) {
-      const end = (this.#tokens[at + 1] as Token).end;
-      edits.push({ at: this.#at(at), end, text: `(${quoteName(table.key)}) VALUES (${once})` });
-      return table;
-    }
-    if (place < 0) this.#insert(edits, (list as number) + 1, `${quoteName(table.key)}, `);
+    const isEmpty = this.#isWord(at, "DEFAULT");
+    const listed = isEmpty
+      ? []
+      : list === null
+        ? table.columns.map(foldCase)
+        : this.#names(list, at);
     const end = this.#endOfRows(at);
     const rows = this.#isWord(at, "VALUES") ? this.#valuesOf(at + 1, end) : null;
-    if (rows === null) this.#rewriteSelect(edits, at, end, place, count, next);
-    else for (const row of rows) this.#rewriteRow(edits, row, place, rows.length > 1 ? next : once);
+    // SQLite evaluates the key expression of a single row a second time for BEFORE triggers, but a subquery only once.
+    const key = nextKeySql(table.name);
+    const next = isEmpty || rows?.length === 1 ? `(SELECT ${key})` : key;
+    const place = placeOfKey(table, listed);
+    const added = new Map(table.key !== null && place < 0 ? [[table.key, next]] : []);
+    for (const [column, sequence] of table.serials)
+      if (!listed.includes(foldCase(column))) added.set(column, nextValueSql(sequence));
+    const [names, values] = [[...added.keys()].map(quoteName).join(", "), [...added.values()]];
+    if (isEmpty) {
+      const text = `(${names}) VALUES (${values.join(", ")})`;
+      edits.push({ at: this.#at(at), end: (this.#tokens[at + 1] as Token).end, text });
+      return table;
+    }
+    if (added.size > 0) this.#insert(edits, (list as number) + 1, `${names}, `);
+    else if (place < 0) return table;
+    if (rows === null) this.#rewriteSelect(edits, [at, end], place, listed.length, next, values);
+    for (const row of rows ?? []) {
+      if (added.size > 0) this.#insert(edits, row + 1, `${values.join(", ")}, `);
+      if (place >= 0) this.#rewriteRow(edits, row, place, next);
+    }
     return table;
   }
 
-  /** Position of the key in the column list; −1 if it is not listed. @param end the token index after the list. */
-  #placeOf({ key, columns }: KeyedTable, list: number, end: number): number {
-    const named = new Set(columns.map(foldCase));
-    const names = [foldCase(key), ...rowidNames.filter((name) => !named.has(name))];
-    let place = -1;
-    for (let at = list + 1; at < end; at += 2) {
-      const token = this.#tokens[at];
-      if (token?.kind !== "name" && token?.kind !== "string") continue;
-      if (names.includes(foldCase(token.name))) place = (at - list - 1) / 2;
-    }
-    return place;
+  /** The folded names in a column list. @param end the token index after the list. */
+  #names(list: number, end: number): string[] {
+    const tokens = this.#tokens.slice(list, end);
+    return tokens.flatMap((token) => ("name" in token ? [foldCase(token.name)] : []));
   }
 
   /** Index of the first token after the VALUES or the SELECT. */
@@ -179,10 +206,6 @@ class Insert {
   }
 
   #rewriteRow(edits: Edit[], open: number, place: number, next: string): void {
-    if (place < 0) {
-      this.#insert(edits, open + 1, `${next}, `);
-      return;
-    }
     const close = closing(this.#tokens, open);
     let from = open + 1;
     let left = place;
@@ -215,16 +238,17 @@ class Insert {
    */
   #rewriteSelect(
     edits: Edit[],
-    from: number,
-    end: number,
+    [from, end]: readonly [number, number],
     place: number,
     count: number,
     next: string,
+    added: readonly string[],
   ): void {
     const names = Array.from({ length: count }, (_, i) => `c${i}`);
     const given = names.map((name, i) => (i === place ? `ifnull(${name}, ${next})` : name));
     const named = `SELECT ${names.map((name) => `NULL AS ${name}`).join(", ")} WHERE 0 UNION ALL `;
-    const [columns, first] = place < 0 ? [`${next}, *`, ""] : [given.join(", "), named];
+    const columns = [...added, ...(place < 0 ? ["*"] : given)].join(", ");
+    const first = place < 0 ? "" : named;
     this.#insert(edits, from, `SELECT ${columns} FROM (${first}SELECT * FROM (`);
     const last = this.#tokens[end - 1] as Token;
     edits.push({ at: last.end, end: last.end, text: ") LIMIT -1 OFFSET 0) WHERE true" });

@@ -132,10 +132,11 @@ export class GroupRunner {
       return { member, index, beganMs: machineMs(), statement: 0, result: null, idle: false };
     });
     const costMs = members.length === 1 ? (members[0]?.replay?.locking?.costMs ?? null) : null;
-    const outcomes =
+    const ran =
       costMs === null
         ? this.#commit(wallMs, group, attempts)
         : [this.#rehearse(group, attempts[0] as Attempt, costMs)];
+    const outcomes = this.#withPositionsSaved(wallMs, ran);
     assert(outcomes.length === members.length, "each member of a group has one outcome");
     this.#withdrawn.delete(group);
     const answer: GroupAnswer = { committed: [], results: [] };
@@ -147,6 +148,19 @@ export class GroupRunner {
       answer.results.push(this.#resultOf(attempt, outcome));
     });
     return answer;
+  }
+
+  /** A client may keep a sequence's value from a transaction that has not committed, so a crash must not forget it. */
+  #withPositionsSaved(
+    wallMs: number,
+    outcomes: readonly MemberOutcome[],
+  ): readonly MemberOutcome[] {
+    if (!this.#store.engine.sequences.positions.isUnsaved) return outcomes;
+    this.endRehearsal();
+    const saved = this.#store.commit(wallMs, []);
+    if (saved.type === "committed") return outcomes;
+    const error = new Error(`could not save the position of a sequence: ${saved.error}`);
+    return outcomes.map((one) => (one.type === "committed" ? one : { type: "threw", error }));
   }
 
   #commit(wallMs: number, group: number, attempts: readonly Attempt[]): readonly MemberOutcome[] {
@@ -253,7 +267,9 @@ export class GroupRunner {
           answer = rows;
         });
         if (rowsAffected === 0 && mustChange === true) throw changedNothing();
-        const result = { rowsAffected, seconds: keptSeconds(machineMs() - from) };
+        const { currentValues } = transaction;
+        const counted = { rowsAffected, seconds: keptSeconds(machineMs() - from) };
+        const result = currentValues === undefined ? counted : { ...counted, currentValues };
         return answer === undefined ? result : { ...result, answer };
       } finally {
         this.#functions?.begin(null);

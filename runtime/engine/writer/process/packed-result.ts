@@ -13,7 +13,7 @@ const writer = new Writer();
 export function packResult(result: PlainResult): Uint8Array {
   const isPlain =
     result.type === "committed" &&
-    result.results.every(({ answer }) => answer === undefined) &&
+    result.results.every(({ answer, currentValues }) => !answer && !currentValues) &&
     // These fields appear with regional tables.
     !("author" in result || "before" in result);
   if (!isPlain) return serialize(result);

@@ -76,6 +76,8 @@ export function translate(
     parameters: parameters.map(plainType),
     columns: columns?.map(plainColumn) ?? null,
     setsStyle: queryOf(plan).setsStyle,
+    changesSequence: queryOf(plan).changesSequence,
+    readsSequence: queryOf(plan).readsSequence,
     use: queryOf(plan).use,
     options: plan.kind === "copyOut" ? plan.options : null,
   };

@@ -73,9 +73,11 @@ async function planOf(
   const isOpen = count > 0 || columns.some(({ declared }) => declared === null);
   const guess = isOpen ? await translate().catch(() => undefined) : undefined;
   const like = guess?.kind === "query" ? guess : null;
+  const isQuery = described.readonly || /^(SELECT|VALUES)$/.test(firstWord(sql));
   return {
     kind: "query",
-    verb: described.readonly ? "SELECT" : verb,
+    verb: isQuery ? "SELECT" : verb,
+    changesSequence: isQuery && !described.readonly ? "nextval() or setval()" : undefined,
     parameters: Array.from(
       { length: Math.max(count, oids.length) },
       (_, i) => typeOfOid(oids[i] ?? 0) ?? plainType(like?.parameters[i]),

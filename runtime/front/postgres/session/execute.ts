@@ -56,6 +56,7 @@ export async function execute(
 function checked(session: SessionState, query: Query): Query {
   if (query.verb !== "SELECT") session.checkWritable(query.verb);
   else if (query.locks.length > 0) session.checkWritable("SELECT FOR UPDATE");
+  else if (query.changesSequence) session.checkWritable(query.changesSequence);
   return query;
 }
 
@@ -163,6 +164,7 @@ async function carryOut(session: SessionState, command: Other): Promise<string> 
       session.notify(command.name, command.payload);
       return "NOTIFY";
     case "discard":
+      if (command.tag === "DISCARD SEQUENCES") session.currentValues.clear();
       if (!command.all) return command.tag;
       if (transaction.isBlock)
         throw new PgError("25001", "DISCARD ALL cannot run inside a transaction block");
@@ -170,6 +172,7 @@ async function carryOut(session: SessionState, command: Other): Promise<string> 
       statements.clear();
       transaction.advisory.unlockAll();
       listening.stop(null);
+      session.currentValues.clear();
       settings.resetAll();
       return command.tag;
   }

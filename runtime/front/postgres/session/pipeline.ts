@@ -104,6 +104,8 @@ export class Pipeline {
       this.isCommitting = isLast;
       const { results, error } = await transaction.run(statements, options, isLast);
       this.isCommitting = false;
+      for (const { currentValues } of results)
+        currentValues?.forEach((value, name) => this.#session.currentValues.set(name, value));
       const cause = error === null ? failure : interrupt.causeOf(error);
       isCommitted = isLast && error === null;
       interrupt.clear();

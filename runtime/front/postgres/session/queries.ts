@@ -35,7 +35,9 @@ export async function runQuery(
   const { pipeline, transaction, interrupt, connection } = session;
   const { verb, locks, columns } = query;
   const values = query.advisory ? await withAdvisory(session, query, portal.values) : portal.values;
-  if (verb !== "SELECT" || locks.length > 0 || !pipeline.isEmpty || transaction.isLogging) {
+  if (query.readsSequence) await pipeline.settle(false);
+  const writes = verb !== "SELECT" || query.changesSequence !== undefined;
+  if (writes || locks.length > 0 || !pipeline.isEmpty || transaction.isLogging) {
     pipeline.add({
       locks,
       statements: () => afterwards(bindQuery(session, query, values), (one) => [one]),

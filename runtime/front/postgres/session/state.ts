@@ -36,6 +36,7 @@ export class SessionState implements SessionFacts {
   /** The portals that may have unread rows. */
   readonly reading = new Set<Portal>();
   readonly interrupt = new Interrupt();
+  readonly currentValues = new Map<string, number>();
   statementMs: number | undefined;
   readonly #isListenerReadOnly: boolean;
 

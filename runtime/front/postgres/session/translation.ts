@@ -109,8 +109,17 @@ export function bindQuery(
     (allowance) => query.bind(values, session, allowance),
     async () => {
       // The first attempt may have made some of the calls. Repeating them changes nothing.
-      const { transactionMs, statementMs, user, database, processId } = session;
-      const facts = { transactionMs, statementMs, user, database, processId, atStart, changes };
+      const { transactionMs, statementMs, user, database, processId, currentValues } = session;
+      const facts = {
+        transactionMs,
+        statementMs,
+        user,
+        database,
+        processId,
+        currentValues,
+        atStart,
+        changes,
+      };
       const bound = await session.offload("bind", query.origin as Origin, values, facts);
       for (const call of bound.sets) session.set(...call);
       for (const call of bound.notifications) session.notify(...call);

@@ -1,18 +1,26 @@
 /** TRUNCATE, as a DELETE of each table, so that it replicates and merges like one. */
-import { foldCase } from "../../../../core/schema/parse-schema.ts";
-import { isWord, quoteName } from "../../../../core/sql/quoting.ts";
+import { foldCase, parseSchema } from "../../../../core/schema/parse-schema.ts";
+import { isWord, quoteName, quoteText } from "../../../../core/sql/quoting.ts";
 import { TimeSlice } from "../../../base/process/time-slice.ts";
 import { isDeferred, partsOf } from "../constraints.ts";
 import { notSupported } from "../errors.ts";
 import type { Truncate } from "../sql/statement.ts";
 import { ownPortal, runQuery } from "./queries.ts";
 import type { SessionState } from "./state.ts";
+import { ownerOf, rightTo } from "../../../../core/schema/sequences.ts";
+import type { SchemaObject } from "../../../../core/schema/schema-source.ts";
+
+function hasRandomKeys({ sql, local }: SchemaObject): boolean {
+  const parsed = parseSchema([sql]);
+  return !local && parsed.ok && parsed.tables[0]?.rowidKey === true;
+}
 
 /** Adds its steps to the pipeline. @throws PgError */
 export async function truncate(session: SessionState, command: Truncate): Promise<void> {
   const { pipeline, connection, shared } = session;
   session.checkWritable("TRUNCATE TABLE");
-  const { foreignKeys, triggers } = partsOf(shared.service.node.schema().statements);
+  const { statements } = shared.service.node.schema();
+  const { foreignKeys, triggers, sequences, objects } = partsOf(statements);
   const referencing = Map.groupBy(foreignKeys, ({ parent }) => foldCase(parent));
   const named = new Set(command.tables.map(foldCase));
   const visited = new Set<string>();
@@ -51,13 +59,18 @@ export async function truncate(session: SessionState, command: Truncate): Promis
   if (hasCycle) pipeline.add({ statements: () => [defer], reply() {} });
   for (const { portal, query } of deletes.values())
     await runQuery(session, portal, query, () => Promise.resolve());
+  for (const sequence of command.restarts ? sequences.values() : []) {
+    if (ownerOf(sequence) === undefined || !deletes.has(rightTo(sequence))) continue;
+    const restart = { sql: `SELECT restartval(${quoteText(sequence.name)})`, parameters: [] };
+    pipeline.add({ statements: () => [restart], reply() {} });
+  }
   pipeline.count(0);
   pipeline.reply(() => {
-    if (command.restarts)
-      session.warn(
-        "01000",
-        "generated keys do not restart: other nodes may still have the old rows",
-      );
+    if (
+      command.restarts &&
+      objects.some((one) => visited.has(foldCase(one.name)) && hasRandomKeys(one))
+    )
+      session.warn("01000", "the generated keys of an INTEGER PRIMARY KEY do not restart");
     connection.out.commandComplete("TRUNCATE TABLE");
   });
 }

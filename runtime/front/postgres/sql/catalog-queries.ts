@@ -10,7 +10,7 @@ import { builtInName, unsupported, walk } from "./tree.ts";
 import { pgType } from "./typed.ts";
 
 const catalogFunctions =
-  /^(pg_get_\w+|pg_\w+_is_visible|pg_encoding_to_char|to_reg\w+|format_type|\w+_description|has_\w+_privilege|current_schemas|information_schema\..*)$/;
+  /^(pg_get_(?!serial_sequence)\w+|pg_\w+_is_visible|pg_encoding_to_char|to_reg\w+|format_type|\w+_description|has_\w+_privilege|current_schemas|information_schema\..*)$/;
 
 /** @throws PgError if it also names a table of the schema, which the catalog's copy has no rows of */
 export function isCatalogQuery(tree: Node, relations: Relations): boolean {
@@ -20,8 +20,11 @@ export function isCatalogQuery(tree: Node, relations: Relations): boolean {
   walk(tree, (key, value) => {
     if (key === "RangeVar" || key === "relation") tables.push(value as RangeVar);
     else if (key === "ctename") common.add(value);
-    else if (key === "funcname") calls ||= catalogFunctions.test(builtInName(value as Node[]));
-    else if (key === "typeName")
+    else if (key === "funcname") {
+      const name = builtInName(value as Node[]);
+      calls ||= catalogFunctions.test(name);
+      writes ||= /^(next|curr|last|set)val$/.test(name);
+    } else if (key === "typeName")
       calls ||= /^(reg|oid$)/.test(builtInName((value as TypeName).names));
     else writes ||= /^(Insert|Update|Delete|Merge)Stmt$|^intoClause$/.test(key);
   });

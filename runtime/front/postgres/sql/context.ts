@@ -14,6 +14,8 @@ import type { Rows, Scope } from "./scope.ts";
 import { type Execution, type Expr, type Getter, list, scaleOf, type Type } from "./typed.ts";
 import { isStyled, usualStyle } from "../../../base/sqlite/pg-values/text-forms.ts";
 import type { StatementStyle } from "./statement.ts";
+import type { SequenceMap } from "../../../../core/schema/sequences.ts";
+import { unsupported } from "./tree.ts";
 
 /** Expressions and queries contain each other, so their modules reach each other through this. */
 export interface Rules {
@@ -22,6 +24,9 @@ export interface Rules {
   /** @throws PgError if there is no such table or view, or the caller lacks the right */
   readonly relation: (name: string, right: Right) => Relation;
   readonly enums: readonly PgType[];
+  readonly sequences: SequenceMap;
+  /** Like `relation`, whatever the caller's rights. */
+  readonly describe: (name: string) => Relation;
 }
 
 /** Some operands are printed twice, so nested ones could double the text at each level. */
@@ -37,8 +42,13 @@ export class Context {
   readonly locks = new Set<string>();
   style: StatementStyle = usualStyle;
   setsStyle = false;
+  /** See `Query`. */
+  changesSequence: string | undefined;
+  readsSequence = false;
   /** It is a write with RETURNING. */
   returns = false;
+  /** True in the rows of an INSERT with OVERRIDING SYSTEM VALUE. */
+  overrides = false;
   readonly advisory: { readonly name: string; readonly key: readonly Getter[] }[] = [];
   /** Where in the text, in bytes, the innermost expression that failed is. */
   failedAt: number | undefined;
@@ -55,6 +65,7 @@ export class Context {
   /** What the statement assigns to each column; null for a default or for several values. */
   assigned = new Map<string, Expr | null>();
   readonly #getters: Getter[] = [];
+  readonly #sequenceNames = new Set<Getter>();
   readonly #references = new Map<number, Expr>();
   readonly #constants = new Map<string, Expr>();
   #aliases = 0;
@@ -86,6 +97,12 @@ export class Context {
   /** A value that is computed for each execution. No statement contains NUL, which therefore marks its place. */
   bound(type: Type, known: Getter): Expr {
     return { sql: `\0${this.#getters.push(known) - 1}\0`, type, known };
+  }
+
+  /** The first argument of one call of nextval() or setval(). It is written into the text at each execution. */
+  sequenceName(name: Getter): string {
+    this.#sequenceNames.add(name);
+    return this.bound("text", name).sql;
   }
 
   constant(type: Type, value: Value): Expr {
@@ -185,9 +202,15 @@ export class Context {
   binder(marked: string): (execution: Execution) => Statement {
     this.count(marked.length);
     const getters: Getter[] = [];
+    const names = new Map<Getter, number>();
     const parts = marked.split("\0");
     for (let i = 1; i < parts.length; i += 2) {
-      getters.push(this.#getters[Number(parts[i])] as Getter);
+      const getter = this.#getters[Number(parts[i])] as Getter;
+      // An operand that is printed twice would take two values.
+      if (names.has(getter))
+        throw unsupported(`${this.changesSequence} in this place`, "Compute it in a subquery.");
+      if (this.#sequenceNames.has(getter)) names.set(getter, i);
+      else getters.push(getter);
       parts[i] = "?";
     }
     if (getters.length > maxVariables) {
@@ -198,7 +221,12 @@ export class Context {
     const [sql, checks] = [parts.join(""), this.checks];
     return (execution) => {
       for (const check of checks) check(execution);
-      return { sql, parameters: getters.map((getter) => getter(execution)) };
+      const parameters = getters.map((getter) => getter(execution));
+      for (const [getter, i] of names) {
+        const name = getter(execution);
+        parts[i] = name === null ? "NULL" : quoteText(name as string);
+      }
+      return { sql: names.size === 0 ? sql : parts.join(""), parameters };
     };
   }
 }

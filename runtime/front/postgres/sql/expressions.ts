@@ -39,6 +39,7 @@ import {
   unsupportedSyntax,
 } from "./tree.ts";
 import { bool, type Expr, elementOf, joined, list, texts, type Type } from "./typed.ts";
+import { sequenceCall, sequenceFunctions } from "./sequences.ts";
 
 export function condition(scope: Scope, place: string, node: Node | undefined): string {
   return argumentOf(scope.context, place, scope.expr(node), "bool").sql;
@@ -197,6 +198,8 @@ const kinds: { readonly [K in Kind]?: readonly [string, (node: Fields<K>, scope:
       (call, scope) => {
         const name = builtInName(call.funcname);
         if (isAggregate(name)) return aggregate(scope, name, call);
+        if (sequenceFunctions.test(name))
+          return sequenceCall(scope, name, only(call, "funcname args funcformat"));
         const args = (call.args ?? []).map((arg) => scope.expr(arg));
         const result = scalarFunction(scope.context, name, args, call);
         only(call, "funcname args funcformat");

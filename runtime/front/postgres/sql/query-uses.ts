@@ -15,6 +15,7 @@ export function cursorFor(
   if (options & binary)
     throw unsupported("a BINARY cursor", "Ask for the binary format when binding FETCH.");
   if (options & scroll) throw unsupported("a SCROLL cursor", "Use NO SCROLL, or LIMIT and OFFSET.");
+  if (query.changesSequence) throw unsupported(`${query.changesSequence} in a cursor`);
   const withHold = (options & hold) !== 0;
   if (withHold && query.locks.length > 0)
     throw unsupported("DECLARE CURSOR WITH HOLD ... FOR UPDATE");
@@ -41,6 +42,7 @@ export function explanationOf(
     columns: [{ name: "QUERY PLAN", type: types.text }],
     table: null,
     locks: [],
+    changesSequence: undefined,
     use: { kind: "explain", tables },
     bind(...execution) {
       const { sql, parameters } = query.bind(...execution);

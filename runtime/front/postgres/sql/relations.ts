@@ -7,7 +7,7 @@ import { whyDenied } from "../../../engine/rights/rights.ts";
 import { SqlInspector } from "../../../engine/rights/sql-inspector.ts";
 import { knownColumns, schemaCopy } from "../../../base/sqlite/schema-copy.ts";
 import { type Column, fullIndexesOf } from "../../../base/sqlite/table-info.ts";
-import { quoteName } from "../../../../core/sql/quoting.ts";
+import { quoteName, quoteText } from "../../../../core/sql/quoting.ts";
 import { ownPrefix } from "../../../../core/schema/schema-source.ts";
 import { PgError } from "../errors.ts";
 import { constraintsOf, objectsOf } from "../constraints.ts";
@@ -15,6 +15,12 @@ import { convertedDefault } from "../types/declared-defaults.ts";
 import { enumAt, type EnumColumn, enumColumns, namesEnum } from "../types/enums.ts";
 import { modifierOfDeclared, type PgType, typeOfDeclared } from "../types/types.ts";
 import type { Type } from "./typed.ts";
+import {
+  type Sequence,
+  sequenceColumns,
+  type SequenceMap,
+  sequencesOf,
+} from "../../../../core/schema/sequences.ts";
 
 export type Right = "read" | "write";
 
@@ -26,6 +32,10 @@ export interface RelationColumn {
   readonly untyped: boolean;
   readonly notNull: boolean;
   readonly isKey: boolean;
+  readonly isRowid: boolean;
+  readonly sequence: Sequence | undefined;
+  /** It is GENERATED ALWAYS AS IDENTITY. */
+  readonly isAlways: boolean;
   /** An index begins with it. */
   readonly isIndexed: boolean;
   readonly generated: boolean;
@@ -57,6 +67,7 @@ interface Definition {
 
 export class Relations {
   readonly enums: readonly PgType[];
+  readonly sequences: SequenceMap;
   readonly #enumColumns: readonly EnumColumn[];
   readonly #copy: Db;
   readonly #inspector: SqlInspector;
@@ -69,6 +80,9 @@ export class Relations {
     this.#typesOfView = typesOfView;
     this.#inspector = new SqlInspector(() => statements);
     this.#copy = schemaCopy(statements);
+    this.sequences = sequencesOf(
+      objectsOf(statements.filter((sql) => /serial|identity|sequence/i.test(sql))),
+    );
     const withEnums = objectsOf(statements.filter(namesEnum));
     this.#enumColumns = enumColumns(this.#copy, constraintsOf(withEnums));
     this.enums = [...new Set(this.#enumColumns.map(({ type }) => type))];
@@ -97,6 +111,13 @@ export class Relations {
     if (!this.allows(name, right, principal)) {
       throw new PgError("42501", `permission denied for table ${name}`, {
         hint: `Either there is no such table, or the token ${principal.name} may not ${right} it.`,
+      });
+    }
+    if (relation?.reads !== null && this.sequences.has(foldCase(name))) {
+      const hint =
+        "Use nextval() or currval(), or read its options from information_schema.sequences.";
+      throw new PgError("0A000", `using the sequence "${name}" as a table is not supported`, {
+        hint,
       });
     }
     if (relation === undefined) throw new PgError("42P01", `relation "${name}" does not exist`);
@@ -145,6 +166,7 @@ export class Relations {
       /\b(max|min)\b/i.test(sql) && !objectsOf([sql])[0]?.local ? parseSchema([sql]) : null;
     const policies = (parsed?.ok && parsed.tables[0]?.columns) || [];
     const keys = infos.filter(({ pk }) => pk > 0);
+    const serials = sequenceColumns(this.sequences, name);
     const columns = infos.map((info, i): RelationColumn => {
       const isRowid = info.pk > 0 && keys.length === 1 && /^integer$/i.test(info.type);
       // SQLite's own names for a view's computed columns give only their affinity.
@@ -159,6 +181,8 @@ export class Relations {
         columnType,
         modifier,
       );
+      const serial = serials.find((one) => one.name === info.name);
+      const next = serial && `(nextval(${quoteText(serial.sequence.name)}))`;
       const policy = policies.find((one) => one.name === info.name)?.policy;
       // Rows that other clients insert have the schema's own default. A key keeps its index all the same.
       const isUsual = converted === null || info.pk > 0 || columnType === "numeric";
@@ -169,10 +193,13 @@ export class Relations {
         untyped: columnType === "text" && !/CHAR|CLOB|TEXT/i.test(declared),
         notNull: !isView && (info.notnull === 1 || isRowid),
         isKey: info.pk > 0,
+        isRowid,
+        sequence: serial?.sequence,
+        isAlways: serial?.identity === "ALWAYS",
         isIndexed: indexes.some((index) => index.columns[0] === info.name),
         generated: info.hidden > 1,
         computed: info.hidden > 1 || isComputed(info),
-        default: isRowid ? "NULL" : (converted ?? defaultOf(info.dflt_value)),
+        default: isRowid ? "NULL" : (next ?? converted ?? defaultOf(info.dflt_value)),
         convertsDefault: converted !== null,
         comparedAsStored:
           (isView && columnType !== "bool") || (isUsual && inIndexes.has(foldCase(info.name))),

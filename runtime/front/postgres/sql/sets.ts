@@ -32,7 +32,8 @@ export function elementValue(sql: string, type: Type): Expr {
 }
 
 export function refuseRepeating({ sql }: Expr): void {
-  if (isVolatile(sql)) throw unsupported("random() in this place", "Compute it in a subquery.");
+  if (isVolatile(sql))
+    throw unsupported("random() or nextval() in this place", "Compute it in a subquery.");
 }
 
 /** The members of a row constructor, or the one value. */

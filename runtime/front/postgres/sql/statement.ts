@@ -5,6 +5,7 @@ import type { Allowance } from "../../common/allowance.ts";
 import type { SchemaInfo, Statement } from "../../../engine/service/node-service.ts";
 import type { Column, PgType } from "../types/types.ts";
 import type { TimeStyle } from "../../../base/sqlite/pg-values/text-forms.ts";
+import type { CurrentValues } from "../../../base/sqlite/current-values.ts";
 
 export type Isolation = "read committed" | "repeatable read" | "serializable";
 
@@ -41,7 +42,7 @@ export type Command =
   | { readonly kind: "setConstraints"; readonly defers: boolean }
   | Fetch
   | Truncate
-  /** `all` is false for DISCARD PLANS, SEQUENCES and TEMP, which have nothing to do. */
+  /** `all` is false for DISCARD PLANS, SEQUENCES and TEMP. */
   | { readonly kind: "discard"; readonly all: boolean; readonly tag: string };
 
 export interface Fetch {
@@ -117,6 +118,7 @@ export interface SessionFacts {
   readonly user: string;
   readonly database: string;
   readonly processId: number;
+  readonly currentValues?: CurrentValues;
   /** @returns null if there is no such setting */
   setting(name: string): string | null;
   /** set_config(). @returns the new value @throws PgError */
@@ -148,6 +150,10 @@ export interface Query {
   readonly locks: readonly string[];
   /** It may change the style, so it must be bound before the next statement is translated. */
   readonly setsStyle?: boolean | undefined;
+  /** The function by which it changes a sequence, if any. */
+  readonly changesSequence?: string | undefined;
+  /** It calls currval() or lastval(), so the statements before it must have run when it is bound. */
+  readonly readsSequence?: boolean | undefined;
   /** Its calls of advisory lock functions, if any. `bind` takes their results after the parameters. */
   readonly advisory?: (values: readonly Value[], session: SessionFacts) => AdvisoryCall[];
   /** Absent if `bind` spends no allowance. */

@@ -133,13 +133,19 @@ export class Translator {
 }
 
 function contextFor(
-  { enums }: Relations,
+  relations: Relations,
   declared: readonly number[],
   allowance: Allowance,
   relation: Context["rules"]["relation"],
 ): Context {
+  const { enums, sequences } = relations;
+  const describe = (name: string) => relations.permitted(name, "read", operator);
   const types = declared.map((oid) => declaredType(oid, enums));
-  return new Context({ expression, select, relation, enums }, types, allowance);
+  return new Context(
+    { expression, select, relation, enums, sequences, describe },
+    types,
+    allowance,
+  );
 }
 
 function withOrigin(plan: Translated, origin: Origin): Translated {
@@ -235,6 +241,8 @@ function queryOf(tree: Node, context: Context): Query {
     table,
     locks: [...context.locks],
     setsStyle: context.setsStyle,
+    changesSequence: context.changesSequence,
+    readsSequence: context.readsSequence,
     ...advisoryCalls(context),
     bind: (values, session, allowance = unlimited) => bind({ values, session, allowance }),
   };

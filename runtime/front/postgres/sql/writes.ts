@@ -107,12 +107,21 @@ export function refuseGenerated({ name, generated }: RelationColumn): void {
     );
 }
 
+function refuseIdentity({ overrides }: Scope["context"], { name, isAlways }: RelationColumn): void {
+  if (!isAlways || overrides) return;
+  throw new PgError("428C9", `column "${name}" can only be set to DEFAULT`, {
+    detail: `Column "${name}" is an identity column defined as GENERATED ALWAYS.`,
+    hint: "An INSERT can have OVERRIDING SYSTEM VALUE.",
+  });
+}
+
 function stored(scope: Scope, column: RelationColumn, node: Node | undefined): string {
   const { context } = scope;
   const isFirst = !context.assigned.has(column.name);
   context.assigned.set(column.name, null);
   if (as(node, "SetToDefault") !== undefined) return column.default;
   refuseGenerated(column);
+  refuseIdentity(context, column);
   const value = assigned(context, scope.expr(node), column);
   if (isFirst) context.assigned.set(column.name, value);
   return value.sql;
@@ -129,6 +138,7 @@ export function insert(statement: InsertStmt, outer: Scope): Write {
   const prefix = withClause(outer, statement.withClause);
   const target = new Target(outer, statement.relation);
   outer.context.returns = statement.returningClause !== undefined;
+  outer.context.overrides = statement.override === "OVERRIDING_SYSTEM_VALUE";
   const { relation } = target;
   const names = statement.cols?.map((node) => open(node, "ResTarget", "name").name ?? "");
   const given = (count: number): readonly RelationColumn[] => {
@@ -163,12 +173,14 @@ export function insert(statement: InsertStmt, outer: Scope): Write {
     const rows = select(query, outer);
     columns = given(rows.columns.length);
     columns.forEach(refuseGenerated);
+    for (const column of columns) refuseIdentity(outer.context, column);
     const values = columns.map(
       (column, i) => assigned(outer.context, (rows.columns[i] as Named).value, column).sql,
     );
     // Without WHERE, SQLite would read ON CONFLICT as a join's ON.
     source = `SELECT ${["*", ...leftToConvert(relation, columns).map((one) => one.default)].join(", ")} FROM (${rows.print(values)}) WHERE 1`;
   }
+  outer.context.overrides = false;
   columns = [...columns, ...leftToConvert(relation, columns)];
   source = aroundInserted(outer.context, relation, columns).join(source);
   const list = columns.map(({ name }) => quoteName(name)).join(", ");

@@ -13,6 +13,8 @@ import { withLengths } from "../types/binary-forms.ts";
 import { replaceSessionFunctions, revokeOtherFunctions } from "./functions.ts";
 import type { CatalogAnswer, CatalogFailure, CatalogQuestion, Who } from "./messages.ts";
 import { mirrorOf, sqliteFunction } from "./mirror.ts";
+import { holds } from "../../../engine/rights/authenticator.ts";
+import { ownerOf } from "../../../../core/schema/sequences.ts";
 
 const settings = ["shared_buffers=1MB", "wal_buffers=64kB", "TimeZone=UTC", "temp_file_limit=16MB"];
 const options = {
@@ -149,6 +151,11 @@ export class CatalogDatabase {
     });
     await this.#db.exec(changes.join(";"));
     if (principal.read.has("*")) return;
+    for (const sequence of this.#relations.sequences.values()) {
+      const { name } = sequence;
+      if (!ownerOf(sequence) && !holds(principal.write, name) && !holds(principal.read, name))
+        await this.#db.exec(`DROP SEQUENCE IF EXISTS public.${quoteName(name)} CASCADE`);
+    }
     const unused = await this.#db.query<{ sql: string }>(
       `SELECT 'DROP TYPE ' || oid::regtype || ' CASCADE' AS sql FROM pg_type
       WHERE typtype = 'e' AND NOT EXISTS (SELECT FROM pg_attribute WHERE atttypid IN (pg_type.oid, typarray))`,

@@ -9,6 +9,12 @@ import { type Constraint, constraintsOf, objectsOf } from "../constraints.ts";
 import { postgresDefaults } from "../sql/defaults.ts";
 import { enumAt, type EnumColumn, enumColumns } from "../types/enums.ts";
 import { modifierOfDeclared, type PgType, typeOfDeclared } from "../types/types.ts";
+import {
+  declaresSequence,
+  ownerOf,
+  type Sequence,
+  sequencesOf,
+} from "../../../../core/schema/sequences.ts";
 
 /** Alternatives: the first statement that PostgreSQL accepts counts. */
 export type Step = readonly string[];
@@ -46,13 +52,15 @@ export function mirrorOf(statements: readonly string[]): Step[] {
   for (const type of new Set(enums.map((column) => column.type))) steps.push(...enumSteps(type));
   for (const object of objects) {
     const { kind, name } = object;
-    if (kind === "index" || kind === "trigger") continue;
+    if (kind === "index" || kind === "trigger" || declaresSequence(object)) continue;
     const relation = { name, columns: columnsOf(model, name, enums) };
     relations.set(foldCase(name), relation);
     if (kind === "view") views.push(...viewSteps(relation, object));
     else steps.push(...tableSteps(relation, constraints));
   }
   model.close();
+  for (const sequence of sequencesOf(objects).values())
+    steps.push(...sequenceSteps(sequence, relations));
   // A foreign key needs its parent's key.
   const isLate = ({ kind }: Constraint): number => Number(kind === "fkey");
   for (const constraint of constraints.toSorted((a, b) => isLate(a) - isLate(b))) {
@@ -100,6 +108,30 @@ function enumSteps({ name: internal, oid }: PgType): Step[] {
       ${update("pg_type", "oid", "typarray", "typelem")}`,
     ],
     ["SET ROLE patina"],
+  ];
+}
+
+function sequenceSteps(sequence: Sequence, relations: ReadonlyMap<string, Relation>): Step[] {
+  const { start, increment, minvalue, maxvalue, columns } = sequence;
+  const [name, owner] = [quoteName(sequence.name), ownerOf(sequence)];
+  // Tools that compare a schema with their models expect the type's own maximum.
+  const max = maxvalue === Number.MAX_SAFE_INTEGER ? "" : ` MAXVALUE ${maxvalue}`;
+  const options = `START ${start} INCREMENT ${increment} MINVALUE ${minvalue}${max}`;
+  const alters = columns.map(
+    (one) => `ALTER TABLE ${quoteName(one.table)} ALTER ${quoteName(one.name)}`,
+  );
+  if (owner?.identity) {
+    const identity = `GENERATED ${owner.identity} AS IDENTITY (SEQUENCE NAME ${name} ${options})`;
+    return [[`${alters[0]} SET NOT NULL`], [`${alters[0]} ADD ${identity}`]];
+  }
+  const column = relations
+    .get(foldCase(owner?.table ?? ""))
+    ?.columns.find((one) => one.name === owner?.name);
+  const owned =
+    owner && ` AS ${column?.typeSql} OWNED BY ${quoteName(owner.table)}.${quoteName(owner.name)}`;
+  return [
+    [`CREATE SEQUENCE ${name} ${options}${owned ?? ""}`],
+    ...alters.map((alter) => [`${alter} SET DEFAULT nextval(${quoteText(name)})`]),
   ];
 }
 

@@ -1,22 +1,22 @@
-from sqlalchemy import BigInteger, ForeignKey, create_engine, func, inspect, select
+from sqlalchemy import ForeignKey, create_engine, func, inspect, select
 from sqlalchemy.orm import DeclarativeBase, Mapped, Session, mapped_column, relationship, selectinload
 
 
 class Base(DeclarativeBase):
-    type_annotation_map = {int: BigInteger}
+    pass
 
 
 class Author(Base):
-    __tablename__ = "authors"
+    __tablename__ = "writers"
     id: Mapped[int] = mapped_column(primary_key=True)
     name: Mapped[str]
     books: Mapped[list["Book"]] = relationship()
 
 
 class Book(Base):
-    __tablename__ = "books"
+    __tablename__ = "novels"
     id: Mapped[int] = mapped_column(primary_key=True)
-    author_id: Mapped[int] = mapped_column(ForeignKey("authors.id"))
+    author_id: Mapped[int] = mapped_column(ForeignKey("writers.id"))
     title: Mapped[str]
 
 
@@ -29,6 +29,6 @@ with Session(engine) as session, session.begin():
     session.delete(sam.books[0])
     assert session.scalar(select(func.count()).select_from(Book)) == 3
 
-assert [column["name"] for column in inspect(engine).get_columns("books")] == ["id", "author_id", "title"]
-assert inspect(engine).get_foreign_keys("books")[0]["referred_table"] == "authors"
+assert [column["name"] for column in inspect(engine).get_columns("novels")] == ["id", "author_id", "title"]
+assert inspect(engine).get_foreign_keys("novels")[0]["referred_table"] == "writers"
 print("ok")

@@ -1,0 +1,170 @@
+/**
+ * The sequences of a schema (docs/schema.md, "Sequences"). They are declared in SQL that any SQLite accepts, so a node of
+ * a release without them can have the same schema.
+ */
+import { isPunctuation, isWord } from "../sql/quoting.ts";
+import { SchemaError, type Token, tokenize } from "../sql/sql-tokens.ts";
+import { foldCase } from "./parse-schema.ts";
+import { says, takeApart } from "./schema-text.ts";
+
+export interface SequenceColumn {
+  readonly table: string;
+  readonly name: string;
+  /** Null for a serial column. */
+  readonly identity: "ALWAYS" | "BY DEFAULT" | null;
+}
+
+export type SequenceOptions = Record<"start" | "increment" | "minvalue" | "maxvalue", number>;
+
+export interface Sequence extends Readonly<SequenceOptions> {
+  readonly name: string;
+  /** It survives the renaming of its table and column. */
+  readonly id: string;
+  /** The columns whose default it is. */
+  readonly columns: readonly SequenceColumn[];
+}
+
+/** By folded name. */
+export type SequenceMap = ReadonlyMap<string, Sequence>;
+
+interface Definition {
+  readonly kind: string;
+  readonly name: string;
+  readonly sql: string;
+}
+
+export const sequenceMark = "/* patina: sequence */";
+const usual = { start: 1, increment: 1, minvalue: 1, maxvalue: Number.MAX_SAFE_INTEGER };
+/** ALWAYS comes first, since a later word would count as a misspelt merge policy. */
+const maxima: readonly (readonly [RegExp, number])[] = [
+  [/^(?:smallserial|serial2|(?:always )?(?:smallint|int2) identity)$/, 2 ** 15 - 1],
+  [/^(?:serial4?|(?:always )?int4 identity)$/, 2 ** 31 - 1],
+  [/^(?:bigserial|serial8|(?:always )?(?:bigint|int8|integer|int) identity)$/, usual.maxvalue],
+];
+
+export const usualSequenceName = (table: string, column: string): string =>
+  `${table}_${column}_seq`;
+
+/** The column that a sequence belongs to, if only one uses it. */
+export const ownerOf = ({ columns }: Sequence): SequenceColumn | undefined =>
+  columns.length === 1 ? columns[0] : undefined;
+
+/** What a token must be allowed to write in order to use the sequence. */
+export const rightTo = (sequence: Sequence): string =>
+  foldCase(ownerOf(sequence)?.table ?? sequence.name);
+
+export const declaresSequence = ({ kind, sql }: Omit<Definition, "name">): boolean =>
+  kind === "view" && sql.includes("sequence") && says(tokenize(sql), "sequence");
+
+/** @param objects a schema that a node has accepted */
+export function sequencesOf(objects: readonly Definition[]): SequenceMap {
+  const sequences = new Map<string, Sequence>();
+  for (const view of objects.filter(declaresSequence)) {
+    const [id, options] = [foldCase(view.name), optionsOf(view.sql)];
+    if (typeof options !== "string")
+      sequences.set(id, { ...options, name: view.name, id, columns: [] });
+  }
+  for (const { kind, name: table, sql } of objects) {
+    if (kind !== "table" || !/serial|identity/i.test(sql)) continue;
+    const { parts, was } = takeApart(sql);
+    for (const part of parts) {
+      const declared = part.column === null ? null : declarationIn(part.sql);
+      if (declared === null || part.column === null) continue;
+      const name = declared.name ?? usualSequenceName(table, part.column);
+      const id = declared.name ?? usualSequenceName(was ?? table, part.was ?? part.column);
+      const known = sequences.get(foldCase(name)) ?? { ...usual, name, columns: [] };
+      sequences.set(foldCase(name), {
+        ...known,
+        id: foldCase(id),
+        maxvalue: Math.min(known.maxvalue, declared.max),
+        columns: [...known.columns, { table, name: part.column, identity: declared.identity }],
+      });
+    }
+  }
+  return sequences;
+}
+
+/** The columns of a table that have sequences. */
+export function sequenceColumns(
+  sequences: SequenceMap,
+  table: string,
+): (SequenceColumn & { readonly sequence: Sequence })[] {
+  return [...sequences.values()].flatMap((sequence) =>
+    sequence.columns
+      .filter((column) => foldCase(column.table) === foldCase(table))
+      .map((column) => ({ ...column, sequence })),
+  );
+}
+
+/** @param definition what follows a column's name. A column with a default or an expression has no sequence. */
+function declarationIn(definition: string) {
+  let depth = 0;
+  const tokens = tokenize(definition).filter((token) => {
+    if (isPunctuation(token, ")")) depth--;
+    return (isPunctuation(token, "(") ? depth++ : depth) === 0 && token.kind !== "directive";
+  });
+  const words = tokens.map(({ at, end }) => foldCase(definition.slice(at, end)));
+  const [type = ""] = words
+    .join(" ")
+    .split(/ (?:constraint|primary|not|null|unique|check|collate|references)\b/);
+  const max = maxima.find(([pattern]) => pattern.test(type))?.[1];
+  const hasValue = words.some((word, i) => /^(?:as|default)$/.test(word) && words[i - 1] !== "set");
+  if (max === undefined || hasValue) return null;
+  const named = tokens.find(
+    (_, i) => words[i - 1] === "constraint" && /^(?:not|null)$/.test(words[i + 1] ?? ""),
+  );
+  const generated = type.includes("always") ? "ALWAYS" : "BY DEFAULT";
+  const identity: SequenceColumn["identity"] = type.includes("identity") ? generated : null;
+  return { max, identity, name: named?.kind === "name" ? named.name : undefined };
+}
+
+/** @returns the options in a sequence's view, or what is wrong with them */
+function optionsOf(sql: string): SequenceOptions | string {
+  const tokens = tokenize(sql).filter(({ kind }) => kind !== "directive");
+  const list = tokens.slice(tokens.findIndex((token) => isWord(token, "SELECT")) + 1);
+  const text = list.map(({ at, end }) => foldCase(sql.slice(at, end))).join(" ");
+  const given: Partial<SequenceOptions> = {};
+  for (const item of text.split(" , ")) {
+    const [, value = "", option = ""] = /^((?:- )?\d+) as (\w+)$/.exec(item) ?? [];
+    if (item.endsWith(" cycle")) return "CYCLE is not supported: no number is given twice";
+    if (!Object.hasOwn(usual, option))
+      return "write SELECT 1 AS start, 1 AS increment; the other options are minvalue and maxvalue";
+    given[option as keyof SequenceOptions] = Number(value.replace(" ", ""));
+  }
+  const options = { ...usual, start: given.minvalue ?? 1, ...given };
+  options.maxvalue = Math.min(options.maxvalue, usual.maxvalue);
+  return whyNoSequence(options) ?? options;
+}
+
+export function whyNoSequence(options: SequenceOptions): string | null {
+  const { start, increment, minvalue, maxvalue } = options;
+  if (increment < 0) return "a descending sequence is not supported";
+  if (increment === 0 || increment > usual.maxvalue) return "increment is out of range";
+  const [min, max] = [Math.max(minvalue, 1), Math.min(maxvalue, usual.maxvalue)];
+  return start < min || start > max ? `start must be between ${min} and ${max}` : null;
+}
+
+/** Why a view cannot be the sequence that it claims to be; null if it can, or for another object. */
+export function whyNotDeclared(object: Definition): string | null {
+  const options = declaresSequence(object) ? optionsOf(object.sql) : null;
+  return typeof options === "string" ? `sequence ${object.name}: ${options}` : null;
+}
+
+/** Says what to write for PostgreSQL's declarations, which SQLite cannot parse. @throws SchemaError */
+export function refusePostgresForms(words: readonly Token[]): void {
+  if (isWord(words[1], "SEQUENCE")) {
+    const form = `CREATE VIEW name ${sequenceMark} AS SELECT 1 AS start, 1 AS increment`;
+    throw new SchemaError(`CREATE SEQUENCE: write ${form}`, (words[0] as Token).at);
+  }
+  const identity = words.find(
+    (token, i) =>
+      isWord(token, "IDENTITY") &&
+      isWord(words[i - 1], "AS") &&
+      (isWord(words[i - 2], "DEFAULT") ||
+        (isWord(words[i - 2], "ALWAYS") && isWord(words[i - 3], "GENERATED"))),
+  );
+  if (identity === undefined) return;
+  const why =
+    "GENERATED … AS IDENTITY: write a type such as INT4 IDENTITY or ALWAYS BIGINT IDENTITY";
+  throw new SchemaError(why, identity.at);
+}

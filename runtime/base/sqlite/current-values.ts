@@ -1,0 +1,31 @@
+/** `currval` and `lastval`. Any connection can answer them if the session's value is passed as the last argument. */
+import { OpError } from "../../../core/crdt/op-values.ts";
+import { foldCase } from "../../../core/schema/parse-schema.ts";
+
+/** What `currval` gives, by the sequence's folded name. The empty name has what `lastval` gives. */
+export type CurrentValues = ReadonlyMap<string, number>;
+
+/** The values that a connection has taken itself. */
+export interface TakenValues {
+  ofStatement?: Map<string, number> | undefined;
+  ofTransaction?: CurrentValues | undefined;
+}
+
+export const sequenceError = (state: string, message: string): OpError =>
+  new OpError("SQLITE_ERROR", `${message} (SQLSTATE ${state})`);
+
+export function currentValueFunctions(taken: TakenValues) {
+  const current = (name: string, ofSession: unknown): bigint => {
+    const before = ofSession === undefined ? taken.ofTransaction?.get(name) : ofSession;
+    const value = taken.ofStatement?.get(name) ?? before;
+    if (Number.isInteger(value)) return BigInt(value as number);
+    const what = name === "" ? "lastval" : `currval of sequence "${name}"`;
+    const where = ofSession === undefined ? "transaction" : "session";
+    throw sequenceError("55000", `${what} is not yet defined in this ${where}`);
+  };
+  return Object.entries({
+    currval: (name: unknown, ofSession: unknown) =>
+      typeof name === "string" ? current(foldCase(name), ofSession) : null,
+    lastval: (ofSession: unknown) => current("", ofSession),
+  });
+}

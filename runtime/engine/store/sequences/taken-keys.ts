@@ -1,0 +1,55 @@
+/**
+ * Finds the numbers that a sequence must skip, because rows were given them by hand. They are looked up beforehand: a SQL
+ * function cannot query the connection that calls it.
+ */
+import { type Sequence, ownerOf } from "../../../../core/schema/sequences.ts";
+import { quoteName } from "../../../../core/sql/quoting.ts";
+import type { Db, Statement } from "../../../base/sqlite/db.ts";
+import { fullIndexesOf } from "../../../base/sqlite/table-info.ts";
+
+/** Bounds the work for one statement. A key beyond these causes a unique violation, as any would in PostgreSQL. */
+const maxKeys = 100_000;
+
+export interface Taken {
+  /** All of this node's numbers below it are taken. */
+  readonly from: number;
+  readonly keys: ReadonlySet<number>;
+}
+
+/** The query for `takenKeys`; null unless the sequence belongs to a unique column. */
+export function keyQuery(db: Db, sequence: Sequence): string | null {
+  const owner = ownerOf(sequence);
+  if (owner === undefined) return null;
+  const isUnique = fullIndexesOf(db, owner.table).some(
+    ({ unique, columns }) => unique && columns.length === 1 && columns[0] === owner.name,
+  );
+  const key = quoteName(owner.name);
+  return isUnique
+    ? `SELECT ${key} FROM ${quoteName(owner.table)} WHERE ${key} BETWEEN ? AND ? ORDER BY 1`
+    : null;
+}
+
+/** @param owned this node's numbers, ascending @param wanted how many free numbers are enough */
+export function takenKeys(
+  query: Statement,
+  owned: Iterable<readonly [number, number]>,
+  from: number,
+  wanted: number,
+): Taken {
+  const taken = { from, keys: new Set<number>() };
+  let free = 0;
+  for (const [low, high] of owned) {
+    let next = Math.max(low, from);
+    for (const key of query.iterate(next, high) as Iterable<number>) {
+      if (!Number.isInteger(key)) continue;
+      free += key - next;
+      next = key + 1;
+      if (free >= wanted || taken.keys.size === maxKeys) return taken;
+      if (free === 0) taken.from = next;
+      else taken.keys.add(key);
+    }
+    free += Math.max(0, high + 1 - next);
+    if (free >= wanted) break;
+  }
+  return taken;
+}
