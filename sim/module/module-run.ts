@@ -111,7 +111,8 @@ export class ModuleRun implements Check {
       const handled = (n: number, isNew: boolean): void => this.changed(n, isNew);
       const kv = new KeyValueService(world, rng.fork("kv"));
       const topologies = new Topologies(world.scenario.nodes.length, rng.fork("topology"));
-      const run: ProtocolRun = { world, code, kv, topologies, make: protocol, handled };
+      const ghost = (): unknown => seen.state;
+      const run: ProtocolRun = { world, code, kv, topologies, ghost, make: protocol, handled };
       world.makeNode = (...parts) => new OwnNode(run, parts);
     }
     if (dissemination === undefined) return;

@@ -71,6 +71,8 @@ export interface FullProtocolNode<Message extends ProtocolMessage = Any, Params 
   readonly bootstrap: readonly number[];
   /** Milliseconds by the clock that drives this node's timers. It drifts, but never jumps. */
   readonly monotonicMs: number;
+  /** The module's `sim.state`, where handlers can note facts for properties. All nodes share it, and no crash touches it. */
+  readonly ghost: Any;
   /** Asks the `answer` handler of a node. The promise is never rejected: a timeout is a result. */
   call<Value = Any>(
     to: number,

@@ -37,6 +37,7 @@ export interface ProtocolRun {
   readonly code: UserCode;
   readonly kv: KeyValueService;
   readonly topologies: Topologies;
+  ghost(): unknown;
   make(node: FullProtocolNode): Protocol;
   /** Called after a handler of node `n` has run. */
   handled(n: number, hasNewState: boolean): void;
@@ -231,6 +232,7 @@ export class Process implements Program {
       name,
       region,
       bootstrap,
+      ghost: this.#run.ghost(),
       params: world.scenario.params,
       rng: randomOf(this.#rng),
       get peers() {
