@@ -1,0 +1,187 @@
+/** Sees what every node stores, sends and commits, and notes the invariants that break. */
+import type { AgreementMessage, Ballot } from "../../../core/agreement/messages.ts";
+import type { Change, Entry, Group, Stamp } from "../../../core/agreement/state.ts";
+
+/** A voter's file. */
+export interface File {
+  readonly ballot: Ballot;
+  readonly stamp: Stamp;
+  /** By table and name: each row in its stored form. */
+  readonly rows: Readonly<Record<string, string>>;
+}
+
+/** A state that some voter has had. */
+interface Version {
+  readonly group: Group;
+  readonly stamp: Stamp;
+  readonly text: string;
+  readonly parent: Version | undefined;
+}
+
+export interface Hold {
+  readonly client: string;
+  readonly token: number;
+  readonly fromMs: number;
+  untilMs: number;
+}
+
+export const situations = [
+  "a state arrives in several parts",
+  "a crash falls between a write and its sync",
+  "an event is handled during a sync",
+  "a stored round is overwritten",
+  "a leader is elected during a change of voters",
+  "a leader hands over",
+  "a voter is replaced at its own address",
+  "a group grows from one voter",
+  "a group shrinks from five voters",
+  "the wanted voters change midway",
+  "a group is recovered",
+  "a lock is granted after a recovery",
+  "a node without a vote forwards",
+  "an outcome is unknown",
+  "a session expires",
+  "a lock delay refuses",
+  "a holder's blocking read fails",
+  "a blocking read is woken",
+] as const;
+
+const order = (a: Stamp, b: Stamp): number => a.term - b.term || a.index - b.index;
+const nameOf = (group: number, { term, index }: Stamp): string => `${group}/${term}/${index}`;
+const isMost = ({ voters }: Group, has: (id: string) => boolean): boolean =>
+  voters.filter(({ id }) => has(id)).length > voters.length / 2;
+
+function includes(version: Version | undefined, earlier: Version): boolean {
+  let at = version;
+  while (at !== undefined && order(at.stamp, earlier.stamp) > 0) at = at.parent;
+  return at === earlier;
+}
+
+export class Witness {
+  /** The first invariant that broke. */
+  broken: string | null = null;
+  readonly seen = new Set<(typeof situations)[number]>();
+  readonly holds: Hold[] = [];
+  /** The first commit of each group. */
+  readonly foundings: { group: number; atMs: number; keys: Entry[] }[] = [];
+  /** By node: the id in its file, and the times of its ticks. */
+  readonly ids: (string | undefined)[] = [];
+  readonly ticksMs: number[][] = [];
+  /** The nodes that wait for a sync. */
+  readonly writing = new Set<number>();
+  /** Why the group has not shown progress after the faults; null once it has. */
+  stuck: string | null = "the faults have not ended";
+  readonly #versions = new Map<string, Version>();
+  /** What is synced, by voter. A lost disk stays, because its last messages may still arrive. */
+  readonly #disks = new Map<string, { ballot: Ballot; version: Version | undefined }>();
+  readonly #leaders = new Map<string, number>();
+  /** The last committed state of each group. */
+  readonly #committed = new Map<number, Version>();
+
+  /** The newest committed group. */
+  get group(): Group | undefined {
+    return this.#committed.get(this.foundings.at(-1)?.group ?? 0)?.group;
+  }
+
+  /** Whether a majority still has its disks, also of each change of voters that may yet be committed. */
+  get isViable(): boolean {
+    const last = this.#committed.get(this.group?.id ?? 0);
+    if (last === undefined) return false;
+    return [...this.#disks.values()].every(
+      ({ ballot, version = last }) =>
+        ballot.group <= last.group.id &&
+        (!includes(version, last) || isMost(version.group, (id) => this.ids.includes(id))),
+    );
+  }
+
+  /** Whoever writes a stamp first is its leader, and `before` is the stamp that it built on. */
+  wrote(group: Group, { stamp, rows }: File, before: Stamp): void {
+    const name = nameOf(group.id, stamp);
+    const text = Object.values(rows).sort().join();
+    const parent = this.#versions.get(nameOf(group.id, before));
+    const version = this.#versions.get(name) ?? { group, stamp, text, parent };
+    this.#versions.set(name, version);
+    if (version.text !== text) this.broken ??= `two states have the stamp ${name}`;
+    if (parent !== undefined && !includes(version, parent))
+      this.seen.add("a stored round is overwritten");
+  }
+
+  synced(n: number, { ballot, stamp }: File): void {
+    this.ids[n] = ballot.id;
+    const version = this.#versions.get(nameOf(ballot.group, stamp));
+    this.#disks.set(ballot.id, { ballot, version });
+    this.#checkSurvival(ballot.group);
+  }
+
+  sent(message: AgreementMessage): void {
+    if (message.kind === "takeOver") this.seen.add("a leader hands over");
+    if (message.kind === "part" && message.at > 0)
+      this.seen.add("a state arrives in several parts");
+    if (message.kind !== "vote" && message.kind !== "canvass") return;
+    const ballot = this.#disks.get(message.from)?.ballot;
+    const chosen = message.kind === "vote" ? message.to : message.from;
+    if (ballot?.term !== message.term || ballot.vote !== chosen)
+      this.broken ??= `a vote of term ${message.term} counts before it is synced`;
+  }
+
+  elected(n: number, group: Group, term: number): void {
+    const name = `term ${term} of group ${group.id}`;
+    if (this.#leaders.has(name))
+      this.broken ??= `n${this.#leaders.get(name)} and n${n} both lead ${name}`;
+    this.#leaders.set(name, n);
+    if (!isSettled(group)) this.seen.add("a leader is elected during a change of voters");
+  }
+
+  committed(group: number, stamp: Stamp, changes: readonly Change[], atMs: number): void {
+    const version = this.#versions.get(nameOf(group, stamp)) as Version;
+    const last = this.#committed.get(group);
+    if (last === undefined) {
+      const keys = changes.flatMap(({ table, value }) => (table === "key" ? (value ?? []) : []));
+      if (this.foundings.push({ group, atMs, keys }) > 1) this.seen.add("a group is recovered");
+    } else {
+      // A deposed leader may learn late that its round was committed.
+      if (includes(last, version)) return;
+      if (!includes(version, last))
+        this.broken ??= `${nameOf(group, stamp)} lacks the committed ${nameOf(group, last.stamp)}`;
+      this.#noteChange(last.group, version.group);
+    }
+    this.#committed.set(group, version);
+    this.#checkSurvival(group);
+  }
+
+  /** Even if all voters lost power now, none could be elected without the last committed round. */
+  #checkSurvival(group: number): void {
+    const last = this.#committed.get(group);
+    if (last === undefined) return;
+    const name = nameOf(group, last.stamp);
+    const hasLeft = (id: string) => (this.#disks.get(id)?.ballot.group ?? 0) > group;
+    const stateOf = (id: string): Version | undefined => {
+      const version = this.#disks.get(id)?.version;
+      return version?.group.id === group ? version : undefined;
+    };
+    if (isMost(last.group, (id) => !hasLeft(id) && !includes(stateOf(id), last)))
+      this.broken ??= `a majority has not synced the committed ${name}`;
+    for (const candidate of this.#disks.keys()) {
+      const own = stateOf(candidate);
+      if (own === undefined || includes(own, last)) continue;
+      const wouldVote = (id: string) =>
+        !hasLeft(id) && order((stateOf(id) ?? own).stamp, own.stamp) <= 0;
+      if (isMost(own.group, wouldVote))
+        this.broken ??= `${nameOf(group, own.stamp)} could be elected without the committed ${name}`;
+    }
+  }
+
+  #noteChange(before: Group, { voters, wanted, version }: Group): void {
+    if (before.version === version) return;
+    const sizes = `${before.voters.length} ${voters.length}`;
+    if (sizes === "1 2") this.seen.add("a group grows from one voter");
+    if (sizes === "5 4") this.seen.add("a group shrinks from five voters");
+    if (new Set(voters.map(({ address }) => address)).size < voters.length)
+      this.seen.add("a voter is replaced at its own address");
+    if (!isSettled(before) && JSON.stringify(before.wanted) !== JSON.stringify(wanted))
+      this.seen.add("the wanted voters change midway");
+  }
+}
+
+export const isSettled = ({ voters, wanted }: Group): boolean =>
+  voters.length === wanted.length && voters.every(({ id }) => wanted.some((one) => one.id === id));
