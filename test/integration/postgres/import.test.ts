@@ -179,6 +179,13 @@ describe("a dump of the schema alone", () => {
   });
 });
 
+test("a check counts an array's elements, whatever signs they have", async () => {
+  await node.import(node.text(dumpOf("CREATE TABLE public.counted (v text[], n integer, CHECK (cardinality(v) = n));")));
+  const odd = String.raw`ARRAY[',', '"', '\', '''', '*/', '/ *', '', NULL, E'a\nb', '{}']`;
+  await ours(`INSERT INTO counted (v, n) VALUES ('{}', 0), ('{{a,b},{c,d}}', 4), (NULL, 9), (${odd}, 10)`);
+  await expect(ours("INSERT INTO counted (v, n) VALUES ('{a}', 2)")).rejects.toThrow("check");
+});
+
 test("reads a long INSERT in the stated encoding, from the dump's only schema", async () => {
   const rows = Array.from({ length: 3000 }, (_, i) => `\t(${i}, '\xff),\n\r\n${"x".repeat(50)}')`);
   const dump = dumpOf(`SET client_encoding = 'WIN1251';

@@ -106,7 +106,12 @@ test("a unique violation has the key's values where the statement gives them", a
   ).toBe("Key (id)=(2) already exists.");
   expect(
     await detail("INSERT INTO seats VALUES (3, 'C', '2024-01-02'), (4, 'A', '2024-01-02')"),
-  ).toBe(unknown);
+  ).toBe(key);
+  await ask("BEGIN; INSERT INTO seats VALUES (7)");
+  expect(await detail("INSERT INTO seats SELECT generate_series(5, 9) RETURNING id")).toBe(
+    "Key (id)=(7) already exists.",
+  );
+  expect(await ask("COMMIT; SELECT max(id) FROM seats")).toBe("2");
   expect(
     await detail(
       `INSERT INTO seats VALUES (2, 'A', '2030-01-01') ON CONFLICT (id) DO UPDATE SET "Hall" = excluded."Hall"`,
@@ -155,3 +160,15 @@ test("what SQLite or RE2 cannot do is refused", () =>
     SELECT 'éa' ~ '\ya' => 0A000
     SELECT 'a' ~ '((a{255}){255}){255}' => 54000
     SELECT repeat('a', 1000000) ~ '.{200}b' => 54000`));
+
+test("an advisory lock's key can be a table", async () => {
+  const [a, b] = [await connect(), await connect()];
+  await a.ask("SELECT pg_advisory_lock('seats'::regclass::int, 1)");
+  const tryLock = (table: string) =>
+    b.ask(`SELECT pg_try_advisory_lock('${table}'::regclass::oid::integer, 1)`);
+  expect([await tryLock('public."seats"'), await tryLock("kv"), await tryLock("none")]).toEqual([
+    "false",
+    "true",
+    "42P01",
+  ]);
+});

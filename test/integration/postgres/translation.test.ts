@@ -42,6 +42,13 @@ describe("the same answer as PostgreSQL", () => {
     SELECT id, (stddev_samp(id * id) OVER (ORDER BY id ROWS 2 PRECEDING))::text FROM a
     SELECT x, x >= '1.0', rank() OVER (ORDER BY x) FROM jsonb_array_elements('[[], null, "", "a", "ab", -1.5, -1, 0, 1, 1.0, 9, 10, true, false, [null], [[]], [9], [1, 2], {}, {"b": 1}, {"aa": 0}, {"aa": 1, "c": 1}, {"b": 1, "d": 1}]') x
     SELECT jsonb_path_query_first(x, '$."a"'), jsonb_path_query_first(x, '$[0].a[1]'), jsonb_path_query_first(x, '$[*].a'), jsonb_path_query_first('{"a": 2}', '$.a')::int FROM jsonb_array_elements('[1, {"a": null}, [{}, {"a": 1}], [[{"a": 2}]], {"a": [3, {"b": 4}]}]') x
+    SELECT quarter, third, quarter > 2 FROM c WHERE id > 100
+    SELECT x::text[], x::text[] < '{a,b}', min(x::text[]) OVER (), max(x::text[]) OVER () FROM unnest(ARRAY['{}', '{a}', '{a,b}', '{"a b"}', '{a,NULL}', '{""}', '{ {a}, {"b"} }', '{{a,b}}', '[0:1]={a,b}', '[1:1]={z}', '{{"}",NULL},{é,"\\"}}', NULL]) x ORDER BY 1
+    SELECT x::float8[] FROM unnest(ARRAY['{10}', '{9,1}', '{-1.5}', '{-1}', '{0}', '{1e30}', '{Infinity}', '{{9},{0}}']) x ORDER BY 1
+    SELECT min(ip), max(ip), min(ns), max(tags), cardinality('{1.55}'::numeric(2, 1)[]) FROM c
+    UPDATE c SET tags = '{{a,b},{c,d}}', ns = '[0:0]={1}' RETURNING tags, ns
+    SELECT x, x::timetz(0), x::time, x = '07:30+00', max(x) OVER () FROM unnest('{09:30+02,07:30Z,08:00:00.5,00:00+15,23:00-03:30}'::timetz[]) x ORDER BY 1
+    SELECT timestamptz '2024-01-01 10:00+02'::timetz, time '10:00'::timetz
     SELECT 1 UNION SELECT 2 INTERSECT SELECT 3
     (SELECT id FROM a ORDER BY id LIMIT 2) UNION ALL (SELECT 2.5) UNION ALL SELECT NULL ORDER BY id DESC
     SELECT -2147483648, 2147483648, 0x1F, 1_000, 1e3, 0.12345678901234567::float8, E'a\n', $$?$$, ':a'

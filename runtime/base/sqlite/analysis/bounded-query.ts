@@ -11,6 +11,7 @@ const plain = new Set([
   "Add",
   "AddImm",
   "Affinity",
+  "BeginSubrtn",
   "BitAnd",
   "BitNot",
   "BitOr",
@@ -23,6 +24,7 @@ const plain = new Set([
   "DeferredSeek",
   "Divide",
   "Explain",
+  "IdxInsert",
   "IdxRowid",
   "Int64",
   "Integer",
@@ -33,12 +35,15 @@ const plain = new Set([
   "Not",
   "Null",
   "NullRow",
+  "OpenEphemeral",
   "OpenRead",
   "Real",
   "RealAffinity",
   "Remainder",
   "ReopenIdx",
   "ResultRow",
+  // Without Gosub, it has nowhere to return to.
+  "Return",
   "Rowid",
   "SCopy",
   "SeekHit",
@@ -101,6 +106,12 @@ export function lengthOf(program: Program): ProgramLength {
     next.push(following);
   }
   if (!hasCycle(next)) return "row";
+  // A temporary table holds an IN list, since a loop that filled it would be found. One loop over such a list is short.
+  const lists = new Set(
+    program.flatMap(({ opcode, p1 }) => (opcode === "OpenEphemeral" ? p1 : [])),
+  );
+  const overList = program.findIndex(({ opcode, p1 }) => opcode === "Next" && lists.has(p1));
+  if (overList >= 0) next[overList] = [overList + 1];
   const withoutRows = next.map((following, at) =>
     program[at]?.opcode === "ResultRow" ? [] : following,
   );

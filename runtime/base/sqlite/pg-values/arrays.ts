@@ -1,6 +1,7 @@
 /**
- * Arrays of one dimension. SQLite gets them as JSON arrays of the stored values, so that `json_each` reads them. Bytes
- * are hexadecimal strings there, and JSON documents are strings that hold their text.
+ * Arrays. A column has PostgreSQL's text. Within a statement they are JSON arrays of the stored values, so that `json_each`
+ * reads them; bytes are hexadecimal strings there, and documents are strings that hold their text. An array of another
+ * shape than one dimension from 1 stays text.
  */
 import { parseJson, stringOf } from "./json.ts";
 import { notSupported, PgError, quoted, trimmed } from "./pg-error.ts";
@@ -27,8 +28,7 @@ export function storedArray(elements: Elements): string {
 }
 
 export function elementsOf(array: Stored, element: ScalarName): Elements {
-  const given = textOf(array);
-  // A default, or a value written over HTTP, may have PostgreSQL's spelling.
+  const given = flat(array);
   const { items, text } = parseJson(
     given.startsWith("{") ? (arrayForm(element).parse(given) as string) : given,
   );
@@ -56,28 +56,75 @@ const malformed = (text: string): PgError =>
   new PgError("22P02", `malformed array literal: ${quoted(text)}`);
 
 export const oneDimensionOnly = (): PgError =>
-  notSupported("only arrays of one dimension that start at 1 are supported");
+  notSupported("only arrays of one dimension that start at 1 are supported in this place");
 
-const otherShape = /^(?:\{\s*\{|\[-?\d+:)/;
+export const hasOtherShape = (array: Stored): array is string =>
+  typeof array === "string" && /^\s*(?:\{\s*\{|\[-?\d+:)/.test(array);
 
-function splitArray(literal: string): (string | null)[] {
+export function flat(array: Stored): string {
+  if (hasOtherShape(array)) throw oneDimensionOnly();
+  return textOf(array);
+}
+
+/** The elements or subarrays, as they are written. */
+function splitArray(literal: string): string[] {
   const text = trimmed(literal);
-  if (otherShape.test(text)) throw oneDimensionOnly();
   if (!text.startsWith("{") || !text.endsWith("}")) throw malformed(literal);
   if (trimmed(text.slice(1, -1)) === "") return [];
-  const elements: (string | null)[] = [];
-  let [start, isQuoted] = [1, false];
+  const parts: string[] = [];
+  let [start, depth, isQuoted] = [1, 0, false];
   for (let at = 1; at < text.length; at++) {
     const sign = text[at];
     if (sign === "\\") at++;
     else if (sign === '"') isQuoted = !isQuoted;
-    else if (!isQuoted && (sign === "," || at === text.length - 1)) {
-      elements.push(unquote(text.slice(start, at), literal));
+    else if (isQuoted) continue;
+    else if (depth === 0 && (sign === "," || at === text.length - 1)) {
+      parts.push(text.slice(start, at));
       start = at + 1;
-    }
+    } else depth += Number(sign === "{") - Number(sign === "}");
   }
   if (start !== text.length) throw malformed(literal);
-  return elements;
+  return parts;
+}
+
+/** Reads the text of an array of any shape. */
+export function shapeOf(literal: string): {
+  items: (string | null)[];
+  lengths: number[];
+  starts: number[];
+} {
+  const [prefix = ""] = /^\s*(?:\[-?\d{1,9}:-?\d{1,9}\]){1,6}=/.exec(literal) ?? [];
+  const lengths: number[] = [];
+  let parts = [literal.slice(prefix.length)];
+  do {
+    const rows = parts.map(splitArray);
+    const length = rows[0]?.length ?? 0;
+    if (rows.some((row) => row.length !== length)) throw malformed(literal);
+    if (lengths.push(length) > 6)
+      throw new PgError("54000", "an array can have at most 6 dimensions");
+    parts = rows.flat();
+  } while (/^\s*\{/.test(parts[0] ?? ""));
+  const starts = lengths.map((_, i) => Number(prefix.match(/-?\d+(?=:)/g)?.[i] ?? 1));
+  if (prefix !== "" && prefix.trim() !== boundsText(starts, lengths)) throw malformed(literal);
+  return { items: parts.map((part) => unquote(part, literal)), lengths, starts };
+}
+
+const boundsText = (starts: readonly number[], lengths: readonly number[]): string =>
+  `${starts.map((start, i) => `[${start}:${start + (lengths[i] as number) - 1}]`).join("")}=`;
+
+/** The text of an array with each element converted. */
+export function mapArrayText(literal: string, convert: (item: string) => string): string {
+  const { items, lengths, starts } = shapeOf(literal);
+  if (items.length === 0) return "{}";
+  const [text] = lengths.reduceRight(
+    (parts, n) =>
+      Array.from(
+        { length: parts.length / n },
+        (_, i) => `{${parts.slice(i * n, i * n + n).join()}}`,
+      ),
+    items.map((item) => (item === null ? "NULL" : quote(convert(item)))),
+  );
+  return (starts.every((start) => start === 1) ? "" : boundsText(starts, lengths)) + text;
 }
 
 function unquote(spaced: string, literal: string): string | null {
@@ -94,13 +141,19 @@ const quote = (text: string): string =>
   /^(?:null)?$|[{}",\\ \t-\r]/i.test(text) ? `"${text.replace(/["\\]/g, "\\$&")}"` : text;
 
 export function arrayForm(element: ScalarName, style = usualStyle): TextForm {
-  const form = styledForm(element, style);
+  const [form, usual] = [styledForm(element, style), styledForm(element, usualStyle)];
   return {
-    parse: (text) =>
-      storedArray(splitArray(text).map((item) => (item === null ? null : form.parse(item)))),
+    parse(given) {
+      const text = hasOtherShape(given)
+        ? mapArrayText(given, (item) => usual.format(form.parse(item)))
+        : given;
+      if (hasOtherShape(text)) return text;
+      const items = splitArray(text).map((part) => unquote(part, text));
+      return storedArray(items.map((item) => (item === null ? null : form.parse(item))));
+    },
     format(array) {
-      // Release 0.3.0 stored any array as its text, which must stay readable.
-      if (typeof array === "string" && otherShape.test(array)) return array;
+      if (hasOtherShape(array))
+        return mapArrayText(array, (item) => form.format(usual.parse(item)));
       const texts = elementsOf(array, element).map((value) =>
         value === null ? "NULL" : quote(form.format(value)),
       );

@@ -1,8 +1,8 @@
 /** PostgreSQL's casts between stored values. SQLite's own CAST never fails, and knows only its storage classes. */
-import { arrayForm, elementsOf, storedArray } from "./arrays.ts";
-import { isInfinite, roundNumeric } from "./decimals.ts";
+import { arrayForm, elementsOf, hasOtherShape, shapeOf, storedArray } from "./arrays.ts";
+import { isInfinite, numericKey, roundNumeric } from "./decimals.ts";
 import { checkedLabel, enumOf, isEnum } from "./enums.ts";
-import { inetText, parseInet } from "./inet.ts";
+import { inetKey, inetText, parseInet } from "./inet.ts";
 import { parseJson } from "./json.ts";
 import { decimalOf, parseFloating, parseNumeric, roundEven, toNumeric } from "./numbers.ts";
 import { PgError, quoted } from "./pg-error.ts";
@@ -50,7 +50,7 @@ export function cast(value: Stored, from: string, to: string, style = usualStyle
   if (from === to && isInstant(to) && typeof value !== "object")
     return usualTimestamp(value).slice(0, to === "date" ? 10 : undefined);
   const [fromElement, toElement] = [elementOf(from), elementOf(to)];
-  if (fromElement !== null && toElement !== null) {
+  if (fromElement !== null && toElement !== null && !(from === to && hasOtherShape(value))) {
     const elements = elementsOf(value, fromElement);
     return storedArray(
       elements.map((v) => (v === null ? null : cast(v, fromElement, toElement, style))),
@@ -73,6 +73,23 @@ export function cast(value: Stored, from: string, to: string, style = usualStyle
     return to === "date" ? dateText(local) : timestampText(local);
   }
   return formOf(to, style).parse(formOf(from, style).format(value));
+}
+
+/** Text that sorts as the array does: by its elements, with NULL last, and then by its shape. */
+export function arrayOrder(array: Stored, type: string): string {
+  const element = elementOf(type) ?? "text";
+  const { items, lengths, starts } = shapeOf(formOf(type).format(array));
+  const keys = items.map((item) => {
+    if (item === null) return "2";
+    const value = textForms[element].parse(item);
+    const key = isNumber(element)
+      ? numericKey(numericOf(value))
+      : element === "inet"
+        ? inetKey(parseInet(item))
+        : value;
+    return `1${bytesOf(key).toString("hex")} `;
+  });
+  return `${keys.join("")}0${[lengths.length, ...lengths, ...starts].map((n) => 5e9 + n).join()}`;
 }
 
 /** Checks text, or an array of texts, against an enum or an array of it. */

@@ -5,8 +5,8 @@
 import { hash } from "node:crypto";
 import { OpError } from "../../../../core/crdt/op-values.ts";
 import { arithmetic, math } from "./arithmetic.ts";
-import { combineArrays, storedArray } from "./arrays.ts";
-import { cast, labelled, toJson } from "./casts.ts";
+import { combineArrays, flat, storedArray } from "./arrays.ts";
+import { arrayOrder, cast, labelled, toJson } from "./casts.ts";
 import { numericKey, Sum, spread } from "./decimals.ts";
 import { hostOf, inetKey, parseInet } from "./inet.ts";
 import { hashtext } from "./hashtext.ts";
@@ -48,7 +48,7 @@ import {
   truncateIn,
 } from "./time-arithmetic.ts";
 import { formatTime } from "./time-format.ts";
-import { dateText, day, second, timestampText } from "./times.ts";
+import { dateText, day, parseTime, second, timestampText } from "./times.ts";
 import { fromLocal, toLocal, utc, zoneAtOffset, zoneCalled } from "./time-zones.ts";
 import { spellingsOf, timeBounds, timeRanges } from "./spellings.ts";
 import { currentValueFunctions, sequenceError } from "../current-values.ts";
@@ -69,12 +69,16 @@ const strict = {
   pg_arith: (operator, type, a, b) => arithmetic(text(operator), text(type), a, b),
   pg_math: (name, type, x, places = 0n) => math(text(name), text(type), x, places),
   pg_fit: (value, type, size, scale = "") =>
-    fit(value, text(type), { size: int(size), scale: scale === "" ? null : int(scale) }),
+    fit(value, text(type), {
+      size: int(size),
+      scale: scale === "" || int(scale) < 0 ? null : int(scale),
+      keepsPadding: Number(scale) < 0,
+    }),
   pg_numeric_text: (value, scale) => withZeros(value, int(scale)),
-  /** One of SQLite's numbers, for an exact result. */
-  pg_number(value, mayRound) {
+  /** One of SQLite's numbers, for an exact result. Its fraction may be rounded if it has at most `wholeDigits` before it. */
+  pg_number(value, wholeDigits) {
     const text = textForms.numeric.format(value);
-    const isExact = !booleanOf(mayRound) || !/^-?\d{1,15}\./.test(text);
+    const isExact = (/^-?(\d+)\./.exec(text)?.[1]?.length ?? Infinity) > Number(wholeDigits);
     return parseNumeric(isExact ? text : String(Number(text)));
   },
   /** GREATEST or LEAST, with empty text for NULL. Of equal values the first counts. */
@@ -95,6 +99,11 @@ const strict = {
   pg_time_diff(a, b) {
     const micros = instantOf(a) - instantOf(b);
     return intervalText({ months: 0, days: Number(micros / day), micros: micros % day });
+  },
+  /** By the time in UTC, and then from east to west. */
+  pg_timetz_key(time) {
+    const { clock, offset } = parseTime(text(time), "time");
+    return String((clock - (offset ?? 0n) + 3n * day) * second - (offset ?? 0n) / second);
   },
   pg_date_add: (date, days) => dateText(instantOf(date) + integerOf(days) * day),
   pg_interval: (operator, a, b) =>
@@ -127,7 +136,7 @@ const strict = {
   pg_to_char: (time, format, zone = utc) => formatTime(instantOf(time), text(format), text(zone)),
   pg_spellings: (value, type, size) =>
     JSON.stringify(
-      spellingsOf(cast(value, text(type), text(type)) as string, text(type), Number(size)),
+      spellingsOf(text(cast(value, text(type), text(type)) as Stored), text(type), Number(size)),
     ),
   pg_time_bound: (time, form, side, days) =>
     timeBounds[form === "unix" || form === "julian" ? form : "text"](
@@ -157,6 +166,8 @@ const strict = {
   pg_rpad: (s, length, fill) => pad(text(s), int(length), text(fill), "right"),
   pg_repeat: (s, count) => repeat(text(s), int(count)),
   pg_arrays: (operator, a, b) => combineArrays(text(operator), a, b),
+  pg_flat: flat,
+  pg_array_key: (array, type) => arrayOrder(array, text(type)),
   pg_enum: (value, type) => labelled(value, text(type)),
   pg_host: (inet) => hostOf(parseInet(text(inet))),
   pg_inet_key: (inet) => inetKey(parseInet(text(inet))),

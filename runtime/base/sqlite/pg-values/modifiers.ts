@@ -1,6 +1,7 @@
 /** The sizes in `NUMERIC(10, 2)`, `VARCHAR(20)` and `TIMESTAMP(3)`, which SQLite ignores. */
 import { textToNumber } from "../../../../core/sql/sqlite-number.ts";
-import { elementsOf, storedArray } from "./arrays.ts";
+import { mapArrayText } from "./arrays.ts";
+import { formOf } from "./casts.ts";
 import { roundNumeric } from "./decimals.ts";
 import { decimalOf, numericText, parseNumeric, toNumeric } from "./numbers.ts";
 import { notSupported, PgError, quoted } from "./pg-error.ts";
@@ -12,9 +13,11 @@ export interface Modifier {
   readonly size: number;
   /** Null except for `NUMERIC`. */
   readonly scale: number | null;
+  /** A `character(n)` that is written with its full padding is stored so, as release 0.3.0 and its clients expect. */
+  readonly keepsPadding?: boolean;
 }
 
-/** Marks a column of text or JSON in which SQLite converts whatever looks like a number. */
+/** Marks a column of text or JSON in which SQLite converts whatever looks like a number, and an array without a size. */
 export const numericAffinity: Modifier = { size: -1, scale: null };
 
 /** @returns null if the type takes no such modifier */
@@ -27,17 +30,30 @@ export function modifierOf(type: string, size: number, scale = 0): Modifier | nu
     : null;
 }
 
+/** What follows the value and the type in a call of `pg_fit`. */
+export const fitArguments = ({ size, scale, keepsPadding }: Modifier): number[] =>
+  keepsPadding ? [size, -1] : scale === null ? [size] : [size, scale];
+
+/** PostgreSQL's `atttypmod`. */
+export function typmodOf(type: string, modifier: Modifier | null): number {
+  if (modifier === null || modifier.size < 0) return -1;
+  const { size, scale } = modifier;
+  return type.startsWith("time") ? size : 4 + (scale === null ? size : (size << 16) + scale);
+}
+
 /** The value that a column with this modifier stores. @throws PgError if it does not fit */
 export function fit(value: Stored, type: string, modifier: Modifier): Stored {
   const { size, scale } = modifier;
   if (type.endsWith("[]")) {
-    const fitted = (one: Stored | null) =>
-      one === null ? null : fit(one, type.slice(0, -2), modifier);
-    return storedArray(elementsOf(value, "text").map(fitted));
+    const [text, element] = [formOf(type).format(value), type.slice(0, -2)];
+    if (size === numericAffinity.size) return text;
+    return mapArrayText(text, (item) => formOf(element).format(fit(item, element, modifier)));
   }
   if (size === numericAffinity.size) return unconverted(textOf(value), type);
   if (scale !== null) return fitNumeric(value, size, scale);
   if (type === "time") return clockText(roundMicros(parseTime(textOf(value), "time").clock, size));
+  if (type === "timetz")
+    return textOf(value).replace(/^[\d:.]+/, (clock) => textOf(fit(clock, "time", modifier)));
   if (type.startsWith("timestamp")) {
     // PostgreSQL rounds a half away from the year 2000.
     const epoch = 10_957n * day;
@@ -45,7 +61,8 @@ export function fit(value: Stored, type: string, modifier: Modifier): Stored {
   }
   const text = textOf(value);
   const kept = left(text, size);
-  if (!/[^ ]/.test(text.slice(kept.length))) return type === "bpchar" ? unpadded(kept) : kept;
+  const trims = type === "bpchar" && !(modifier.keepsPadding && left(kept, size - 1) !== kept);
+  if (!/[^ ]/.test(text.slice(kept.length))) return trims ? unpadded(kept) : kept;
   const name = type === "bpchar" ? "character" : "character varying";
   throw new PgError("22001", `value too long for type ${name}(${size})`);
 }
@@ -58,6 +75,9 @@ function roundMicros(micros: bigint, places: number): bigint {
 function unconverted(text: string, type: string): string {
   const n = textToNumber(text);
   if (n === null || (textOf(n) === text && !text.includes("e"))) return text;
+  const [given, kept] = [decimalOf(text.trim()), decimalOf(textOf(n))];
+  if (type !== "text" && given?.digits === kept?.digits && given?.point === kept?.point)
+    return text;
   throw notSupported(
     `the column's declared type would store ${quoted(text)} as the number ${textOf(n)}`,
     `Declare the column ${type === "text" ? "" : `${type.toUpperCase()} `}TEXT.`,

@@ -1,5 +1,5 @@
 /** Where an index may have a value, given that other front ends store it as their clients spell it. */
-import { elementsOf } from "./arrays.ts";
+import { elementsOf, hasOtherShape } from "./arrays.ts";
 import { formOf } from "./casts.ts";
 import { textOf } from "./text-forms.ts";
 import {
@@ -111,10 +111,22 @@ export function spellingsOf(usual: string, type: string, size: number): (string 
   }
   if (type === "inet") return [usual, `${usual}/32`, `${usual}/128`, usual.toUpperCase()];
   if (type.endsWith("[]")) {
+    if (hasOtherShape(usual)) return [usual];
     const quoted = elementsOf(usual, "text").map((one) =>
       one === null ? "NULL" : `"${textOf(one).replace(/["\\]/g, "\\$&")}"`,
     );
     return [usual, formOf(type).format(usual), `{${quoted.join()}}`];
+  }
+  if (type === "bool") {
+    const words = Number(usual)
+      ? ["true", "t", "yes", "y", "on"]
+      : ["false", "f", "no", "n", "off"];
+    return [
+      Number(usual),
+      ...words,
+      ...words.map((word) => word.toUpperCase()),
+      Number(usual) ? "True" : "False",
+    ];
   }
   if (type === "uuid")
     return [usual, usual.replaceAll("-", ""), `{${usual}}`].flatMap((text) => [

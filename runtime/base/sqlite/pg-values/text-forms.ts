@@ -13,7 +13,7 @@ import {
   parseInteger,
   parseNumeric,
 } from "./numbers.ts";
-import { invalidInput, PgError, trimmed } from "./pg-error.ts";
+import { invalidInput, notSupported, PgError, trimmed } from "./pg-error.ts";
 import {
   clockText,
   dateText,
@@ -21,6 +21,7 @@ import {
   parseTime,
   storedInstant,
   timestampText,
+  zonedClockText,
   zonedText,
 } from "./times.ts";
 import { utc } from "./time-zones.ts";
@@ -126,6 +127,15 @@ const zoned = (zone: string): TextForm => ({
   parse: (text) => timestampText(parseInstant(text, "timestamp with time zone", zone)),
   format: (value) => zonedText(instantOf(value), zone),
 });
+/** @param zone in any but UTC, the offset of a time without one would depend on the date */
+const zonedClock = (zone: string): TextForm => ({
+  parse(text) {
+    if (text.includes("/") || (zone !== utc && parseTime(text, "time").offset === null))
+      throw notSupported("a time with time zone needs an offset", "Write it as in 09:30+02.");
+    return this.format(text);
+  },
+  format: (value) => zonedClockText(parseTime(textOf(value), "time")),
+});
 const plainText = normalized(textOf);
 
 export const textForms = {
@@ -151,6 +161,7 @@ export const textForms = {
     format: (value) => dateText(instantOf(value)),
   },
   time: normalized((value) => clockText(parseTime(textOf(value), "time").clock)),
+  timetz: zonedClock(utc),
   timestamp: {
     parse(text) {
       // PostgreSQL ignores the offset of a timestamp without time zone.
@@ -186,11 +197,12 @@ export const usualStyle: TimeStyle = { zone: utc, intervals: "postgres" };
 
 /** Whether the style changes the text of this type, which may be an array. */
 export const isStyled = (type: string, { zone, intervals }: TimeStyle): boolean =>
-  (zone !== utc && /^timestamptz\b/.test(type)) ||
+  (zone !== utc && /^time(?:stamp)?tz\b/.test(type)) ||
   (intervals === "iso_8601" && /^interval\b/.test(type));
 
 export function styledForm(type: ScalarName, style: TimeStyle): TextForm {
   if (!isStyled(type, style)) return textForms[type];
+  if (type === "timetz") return zonedClock(style.zone);
   if (type === "timestamptz") return zoned(style.zone);
   return {
     ...textForms.interval,

@@ -59,6 +59,14 @@ export function clockText(micros: bigint): string {
   return `${whole}.${String(fraction).padStart(6, "0").replace(/0+$/, "")}`;
 }
 
+export function zonedClockText({ clock, offset }: Omit<TimeParts, "midnight">): string {
+  const east = offset ?? 0n;
+  return (
+    clockText(clock) +
+    (east < 0n ? `-${clockText(-east)}` : `+${clockText(east)}`).replace(/(?::00)+$/, "")
+  );
+}
+
 const datePart = String.raw`(?<year>\d{4,6})[-/](?<month>\d\d?)[-/](?<date>\d\d?)`;
 const clockPart = String.raw`(?<h>\d\d?):(?<m>\d\d?)(?::(?<s>\d\d?)(?<fraction>\.\d*)?)?(?: ?(?<half>[ap])m(?![a-y]))?`;
 const zonePart = String.raw`(?: ?(?:(?<zone>z|[a-z]{3,4}|[a-z]{2,12}/[\w/+-]{1,40})|(?<sign>[+-])(?<zh>\d\d?)(?::(?<zm>\d\d)(?::(?<zs>\d\d))?)?|(?<sign4>[+-])(?<zh4>\d\d)(?<zm4>\d\d)))?`;

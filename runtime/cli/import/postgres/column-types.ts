@@ -37,14 +37,15 @@ const families: Readonly<Record<string, string>> = {
   timestamp: "timestamp timestamptz",
 };
 const ownFamilies =
-  "bool numeric float4 float8 bpchar bytea uuid date time interval json jsonb inet".split(" ");
+  "bool numeric float4 float8 bpchar bytea uuid date time timetz interval json jsonb inet".split(
+    " ",
+  );
 const declarations: Readonly<Record<string, string>> = {
   bool: "BOOLEAN",
   int2: "SMALLINT",
   int8: "BIGINT",
   oid: "BIGINT",
   name: "TEXT",
-  bpchar: "CHAR",
   bytea: "BLOB",
   json: "JSON TEXT",
   jsonb: "JSONB TEXT",

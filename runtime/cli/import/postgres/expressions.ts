@@ -276,7 +276,7 @@ const functions: readonly (readonly [call: RegExp, name?: string | null, family?
   [/^(?:char_|character_)?length\((?:text|bpchar|bytea)\)/, "length", "int"],
   [/^octet_length\((?:text|bytea)\)/, null, "int"],
   [/^(?:strpos|position)\(text, text\)/, "instr", "int"],
-  [/^(?:cardinality\(array|jsonb?_array_length\(jsonb?)\)/, "json_array_length", "int"],
+  [/^jsonb?_array_length\(jsonb?\)/, "json_array_length", "int"],
   [/^btrim\(text/, "trim"],
   [/^(?:[lr]trim|replace)\(text/],
   [/^(?:abs|floor|ceil)\((?:int|numeric|float8)\)/],
@@ -284,6 +284,19 @@ const functions: readonly (readonly [call: RegExp, name?: string | null, family?
   [/^jsonb?_build_array\(\)/, "json_array", "jsonb"],
   [/^sum\((?:int|float8)\)/],
 ];
+
+/** Counts an array's elements as JSON5, where comments hide the quoted ones. Each of those is counted twice at first. */
+function cardinality(array: string): string {
+  const replaced = (sql: string, [from = "", to = ""]: readonly string[]): string =>
+    `replace(${sql}, ${quoteText(from)}, ${quoteText(to)})`;
+  const plain = [["\\\\"], ['\\"'], ["'"], ["*"]].reduce(replaced, array);
+  const json = [
+    [",", "','"],
+    ['"', "'/*/,'"],
+  ].reduce(replaced, plain);
+  const quotes = `length(${plain}) - length(${replaced(plain, ['"'])})`;
+  return `((${array} <> '{}') * json_array_length(printf('[''%s'']', ${json})) - (${quotes}) / 2)`;
+}
 
 function call(scope: Scope, node: Pg.FuncCall): Term {
   const { funcname, args = [] } = only(node, "funcname args funcformat agg_star");
@@ -308,6 +321,7 @@ function call(scope: Scope, node: Pg.FuncCall): Term {
   // SQLite's fold only ASCII. An index with them refuses no row that PostgreSQL accepts; a check might.
   if (/^(?:lower|upper)\(text\)/.test(signature) && scope.place === "index")
     return { sql: `${name}(${first.sql})`, family: "text" };
+  if (signature === "cardinality(array)") return { sql: cardinality(first.sql), family: "int" };
   if (name === "count") return { sql: `count(${first.sql})`, family: "int" };
   if (name === "min" || name === "max") return oneOf(`${name}(${comparable(first, true)})`, terms);
   if (signature === "sum(numeric)" && scaleOf(first) <= 15)

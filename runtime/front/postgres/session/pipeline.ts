@@ -18,7 +18,7 @@ export interface Step {
   /** Gets a result for each of the statements. */
   readonly reply: (results: readonly StatementResult[]) => void | Promise<void>;
   /** Adds to the error of the step's statements what only the step knows. */
-  readonly detailed?: (error: unknown) => unknown;
+  readonly detailed?: (error: unknown, failed: Statement | undefined) => unknown;
   /** Called instead of `reply` if an earlier step fails: the client takes this step's message to be skipped. */
   readonly undo?: (() => void) | undefined;
 }
@@ -94,6 +94,7 @@ export class Pipeline {
     const timeoutMs = Math.min(this.#session.timeoutMs ?? Infinity, usualMs.transaction);
     const locks = [...new Set(steps.flatMap((step) => step.locks ?? []))];
     const isLast = commits && failure === null;
+    const isFirst = !transaction.hasStatements;
     let answered = 0;
     let isCommitted = false;
     // A BindComplete alone, of five bytes, is not worth a packet.
@@ -121,7 +122,12 @@ export class Pipeline {
         if (connection.isFull) await connection.drain();
         if (slice.isOver) await slice.next();
       }
-      if (cause !== null) throw steps[answered]?.detailed?.(cause) ?? cause;
+      if (cause !== null) {
+        // A failed commit has undone the statements before this one.
+        const failed =
+          !isLast || (isFirst && results.length === 0) ? statements[results.length] : undefined;
+        throw (await steps[answered]?.detailed?.(cause, failed)) ?? cause;
+      }
     } catch (error) {
       undo(steps.slice(answered));
       if (!isCommitted) throw error;

@@ -47,7 +47,7 @@ export async function runQuery(
         portal.open({ rows, columns, tag: verb === "SELECT" ? selected : () => tag });
         return send();
       },
-      detailed: (error) => withDuplicateKey(error, session, query, portal.values),
+      detailed: (error, failed) => withDuplicateKey(error, session, query, portal.values, failed),
     });
     return query.setsStyle ? pipeline.settle(false) : undefined;
   }

@@ -159,6 +159,13 @@ export class Transaction {
     return open.commit(statements, options).finally(() => (this.#open = null));
   }
 
+  /** Runs a statement, and undoes it. */
+  tryOut(statement: Statement, options: RunOptions): Promise<Ran> {
+    const open = this.#statements;
+    const position = open.savepoint();
+    return open.run([statement], options).finally(() => open.rollbackTo(position));
+  }
+
   /** Whether `commit` must be preceded by a last `run`. */
   get hasStatements(): boolean {
     return this.#open !== null;

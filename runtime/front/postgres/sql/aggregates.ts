@@ -29,7 +29,7 @@ export interface SortKey {
 }
 
 const sortKey = (value: Expr): string =>
-  value.exact ? `pg_numeric_key(${value.exact.sql})` : keyOf(value, "order");
+  value.exact ? `pg_numeric_key(${value.exact.sql})` : (value.sorted ?? keyOf(value, "order"));
 
 /** @param resolve finds the expression that an item of ORDER BY means */
 export function sortKeys(
@@ -117,9 +117,11 @@ const extreme: Aggregate = (_, apply, [value], name) => {
     const labels = quoteText(JSON.stringify(enumOf(type).labels));
     return { sql: `(${labels} ->> ${apply(name, keyOf(value as Expr, "order"))})`, type };
   }
-  if (/^(interval|bytea|inet)$/.test(type) || elementOf(type) !== null) {
-    throw unsupported(`${name}() of this type`);
+  if (type === "inet" || type === "timetz" || elementOf(type) !== null) {
+    const pair = apply(name, `hex(${keyOf(value as Expr, "order")}) || ' ' || ${sql}`);
+    return { sql: `substr(ltrim(${pair}, '0123456789ABCDEF'), 2)`, type };
   }
+  if (type === "interval" || type === "bytea") throw unsupported(`${name}() of this type`);
   if (![...numbers, ...times, ...texts, "time"].includes(type)) return null;
   return {
     sql: apply(name, sql),

@@ -13,6 +13,9 @@ export function arrayKey({ sql, type, stored }: Expr): string {
   return isNormal ? sql : `pg_cast(${sql}, '${type}', '${type}')`;
 }
 
+/** The array for SQLite's JSON functions. It fails if the array has several dimensions. */
+export const flat = ({ sql }: Expr): string => `pg_flat(${sql})`;
+
 /** An array of this one element. */
 function wrapped(context: Context, element: Expr, array: Expr): Expr {
   const { sql, type } =

@@ -1,7 +1,12 @@
 /** Conversions between types, by PostgreSQL's rules for when each is allowed. SQLite's own CAST never fails. */
 import type { TypeName } from "libpg-query";
 import { isEnum } from "../../../base/sqlite/pg-values/enums.ts";
-import { type Modifier, modifierOf } from "../../../base/sqlite/pg-values/modifiers.ts";
+import {
+  fitArguments,
+  type Modifier,
+  modifierOf,
+  typmodOf,
+} from "../../../base/sqlite/pg-values/modifiers.ts";
 import type { PgFunctionName } from "../../../base/sqlite/pg-values/functions.ts";
 import { PgError } from "../errors.ts";
 import { metered, styled, typeNamed as knownType, types as knownTypes } from "../types/types.ts";
@@ -37,7 +42,7 @@ function levelOf(from: Type, to: Type): number {
   if (family.includes(to)) {
     return family === texts || family.indexOf(from) < family.indexOf(to) ? implicit : assignment;
   }
-  if (from.startsWith("timestamp") && to === "time") return assignment;
+  if (/^(time\w+ time|time(stamptz)? timetz)$/.test(`${from} ${to}`)) return assignment;
   if (texts.includes(to) || (isJson(from) && isJson(to))) return assignment;
   if (family === texts || /^(int4 bool|bool int4)$/.test(`${from} ${to}`)) return explicit;
   return from === "jsonb" && (to === "bool" || numbers.includes(to)) ? explicit : never;
@@ -76,7 +81,8 @@ export function convert(context: Context, value: Expr, type: Type): Expr {
   }
   const scale = scaleOf(value);
   const style = context.styleFor(value.type, type);
-  if (style.length === 0 && isSameValue(value.type, type)) return { ...value, type, scale };
+  if (style.length === 0 && isSameValue(value.type, type))
+    return { ...value, type, scale, typmod: -1 };
   if (value.type === "bpchar" && texts.includes(type)) return { sql: withoutPadding(value), type };
   if (type === "numeric" && texts.includes(value.type))
     return context.numeric(context.call("pg_numeric_text", type, value, 0));
@@ -118,13 +124,15 @@ export function argumentOf(context: Context, place: string, value: Expr, type: T
   throw new PgError("42804", `argument of ${place} ${types}`);
 }
 
-function fitted(context: Context, value: Expr, { size, scale }: Modifier): Expr {
-  const sizes = scale === null ? [size] : [size, scale];
+function fitted(context: Context, value: Expr, modifier: Modifier): Expr {
   return {
-    ...context.call("pg_fit", value.type, value, value.type, ...sizes),
-    scale: scale ?? undefined,
+    ...context.call("pg_fit", value.type, value, value.type, ...fitArguments(modifier)),
+    scale: modifier.scale ?? undefined,
   };
 }
+
+/** A stored product may be rounded if it has no more digits before the point, and so keeps three after it. */
+const productDigits = 12;
 
 export function assigned(
   context: Context,
@@ -132,8 +140,12 @@ export function assigned(
   { name, type, modifier }: RelationColumn,
 ): Expr {
   if (levelOf(value.type, type) <= assignment) {
-    const converted = convert(context, value, type);
-    return modifier === null ? converted : fitted(context, converted, modifier);
+    const isCopy = type === "bpchar" && value.type === type && value.bare !== undefined;
+    const converted = isCopy ? { sql: value.bare, type } : convert(context, value, type);
+    if (modifier !== null) return fitted(context, converted, modifier);
+    return converted.multiplied && !converted.rounded
+      ? context.call("pg_number", type, converted, productDigits)
+      : converted;
   }
   const types = `is of type ${shown(type)} but expression is of type ${shown(value.type)}`;
   throw new PgError("42804", `column "${name}" ${types}`, {
@@ -186,13 +198,20 @@ export function cast(context: Context, value: Expr, name: TypeName): Expr {
   }
   const [size, scale = 0] = (name.typmods ?? []).map((node) => Number(constantText(node)));
   const converted = convert(context, value, type);
-  if (size === undefined || (type.startsWith("time") && size === 6)) return converted;
+  if (size === undefined) return { ...converted, typmod: -1 };
   const modifier = modifierOf(type, size, scale);
   if (modifier === null) throw unsupported(`this modifier of type ${shown(type)}`, "Leave it out.");
+  return { ...limited(context, converted, modifier), typmod: typmodOf(type, modifier) };
+}
+
+function limited(context: Context, converted: Expr, modifier: Modifier): Expr {
+  const [{ type }, { size }] = [converted, modifier];
+  if (type.startsWith("time") && size === 6) return converted;
   // A cast cuts text that an assignment would refuse.
   if (type === "varchar") return context.call("pg_left", type, converted, size);
   if (type === "bpchar") return { sql: `pg_rpad(${converted.sql}, ${size}, ' ')`, type };
-  return fitted(context, converted, modifier);
+  const value = fitted(context, converted, modifier);
+  return elementOf(type) === null ? value : context.call("pg_cast", type, value, type, type);
 }
 
 /** One form of a function or operator. */

@@ -4,6 +4,7 @@ import { quoteText } from "../../../../core/sql/quoting.ts";
 import { isEnum } from "../../../base/sqlite/pg-values/enums.ts";
 import { withArrays } from "../types/enums.ts";
 import { type PgType, types } from "../types/types.ts";
+import { advisoryFunctions } from "./locking.ts";
 import type { Relations } from "./relations.ts";
 import type { Query } from "./statement.ts";
 import { builtInName, unsupported, walk } from "./tree.ts";
@@ -23,7 +24,7 @@ export function isCatalogQuery(tree: Node, relations: Relations): boolean {
     else if (key === "funcname") {
       const name = builtInName(value as Node[]);
       calls ||= catalogFunctions.test(name);
-      writes ||= /^(next|curr|last|set)val$/.test(name);
+      writes ||= /^(next|curr|last|set)val$/.test(name) || advisoryFunctions.test(name);
     } else if (key === "typeName")
       calls ||= /^(reg|oid$)/.test(builtInName((value as TypeName).names));
     else writes ||= /^(Insert|Update|Delete|Merge)Stmt$|^intoClause$/.test(key);

@@ -132,7 +132,8 @@ export class Context {
     );
     if (type !== "numeric" || !/^pg_(arith|math|extract)$/.test(name)) return result;
     const rounds = /^'([/^]|sqrt|exp|ln|log10)'$/.test(args[0]?.sql ?? "");
-    return this.numeric(result, rounds || args.some(({ rounded }) => rounded));
+    const multiplied = args.some((arg) => arg.multiplied || arg.sql === "'*'");
+    return { ...this.numeric(result, rounds || args.some(({ rounded }) => rounded)), multiplied };
   }
 
   /** The form of a value that pg_ functions and results take: for a `numeric`, with all digits and trailing zeros. */
@@ -146,7 +147,7 @@ export class Context {
   numeric(exact: Expr, rounded = false): Expr {
     const number = this.#call("pg_number", "numeric", [
       exact,
-      this.constant("bool", Number(rounded)),
+      this.constant("int4", rounded ? 15 : 0),
     ]);
     return { ...number, exact, stored: exact.sql, rounded };
   }
@@ -162,6 +163,7 @@ export class Context {
         { sql, type },
         values.some(({ rounded }) => rounded),
       ),
+      multiplied: values.some(({ multiplied }) => multiplied),
       scale,
     };
   }

@@ -1,6 +1,8 @@
 /** Translates an expression and finds its type. Every operation is printed in parentheses. */
 import type { A_Const, A_Expr, Node } from "libpg-query";
 import { integerValue } from "../../../../core/crdt/value.ts";
+import { advisoryFunctions, advisoryKey } from "./locking.ts";
+import { flat } from "./arrays.ts";
 import { PgError } from "../errors.ts";
 import { aggregate, isAggregate } from "./aggregates.ts";
 import {
@@ -180,7 +182,7 @@ const kinds: { readonly [K in Kind]?: readonly [string, (node: Fields<K>, scope:
           throw unsupported("this subscript or field selection");
         const { uidx } = open(indirection[0], "A_Indices", "uidx");
         const index = argumentOf(scope.context, "a subscript", scope.expr(uidx), "int4").sql;
-        return elementValue(`iif(${index} > 0, ${array.sql} ->> (${index} - 1), NULL)`, type);
+        return elementValue(`iif(${index} > 0, ${flat(array)} ->> (${index} - 1), NULL)`, type);
       },
     ],
     CollateClause: [
@@ -200,7 +202,9 @@ const kinds: { readonly [K in Kind]?: readonly [string, (node: Fields<K>, scope:
         if (isAggregate(name)) return aggregate(scope, name, call);
         if (sequenceFunctions.test(name))
           return sequenceCall(scope, name, only(call, "funcname args funcformat"));
-        const args = (call.args ?? []).map((arg) => scope.expr(arg));
+        const args = (call.args ?? []).map((arg) =>
+          advisoryFunctions.test(name) ? advisoryKey(scope, arg) : scope.expr(arg),
+        );
         const result = scalarFunction(scope.context, name, args, call);
         only(call, "funcname args funcformat");
         return result;

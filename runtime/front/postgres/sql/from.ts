@@ -2,6 +2,9 @@
 import type { Alias, JoinExpr, Node, RangeFunction, RangeSubselect, RangeVar } from "libpg-query";
 import { foldCase } from "../../../../core/schema/parse-schema.ts";
 import { quoteName } from "../../../../core/sql/quoting.ts";
+import { typmodOf } from "../../../base/sqlite/pg-values/modifiers.ts";
+import { columnSql } from "./generated.ts";
+import { flat } from "./arrays.ts";
 import { PgError } from "../errors.ts";
 import { applyBest, commonType, convert, isImplicit, overload, settled, unified } from "./casts.ts";
 import type { Context } from "./context.ts";
@@ -140,7 +143,20 @@ export function columnsOf(relation: Relation, alias: string): RangeColumn[] {
     const indexed = isIndexed
       ? { table: quoteName(relation.name), name: quoteName(name) }
       : undefined;
-    const value = { ...valueOf(column, `${alias}.${quoteName(name)}`), indexed };
+    const sql = columnSql(relation, column, alias);
+    // Two spellings of a value would not tie.
+    const sortsAsStored =
+      column.type === "bool"
+        ? column.comparedAsStored
+        : column.type === "bpchar" &&
+          relation.uniqueKeys.some((key) => key.every((one) => one === column));
+    const typmod = typmodOf(column.type, column.modifier);
+    const value = {
+      ...valueOf(column, sql),
+      indexed,
+      typmod,
+      sorted: sortsAsStored ? sql : undefined,
+    };
     return { name, value, anyCase: true };
   });
 }
@@ -150,12 +166,14 @@ function valueOf(column: RelationColumn, sql: string): Expr {
   const scale = modifier?.scale ?? undefined;
   const spelled = comparedAsStored ? { sql, size: modifier?.size ?? 0 } : undefined;
   if (type === "inet" && spelled) return { sql, type, notNull, spelled };
+  if (/^(uuid|bool)$/.test(type) && spelled && !column.isInPredicate)
+    return { ...storedColumn(sql, type, notNull, type === "bool"), spelled };
   if (type === "bpchar" && modifier !== null)
     return {
       ...padded(sql, modifier.size),
       notNull,
       spelled,
-      [comparedAsStored ? "unpadded" : "bare"]: sql,
+      [comparedAsStored && !modifier.keepsPadding ? "unpadded" : "bare"]: sql,
     };
   if (type === "numeric" && column.computed) {
     // SQLite computes in binary, which gives 15 digits, and does not round to the scale.
@@ -202,14 +220,14 @@ export function derived(
     // OFFSET keeps SQLite from copying the expressions into the outer query, once for each use.
     sql: isVolatile(query) ? `SELECT * FROM (${query}) LIMIT -1 OFFSET 0` : query,
     columns: (alias) =>
-      values.map(({ type, notNull = false, stored, scale, exact, rounded }, i) => {
+      values.map(({ type, notNull = false, stored, scale, exact, rounded, typmod }, i) => {
         const sql = `${alias}.c${i}`;
         const value = exact
           ? { ...context.numeric({ sql, type }, rounded), notNull, scale }
           : stored === undefined
             ? { sql, type, notNull, scale }
             : storedColumn(sql, type, notNull, true);
-        return { name: (rows.columns[i] as Named).name, value };
+        return { name: (rows.columns[i] as Named).name, value: { ...value, typmod } };
       }),
   };
 }
@@ -397,12 +415,12 @@ function unnest(arrays: readonly Expr[], alias: string): Generated {
   }
   if (arrays.length === 1) {
     return {
-      sql: `json_each(${arrays[0]?.sql})`,
+      sql: `json_each(${flat(arrays[0] as Expr)})`,
       values: [elementValue(`${alias}.value`, types[0] as Type)],
     };
   }
   // Joining the arrays by position would take quadratic time.
-  const each = arrays.map(({ sql }, i) => `SELECT key, ${i} AS n, value FROM json_each(${sql})`);
+  const each = arrays.map((one, i) => `SELECT key, ${i} AS n, value FROM json_each(${flat(one)})`);
   const picks = arrays.map((_, i) => `max(value) FILTER (WHERE n = ${i}) AS c${i}`);
   const isLateral = arrays.some(({ sql }) => sql.includes('"#'));
   if (isLateral) throw unsupported("unnest() of several arrays from other tables");

@@ -5,7 +5,7 @@ import { PgError } from "../errors.ts";
 import { metered } from "../types/types.ts";
 import { types } from "../types/types.ts";
 import { applyBest, convert, type Overload, overload } from "./casts.ts";
-import { arrayFunction } from "./arrays.ts";
+import { arrayFunction, flat } from "./arrays.ts";
 import type { Context } from "./context.ts";
 import { buildArray, buildObject, jsonResult, toJson } from "./json.ts";
 import { advisoryCall, advisoryFunctions } from "./locking.ts";
@@ -268,7 +268,7 @@ function polymorphic(context: Context, name: string, args: readonly Expr[]): Exp
     return { sql: `substr(concat(${parts.join(", ")}), length(${sql}) + 1)`, type: "text" };
   }
   if (elementOf(first.type) === null) return null;
-  const length = `json_array_length(${first.sql})`;
+  const length = `json_array_length(${flat(first)})`;
   if (name === "cardinality" && args.length === 1) return { sql: length, type: "int4" };
   if (second === undefined || args.length > 2) return null;
   if (name !== "array_length") return arrayFunction(context, name, first, second);

@@ -1,14 +1,15 @@
 /** Translates what takes locks: FOR UPDATE and its relatives, UPDATE and DELETE, and the advisory lock functions. */
-import type { FuncCall, SelectStmt } from "libpg-query";
+import type { FuncCall, Node, SelectStmt } from "libpg-query";
 import { foldCase } from "../../../../core/schema/parse-schema.ts";
 import { quoteName, quoteText } from "../../../../core/sql/quoting.ts";
+import { hashtext } from "../../../base/sqlite/pg-values/hashtext.ts";
 import { unlimited } from "../../common/allowance.ts";
-import { applyBest } from "./casts.ts";
+import { applyBest, cast } from "./casts.ts";
 import type { Context } from "./context.ts";
 import type { Relation } from "./relations.ts";
 import type { Range, Rows, Scope } from "./scope.ts";
 import type { AdvisoryCall, Query } from "./statement.ts";
-import { as, open, unsupported } from "./tree.ts";
+import { as, builtInName, constantText, open, unsupported } from "./tree.ts";
 import type { Expr, Named } from "./typed.ts";
 
 /** See `pg-values/row-locking.ts`. */
@@ -131,6 +132,19 @@ export function chosenRows(
 
 export const advisoryFunctions =
   /^pg_((try_)?advisory_(xact_)?lock(_shared)?|advisory_unlock(_shared|_all)?)$/;
+
+/** An argument, which may be `'table'::regclass::int`. A table's number follows from its name, and so survives schema changes. */
+export function advisoryKey(scope: Scope, node: Node | undefined): Expr {
+  const { arg, typeName } = as(node, "TypeCast") ?? {};
+  if (typeName === undefined) return scope.expr(node);
+  const type = builtInName(typeName.names);
+  if (type === "oid") return advisoryKey(scope, arg);
+  if (/^int[48]$/.test(type)) return cast(scope.context, advisoryKey(scope, arg), typeName);
+  const text = type === "regclass" && arg && as(arg, "A_Const") && constantText(arg);
+  if (!text) return scope.expr(node);
+  const { name } = scope.context.rules.relation(text.replace(/^"?public"?\.|"/g, ""), "read");
+  return scope.context.constant("int4", hashtext(foldCase(name)) >>> 1);
+}
 
 /** The session makes the call before it binds the statement. @returns null if the arguments do not fit */
 export function advisoryCall(

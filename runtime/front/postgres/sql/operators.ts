@@ -1,6 +1,7 @@
 /** The operators, chosen by the types of their operands. */
 import { quoteText } from "../../../../core/sql/quoting.ts";
 import { enumOf, isEnum } from "../../../base/sqlite/pg-values/enums.ts";
+import { spellingsOf } from "../../../base/sqlite/pg-values/spellings.ts";
 import { PgError } from "../errors.ts";
 import { arrayKey, arrayOperator } from "./arrays.ts";
 import { applyBest, commonType, convert, type Overload, overload } from "./casts.ts";
@@ -11,6 +12,7 @@ import {
   elementOf,
   isInteger,
   isJson,
+  list,
   numbers,
   scaleOf,
   shown,
@@ -20,7 +22,7 @@ import {
   withoutPadding,
   amongSpellings,
 } from "./typed.ts";
-import { implied } from "./time-indexes.ts";
+import { implied, isRepeatable, within } from "./time-indexes.ts";
 
 export const comparisons = new Set(["=", "<>", "<", "<=", ">", ">="]);
 
@@ -42,6 +44,9 @@ export function keyOf(value: Expr, use: "equality" | "order"): string {
   const { sql, type } = value;
   if (type === "bpchar") return withoutPadding(value);
   if (use === "equality" && elementOf(type) !== null) return arrayKey(value);
+  if (/^(?!enum|json|interval|bpchar|timetz).*\]$/.test(type))
+    return `pg_array_key(${value.stored ?? sql}, '${type}')`;
+  if (use === "order" && type === "timetz") return `pg_timetz_key(${sql})`;
   if (use === "order" && type === "inet") return `pg_inet_key(${sql})`;
   if (use === "order" && isEnum(type)) {
     const ranks = enumOf(type).labels.map((label, i) => `WHEN ${quoteText(label)} THEN ${i}`);
@@ -92,9 +97,12 @@ export function comparable(context: Context, name: string, values: readonly Expr
   if (!isJoin) return converted.map(asShown);
   if (!/^(uuid|inet|bpchar)$/.test(type)) return converted;
   // SQLite can build an index for a join only on bare columns.
+  const isPadded = type === "bpchar" && converted.some((one) => one.unpadded === undefined);
   return converted.map((one, i) => ({
     ...one,
-    [type === "bpchar" ? "unpadded" : "sql"]: columns[i],
+    [type === "bpchar" ? "unpadded" : "sql"]: isPadded
+      ? `(${columns[i]} COLLATE RTRIM)`
+      : columns[i],
   }));
 }
 
@@ -116,10 +124,11 @@ export function compare(context: Context, name: string, left: Expr, right: Expr)
   const use = /^(=|<>|IS)/.test(name) ? "equality" : "order";
   const [column, other, key] = left.spelled ? [left, right, b] : [right, left, a];
   if (column.spelled && /^(=|<>)$/.test(name) && isConstant(other))
-    return amongSpellings(column, `VALUES (${keyOf(key, use)})`, name === "<>");
+    return lookUp(context, column, key, name === "<>");
   const tests = [`${keyOf(a, use)} ${name} ${keyOf(b, use)}`];
+  const flipped = name.replace(/[<>]/, (sign) => (sign === "<" ? ">" : "<"));
+  tests.push(...paddedRange(left, name, b), ...paddedRange(right, flipped, a));
   if (times.includes(a.type) && /^(=|[<>]=?)$/.test(name)) {
-    const flipped = name.replace(/[<>]/, (sign) => (sign === "<" ? ">" : "<"));
     for (const [before, after] of [
       implied(context, left, a, name, b),
       implied(context, right, b, flipped, a),
@@ -129,6 +138,35 @@ export function compare(context: Context, name: string, left: Expr, right: Expr)
     }
   }
   return { sql: `(${tests.join(" AND ")})`, type: "bool" };
+}
+
+/** Compares a `spelled` column with a constant. Without function calls, a look-up needs no reader process. */
+function lookUp(context: Context, column: Expr, key: Expr, isNegated: boolean): Expr {
+  const { known, type } = key;
+  // A literal that fills the column has one spelling, and a partial index may name it.
+  if (type === "bpchar" && /^'(\w+)'$/.exec(key.sql)?.[1]?.length === column.spelled?.size)
+    return { sql: `(${column.spelled?.sql} ${isNegated ? "<>" : "="} ${key.sql})`, type: "bool" };
+  if (known === undefined || !/^(uuid|bool)$/.test(type))
+    return amongSpellings(column, `VALUES (${keyOf(key, "equality")})`, isNegated);
+  const spellings = spellingsOf("0", type, 0).map((_, i) =>
+    context.bound(type, (execution) => {
+      const value = known(execution) as string | number | null;
+      return value === null ? null : (spellingsOf(String(value), type, 0)[i] ?? null);
+    }),
+  );
+  return {
+    sql: `(${column.spelled?.sql} ${isNegated ? "NOT IN" : "IN"} (${list(spellings)}))`,
+    type: "bool",
+  };
+}
+
+/** What a comparison implies for an index of `character(n)`, in which a value may have spaces after it. */
+function paddedRange({ spelled, type }: Expr, operator: string, { sql }: Expr): string[] {
+  if (spelled === undefined || type !== "bpchar" || !isRepeatable(sql)) return [];
+  const [low, high] = [`rtrim(${sql})`, `(rtrim(${sql}) || '!')`];
+  if (operator === "=") return [within(spelled.sql, low, high, 0.0001)];
+  if (/^>=?$/.test(operator)) return [`${spelled.sql} >= ${low}`];
+  return /^<=?$/.test(operator) ? [`${spelled.sql} < ${high}`] : [];
 }
 
 const timeAdd = (args: string, type: Type, sign: number): Overload => ({
@@ -300,7 +338,7 @@ export function binary(context: Context, name: string, left: Expr, right: Expr):
   else if (/^!?~\*?$/.test(name)) result = matching(context, name, left, right);
   else if (name === "&" || name === "|") result = bitwise(context, name, left, right);
   else throw unsupported(`operator ${shown(left.type)} ${name} ${shown(right.type)}`);
-  const partial = [left.type, right.type].find((type) => type === "time" || type === "inet");
+  const partial = [left.type, right.type].find((type) => /^(time(tz)?|inet)$/.test(type));
   if (result === null && partial) throw unsupported(`${name} on type ${partial}`);
   if (result === null) throw noOperator(name, left, right);
   return result;

@@ -1,4 +1,5 @@
 import { foldCase, parseSchema } from "../../../../core/schema/parse-schema.ts";
+import { isWord } from "../../../../core/sql/quoting.ts";
 import { tokenize } from "../../../../core/sql/sql-tokens.ts";
 import type { Db } from "../../../base/sqlite/db.ts";
 import type { Modifier } from "../../../base/sqlite/pg-values/modifiers.ts";
@@ -10,7 +11,7 @@ import { type Column, fullIndexesOf } from "../../../base/sqlite/table-info.ts";
 import { quoteName, quoteText } from "../../../../core/sql/quoting.ts";
 import { ownPrefix } from "../../../../core/schema/schema-source.ts";
 import { PgError } from "../errors.ts";
-import { constraintsOf, objectsOf } from "../constraints.ts";
+import { constraintsOf, type ForeignKey, objectsOf } from "../constraints.ts";
 import { convertedDefault } from "../types/declared-defaults.ts";
 import { enumAt, type EnumColumn, enumColumns, namesEnum } from "../types/enums.ts";
 import { modifierOfDeclared, type PgType, typeOfDeclared } from "../types/types.ts";
@@ -39,6 +40,10 @@ export interface RelationColumn {
   /** An index begins with it. */
   readonly isIndexed: boolean;
   readonly generated: boolean;
+  /** That of a generated column, in SQLite's SQL. */
+  readonly expression: string | undefined;
+  /** The WHERE of an index tests its value. SQLite uses that index only for the very same test. */
+  readonly isInPredicate: boolean;
   /** It is generated, or an expression in a view. */
   readonly computed: boolean;
   /** As SQLite's SQL. NULL makes the node generate a key. */
@@ -55,6 +60,8 @@ export interface Relation {
   readonly name: string;
   readonly columns: readonly RelationColumn[];
   readonly uniqueKeys: readonly (readonly RelationColumn[])[];
+  /** Each with the names of the parent's columns. */
+  readonly foreignKeys: readonly ForeignKey[];
   /** The tables that a view reads; null for a table. */
   readonly reads: readonly string[] | null;
 }
@@ -152,6 +159,31 @@ export class Relations {
     return new Set(tokens.flatMap((token) => ("name" in token ? [foldCase(token.name)] : [])));
   }
 
+  #namesInPredicates(table: string): Set<string> {
+    const texts = this.#copy.prepare<[string], string>(
+      "SELECT sql FROM pragma_index_list(?) JOIN sqlite_schema USING (name) WHERE partial",
+    );
+    const tokens = texts
+      .pluck()
+      .all(table)
+      .map(tokenize)
+      .flatMap((all) => all.slice(all.findIndex((token) => isWord(token, "WHERE"))));
+    const isNullTest = (i: number) =>
+      tokens.slice(i + 2, i + 4).some((token) => isWord(token, "NULL"));
+    return new Set(
+      tokens.flatMap((token, i) =>
+        token.kind === "name" && !isNullTest(i) ? foldCase(token.name) : [],
+      ),
+    );
+  }
+
+  #resolved(key: ForeignKey): ForeignKey[] {
+    const primary = knownColumns(this.#copy, key.parent).filter(({ pk }) => pk > 0);
+    const to =
+      key.to.length > 0 ? key.to : primary.sort((a, b) => a.pk - b.pk).map(({ name }) => name);
+    return to.length === key.columns.length ? [{ ...key, to }] : [];
+  }
+
   #describe({ name, type, sql }: Definition): Relation {
     const infos = knownColumns(this.#copy, name);
     const isView = type === "view";
@@ -165,6 +197,11 @@ export class Relations {
     const parsed =
       /\b(max|min)\b/i.test(sql) && !objectsOf([sql])[0]?.local ? parseSchema([sql]) : null;
     const policies = (parsed?.ok && parsed.tables[0]?.columns) || [];
+    const constraints = constraintsOf(objectsOf([sql]));
+    const foreignKeys = constraints.flatMap((one) =>
+      one.kind === "fkey" ? this.#resolved(one) : [],
+    );
+    const inPredicates = this.#namesInPredicates(name);
     const keys = infos.filter(({ pk }) => pk > 0);
     const serials = sequenceColumns(this.sequences, name);
     const columns = infos.map((info, i): RelationColumn => {
@@ -198,6 +235,10 @@ export class Relations {
         isAlways: serial?.identity === "ALWAYS",
         isIndexed: indexes.some((index) => index.columns[0] === info.name),
         generated: info.hidden > 1,
+        expression: constraints.flatMap((one) =>
+          one.kind === "generated" && one.columns[0] === info.name ? one.expression : [],
+        )[0],
+        isInPredicate: inPredicates.has(foldCase(info.name)),
         computed: info.hidden > 1 || isComputed(info),
         default: isRowid ? "NULL" : (next ?? converted ?? defaultOf(info.dflt_value)),
         convertsDefault: converted !== null,
@@ -209,9 +250,15 @@ export class Relations {
     const uniqueKeys = indexes
       .filter((index) => index.unique && !index.columns.includes(null))
       .map((index) => index.columns.flatMap((part) => columns.filter((one) => one.name === part)));
-    if (!isView) return { name, columns, uniqueKeys, reads: null };
+    if (!isView) return { name, columns, uniqueKeys, foreignKeys, reads: null };
     const found = this.#inspector.inspect(`SELECT * FROM ${quoteName(name)}`);
-    return { name, columns, uniqueKeys, reads: found.type === "statement" ? found.reads : ["*"] };
+    return {
+      name,
+      columns,
+      uniqueKeys,
+      foreignKeys,
+      reads: found.type === "statement" ? found.reads : ["*"],
+    };
   }
 }
 

@@ -1,5 +1,6 @@
 /** Expressions over several values: rows, lists, arrays and subqueries. */
 import type { Node, SubLink } from "libpg-query";
+import { flat } from "./arrays.ts";
 import { PgError } from "../errors.ts";
 import { commonType, convert, settled } from "./casts.ts";
 import type { Context } from "./context.ts";
@@ -124,7 +125,14 @@ export function among(scope: Scope, name: string, left: Node, items: readonly No
     return amongSpellings(tested[0], `VALUES ${values}`, name !== "=");
   if (name === "=" && isConstant && isTimeLookup(scope, rows))
     return bool(amongTimes(scope.context, tested[0] as Expr, `VALUES ${values}`));
-  return bool(`(${tuple(subject)} ${name === "=" ? "IN" : "NOT IN"} (${values}))`);
+  const lookups = tested.flatMap((column, i) =>
+    isConstant && name === "=" && column.spelled && column.spelled.sql !== subject[i]
+      ? ` AND ${amongSpellings(column, `VALUES (${candidates.map((row) => row[i]).join("), (")})`, false).sql}`
+      : [],
+  );
+  return bool(
+    `(${tuple(subject)} ${name === "=" ? "IN" : "NOT IN"} (${values})${lookups.join("")})`,
+  );
 }
 
 export function overArray(
@@ -144,7 +152,7 @@ export function overArray(
   if (type === null) throw new PgError("42809", "op ANY/ALL (array) requires array on right side");
   const alias = context.alias();
   // A NULL array gives NULL, as an array of one NULL does.
-  const from = `FROM json_each(coalesce(${array.sql}, '[null]')) AS ${alias}`;
+  const from = `FROM json_each(coalesce(${flat(array)}, '[null]')) AS ${alias}`;
   return quantified(scope, name, all, [left], isConstant, {
     columns: [{ name: "", value: elementValue(`${alias}.value`, type) }],
     print: (values) => `SELECT ${values.join()} AS c0 ${from}`,
@@ -170,9 +178,10 @@ function quantified(
     );
   }
   if (name === (all ? "<>" : "=")) {
-    const [a, b = []] = comparableRows(context, name, [left, right]);
-    if (isConstant && left.length === 1 && left[0]?.spelled)
-      return amongSpellings(left[0], rows.print(b), all);
+    const isLookup = isConstant && left.length === 1 && left[0]?.spelled;
+    // For "=", columns would be left as they are stored.
+    const [a, b = []] = comparableRows(context, isLookup ? "<>" : name, [left, right]);
+    if (isLookup) return amongSpellings(left[0] as Expr, rows.print(b), all);
     if (!all && isConstant && isTimeLookup(scope, [left, right]))
       return bool(amongTimes(context, left[0] as Expr, rows.print(b)));
     return bool(`(${tuple(a)} ${all ? "NOT IN" : "IN"} (${rows.print(b)}))`);

@@ -20,7 +20,12 @@ const boundOf = (context: Context, time: Expr, form: string, side: number, slack
   context.call("pg_time_bound", "text", time, form, side, slack).sql;
 
 /** Without statistics on values, SQLite expects a range to be too wide for its index to pay. */
-const within = (stored: string | undefined, low: string, high: string, share = 0.001): string =>
+export const within = (
+  stored: string | undefined,
+  low: string,
+  high: string,
+  share = 0.001,
+): string =>
   `(likelihood(${stored} >= ${low}, ${share}) AND likelihood(${stored} <= ${high}, ${share}))`;
 
 /**

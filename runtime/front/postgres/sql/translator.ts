@@ -236,6 +236,7 @@ function queryOf(tree: Node, context: Context): Query {
       columns?.map(({ name, value }) => ({
         name,
         type: styled(resultType(value), context.style),
+        typmod: value.typmod,
       })) ?? null,
     given: givenColumns(context),
     table,

@@ -31,15 +31,21 @@ export interface Expr {
   readonly exact?: Expr | undefined;
   /** It comes from a quotient or the like, which PostgreSQL rounds too. So `sql` rounds instead of failing. */
   readonly rounded?: boolean | undefined;
+  /** It comes from a product, whose fraction a column rounds if it must. */
+  readonly multiplied?: boolean;
+  /** That of the column or cast that it is. */
+  readonly typmod?: number | undefined;
+  /** The bare column, if it sorts as the values do and an index may have it. */
+  readonly sorted?: string | undefined;
   /** The number of a parameter whose type was open. */
   readonly parameter?: number;
   /** The bare column, if `sql` normalizes what it holds. */
   readonly stored?: string;
   /** A `character(n)` without its trailing spaces, where an index may have it. */
   readonly unpadded?: string;
-  /** A column of `character(n)` or `numeric(p, s)` that no index has. */
+  /** A column of `character(n)` that may be padded, or of `numeric(p, s)` that no index has. */
   readonly bare?: string;
-  /** An indexed column of `character(n)` or `inet`, which release 0.3.0 stored as its clients spelled it. */
+  /** An indexed column in which each common spelling of a value is looked up. */
   readonly spelled?: { readonly sql: string; readonly size: number } | undefined;
   /** The quoted names of the table and column, if an index begins with the column. */
   readonly indexed?: { readonly table: string; readonly name: string } | undefined;
@@ -94,7 +100,7 @@ export const shown = (type: Type): string => typeNamed(type)?.sqlName ?? type;
  * it is compared. Results need not be, since the codecs accept the same spellings.
  */
 export function storedColumn(sql: string, type: Type, notNull: boolean, untyped: boolean): Expr {
-  if (!untyped && !/^(date|time(stamp(tz)?)?|jsonb?|float4)$|\]$/.test(type))
+  if (!untyped && !/^(date|time(stamp)?(tz)?|jsonb?|float4)$|\]$/.test(type))
     return { sql, type, notNull };
   return { sql: normalized(sql, type), type, notNull, stored: sql };
 }

@@ -1,11 +1,11 @@
 /**
  * SQLite compares keys as they are spelled. So a key that a row already has is written in that row's spelling, and the
- * table's own constraint then reports the conflict or starts ON CONFLICT.
+ * table's own constraint then reports the conflict or starts ON CONFLICT. A foreign key takes its parent's spelling.
  */
 import { quoteName } from "../../../../core/sql/quoting.ts";
 import { holds } from "../../../engine/rights/authenticator.ts";
 import type { Context } from "./context.ts";
-import type { Relation, RelationColumn } from "./relations.ts";
+import { columnNamed, type Relation, type RelationColumn } from "./relations.ts";
 import { isVolatile } from "./typed.ts";
 
 type Key = readonly RelationColumn[];
@@ -44,7 +44,7 @@ function rowsWith(table: string, key: Key, written: Written): string {
       if (lists.length > 0)
         shortcuts.push(`(SELECT 1 FROM ${source} WHERE ${tests.join(" AND ")})`);
       lists.push(
-        `json_each(pg_spellings(${value}, '${column.type}', ${column.modifier?.size ?? 0})) AS "#s${i}"`,
+        `json_each(pg_spellings(${meaning(column, value)}, '${column.type}', ${column.modifier?.size ?? 0})) AS "#s${i}"`,
       );
       tests.push(`${stored} = "#s${i}".value`);
     }
@@ -52,10 +52,72 @@ function rowsWith(table: string, key: Key, written: Written): string {
   return `FROM ${[...lists, source].join(" CROSS JOIN ")} WHERE ${[...shortcuts, ...tests].join(" AND ")}`;
 }
 
-const firstOf = (column: RelationColumn, searches: readonly string[], value: string): string =>
-  searches.length === 0
-    ? value
-    : `coalesce(${searches.map((rows) => `(SELECT ${of(found, column)} ${rows})`).join(", ")}, ${value})`;
+/** Queries for the column's value as the rows that it refers to spell it. */
+function inParents(
+  { style }: Context,
+  relation: Relation,
+  column: RelationColumn,
+  written: Written,
+): string[] {
+  if (!hasSpellings(column) || column.type === "interval") return [];
+  return relation.foreignKeys.flatMap(({ columns, parent, to }) => {
+    const own = columns.map((name) => columnNamed(relation, name ?? ""));
+    const key = own.map((one, i) => ({ ...one, name: to[i] as string }));
+    const wanted = key[own.indexOf(column)];
+    if (wanted === undefined || (style.readable && !holds(style.readable, parent))) return [];
+    if (own.some((one) => one.generated || written(one) === undefined)) return [];
+    return valueIn(
+      wanted,
+      rowsWith(quoteName(parent), key, (one) => written(own[key.indexOf(one)] as RelationColumn)),
+    );
+  });
+}
+
+/** SQL whose values are equal if the column's are. */
+const meaning = ({ type }: RelationColumn, sql: string | undefined): string | undefined =>
+  type === "interval" ? `pg_interval_us(${sql})` : type === "bpchar" ? `rtrim(${sql})` : sql;
+
+const valueIn = (column: RelationColumn, rows: string): string =>
+  `(SELECT ${of(found, column)} ${rows})`;
+
+/** Queries for an inserted value as the table spells it, or another row of the statement. */
+function inKey(
+  table: string,
+  key: Key,
+  columns: Key,
+  column: RelationColumn,
+  written: Written,
+): string[] {
+  const stored = valueIn(column, rowsWith(table, key, written));
+  // Only these can be spelled in two ways within the statement.
+  if (column.type !== "interval" && !column.modifier?.keepsPadding) return [stored];
+  const given = key.filter((one) => columns.includes(one));
+  const meanings = (row: string, some: Key = given): string =>
+    some.map((one) => meaning(one, of(row, one))).join(", ");
+  const rows = `FROM ${newRows} AS ${found}`;
+  // SQLite computes the list of an IN once, so only a value that has another spelling costs a scan.
+  const ifAmong = (some: Key, source: string, search: string): string =>
+    `CASE WHEN (${meanings(newRow, some)}) IN (SELECT ${meanings(found, some)} ${source}) THEN ${search} END`;
+  const own = ifAmong(
+    given,
+    `${rows} GROUP BY ${meanings(found)} HAVING count(DISTINCT ${of(found, column)}) > 1`,
+    valueIn(column, `${rows} WHERE (${meanings(found)}) = (${meanings(newRow)})`),
+  );
+  if (column.type !== "interval") return [stored, own];
+  const where = (tests: readonly string[]): string =>
+    `FROM ${table} AS ${found} WHERE ${["1", ...tests].join(" AND ")}`;
+  const plain = given.filter((one) => !hasSpellings(one));
+  // An index narrows the search by the other columns' spellings, but not the list.
+  if (plain.length < given.length - 1) return [stored, own];
+  const near = plain.map(
+    (one) => `${of(found, one)} IN (SELECT ${of(newRows, one)} FROM ${newRows})`,
+  );
+  const exact = valueIn(column, where(key.map((one) => `${of(found, one)} = ${written(one)}`)));
+  return [exact, ifAmong([column], where(near), stored), own];
+}
+
+const firstOf = (searches: readonly string[], value: string): string =>
+  searches.length === 0 ? value : `coalesce(${searches.join(", ")}, ${value})`;
 
 /** The text to put before and after the VALUES or SELECT of an INSERT into these columns. */
 export function aroundInserted(
@@ -68,19 +130,13 @@ export function aroundInserted(
     columns.includes(column) ? of(newRow, column) : isConstant.exec(column.default)?.[0];
   const values = columns.map((column) => {
     const keys = keysWith(context, relation, column, written);
-    // Only intervals can be spelled in two ways within the statement.
-    const own = column.type === "interval" ? keys : [];
-    const searches = [
-      ...keys.map((key) => rowsWith(quoteName(relation.name), key, written)),
-      ...own.map((key) =>
-        rowsWith(
-          newRows,
-          key.filter((one) => columns.includes(one)),
-          written,
-        ),
-      ),
-    ];
-    return firstOf(column, searches, of(newRow, column));
+    const searches = keys.flatMap((key) =>
+      inKey(quoteName(relation.name), key, columns, column, written),
+    );
+    return firstOf(
+      [...searches, ...inParents(context, relation, column, written)],
+      of(newRow, column),
+    );
   });
   if (values.every((sql) => sql.startsWith(newRow))) return ["", ""];
   const names = columns.map(({ name }) => quoteName(name)).join(", ");
@@ -90,7 +146,7 @@ export function aroundInserted(
   ];
 }
 
-/** The values for UPDATE to assign to these columns. A row may change its own spelling. */
+/** The values for UPDATE to assign to these columns. A row may change its own spelling, except in a key that others may refer to. */
 export function respelled(
   context: Context,
   relation: Relation,
@@ -105,8 +161,15 @@ export function respelled(
   return columns.map((column, i) => {
     const searches = keysWith(context, relation, column, written).map((key) => {
       const [theirs, own] = [found, table].map((row) => key.map((one) => of(row, one)).join(", "));
-      return `${rowsWith(table, key, written)} AND (${theirs}) IS NOT (${own})`;
+      const keepsOwn = column.type === "bpchar" || column.type === "uuid";
+      return valueIn(
+        column,
+        rowsWith(table, key, written) + (keepsOwn ? "" : ` AND (${theirs}) IS NOT (${own})`),
+      );
     });
-    return firstOf(column, searches, values[i] as string);
+    return firstOf(
+      [...searches, ...inParents(context, relation, column, written)],
+      values[i] as string,
+    );
   });
 }

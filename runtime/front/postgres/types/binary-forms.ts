@@ -37,6 +37,7 @@ import {
   floorTo,
   parseTime,
   timestampText,
+  zonedClockText,
 } from "../../../base/sqlite/pg-values/times.ts";
 import { PgError } from "../errors.ts";
 
@@ -215,6 +216,20 @@ export const binaryForms: Readonly<Record<ScalarName, BinaryForm>> = {
       return clockText(bytes.readBigInt64BE());
     },
     (bytes, value) => bytes.writeBigInt64BE(parseTime(textOf(value), "time").clock),
+  ),
+  timetz: fixed(
+    12,
+    (bytes) =>
+      textForms.timetz.parse(
+        zonedClockText({
+          clock: bytes.readBigUInt64BE(),
+          offset: BigInt(bytes.readInt32BE(8) * -1e6),
+        }),
+      ),
+    (bytes, value) => {
+      const { clock, offset } = parseTime(textOf(value), "time");
+      bytes.writeInt32BE(Number(offset) / -1e6, bytes.writeBigInt64BE(clock));
+    },
   ),
   timestamp,
   timestamptz: timestamp,

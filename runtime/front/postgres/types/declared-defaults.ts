@@ -1,6 +1,6 @@
 /** SQLite stores a default as it is written: `'true'` as text, and `1.005` unrounded. PostgreSQL converts it. */
 import type { Db } from "../../../base/sqlite/db.ts";
-import type { Modifier } from "../../../base/sqlite/pg-values/modifiers.ts";
+import { fitArguments, type Modifier } from "../../../base/sqlite/pg-values/modifiers.ts";
 
 /**
  * @param sql the default, as SQLite's SQL
@@ -19,9 +19,10 @@ export function convertedDefault(
   if (sql === "NULL" || !mayDiffer.test(type)) return null;
   const cast = (value: string): string =>
     `pg_cast(${value}, '${isLiteral ? "text" : type}', '${type}')`;
-  const sizes = [modifier?.size, modifier?.scale].filter((size) => typeof size === "number");
   const converted = (value: string): string =>
-    modifier === null ? cast(value) : `pg_fit(${cast(value)}, '${type}', ${sizes.join(", ")})`;
+    modifier === null
+      ? cast(value)
+      : `pg_fit(${cast(value)}, '${type}', ${fitArguments(modifier).join(", ")})`;
   try {
     // One value stands for all that a random default gives.
     const sample = `WITH sample (v) AS MATERIALIZED (SELECT ${sql})`;

@@ -40,6 +40,7 @@ export interface PlainType {
 export interface PlainColumn {
   readonly name: string;
   readonly type: PlainType;
+  readonly typmod?: number | undefined;
 }
 
 export interface Column extends PlainColumn {
@@ -80,6 +81,7 @@ const scalars: Readonly<Record<ScalarName, [oid: number, arrayOid: number, sqlNa
   varchar: [1043, 1015, "character varying"],
   date: [1082, 1182],
   time: [1083, 1183, "time without time zone"],
+  timetz: [1266, 1270, "time with time zone"],
   timestamp: [1114, 1115, "timestamp without time zone"],
   timestamptz: [1184, 1185, "timestamp with time zone"],
   interval: [1186, 1187],
@@ -156,6 +158,7 @@ const declaredTypes: readonly (readonly [RegExp, ScalarName])[] = [
   [/\bTIMESTAMPTZ\b|\bTIMESTAMP WITH TIME ZONE\b/i, "timestamptz"],
   [/\b(?:TIMESTAMP|DATETIME)\b/i, "timestamp"],
   [/\bDATE\b/i, "date"],
+  [/\bTIMETZ\b|\bTIME WITH TIME ZONE\b/i, "timetz"],
   [/\bTIME\b/i, "time"],
   [/\bINTERVAL\b/i, "interval"],
   [/\bJSONB\b/i, "jsonb"],
@@ -190,7 +193,11 @@ export function modifierOfDeclared(declared: string): Modifier | null {
     return keepsText ? null : numericAffinity;
   }
   const [, size, scale = 0] = /\(\s*(\d+)\s*(?:,\s*(\d+)\s*)?\)/.exec(declared) ?? [];
-  return modifierOf(name, Number(size), Number(scale));
+  const modifier = modifierOf(name, Number(size), Number(scale));
+  if (modifier === null) return name.endsWith("[]") ? numericAffinity : null;
+  return name === "bpchar" && /^CHAR/i.test(declared)
+    ? { ...modifier, keepsPadding: true }
+    : modifier;
 }
 
 /** The type for reading values into a column that has this modifier. */
@@ -247,11 +254,14 @@ export function typeFrom({ style, ...plain }: PlainType): PgType {
   return modifier === undefined ? type : fitting(type, modifier);
 }
 
-export const plainColumn = ({ name, type }: Column): PlainColumn => ({
-  name,
+export const plainColumn = ({ type, ...rest }: Column): PlainColumn => ({
+  ...rest,
   type: plainType(type),
 });
-export const columnFrom = ({ name, type }: PlainColumn): Column => ({ name, type: typeFrom(type) });
+export const columnFrom = ({ type, ...rest }: PlainColumn): Column => ({
+  ...rest,
+  type: typeFrom(type),
+});
 
 function lengthOf(value: Value | readonly Value[]): number {
   if (typeof value === "string" || value instanceof Uint8Array) return value.length;

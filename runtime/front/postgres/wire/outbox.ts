@@ -16,6 +16,7 @@ export const plain = {
 export interface Field {
   readonly name: string;
   readonly type: { readonly oid: number; readonly length: number };
+  readonly typmod?: number | undefined;
 }
 
 /** A value in text or binary format; null is SQL's NULL. */
@@ -93,9 +94,9 @@ export class Outbox {
   rowDescription(fields: readonly Field[] | null, formats: readonly number[]): void {
     if (fields === null) return this.plain(plain.noData);
     this.#begin("T").#uint16(fields.length);
-    for (const [i, { name, type }] of fields.entries()) {
+    for (const [i, { name, type, typmod = -1 }] of fields.entries()) {
       this.#string(name).#int32(0).#uint16(0).#int32(type.oid);
-      this.#uint16(type.length & 0xffff).#int32(-1);
+      this.#uint16(type.length & 0xffff).#int32(typmod);
       this.#uint16(isBinary(formats, i) ? 1 : 0);
     }
     this.#end();

@@ -1,7 +1,9 @@
 /** Indexes and unique keys over values that other front ends stored in their own spellings. */
 import Database from "better-sqlite3";
-import { describe, expect, test } from "vitest";
+import { beforeEach, describe, expect, test } from "vitest";
 import { addPgFunctions } from "../../../../../../runtime/base/sqlite/pg-values/functions.ts";
+import { lengthOf } from "../../../../../../runtime/base/sqlite/analysis/bounded-query.ts";
+import { explain } from "../../../../../../runtime/base/sqlite/analysis/bytecode.ts";
 import { operator } from "../../../../../../runtime/engine/rights/authenticator.ts";
 import { bound } from "../../../../../../runtime/engine/service/query-rules.ts";
 import { insertOf } from "../../../../../../runtime/front/postgres/sql/copy.ts";
@@ -17,6 +19,9 @@ const statements = [
   "CREATE INDEX by_owner ON events (owner, seen)",
   `CREATE TABLE keyed (id INTEGER PRIMARY KEY, at TIMESTAMPTZ UNIQUE, d DATE UNIQUE, t TIME UNIQUE, u UUID UNIQUE,
     i INTERVAL UNIQUE, code CHAR(4) UNIQUE, ip INET UNIQUE, tags TEXT[] UNIQUE)`,
+  "CREATE TABLE uses (id INTEGER PRIMARY KEY, u UUID REFERENCES keyed (u), code CHAR(4) REFERENCES keyed (code), b BOOLEAN, kind CHAR(1), loose CHAR(4))",
+  "CREATE INDEX by_b ON uses (b)",
+  "CREATE UNIQUE INDEX one_admin ON uses (u) WHERE kind = 'A'",
   "CREATE TABLE readings (u UUID, at TIMESTAMP, kind TEXT DEFAULT 'a', PRIMARY KEY (u, at, kind))",
 ];
 const translator = await Translator.load(() => ({ statements, version: 1 }));
@@ -211,4 +216,80 @@ describe("what 0.3.0 stored as text", () => {
   test("stays readable as an array of two dimensions", () => {
     expect(types["text[]"].toText("{{a,b},{c,d}}")).toBe("{{a,b},{c,d}}");
   });
+});
+
+describe("an indexed column in another spelling", () => {
+  const uuid = "a0eebc99-9c0b-4ef8-bb6d-6bb9bd380a11";
+  beforeEach(() => {
+    db.exec(`BEGIN; DELETE FROM keyed; INSERT INTO keyed (id, u, code) VALUES (1, upper('${uuid}'), 'ab  ');
+      INSERT INTO uses (id, b, loose) VALUES (1, 'true', 'ab'), (2, 'False', NULL)`);
+    return () => db.exec("ROLLBACK");
+  });
+
+  test.each([
+    `keyed WHERE u = '${uuid}'`,
+    `keyed WHERE u = ANY('{${uuid}}')`,
+    "keyed WHERE code BETWEEN 'a' AND 'ab'",
+    "keyed WHERE (code, 1) IN (('ab', 1))",
+    "keyed WHERE code IN (SELECT loose FROM uses)",
+    "uses WHERE b = true AND b",
+    "uses WHERE b IN (true, NULL)",
+    "uses LEFT JOIN keyed k ON k.code = loose WHERE k.code || '.' = 'ab.' AND uses.id = 1",
+  ])("is found by its index: %s", (from) => {
+    expect(rows(`SELECT count(*) FROM ${from}`)).toEqual([[1]]);
+    expect(rows(`SELECT 1 FROM ${from}`, "EXPLAIN QUERY PLAN ").join()).toMatch(
+      /INDEX \w+ \((u|code|b)[=>]/,
+    );
+  });
+
+  test("is looked up without a reader process, unless lists multiply", () => {
+    const length = (sql: string, values: unknown = []) => lengthOf(explain(db, sql)(values));
+    const { sql, parameters } = (
+      translate(`SELECT id, u FROM keyed WHERE u = '${uuid}'`) as Query
+    ).bind([], session);
+    expect(length(sql, bound(parameters))).toBe("rows");
+    expect(length("SELECT 1 FROM events WHERE owner IN (1, 2, 3) AND seen IN (1, 2, 3)")).toBe(
+      "long",
+    );
+    expect(length("SELECT 1 FROM events WHERE id IN (SELECT id + 1 FROM uses)")).toBe("long");
+    expect(length("SELECT 1 FROM uses u CROSS JOIN events e WHERE e.id IN (u.id, 2, 3)")).toBe(
+      "long",
+    );
+  });
+
+  test("satisfies a foreign key", () => {
+    const stored = [[uuid.toUpperCase(), "ab  "]];
+    expect(
+      rows(
+        `INSERT INTO uses (u, code) VALUES ('${uuid}', 'ab') ON CONFLICT (u) WHERE kind = 'A' DO NOTHING RETURNING u, code`,
+      ),
+    ).toEqual(stored);
+    for (const table of ["uses", "keyed"])
+      expect(
+        rows(`UPDATE ${table} SET u = '${uuid}', code = 'ab' WHERE id = 1 RETURNING u, code`),
+      ).toEqual(stored);
+    expect(() => rows("INSERT INTO uses (code) VALUES ('zz') RETURNING id")).toThrow("FOREIGN KEY");
+    expect(() => rows("INSERT INTO keyed (code) VALUES ('z'), ('z   ') RETURNING id")).toThrow(
+      "UNIQUE",
+    );
+  });
+
+  test("costs an insert of unique intervals a few calls for each row", () => {
+    calls = 0;
+    for (const last of [500, 1000])
+      expect(
+        rows(
+          `INSERT INTO keyed (i) SELECT g * interval '1 minute' FROM generate_series(1, ${last}) g ON CONFLICT DO NOTHING RETURNING id`,
+        ),
+      ).toHaveLength(500);
+    expect(calls).toBeLessThan(20_000);
+  });
+});
+
+test("a result column has the modifier of its column or cast", () => {
+  const sql =
+    "SELECT code, code::text, 1::numeric(10, 2), now()::timestamp(3), tags FROM (SELECT * FROM keyed) k";
+  expect((translate(sql) as Query).columns?.map(({ typmod }) => typmod)).toEqual([
+    8, -1, 655_366, 3, -1,
+  ]);
 });

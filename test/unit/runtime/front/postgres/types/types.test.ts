@@ -85,7 +85,7 @@ describe("types", () => {
     ["numeric", "1e999999999999", "22003"],
     ["timestamptz", "infinity", "0A000"],
     ["date", "10000-01-01", "22008"],
-    ["int4[]", "{{1}}", "0A000"],
+    ["int4[]", "{{1},{2,3}}", "22P02"],
     ["jsonb", "1e100000", "22003"],
     ["jsonb", `${"[".repeat(5000)}${"]".repeat(5000)}`, "54001"],
   ])("a %s that cannot be stored exactly is refused (%#)", (name, text, code) => {
