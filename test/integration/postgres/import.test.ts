@@ -180,9 +180,15 @@ describe("a dump of the schema alone", () => {
 });
 
 test("a check counts an array's elements, whatever signs they have", async () => {
-  await node.import(node.text(dumpOf("CREATE TABLE public.counted (v text[], n integer, CHECK (cardinality(v) = n));")));
+  await node.import(
+    node.text(
+      dumpOf("CREATE TABLE public.counted (v text[], n integer, CHECK (cardinality(v) = n));"),
+    ),
+  );
   const odd = String.raw`ARRAY[',', '"', '\', '''', '*/', '/ *', '', NULL, E'a\nb', '{}']`;
-  await ours(`INSERT INTO counted (v, n) VALUES ('{}', 0), ('{{a,b},{c,d}}', 4), (NULL, 9), (${odd}, 10)`);
+  await ours(
+    `INSERT INTO counted (v, n) VALUES ('{}', 0), ('{{a,b},{c,d}}', 4), (NULL, 9), (${odd}, 10)`,
+  );
   await expect(ours("INSERT INTO counted (v, n) VALUES ('{a}', 2)")).rejects.toThrow("check");
 });
 

@@ -24,7 +24,6 @@ const plain = new Set([
   "DeferredSeek",
   "Divide",
   "Explain",
-  "IdxInsert",
   "IdxRowid",
   "Int64",
   "Integer",
@@ -122,6 +121,12 @@ export function lengthOf(program: Program): ProgramLength {
 function successors(program: Program, at: number): readonly number[] | null {
   const { opcode, p2 } = program[at] as Instruction;
   if (opcode === "Halt") return [];
+  // Only the constants of an IN list may be copied: stored values can be large.
+  if (opcode === "IdxInsert")
+    return program[at - 1]?.p2 === 1 &&
+      /^(Variable|Integer|String8)$/.test(program[at - 2]?.opcode ?? "")
+      ? [at + 1]
+      : null;
   // MustBeInt without a jump target raises an error instead of jumping.
   if (plain.has(opcode) || (opcode === "MustBeInt" && p2 === 0)) return [at + 1];
   if (p2 < 0 || p2 >= program.length) return null;

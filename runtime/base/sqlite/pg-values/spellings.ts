@@ -133,6 +133,8 @@ export function spellingsOf(usual: string, type: string, size: number): (string 
       text,
       text.toUpperCase(),
     ]);
+  if (type === "timetz")
+    return [usual, usual.replace(/\+00$/, ""), usual.replace(/:00(?=[+-])/, "")];
   if (type === "time") return secondsOf(usual).map((seconds) => usual.slice(0, 5) + seconds);
   const instant = storedInstant(usual);
   return [usual, ...inUtc(instant), ...(type === "date" ? [] : withOffsets(instant))];

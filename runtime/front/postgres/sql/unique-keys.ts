@@ -13,7 +13,7 @@ type Key = readonly RelationColumn[];
 type Written = (column: RelationColumn) => string | undefined;
 
 const hasSpellings = ({ type }: RelationColumn): boolean =>
-  /^(date|time(stamp(tz)?)?|uuid|interval|bpchar|inet)$|\]$/.test(type);
+  /^(date|time(stamp)?(tz)?|uuid|interval|bpchar|inet)$|\]$/.test(type);
 const of = (table: string, { name }: RelationColumn): string => `${table}.${quoteName(name)}`;
 const [found, newRows, newRow] = ['"#found"', '"#rows"', '"#row"'];
 
