@@ -3,6 +3,7 @@
  * kind. Unknown kinds are ignored, so that different releases can work together.
  */
 import type { ActorId } from "../base/ids.ts";
+import { type RangeMessage, readRangeMessage, writeRangeMessage } from "./range-messages.ts";
 import { Reader } from "./reader.ts";
 import { WireError } from "./wire-error.ts";
 import { Writer } from "./writer.ts";
@@ -45,6 +46,11 @@ export type HostMessage =
    * yours.
    */
   | { readonly kind: "schema"; readonly id: number; readonly statements: readonly string[] }
+  /**
+   * Travels as the tail of an `askSchema` with `rangesId`. A release without sequences answers that with its schema,
+   * which tells it from a silent node. That answer is decoded as a null `message`.
+   */
+  | { readonly kind: "ranges"; readonly id: number; readonly message: RangeMessage | null }
   /** Requests the peer's live queries that use any of these tables and views. */
   | { readonly kind: "askLive"; readonly id: number; readonly names: readonly string[] }
   | { readonly kind: "live"; readonly id: number; readonly queries: readonly LiveQuery[] }
@@ -68,12 +74,16 @@ const hostKinds = {
   askApplied: 1,
   applied: 2,
   askSchema: 5,
+  ranges: 5,
   schema: 6,
   askSnapshot: 7,
   snapshotPart: 8,
   askLive: 12,
   live: 13,
 } as const;
+
+/** Beyond the ids of real questions. */
+export const rangesId = 2 ** 48;
 
 const maxSnapshotPartBytes = 1024 * 1024;
 const digestBytes = 32;
@@ -105,6 +115,8 @@ export function encodeHost(message: HostMessage): Uint8Array {
   } else if (message.kind === "schema") {
     w.varint(message.statements.length);
     for (const statement of message.statements) w.string(statement);
+  } else if (message.kind === "ranges" && message.message !== null) {
+    writeRangeMessage(w, message.message);
   } else if (message.kind === "askLive") {
     const names = message.names.slice(0, maxNames);
     w.varint(names.length);
@@ -162,10 +174,15 @@ export function decodeHost(bytes: Uint8Array): HostMessage | null {
       if (r.remaining === 0) return { kind: "applied", id, past };
       return { kind: "applied", id, past, members: r.varint() };
     }
-    case hostKinds.askSchema:
-      return { kind: "askSchema", id: r.varint() };
+    case hostKinds.askSchema: {
+      const id = r.varint();
+      if (id !== rangesId) return { kind: "askSchema", id };
+      const message = readRangeMessage(r);
+      return message && { kind: "ranges", id, message };
+    }
     case hostKinds.schema: {
       const id = r.varint();
+      if (id === rangesId) return { kind: "ranges", id, message: null };
       const count = r.varint();
       if (count > maxStatements) throw new WireError("too many statements");
       const statements: string[] = [];

@@ -9,6 +9,7 @@ export const protocolRooms = [
   "crdt",
   "gossip",
   "node",
+  "sequence",
   "snapshot",
   "swim",
   "sync",

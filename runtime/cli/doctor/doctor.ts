@@ -15,7 +15,7 @@ import {
 } from "./checks.ts";
 import { checkBackups } from "./backup.ts";
 import { checkCatalog } from "./catalog.ts";
-import { checkClock, checkLoad, checkReady, checkSchemas } from "./node.ts";
+import { checkClock, checkLoad, checkReady, checkSchemas, checkSequences } from "./node.ts";
 import { checkMerges } from "./merges.ts";
 import { checkPeers } from "./peers.ts";
 import { type ExitCode, exitCodes } from "../common/exit-codes.ts";
@@ -69,6 +69,7 @@ async function* findingsOf(loaded: LoadedConfig, deep: boolean): AsyncGenerator<
   yield* await checkLoad(config);
   yield* checkSchemaFiles(config);
   yield* await checkSchemas(config);
+  yield* await checkSequences(config);
   yield* checkMerges(config);
   yield* checkCatalog(config);
 }

@@ -20,6 +20,7 @@ interface Health {
   readonly clock_off_seconds?: number;
   readonly shedding?: boolean;
   readonly schema_differing_peers?: number;
+  readonly counters?: Readonly<Record<string, number>>;
   readonly catalog_failure?: string;
   /** Why the request to a running node failed. */
   readonly unasked?: string;
@@ -63,6 +64,20 @@ export async function checkSchemas(config: NodeConfig): Promise<Finding[]> {
 export async function checkLoad(config: NodeConfig): Promise<Finding[]> {
   const { shedding } = await askNode(config, "/livez");
   return shedding === true ? [finding("load", "warning", sheddingMessage)] : [];
+}
+
+/** Returns no findings if no node is running, or its schema has no sequence. */
+export async function checkSequences(config: NodeConfig): Promise<Finding[]> {
+  const { counters = {} } = await askNode(config, "/v1/status");
+  const { sequence_reserve: left, sequence_reserve_low: low, sequence_voters_away: away } = counters;
+  if (left === undefined) return [];
+  const what = `numbers left on this node: ${left}`;
+  if (low === 0 && away === 0) return [finding("sequences", "ok", what)];
+  const why =
+    away === 0
+      ? "the node has not joined its cluster, or a sequence is near its maximum"
+      : `new ones may wait for members that are away: ${away}; start them, or run patina members forget`;
+  return [finding("sequences", left === 0 ? "problem" : "warning", `${what}; ${why}`)];
 }
 
 function notCompared(check: string, why: string): Finding {

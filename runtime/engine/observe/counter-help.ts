@@ -50,6 +50,9 @@ export const counterHelp: Readonly<Record<string, string>> = {
   db_free_bytes: "Unused space inside the database file.",
   db_tombstones: "Tombstones of deleted rows that are not purged yet.",
   db_held_versions: "Versions of canary tables that this node holds back.",
+  sequence_reserve: "The fewest numbers that any sequence has left on this node.",
+  sequence_reserve_low: "1 while this node asks other nodes for sequence numbers.",
+  sequence_voters_away: "Nodes that vote on new sequence numbers, and are not up.",
   db_scrub_damage: "Damaged or missing versions found by the last check of the log.",
   db_scrub_timestamp_seconds:
     "Time of the last check of the log for damage; 0: none since the start.",

@@ -45,6 +45,7 @@ import {
   type TransactionHost,
   type UsedTables,
 } from "./open-transaction.ts";
+import { waitForNumbers } from "../store/sequences/number-wait.ts";
 import { ParameterBinder } from "./parameter-binder.ts";
 import {
   type Access,
@@ -276,7 +277,7 @@ export class ClientService {
           limit: this.permissions.principalOf(caller).limit,
           schemaVersion,
         };
-        const result = await this.node.transact(asked);
+        const result = await this.#transactWithNumbers(asked);
         if (result.type === "committed") return result;
         const { code } = result.error;
         if (withdrawal.why !== null && code === "refused") throw withdrawal.why;
@@ -291,6 +292,16 @@ export class ClientService {
     } finally {
       this.#held.forget(held);
     }
+  }
+
+  async #transactWithNumbers(request: TransactRequest, tries = 0): Promise<TransactResult> {
+    const fromMs = performance.now();
+    const result = await this.node.transact(request);
+    const wait = waitForNumbers(result, tries, request.timeoutMs);
+    if (wait === null) return result;
+    await wait;
+    const timeoutMs = request.timeoutMs && request.timeoutMs - (performance.now() - fromMs);
+    return await this.#transactWithNumbers({ ...request, timeoutMs }, tries + 1);
   }
 
   /** @param writes receives the tables that the statement writes. @returns whether it only reads */

@@ -11,6 +11,7 @@ import { machineMs } from "../../base/process/clock.ts";
 import { TimeSlice } from "../../base/process/time-slice.ts";
 import type { ConcurrencyLimit } from "./concurrency-limit.ts";
 import { type HeldRights, withCurrentSchema } from "./held-rights.ts";
+import { waitForNumbers } from "../store/sequences/number-wait.ts";
 import { withoutHiddenValues } from "./hidden-values.ts";
 import {
   type NodeService,
@@ -86,6 +87,8 @@ interface Call {
   readonly options: RunOptions;
   readonly commits: boolean;
   readonly withdrawal: Withdrawal;
+  /** How often it has waited for sequence numbers. */
+  numberWaits?: number;
 }
 
 /** The statements of a call, up to the first that is refused. */
@@ -100,6 +103,8 @@ interface Batch {
 interface Retry {
   readonly by: readonly number[];
   readonly request: number;
+  /** Set if it waits for sequence numbers instead. */
+  readonly numbers?: Promise<void>;
 }
 
 export class OpenTransaction {
@@ -218,6 +223,7 @@ export class OpenTransaction {
       ).finally(() => running.leave());
       if ("results" in sent) return sent;
       fromMs ??= machineMs();
+      if (sent.numbers !== undefined) await sent.numbers;
       const owners = holders.ownersOf(sent.by, sent.request);
       if (owners.length === 0 || withdrawal.why !== null) continue;
       const withdrawn = new AbortController();
@@ -301,7 +307,12 @@ export class OpenTransaction {
     try {
       const result = await node.transact({ ...request, replay, limit });
       if (result.type === "committed") return { results: result.results, error: null };
-      return this.#rehearsed(call, { permitted, refusal }, replay, result);
+      const { numberWaits = 0 } = call;
+      const numbers = waitForNumbers(result, numberWaits, timeoutMs);
+      if (numbers === null) return this.#rehearsed(call, { permitted, refusal }, replay, result);
+      call.numberWaits = numberWaits + 1;
+      holders.released(this.#holder);
+      return { by: [], request: 0, numbers };
     } catch (error) {
       // The writer may have given it locks that did not enter the log.
       holders.released(this.#holder);

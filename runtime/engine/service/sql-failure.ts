@@ -1,6 +1,7 @@
 /** Maps the error of a failed statement to the error that its client gets. */
 import { OpError } from "../../../core/crdt/op-values.ts";
 import { classOfCode } from "../../base/sqlite/error-class.ts";
+import { shortageCodes } from "../store/sequences/number-pool.ts";
 import type { PlainError } from "./result.ts";
 
 const busyHint = "try again in a moment";
@@ -37,6 +38,7 @@ export function sqlFailure(error: {
   if (error.code === nothingChanged) return plain("nothing_changed", null);
   if (error.code === limitCodes.rate) return plain("overloaded", null);
   if (error.code === limitCodes.size) return { ...plain("refused", null), sqlite: "SQLITE_TOOBIG" };
+  if (sqlite === shortageCodes.awaited) return plain("overloaded", null);
   if (sqlite === "SQLITE_AUTH") return plain("refused", null);
   if (sqlite === "SQLITE_CORRUPT_VTAB") return plain("sql", searchHint);
   switch (classOfCode(sqlite)) {

@@ -7,6 +7,7 @@ import type { ActorId, NodeId } from "../../../core/base/ids.ts";
 import type { StoreRequest, StoreResponse } from "../../../core/node/event.ts";
 import type { Collection } from "../../../core/node/collection.ts";
 import type { ActorHoldings, Chunk, StoreSummary } from "../../../core/node/store.ts";
+import type { AllocatorInput, AllocatorOutput } from "../../../core/sequence/allocator.ts";
 import type { SocketKey } from "../../base/process/private-socket.ts";
 import type { Value } from "../../../core/crdt/value.ts";
 import type { CellOrigin } from "../store/merge/row-origins.ts";
@@ -81,6 +82,7 @@ export type StoreCommand =
   /** Starts accepting client transactions. Sent once the node knows of every committed version. */
   | { readonly type: "admit"; readonly clientSocket: SocketKey }
   | { readonly type: "protocol"; readonly request: StoreRequest }
+  | (AllocatorInput & { readonly type: "ranges" })
   | { readonly type: "saveEpoch"; readonly epoch: number }
   /** Confirms that no other node uses this author, and records the address at which peers reach this node. */
   | { readonly type: "settle"; readonly address: string }
@@ -156,6 +158,14 @@ export interface CommittedVersion {
   readonly summary: StoreSummary;
 }
 
+export interface SequenceReserve {
+  /** The fewest numbers that any sequence has left without the help of other nodes. */
+  readonly numbers: number;
+  readonly isLow: boolean;
+  /** The addresses of the roster that are not up. */
+  readonly away: readonly string[];
+}
+
 export interface StoreInfo {
   readonly bytes: number;
   readonly walBytes: number;
@@ -176,6 +186,7 @@ export interface StoreInfo {
   /** How the node's schema files differ from the cluster's schema, and which parts this node cannot apply. */
   readonly schemaTrouble: readonly string[];
   readonly canaries: readonly CanaryInfo[];
+  readonly reserve: SequenceReserve | null;
   /** The number of stored idempotency keys. */
   readonly answers: number;
   /** Wall-clock time of the last scan of the log for damage; 0 if none since startup. */
@@ -263,6 +274,9 @@ export type StoreAnswer =
     }
   /** Unsolicited: sent after client transactions have run, in the order of the work. */
   | { readonly type: "committed"; readonly versions: readonly CommittedVersion[] }
+  | (AllocatorOutput & { readonly type: "ranges" })
+  /** Unsolicited: asks for the command `ranges`. */
+  | { readonly type: "wantsRanges" }
   | { readonly type: "protocol"; readonly response: StoreResponse }
   | (SchemaNews & { readonly type: "migrated"; readonly changed: boolean })
   /** Unsolicited: the cluster's schema has changed and this node has followed. `left`: the parts it cannot apply. */

@@ -46,6 +46,9 @@ const ofSqlite: Readonly<Record<string, string>> = {
   SQLITE_MISMATCH: "42804",
   SQLITE_TOOBIG: "54000",
   SQLITE_RANGE: "08P01",
+  SQLITE_SEQUENCE_AWAITED: "53000",
+  SQLITE_SEQUENCE_TAKEN: "2200H",
+  SQLITE_SEQUENCE_EXHAUSTED: "2200H",
 };
 
 /** SQLite has one code for all of these. */

@@ -35,6 +35,7 @@ import {
   statementOf,
   withBindErrors,
 } from "./simulated-sql.ts";
+import { sharedSource } from "./shared-numbers.ts";
 import { SqliteStore } from "../../engine/store/sqlite-store.ts";
 import type { SqliteStoreOptions } from "../../engine/store/store-options.ts";
 import { VirtualFunctions } from "../../engine/store/virtual-functions.ts";
@@ -86,11 +87,14 @@ export function storesFrom(
   const directory = mkdtempSync(join(parent, "patina-"));
   const disks: SqliteDisk[] = [];
   let made = 0;
+  const granted = new IntervalSet();
   const clear = (): void => {
     for (const disk of disks.splice(0)) disk.dispose();
+    granted.clear();
   };
   const diskOf = (node: number): SqliteDisk => {
     const disk = new SqliteDisk(join(directory, `n${node}-${made++}`), options, images);
+    disk.granted = granted;
     disks.push(disk);
     return disk;
   };
@@ -270,6 +274,8 @@ function heldWhole({ actor, head, gaps, partial }: ActorHoldings): VersionRange[
 }
 
 export class SqliteDisk {
+  /** The sequence numbers that the disks of a run have taken. They share them out without messages. */
+  granted = new IntervalSet();
   readonly #base: string;
   readonly #options: SqliteDiskOptions;
   readonly #images: EmptyImages | undefined;
@@ -384,6 +390,7 @@ export class SqliteDisk {
       this.#exists || this.#images === undefined
         ? new DiskStore(options)
         : this.#images.create(options, (prepare) => new DiskStore(options, prepare));
+    store.engine.numbers.source = sharedSource(this.granted);
     store.safe = this.#safe;
     return store;
   }

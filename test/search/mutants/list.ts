@@ -6,6 +6,7 @@ import { mergeMutants } from "./list-merge.ts";
 import { regionMutants } from "./list-regions.ts";
 import { swimMutants } from "./list-swim.ts";
 import { schemaMutants } from "./list-schema.ts";
+import { sequenceMutants } from "./list-sequences.ts";
 import { tableMutants } from "./list-tables.ts";
 import { snapshotMutants, waitMutants } from "./list-waits.ts";
 import { clockMutants, wireMutants } from "./list-wire-clock.ts";
@@ -23,6 +24,7 @@ export const mutants: readonly Mutant[] = [
   ...gossipMutants,
   ...regionMutants,
   ...waitMutants,
+  ...sequenceMutants,
   ...snapshotMutants,
   ...catalogMutants,
   ...swimMutants,

@@ -171,6 +171,7 @@ export class NetNode {
     });
     this.#requests.start(this.#parts.host, this.#joining.watch);
     await this.#joining.start();
+    this.#requests.ranges.view = () => (this.#stopping ? null : (this.#joining?.view() ?? null));
     this.#upkeep.start();
   }
 
@@ -234,6 +235,7 @@ export class NetNode {
       ownHead: () => this.#parts.host?.ownHead ?? 0,
       regionalHead: () => this.#parts.host?.regionalHead ?? 0,
       committed: (chunks, summary) => this.#parts.host?.committed(chunks, summary),
+      wantsRanges: () => this.#requests.ranges.wake(),
       followed: (news) => this.#followed(news),
       log: (level, message, fields) => this.#reports.log(level, message, fields),
       ended: ({ why, code }) => this.#fail(why, code),
@@ -506,6 +508,7 @@ export class NetNode {
       case "member":
         this.#memberChanged(notice.about);
         this.#joining?.memberChanged();
+        this.#requests.ranges.membersChanged();
         if (this.#parts.host?.tracing === true) {
           const { about, state, incarnation: inc, epoch } = notice;
           this.#reports.trace({ k: "member", about, state, inc, epoch });
@@ -523,6 +526,7 @@ export class NetNode {
         break;
       case "forgotten":
         this.#rtts.delete(notice.about);
+        this.#requests.ranges.membersChanged();
         this.#reports.send({ type: "forgotten", addr: notice.about });
         break;
       case "left":

@@ -17,6 +17,7 @@ import type { WaitResult } from "../../../../core/wait/waits.ts";
 import { decodeHost, encodeHost } from "../../../../core/wire/host-messages.ts";
 import type { SnapshotExchange } from "./snapshots/exchange.ts";
 import { type LiveAnswers, PeerQuestions } from "./peers/peer-questions.ts";
+import { RangeRelay } from "./peers/range-relay.ts";
 import { LoopDelay } from "./monitoring/loop-delay.ts";
 import type { MigrateReply, NetStatus, PlanReply } from "../net-messages.ts";
 import { netStatus, totals } from "./net-status.ts";
@@ -56,6 +57,7 @@ export class NetRequests {
       this.#parts.reports.send({ type: "liveAsked", peer, id, names }),
   });
   snapshots: SnapshotExchange | null = null;
+  readonly ranges: RangeRelay;
   readonly #parts: NodeParts;
   /** @returns why the new certificates were refused; null if they are in use */
   readonly rotate: (tls: TransportTls) => Promise<string | null>;
@@ -66,6 +68,7 @@ export class NetRequests {
   constructor(parts: NodeParts, rotate: (tls: TransportTls) => Promise<string | null>) {
     this.#parts = parts;
     this.rotate = rotate;
+    this.ranges = new RangeRelay(parts);
   }
 
   start(host: ReplicaHost, join: JoinWatch): void {
@@ -113,6 +116,7 @@ export class NetRequests {
     }
     if (message === null || this.questions.heard(performance.now(), from, message)) return;
     if (this.snapshots?.heard(from, message) === true) return;
+    if (message.kind === "ranges") this.ranges.heard(from, message.message);
     if (message.kind === "applied" || message.kind === "askApplied")
       this.#waits?.heard(from, message);
   }
@@ -158,6 +162,11 @@ export class NetRequests {
         ...sealCounters(this.#parts.sealing),
         rejected_at_the_door_total: this.rejectedDoors,
         db_held_versions: info?.canaries.reduce((sum, { held }) => sum + held, 0) ?? 0,
+        ...(info?.reserve && {
+          sequence_reserve: info.reserve.numbers,
+          sequence_reserve_low: Number(info.reserve.isLow),
+          sequence_voters_away: info.reserve.away.length,
+        }),
         version_waits: this.#waits?.machine.forVersions ?? 0,
         peer_waits: this.#waits?.machine.forPeers ?? 0,
       },
@@ -204,7 +213,7 @@ export class NetRequests {
   }
 
   /** @returns the addresses of the absent members with this name or address; null if it names only one that is up */
-  forgetMember(wanted: string): readonly string[] | null {
+  async forgetMember(wanted: string): Promise<readonly string[] | null> {
     const { host, reports } = this.#parts;
     if (host === null) return [];
     const named = [...host.replica.membership.members(), ...host.absentMembers()].filter(
@@ -213,6 +222,10 @@ export class NetRequests {
     const absent = new Set(
       named.flatMap(({ state, address }) => (isReachable(state) ? [] : address)),
     );
+    // The roster of sequences outlasts the list of members.
+    if (named.length === 0 && (await this.#storeInfo())?.reserve?.away.includes(wanted) === true)
+      absent.add(wanted as Address);
+    this.ranges.membersChanged();
     for (const address of absent) {
       reports.log("info", "an operator has declared a member gone for good", { address });
       host.handle({ type: "retire", address });

@@ -100,12 +100,27 @@ export class NumberPool {
   save(): void {
     this.#advanced = 0;
     if (!this.isUnsaved) return;
-    this.#db.exec(
-      "CREATE TABLE IF NOT EXISTS patina_ranges (one INTEGER PRIMARY KEY, state TEXT NOT NULL)",
-    );
-    const state = JSON.stringify(this.ranges.toSave());
-    this.#db.prepare("REPLACE INTO patina_ranges VALUES (1, ?)").run(state);
-    if (!this.#db.inTransaction) this.ranges.isUnsaved = false;
+    const db = this.#db;
+    const isLazy = !db.inTransaction && db.pragma("synchronous", { simple: true }) === 1;
+    if (isLazy) db.pragma("synchronous = FULL");
+    try {
+      db.exec(
+        "CREATE TABLE IF NOT EXISTS patina_ranges (one INTEGER PRIMARY KEY, state TEXT NOT NULL)",
+      );
+      db.prepare("REPLACE INTO patina_ranges VALUES (1, ?)").run(
+        JSON.stringify(this.ranges.toSave()),
+      );
+    } finally {
+      if (isLazy) db.pragma("synchronous = NORMAL");
+    }
+    if (!db.inTransaction) this.ranges.isUnsaved = false;
+  }
+
+  /** Keeps the votes and the roster of the file that this one replaces. */
+  inherit({ ranges: former }: NumberPool): void {
+    this.ranges.grant(former.granted.ranges());
+    this.ranges.enrol(former.roster);
+    this.save();
   }
 }
 

@@ -29,7 +29,7 @@ export function changes(command: StoreCommand): boolean {
 export function afterBug(command: StoreCommand): "continue" | "restart" | "end" {
   if (["info", "check", "planSchema", "origins", "upkeep"].includes(command.type))
     return "continue";
-  return changes(command) ? "restart" : "end";
+  return changes(command) || command.type === "ranges" ? "restart" : "end";
 }
 
 /** Whether the command is safe to resend after a crash of the writer process, which may already have run it. */

@@ -40,6 +40,7 @@ export interface StoreClientOptions {
   committed(chunks: readonly Chunk[], summary: StoreSummary): void;
   /** Called when the cluster's schema has changed and this node has followed. */
   followed(news: Extract<StoreAnswer, { type: "followed" }>): void;
+  wantsRanges?(): void;
   log(level: "info" | "warn" | "error", message: string, fields?: object): void;
   ended(end: StoreEnd): void;
 }
@@ -232,6 +233,10 @@ export class StoreClient {
     }
     if (answer.type === "followed") {
       this.#options.followed(answer);
+      return;
+    }
+    if (answer.type === "wantsRanges") {
+      this.#options.wantsRanges?.();
       return;
     }
     const starting = this.#starting;

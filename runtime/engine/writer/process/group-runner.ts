@@ -5,6 +5,7 @@
 import { assert } from "../../../../core/base/assert.ts";
 import { OpError } from "../../../../core/crdt/op-values.ts";
 import { WriteLimits } from "./write-limits.ts";
+import { classOfCode } from "../../../base/sqlite/error-class.ts";
 import { machineMs } from "../../../base/process/clock.ts";
 import type { Parameters, Replay, Statement, StatementResult } from "../../service/node-service.ts";
 import { failedResult, type PlainResult, withoutSigns } from "../../service/result.ts";
@@ -139,6 +140,7 @@ export class GroupRunner {
     const outcomes = this.#withPositionsSaved(wallMs, ran);
     assert(outcomes.length === members.length, "each member of a group has one outcome");
     this.#withdrawn.delete(group);
+    this.#saveNumbers();
     const answer: GroupAnswer = { committed: [], results: [] };
     attempts.forEach((attempt, i) => {
       const outcome = outcomes[i] as MemberOutcome;
@@ -161,6 +163,18 @@ export class GroupRunner {
     if (saved.type === "committed") return outcomes;
     const error = new Error(`could not save the position of a sequence: ${saved.error}`);
     return outcomes.map((one) => (one.type === "committed" ? one : { type: "threw", error }));
+  }
+
+  /** A client may keep a number of a transaction that has not committed, so it must never be lent after a crash. */
+  #saveNumbers(): void {
+    const { numbers } = this.#store.engine;
+    if (numbers.isUnsaved) this.endRehearsal();
+    try {
+      numbers.save();
+    } catch (error) {
+      // What has committed must be answered, and has saved its own numbers. The next group tries again.
+      if (classOfCode((error as { code?: unknown }).code) === null) throw error;
+    }
   }
 
   #commit(wallMs: number, group: number, attempts: readonly Attempt[]): readonly MemberOutcome[] {

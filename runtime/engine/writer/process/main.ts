@@ -30,6 +30,7 @@ const pipe: ParentPipe<StoreCommand> = new ParentPipe((command) =>
     pipe.send(answer);
     const versions = server.carry();
     if (versions.length > 0) pipe.send({ type: "committed", versions });
+    if (server.wantsRanges) pipe.send({ type: "wantsRanges" } satisfies StoreAnswer);
     // `admit` can arrive twice: the parent may resend one that was meant for the previous process.
     if (command.type === "admit" && !isOpenToClients) admitClients(command.clientSocket);
     if (command.type === "close") pipe.flush(() => process.exit(0));
@@ -61,6 +62,7 @@ function admitClients(key: SocketKey): void {
         clients.send(answer);
         if (command.members.every(({ replay }) => replay?.commits === false)) return;
         pipe.send({ type: "committed", versions: committed } satisfies StoreAnswer);
+        if (server.wantsRanges) pipe.send({ type: "wantsRanges" } satisfies StoreAnswer);
       });
     },
     () => process.exit(1),

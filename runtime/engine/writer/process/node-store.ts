@@ -34,6 +34,7 @@ import type {
   SchemaUndoOptions,
 } from "../../service/node-service.ts";
 import { canariesOf, carryOut } from "./canaries.ts";
+import { ClusterNumbers } from "./cluster-numbers.ts";
 import { GroupRunner } from "./group-runner.ts";
 import { Maintenance, type ScrubTimes } from "./maintenance.ts";
 import type {
@@ -72,6 +73,7 @@ export class NodeStore {
   readonly sqlite: SqliteStore;
   readonly groups: GroupRunner;
   readonly maintenance: Maintenance;
+  readonly numbers: ClusterNumbers;
   readonly #outcomes: OutcomeTable;
   #schema: {
     readonly objects: readonly SchemaObject[];
@@ -91,6 +93,7 @@ export class NodeStore {
     keptMs = 24 * 3_600_000,
   ) {
     this.sqlite = new SqliteStore({ ...options, checksPolicies: true });
+    this.numbers = new ClusterNumbers(this.sqlite.engine.numbers);
     this.sqlite.schemaChanges.start(Date.now());
     this.#outcomes = new OutcomeTable(this.sqlite.engine.db, keptMs);
     this.groups = new GroupRunner(this.sqlite, this.#outcomes, begins);
@@ -117,6 +120,7 @@ export class NodeStore {
       failedVersions: failedVersions(this.sqlite.engine, maxFailedShown),
       schemaTrouble: this.schemaTrouble(),
       canaries: canariesOf(this.sqlite),
+      reserve: this.numbers.reserve,
       answers: this.#outcomes.answers,
       ...this.maintenance.scrubbed,
     };

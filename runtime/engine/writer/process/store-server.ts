@@ -111,6 +111,10 @@ export class StoreServer {
     }
   }
 
+  get wantsRanges(): boolean {
+    return this.#isAdmitted && this.#store?.sqlite.engine.numbers.mayBeLow === true;
+  }
+
   get kept(): KeptRehearsal | null {
     return this.#store?.groups.kept ?? null;
   }
@@ -172,6 +176,10 @@ export class StoreServer {
     switch (command.type) {
       case "protocol":
         return { type: "protocol", response: protocol(store, command.request) };
+      case "ranges":
+        // Until the author is settled, the file's numbers may be another node's.
+        if (!this.#isAdmitted) return { type: "done" };
+        return { type: "ranges", ...node.numbers.step(command) };
       case "saveEpoch":
         store.saveEpoch(command.epoch);
         return { type: "done" };

@@ -92,6 +92,7 @@ export function installSnapshot(
   const isDue = existsSync(backup) && hasRegionalTables(into);
   const isTaken = isDue && takeWaiting(backup, into);
   into.saveEpoch(from.epoch);
+  into.engine.numbers.inherit(from.engine.numbers);
   from.close();
   carryLocal(path, into.engine.db);
   into.close();

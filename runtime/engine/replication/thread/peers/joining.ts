@@ -1,5 +1,6 @@
 /** Joins the cluster: finds the seeds, remembers peers from earlier runs, and decides when the node is ready. */
 import type { Address } from "../../../../../core/base/ids.ts";
+import type { MemberView } from "../../../../../core/sequence/peers.ts";
 import { JoinWatch } from "../../../../../core/wait/join-watch.ts";
 import type { NetOptions } from "../../net-messages.ts";
 import { KnownPeers } from "./known-peers.ts";
@@ -97,6 +98,25 @@ export class Joining {
   memberChanged(): void {
     this.#known.changed();
     if (this.#timer !== null) this.#poll();
+  }
+
+  view(): MemberView {
+    const { self, host, net } = this.#options;
+    const { membership, retired } = host.replica;
+    const others = membership
+      .members()
+      .filter(({ address }) => address !== self && !retired.has(address));
+    const inState = (...states: string[]): Address[] =>
+      others.flatMap(({ state, address }) => (states.includes(state) ? address : []));
+    return {
+      self,
+      seeds: this.#watch.isEmpty ? 0 : net.gossip.bootstrap.filter((seed) => seed !== self).length,
+      hasJoined: this.#watch.isEmpty || (!membership.joining && membership.size > 1),
+      up: inState("alive", "suspect"),
+      down: [...inState("down"), ...this.watch.unmet(performance.now())],
+      left: inState("left"),
+      forgotten: retired.list().map(({ address }) => address),
+    };
   }
 
   unreached(to: Address, why: string, cause: Cause): void {

@@ -60,6 +60,11 @@ export class SeedWatch {
     await this.#resolve();
   }
 
+  /** Whether it is certain that the node has no seed but itself. */
+  get isEmpty(): boolean {
+    return this.#reported?.length === 0 && this.#failing.size === 0;
+  }
+
   stop(): void {
     this.#stopped = true;
     if (this.#timer !== null) clearTimeout(this.#timer);

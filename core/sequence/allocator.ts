@@ -1,0 +1,217 @@
+/** Keeps a node's reserve of numbers filled, and answers other nodes (`DESIGN.md`). */
+import type { Address } from "../base/ids.ts";
+import type { Interval } from "../base/interval-set.ts";
+import { type Rng, shuffle } from "../base/rng.ts";
+import type { RangeMessage } from "../wire/range-messages.ts";
+import { Claimant } from "./claimant.ts";
+import { answerMs, type Envelope, type MemberView, Peers } from "./peers.ts";
+import type { Need, Ranges } from "./ranges.ts";
+import { Voter } from "./voter.ts";
+
+export interface AllocatorInput {
+  readonly view: MemberView;
+  /** Null stands for the answer of a release without sequences. */
+  readonly heard: readonly (readonly [from: Address, message: RangeMessage | null])[];
+}
+
+export interface AllocatorOutput {
+  /** The host must first store the ranges, safe against a loss of power. */
+  readonly sends: readonly Envelope[];
+  /** When to call `step` again, unless something changes earlier. */
+  readonly delayMs: number | null;
+}
+
+/** A need that is met once the node owns `goal` numbers of its window. */
+type Want = Need & { readonly goal: number };
+
+const reserve = 32_768;
+/** So many peers must refuse before a claim: a new range spreads by halving, and takes some rounds to be found. */
+const maxAsked = 32;
+/** Refusals come faster than loans, which wait for a disk. This keeps a search from outrunning them. */
+const refusedMs = 20;
+/** The longest pause between searches, and the shortest between renewals of the witnesses. */
+const slowMs = 60_000;
+
+export class Allocator {
+  readonly peers: Peers;
+  readonly #voter: Voter;
+  readonly #claimant: Claimant;
+  /** Unanswered requests. Overflow policy: the oldest is dropped, and its answer becomes a gap. */
+  #asked: RangeMessage<"borrow">[] = [];
+  /** What statements have lacked, by the maximum of their sequence. */
+  readonly #lacking = new Map<number, Want>();
+  #search: Iterator<void> | null = null;
+  #nextMs = 0;
+  #pauseMs = answerMs;
+  #renewMs = Infinity;
+  #nowMs = 0;
+
+  constructor(ranges: Ranges, rng: Rng, view: MemberView) {
+    this.peers = new Peers(ranges, rng, view);
+    this.#voter = new Voter(this.peers);
+    this.#claimant = new Claimant(this.peers, this.#voter);
+  }
+
+  /** Such a node keeps no reserve: it may gain any free range when a statement needs it. */
+  get isAlone(): boolean {
+    return this.peers.hasJoined && this.peers.ranges.roster.size === 0;
+  }
+
+  /** The nodes that a claim waits for, as far as this one knows. */
+  get awaited(): Address[] {
+    const { away, leader, view } = this.peers;
+    if (away.length > 0) return away;
+    return leader === view.self ? this.#claimant.silent : [leader];
+  }
+
+  /** Call when a statement has found no number, and then call `step`. */
+  lacks({ from, max, count }: Need): void {
+    if (!this.#lacking.has(max) || this.#search === null) this.#restart();
+    const goal = this.peers.ranges.countOwned(from, max) + 1;
+    this.#lacking.set(max, { from, max, count: Math.max(count, this.#reserve(from, max)), goal });
+  }
+
+  /** @param windows the next number and the maximum of every sequence */
+  step(
+    nowMs: number,
+    { view, heard }: AllocatorInput,
+    windows: readonly Interval[],
+  ): AllocatorOutput {
+    this.#nowMs = nowMs;
+    if (this.#search === null && view.up.length > this.peers.view.up.length) this.#restart();
+    this.peers.see(view);
+    for (const [from, message] of heard) this.#receive(from, message);
+    for (const [max, want] of this.#lacking) if (this.#isMet(want)) this.#lacking.delete(max);
+    const wants = this.isAlone ? [] : [...this.#lacking.values(), ...this.low(windows)];
+    if (wants.length === 0) this.#restart();
+    else if (nowMs >= this.#nextMs) this.#searchOn(wants);
+    this.#renewWitnesses(windows.length > 0);
+    if (this.#claimant.advance(nowMs)) this.#restart();
+    const searchMs = wants.length > 0 ? this.#nextMs : Infinity;
+    const dueMs = Math.min(searchMs, this.#claimant.dueMs, this.#renewMs);
+    const delayMs = dueMs === Infinity ? null : Math.max(1, dueMs - nowMs);
+    return { sends: this.peers.outbox.splice(0), delayMs };
+  }
+
+  /** The windows whose reserve is too small. Of those with one maximum, the widest and the narrowest stand for all. */
+  low(windows: readonly Interval[]): Want[] {
+    return windows
+      .toSorted((a, b) => a[1] - b[1] || a[0] - b[0])
+      .filter(([, max], i, all) => all[i - 1]?.[1] !== max || all[i + 1]?.[1] !== max)
+      .map(([from, max]) => {
+        const count = this.#reserve(from, max);
+        return { from, max, count, goal: count };
+      })
+      .filter((want) => !this.#isMet(want));
+  }
+
+  #reserve(from: number, max: number): number {
+    const share = (max - from + 1) / (this.peers.ranges.roster.size + 1);
+    return Math.min(reserve, Math.ceil(share / 4));
+  }
+
+  #isMet({ from, max, goal }: Want): boolean {
+    return this.peers.ranges.countOwned(from, max) >= goal;
+  }
+
+  #restart(): void {
+    this.#search = null;
+    this.#nextMs = 0;
+    this.#pauseMs = answerMs;
+  }
+
+  #searchOn(wants: readonly Want[]): void {
+    this.#nextMs = this.#nowMs + answerMs;
+    this.#search ??= this.#requests(wants);
+    if (this.#search.next().done !== true) return;
+    this.#search = null;
+    this.#lacking.clear();
+    this.#nextMs = this.#nowMs + this.#pauseMs;
+    this.#pauseMs = Math.min(2 * this.#pauseMs, slowMs);
+  }
+
+  /** Sends one request at a time: for a whole reserve, then for a claim, then for whatever doubles the reserve. */
+  *#requests(wants: readonly Want[]): Generator<void> {
+    const { peers } = this;
+    for (const want of wants) {
+      const { leader, lenders, ranges } = peers;
+      shuffle(lenders, peers.rng);
+      const some = [...new Set([leader, ...lenders.slice(0, maxAsked)])];
+      for (const peer of some) yield* this.#borrow(peer, want, false);
+      if (ranges.free(want, 1) !== null) yield* this.#borrow(peers.leader, want, true);
+      const count = ranges.countOwned(want.from, want.max) + 1;
+      for (const peer of some) yield* this.#borrow(peer, { ...want, count }, false);
+    }
+  }
+
+  *#borrow(peer: Address, want: Want, mayClaim: boolean): Generator<void> {
+    if (this.#isMet(want)) return;
+    if (peer !== this.peers.view.self) {
+      const { from, max, count } = want;
+      const request = {
+        kind: "borrow",
+        id: this.peers.newId(),
+        from,
+        max,
+        count,
+        mayClaim,
+      } as const;
+      this.#asked = [...this.#asked.slice(-2 * maxAsked), request];
+      yield this.peers.send(peer, request);
+    } else if (mayClaim) yield this.#claimant.begin(this.#nowMs, want);
+  }
+
+  /** Claims are rare, so without this a fleet that replaces its nodes one by one would lose its witnesses. */
+  #renewWitnesses(hasSequences: boolean): void {
+    const { ranges, view, leader, away } = this.peers;
+    const isStale = away.length > 0 || ranges.witnesses.length !== ranges.roster.size + 1;
+    if (!hasSequences || !isStale || this.isAlone || leader !== view.self) this.#renewMs = Infinity;
+    else if (this.#renewMs > this.#nowMs)
+      this.#renewMs = Math.min(this.#renewMs, this.#nowMs + slowMs);
+    else {
+      this.#renewMs = this.#nowMs + slowMs;
+      this.#claimant.begin(this.#nowMs, null);
+    }
+  }
+
+  #receive(from: Address, message: RangeMessage | null): void {
+    const { peers } = this;
+    const { ranges } = peers;
+    if (message === null) {
+      if (!peers.older.has(from)) this.#restart();
+      peers.older.add(from);
+      this.#claimant.abstains(from);
+      return;
+    }
+    peers.older.delete(from);
+    peers.enrol([from, ...("roster" in message ? message.roster : [])]);
+    if ("granted" in message) ranges.grant(message.granted);
+    switch (message.kind) {
+      case "borrow": {
+        const lent = ranges.lend(message);
+        if (lent === null && message.mayClaim) this.#claimant.begin(this.#nowMs, message);
+        const answer = { ranges: lent === null ? [] : [lent], granted: ranges.granted.ranges() };
+        return peers.send(from, { kind: "lent", id: message.id, ...answer });
+      }
+      case "lent":
+        return this.#takeLoan(message);
+      case "claim":
+        if (peers.hasJoined) peers.send(from, this.#voter.vote(message));
+        return;
+      case "vote":
+        return this.#claimant.count(this.#nowMs, from, message);
+      case "won":
+        this.#voter.won(message);
+        return this.#restart();
+    }
+  }
+
+  #takeLoan({ id, ranges }: RangeMessage<"lent">): void {
+    const request = this.#asked.find((one) => one.id === id);
+    if (request === undefined) return;
+    this.#asked = this.#asked.filter((one) => one !== request);
+    for (const range of ranges) this.peers.ranges.gain(range);
+    if (ranges.length > 0) this.#restart();
+    else if (!request.mayClaim && this.#search !== null) this.#nextMs = this.#nowMs + refusedMs;
+  }
+}

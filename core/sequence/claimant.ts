@@ -1,0 +1,106 @@
+/** Claims a range that nobody owns: first polls the roster, which costs no numbers, and then asks for its votes. */
+import type { Address } from "../base/ids.ts";
+import type { RangeMessage } from "../wire/range-messages.ts";
+import { answerMs, type Peers } from "./peers.ts";
+import type { Need } from "./ranges.ts";
+import type { Voter } from "./voter.ts";
+
+export class Claimant {
+  readonly #peers: Peers;
+  readonly #voter: Voter;
+  /** Who has granted the claim with its present hash, and whether as a witness. */
+  readonly #votes = new Map<Address, boolean>();
+  /** Who was sent the roster since the claim was last repeated. */
+  readonly #told = new Set<Address>();
+  #claim: RangeMessage<"claim"> | null = null;
+  #need: Need | null = null;
+  /** When to repeat the claim; without one, the end of the back-off. */
+  #nextMs = 0;
+
+  constructor(peers: Peers, voter: Voter) {
+    this.#peers = peers;
+    this.#voter = voter;
+  }
+
+  get dueMs(): number {
+    return this.#claim === null ? Infinity : this.#nextMs;
+  }
+
+  get silent(): Address[] {
+    const claim = this.#claim;
+    if (claim === null) return [];
+    return this.#voter.electorate(claim.absent).voters.filter((one) => !this.#votes.has(one));
+  }
+
+  /** @param need null claims no numbers, and only renews the witnesses */
+  begin(nowMs: number, need: Need | null): void {
+    if (this.#claim !== null || nowMs < this.#nextMs || !this.#peers.hasJoined) return;
+    this.#need = need;
+    this.#propose(true, []);
+  }
+
+  #propose(isPoll: boolean, ranges: RangeMessage<"claim">["ranges"]): void {
+    const id = this.#peers.newId();
+    this.#claim = { kind: "claim", id, hash: -1, isPoll, ranges, absent: [], roster: [] };
+  }
+
+  count(nowMs: number, from: Address, vote: RangeMessage<"vote">): void {
+    const claim = this.#claim;
+    if (vote.id !== claim?.id) return;
+    if (vote.hash === claim.hash) {
+      if (vote.isGranted) this.#votes.set(from, vote.isWitness);
+      else if (vote.roster.length === 0) this.#giveUp(nowMs);
+    } else if (!this.#told.has(from)) {
+      this.#told.add(from);
+      this.#peers.send(from, { ...claim, roster: this.#voter.electorate(claim.absent).voters });
+    }
+  }
+
+  abstains(from: Address): void {
+    this.#votes.set(from, false);
+  }
+
+  /** @returns whether the claim was won */
+  advance(nowMs: number): boolean {
+    if (this.#claim === null) return false;
+    const { view, ranges, away: absent, leader } = this.#peers;
+    if (this.#claim.isPoll && (view.down.length > 0 || leader !== view.self))
+      return this.#giveUp(nowMs);
+    const { voters, hash } = this.#voter.electorate(absent);
+    if (hash !== this.#claim.hash) {
+      this.#claim = { ...this.#claim, hash, absent };
+      this.#votes.clear();
+      this.#nextMs = nowMs;
+      this.count(nowMs, view.self, this.#voter.vote(this.#claim));
+      return this.advance(nowMs);
+    }
+    const { silent } = this;
+    if (silent.length > 0) {
+      if (nowMs < this.#nextMs) return false;
+      for (const voter of silent) this.#peers.send(voter, this.#claim);
+      this.#told.clear();
+      this.#nextMs = nowMs + answerMs + voters.length * 5;
+      return false;
+    }
+    const witnesses = voters.filter((one) => this.#votes.get(one) === true);
+    if (absent.length > 0 && witnesses.length <= absent.length) return this.#giveUp(nowMs);
+    if (this.#claim.isPoll) {
+      const range = this.#need && ranges.free(this.#need, voters.length);
+      this.#propose(false, range === null ? [] : [range]);
+      return this.advance(nowMs);
+    }
+    const won = { kind: "won", id: this.#claim.id, hash } as const;
+    for (const range of this.#claim.ranges) ranges.gain(range);
+    this.#voter.won(won);
+    for (const lender of this.#peers.lenders) this.#peers.send(lender, won);
+    this.#claim = null;
+    this.#nextMs = nowMs;
+    return true;
+  }
+
+  #giveUp(nowMs: number): false {
+    this.#claim = null;
+    this.#nextMs = nowMs + this.#peers.rng.below(answerMs);
+    return false;
+  }
+}

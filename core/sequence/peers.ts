@@ -1,0 +1,82 @@
+/** The other nodes, as borrowing and claiming see them. */
+import type { Address } from "../base/ids.ts";
+import type { Rng } from "../base/rng.ts";
+import type { RangeMessage } from "../wire/range-messages.ts";
+import type { Ranges } from "./ranges.ts";
+
+/** What membership knows. The lists are disjoint, and lack `self`. */
+export interface MemberView {
+  readonly self: Address;
+  /** How many other nodes it was told to join through. */
+  readonly seeds: number;
+  /** Whether a seed has answered, or the node has none. */
+  readonly hasJoined: boolean;
+  readonly up: readonly Address[];
+  readonly down: readonly Address[];
+  readonly left: readonly Address[];
+  /** Declared gone for good by an operator. */
+  readonly forgotten: readonly Address[];
+}
+
+export type Envelope = readonly [peer: Address, message: RangeMessage];
+
+/** How long to wait for an answer before going on. A later one still counts. */
+export const answerMs = 500;
+
+export class Peers {
+  readonly ranges: Ranges;
+  readonly rng: Rng;
+  readonly outbox: Envelope[] = [];
+  /** Members of a release without sequences. They own nothing, and do not vote. */
+  readonly older = new Set<Address>();
+  view: MemberView;
+
+  constructor(ranges: Ranges, rng: Rng, view: MemberView) {
+    this.ranges = ranges;
+    this.rng = rng;
+    this.view = view;
+  }
+
+  see(view: MemberView): void {
+    this.view = view;
+    this.enrol([...view.up, ...view.down, ...view.left]);
+    this.ranges.strike([view.self, ...view.forgotten]);
+  }
+
+  enrol(addresses: readonly Address[]): void {
+    const { self, forgotten } = this.view;
+    this.ranges.enrol(addresses.filter((one) => one !== self && !forgotten.includes(one)));
+  }
+
+  /** Whether the roster leads to the cluster. */
+  get hasJoined(): boolean {
+    const { witnesses, granted, roster } = this.ranges;
+    // New nodes that share a list of seeds may first meet in separate groups.
+    const isFounded = !granted.isEmpty || 2 * roster.size >= this.view.seeds;
+    return witnesses.length > 0 || (this.view.hasJoined && isFounded);
+  }
+
+  get lenders(): Address[] {
+    return this.view.up.filter((one) => !this.older.has(one));
+  }
+
+  /** Only the leader claims, because a contested range is lost. Two leaders are still safe. */
+  get leader(): Address {
+    return this.lenders.reduce((a, b) => (a < b ? a : b), this.view.self);
+  }
+
+  /** The addresses of the roster that are not up. */
+  get away(): Address[] {
+    const up = new Set(this.view.up);
+    return [...this.ranges.roster].filter((one) => !up.has(one)).sort();
+  }
+
+  /** Random, so that an answer to an earlier process matches nothing. */
+  newId(): number {
+    return this.rng.uint32() * 2 ** 20 + this.rng.below(2 ** 20);
+  }
+
+  send(to: Address, message: RangeMessage): void {
+    this.outbox.push([to, message]);
+  }
+}

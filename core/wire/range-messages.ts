@@ -1,0 +1,93 @@
+/** The messages by which nodes share out the numbers of sequences (`core/sequence`). An answer repeats the `id`. */
+import type { Address } from "../base/ids.ts";
+import type { Interval } from "../base/interval-set.ts";
+import { maxAddressBytes } from "./limits.ts";
+import type { Reader } from "./reader.ts";
+import { WireError } from "./wire-error.ts";
+import type { Writer } from "./writer.ts";
+
+const fieldsOf = {
+  /** Asks for at least `count` numbers. `mayClaim` tells the leader to claim some if it has too few. */
+  borrow: { id: "number", from: "number", max: "number", count: "number", mayClaim: "flag" },
+  lent: { id: "number", ranges: "ranges", granted: "ranges" },
+  /** `hash` covers the voters and the `absent`. `roster` is empty unless hashes have differed. */
+  claim: {
+    id: "number",
+    hash: "number",
+    isPoll: "flag",
+    ranges: "ranges",
+    absent: "addresses",
+    roster: "addresses",
+  },
+  vote: {
+    id: "number",
+    hash: "number",
+    isGranted: "flag",
+    isWitness: "flag",
+    granted: "ranges",
+    roster: "addresses",
+  },
+  won: { id: "number", hash: "number" },
+} as const;
+
+interface Types {
+  number: number;
+  flag: boolean;
+  ranges: readonly Interval[];
+  addresses: readonly Address[];
+}
+
+type Fields = typeof fieldsOf;
+export type RangeMessage<Kind extends keyof Fields = keyof Fields> = {
+  [K in Kind]: { readonly kind: K } & {
+    readonly [F in keyof Fields[K]]: Types[Fields[K][F] & keyof Types];
+  };
+}[Kind];
+
+/** The order of kinds and of fields is the format: only append. */
+const kinds = Object.keys(fieldsOf) as (keyof Fields)[];
+const maxItems = 65_536;
+
+const codecs: {
+  [T in keyof Types]: { write(w: Writer, value: Types[T]): void; read(r: Reader): Types[T] };
+} = {
+  number: { write: (w, n) => w.varint(n), read: (r) => r.varint() },
+  flag: { write: (w, flag) => w.u8(Number(flag)), read: (r) => r.u8() === 1 },
+  ranges: {
+    write(w, ranges) {
+      for (const n of [ranges.length, ...ranges.flat()]) w.varint(n);
+    },
+    read: (r) =>
+      Array.from({ length: r.count(2, maxItems) }, () => {
+        const [from, to] = [r.varint(), r.varint()];
+        if (from < 1 || to < from) throw new WireError("invalid range of numbers");
+        return [from, to];
+      }),
+  },
+  addresses: {
+    write(w, addresses) {
+      w.varint(addresses.length);
+      for (const address of addresses) w.string(address);
+    },
+    read: (r) =>
+      Array.from({ length: r.count(1, maxItems) }, () => r.string(maxAddressBytes) as Address),
+  },
+};
+
+export function writeRangeMessage(w: Writer, message: RangeMessage): void {
+  w.u8(kinds.indexOf(message.kind));
+  for (const [name, type] of Object.entries<keyof Types>(fieldsOf[message.kind]))
+    codecs[type].write(w, message[name as never]);
+}
+
+/** Null for a kind that is not known here. @throws WireError */
+export function readRangeMessage(r: Reader): RangeMessage | null {
+  const kind = kinds[r.u8()];
+  if (kind === undefined) return null;
+  const fields = Object.entries<keyof Types>(fieldsOf[kind]);
+  const values = fields.map(([name, type]) => [name, codecs[type].read(r)]);
+  const message = { kind, ...Object.fromEntries(values) } as RangeMessage;
+  if (message.kind === "borrow" && Math.min(message.from, message.count) < 1)
+    throw new WireError("invalid request for numbers");
+  return message;
+}

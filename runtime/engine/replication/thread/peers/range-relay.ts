@@ -1,0 +1,58 @@
+/** Gives `cluster-numbers.ts` in the writer process its messages, its timer and the members. Idle without sequences. */
+import type { Address } from "../../../../../core/base/ids.ts";
+import type { AllocatorInput } from "../../../../../core/sequence/allocator.ts";
+import type { MemberView } from "../../../../../core/sequence/peers.ts";
+import { encodeHost, rangesId } from "../../../../../core/wire/host-messages.ts";
+import type { RangeMessage } from "../../../../../core/wire/range-messages.ts";
+import type { NodeParts } from "../net-requests.ts";
+
+/** Overflow policy: further messages are dropped, as if the network had lost them. */
+const maxHeard = 16_384;
+/** Changes of members come in bursts, and share a step. */
+const gatherMs = 100;
+const retryMs = 500;
+
+export class RangeRelay {
+  /** Null until the node has begun to join. */
+  view: () => MemberView | null = () => null;
+  readonly #parts: NodeParts;
+  readonly #heard: AllocatorInput["heard"][number][] = [];
+  #timer: NodeJS.Timeout | undefined;
+  #dueMs = Infinity;
+  #isRunning = false;
+
+  constructor(parts: NodeParts) {
+    this.#parts = parts;
+  }
+
+  heard(from: Address, message: RangeMessage | null): void {
+    if (this.#heard.length < maxHeard) this.#heard.push([from, message]);
+    this.wake();
+  }
+
+  membersChanged(): void {
+    if (this.#timer !== undefined) this.wake(gatherMs);
+  }
+
+  wake(delayMs = 0): void {
+    const nowMs = performance.now();
+    this.#dueMs = Math.min(this.#dueMs, nowMs + delayMs);
+    if (this.#isRunning || this.#dueMs === Infinity) return;
+    clearTimeout(this.#timer);
+    this.#timer = setTimeout(() => void this.#step(), Math.max(0, this.#dueMs - nowMs)).unref();
+  }
+
+  async #step(): Promise<void> {
+    const { store, transport } = this.#parts;
+    const view = this.view();
+    this.#dueMs = Infinity;
+    if (view === null || store === null) return this.wake(gatherMs);
+    this.#isRunning = true;
+    const answer = await store.call({ type: "ranges", view, heard: this.#heard.splice(0) });
+    this.#isRunning = false;
+    if (answer.type !== "ranges") return this.wake(retryMs);
+    for (const [to, message] of answer.sends)
+      transport?.send(to, "host", true, encodeHost({ kind: "ranges", id: rangesId, message }));
+    this.wake(answer.delayMs ?? Infinity);
+  }
+}

@@ -1,0 +1,90 @@
+/**
+ * Runs `core/sequence` for the store's pool. It is in the writer process because statements take numbers while they
+ * run, and each step must be stored first. The network thread carries its messages (`range-relay.ts`).
+ */
+import type { Interval } from "../../../../core/base/interval-set.ts";
+import { OpError } from "../../../../core/crdt/op-values.ts";
+import {
+  Allocator,
+  type AllocatorInput,
+  type AllocatorOutput,
+} from "../../../../core/sequence/allocator.ts";
+import type { Need, Ranges } from "../../../../core/sequence/ranges.ts";
+import { SystemRng } from "../../../base/process/random.ts";
+import {
+  type NumberPool,
+  type NumberSource,
+  shortageCodes,
+  widerHint,
+} from "../../store/sequences/number-pool.ts";
+import type { SequenceReserve } from "../messages.ts";
+
+const maxNamed = 5;
+
+export class ClusterNumbers implements NumberSource {
+  readonly #pool: NumberPool;
+  #allocator: Allocator | undefined;
+
+  constructor(pool: NumberPool) {
+    this.#pool = pool;
+    pool.source = this;
+  }
+
+  /** Undefined before the first step of the present author. */
+  get #current(): Allocator | undefined {
+    const allocator = this.#allocator;
+    return allocator && allocator.peers.ranges === this.#pool.ranges ? allocator : undefined;
+  }
+
+  step(input: AllocatorInput): AllocatorOutput {
+    const pool = this.#pool;
+    pool.mayBeLow = false;
+    this.#allocator = this.#current ?? new Allocator(pool.ranges, new SystemRng(), input.view);
+    const output = this.#allocator.step(performance.now(), input, pool.windows);
+    pool.save();
+    return output;
+  }
+
+  claimAlone(ranges: Ranges, need: Need): Interval | null {
+    return this.#current?.isAlone === true ? ranges.free(need, 1) : null;
+  }
+
+  ask(need: Need): OpError | null {
+    const allocator = this.#current;
+    if (allocator?.isAlone === true) return null;
+    allocator?.lacks(need);
+    this.#pool.mayBeLow = true;
+    const what = `this node has no sequence number from ${need.from} to ${need.max}`;
+    if (allocator?.peers.hasJoined !== true) {
+      const hint = "start the nodes that gossip.bootstrap lists, or remove those that are gone";
+      return new OpError(shortageCodes.awaited, `${what}, and has not joined its cluster`, hint);
+    }
+    const { awaited, peers } = allocator;
+    if (peers.away.length === 0 && peers.ranges.free(need, 1) === null)
+      return new OpError(
+        shortageCodes.taken,
+        `${what}, and no other node can spare one`,
+        widerHint,
+      );
+    const more = awaited.length > maxNamed ? ` and ${awaited.length - maxNamed} more` : "";
+    const names = awaited.slice(0, maxNamed).join(", ") || "the other members";
+    return new OpError(
+      shortageCodes.awaited,
+      `${what}, and is waiting for ${names}${more}`,
+      "try again when they are reachable; for one that is gone for good, run: patina members forget ADDRESS",
+    );
+  }
+
+  /** Null if the schema has no sequence. */
+  get reserve(): SequenceReserve | null {
+    const allocator = this.#current;
+    const { windows } = this.#pool;
+    if (allocator === undefined || windows.length === 0) return null;
+    const { isAlone, peers } = allocator;
+    const counts = windows.map(([from, max]) =>
+      isAlone ? max - from + 1 : peers.ranges.countOwned(from, max),
+    );
+    const isLow = !isAlone && allocator.low(windows).length > 0;
+    return { numbers: Math.min(...counts), isLow, away: peers.away };
+  }
+}

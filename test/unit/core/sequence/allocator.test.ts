@@ -1,0 +1,168 @@
+import { expect, test } from "vitest";
+import { actorId, address } from "../../../../core/base/ids.ts";
+import type { Interval } from "../../../../core/base/interval-set.ts";
+import { Allocator, type AllocatorInput } from "../../../../core/sequence/allocator.ts";
+import type { MemberView } from "../../../../core/sequence/peers.ts";
+import { Ranges } from "../../../../core/sequence/ranges.ts";
+import { decodeHost, encodeHost, rangesId } from "../../../../core/wire/host-messages.ts";
+import { createRng } from "../../../../sim/kernel/rng.ts";
+
+const max = 2 ** 31 - 1;
+const author = actorId("a".repeat(32));
+const list = (names: Iterable<string>) => Array.from(names, address);
+
+class Cluster {
+  readonly nodes = new Map<string, Allocator>();
+  windows: Interval[] = [[1, max]];
+  older = "";
+  /** Who never hears that a claim was won. */
+  deaf = "";
+  sent = 0;
+  #nowMs = 0;
+
+  constructor(names: Iterable<string> = "") {
+    this.run(names);
+  }
+
+  ranges(name: string): Ranges {
+    return (this.nodes.get(name) as Allocator).peers.ranges;
+  }
+
+  /** Runs one side of a partition, whose membership lists no others unless `more` does. */
+  run(names: Iterable<string>, more: Partial<MemberView> = {}, ms = 5000): void {
+    const side = list(names);
+    const due = new Map<string, number>();
+    const mail = new Map(side.map((name) => [name, [] as AllocatorInput["heard"][number][]]));
+    for (const endMs = this.#nowMs + ms; this.#nowMs < endMs; this.#nowMs += 10) {
+      for (const [self, inbox] of mail) {
+        if (this.older.includes(self)) continue;
+        if (inbox.length === 0 && (due.get(self) ?? 0) > this.#nowMs) continue;
+        const up = side.filter((one) => one !== self);
+        const view = {
+          self,
+          seeds: 0,
+          hasJoined: true,
+          up,
+          down: [],
+          left: [],
+          forgotten: [],
+          ...more,
+        };
+        const node =
+          this.nodes.get(self) ?? new Allocator(new Ranges(author), createRng(self), view);
+        this.nodes.set(self, node);
+        const out = node.step(this.#nowMs, { view, heard: inbox.splice(0) }, this.windows);
+        due.set(self, this.#nowMs + (out.delayMs ?? Infinity));
+        for (const [to, message] of out.sends) {
+          this.sent++;
+          const got = decodeHost(encodeHost({ kind: "ranges", id: rangesId, message }));
+          if (message.kind === "won" && this.deaf.includes(to)) continue;
+          if (this.older.includes(to)) inbox.push([to, null]);
+          else if (got?.kind === "ranges") mail.get(to)?.push([self, got.message]);
+        }
+      }
+    }
+  }
+
+  /** Whether this side gets numbers that nobody has had. */
+  claims(side: string, more: Partial<MemberView> = {}): boolean {
+    const from = (this.windows[0] as Interval)[0] + 10_000_000;
+    this.windows = [[from, max]];
+    this.run(side, more, 65_000);
+    return this.ranges(side.at(-1) as string).countOwned(from, max) > 0;
+  }
+}
+
+test("SQ02: a member that is down prevents claims until it is forgotten", () => {
+  const cluster = new Cluster("ab");
+  expect(cluster.claims("bc", { down: list("a") })).toBe(false);
+  expect(cluster.nodes.get("c")?.awaited).toEqual(["a"]);
+  expect(cluster.claims("bc", { forgotten: list("a") })).toBe(true);
+});
+
+test("SQ02: the first claim needs a seed's answer, and most of the seeds", () => {
+  expect(new Cluster().claims("ab", { hasJoined: false })).toBe(false);
+  expect(new Cluster().claims("ab", { seeds: 3 })).toBe(false);
+  expect(new Cluster().claims("abc", { seeds: 3 })).toBe(true);
+});
+
+test("SQ02: an older release blocks nothing, even at the lowest address", () => {
+  const cluster = new Cluster();
+  cluster.older = "ac";
+  expect(cluster.claims("abcd")).toBe(true);
+});
+
+test("SQ02: of two claims to one range, a voter grants only the first", () => {
+  const node = new Cluster("ab").nodes.get("b") as Allocator;
+  const vote = (id: number, hash: number) => {
+    const claim = {
+      kind: "claim",
+      id,
+      hash,
+      isPoll: false,
+      ranges: [[5e6, 6e6]],
+      absent: [],
+      roster: [],
+    } as const;
+    const { sends } = node.step(0, { view: node.peers.view, heard: [[address("a"), claim]] }, []);
+    return sends[0]?.[1] as { hash: number; isGranted: boolean };
+  };
+  const { hash } = vote(0, 0);
+  expect([1, 1, 2].map((id) => vote(id, hash).isGranted)).toEqual([true, true, false]);
+});
+
+test("SQ03: newcomers do not make a majority", () => {
+  const cluster = new Cluster("xyz");
+  expect(cluster.claims("abcx")).toBe(false);
+  expect(cluster.claims("dyz")).toBe(true);
+});
+
+test("SQ03: a voter that missed the outcome makes no majority with those it left out", () => {
+  const cluster = new Cluster("abcde");
+  cluster.deaf = "c";
+  expect(cluster.claims("abc")).toBe(true);
+  expect(cluster.claims("cde")).toBe(false);
+  expect(cluster.claims("ab")).toBe(true);
+});
+
+test("SQ03: a node that has lost its disk is no witness", () => {
+  const cluster = new Cluster("abc");
+  expect(cluster.claims("ab")).toBe(true);
+  cluster.nodes.delete("b");
+  expect(cluster.claims("bc")).toBe(false);
+});
+
+test("SQ03: a fleet that replaces all its nodes one by one can still claim", () => {
+  const cluster = new Cluster("abc");
+  for (const side of ["bcd", "cde", "def"]) cluster.run(side, {}, 70_000);
+  expect(cluster.claims("def")).toBe(true);
+});
+
+test("SQ04: a newcomer borrows while a member is down, also in a small window", () => {
+  const cluster = new Cluster();
+  cluster.windows.push([1, 32_767]);
+  cluster.run("ab");
+  cluster.run("bc", { down: list("a") });
+  expect(cluster.ranges("c").countOwned(1, max)).toBeGreaterThan(32_768);
+  expect(cluster.ranges("c").countOwned(1, 32_767)).toBeGreaterThan(2000);
+});
+
+test("SQ05: 200 nodes that start together fill their reserves from one claim, and fall silent", () => {
+  const names = Array.from({ length: 200 }, (_, i) => `n${i}`);
+  const cluster = new Cluster(names);
+  for (const name of names) expect(cluster.ranges(name).spare.count).toBeGreaterThanOrEqual(32_768);
+  expect(cluster.ranges("n0").granted.count).toBe(names.length * 2 ** 17);
+  cluster.sent = 0;
+  cluster.run(names, {}, 70_000);
+  expect(cluster.sent).toBe(0);
+});
+
+test("SQ06: a value is the least owned number that fits the increment", () => {
+  const ranges = new Ranges(author);
+  ranges.gain([10, 40]);
+  ranges.gain([90, 200]);
+  expect([1, 151, 201].map((from) => ranges.take(from, max, 50))).toEqual([101, 151, null]);
+  expect(ranges.take(41, 89, 1)).toBeNull();
+  expect(new Ranges(author, ranges.toSave()).take(1, max, 1)).toBe(10);
+  expect(new Ranges(actorId("b".repeat(32)), ranges.toSave()).take(1, max, 1)).toBeNull();
+});

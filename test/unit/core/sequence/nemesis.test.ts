@@ -1,0 +1,137 @@
+import { expect, test } from "vitest";
+import { type ActorId, actorId, address } from "../../../../core/base/ids.ts";
+import { IntervalSet } from "../../../../core/base/interval-set.ts";
+import { Allocator, type AllocatorInput } from "../../../../core/sequence/allocator.ts";
+import type { MemberView } from "../../../../core/sequence/peers.ts";
+import { Ranges, type SavedRanges } from "../../../../core/sequence/ranges.ts";
+import { createRng } from "../../../../sim/kernel/rng.ts";
+import { defineModule } from "../../../../sim/module/api.ts";
+import type { FullProtocolNode, Protocol } from "../../../../sim/protocol/api.ts";
+import { runScenario } from "../../../../sim/run/run.ts";
+import { defineScenario } from "../../../../sim/scenario/parse.ts";
+
+const seeds = Number(process.env["SEQUENCE_SEEDS"] ?? 20);
+const max = 2 ** 40;
+const at = (n: number) => address(String(n));
+
+/**
+ * Hosts allocators that use up their numbers fast. Membership is at its worst: it drops a member after a second of
+ * silence, and a newcomer learns only of nodes that it can reach.
+ */
+class Fleet {
+  readonly owners = new Map<ActorId, IntervalSet>();
+  readonly problems = new Set<string>();
+  readonly lastGivenMs = new Map<number, number>();
+  restores = 0;
+  readonly #backups: SavedRanges[] = [];
+  readonly #running = new Map<number, Ranges>();
+  #authors = 0;
+
+  start(node: FullProtocolNode): Protocol {
+    const { disk, rng, n } = node;
+    const isFirst = this.#authors === 0;
+    if (disk.get("author") === undefined || rng.chance(0.5)) this.#renew(node);
+    const ranges = new Ranges(disk.get("author") as ActorId, disk.get("ranges"));
+    this.#running.set(n, ranges);
+    const heardMs = new Map<number, number>();
+    let hasJoined = isFirst || (disk.get("joined") as unknown) === ranges.author;
+    const view = (): MemberView => {
+      const up = [...heardMs].flatMap(([peer, ms]) => (node.nowMs - ms < 1000 ? at(peer) : []));
+      return { self: at(n), seeds: 0, hasJoined, up, down: [], left: [], forgotten: [] };
+    };
+    const allocator = new Allocator(ranges, createRng(String(rng.unit())), view());
+    let from = 1;
+    const step = (heard: AllocatorInput["heard"] = []): void => {
+      const { sends, delayMs } = allocator.step(node.nowMs, { view: view(), heard }, [[from, max]]);
+      if (hasJoined) disk.set("joined", ranges.author);
+      if (ranges.isUnsaved) {
+        disk.set("ranges", ranges.toSave());
+        disk.sync();
+        ranges.isUnsaved = false;
+        this.#backups.push(ranges.toSave());
+        this.#check(ranges);
+      }
+      for (const [to, message] of sends)
+        for (let copies = rng.chance(0.1) ? 2 : 1; copies > 0; copies--)
+          node.send(Number(to), message, { bytes: 100 });
+      if (delayMs !== null) node.setTimer("step", delayMs);
+    };
+    const work = (): void => {
+      const need = { from, max, count: 1 };
+      if (allocator.isAlone) ranges.gain(ranges.free(need, 1) as [number, number]);
+      const taken = ranges.take(from, max, 1);
+      if (taken === null) allocator.lacks(need);
+      else this.lastGivenMs.set(n, node.nowMs);
+      from = rng.chance(0.02) ? 1 : (taken ?? from) + rng.below(200_000);
+      step();
+      const others = [...this.#running.keys()].filter((other) => other !== n);
+      node.send(others, { kind: "hello", hasJoined });
+      node.setTimer("work", 250);
+    };
+    return {
+      start: work,
+      timer: (name) => (name === "work" ? work() : step()),
+      message: (peer, message) => {
+        heardMs.set(peer, node.nowMs);
+        if (message.kind !== "hello") step([[at(peer), message]]);
+        else hasJoined ||= message.hasJoined;
+      },
+    };
+  }
+
+  #check({ author, used, spare }: Ranges): void {
+    const own = this.owners.get(author) ?? new IntervalSet();
+    own.addAll(used);
+    this.owners.set(author, own);
+    for (const [other, numbers] of this.owners)
+      if (other !== author && (numbers.meets(own) || numbers.meets(spare)))
+        this.problems.add(`author ${Number(author)} owns what ${Number(other)} has used`);
+  }
+
+  /** Goes on as a fresh author. If the assumptions allow it, from an empty disk or any old copy of any node's. */
+  #renew({ disk, rng, n }: FullProtocolNode): void {
+    const lost = this.#running.get(n);
+    const others = [...this.#running].filter(([other]) => other !== n);
+    const remembers = ({ granted, witnesses }: Ranges): boolean =>
+      witnesses.length > 0 &&
+      lost?.granted.ranges().every((one) => granted.hasAll(...one)) === true;
+    const isSafe = others.some(
+      ([keeper, ranges]) =>
+        remembers(ranges) &&
+        others.every(([i, { roster }]) => i === keeper || roster.has(at(keeper))),
+    );
+    if (lost !== undefined && !isSafe) return;
+    disk.set("author", actorId(String(++this.#authors).padStart(32, "0")));
+    if (isSafe) this.restores++;
+    if (rng.chance(0.3) || this.#backups.length === 0) disk.delete("ranges");
+    else disk.set("ranges", rng.pick(this.#backups));
+    disk.sync();
+  }
+}
+
+test("SQ01: no number has two authors under the nemesis", { timeout: seeds * 15_000 }, () => {
+  let restores = 0;
+  for (let seed = 1; seed <= seeds; seed++) {
+    const fleet = new Fleet();
+    const scenario = defineScenario({
+      nodes: 2 + (seed % 4),
+      durationMs: 40_000,
+      faults: [
+        {
+          kind: "random",
+          fromMs: 0,
+          toMs: 25_000,
+          everyMs: seed % 3 === 0 ? 500 : 2000,
+          kinds: ["partition", "link", "crash", "pause", "join"],
+          disks: ["kept", "torn"],
+        },
+      ],
+    });
+    const use = defineModule({ protocol: (node) => fleet.start(node) });
+    expect(runScenario(scenario, { seed, use }).violations, `seed ${seed}`).toEqual([]);
+    expect([...fleet.problems], `seed ${seed}`).toEqual([]);
+    expect(Math.min(...fleet.lastGivenMs.values()), `seed ${seed}`).toBeGreaterThan(30_000);
+    restores += fleet.restores;
+  }
+  expect(restores).toBeGreaterThan(0);
+});
