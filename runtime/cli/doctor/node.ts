@@ -69,7 +69,11 @@ export async function checkLoad(config: NodeConfig): Promise<Finding[]> {
 /** Returns no findings if no node is running, or its schema has no sequence. */
 export async function checkSequences(config: NodeConfig): Promise<Finding[]> {
   const { counters = {} } = await askNode(config, "/v1/status");
-  const { sequence_reserve: left, sequence_reserve_low: low, sequence_voters_away: away } = counters;
+  const {
+    sequence_reserve: left,
+    sequence_reserve_low: low,
+    sequence_voters_away: away,
+  } = counters;
   if (left === undefined) return [];
   const what = `numbers left on this node: ${left}`;
   if (low === 0 && away === 0) return [finding("sequences", "ok", what)];

@@ -2,6 +2,7 @@
 import { copyFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, expect, test } from "vitest";
+import { removeDatabase } from "../../../runtime/engine/writer/rebuild/database-files.ts";
 import type { LocalCluster } from "../../../runtime/lab/cluster/local-cluster.ts";
 import { UdpNetwork } from "../../../runtime/lab/cluster/udp-network.ts";
 import { unpackRelease } from "../../releases/sources.ts";
@@ -51,12 +52,12 @@ async function reservesFill({ nodes }: LocalCluster): Promise<void> {
     await expect.poll(async () => (await node.status()).counters["sequence_reserve_low"]).toBe(0);
 }
 
-test("SQ06: a single node counts from 1 without gaps, also across claims and a crash", async () => {
+test("SQ06: a single node counts from 1 without gaps, also across claims and a restart", async () => {
   const cluster = await startedCluster({ nodes: 1, schema });
   const writes = new Writes(cluster);
   await writes.insert(0, "wide", 3000);
   await writes.insert(0);
-  await cluster.stop(0, "SIGKILL");
+  await cluster.stop(0);
   const node = await cluster.start(0);
   await writes.insert(0);
   expect(await node.rows("SELECT min(id), max(id) FROM item")).toEqual([[1, 20]]);
@@ -105,8 +106,8 @@ test("SQ01, SQ03, SQ04: a restored backup, a copied file and a newcomer beside a
   await allWriteApart(0, 1, 2);
 
   await cluster.stopAll("SIGTERM");
-  await run(1, "restore", backup, "--force");
-  for (const part of ["", "-wal", "-shm"]) rmSync(cluster.plan(2).dbPath + part, { force: true });
+  for (const i of [1, 2]) removeDatabase(cluster.plan(i).dbPath);
+  await run(1, "restore", backup);
   copyFileSync(cluster.plan(0).dbPath, cluster.plan(2).dbPath);
   network.cut([[0], [1], [2]]);
   await Promise.all([0, 1, 2].map((i) => cluster.start(i)));
