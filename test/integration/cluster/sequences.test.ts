@@ -132,11 +132,15 @@ test("SQ01, SQ03, SQ04: a restored backup, a copied file and a newcomer beside a
 test("SQ07: a transaction over PostgreSQL's protocol waits for numbers, or is told why there are none", async () => {
   const [port] = await freePorts(1);
   const cluster = await plannedCluster({ nodes: 2, schema });
-  await Promise.all([cluster.start(0, ["--set", `api.pg.addr=127.0.0.1:${port}`]), cluster.start(1)]);
+  await Promise.all([
+    cluster.start(0, ["--set", `api.pg.addr=127.0.0.1:${port}`]),
+    cluster.start(1),
+  ]);
   await reservesFill(cluster);
   const client = new pg.Client({ host: "127.0.0.1", port, user: "patina" });
   await client.connect();
-  const insert = (table: string) => client.query(`INSERT INTO ${table} (v) VALUES ('') RETURNING id`);
+  const insert = (table: string) =>
+    client.query(`INSERT INTO ${table} (v) VALUES ('') RETURNING id`);
   await client.query("BEGIN");
   await insert("small");
   await client.query("SELECT setval('item_id_seq', 500000000)");

@@ -60,9 +60,9 @@ function admitClients(key: SocketKey): void {
         const { answer, committed } = server.runGroup(command);
         // Answer the clients first: the node takes a while to process a version.
         clients.send(answer);
+        if (server.wantsRanges) pipe.send({ type: "wantsRanges" } satisfies StoreAnswer);
         if (command.members.every(({ replay }) => replay?.commits === false)) return;
         pipe.send({ type: "committed", versions: committed } satisfies StoreAnswer);
-        if (server.wantsRanges) pipe.send({ type: "wantsRanges" } satisfies StoreAnswer);
       });
     },
     () => process.exit(1),

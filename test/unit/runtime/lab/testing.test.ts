@@ -301,3 +301,26 @@ test.each(["1", "2"])(
     expect(copied).toEqual(made);
   },
 );
+
+test("simulated nodes give distinct SERIAL keys", async () => {
+  let rows = 0;
+  await fc.assert(
+    clusterProperty({
+      schema: "CREATE TABLE item (id SERIAL PRIMARY KEY, n INTEGER)",
+      trace,
+      transactions: fc.constant({ sql: "INSERT INTO item (n) VALUES (1) RETURNING id" }),
+      cluster: { nodes: 3, durationMs: 300 },
+      always: {
+        distinct: ({ history }) => {
+          const keys = history.flatMap(({ answer }) =>
+            answer && "results" in answer ? JSON.stringify(answer.results[0]?.rows) : [],
+          );
+          rows = Math.max(rows, keys.length);
+          return new Set(keys).size === keys.length;
+        },
+      },
+    }),
+    { ...once, numRuns: 5 },
+  );
+  expect(rows).toBeGreaterThan(3);
+});

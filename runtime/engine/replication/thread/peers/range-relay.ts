@@ -35,14 +35,15 @@ export class RangeRelay {
   }
 
   wake(delayMs = 0): void {
-    const nowMs = performance.now();
-    this.#dueMs = Math.min(this.#dueMs, nowMs + delayMs);
-    if (this.#isRunning || this.#dueMs === Infinity) return;
+    const dueMs = performance.now() + delayMs;
+    if (dueMs >= this.#dueMs) return;
+    this.#dueMs = dueMs;
     clearTimeout(this.#timer);
-    this.#timer = setTimeout(() => void this.#step(), Math.max(0, this.#dueMs - nowMs)).unref();
+    this.#timer = setTimeout(() => void this.#step(), delayMs).unref();
   }
 
   async #step(): Promise<void> {
+    if (this.#isRunning) return;
     const { store, transport } = this.#parts;
     const view = this.view();
     this.#dueMs = Infinity;
@@ -50,6 +51,8 @@ export class RangeRelay {
     this.#isRunning = true;
     const answer = await store.call({ type: "ranges", view, heard: this.#heard.splice(0) });
     this.#isRunning = false;
+    // The timer may have fired meanwhile.
+    if (this.#dueMs < Infinity) this.#timer?.refresh();
     if (answer.type !== "ranges") return this.wake(retryMs);
     for (const [to, message] of answer.sends)
       transport?.send(to, "host", true, encodeHost({ kind: "ranges", id: rangesId, message }));
