@@ -27,7 +27,6 @@ export class ClusterNumbers implements NumberSource {
 
   constructor(pool: NumberPool) {
     this.#pool = pool;
-    pool.source = this;
   }
 
   /** Undefined before the first step of the present author. */

@@ -289,6 +289,7 @@ export class StoreServer {
     const { sqlite: store } = node;
     const { renewal } = store;
     this.#store = node;
+    store.engine.numbers.source = node.numbers;
     this.#followMode();
     this.#signing = options.signing;
     const holdings = store.holdings();

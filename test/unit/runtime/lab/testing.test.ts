@@ -302,9 +302,9 @@ test.each(["1", "2"])(
   },
 );
 
-test("simulated nodes give distinct SERIAL keys", async () => {
+test("simulated nodes give distinct SERIAL keys", () => {
   let rows = 0;
-  await fc.assert(
+  fc.assert(
     clusterProperty({
       schema: "CREATE TABLE item (id SERIAL PRIMARY KEY, n INTEGER)",
       trace,
