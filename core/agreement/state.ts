@@ -76,6 +76,10 @@ export const hasVoter = (voters: readonly VoterName[], id: string): boolean =>
 export const isMajority = (voters: readonly VoterName[], has: (id: string) => boolean): boolean =>
   2 * voters.filter(({ id }) => has(id)).length > voters.length;
 
+/** How many more voters may fail. */
+export const spareVoters = ({ voters }: Group, healthy: readonly string[]): number =>
+  Math.max(0, voters.filter(({ id }) => healthy.includes(id)).length - (voters.length >> 1) - 1);
+
 export const isAgreed = ({ prefixes }: Group, key: string): boolean =>
   prefixes.some((prefix) => key.startsWith(prefix));
 

@@ -5,6 +5,7 @@
 import { join } from "node:path";
 import { type Command, CommanderError } from "commander";
 import { add as agent } from "./agent/command.ts";
+import { add as agreement } from "./agreement/command.ts";
 import { add as canary } from "./schema/canary-command.ts";
 import { add as check } from "./check/command.ts";
 import { add as completion } from "./completion/command.ts";
@@ -53,7 +54,7 @@ const groups: Readonly<Record<string, readonly AddCommand[]>> = {
   "Read and write data:": [sql, query, exec, subscribe, importFile, exportRows],
   "Manage the schema:": [schema, canary, types],
   "Discover services:": [services, template, consul],
-  "Run a node:": [agent, config, reload, tls, token],
+  "Run a node:": [agent, config, reload, tls, token, agreement],
   "Inspect a cluster:": [status, members, doctor, syncState, subs],
   "Back up and recover:": [backup, restore, reseed, leftOut, quarantine],
   "Simulate and trace:": [sim, check, experiment, record, replay],

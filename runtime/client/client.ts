@@ -8,6 +8,7 @@ import type { Request } from "./exchange.ts";
 import { linesWithHeartbeat } from "./heartbeat.ts";
 import { LiveQuery, type SubscribeOptions } from "./live-query.ts";
 import type {
+  AgreementStatus,
   Followed,
   Member,
   SchemaFile,
@@ -36,6 +37,7 @@ export type { LiveConnection } from "./live-follower.ts";
 export { LiveQuery, type SubscribeOptions } from "./live-query.ts";
 export type { LiveResult, RowChange } from "./live-rows.ts";
 export type {
+  AgreementStatus,
   Followed,
   Member,
   SchemaFile,
@@ -400,6 +402,15 @@ export class PatinaClient {
   async forgetMember(name: string): Promise<readonly string[]> {
     return ((await this.#order("/v1/members/forget", { name })) as { forgotten: string[] })
       .forgotten;
+  }
+
+  /**
+   * The voters that agree on locks and chosen keys.
+   * @param order a body of `POST /v1/agreement`, to carry out first.
+   */
+  async agreement(order?: object): Promise<AgreementStatus> {
+    const path = "/v1/agreement";
+    return (await (order ? this.#order(path, order) : this.#get(path))) as AgreementStatus;
   }
 
   /** Merges again the versions whose merge failed on the node. @returns what was done. */

@@ -1,6 +1,7 @@
 /**
  * The node's service on the main thread. Passes each request of the HTTP API to the thread or process that handles it.
  */
+import { NodeAgreement } from "../engine/agreement/node-agreement.ts";
 import type { CatalogApi } from "../engine/catalog/catalog-api.ts";
 import { address } from "../../core/base/ids.ts";
 import { ConfigError } from "../engine/config/config-error.ts";
@@ -106,6 +107,7 @@ export class LocalNode implements NodeService, ReleasedService {
   /** Called when a client asks for something that may take memory. */
   asked: () => void = () => {};
   readonly live: LiveProcess;
+  readonly agreement: NodeAgreement;
   /** Null without `[catalog]`. */
   catalog: CatalogApi | null = null;
   #workers: OtherFronts = { readers: { size: 0, kills: 0, queued: 0 }, settled: async () => {} };
@@ -146,6 +148,10 @@ export class LocalNode implements NodeService, ReleasedService {
       () => this.#inlineReader.refresh(),
       (report) => this.#report(report),
       (error) => options.failed({ why: error.stack ?? error.message, code: "bug" }),
+    );
+    this.agreement = new NodeAgreement(
+      (input) => this.#net.send({ type: "agreement", input }),
+      options.log,
     );
     this.#schemas = new NodeSchema({
       known: this.#schema,
@@ -273,6 +279,12 @@ export class LocalNode implements NodeService, ReleasedService {
     return (await this.catalog?.change(...request)) ?? null;
   }
 
+  readonly orderAgreement: NonNullable<NodeService["orderAgreement"]> = async (order) => {
+    const { carryOut } = await import("../engine/agreement/orders.ts");
+    if (this.#stopping) throw stopping();
+    return await carryOut(this, this.agreement.catalog, order);
+  };
+
   async forgetMember(name: string): Promise<readonly string[]> {
     const addresses = await this.#net.call("forgetMember", name);
     if (addresses !== null) return addresses;
@@ -292,27 +304,31 @@ export class LocalNode implements NodeService, ReleasedService {
     const net = await this.#net.call("status");
     const { name, gossip } = this.#options.net;
     const { hash, tables } = this.#schema.now;
-    return statusReport(net, {
-      version: this.#options.version,
-      name,
-      actorId: this.actorId,
-      freshAuthor: this.#started?.freshAuthor ?? null,
-      nodeId: this.#started?.nodeId ?? "",
-      clusterId: gossip.reseedId ?? gossip.clusterId,
-      region: this.#region,
-      addr: this.#started?.address ?? gossip.addr,
-      uptimeSeconds: (machineMs() - this.#beganMs) / 1000,
-      unready: this.unready,
-      storeFailing: this.#unready.storeFailing,
-      schema: { hash, tables },
-      schemaDifferences: this.#schemas.differences.lines,
-      schemaDifferingPeers: this.#schemas.differences.peers,
-      rebuilds: this.#options.rebuilds,
-      catalog: this.catalog?.status() ?? null,
-      transactions: this.#transactions.waiting,
-      readers: [this.#readers, this.#workers.readers],
-      live: this.live,
-    });
+    const counters = { ...net.counters, ...this.agreement.counters };
+    return statusReport(
+      { ...net, counters },
+      {
+        version: this.#options.version,
+        name,
+        actorId: this.actorId,
+        freshAuthor: this.#started?.freshAuthor ?? null,
+        nodeId: this.#started?.nodeId ?? "",
+        clusterId: gossip.reseedId ?? gossip.clusterId,
+        region: this.#region,
+        addr: this.#started?.address ?? gossip.addr,
+        uptimeSeconds: (machineMs() - this.#beganMs) / 1000,
+        unready: this.unready,
+        storeFailing: this.#unready.storeFailing,
+        schema: { hash, tables },
+        schemaDifferences: this.#schemas.differences.lines,
+        schemaDifferingPeers: this.#schemas.differences.peers,
+        rebuilds: this.#options.rebuilds,
+        catalog: this.catalog?.status() ?? null,
+        transactions: this.#transactions.waiting,
+        readers: [this.#readers, this.#workers.readers],
+        live: this.live,
+      },
+    );
   }
 
   members(): readonly MemberInfo[] {
@@ -411,6 +427,7 @@ export class LocalNode implements NodeService, ReleasedService {
   /** Leaves the cluster and closes the database. */
   async stop(graceMs: number): Promise<void> {
     this.#stopping = true;
+    this.agreement.catalog = null;
     const closed = this.live.close();
     this.#readers.close();
     this.#inlineReader.close();
@@ -443,6 +460,9 @@ export class LocalNode implements NodeService, ReleasedService {
         this.#schemas.take(report.schema, report.schemaGrew);
         this.live.restore();
         this.#starting?.(report);
+        break;
+      case "agreement":
+        this.agreement.take(report.output);
         break;
       case "schema":
         this.#schemas.take(report.schema, true);

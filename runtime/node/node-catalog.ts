@@ -24,5 +24,6 @@ export async function openCatalog(
     log,
   });
   node.catalog = new CatalogApi(catalog);
+  node.agreement.follow(catalog);
   return catalog;
 }

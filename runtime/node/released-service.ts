@@ -14,7 +14,7 @@ import type { SchemaSource } from "../../core/schema/schema-source.ts";
  * The interface of a running node: transactions, queries, status and administration. The four methods below do what the
  * `OperatorCommand` of the same name does, and return one line per change made.
  */
-export interface NodeService extends Omit<Service, "operate" | "agreement"> {
+export interface NodeService extends Omit<Service, "operate" | "agreement" | "orderAgreement"> {
   changeSchema(
     schema: readonly SchemaSource[],
     options: SchemaChangeOptions,

@@ -201,3 +201,20 @@ export interface Followed {
   /** Where its last run was: in the process that all subscriptions share, or in a reader process. `queued`: it waits for one. */
   readonly runs: "shared" | "reader" | "queued";
 }
+
+/** The voters that agree on locks and chosen keys. */
+export interface AgreementStatus {
+  /** Null if the cluster has no group. */
+  readonly group: {
+    readonly id: number;
+    readonly prefixes: readonly string[];
+    /** `state` is leader, follower, joining, waiting, unreachable or lost. */
+    readonly voters: readonly Readonly<Record<"name" | "addr" | "id" | "state", string>>[];
+    /** Null without a leader. `spare_voters` is how many more voters may fail. */
+    readonly state: Readonly<
+      Record<"spare_voters" | "term" | "index" | "keys" | "sessions" | "bytes", number>
+    > | null;
+  } | null;
+  /** What the operator should know or do, one line each. */
+  readonly notes: readonly string[];
+}

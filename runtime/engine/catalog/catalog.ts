@@ -41,7 +41,7 @@ export interface CatalogOptions {
 }
 
 /** A restarted node continues above its last run. Indexes stay below 10^14, since Lua writes numbers with 14 digits. */
-const indexesPerMs = 20;
+export const indexesPerMs = 20;
 const readyPollMs = 100;
 
 export class Catalog {
@@ -178,10 +178,17 @@ export class Catalog {
     return this.change(() => {});
   }
 
-  /** Commits statements of `statements.ts`, and resolves when they show in `state`. Checks no rights. @throws ServiceError */
-  async write(statements: readonly Statement[]): Promise<void> {
-    await commit(this.node, statements);
+  /**
+   * Commits statements of `statements.ts`, and resolves when they show in `state`. Checks no rights.
+   * @returns their version; null if nothing changed @throws ServiceError
+   */
+  async write(
+    statements: readonly Statement[],
+    options?: Parameters<typeof commit>[2],
+  ): Promise<number | null> {
+    const version = await commit(this.node, statements, options);
     await this.#follower.settled();
+    return version;
   }
 
   async #catchUp(): Promise<void> {

@@ -1,4 +1,5 @@
 /** The statements that write the catalogue's replicated tables. Writing a row unchanged makes no version, unless it is `whole`. */
+import { groupKey } from "../../../core/agreement/mirror.ts";
 import type { Value } from "../../../core/crdt/value.ts";
 import type { Statement } from "../service/node-service.ts";
 import type { CheckRecord, InstanceRecord, KeyRecord, NodeRecord } from "./records.ts";
@@ -77,15 +78,20 @@ export function putKey({ key, value, flags }: KeyRecord): Statement {
 }
 
 /** Takes the prefix twice. No byte of UTF-8 is as high as 0xff. */
-const hasPrefix = "key >= ? AND key < ? || x'ff'";
+const hasPrefix = `key >= ? AND key < ? || x'ff' AND key <> '${groupKey}'`;
 export const keysWithPrefix = `SELECT key FROM catalog_keys WHERE ${hasPrefix}`;
 
 export function removeKey(key: string): Statement {
   return sql("DELETE FROM catalog_keys WHERE key = ?", key);
 }
 
+const isMirrored = `EXISTS (
+  SELECT 1 FROM json_each((SELECT value FROM catalog_keys WHERE key = '${groupKey}' AND json_valid(value)), '$.prefixes') AS p
+  WHERE instr(catalog_keys.key, p.value) = 1)`;
+
+/** Leaves out agreed keys, which only the voters can delete. */
 export function removeKeys(prefix: string): Statement {
-  return sql(`DELETE FROM catalog_keys WHERE ${hasPrefix}`, prefix, prefix);
+  return sql(`DELETE FROM catalog_keys WHERE ${hasPrefix} AND NOT ${isMirrored}`, prefix, prefix);
 }
 
 /** Removes an instance and its checks for good: the trigger leaves a removal for the owner. */

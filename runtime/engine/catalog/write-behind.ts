@@ -14,10 +14,12 @@ const timeoutMs = 60_000;
 export async function commit(
   node: Pick<NodeService, "transact">,
   statements: readonly Statement[],
-): Promise<void> {
-  if (statements.length === 0) return;
-  const result = await node.transact({ statements, timeoutMs, idempotencyKey: null });
+  options: { readonly writesMirror?: boolean } = {},
+): Promise<number | null> {
+  if (statements.length === 0) return null;
+  const result = await node.transact({ statements, timeoutMs, idempotencyKey: null, ...options });
   if (result.type === "failed") throw result.error;
+  return result.version;
 }
 
 type Keys = readonly string[];

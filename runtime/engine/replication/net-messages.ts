@@ -3,6 +3,7 @@
  * thread sends them straight to the writer process.
  */
 import type { Address } from "../../../core/base/ids.ts";
+import type { HostInput, HostOutput } from "../agreement/agreement-host.ts";
 import type { TransportStats, TransportTls } from "../transport/transport.ts";
 import type { SocketKey } from "../../base/process/private-socket.ts";
 import type { LiveEvent } from "../observe/live-trace.ts";
@@ -88,6 +89,7 @@ export type NetCalls = Pick<
 
 export type NetCommand =
   | Call<NetCalls>
+  | { readonly type: "agreement"; readonly input: HostInput }
   | { readonly type: "trace"; readonly wanted: boolean }
   /** The requested snapshot is ready, or `why` says why it failed. */
   | { readonly type: "snapshotMade"; readonly path: string; readonly why: string | null }
@@ -192,6 +194,7 @@ export type NetReport =
       readonly fields: object;
     }
   | { readonly type: "trace"; readonly events: readonly LiveEvent[] }
+  | { readonly type: "agreement"; readonly output: HostOutput }
   | { readonly type: "stopped" };
 
 /** `certificate`: a problem with one of the node's own certificate files. */

@@ -3,14 +3,14 @@
  * limits. Front ends are tested against a small stand-in node.
  */
 import type { Value } from "../../../core/crdt/value.ts";
-import type { Member, Status } from "../../client/wire/node-status.ts";
+import type { AgreementStatus, Member, Status } from "../../client/wire/node-status.ts";
 import type { WriteLimit } from "../rights/authenticator.ts";
 import type { CellOrigin } from "../store/merge/row-origins.ts";
 import type { RowEffect } from "../store/plan/row-effects.ts";
 import type { SchemaSource } from "../../../core/schema/schema-source.ts";
 import type { GeneratedKeys } from "../store/tables/key-runs.ts";
 import type { Principal } from "../rights/authenticator.ts";
-import type { AgreementApi } from "./agreement-service.ts";
+import type { AgreementApi, AgreementOrder } from "./agreement-service.ts";
 import type { CatalogCommand, CatalogStatus } from "./catalog-service.ts";
 import type { LiveQueries } from "./live.ts";
 import type { ReleasedErrorCode } from "./released-codes.ts";
@@ -123,6 +123,8 @@ export interface TransactRequest {
   readonly idempotencyKey: string | null;
   /** If a statement changes no row, the transaction is rolled back. */
   readonly mustChange?: boolean;
+  /** Set by the node itself when it copies agreed keys to `catalog_keys`. */
+  readonly writesMirror?: boolean;
   readonly limit?: WriteLimit | undefined;
   readonly withdrawal?: Withdrawal;
   readonly schemaVersion?: SchemaInfo["version"];
@@ -484,6 +486,8 @@ export interface NodeService {
   ): () => void;
   readonly live: LiveQueries;
   readonly agreement?: AgreementApi;
+  /** Carries out the order, if any. @returns the status afterwards @throws ServiceError */
+  orderAgreement?(order: AgreementOrder | null): Promise<AgreementStatus>;
   /** Waits until the version is applied here. @returns false when time ran out first. */
   waitApplied(actorId: string, version: number, timeoutMs: number): Promise<boolean>;
   /**

@@ -73,6 +73,7 @@ export interface GroupTransaction {
   readonly schemaVersion?: number | undefined;
   /** If a statement changes no row, the transaction is rolled back. */
   readonly mustChange?: boolean | undefined;
+  readonly writesMirror?: boolean | undefined;
   readonly limit?: WriteLimit | undefined;
   readonly replay?: Replay | undefined;
 }

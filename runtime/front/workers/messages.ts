@@ -3,6 +3,8 @@
  * the database, and asks the main process for the rest (`MainCalls`).
  */
 import type { ApiConfig, NodeConfig, TokenConfig } from "../../engine/config/node-config.ts";
+import type { Group } from "../../../core/agreement/state.ts";
+import type { Answer, Question } from "../../engine/service/agreement-service.ts";
 import type { ClientTimeouts } from "../common/client-timeouts.ts";
 import type { TlsPem } from "../common/server-tls.ts";
 import type { Counts } from "../common/shared-limits.ts";
@@ -49,6 +51,7 @@ export interface NodeFacts {
   readonly sheds?: boolean;
   readonly schemaDifferingPeers: number;
   readonly catalogFailure: string | null;
+  readonly group?: Group | null;
   /** The cluster's members, sorted by address. */
   readonly members: readonly MemberInfo[];
 }
@@ -69,6 +72,7 @@ export function factsOf(node: NodeService): NodeFacts {
     sheds,
     schemaDifferingPeers,
     catalogFailure,
+    group: node.agreement?.group ?? null,
     members: node.members(),
   };
 }
@@ -115,6 +119,7 @@ export type ToMain =
   /** The worker is ready for connections. */
   | { readonly type: "up" }
   | Call<MainCalls>
+  | Question
   /** Cancels a requested transaction if it has not started, or with `interrupts` even then. */
   | { readonly type: "withdraw"; readonly ticket: number; readonly interrupts?: boolean }
   | {
@@ -134,6 +139,7 @@ export type ToMain =
 export type ToWorker =
   | { readonly type: "open"; readonly options: WorkerOptions }
   | Reply<PlainError>
+  | Answer
   | { readonly type: "facts"; readonly facts: NodeFacts }
   | { readonly type: "member"; readonly member: MemberInfo }
   | { readonly type: "schema"; readonly schema: SchemaInfo }

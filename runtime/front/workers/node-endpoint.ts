@@ -28,6 +28,8 @@ export class NodeEndpoint {
   readonly #withdrawals = new Map<number, Withdrawal>();
   /** Active trace subscriptions, each with the function that stops it. */
   readonly #traces = new Map<SinkNumber, () => void>();
+  /** Requests that wait for agreement, by id. */
+  readonly #questions = new Map<number, AbortController>();
   readonly #forget: readonly (() => void)[];
 
   constructor({ node, metrics, send }: NodeEndpointOptions) {
@@ -78,6 +80,22 @@ export class NodeEndpoint {
         this.#withdrawals.get(message.ticket)?.withdraw(why, message.interrupts);
         return true;
       }
+      case "request": {
+        const { id, command, to } = message;
+        const cancel = new AbortController();
+        this.#questions.set(id, cancel);
+        void this.#node.agreement
+          ?.ask(command, { to, signal: cancel.signal })
+          .then(
+            (result) => this.#send({ type: "answer", id, result }),
+            () => {},
+          )
+          .finally(() => this.#questions.delete(id));
+        return true;
+      }
+      case "cancel":
+        this.#questions.get(message.id)?.abort();
+        return true;
       case "trace":
         this.#trace(message);
         return true;
@@ -115,6 +133,7 @@ export class NodeEndpoint {
     for (const forget of this.#forget) forget();
     for (const stop of this.#traces.values()) stop();
     this.#traces.clear();
+    for (const question of this.#questions.values()) question.abort();
     this.#live.close();
   }
 }

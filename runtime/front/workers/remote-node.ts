@@ -18,6 +18,7 @@ import {
   type TransactResult,
   type WholeResult,
 } from "../../engine/service/node-service.ts";
+import { AgreementCaller } from "../../engine/service/agreement-service.ts";
 import { errorOf, type PlainError, resultOf } from "../../engine/service/result.ts";
 import { Calls } from "../../base/process/rpc.ts";
 import type { MainCalls, NodeFacts, SinkNumber, ToMain, ToWorker } from "./messages.ts";
@@ -30,6 +31,7 @@ const minReaders = 2;
 
 export class RemoteNode implements NodeService {
   readonly live: RemoteLive;
+  readonly agreement = new AgreementCaller((question) => this.#send(question));
   readonly #calls = new Calls<MainCalls, PlainError>((call) => this.#send(call), errorOf);
   readonly #send: (message: ToMain) => void;
   readonly #inlineReader: InlineReader;
@@ -78,6 +80,9 @@ export class RemoteNode implements NodeService {
       case "reply":
         this.#calls.take(message);
         return true;
+      case "answer":
+        this.agreement.answered(message);
+        return true;
       case "deliver":
       case "end":
         this.live.take(message);
@@ -105,7 +110,8 @@ export class RemoteNode implements NodeService {
     }
   }
 
-  #applyFacts({ members, ...facts }: NodeFacts): void {
+  #applyFacts({ members, group = null, ...facts }: NodeFacts): void {
+    this.agreement.group = group;
     Object.assign(this, facts);
     this.#members.clear();
     for (const member of members) this.#members.set(member.addr, member);
@@ -162,6 +168,7 @@ export class RemoteNode implements NodeService {
   readonly forgetMember = this.#calls.method("forgetMember");
   readonly operate = this.#calls.method("operate");
   readonly changeCatalog = this.#calls.method("changeCatalog");
+  readonly orderAgreement = this.#calls.method("orderAgreement");
   readonly backup = this.#calls.method("backup");
   readonly reload = this.#calls.method("reload");
 

@@ -408,6 +408,7 @@ describe("health", () => {
         "/livez",
         "/metrics",
         "/readyz",
+        "/v1/agreement",
         "/v1/backup",
         "/v1/canary",
         "/v1/health",

@@ -2,6 +2,7 @@
  * The catalogue in memory, joined with this node's view of the members. DNS and Consul's API answer from here. It agrees
  * with the view `catalog_health`. `table-follower.ts` keeps it current.
  */
+import { groupKey } from "../../../../core/agreement/mirror.ts";
 import { isDeepStrictEqual } from "node:util";
 import { presenceOf } from "../../../../core/catalog/view.ts";
 import { compareText } from "../../../../core/crdt/value-order.ts";
@@ -83,6 +84,9 @@ const noChange = () => ({
 export class CatalogState {
   readonly #nodes = new Map<string, MutableEntry>();
   readonly #services = new Map<string, Service>();
+  /** The value of the reserved key, which is not among `keys`; "" if there is none. */
+  groupText = "";
+  groupChanged = (): void => {};
   readonly #keys = new Map<string, Indexed<KeyRecord>>();
   readonly #members = new Map<string, MemberInfo>();
   readonly #listeners = new Set<(change: CatalogChange) => void>();
@@ -183,6 +187,10 @@ export class CatalogState {
   }
 
   setKey(key: string, record: KeyRecord | null): void {
+    if (key === groupKey) {
+      this.groupText = record?.value.toString() ?? "";
+      return this.groupChanged();
+    }
     const before = this.#keys.get(key);
     const after = record === null ? undefined : this.#indexed(record, before);
     if (after === before) return;

@@ -12,6 +12,7 @@ import type {
   TransportOptions,
   TransportTls,
 } from "../../transport/transport.ts";
+import { LazyHost, voterFileOf } from "../../agreement/lazy-host.ts";
 import { CertificateError } from "../../security/certificate-info.ts";
 import { type SigningKey, signingKeyOf } from "../../writer/signing-key.ts";
 import type { StoreAnswer } from "../../writer/messages.ts";
@@ -155,6 +156,14 @@ export class NetNode {
     this.#parts.host.replica.schemaChanged(schema.hash, opened.quarantined.length > 0);
     this.#requests.quarantined.replace(opened.quarantined);
     this.#requests.questions.statements = schema.statements;
+    this.#requests.agreement = new LazyHost({
+      address,
+      clusterId: gossip.reseedId ?? gossip.clusterId,
+      path: voterFileOf(this.#options.db.path),
+      send: (to, isReliable, bytes) => transport.send(to, "host", isReliable, bytes),
+      report: (output) => this.#reports.send({ type: "agreement", output }),
+      log: (level, message, fields) => this.#reports.rareLog(level, message, fields),
+    });
     const { listening } = transport;
     const freshAuthor = opened.renewal === null ? null : freshAuthorReason(opened.renewal.why);
     const { schemaGrew } = opened;
@@ -186,6 +195,9 @@ export class NetNode {
             "error" in reply ? this.#failWithBug(reply.error) : this.#reports.send(reply),
           (error) => error,
         );
+        break;
+      case "agreement":
+        this.#requests.agreement?.use((host) => host.take(command.input));
         break;
       case "trace":
         if (this.#parts.host === null) break;
@@ -311,6 +323,7 @@ export class NetNode {
         const { sealing } = parts;
         noteBuffers(bytes.length);
         if (channel === "host") {
+          if (this.#requests.agreement?.heard(from.address, bytes) === true) return;
           if (sealing?.hostMessage(from, bytes) !== true) {
             this.#requests.hostMessage(from.address, bytes);
           }
@@ -577,6 +590,7 @@ export class NetNode {
   async #stop(graceMs: number): Promise<void> {
     if (this.#stopping) return;
     this.#stopping = true;
+    this.#requests.agreement?.loaded?.take({ type: "resign" });
     this.#upkeep.stop();
     await this.#snapshots.close();
     await this.#joining?.stop();

@@ -3,6 +3,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { ActorId, Address } from "../../../../core/base/ids.ts";
 import { WireError } from "../../../../core/wire/wire-error.ts";
 import type { Transport, TransportTls } from "../../transport/transport.ts";
+import type { LazyHost } from "../../agreement/lazy-host.ts";
 import type { Signing } from "./signatures/signing.ts";
 import type { SchemaSource } from "../../../../core/schema/schema-source.ts";
 import type {
@@ -58,6 +59,7 @@ export class NetRequests {
   });
   snapshots: SnapshotExchange | null = null;
   readonly ranges: RangeRelay;
+  agreement: LazyHost | null = null;
   readonly #parts: NodeParts;
   /** @returns why the new certificates were refused; null if they are in use */
   readonly rotate: (tls: TransportTls) => Promise<string | null>;
@@ -83,6 +85,7 @@ export class NetRequests {
 
   stop(): void {
     this.#waits?.stop();
+    this.agreement?.loaded?.close();
   }
 
   /** The peer's statements for replicated tables and their UNIQUE indexes; null if it does not answer. */
@@ -160,6 +163,7 @@ export class NetRequests {
       loopDelay: this.loopDelay.recent(performance.now()),
       counters: {
         ...sealCounters(this.#parts.sealing),
+        ...this.agreement?.loaded?.counters,
         rejected_at_the_door_total: this.rejectedDoors,
         db_held_versions: info?.canaries.reduce((sum, { held }) => sum + held, 0) ?? 0,
         ...(info?.reserve && {

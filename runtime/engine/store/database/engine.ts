@@ -97,6 +97,8 @@ export class Engine {
   sealer: Sealer | null = null;
   /** Gets the bytes of the current local transaction's version, and may refuse it by throwing `OpError`. */
   checkSize: ((bytes: number) => void) | null = null;
+  /** Whether the current local transaction is a client's, which may not write agreed keys. */
+  guardsMirror = false;
   clock: HybridClock;
   /** Replicated tables, sorted by name. */
   plans: ReadonlyMap<string, TablePlan> = new Map();
@@ -278,6 +280,7 @@ export class Engine {
   #beginChanges(): void {
     this.waiting.begin();
     this.checkSize = null;
+    this.guardsMirror = false;
     this.#idBefore = this.lastId;
     for (const plan of this.#planList) plan.markDigest();
   }

@@ -35,6 +35,7 @@ import type { Engine } from "../database/engine.ts";
 import type { ActorLog } from "../log/actor-table.ts";
 import { fingerprintOf } from "../../../../core/crdt/fingerprint.ts";
 import type { RefChanges, LogOrigin } from "../log/log-origin.ts";
+import { guardMirror } from "./mirror-guard.ts";
 import { normaliseRow } from "./normalise-row.ts";
 import {
   onlyRow,
@@ -63,6 +64,7 @@ export function commitChanges(
 ): Chunk[] {
   const count = changes.args.length;
   if (count === 0) return [];
+  if (engine.guardsMirror) guardMirror(engine, changes);
   if (count > engine.thresholds.clocksInLog) engine.beginBulk();
   const { plan } = changes.streams[0] as CapturedStream;
   if (engine.region.isKept) refuseRegional(engine, wallMs, changes);

@@ -126,12 +126,21 @@ export class TransactionClient {
   /** Transactions that are queued together share a commit. */
   transact(request: TransactRequest): Promise<TransactResult> {
     const { timeoutMs, idempotencyKey: key, schemaVersion, mustChange, limit } = request;
-    const { withdrawal = null, replay } = request;
+    const { withdrawal = null, replay, writesMirror } = request;
     const statements = request.statements.map(({ sql, parameters }) => [sql, parameters] as const);
     const deadlineMs = timeoutMs === null ? null : machineMs() + timeoutMs;
     return new Promise((resolve) => {
       const waiting: Waiting = {
-        transaction: { statements, deadlineMs, key, schemaVersion, mustChange, limit, replay },
+        transaction: {
+          statements,
+          deadlineMs,
+          key,
+          schemaVersion,
+          mustChange,
+          limit,
+          replay,
+          ...(writesMirror && { writesMirror }),
+        },
         bytes: sizeOfStatements(request.statements) + (replay ? sizeOfStatements(replay.log) : 0),
         withdrawal,
         done: (result) => resolve(resultOf(result)),

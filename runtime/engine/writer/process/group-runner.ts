@@ -240,6 +240,7 @@ export class GroupRunner {
       attempt.result = known;
       return;
     }
+    this.#store.engine.guardsMirror = member.writesMirror !== true;
     const { limit } = member;
     if (limit !== undefined) {
       this.#limits.admit(now, limit);

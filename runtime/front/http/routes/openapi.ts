@@ -517,6 +517,15 @@ export const schemas = {
       ...failed,
     },
   }),
+  agreement: described({
+    summary: "The voters that agree on locks and chosen keys",
+    response: { 200: json("The group", { type: "object" }), ...failed },
+  }),
+  agreementOrder: described({
+    summary: "Starts, changes or recovers the group of voters (docs/agreement.md)",
+    body: { type: "object", required: ["order"], properties: { order: text } },
+    response: { 200: json("The group afterwards", { type: "object" }), ...failed },
+  }),
   membersForget: described({
     summary: "Tells the cluster that an absent member is gone for good",
     body: { type: "object", required: ["name"], properties: { name: text } },

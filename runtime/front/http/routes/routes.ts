@@ -15,6 +15,7 @@ import { catalogActions } from "../../../engine/service/catalog-service.ts";
 import type { ApiContext, Handler } from "../api-context.ts";
 import { HttpError, statusOf } from "../api-error.ts";
 import { callerOf, exchangeOf } from "../exchange.ts";
+import { agreement } from "./agreement.ts";
 import { health, livez, readyz } from "./health.ts";
 import { jsonBody, jsonOf } from "../body/json-body.ts";
 import { followTrace, watchMembers } from "../streams/live-streams.ts";
@@ -239,6 +240,8 @@ function addAdminRoutes(app: FastifyInstance, ctx: ApiContext): void {
   post(app, "/v1/members/forget", schemas.membersForget, forget, "admin");
   const retry: Handler = (request) => operate(request, { type: "retryVersions" });
   post(app, "/v1/quarantine/retry", schemas.quarantineRetry, retry, "admin");
+  get(app, "/v1/agreement", schemas.agreement, (request) => agreement(ctx, request));
+  post(app, "/v1/agreement", schemas.agreementOrder, (request) => agreement(ctx, request), "admin");
   post(app, "/v1/canary", schemas.canary, canary, "admin");
   post(app, "/v1/schema/undo", schemas.schemaUndo, undo, "admin");
   post(app, "/v1/schema/adopt", schemas.schemaAdopt, adopt, "admin");

@@ -1,0 +1,224 @@
+/** Runs the machine of `core/agreement` on the network thread, with a clock, the transport and the voter's file. */
+import { Agreement } from "../../../core/agreement/agreement.ts";
+import {
+  checkCommand,
+  type Command,
+  failure,
+  isRepeatable,
+  type Result,
+} from "../../../core/agreement/commands.ts";
+import { agreementConfig as config } from "../../../core/agreement/config.ts";
+import type { AgreementEffect, AgreementEvent, Stored } from "../../../core/agreement/messages.ts";
+import type { MirrorEvent } from "../../../core/agreement/mirror.ts";
+import { type Group, hasVoter, isNewerGroup, spareVoters } from "../../../core/agreement/state.ts";
+import { decodeAgreement, encodeAgreement } from "../../../core/agreement/wire.ts";
+import type { Address } from "../../../core/base/ids.ts";
+import { WireError } from "../../../core/wire/wire-error.ts";
+import { SystemRng } from "../../base/process/random.ts";
+import type { Answer, Question } from "../service/agreement-service.ts";
+import { type Owner, VoterFile, type Write } from "./voter-file.ts";
+
+type GroupNews = Extract<AgreementEvent, { type: "group" }>;
+export type HostInput = Question | GroupNews | { readonly type: "resign" };
+export type HostOutput = Answer | GroupNews | MirrorEvent;
+
+export interface HostOptions extends Owner {
+  readonly address: Address;
+  readonly path: string;
+  send(to: Address, isReliable: boolean, bytes: Uint8Array): void;
+  report(output: HostOutput): void;
+  log(level: "info" | "warn" | "error", message: string, fields: object): void;
+}
+
+/** Fits QUIC's smallest packet. Datagrams do not wait behind a snapshot, which shares the channel. */
+const datagramBytes = 1000;
+const reopenMs = 5000;
+
+export class AgreementHost {
+  readonly #options: HostOptions;
+  #machine: Agreement;
+  /** Null while it cannot be used. The machine then has no vote, and only forwards. */
+  #file: VoterFile | null = null;
+  #writes: Write[] = [];
+  #writing: Promise<void> | null = null;
+  readonly #asked = new Map<number, Command>();
+  #published: Group | null = null;
+  #reported: Group | null = null;
+  #isTickDue = false;
+  #reopen: NodeJS.Timeout | undefined;
+
+  constructor(options: HostOptions) {
+    this.#options = options;
+    this.#machine = this.#newMachine(null);
+  }
+
+  get counters(): Record<string, number> {
+    const { group, status } = this.#machine;
+    if (group === null) return {};
+    return {
+      agreement_voter: Number(hasVoter(group.voters, status.id)),
+      agreement_leader: Number(status.isLeader),
+      agreement_spare_voters: status.isLeader ? spareVoters(group, status.healthy) : 0,
+      agreement_term: status.term,
+      agreement_keys: status.keys,
+      agreement_sessions: status.sessions,
+      agreement_state_bytes: status.bytes,
+      agreement_waiting_requests: this.#asked.size,
+      agreement_file_failing: Number(this.#file === null),
+    };
+  }
+
+  /** Starts from the file. If that fails, it is tried again later. */
+  async open(): Promise<void> {
+    const { path, address, clusterId } = this.#options;
+    await this.#writing;
+    const file = new VoterFile(path, { address, clusterId });
+    try {
+      const message =
+        "the voter's file was set aside, so this node has no vote: see patina agreement status";
+      const stored = await file.open((why, to) => this.#options.log("error", message, { why, to }));
+      this.#restart(file, stored);
+    } catch (error) {
+      await file.close();
+      this.#fail((error as Error).message);
+    }
+  }
+
+  close(): void {
+    clearTimeout(this.#reopen);
+    this.#restart(null, null);
+  }
+
+  take(input: HostInput): void {
+    if (input.type === "group" && isNewerGroup(input.group, this.#published))
+      this.#published = input.group;
+    if (input.type === "cancel") this.#asked.delete(input.id);
+    if (input.type !== "request") return this.#handle(input);
+    const command = checkCommand(input.command) ?? asReceived(input.command);
+    if ("is" in command) return this.#answer(input.id, command);
+    this.#asked.set(input.id, command);
+    this.#handle({ ...input, command });
+  }
+
+  message(from: Address, bytes: Uint8Array): void {
+    try {
+      const message = decodeAgreement(bytes);
+      if (message !== null) this.#handle({ type: "message", from, message });
+    } catch (error) {
+      if (!(error instanceof WireError)) throw error;
+      this.#options.log("warn", "could not decode a message from a peer", {
+        from,
+        why: error.message,
+      });
+    }
+  }
+
+  #handle(event: AgreementEvent): void {
+    try {
+      const effects: AgreementEffect[] = [];
+      this.#machine.handle(event, performance.now(), effects);
+      for (const effect of effects) this.#carryOut(effect);
+    } catch (error) {
+      // The protocol survives a crash of its machine, and the rest of the node need not share it.
+      this.#fail(`a bug in Patina, please report it: ${(error as Error).stack}`);
+    }
+    const { group, isActive } = this.#machine;
+    if (group !== null && group !== this.#reported) this.#options.report({ type: "group", group });
+    this.#reported = group;
+    if (!isActive || this.#isTickDue) return;
+this.#isTickDue = true;
+    // As in `DueTimers`, messages that arrived during a stall are handled before the tick.
+    setTimeout(setImmediate, config.tickMs, () => {
+      this.#isTickDue = false;
+      this.#handle({ type: "tick" });
+    });
+  }
+
+  #carryOut(effect: AgreementEffect): void {
+    if (effect.type === "send") {
+      const bytes = encodeAgreement(effect.message);
+      this.#options.send(effect.to, effect.isReliable || bytes.length > datagramBytes, bytes);
+    } else if (effect.type === "store") {
+      if (this.#file === null) return;
+      this.#writes.push(effect);
+      this.#writing ??= this.#write(this.#file);
+    } else if (effect.type === "answer") this.#answer(effect.id, effect.result);
+    else {
+      if (effect.type === "deposed")
+        this.#options.log("info", "this node has stopped leading the voters", {});
+      else if (effect.isWhole)
+        this.#options.log("info", "this node leads the voters", effect.stamp);
+      this.#options.report(effect);
+    }
+  }
+
+  async #write(file: VoterFile): Promise<void> {
+    try {
+      while (this.#writes.length > 0) {
+        const writes = this.#writes.splice(0);
+        await file.write(writes);
+        for (let i = 0; i < writes.length && this.#file === file; i++)
+          this.#handle({ type: "stored" });
+      }
+    } catch (error) {
+      if (this.#file === file) this.#fail((error as Error).message);
+    }
+    this.#writing = null;
+  }
+
+  #fail(why: string): void {
+    const { path } = this.#options;
+    this.#options.log("error", "this node cannot vote; retrying", { path, why });
+    if (this.#file !== null) this.#restart(null, null);
+    this.#reopen ??= setTimeout(() => void this.#retry(), reopenMs);
+  }
+
+  async #retry(): Promise<void> {
+    await this.open();
+    if (this.#file === null) this.#reopen?.refresh();
+    else this.#reopen = undefined;
+  }
+
+  #restart(file: VoterFile | null, stored: Stored | null): void {
+    const old = this.#file;
+    void Promise.resolve(this.#writing).then(() => old?.close());
+    if (this.#machine.status.isLeader) this.#carryOut({ type: "deposed" });
+    for (const [id, command] of this.#asked)
+      this.#answer(
+        id,
+        failure(
+          isRepeatable(command) ? "unavailable" : "unknown",
+          "agreement was interrupted on this node",
+        ),
+      );
+    [this.#file, this.#writes, this.#machine] = [file, [], this.#newMachine(stored)];
+    const group = this.#published;
+    this.#handle(group === null ? { type: "tick" } : { type: "group", group });
+  }
+
+  #newMachine(stored: Stored | null): Agreement {
+    const { address } = this.#options;
+    return new Agreement({
+      address,
+      config,
+      rng: new SystemRng(),
+      nowMs: performance.now(),
+      stored,
+    });
+  }
+
+  #answer(id: number, result: Result): void {
+    this.#asked.delete(id);
+    this.#options.report({ type: "answer", id, result });
+  }
+}
+
+/** A leader's own requests skip the network. They must not bring into its state what no other voter could decode. */
+function asReceived(command: Command): Command | Result {
+  try {
+    const message = decodeAgreement(encodeAgreement({ kind: "request", id: 0, command }));
+    return (message as { command: Command }).command;
+  } catch (error) {
+    return failure("invalid", `invalid request: ${(error as Error).message}`);
+  }
+}

@@ -1,0 +1,165 @@
+/** The steps that an operator's orders share: finding and asking nodes, and writing the reserved key. */
+import { setTimeout as sleep } from "node:timers/promises";
+import type { Command, VoterStatus } from "../../../core/agreement/commands.ts";
+import { groupKey, parseGroup } from "../../../core/agreement/mirror.ts";
+import { type Group, isNewerGroup, type VoterName } from "../../../core/agreement/state.ts";
+import type { Address } from "../../../core/base/ids.ts";
+import type { Catalog } from "../catalog/catalog.ts";
+import { keysWithPrefix, whole } from "../catalog/statements.ts";
+import { type NodeService, ServiceError } from "../service/node-service.ts";
+
+const stepMs = 30_000;
+
+export const refusal = (message: string, hint: string | null = null): ServiceError =>
+  new ServiceError("refused", message, { hint });
+
+/** @param what completes "waiting for" @throws ServiceError */
+export async function until(
+  what: string,
+  holds: () => boolean | Promise<boolean>,
+  ms = stepMs,
+): Promise<void> {
+  for (
+    const endMs = performance.now() + ms;
+    !(await holds());
+    await sleep(100, null, { ref: false })
+  )
+    if (performance.now() > endMs) throw timeout(what);
+}
+
+const timeout = (what: string): ServiceError =>
+  new ServiceError("timeout", `timed out waiting for ${what}`, {
+    hint: "see patina agreement status; the command can be repeated",
+  });
+
+export type FleetNode = Required<Pick<NodeService, "agreement" | "members" | "waitPeers">>;
+
+/** All methods may throw ServiceError. */
+export class Fleet {
+  readonly node: FleetNode;
+  readonly catalog: Catalog;
+
+  constructor(node: FleetNode, catalog: Catalog) {
+    this.node = node;
+    this.catalog = catalog;
+  }
+
+  nameOf(address: string): string {
+    return this.node.members().find(({ addr }) => addr === address)?.name ?? address;
+  }
+
+  async ask(command: Command, to?: Address): Promise<VoterStatus> {
+    const result = await this.node.agreement.ask(command, { to });
+    if (result.is === "status") return result.status;
+    throw refusal(result.is === "failure" ? result.why : `unexpected answer: ${result.is}`);
+  }
+
+  /** Confirmed by a majority; null if there is none. */
+  leader(): Promise<VoterStatus | null> {
+    return this.ask({ op: "status" }).catch(() => null);
+  }
+
+  /** By address, for the nodes that answer. */
+  async inspect(addresses: readonly string[]): Promise<Map<string, VoterStatus>> {
+    const found = new Map<string, VoterStatus>();
+    const one = async (to: string) =>
+      found.set(to, await this.ask({ op: "inspect" }, to as Address));
+    await Promise.allSettled([...new Set(addresses)].map(one));
+    return found;
+  }
+
+  /** Members that take no part would go on accepting plain writes under a new prefix. */
+  async inspectAll(force: boolean): Promise<Map<string, VoterStatus>> {
+    const members = this.node.members().filter(({ state }) => state !== "left");
+    const found = await this.inspect(
+      members.filter(({ state }) => state !== "down").map(({ addr }) => addr),
+    );
+    const silent = members.filter(({ addr }) => !found.has(addr)).map(({ name }) => name);
+    if (silent.length === 0 || force) return found;
+    throw refusal(
+      `these nodes are down or run an older release: ${silent.join(", ")}`,
+      "start or upgrade them; with --force, what their clients write under agreed prefixes is acknowledged and then lost",
+    );
+  }
+
+  async enlist(names: readonly string[]): Promise<VoterName[]> {
+    const running = this.node
+      .members()
+      .filter(({ state }) => state === "alive" || state === "suspect");
+    const addresses = names.map((given) => {
+      const [member, other] = running.filter(({ name, addr }) => given === name || given === addr);
+      if (other !== undefined)
+        throw refusal(`several members are named ${given}`, "give the gossip address");
+      if (member !== undefined) return member.addr as Address;
+      throw new ServiceError("not_found", `no such running member: ${given}`, {
+        hint: "see patina members",
+      });
+    });
+    if (![1, 3, 5].includes(names.length) || new Set(addresses).size < names.length)
+      throw refusal("a group needs three or five different voters, or one for development");
+    const one = async (address: Address): Promise<VoterName> => {
+      const name = this.nameOf(address);
+      try {
+        // A leader writes the mirror through its catalogue.
+        await until(name, () => this.catalog.state.nodes.has(name), stepMs / 3);
+        return { id: (await this.ask({ op: "enlist" }, address)).id, address };
+      } catch {
+        throw refusal(
+          `${name} cannot become a voter`,
+          "it must be reachable, run this release with [catalog], and have room on its disk",
+        );
+      }
+    };
+    return await Promise.all(addresses.map(one));
+  }
+
+  keyUnder(prefix: string): string | undefined {
+    const { reader } = this.catalog;
+    return reader.snapshot(() =>
+      reader.all<{ key: string }>(`${keysWithPrefix} LIMIT 1`, prefix, prefix),
+    )[0]?.key;
+  }
+
+  /** The group starts without keys, so its mirror would delete those that are there. */
+  requireEmpty(prefixes: readonly string[]): void {
+    for (const prefix of prefixes) {
+      const key = this.keyUnder(prefix);
+      if (key !== undefined)
+        throw refusal(
+          `prefix ${prefix} has keys, such as "${key}"`,
+          "export and delete them, and import them afterwards",
+        );
+    }
+  }
+
+  /**
+   * Writes the reserved key if it still is `before`. Waits until all members have it, and their earlier writes are here.
+   * @param force does not wait for members that are down
+   * @returns whether the key then has this text
+   */
+  async swap(before: string, text: string, force: boolean): Promise<boolean> {
+    // The flags change so that there is a version to wait for.
+    const sql = `INSERT INTO catalog_keys (key, value) VALUES (?, ?) ON CONFLICT (key)
+      DO UPDATE SET value = excluded.value, flags = flags + 1 WHERE CAST(value AS TEXT) = ?`;
+    const put = whole({ sql, parameters: [groupKey, text, before] });
+    const version = await this.catalog.write([put], { writesMirror: true });
+    if (version === null) return false;
+    const skips = force && this.node.members().some(({ state }) => state === "down");
+    const { wanted, applied } = await this.node.waitPeers(
+      version,
+      skips ? "all" : "decided",
+      stepMs,
+    );
+    if (applied < wanted) throw timeout("all members to learn of the group");
+    const { reader } = this.catalog;
+    return reader.snapshot(() => reader.key(groupKey))?.value.toString() === text;
+  }
+
+  /** Waits until all members that are not down know this group, and their earlier writes are here. */
+  async spread(group: Group): Promise<void> {
+    await until("the leader to publish the group", async () => {
+      const text = this.catalog.state.groupText;
+      return !isNewerGroup(group, parseGroup(text)) && (await this.swap(text, text, true));
+    });
+  }
+}

@@ -1,0 +1,141 @@
+/** Agreement on the main thread: learns the group from the catalogue, and writes the mirror while this node leads. */
+import { setTimeout as sleep } from "node:timers/promises";
+import { type Command, failure, isForNode, type Result } from "../../../core/agreement/commands.ts";
+import { groupKey, Mirror, type MirrorBatch, parseGroup } from "../../../core/agreement/mirror.ts";
+import { type Group, isNewerGroup } from "../../../core/agreement/state.ts";
+import type { Catalog } from "../catalog/catalog.ts";
+import { putKey, removeKey } from "../catalog/statements.ts";
+import type { Logger } from "../observe/logger.ts";
+import { AgreementCaller, type AskOptions } from "../service/agreement-service.ts";
+import type { HostInput, HostOutput } from "./agreement-host.ts";
+
+/** Each write of the mirror is a version that the whole fleet stores, so changes are gathered for this long. */
+const gatherMs = 50;
+const retryMs = 1000;
+const warnEveryMs = 10_000;
+
+export class NodeAgreement extends AgreementCaller {
+  readonly #send: (input: HostInput) => void;
+  readonly #log: Logger;
+  /** Null without `[catalog]`, and while the node starts or stops. */
+  catalog: Catalog | null = null;
+  /** The machine's group, which outlasts a restore of the database. */
+  #known: Group | null = null;
+  readonly #table = {
+    group: null as Group | null,
+    keys: () => this.catalog?.state.keys.keys() ?? [],
+    get: (key: string) => {
+      const row = this.catalog?.state.keys.get(key);
+      return row && { value: row.value, flags: String(row.flags) };
+    },
+  };
+  readonly #mirror = new Mirror(this.#table);
+  #isLeader = false;
+  #isWriting = false;
+  #repairs = 0;
+  #warnedMs = -Infinity;
+
+  constructor(send: (input: HostInput) => void, log: Logger) {
+    super(send);
+    this.#send = send;
+    this.#log = log;
+  }
+
+  get counters(): Record<string, number> {
+    if (this.group === null) return {};
+    return {
+      agreement_mirror_backlog: this.#mirror.backlog,
+      agreement_mirror_repairs_total: this.#repairs,
+    };
+  }
+
+  follow(catalog: Catalog): void {
+    this.catalog = catalog;
+    const { state } = catalog;
+    const changed = (keys: Iterable<string>): void => {
+      if (this.#isLeader) this.#mirror.changed(keys);
+      void this.#write();
+    };
+    state.onChange(({ keys }) => changed(keys));
+    state.groupChanged = () => {
+      const group = (this.#table.group = parseGroup(state.groupText));
+      if (group !== null) this.#send({ type: "group", group });
+      this.#chooseGroup();
+      void this.#write();
+    };
+    state.groupChanged();
+    changed(state.keys.keys());
+  }
+
+  take(output: HostOutput): void {
+    if (output.type === "answer") this.answered(output);
+    else if (output.type === "group") {
+      // A claim may be withdrawn, which only the table shows.
+      if (output.group.id > 0) this.#known = output.group;
+      this.#chooseGroup();
+    } else {
+      this.#isLeader = output.type === "committed";
+      this.#mirror.handle(output);
+      void this.#write();
+    }
+  }
+
+  override async ask(command: Command, options?: AskOptions): Promise<Result> {
+    if (this.group === null && !isForNode(command)) {
+      const unready = this.catalog?.unready ?? null;
+      if (unready !== null) return failure("unavailable", `not ready: ${unready}`);
+      await this.catalog?.completing();
+      if (this.group === null) return failure("noGroup", "the cluster has no agreement group");
+    }
+    return await super.ask(command, options);
+  }
+
+  #chooseGroup(): void {
+    const { group } = this.#table;
+    this.group = group !== null && isNewerGroup(group, this.#known) ? group : this.#known;
+  }
+
+  async #write(): Promise<void> {
+    if (this.#isWriting || !this.#isLeader) return;
+    this.#isWriting = true;
+    for (;;) {
+      await sleep(gatherMs);
+      if (this.catalog === null) break;
+      // A database that is catching up would get all keys a second time.
+      if (this.catalog.unready !== null) continue;
+      const batch = this.#mirror.next();
+      if (batch === null) break;
+      await this.#commit(this.catalog, batch).catch(async (error: Error) => {
+        this.#warn({ why: error.message }, "could not copy agreed keys to catalog_keys; retrying");
+        await sleep(retryMs);
+      });
+      this.#mirror.ended(batch);
+    }
+    this.#isWriting = false;
+  }
+
+  async #commit(catalog: Catalog, { group, rows, repaired }: MirrorBatch): Promise<void> {
+    const statements = [...rows].map(([key, row]) =>
+      row
+        ? putKey({ key, value: Buffer.from(row.value), flags: BigInt(row.flags) })
+        : removeKey(key),
+    );
+    if (group !== null)
+      statements.push(
+        putKey({ key: groupKey, value: Buffer.from(JSON.stringify(group)), flags: 0n }),
+      );
+    await catalog.write(statements, { writesMirror: true });
+    this.#repairs += repaired.length;
+    if (repaired.length > 0)
+      this.#warn(
+        { keys: repaired.slice(0, 10) },
+        "undid writes to agreed keys that bypassed the voters",
+      );
+  }
+
+  #warn(fields: object, message: string): void {
+    if (performance.now() - this.#warnedMs < warnEveryMs) return;
+    this.#warnedMs = performance.now();
+    this.#log.warn(fields, message);
+  }
+}

@@ -1,0 +1,175 @@
+/**
+ * A voter's file: a head, a record that names its owner, and a record for each write. Integers are big-endian.
+ *
+ *     head    "PATINAVOTER", version (1 byte), synced length (6), CRC-32 of these (4)
+ *     record  length of the body (4), CRC-32 of the body (4), body
+ *
+ * The head is updated after each sync. So a bad record beyond its length is a torn write, and one before it is damage.
+ */
+import { type FileHandle, open, readFile, rename, rm, utimes } from "node:fs/promises";
+import { dirname } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { crc32 } from "node:zlib";
+import type { Stored } from "../../../core/agreement/messages.ts";
+import type { Change } from "../../../core/agreement/state.ts";
+import { decodeRow, encodeRow } from "../../../core/agreement/wire.ts";
+import { Reader } from "../../../core/wire/reader.ts";
+import { Writer } from "../../../core/wire/writer.ts";
+import { TimeSlice } from "../../base/process/time-slice.ts";
+import { fileIdentity, isCopy } from "../store/file/file-identity.ts";
+
+const magic = "PATINAVOTER";
+const version = 1;
+const headBytes = 22;
+/** The file is rewritten when it has doubled, and grown by this much besides. */
+const slackBytes = 4 * 2 ** 20;
+
+export interface Owner {
+  readonly address: string;
+  /** The reseed id, if there is one. */
+  readonly clusterId: number;
+}
+
+export type Write = Stored & { readonly isWhole: boolean };
+
+export class VoterFile {
+  readonly #path: string;
+  readonly #owner: Owner;
+  readonly #rows = new Map<string, Change>();
+  #file: FileHandle | null = null;
+  #length = 0;
+  #maxLength = 0;
+
+  constructor(path: string, owner: Owner) {
+    this.#path = path;
+    this.#owner = owner;
+  }
+
+  /**
+   * @param setAside called if the file must not be used, after it was renamed
+   * @returns null if there is no usable file
+   */
+  async open(setAside: (why: string, path: string) => void): Promise<Stored | null> {
+    if (fileIdentity(this.#path) === "") return null;
+    const found = await this.#read(await readFile(this.#path));
+    if (typeof found === "string") {
+      const aside = `${this.#path}.void-${Date.now()}`;
+      await rename(this.#path, aside);
+      setAside(found, aside);
+      this.#rows.clear();
+      return null;
+    }
+    // After a failed sync the system's cache can hold pages that it will never write, so a second sync proves nothing.
+    await this.#rewrite(found);
+    return found;
+  }
+
+  /** Stores all or none. One call at a time; after a failure, only `close` may follow. */
+  async write(writes: readonly Write[]): Promise<void> {
+    for (const { isWhole, changes } of writes) {
+      if (isWhole) this.#rows.clear();
+      for (const change of changes) this.#apply(change);
+    }
+    const [file, last] = [this.#file, writes.at(-1) as Write];
+    if (file === null || this.#length > this.#maxLength || writes.some(({ isWhole }) => isWhole))
+      return await this.#rewrite({ ...last, changes: [...this.#rows.values()] });
+    const bytes = record(await encode({ ...last, changes: writes.flatMap((one) => one.changes) }));
+    await file.writeFile(bytes);
+    await file.datasync();
+    this.#length += bytes.length;
+    await file.write(head(this.#length), 0, headBytes, 0);
+  }
+
+  async close(): Promise<void> {
+    await this.#file?.close().catch(() => {});
+  }
+
+  #apply(change: Change): void {
+    const name = `${change.table} ${change.name}`;
+    if (change.value === null) this.#rows.delete(name);
+    else this.#rows.set(name, change);
+  }
+
+  /** @returns the content, or why it is void */
+  async #read(bytes: Buffer): Promise<Stored | string> {
+    if (bytes.length < headBytes || crc32(bytes.subarray(0, 18)) !== bytes.readUInt32BE(18))
+      return "it is damaged";
+    if (bytes[magic.length] !== version) throw new Error("it was written by a newer release");
+    const slice = new TimeSlice();
+    const bodies: Buffer[] = [];
+    let at = headBytes;
+    while (at + 8 < bytes.length) {
+      const body = bytes.subarray(at + 8, at + 8 + bytes.readUInt32BE(at));
+      if (body.length === 0 || crc32(body) !== bytes.readUInt32BE(at + 4)) break;
+      bodies.push(body);
+      at += 8 + body.length;
+      if (slice.isOver) await slice.next();
+    }
+    if (at < bytes.readUIntBE(12, 6)) return "it is damaged";
+    const owner = JSON.parse(String(bodies.shift())) as Owner & { identity: string };
+    if (owner.address !== this.#owner.address) return `it belongs to address ${owner.address}`;
+    if (owner.clusterId !== this.#owner.clusterId)
+      return "it belongs to another cluster, or predates a reseed";
+    if (isCopy(owner.identity, await identityOf(this.#path))) return "it is a copy";
+    let last = "";
+    for (const body of bodies) {
+      const r = new Reader(body);
+      last = r.string(body.length);
+      while (r.remaining > 0) {
+        this.#apply(decodeRow(r.bytes(body.length)));
+        if (slice.isOver) await slice.next();
+      }
+    }
+    return { ...(JSON.parse(last) as Stored), changes: [...this.#rows.values()] };
+  }
+
+  async #rewrite(stored: Stored): Promise<void> {
+    const fresh = `${this.#path}.new`;
+    await this.close();
+    await rm(fresh, { force: true });
+    const file = (this.#file = await open(fresh, "wx", 0o600));
+    const identity = await identityOf(fresh);
+    const owner = record(Buffer.from(JSON.stringify({ ...this.#owner, identity })));
+    const state = record(await encode(stored));
+    this.#length = headBytes + owner.length + state.length;
+    this.#maxLength = 2 * this.#length + slackBytes;
+    for (const part of [head(this.#length), owner, state]) await file.writeFile(part);
+    await file.sync();
+    await rename(fresh, this.#path);
+    if (process.platform === "win32") return;
+    const folder = await open(dirname(this.#path));
+    await folder.sync().finally(() => folder.close());
+  }
+}
+
+/** A birth time counts only if the file changed in a later tick of the system's clock, and inode numbers are reused. */
+async function identityOf(path: string): Promise<string> {
+  await sleep(11);
+  await utimes(path, new Date(), new Date());
+  return fileIdentity(path);
+}
+
+function head(length: number): Buffer {
+  const bytes = Buffer.alloc(headBytes);
+  bytes.writeUInt8(version, bytes.write(magic));
+  bytes.writeUIntBE(length, 12, 6);
+  bytes.writeUInt32BE(crc32(bytes.subarray(0, 18)), 18);
+  return bytes;
+}
+
+function record(body: Uint8Array): Buffer {
+  const bytes = Buffer.concat([Buffer.alloc(8), body]);
+  bytes.writeUInt32BE(body.length);
+  bytes.writeUInt32BE(crc32(body), 4);
+  return bytes;
+}
+
+async function encode({ ballot, stamp, changes }: Stored): Promise<Uint8Array> {
+  const [w, slice] = [new Writer(), new TimeSlice()];
+  w.string(JSON.stringify({ ballot, stamp }));
+  for (const change of changes) {
+    w.bytes(encodeRow(change));
+    if (slice.isOver) await slice.next();
+  }
+  return w.view();
+}

@@ -1,0 +1,50 @@
+/** `GET` and `POST /v1/agreement`: the group's status, and an operator's orders. */
+import type { FastifyRequest } from "fastify";
+import * as v from "valibot";
+import { limits } from "../../../../core/agreement/config.ts";
+import type { ApiContext } from "../api-context.ts";
+import { jsonBody } from "../body/json-body.ts";
+import { callerOf } from "../exchange.ts";
+
+const node = v.pipe(v.string(), v.maxLength(255));
+const voters = v.pipe(v.array(node), v.maxLength(64));
+const force = v.optional(v.boolean(), false);
+const prefix = v.pipe(
+  v.string(),
+  v.maxBytes(limits.keyBytes),
+  v.check(
+    (text) => !/^$|^\/|\/\/|[\p{Cc}\p{Cs}]/u.test(text),
+    "a prefix such as locks/, without a leading or doubled slash",
+  ),
+);
+const prefixes = v.pipe(v.array(prefix), v.minLength(1), v.maxLength(limits.prefixes));
+
+const orderBody = v.variant("order", [
+  v.object({ order: v.literal("init"), voters, prefixes, force }),
+  v.object({ order: v.literal("replace"), old: node, new: node }),
+  v.object({ order: v.literal("voters"), voters }),
+  v.object({ order: v.literal("add_prefix"), prefix, force }),
+  v.object({ order: v.literal("remove_prefix"), prefix }),
+  v.object({
+    order: v.literal("recover"),
+    voters,
+    old_voters_are_gone: v.literal(true),
+    delay_ms: v.optional(
+      v.pipe(v.number(), v.safeInteger(), v.minValue(0), v.maxValue(7 * 86_400_000)),
+    ),
+  }),
+]);
+
+export async function agreement(
+  { service }: ApiContext,
+  request: FastifyRequest,
+): Promise<unknown> {
+  const order = request.method === "POST" ? jsonBody(request, orderBody) : null;
+  if (order !== null) service.permissions.access(callerOf(request), "admin");
+  service.running.enter();
+  try {
+    return (await service.node.orderAgreement?.(order)) ?? { group: null, notes: [] };
+  } finally {
+    service.running.leave();
+  }
+}
