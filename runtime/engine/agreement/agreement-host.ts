@@ -126,7 +126,7 @@ export class AgreementHost {
     if (group !== null && group !== this.#reported) this.#options.report({ type: "group", group });
     this.#reported = group;
     if (!isActive || this.#isTickDue) return;
-this.#isTickDue = true;
+    this.#isTickDue = true;
     // As in `DueTimers`, messages that arrived during a stall are handled before the tick.
     setTimeout(setImmediate, config.tickMs, () => {
       this.#isTickDue = false;

@@ -53,12 +53,15 @@ const service =
   "it changes the system's own folders and services; test/integration/node/service.test.ts has its like";
 const proxies = "it runs for ever; test/integration/cli/templates.test.ts does the same";
 const dumps = "it needs PostgreSQL; test/integration/postgres/import.test.ts does the same";
+const voters = "it takes several nodes, as the tests of agreement have";
 const goesOn = "it goes on until Ctrl-C; test/integration/http/subscriptions.test.ts has its like";
 
 /** By page and first line. Their `patina` commands are still held against the program. */
 export const cannotRun: Readonly<Record<string, string>> = {
   "README.md: npm ci && npm start      # install, and run the demo":
     "it installs the project and runs these tests; test/integration/cli/demo.test.ts runs the demo",
+  "docs/agreement.md: patina agreement init a b c --prefix locks/ --prefix service/": voters,
+  "docs/agreement.md: patina agreement recover a d e --old-voters-are-gone": voters,
   "docs/coming-from/consul.md: consul kv export -http-addr=127.0.0.1:8500 > kv.json":
     "it needs Consul; test/integration/consul/sync.test.ts does the same",
   "docs/coming-from/postgresql.md: pg_dump shop -f shop.sql": dumps,

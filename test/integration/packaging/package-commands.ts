@@ -49,7 +49,10 @@ export function triedCommands(at: Place, api: string): Readonly<Record<string, T
     "agreement voters": { args: ["n0", ...node], says: "leader" },
     "agreement prefix add": { args: ["more/", ...node], says: "locks/ more/" },
     "agreement prefix remove": { args: ["more/", ...node], says: "leader" },
-    "agreement recover": { args: ["n0", "--old-voters-are-gone", ...node], says: "still has a majority" },
+    "agreement recover": {
+      args: ["n0", "--old-voters-are-gone", ...node],
+      says: "still has a majority",
+    },
     "sync-state": { args: node, says: "1" },
     subs: { args: node, says: "" },
     reload: { args: node, says: "nothing has changed" },
