@@ -98,7 +98,10 @@ export class Executor {
   /** @returns null if the answer is the leader's status */
   run(command: LeaderCommand): Result | null {
     const outside = keysOf(command).find(({ key }) => !isAgreed(this.#group, key));
-    if (outside !== undefined)
+    // A list may span prefixes, so that the agreed part of a wider list is one snapshot.
+    const spans =
+      command.op === "list" && this.#group.prefixes.some((one) => one.startsWith(command.key));
+    if (outside !== undefined && !spans)
       return failure("notAgreed", `key "${outside.key}" is not under an agreed prefix`);
     const maxBytes = Math.max(this.#state.bytes, limits.stateBytes);
     let result = this.#run(command);

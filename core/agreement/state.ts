@@ -1,6 +1,7 @@
 /** What the voters agree on: keys, sessions, lock delays and the group itself, as rows. */
 import type { Address } from "../base/ids.ts";
 import { utf8Length } from "../base/utf8.ts";
+import { compareText } from "../crdt/value-order.ts";
 import { limits } from "./config.ts";
 
 export interface VoterName {
@@ -106,7 +107,7 @@ export class State {
     delay: new Map<string, number>(),
   };
   bytes = 0;
-  /** The keys in order; null until a prefix is read. */
+  /** The keys in the order of their bytes; null until a prefix is read. */
   #sorted: string[] | null = null;
   /** The keys of each session that holds any. */
   readonly #held = new Map<string, Set<string>>();
@@ -141,7 +142,7 @@ export class State {
   }
 
   under(prefix: string): Entry[] {
-    this.#sorted ??= [...this.tables.key.keys()].toSorted();
+    this.#sorted ??= [...this.tables.key.keys()].toSorted(compareText);
     const entries: Entry[] = [];
     for (let i = place(this.#sorted, prefix); ; i++) {
       const key = this.#sorted[i];
@@ -169,7 +170,7 @@ function place(sorted: readonly string[], key: string): number {
   let [low, high] = [0, sorted.length];
   while (low < high) {
     const middle = (low + high) >> 1;
-    if ((sorted[middle] as string) < key) low = middle + 1;
+    if (compareText(sorted[middle] as string, key) < 0) low = middle + 1;
     else high = middle;
   }
   return low;

@@ -2,7 +2,7 @@
 import { Refusal } from "./reply.ts";
 
 /** @throws Refusal */
-export function jsonOf(body: Buffer): unknown {
+export function jsonOf(body: Buffer | string): unknown {
   try {
     return JSON.parse(body.toString());
   } catch (error) {

@@ -13,11 +13,13 @@ import { connectionLimit } from "../common/tcp-listener.ts";
 import { turn } from "../../base/process/time-slice.ts";
 import type { Principal } from "../../engine/rights/authenticator.ts";
 import { ServiceError } from "../../engine/service/node-service.ts";
+import { LeaderCalls } from "./agreed/leader-calls.ts";
+import { SessionKeeper } from "./agreed/session-keeper.ts";
 import { Exchange, type Shared } from "./exchange.ts";
 import { checkParameters } from "./parameters.ts";
 import { Queries } from "./queries.ts";
 import { indented, Refusal } from "./reply.ts";
-import type { Asked, CallRoute } from "./route.ts";
+import type { Asked, Call, CallRoute, Route } from "./route.ts";
 import { findRoute } from "./find-route.ts";
 
 /** Longer than a restarted node waits for silent peers. */
@@ -47,6 +49,8 @@ export async function startConsulApi(
   const answerBytes = Math.min(maxAnswerBytes, config.memoryBytes / 8);
   const maxJsonLength = Math.min(maxAnswerBytes / 8, answerBytes / 4);
   const queries = new Queries(catalog.state, service, answerBytes);
+  const leader = new LeaderCalls(catalog, service);
+  const keeper = new SessionKeeper(catalog, leader);
   const stopping = new ServiceError("shutting_down", "the node is being stopped");
   let isStopping = false;
   const backlogs = new Backlogs(answerBytes);
@@ -61,13 +65,15 @@ export async function startConsulApi(
     route: CallRoute,
     asked: Asked,
     { headers }: IncomingMessage,
+    limit: typeof service.running | null,
   ): Promise<void> => {
     const hold = bodies.share();
     const admit = (bytes: number): void => {
-      if (bytes > maxBodyBytes) throw new Refusal(413, "the body is larger than 512 KiB");
+      // At these words, Terraform splits its state over several keys.
+      if (bytes > maxBodyBytes) throw new Refusal(413, "the body is too large: over 512 KiB");
       hold(bytes);
     };
-    service.running.enter();
+    limit?.enter();
     try {
       const body = route.method === "PUT" ? await exchange.body(admit) : noBody;
       await turn();
@@ -77,7 +83,7 @@ export async function startConsulApi(
       exchange.send(asked.parameters.has("pretty") ? indented(reply) : reply);
     } finally {
       hold(0);
-      service.running.leave();
+      limit?.leave();
     }
   };
 
@@ -95,6 +101,16 @@ export async function startConsulApi(
     await catalog.completing();
   };
 
+  /** Null if the route can be answered now. */
+  const readyFor = (route: Route): Promise<void> | null => {
+    if (route.path.startsWith("agent/")) return null;
+    if (catalog.unready === null) return catalog.completing();
+    if (!("call" in route) || route.isPut !== true) return caughtUp(route.method);
+    // Its peers may be about to tell the node that the key is agreed.
+    const mayLearn = route.agreed !== undefined && catalog.state.members.size > 1;
+    return mayLearn ? caughtUp(route.method).catch(() => {}) : null;
+  };
+
   const handle: RequestListener = (request, response) => {
     const exchange = new Exchange(context, backlogs, request, response);
     const fail = (error: unknown): void => exchange.fail(error);
@@ -106,36 +122,57 @@ export async function startConsulApi(
       exchange.endpoint = `consul ${route.method} ${route.path}`;
       if ("query" in route || route.isOpen !== true) exchange.principal();
       checkParameters(route, asked.parameters, catalog.config.datacenter);
-      const answer = (): void => {
-        const meant = { ...asked, name: route.resolve?.(asked) ?? name };
-        if ("query" in route) queries.answer({ exchange, route, asked: meant });
-        else call(exchange, route, meant, request).catch(fail);
+      const meant = (): Asked => ({ ...asked, name: route.resolve?.(asked) ?? name });
+      const forward = (one: Asked): boolean => {
+        const handler = route.agreed?.(one);
+        if (!handler) return false;
+        const more = { exchange, leader, keeper, caughtUp: () => caughtUp(route.method) };
+        const agreed = { ...route, call: (given: Call) => handler({ ...given, ...more }) };
+        // Agreement has its own limit, so that requests which wait for a majority keep no others out.
+        call(exchange, agreed, one, request, null).catch(fail);
+        return true;
       };
-      if (route.path.startsWith("agent/")) return answer();
-      if (catalog.unready !== null && "call" in route && route.isPut === true) return answer();
-      const completing = catalog.unready === null ? catalog.completing() : caughtUp(route.method);
-      if (completing === null) answer();
-      else completing.then(answer).catch(fail);
+      const answer = (): void => {
+        const one = meant();
+        if (forward(one)) return;
+        if ("query" in route)
+          queries.answer({ exchange, route, asked: one, forward: () => forward(one) });
+        else call(exchange, route, one, request, service.running).catch(fail);
+      };
+      // The leader's answers do not depend on what this node has received.
+      if (route.agreed !== undefined && forward(meant())) return;
+      const ready = readyFor(route);
+      if (ready === null) answer();
+      else ready.then(answer).catch(fail);
     } catch (error) {
       fail(error);
     }
   };
 
+  const stop = (): void => {
+    isStopping = true;
+    queries.close(stopping);
+    leader.close(stopping);
+    keeper.close();
+  };
+
   const maxConnections = connectionLimit(config.api.maxStreams);
   const server = await servePlainHttp(listener, handle, { maxConnections }).catch((error) => {
-    queries.close(stopping);
+    stop();
     throw error;
   });
   return {
     ...server,
-    reload: () => queries.review(),
+    reload: () => {
+      queries.review();
+      leader.review();
+    },
     short: (shortage) => {
       bodies.isShort = shortage === "requests";
       if (shortage !== "none") queries.answers.trim(0);
     },
     close: (graceMs) => {
-      isStopping = true;
-      queries.close(stopping);
+      stop();
       return server.close(graceMs);
     },
   };

@@ -14,6 +14,9 @@ const refusals = new Map([
   ["overloaded", "overloaded"],
 ]);
 
+/** Ends a request that needs no answer. */
+export const abandoned = new Error("the client has disconnected");
+
 export class Exchange {
   readonly #shared: Shared;
   readonly #backlogs: Backlogs;
@@ -83,7 +86,8 @@ export class Exchange {
 
   /** Also called after the response was sent. */
   onAbandoned(listener: () => void): void {
-    this.#response.once("close", listener);
+    if (this.#response.destroyed) listener();
+    else this.#response.once("close", listener);
   }
 
   /** The time that a request was held does not count as its duration. */
@@ -98,6 +102,7 @@ export class Exchange {
   }
 
   fail(error: unknown): void {
+    if (error === abandoned) return;
     const { metrics, log } = this.#shared;
     const why = error instanceof ServiceError ? refusals.get(error.code) : undefined;
     if (why !== undefined) metrics.refused(why);

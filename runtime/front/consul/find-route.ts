@@ -1,5 +1,7 @@
 /** Finds the route of a request, or says why Patina has none. */
-import { needsConsensus, Refusal } from "./reply.ts";
+import { sessionRoutes } from "./agreed/sessions.ts";
+import { txnRoute } from "./agreed/txn.ts";
+import { Refusal } from "./reply.ts";
 import type { Route } from "./route.ts";
 import { agentReads } from "./routes/agent-reads.ts";
 import { agentWrites } from "./routes/agent-writes.ts";
@@ -11,6 +13,8 @@ import { kvRoutes } from "./routes/kv.ts";
 export const routes: readonly Route[] = [
   ...catalogReads,
   ...kvRoutes,
+  ...sessionRoutes,
+  txnRoute,
   ...agentWrites,
   ...agentReads,
   ...catalogWrites,
@@ -45,8 +49,6 @@ export function findRoute(method: string, fullPath: string): { route: Route; nam
     route.path.endsWith("/") ? path.startsWith(route.path) : path === route.path;
   const known = routes.find(fits)?.path;
   if (known === undefined) {
-    if (/^session\b/.test(path)) throw needsConsensus("a session or lock");
-    if (/^txn\b/.test(path)) throw needsConsensus("a transaction");
     const what = lacking.find(([pattern]) => pattern.test(path))?.[1];
     if (what !== undefined) throw new Refusal(501, `${fullPath}: Patina has no ${what}`);
     throw new Refusal(404, `no such route in Patina's Consul API: ${fullPath}`);

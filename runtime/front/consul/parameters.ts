@@ -1,7 +1,7 @@
 /** Query parameters. One that a route does not know is refused, because ignoring it could give a wrong answer. */
 import { parseDuration } from "../../engine/catalog/definitions/fields.ts";
 import { booleanOf } from "./filter/compile-filter.ts";
-import { needsConsensus, Refusal } from "./reply.ts";
+import { Refusal } from "./reply.ts";
 import type { Route } from "./route.ts";
 
 /** Clients send these with any request. */
@@ -10,7 +10,6 @@ const common = new Set(
     " ",
   ),
 );
-const ofConsensus = new Set(["cas", "acquire", "release"]);
 const ofEnterprise = new Set(["ns", "partition", "peer", "sameness-group"]);
 
 const usualWaitMs = 5 * 60_000;
@@ -22,7 +21,6 @@ export function checkParameters(route: Route, given: URLSearchParams, datacenter
   for (const [name, value] of given) {
     if (name === "dc") checkDatacenter(value, datacenter);
     if (common.has(name) || route.parameters?.includes(name) === true) continue;
-    if (ofConsensus.has(name)) throw needsConsensus(`?${name}`);
     if (ofEnterprise.has(name)) {
       if (value === "" || (value === "default" && ["ns", "partition"].includes(name))) continue;
       throw new Refusal(400, `?${name}: Patina has no peerings, partitions or namespaces`);
@@ -50,6 +48,9 @@ export function flag(given: URLSearchParams, name: string): boolean {
   if (value === null) throw new Refusal(400, `invalid ${name} "${text}": use true or false`);
   return value;
 }
+
+/** As in Consul, up to a sixteenth more, so that clients that began together do not return together. */
+export const spread = (waitMs: number): number => Math.ceil(waitMs * (1 + Math.random() / 16));
 
 export interface Blocking {
   /** 0: answer at once. */

@@ -6,7 +6,7 @@ import type { ClientService } from "../../engine/service/client-service.ts";
 import type { Query } from "./answers/watched-answer.ts";
 import { Answers, type Kept, type Waiter } from "./answers/answer-cache.ts";
 import type { Exchange } from "./exchange.ts";
-import { type Blocking, blockingOf } from "./parameters.ts";
+import { type Blocking, blockingOf, spread } from "./parameters.ts";
 import { indented } from "./reply.ts";
 import type { Asked, QueryRoute } from "./route.ts";
 
@@ -20,6 +20,8 @@ interface Request {
   readonly exchange: Exchange;
   readonly route: QueryRoute;
   readonly asked: Asked;
+  /** Takes the request to the leader if its keys have become agreed. @returns whether it did */
+  forward(): boolean;
 }
 
 interface Held extends Request {
@@ -60,7 +62,7 @@ export class Queries {
       try {
         if (mayRead(held.exchange.principal(), held.route) === held.couldRead) continue;
         held.release();
-        this.answer(held, { index: 0, waitMs: 0 });
+        if (!held.forward()) this.answer(held, { index: 0, waitMs: 0 });
       } catch (error) {
         held.release();
         held.exchange.fail(error);
@@ -94,13 +96,11 @@ export class Queries {
     const waiter: Waiter = {
       arrivedAt: this.#state.index,
       above: Math.min(index, kept.answer.index),
-      send: (reply) => release() && exchange.send(reply),
+      send: (reply) => release() && !request.forward() && exchange.send(reply),
       fail: (error) => release() && exchange.fail(error),
     };
     const ms = index > kept.answer.index ? Math.min(waitMs, foreignWaitMs) : waitMs;
-    // As in Consul, up to a sixteenth more, so that clients that began together do not return together.
-    const spreadMs = Math.ceil(ms * (1 + Math.random() / 16));
-    const timer = setTimeout(() => this.answers.expire(kept, waiter), spreadMs);
+    const timer = setTimeout(() => this.answers.expire(kept, waiter), spread(ms));
     this.#held.add(held);
     this.answers.wait(kept, waiter);
     exchange.onAbandoned(release);

@@ -19,18 +19,13 @@ export class Refusal extends Error {
   }
 }
 
-/** Short, because the npm client shows a reason only if it has fewer than 80 characters. */
-export function needsConsensus(what: string): Refusal {
-  return new Refusal(501, `${what} needs consensus, and Patina has no leader to decide it`);
-}
-
 function reply(status: number, type: string, body: Buffer): Reply {
   const headers = ["Content-Type", type, "Content-Length", String(body.length)];
   // Browsers must not take a stored value for a page.
   return { status, headers: [...headers, "X-Content-Type-Options", "nosniff"], body };
 }
 
-export function textReply(body: string | Buffer, status = 200): Reply {
+export function textReply(body: string | Uint8Array, status = 200): Reply {
   return reply(status, "text/plain; charset=utf-8", Buffer.from(body));
 }
 
@@ -70,6 +65,11 @@ export function withHeaders(plain: Reply, ...headers: readonly string[]): Reply 
   return { ...plain, headers: [...plain.headers, ...headers] };
 }
 
+export function withIndex(plain: Reply, index: number): Reply {
+  const leader = ["X-Consul-KnownLeader", "true", "X-Consul-LastContact", "0"];
+  return withHeaders(plain, "X-Consul-Index", String(index), ...leader);
+}
+
 const { rawJSON } = JSON as unknown as { rawJSON: (text: string) => unknown };
 
 /** Keeps the digits of numbers, since a key's flags have 64 bits. */
@@ -86,7 +86,8 @@ export function indented(plain: Reply): Reply {
   const text = plain.body.toString();
   // A reviver makes parsing many times slower.
   const value: unknown = JSON.parse(text, /"Flags":\d{16}/.test(text) ? exactly : undefined);
-  return jsonReply(`${JSON.stringify(value, null, 4)}\n`, plain.status);
+  const pretty = jsonReply(`${JSON.stringify(value, null, 4)}\n`, plain.status);
+  return withHeaders(pretty, ...plain.headers.slice(pretty.headers.length));
 }
 
 const statuses: Partial<Record<ServiceErrorCode, number>> = {

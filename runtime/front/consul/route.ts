@@ -2,7 +2,10 @@
 import type { Catalog } from "../../engine/catalog/catalog.ts";
 import type { CatalogTable } from "../../engine/catalog/rights.ts";
 import type { Principal } from "../../engine/rights/authenticator.ts";
+import type { LeaderCalls } from "./agreed/leader-calls.ts";
+import type { SessionKeeper } from "./agreed/session-keeper.ts";
 import type { Query } from "./answers/watched-answer.ts";
+import type { Exchange } from "./exchange.ts";
 import type { Reply } from "./reply.ts";
 
 export interface Asked {
@@ -10,7 +13,7 @@ export interface Asked {
   /** The rest of the path, decoded: a name, an id or a key. */
   readonly name: string;
   readonly parameters: URLSearchParams;
-  /** The limit on JSON that is written without a pause: an instance with its checks, or an answer under `agent/`. */
+  /** The limit on JSON that is written without a pause: an instance, or an answer of the agent or the leader. */
   readonly maxJsonLength: number;
 }
 
@@ -20,6 +23,16 @@ export interface Call extends Asked {
   /** Empty for a GET. */
   readonly body: Buffer;
 }
+
+export interface AgreedCall extends Call {
+  readonly exchange: Exchange;
+  readonly leader: LeaderCalls;
+  readonly keeper: SessionKeeper;
+  /** Await before using the catalogue's tables. @throws Refusal */
+  caughtUp(): Promise<void>;
+}
+
+export type AgreedHandler = (call: AgreedCall) => Promise<Reply>;
 
 interface Path {
   readonly method: "GET" | "PUT" | "DELETE";
@@ -33,6 +46,8 @@ interface Path {
   readonly ignores?: readonly string[];
   /** The name that is meant, if it may differ from the one in the path. @throws Refusal */
   readonly resolve?: (asked: Asked) => string;
+  /** What answers instead, if the request is for the leader of agreement. */
+  readonly agreed?: (asked: Asked) => AgreedHandler | null;
 }
 
 /** A read that can block. */

@@ -4,7 +4,7 @@
  */
 import { compareText } from "../../../../core/crdt/value-order.ts";
 import { TimeSlice } from "../../../base/process/time-slice.ts";
-import { type Reply, withHeaders } from "../reply.ts";
+import { type Reply, withIndex } from "../reply.ts";
 
 /** A node and an instance's id; a node and ""; or a key and "". */
 export type Row = readonly [name: string, id: string];
@@ -141,15 +141,8 @@ export class Answer {
     this.#listed = this.#listed
       .filter(({ rows }) => rows > 0)
       .sort((a, b) => compareText(a.item.order, b.item.order));
-    return (this.#reply = withHeaders(
-      this.query.reply(this.#listed.map(({ item }) => item)),
-      "X-Consul-Index",
-      String(this.index),
-      "X-Consul-KnownLeader",
-      "true",
-      "X-Consul-LastContact",
-      "0",
-    ));
+    const items = this.#listed.map(({ item }) => item);
+    return (this.#reply = withIndex(this.query.reply(items), this.index));
   }
 
   #render(row: Row, round: Round): void {

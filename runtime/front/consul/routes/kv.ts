@@ -1,5 +1,4 @@
-/** The key-value store. */
-import type { Indexed, KeyRecord } from "../../../engine/catalog/records.ts";
+/** The key-value store. `agreed/keys.ts` answers for the keys under agreed prefixes. */
 import { requireWrite } from "../../../engine/catalog/rights.ts";
 import {
   keysWithPrefix,
@@ -7,26 +6,33 @@ import {
   removeKey,
   removeKeys,
 } from "../../../engine/catalog/statements.ts";
+import { agreedRead, agreedWrite, modeOf } from "../agreed/keys.ts";
+import { isAgreedKey, needsConsensus } from "../agreed/leader-calls.ts";
 import type { Item, Query } from "../answers/watched-answer.ts";
-import { jsonReply, Refusal, type Reply, succeeded, textReply } from "../reply.ts";
+import {
+  folded,
+  isOneKey,
+  keyJson,
+  keyList,
+  type ShownKey,
+  slashTooMany,
+  uint64,
+  withSingleSlashes,
+} from "../key-shapes.ts";
+import { Refusal, type Reply, succeeded, textReply } from "../reply.ts";
 import type { Asked, Route } from "../route.ts";
 
 const maxKeyBytes = 2048;
-const notFound = textReply("", 404);
 
-function entry({ key, value, flags, createIndex, modifyIndex }: Indexed<KeyRecord>): Item {
-  const base64 = value.length === 0 ? "null" : `"${value.toString("base64")}"`;
-  const indexes = `"CreateIndex":${createIndex},"ModifyIndex":${modifyIndex}`;
-  const json = `{"LockIndex":0,"Key":${JSON.stringify(key)},"Flags":${flags},"Value":${base64},${indexes}}`;
-  return { order: key, json, owner: "" };
+/** A mirrored key shows no indexes, since this node's are not those that `cas` compares. */
+function entry({ catalog }: Asked, record: ShownKey): Item {
+  const isMirrored = isAgreedKey(catalog, record.key);
+  const json = keyJson(isMirrored ? { ...record, createIndex: 0, modifyIndex: 0 } : record);
+  return { order: record.key, json, owner: "" };
 }
 
-function list(items: readonly Item[]): Reply {
-  return items.length === 0 ? notFound : jsonReply(`[${items.map(({ json }) => json).join(",")}]`);
-}
-
-const isOneKey = ({ parameters }: Asked): boolean =>
-  !parameters.has("recurse") && !parameters.has("keys");
+const jsonOfItem = ({ json }: Item): string => json;
+const list = (asked: Asked, items: readonly Item[]): Reply => keyList(asked, items.map(jsonOfItem));
 
 function requireKey(name: string): void {
   if (name === "") throw new Refusal(400, "missing key name");
@@ -34,39 +40,42 @@ function requireKey(name: string): void {
 
 /**
  * Scripts that join a prefix and a key get a slash too many. Consul redirects them, which loses a PUT in many clients;
- * here the clean key is used at once. Keys that are stored with such slashes stay within reach.
+ * here the clean key is used at once. Ordinary keys that are stored with such slashes stay within reach.
  */
 function cleanKey(asked: Asked): string {
   const { name, catalog } = asked;
   const { state, reader } = catalog;
-  const clean = name.replaceAll(/(?<=^|\/)\/+/g, "");
-  if (clean === name) return name;
+  const clean = withSingleSlashes(name);
+  if (clean === name || isAgreedKey(catalog, name)) return clean;
   const isStored = isOneKey(asked)
     ? state.keys.has(name)
     : reader.snapshot(() => reader.all(`${keysWithPrefix} LIMIT 1`, name, name)).length > 0;
   return isStored ? name : clean;
 }
 
-function oneKey({ catalog: { state }, name, parameters }: Asked): Query {
+function oneKey(asked: Asked): Query {
+  const { name, parameters } = asked;
+  const { state } = asked.catalog;
   requireKey(name);
   return {
     topics: [`key:${name}`],
     rows: () => [[name, ""]],
     items: () => {
       const record = state.keys.get(name);
-      return record === undefined ? [] : [entry(record)];
+      return record === undefined ? [] : [entry(asked, record)];
     },
     reply: (items) => {
       const record = parameters.has("raw") && items.length > 0 && state.keys.get(name);
-      return record ? textReply(record.value) : list(items);
+      return record ? textReply(record.value) : list(asked, items);
     },
     index: () => state.keys.get(name)?.modifyIndex,
   };
 }
 
-function underPrefix({ catalog: { state, reader }, name: prefix, parameters }: Asked): Query {
-  const onlyKeys = parameters.has("keys");
-  const separator = parameters.get("separator") ?? "";
+function underPrefix(asked: Asked): Query {
+  const { state, reader } = asked.catalog;
+  const prefix = asked.name;
+  const onlyKeys = asked.parameters.has("keys");
   return {
     topics: [`prefix:${prefix}`],
     // The table has the keys in order. Where it is ahead of the state, the change is still to come.
@@ -78,19 +87,17 @@ function underPrefix({ catalog: { state, reader }, name: prefix, parameters }: A
     items: ([key]) => {
       const record = state.keys.get(key);
       if (record === undefined) return [];
-      if (!onlyKeys) return [entry(record)];
-      const at = separator === "" ? -1 : key.indexOf(separator, prefix.length);
-      const folded = at < 0 ? key : key.slice(0, at + separator.length);
-      return [{ order: folded, json: JSON.stringify(folded), owner: "" }];
+      if (!onlyKeys) return [entry(asked, record)];
+      const order = folded(asked, key);
+      return [{ order, json: JSON.stringify(order), owner: "" }];
     },
-    reply: (items) =>
-      onlyKeys && prefix === "" && items.length === 0 ? jsonReply("[]") : list(items),
+    reply: (items) => list(asked, items),
   };
 }
 
-function flagsOf(text: string): bigint {
-  if (/^\d{1,20}$/.test(text) && BigInt(text) < 2n ** 64n) return BigInt(text);
-  throw new Refusal(400, `invalid flags "${text}": use an unsigned integer of 64 bits`);
+function refuseConditions(asked: Asked): void {
+  const mode = modeOf(asked);
+  if (mode !== undefined && mode !== "recurse") throw needsConsensus(asked.catalog, `?${mode}`);
 }
 
 export const kvRoutes: readonly Route[] = [
@@ -101,35 +108,43 @@ export const kvRoutes: readonly Route[] = [
     reads: ["catalog_keys"],
     isRefused: isOneKey,
     resolve: cleanKey,
+    agreed: agreedRead,
     query: (asked) => (isOneKey(asked) ? oneKey(asked) : underPrefix(asked)),
   },
   {
     method: "PUT",
     path: "kv/",
     resolve: cleanKey,
-    parameters: ["flags"],
+    parameters: ["flags", "cas", "acquire", "release"],
+    agreed: (asked) => agreedWrite(asked, "set"),
     isPut: true,
-    call: async ({ catalog, principal, name: key, parameters, body: value }) => {
+    call: async (call) => {
+      const { catalog, principal, name: key, parameters, body: value } = call;
+      refuseConditions(call);
       requireWrite(principal, "catalog_keys");
       requireKey(key);
       if (Buffer.byteLength(key) > maxKeyBytes)
         throw new Refusal(400, `the key is longer than ${maxKeyBytes} bytes`);
-      await catalog.write([putKey({ key, value, flags: flagsOf(parameters.get("flags") ?? "0") })]);
+      const flags = uint64("flags", parameters.get("flags") ?? "0");
+      await catalog.write([putKey({ key, value, flags })]);
       return succeeded;
     },
   },
   {
     method: "DELETE",
     path: "kv/",
-    parameters: ["recurse"],
+    parameters: ["recurse", "cas"],
+    resolve: (asked) => {
+      const name = cleanKey(asked);
+      if (asked.parameters.has("recurse") && name !== asked.name) throw slashTooMany;
+      return name;
+    },
+    agreed: (asked) => agreedWrite(asked, "delete"),
     call: async (call) => {
-      const { catalog, principal, parameters } = call;
+      const { catalog, principal, name, parameters } = call;
+      refuseConditions(call);
       requireWrite(principal, "catalog_keys");
-      const name = cleanKey(call);
       if (!parameters.has("recurse")) requireKey(name);
-      // An empty variable in a script must not widen what is deleted.
-      else if (name !== call.name)
-        throw new Refusal(400, "the prefix has a slash too many; nothing was deleted");
       await catalog.write([parameters.has("recurse") ? removeKeys(name) : removeKey(name)]);
       return succeeded;
     },

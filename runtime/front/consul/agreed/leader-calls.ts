@@ -1,0 +1,143 @@
+/** Takes requests to the leader of agreement. No answer is kept or shared: each is confirmed after its request arrived. */
+import type { Failure, LeaderCommand, Read, Result } from "../../../../core/agreement/commands.ts";
+import type { Catalog } from "../../../engine/catalog/catalog.ts";
+import { requireRead } from "../../../engine/catalog/rights.ts";
+import type { AgreementApi } from "../../../engine/service/agreement-service.ts";
+import type { ClientService } from "../../../engine/service/client-service.ts";
+import { isAgreed } from "../../../../core/agreement/state.ts";
+import { abandoned, type Exchange } from "../exchange.ts";
+import { blockingOf, spread } from "../parameters.ts";
+import { Refusal } from "../reply.ts";
+
+type Of<Is> = Extract<Result, { is: Is }>;
+type Found<C> = C extends { op: "get" | "list" } ? Of<"keys"> : Of<"sessions">;
+type Answer<C> = C extends { op: "txn" } ? Of<"keys" | "conflict"> : Found<C>;
+
+export const groupOf = (catalog: Catalog) => catalog.node.agreement?.group ?? null;
+
+export function isAgreedKey(catalog: Catalog, key: string): boolean {
+  const group = groupOf(catalog);
+  return group !== null && isAgreed(group, key);
+}
+
+const addPrefix = "patina agreement prefix add PREFIX";
+
+/** Short, because the npm client shows a reason only if it has fewer than 80 characters. */
+export function needsConsensus(catalog: Catalog, what: string): Refusal {
+  // The node may not have heard of the group yet.
+  if (catalog.unready !== null) return new Refusal(500, `not ready: ${catalog.unready}`);
+  const command =
+    groupOf(catalog) === null ? "patina agreement init A B C --prefix PREFIX" : addPrefix;
+  return new Refusal(501, `${what} needs consensus; run ${command}`);
+}
+
+/** Clients try again after 500, which Consul answers without a leader. */
+const statuses: Partial<Record<Failure["code"], number>> = {
+  invalid: 400,
+  tooLarge: 413,
+  busy: 503,
+  full: 507,
+};
+
+function refusalOf({ code, why }: Failure): Refusal {
+  if (code === "notAgreed") return new Refusal(501, `${why}; run ${addPrefix}`);
+  if (code === "unknown")
+    return new Refusal(500, `outcome unknown: ${why}; the request may still take effect`);
+  return new Refusal(statuses[code] ?? 500, why);
+}
+
+interface Held {
+  readonly exchange: Exchange;
+  /** The prefix of the ordinary keys that it waits for too. */
+  readonly prefix: string | undefined;
+  readonly ended: AbortController;
+}
+
+/** Ends a wait, but not its request. */
+const woken = new Error("woken");
+
+export class LeaderCalls {
+  readonly #catalog: Catalog;
+  readonly #service: ClientService;
+  readonly #held = new Set<Held>();
+  readonly #unsubscribe: () => void;
+  /** The catalogue's index at the last change of a key that is not agreed. */
+  #ordinaryIndex: number;
+
+  constructor(catalog: Catalog, service: ClientService) {
+    this.#catalog = catalog;
+    this.#service = service;
+    this.#ordinaryIndex = catalog.state.index;
+    this.#unsubscribe = catalog.state.onChange(({ keys }) => {
+      if (groupOf(catalog) === null) return;
+      const changed = [...keys].filter((key) => !isAgreedKey(catalog, key));
+      if (changed.length === 0) return;
+      this.#ordinaryIndex = catalog.state.index;
+      for (const [prefix, all] of Map.groupBy(this.#held, (held) => held.prefix)) {
+        if (prefix !== undefined && changed.some((key) => key.startsWith(prefix)))
+          for (const { ended } of all) ended.abort(woken);
+      }
+    });
+  }
+
+  /** @throws Refusal */
+  async ask<C extends LeaderCommand>(command: C, signal?: AbortSignal): Promise<Answer<C>> {
+    const result = await (this.#catalog.node.agreement as AgreementApi).ask(command, { signal });
+    if (result.is === "failure") throw refusalOf(result);
+    return result as Answer<C>;
+  }
+
+  /**
+   * Reads, and blocks if the request has an index.
+   * @param prefix of the ordinary keys that the answer will have too. The index is then a sum, which rises with either part.
+   * @throws Refusal or ServiceError
+   */
+  async read<C extends Read>(exchange: Exchange, read: C, prefix?: string): Promise<Found<C>> {
+    // An empty list instead would say that nobody holds a lock.
+    requireRead(exchange.principal(), "catalog_keys");
+    const { index, waitMs } = blockingOf(exchange.parameters);
+    const added = (): number => (prefix === undefined ? 0 : this.#ordinaryIndex);
+    const after = Number.isSafeInteger(index) ? index - added() : 0;
+    const changed = after > 0 && (await this.#hold(exchange, prefix, { ...read, after }, waitMs));
+    const found = changed || (await this.ask<Read>(read));
+    requireRead(exchange.principal(), "catalog_keys");
+    return { ...found, index: found.index + added() } as Found<C>;
+  }
+
+  /** Call when the tokens have changed. */
+  review(): void {
+    for (const { exchange, ended } of this.#held) {
+      try {
+        requireRead(exchange.principal(), "catalog_keys");
+      } catch (error) {
+        ended.abort(error);
+      }
+    }
+  }
+
+  close(why: Error): void {
+    this.#unsubscribe();
+    for (const { ended } of this.#held) ended.abort(why);
+  }
+
+  /** @returns null if the wait ended without an answer */
+  async #hold(exchange: Exchange, prefix: string | undefined, read: Read, waitMs: number) {
+    this.#service.streams.enter();
+    const ended = new AbortController();
+    const held = { exchange, prefix, ended };
+    this.#held.add(held);
+    const timer = setTimeout(() => ended.abort(woken), spread(waitMs));
+    exchange.onAbandoned(() => ended.abort(abandoned));
+    try {
+      return await this.ask(read, ended.signal);
+    } catch (error) {
+      if (error === woken) return null;
+      throw error;
+    } finally {
+      clearTimeout(timer);
+      this.#held.delete(held);
+      this.#service.streams.leave();
+      exchange.restartClock();
+    }
+  }
+}

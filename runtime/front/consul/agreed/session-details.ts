@@ -1,0 +1,26 @@
+/** What Consul's sessions have besides what agreement knows of them. */
+import type { Session } from "../../../../core/agreement/state.ts";
+import { parseDuration } from "../../../engine/catalog/definitions/fields.ts";
+
+/** As the client gave them, and as answers show them. */
+export interface Details {
+  readonly Name: string;
+  readonly TTL: string;
+  readonly NodeChecks: readonly string[];
+  readonly ServiceChecks: readonly { readonly ID: string; readonly Namespace: "" }[] | null;
+  readonly Checks?: readonly string[];
+}
+
+/** The sessions of Patina's own locks have none stored. */
+export function detailsOf({ details, ttlMs }: Session): Details {
+  if (details !== "") return JSON.parse(details) as Details;
+  return { Name: "", TTL: `${ttlMs / 1000}s`, NodeChecks: [], ServiceChecks: null };
+}
+
+export function checksOf({ NodeChecks, ServiceChecks, Checks = [] }: Details): string[] {
+  return [...NodeChecks, ...Checks, ...(ServiceChecks ?? []).map(({ ID }) => ID)];
+}
+
+/** Such a session must not outlive its node, though no client renews it. */
+export const isRenewedByNode = (details: Details): boolean =>
+  !parseDuration(details.TTL) && checksOf(details).length > 0;

@@ -1,0 +1,149 @@
+/** Sessions. They serve only to hold keys, so they need the rights to `catalog_keys`. */
+import { randomUUID } from "node:crypto";
+import { limits } from "../../../../core/agreement/config.ts";
+import type { Session } from "../../../../core/agreement/state.ts";
+import { compareText } from "../../../../core/crdt/value-order.ts";
+import { turn } from "../../../base/process/time-slice.ts";
+import { Fields, parseDuration } from "../../../engine/catalog/definitions/fields.ts";
+import { requireWrite } from "../../../engine/catalog/rights.ts";
+import { jsonOf } from "../body.ts";
+import { jsonOfAll } from "../key-shapes.ts";
+import { jsonReply, Refusal, type Reply, succeeded, withIndex } from "../reply.ts";
+import type { AgreedCall, AgreedHandler, CallRoute } from "../route.ts";
+import { serfHealthId } from "../shapes.ts";
+import { groupOf, needsConsensus } from "./leader-calls.ts";
+import { type Details, detailsOf, isRenewedByNode } from "./session-details.ts";
+import { innerTtlMs, needsKeeper } from "./session-keeper.ts";
+
+/** All four are Consul's. */
+const [minTtlMs, maxTtlMs] = [10_000, 86_400_000];
+const [usualLockDelayMs, maxLockDelayMs] = [15_000, 60_000];
+
+/** Patroni recognises a lost session by this beginning. */
+export const invalidSession = (id = ""): string => `invalid session ${JSON.stringify(id)}`;
+
+/** @throws Refusal */
+export function sessionId(text: string): string {
+  if (Buffer.byteLength(text) > limits.idBytes) throw new Refusal(500, invalidSession(text));
+  return text;
+}
+
+export function refuseNamespaces(fields: Fields): void {
+  const named = ["Namespace", "Partition"].filter((name) => fields.value(name) !== "default");
+  fields.unsupported(named, "Patina has no partitions or namespaces");
+}
+
+function detailsFrom(fields: Fields): Details {
+  const Checks = fields.texts("Checks");
+  const usual = fields.value("Checks") !== undefined && Checks.length === 0 ? [] : [serfHealthId];
+  const ofServices = fields
+    .objects("ServiceChecks")
+    .map((check) => ({ ID: check.text("ID"), Namespace: "" }) as const);
+  return {
+    Name: fields.text("Name"),
+    TTL: fields.text("TTL"),
+    NodeChecks: fields.value("NodeChecks") === undefined ? usual : fields.texts("NodeChecks"),
+    ServiceChecks: ofServices.length > 0 ? ofServices : null,
+    ...(Checks.length > 0 && { Checks }),
+  };
+}
+
+function lockDelayMsOf(fields: Fields): number {
+  const given = fields.value("LockDelay");
+  if (given === undefined) return usualLockDelayMs;
+  const ms = fields.duration("LockDelay");
+  // Consul takes a small number for seconds, and a large one for nanoseconds.
+  const meantMs = typeof given === "number" && given < 1000 ? given * 1000 : ms;
+  return Math.min(Math.ceil(meantMs), maxLockDelayMs);
+}
+
+/** Consul refuses a session that is well formed with 500. */
+async function create(call: AgreedCall): Promise<Reply> {
+  const { catalog, principal, body, leader, keeper } = call;
+  requireWrite(principal, "catalog_keys");
+  if (body.length > 2 * limits.sessionBytes)
+    throw new Refusal(413, `a session's names may have at most ${limits.sessionBytes} bytes`);
+  const fields = new Fields(body.length === 0 ? {} : (jsonOf(body) ?? {}), "session");
+  refuseNamespaces(fields);
+  const details = detailsFrom(fields);
+  const ttlMs = parseDuration(details.TTL || "0");
+  if (ttlMs === null || (ttlMs > 0 && ttlMs < minTtlMs) || ttlMs > maxTtlMs)
+    throw new Refusal(500, `Invalid Session TTL "${details.TTL}": use a duration from 10s to 24h`);
+  const behavior = fields.text("Behavior") || "release";
+  if (behavior !== "release" && behavior !== "delete")
+    throw new Refusal(500, `invalid Behavior "${behavior}": use release or delete`);
+  const node = fields.text("Node") || catalog.registry.self.name;
+  if (node !== catalog.registry.self.name) {
+    if (!catalog.state.nodes.get(node)?.record) throw new Refusal(500, `no such node: ${node}`);
+    if (needsKeeper(details))
+      throw new Refusal(500, `only ${node} can tie a session to its checks; create it there`);
+  }
+  const obstacle = keeper.obstacle(details);
+  if (obstacle !== null) throw new Refusal(500, obstacle);
+  const session = {
+    id: randomUUID(),
+    node,
+    ttlMs: isRenewedByNode(details) ? innerTtlMs : Math.ceil(ttlMs),
+    lockDelayMs: lockDelayMsOf(fields),
+    deletesKeys: behavior === "delete",
+    details: JSON.stringify(details),
+  };
+  for (const created of (await leader.ask({ op: "create", session })).sessions)
+    keeper.keep(created);
+  return jsonReply(JSON.stringify({ ID: session.id }));
+}
+
+function sessionJson(session: Session): string {
+  return JSON.stringify({
+    ID: session.id,
+    Node: session.node,
+    LockDelay: session.lockDelayMs * 1e6,
+    Behavior: session.deletesKeys ? "delete" : "release",
+    ...detailsOf(session),
+    CreateIndex: session.createIndex,
+    ModifyIndex: session.createIndex,
+  });
+}
+
+async function change({ principal, leader, name }: AgreedCall, op: "renew" | "destroy") {
+  requireWrite(principal, "catalog_keys");
+  const [session] = (await leader.ask({ op, id: sessionId(name) })).sessions;
+  if (op === "destroy") return succeeded;
+  if (session === undefined) throw new Refusal(404, `Session id '${name}' not found`);
+  return jsonReply(`[${sessionJson(session)}]`);
+}
+
+async function list(call: AgreedCall, only: { id?: string; node?: string } = {}): Promise<Reply> {
+  if (Buffer.byteLength(call.name) > limits.keyBytes)
+    throw new Refusal(400, "the name is too long");
+  const { index, sessions } = await call.leader.read(call.exchange, { op: "sessions", ...only });
+  await turn();
+  const sorted = sessions.toSorted((a, b) => compareText(a.id, b.id));
+  return withIndex(jsonReply(`[${jsonOfAll(call, sorted, sessionJson).join(",")}]`), index);
+}
+
+/** A route that is refused while the cluster has no group. */
+export function groupRoute(route: Omit<CallRoute, "call">, handler: AgreedHandler): CallRoute {
+  return {
+    ...route,
+    agreed: ({ catalog }) => (groupOf(catalog) === null ? null : handler),
+    call: ({ catalog }) => {
+      throw needsConsensus(catalog, route.path === "txn" ? "a transaction" : "a session");
+    },
+  };
+}
+
+const needs = "session";
+
+export const sessionRoutes: readonly CallRoute[] = [
+  groupRoute({ method: "PUT", path: "session/create" }, create),
+  groupRoute({ method: "PUT", path: "session/renew/", needs }, (call) => change(call, "renew")),
+  groupRoute({ method: "PUT", path: "session/destroy/", needs }, (call) => change(call, "destroy")),
+  groupRoute({ method: "GET", path: "session/list" }, list),
+  groupRoute({ method: "GET", path: "session/info/", needs }, (call) =>
+    list(call, { id: sessionId(call.name) }),
+  ),
+  groupRoute({ method: "GET", path: "session/node/", needs: "node name" }, (call) =>
+    list(call, { node: call.name }),
+  ),
+];
