@@ -24,6 +24,7 @@ import type {
 } from "./messages.ts";
 import { allKeys, type Change, type Group, hasVoter, isAgreed, isNewerGroup } from "./state.ts";
 import { Voter } from "./voter.ts";
+import { asReceived } from "./wire.ts";
 
 export interface AgreementOptions {
   readonly address: Address;
@@ -61,6 +62,14 @@ export class Agreement {
 
   /** The newest group that this node knows. */
   get group(): Group | null {
+    const [newest, published] = [this.#newest, this.#published];
+    if (published === null || published.id !== newest?.id) return newest;
+    // Nobody corrects a removed voter, whose last state may never have been committed.
+    const { id } = this.#ledger.ballot;
+    return hasVoter(published.voters, id) || hasVoter(published.wanted, id) ? newest : published;
+  }
+
+  get #newest(): Group | null {
     const own = this.#ledger.group;
     return own !== null && isNewerGroup(own, this.#published) ? own : this.#published;
   }
@@ -75,7 +84,7 @@ export class Agreement {
   }
 
   get #isVoter(): boolean {
-    const { group } = this;
+    const group = this.#newest;
     return (
       group !== null &&
       group.id === this.#ledger.group?.id &&
@@ -91,6 +100,7 @@ export class Agreement {
     const { address } = this.#context;
     do {
       for (const message of this.#own.splice(0)) this.#receive(address, message);
+      if (this.#voter.leader !== null && !this.#isVoter) this.#voter.follow();
       const { ballot } = this.#ledger;
       if (this.#voter.leader !== null) this.#forwarder.heard(address, ballot.group, ballot.term);
       this.#voter.leader?.advance();
@@ -110,8 +120,8 @@ export class Agreement {
         const isLost = this.group === null && !isForNode(command);
         const result = isLost
           ? failure("noGroup", "the cluster has no agreement group")
-          : checkCommand(command);
-        if (result === null) return this.#forwarder.request(id, command, to);
+          : (checkCommand(command) ?? asReceived(command));
+        if ("op" in result) return this.#forwarder.request(id, result, to);
         return void this.#context.out.push({ type: "answer", id, result });
       }
       case "cancel":
@@ -119,9 +129,7 @@ export class Agreement {
       case "stored":
         return this.#ledger.stored();
       case "group":
-        if (!isNewerGroup(event.group, this.#published)) return;
-        this.#published = event.group;
-        if (!this.#isVoter) this.#voter.follow();
+        if (isNewerGroup(event.group, this.#published)) this.#published = event.group;
         return;
       case "resign":
         return this.#voter.resign();
@@ -159,7 +167,8 @@ export class Agreement {
     const ledger = this.#ledger;
     if (group.voters[0]?.id !== ledger.ballot.id)
       return failure("invalid", "this node is not the group's first voter");
-    if (group.id <= Math.max(ledger.ballot.group, ledger.lastStamp.index))
+    const isSuperseded = group.id < (this.#published?.id ?? 0);
+    if (isSuperseded || group.id <= Math.max(ledger.ballot.group, ledger.lastStamp.index))
       return failure("invalid", "this node already has this group or a newer one");
     const rows: Change[] = [{ table: "group", name: "", value: group }];
     if (delayMs > 0) rows.push({ table: "delay", name: allKeys, value: delayMs });

@@ -187,6 +187,8 @@ export function checkCommand(command: Command): Failure | null {
     if (id === "" || utf8Length(id + node + details) > limits.sessionBytes)
       return failure("tooLarge", `a session's names may have at most ${limits.sessionBytes} bytes`);
   }
+  if (command.op === "found" && sum(command.keys ?? [], entryBytes) > limits.stateBytes)
+    return failure("tooLarge", `agreed keys may take at most ${limits.stateBytes} bytes`);
   if (command.op !== "configure" && command.op !== "found") return null;
   const { wanted, prefixes } = command.op === "found" ? command.group : command;
   const distinct = new Set(wanted.flatMap(({ id, address }) => [id, `@${address}`]));

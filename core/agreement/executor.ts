@@ -27,6 +27,8 @@ import {
 
 /** Forgetting a deletion raises the index of every list, which only wakes their readers once. */
 const maxDeletions = 1024;
+/** A changed key is looked up once for each length of a listed prefix. */
+const maxListedLengths = 128;
 
 const tooLarge = failure(
   "tooLarge",
@@ -52,6 +54,9 @@ export class Executor {
   readonly #deletions = new Map<string, number>();
   #forgottenIndex: number;
   #sessionsIndex: number;
+  /** The indexes of prefixes that have not changed since they were listed: blocking reads ask every second. */
+  readonly #listed = new Map<string, number>();
+  readonly #listedLengths = new Set<number>();
 
   constructor(context: Context, state: State, index: number) {
     this.#context = context;
@@ -144,7 +149,11 @@ export class Executor {
         const { version, wanted, prefixes } = command;
         if (version !== this.#group.version)
           return failure("invalid", "the group has changed meanwhile; try again");
-        this.#changeGroup({ wanted, prefixes });
+        // A voter may have moved with its file.
+        const voters = this.#group.voters.map(
+          (old) => wanted.find(({ id }) => id === old.id) ?? old,
+        );
+        this.#changeGroup({ voters, wanted, prefixes });
         const left = this.#state.under("").find(({ key }) => !isAgreed(this.#group, key));
         return left === undefined
           ? null
@@ -181,10 +190,16 @@ export class Executor {
     let entries = entry === undefined ? [] : [entry];
     let index = entry?.modifyIndex ?? this.#deletions.get(read.key) ?? this.#forgottenIndex;
     if (read.op === "list") {
+      if (isKnown(this.#listed.get(read.key) ?? Infinity)) return { is: "unchanged" };
       entries = this.#state.under(read.key);
       index = entries.reduce((most, one) => Math.max(most, one.modifyIndex), this.#forgottenIndex);
       for (const [key, at] of this.#deletions)
         if (at > index && key.startsWith(read.key)) index = at;
+      this.workBytes += this.#deletions.size;
+      if (this.#listed.size >= limits.waiting || this.#listedLengths.size >= maxListedLengths)
+        this.#forgetLists();
+      this.#listed.set(read.key, index);
+      this.#listedLengths.add(read.key.length);
     }
     this.workBytes += entries.length;
     if (isKnown(index)) return { is: "unchanged" };
@@ -249,13 +264,20 @@ export class Executor {
     this.workBytes += changeBytes(change);
   }
 
+  #forgetLists(): void {
+    this.#listed.clear();
+    this.#listedLengths.clear();
+  }
+
   /** Ends a command, whose changes stay. */
   #keep(): void {
     if (this.#undo.length > 0) this.index++;
+    if (this.#undo.length > maxDeletions) this.#forgetLists();
     for (const { table, name } of this.#undo.splice(0)) {
       if (table === "session") this.#sessionsIndex = this.index;
-      if (table === "key" && !this.#state.tables.key.has(name))
-        this.#deletions.set(name, this.index);
+      if (table !== "key") continue;
+      if (!this.#state.tables.key.has(name)) this.#deletions.set(name, this.index);
+      for (const length of this.#listedLengths) this.#listed.delete(name.slice(0, length));
     }
     if (this.#deletions.size <= maxDeletions) return;
     this.#deletions.clear();

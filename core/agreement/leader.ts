@@ -164,7 +164,9 @@ export class Leader {
     }
     const results = new Map<Request, Result>();
     for (const request of this.#queue) {
-      if (executor.workBytes >= this.#context.config.batchBytes) break;
+      // A renewal that waited behind a flood of other work would let its session end.
+      const isFull = executor.workBytes >= this.#context.config.batchBytes;
+      if (isFull && request.command.op !== "renew") continue;
       this.#queue.delete(request);
       const result = executor.run(request.command) ?? {
         is: "status",
@@ -185,13 +187,15 @@ export class Leader {
     const stamp = { term: this.#ledger.ballot.term, index: this.#executor.index };
     if (compareStamps(stamp, base) > 0)
       this.#ledger.record([{ base, stamp, changes: round.changes }]);
+    // A sole voter waits for nobody, and would run its whole queue within one event.
+    else if (this.#queue.size > 0 && this.#group.voters.length === 1) this.#ledger.setBallot({});
     this.#rounds++;
     this.#open = round;
   }
 
   #commit(round: Round): boolean {
-    const { stamp, syncedStamp, state } = this.#ledger;
-    if (compareStamps(syncedStamp, stamp) < 0) return false;
+    const { stamp, writingSinceMs, state } = this.#ledger;
+    if (writingSinceMs !== null) return false;
     if (!this.#hasMajority((one) => one.isCurrent && one.round === this.#rounds)) return false;
     this.#open = null;
     for (const [request, result] of round.results) this.#reply(request, result);
@@ -225,10 +229,11 @@ export class Leader {
     const { voters, wanted } = this.#group;
     const others = [...voters, ...wanted].filter(({ id }) => id !== this.#ledger.ballot.id);
     this.#followers = new Map(
-      others.map((name) => [
-        name.id,
-        this.#followers.get(name.id) ?? new Follower(this.#context, this.#ledger, name),
-      ]),
+      others.map((name) => {
+        const known = this.#followers.get(name.id);
+        const isKnown = known?.name.address === name.address;
+        return [name.id, isKnown ? known : new Follower(this.#context, this.#ledger, name)];
+      }),
     );
   }
 

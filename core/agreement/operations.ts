@@ -69,8 +69,7 @@ export function perform(
   if (verb.startsWith("get")) return found;
   if (verb.startsWith("check")) return found.map(withoutValue);
   if (verb.startsWith("delete")) {
-    // From the end, which moves the least in the sorted list.
-    for (const entry of found.toReversed()) write({ table: "key", name: entry.key, value: null });
+    for (const entry of found) write({ table: "key", name: entry.key, value: null });
     return [];
   }
   let after = { ...(before ?? blankEntry(key, index)), value, flags, modifyIndex: index };

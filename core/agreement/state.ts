@@ -91,7 +91,9 @@ export const entryBytes = ({ key, value }: { key: string; value?: Uint8Array }):
   limits.rowBytes + utf8Length(key) + (value?.length ?? 0);
 
 export function changeBytes({ table, name, value }: Change): number {
-  if (table === "key" && value !== null) return entryBytes(value);
+  // A held key reserves the room for its lock delay, because the end of a session cannot be refused.
+  if (table === "key" && value !== null)
+    return entryBytes(value) + (value.session === "" ? 0 : entryBytes({ key: name }));
   const text = table === "session" && value !== null ? name + value.node + value.details : name;
   return limits.rowBytes + utf8Length(text);
 }
@@ -107,8 +109,9 @@ export class State {
     delay: new Map<string, number>(),
   };
   bytes = 0;
-  /** The keys in the order of their bytes; null until a prefix is read. */
-  #sorted: string[] | null = null;
+  /** The keys in the order of their bytes when a prefix was last read, and those that have come or gone since. */
+  #sorted: string[] = [];
+  readonly #moved = new Set<string>();
   /** The keys of each session that holds any. */
   readonly #held = new Map<string, Set<string>>();
 
@@ -142,7 +145,7 @@ export class State {
   }
 
   under(prefix: string): Entry[] {
-    this.#sorted ??= [...this.tables.key.keys()].toSorted(compareText);
+    if (this.#moved.size > 0) this.#sort();
     const entries: Entry[] = [];
     for (let i = place(this.#sorted, prefix); ; i++) {
       const key = this.#sorted[i];
@@ -155,9 +158,21 @@ export class State {
     return [...(this.#held.get(session) ?? [])].map((key) => this.tables.key.get(key) as Entry);
   }
 
+  #sort(): void {
+    const [sorted, moved, keys] = [this.#sorted, this.#moved, this.tables.key];
+    // Each splice shifts the rest of the list.
+    if (moved.size > 256)
+      this.#sorted = [...sorted, ...moved].filter((key) => keys.has(key)).toSorted(compareText);
+    else
+      for (const key of moved) {
+        if (keys.has(key)) sorted.splice(place(sorted, key), 0, key);
+        else sorted.splice(place(sorted, key), 1);
+      }
+    moved.clear();
+  }
+
   #index(key: string, before: Entry | null, after: Entry | null): void {
-    if (before === null && after !== null) this.#sorted?.splice(place(this.#sorted, key), 0, key);
-    if (before !== null && after === null) this.#sorted?.splice(place(this.#sorted, key), 1);
+    if ((before === null) !== (after === null) && !this.#moved.delete(key)) this.#moved.add(key);
     const [from, to] = [before?.session ?? "", after?.session ?? ""];
     const keys = this.#held.get(from);
     if (keys?.delete(key) && keys.size === 0) this.#held.delete(from);

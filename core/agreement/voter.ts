@@ -97,7 +97,7 @@ export class Voter {
         return this.campaign();
       case "append":
       case "part":
-        return this.#accept(sender, message);
+        return this.leader === null ? this.#accept(sender, message) : undefined;
       case "ack":
         return this.leader?.acknowledged(sender.id, message);
       case "stale":
@@ -183,6 +183,8 @@ export class Voter {
     const at = all.findIndex(({ base }) => compareStamps(base, ledger.stamp) === 0);
     if (at < 0) return false;
     const steps = all.slice(at);
+    if (steps.some(({ stamp }, i) => compareStamps(stamp, (steps[i - 1] ?? ledger).stamp) <= 0))
+      return false;
     for (const { changes } of steps) for (const change of changes) ledger.state.apply(change);
     ledger.record(steps);
     this.#copy = null;
@@ -195,8 +197,7 @@ export class Voter {
       this.#copy = { stamp, rows: [], bytes: 0 };
     const copy = this.#copy;
     if (compareStamps(stamp, copy.stamp) < 0 || at !== copy.rows.length) return false;
-    // Lock delays may take a full state to twice its limit.
-    if (copy.bytes > 3 * limits.stateBytes) return false;
+    if (copy.bytes > 2 * limits.stateBytes) return false;
     for (const row of rows) copy.rows.push(row);
     copy.bytes += sum(rows, changeBytes);
     if (copy.rows.length < total) return false;

@@ -9,6 +9,8 @@ import { WireError } from "../wire/wire-error.ts";
 import { Writer } from "../wire/writer.ts";
 import {
   type Command,
+  failure,
+  type Failure,
   failureCodes,
   type Operation,
   reasons,
@@ -240,6 +242,17 @@ export function decodeAgreement(bytes: Uint8Array): AgreementMessage | null {
   if (header.some((byte, i) => bytes[i] !== byte)) return null;
   if (bytes.length > 2 * limits.stateBytes) throw new WireError("the message is too long");
   return message.read(new Input(bytes, header.length));
+}
+
+/** A command as another node would get it. A leader must not store from its own clients what no follower can read. */
+export function asReceived(one: Command): Command | Failure {
+  try {
+    const w = new Writer();
+    command.write(w, one);
+    return command.read(new Input(w.finish()));
+  } catch (error) {
+    return failure("invalid", `malformed request: ${(error as Error).message}`);
+  }
 }
 
 export function encodeRow(row: Change): Uint8Array {

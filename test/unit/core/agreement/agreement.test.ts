@@ -1,0 +1,223 @@
+import { expect, test } from "vitest";
+import type { Address } from "../../../../core/base/ids.ts";
+import { Cluster, create, lock, outcome, set, txn } from "./cluster.ts";
+
+const addresses = ({ group }: Cluster) => group.voters.map(({ address }) => address).join("");
+
+test("AG01: a voter that returns from a cut does not depose the leader", () => {
+  const cluster = new Cluster();
+  cluster.cutOff.add(2);
+  cluster.pass(10_000);
+  cluster.cutOff.clear();
+  cluster.pass(2000);
+  expect(cluster.node(0).status).toMatchObject({ isLeader: true, term: 1 });
+});
+
+test.each([
+  [[2], "ok"],
+  [[1, 2], "waiting"],
+  [[0], "waiting"],
+])("AG04: while the disks of nodes %j hang, a write is %s", (hung, expected) => {
+  const cluster = new Cluster();
+  for (const n of hung) cluster.hung.add(n);
+  expect(outcome(cluster.ask(set("k"), 0, 1000))).toBe(expected);
+});
+
+test("AG05: reads and renewals need a majority, but no disk", () => {
+  const cluster = new Cluster();
+  cluster.ask(create("s"));
+  const outcomes = () =>
+    [cluster.ask({ op: "get", key: "k" }, 0), cluster.ask({ op: "renew", id: "s" }, 0)].map(
+      outcome,
+    );
+  cluster.hung.add(0).add(1).add(2);
+  expect(outcomes()).toEqual(["ok", "ok"]);
+  cluster.cutOff.add(0);
+  expect(outcomes()).toEqual(["waiting", "waiting"]);
+});
+
+test("AG06: a voter ignores steps that do not lead forward from its stamp", () => {
+  const cluster = new Cluster();
+  const before = cluster.node(1).status;
+  const [base, next] = [before.stamp, { term: 1, index: 5000 }];
+  const changes = [{ table: "delay", name: "k", value: 1 }] as const;
+  const append = {
+    kind: "append",
+    group: 1000,
+    term: 1,
+    from: "",
+    to: before.id,
+    round: 1,
+  } as const;
+  const forward = { base, stamp: next, changes };
+  for (const steps of [[{ base, stamp: base, changes }], [forward, forward]])
+    cluster.post(1, { type: "message", from: "0" as Address, message: { ...append, steps } });
+  cluster.pass(0);
+  expect(cluster.node(1).status).toEqual(before);
+});
+
+test("AG07: a voter that lost its file counts again only when it is named anew", () => {
+  const cluster = new Cluster();
+  cluster.wipe(1);
+  cluster.cutOff.add(2);
+  expect(outcome(cluster.ask(set("k"), 0, 6000))).toBe("unknown");
+  cluster.cutOff.clear();
+  cluster.pass(3000);
+  cluster.ask(cluster.configure([0, 1, 2]), 0, 1000);
+  cluster.cutOff.add(2);
+  cluster.pass(3000);
+  expect(outcome(cluster.ask(set("k", 2), 1))).toBe("ok");
+});
+
+test("AG08: a group goes from one voter to three, to five, and to three without its leader", () => {
+  const cluster = new Cluster(1);
+  for (const n of [3, 4]) cluster.wipe(n);
+  cluster.ask(set("k"));
+  for (const nodes of [
+    [0, 1, 2],
+    [0, 1, 2, 3, 4],
+    [2, 3, 4],
+  ]) {
+    cluster.ask(cluster.configure(nodes), cluster.leader, 500);
+    expect(addresses(cluster)).toBe(nodes.join(""));
+  }
+  expect(cluster.list().entries).toHaveLength(1);
+});
+
+test("AG08: a newcomer that does not answer gets no vote", () => {
+  const cluster = new Cluster();
+  cluster.cutOff.add(3);
+  cluster.ask(cluster.configure([0, 1, 3]), 0, 3000);
+  expect(addresses(cluster)).toBe("012");
+});
+
+test("AG08: a voter that is wanted at another address is sought there", () => {
+  const cluster = new Cluster();
+  const { version, prefixes, voters } = cluster.group;
+  const wanted = voters.with(2, { id: cluster.node(2).status.id, address: "4" as Address });
+  cluster.ask({ op: "configure", version, wanted, prefixes });
+  const sought = new Set<string>();
+  cluster.observe = (effects) =>
+    effects.forEach((one) => one.type === "send" && sought.add(one.to));
+  cluster.pass(500);
+  expect([addresses(cluster), [...sought].sort().join("")]).toEqual(["014", "014"]);
+});
+
+test("AG08: a removed voter does not route by a change of the group that was never committed", () => {
+  const cluster = new Cluster();
+  const configure = cluster.configure([0, 1, 2], ["k", "lost"]);
+  // These wait behind the first, and so make one round with many indexes, which reaches nobody.
+  for (let i = 0; i < 20; i++) cluster.begin(set(`k${i}`));
+  cluster.observe = () => cluster.node(0).status.keys > 1 && cluster.cutOff.add(0);
+  cluster.ask(configure, 0, 3000);
+  cluster.ask(cluster.configure([1, 2, 3]), 1, 1000);
+  cluster.publish();
+  expect(cluster.node(0).status.group?.version).toBeGreaterThan(cluster.group.version);
+  expect(cluster.node(0).group).toEqual(cluster.group);
+});
+
+test("AG09: a leader that resigns has a successor at once, and one whose disk hangs after a while", () => {
+  const cluster = new Cluster();
+  cluster.post(0, { type: "resign" });
+  cluster.pass(0);
+  expect(cluster.leader).toBe(1);
+  cluster.hung.add(1);
+  expect(outcome(cluster.ask(set("k"), 3, 6000))).toBe("unknown");
+  expect(outcome(cluster.ask(set("k"), 3))).toBe("ok");
+});
+
+test("AG10: a write that reached no leader is unavailable, and never runs", () => {
+  const cluster = new Cluster();
+  cluster.cutOff.add(3);
+  expect(outcome(cluster.ask(set("k"), 3, 5000))).toBe("unavailable");
+  cluster.cutOff.clear();
+  cluster.pass(2000);
+  expect(cluster.list().entries).toEqual([]);
+});
+
+test("AG11, AG12: a lock is free after twice the TTL and the lock delay, and then has a higher token", () => {
+  const cluster = new Cluster();
+  cluster.ask(create("a", { ttlMs: 10_000, lockDelayMs: 3000 }));
+  cluster.ask(create("b"));
+  cluster.ask(lock("k", "a"));
+  const token = cluster.list().entries[0]?.token as number;
+  const outcomes = [19_950, 50, 2950, 50].map((ms) => {
+    cluster.pass(ms);
+    return outcome(cluster.ask(lock("k", "b")));
+  });
+  expect(outcomes).toEqual(["held", "delayed", "delayed", "ok"]);
+  expect(cluster.list().entries[0]?.token).toBeGreaterThan(token);
+});
+
+test.each([[[0]], [[1]], [[3]], [[3, 0]]])(
+  "AG13: a blocking read fails within six seconds when nodes %j are cut off",
+  (nodes) => {
+    const cluster = new Cluster();
+    const id = cluster.begin({ op: "get", key: "k", after: cluster.list().index }, nodes[0]);
+    cluster.pass(20_000);
+    expect(outcome(cluster.answers.get(id))).toBe("waiting");
+    for (const n of nodes) cluster.cutOff.add(n);
+    cluster.pass(6000);
+    expect(outcome(cluster.answers.get(id))).toBe("unavailable");
+  },
+);
+
+test("AG13: a blocking list ends at once with a write or a deletion under its prefix, and with no other", () => {
+  const cluster = new Cluster();
+  for (const change of [set("k/a"), set("k/a", 2), txn({ verb: "delete", key: "k/a" })]) {
+    const id = cluster.begin({ op: "list", key: "k/", after: cluster.list("k/").index }, 3);
+    cluster.ask(set(`k${id}`), 0, 2500);
+    expect(outcome(cluster.answers.get(id))).toBe("waiting");
+    cluster.ask(change);
+    expect(cluster.answers.get(id)).toEqual(cluster.list("k/"));
+  }
+});
+
+test("AG14: a transaction with a conflict changes nothing", () => {
+  const cluster = new Cluster();
+  cluster.ask(set("k"));
+  const before = cluster.list();
+  const command = txn(
+    { verb: "delete-tree", key: "k" },
+    { verb: "set", key: "k2" },
+    { verb: "get", key: "k" },
+  );
+  expect(cluster.ask(command)).toEqual({ is: "conflict", failed: [{ at: 2, reason: "missing" }] });
+  expect(cluster.list()).toEqual(before);
+});
+
+test("AG15: a recovery keeps the survivor's keys, ends its sessions, and delays every lock", () => {
+  const cluster = new Cluster();
+  for (const command of [
+    create("a"),
+    create("b", { deletesKeys: true }),
+    lock("ka", "a"),
+    lock("kb", "b"),
+  ])
+    cluster.ask(command);
+  cluster.cutOff.add(0).add(1);
+  expect(outcome(cluster.found(1002, [2, 3, 4]))).toBe("invalid");
+  cluster.found(2000, [2, 3, 4], { delayMs: 5000 });
+  expect(cluster.node(0).status.isLeader).toBe(false);
+  expect(cluster.list().entries).toMatchObject([{ key: "ka", session: "" }]);
+  expect(outcome(cluster.ask(lock("k", "a")))).toBe("noSession");
+  cluster.ask(create("c"), 2, 4950);
+  expect(outcome(cluster.ask(lock("k", "c"), 2, 50))).toBe("delayed");
+  expect(outcome(cluster.ask(lock("k", "c")))).toBe("ok");
+});
+
+test("AG15: a node founds no group below one that it has heard of", () => {
+  expect(outcome(new Cluster().found(500, [3]))).toBe("invalid");
+});
+
+test("AG15: a sole voter that hears of a newer group while it syncs its vote does not lead", () => {
+  const cluster = new Cluster(1);
+  const group = { ...cluster.group, id: 2000 };
+  cluster.hung.add(0);
+  cluster.post(0, { type: "resign" });
+  cluster.pass(2000);
+  cluster.publish(group);
+  cluster.post(0, { type: "stored" });
+  cluster.pass(0);
+  expect(cluster.leader).toBe(-1);
+});
