@@ -110,7 +110,7 @@ export function* watcher(user: User): Steps {
 /** As Patroni: relies on twice the TTL from before it last asked, less the drift of the leader's clock. */
 function* holdByTime(user: User, node: number, id: string, hold: Hold, askedMs: number): Steps {
   hold.untilMs = askedMs + (2 * ttlMs) / fastest;
-  while (user.rng.chance(0.85)) {
+  while (user.rng.chance(0.7)) {
     yield* user.sleep(user.rng.below(ttlMs));
     const { nowMs } = user;
     const isAlive = yield* renew(user, node, id);
@@ -144,7 +144,7 @@ export function* holder(user: User): Steps {
   const { rng, state } = user;
   for (;;) {
     yield* user.sleep(rng.below(200));
-    const [node, isByRead] = [anyNode(user), rng.chance(0.12)];
+    const [node, isByRead] = [anyNode(user), user.params.holdsByRead && rng.chance(0.4)];
     const session = yield* createSession(user, node, ttlMs, isByRead ? lockDelayMs : 0);
     if (session === null) continue;
     for (let askedMs = user.nowMs; yield* renew(user, node, session); askedMs = user.nowMs) {

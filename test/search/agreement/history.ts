@@ -6,9 +6,9 @@ import { fastest, keys, lockKey } from "./clients.ts";
 import type { Request } from "./host.ts";
 import { type Input, type Key, keyText, versionOf } from "./model.ts";
 import { groupSpan } from "./operator.ts";
-import type { Hold, Witness } from "./witness.ts";
+import { type Hold, textOf, type Witness } from "./witness.ts";
 
-const textOf = (bytes: Uint8Array | undefined): string => String.fromCharCode(...(bytes ?? []));
+const puts = new Set(["set", "cas", "lock", "unlock"]);
 const keyOf = (entry: Entry): Key => ({
   value: textOf(entry.value),
   holder: entry.session,
@@ -65,8 +65,14 @@ function inputOf(
 /**
  * Two histories, of the writers' keys and of the lock, which share no key or session. A refused call is left out, so
  * any effect of it is a violation.
+ *
+ * Each unknown outcome can double a checker's work, so where the witness can tell, such a call is left out or given an
+ * instant. That only takes orders away: a witness that errs can cause a false alarm, but no false pass.
  */
-export function historiesOf(calls: readonly Call[], { foundings }: Witness): Operation[][] {
+export function historiesOf(
+  calls: readonly Call[],
+  { foundings, ranAtMs }: Witness,
+): Operation[][] {
   const versions = new Map<string, string>();
   for (const [, { entries }] of readsOf(calls))
     for (const entry of entries) {
@@ -95,6 +101,10 @@ export function historiesOf(calls: readonly Call[], { foundings }: Witness): Ope
         result,
       });
     };
+    const addIfCommitted = (input: Input, start: number, name: string) => {
+      const atMs = ranAtMs.get(name) ?? -1;
+      if (start <= atMs) add("", input, atMs, atMs);
+    };
     for (const [i, { group, atMs, keys: entries }] of foundings.entries()) {
       const found = Object.fromEntries(entries.map((entry) => [entry.key, keyOf(entry)]));
       add(
@@ -112,19 +122,19 @@ export function historiesOf(calls: readonly Call[], { foundings }: Witness): Ope
       const input = inputOf(data, result, versions);
       // Nobody uses a session whose creation was not confirmed.
       if (input === null || (input.op === "create" && result === undefined)) continue;
-      add(client, input, startMs, result === undefined ? null : endMs, resultText(result));
+      const put = input.op === "txn" ? input.steps.find(({ verb }) => puts.has(verb)) : undefined;
+      if (result !== undefined) add(client, input, startMs, endMs, resultText(result));
+      else if (input.op === "destroy") addIfCommitted(input, startMs, input.id);
+      else if (put !== undefined) addIfCommitted(input, startMs, put.value);
+      else add(client, input, startMs, null);
       if (input.op !== "create" || data.session.ttlMs === 0) continue;
       // An expiry is a `destroy` of unknown outcome, which begins no sooner than twice the TTL allows.
       const { id } = input;
       const renewal = calls.findLast(
         (one) => one.data.op === "renew" && resultText(resultOf(one)) === id,
       );
-      add(
-        "",
-        { op: "destroy", id },
-        (renewal ?? call).startMs + (2 * data.session.ttlMs) / fastest,
-        null,
-      );
+      const dueMs = (renewal ?? call).startMs + (2 * data.session.ttlMs) / fastest;
+      addIfCommitted({ op: "destroy", id }, dueMs, id);
     }
     return history;
   });

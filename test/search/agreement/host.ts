@@ -41,6 +41,8 @@ export const params = {
   /** The mean time between an operator's actions; 0 for none. */
   operatorMs: 1000,
   losesDisks: true,
+  /** Whether some holders rely on a blocking read. Their lock delay leaves time for few holds. */
+  holdsByRead: true,
 };
 
 /** `waitMs` cancels the command, and `to` is the node of a `NodeCommand`. */
@@ -204,7 +206,7 @@ export class Host {
     const file = { ballot, stamp, rows: Object.fromEntries(rows) };
     const row = rows.has("group ") ? decodeRow(toBytes(rows.get("group ") as string)) : null;
     if (row?.table === "group" && row.value !== null)
-      this.#witness.wrote(row.value, file, this.#file?.stamp ?? noStamp);
+      this.#witness.wrote(row.value, file, this.#file?.stamp ?? noStamp, changes, this.#node.nowMs);
     this.#file = file;
     if (this.#writes.push(file) === 1) this.#write();
   }

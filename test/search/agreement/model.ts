@@ -2,7 +2,7 @@
  * Keys, sessions and transactions as one server would run them. It shares no code with the machine, and has no indexes:
  * `history.ts` turns each into the version that it names.
  */
-import type { Model } from "../../../packaging/exports/sim.ts";
+import type { Model, Transition } from "../../../packaging/exports/sim.ts";
 
 export interface Step {
   readonly verb: string;
@@ -114,34 +114,36 @@ function endSession({ keys, sessions, delayed }: Server, id: string): void {
   sessions.delete(id);
 }
 
+function run(before: Server, input: Input): Transition<Server> {
+  if (input.op === "found") {
+    const [keys, delayed] = [new Map(Object.entries(input.keys)), new Set(input.delayed)];
+    return { state: { group: input.group, keys, sessions: new Map(), delayed } };
+  }
+  const state = {
+    group: before.group,
+    keys: new Map(before.keys),
+    sessions: new Map(before.sessions),
+    delayed: new Set(before.delayed),
+  };
+  if (input.op === "txn") {
+    const answers = input.steps.map((step) => runStep(state, step));
+    const failed = answers
+      .map((text, at) => (text.startsWith("!") ? `${at}${text};` : ""))
+      .join("");
+    return failed === "" ? { state, result: answers.join("") } : { state: before, result: failed };
+  }
+  if (input.op === "create")
+    state.sessions.set(input.id, { deletes: input.deletes, delays: input.delays });
+  const result = state.sessions.has(input.id) ? input.id : "";
+  if (input.op === "destroy") endSession(state, input.id);
+  return { state, result };
+}
+
 export const model: Model<Server> = {
   initial: { group: 0, keys: new Map(), sessions: new Map(), delayed: new Set() },
   anonymous: true,
-  step(before, call) {
-    const input: Input = call.value;
-    if (input.op === "found") {
-      const [keys, delayed] = [new Map(Object.entries(input.keys)), new Set(input.delayed)];
-      return { state: { group: input.group, keys, sessions: new Map(), delayed } };
-    }
-    const state = {
-      group: before.group,
-      keys: new Map(before.keys),
-      sessions: new Map(before.sessions),
-      delayed: new Set(before.delayed),
-    };
-    if (input.op === "txn") {
-      const answers = input.steps.map((step) => runStep(state, step));
-      const failed = answers
-        .map((text, at) => (text.startsWith("!") ? `${at}${text};` : ""))
-        .join("");
-      return failed === ""
-        ? { state, result: answers.join("") }
-        : { state: before, result: failed };
-    }
-    if (input.op === "create")
-      state.sessions.set(input.id, { deletes: input.deletes, delays: input.delays });
-    const result = state.sessions.has(input.id) ? input.id : "";
-    if (input.op === "destroy") endSession(state, input.id);
-    return { state, result };
+  step(before, { value, result }) {
+    const after = run(before, value);
+    return result === undefined ? { state: after.state } : after;
   },
 };

@@ -7,6 +7,9 @@ import { model } from "./model.ts";
 import { operator } from "./operator.ts";
 import { situations, Witness } from "./witness.ts";
 
+/** Small enough that a history is called undecided before the simulator's watchdog ends the whole search. */
+const budget = 3_000_000;
+
 export default defineModule({
   params,
   state: () => new Witness(),
@@ -24,7 +27,7 @@ export default defineModule({
     linearizable({ history, state }) {
       // Without a group no call has succeeded, which the run reports as untested.
       for (const part of state.group === undefined ? [] : historiesOf(history, state)) {
-        const found = checkLinearizable(model, part);
+        const found = checkLinearizable(model, part, { budget });
         if (found.verdict !== "ok") return { text: found.text, kind: found.verdict };
       }
       return true;

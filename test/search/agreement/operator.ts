@@ -36,7 +36,8 @@ function* act(user: User): Steps {
     yield* loseDisk(user, old);
     yield* user.sleep(rng.below(600));
     yield* configure(user, nodes);
-  } else if (dice < 0.7) {
+  } else if (dice < 0.45 && params.losesDisks) yield* recover(user);
+  else if (dice < 0.7) {
     const spare = user.nodes.map(({ n }) => n).filter((n) => n === old || !nodes.includes(n));
     yield* configure(
       user,
@@ -61,12 +62,13 @@ function* loseDisk(user: User, node: number): Steps {
 function* enlist(user: User, nodes: readonly number[]): Steps<VoterName[] | null> {
   const voters: VoterName[] = [];
   for (const to of nodes) {
-    const result = yield* ask(user, user.rng.chance(0.8) ? to : anyNode(user), {
-      op: "enlist",
-      to,
-    });
-    if (result?.is !== "status") return null;
-    voters.push({ id: result.status.id, address: addressOf(to) });
+    // To ask every node each time would let few changes through the faults.
+    const node = user.rng.chance(0.8) ? to : anyNode(user);
+    const result =
+      user.state.ids[to] === undefined ? yield* ask(user, node, { op: "enlist", to }) : null;
+    const id = result?.is === "status" ? result.status.id : user.state.ids[to];
+    if (id === undefined) return null;
+    voters.push({ id, address: addressOf(to) });
   }
   return voters;
 }
@@ -78,19 +80,20 @@ function* configure(user: User, nodes: readonly number[]): Steps {
     yield* ask(user, anyNode(user), { op: "configure", version, wanted, prefixes });
 }
 
-/** An operator vouches that the old majority is gone. This one destroys every file but the founder's. */
+/** An operator vouches that the old majority is gone. This one destroys every voter's file but the founder's. */
 function* recover(user: User): Steps {
   const { state } = user;
   const nodes = drawNodes(user);
   const founder = nodes[0] as number;
-  const others = () => user.nodes.filter(({ n }) => n !== founder && state.ids[n] !== undefined);
+  const others = () => user.nodes.filter(({ n }) => n !== founder && state.hasGroup(n));
   yield* user.sleep(10);
   for (const { n } of others()) yield* loseDisk(user, n);
   const voters = others().length > 0 ? null : yield* enlist(user, nodes);
   if (voters === null) return;
   const id = groupSpan * user.history.length;
   const group = { id, version: id, voters, wanted: voters, prefixes, longestTtlMs: 0 };
-  const delayMs = state.group === undefined ? 0 : 2 * ttlMs + lockDelayMs;
+  const delayMs =
+    state.group === undefined ? 0 : 2 * ttlMs + Number(user.params.holdsByRead) * lockDelayMs;
   if ((yield* ask(user, founder, { op: "found", group, delayMs })) === null) return;
   state.stuck = "the new group has elected no leader";
   while (state.group?.id !== id) yield* user.sleep(20);

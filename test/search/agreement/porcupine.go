@@ -28,9 +28,10 @@ type step struct {
 }
 
 type call struct {
-	Op, Outcome, Result string
-	Start, End          float64
-	Value               struct {
+	Op, Outcome string
+	Result      *string // Nil if the answer was lost.
+	Start, End  float64
+	Value       struct {
 		session
 		ID      string
 		Steps   []step
@@ -174,7 +175,7 @@ var model = porcupine.Model{
 			// To have no effect here is the same as to come after the end, and would only multiply the orders.
 			return !after.equals(before), after
 		}
-		return result == c.Result, after
+		return c.Result == nil || result == *c.Result, after
 	},
 }
 

@@ -8,7 +8,7 @@ import { Witness } from "./witness.ts";
 
 export function agreementScenario(seed: string): Scenario {
   const rng = createRng(seed).fork("agreement");
-  const [fromMs, toMs] = [pick(rng, [0, 400, 400]), 9000];
+  const [fromMs, toMs] = [pick(rng, [0, 400, 400, 400, 400]), 9000];
   // Disks are lost by the operator, who must know when to recover.
   const disks = ["torn", "kept"] as const;
   const swarm = { kind: "swarm", atMs: fromMs, toMs, disks } as const;
@@ -44,6 +44,7 @@ export function agreementScenario(seed: string): Scenario {
       batchBytes: pick(rng, [600, 1500, params.batchBytes]),
       recentBytes: pick(rng, [1000, 5000, params.recentBytes]),
       operatorMs: pick(rng, [0, 200, 1000]),
+      holdsByRead: rng.below(3) === 0,
       losesDisks: rng.below(2) === 0,
     },
     expect: { convergeWithinMs: 15_000 },

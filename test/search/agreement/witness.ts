@@ -16,6 +16,8 @@ interface Version {
   readonly stamp: Stamp;
   readonly text: string;
   readonly parent: Version | undefined;
+  readonly changes: readonly Change[];
+  readonly atMs: number;
 }
 
 export interface Hold {
@@ -46,6 +48,8 @@ export const situations = [
   "a blocking read is woken",
 ] as const;
 
+export const textOf = (bytes: Uint8Array | undefined): string =>
+  String.fromCharCode(...(bytes ?? []));
 const order = (a: Stamp, b: Stamp): number => a.term - b.term || a.index - b.index;
 const nameOf = (group: number, { term, index }: Stamp): string => `${group}/${term}/${index}`;
 const isMost = ({ voters }: Group, has: (id: string) => boolean): boolean =>
@@ -64,6 +68,8 @@ export class Witness {
   readonly holds: Hold[] = [];
   /** The first commit of each group. */
   readonly foundings: { group: number; atMs: number; keys: Entry[] }[] = [];
+  /** Of committed rounds: when the leader wrote a value, and when it ended a session. */
+  readonly ranAtMs = new Map<string, number>();
   /** By node: the id in its file, and the times of its ticks. */
   readonly ids: (string | undefined)[] = [];
   readonly ticksMs: number[][] = [];
@@ -94,12 +100,22 @@ export class Witness {
     );
   }
 
+  hasGroup(n: number): boolean {
+    return (this.#disks.get(this.ids[n] ?? "")?.ballot.group ?? 0) > 0;
+  }
+
   /** Whoever writes a stamp first is its leader, and `before` is the stamp that it built on. */
-  wrote(group: Group, { stamp, rows }: File, before: Stamp): void {
+  wrote(
+    group: Group,
+    { stamp, rows }: File,
+    before: Stamp,
+    changes: readonly Change[],
+    atMs: number,
+  ): void {
     const name = nameOf(group.id, stamp);
     const text = Object.values(rows).sort().join();
     const parent = this.#versions.get(nameOf(group.id, before));
-    const version = this.#versions.get(name) ?? { group, stamp, text, parent };
+    const version = this.#versions.get(name) ?? { group, stamp, text, parent, changes, atMs };
     this.#versions.set(name, version);
     if (version.text !== text) this.broken ??= `two states have the stamp ${name}`;
     if (parent !== undefined && !includes(version, parent))
@@ -144,6 +160,7 @@ export class Witness {
       if (!includes(version, last))
         this.broken ??= `${nameOf(group, stamp)} lacks the committed ${nameOf(group, last.stamp)}`;
       this.#noteChange(last.group, version.group);
+      this.#noteRounds(version, last);
     }
     this.#committed.set(group, version);
     this.#checkSurvival(group);
@@ -168,6 +185,16 @@ export class Witness {
         !hasLeft(id) && order((stateOf(id) ?? own).stamp, own.stamp) <= 0;
       if (isMost(own.group, wouldVote))
         this.broken ??= `${nameOf(group, own.stamp)} could be elected without the committed ${name}`;
+    }
+  }
+
+  #noteRounds({ parent, changes, atMs }: Version, since: Version): void {
+    if (parent !== since && parent !== undefined) this.#noteRounds(parent, since);
+    for (const [i, { table, name, value }] of changes.entries()) {
+      const isEnd = table === "session" && value === null;
+      const what = table === "key" ? textOf(value?.value) : isEnd ? name : "";
+      // The changes of a round keep their order, within one step of the simulator's clock.
+      if (!this.ranAtMs.has(what)) this.ranAtMs.set(what, atMs + (i + 1) * 1e-5);
     }
   }
 

@@ -1,5 +1,6 @@
 /** All mutants, in the order in which they are hunted. */
 import { bookMutants, gossipMutants, storeMutants, syncMutants } from "./list-data.ts";
+import { agreementMutants } from "./list-agreement.ts";
 import { catalogMutants } from "./list-catalog.ts";
 import { collectMutants } from "./list-collect.ts";
 import { mergeMutants } from "./list-merge.ts";
@@ -27,6 +28,7 @@ export const mutants: readonly Mutant[] = [
   ...sequenceMutants,
   ...snapshotMutants,
   ...catalogMutants,
+  ...agreementMutants,
   ...swimMutants,
   ...wireMutants,
 ];

@@ -5,6 +5,7 @@
  */
 import { sqliteStores } from "../../../runtime/lab/disk/sqlite-disk.ts";
 import { runScenario } from "../../../sim/run/run.ts";
+import { runAgreement } from "../agreement/search.ts";
 import { sellSeats } from "../seats/search.ts";
 import type { SimTry } from "./mutant.ts";
 import { mutantScenario } from "./scenarios.ts";
@@ -31,8 +32,9 @@ function print(line: ProbeLine): void {
 
 /** What is wrong with one run; null when nothing is. */
 function judge(name: string, seed: string): { by: string; detail: string } | null {
-  if (name === "seats") {
-    const first = sellSeats(Number(seed.split("-")[1])).violations[0];
+  if (name === "seats" || name === "agreement") {
+    const n = seed.split("-")[1] as string;
+    const [first] = (name === "seats" ? sellSeats(Number(n)) : runAgreement(n).result).violations;
     return first === undefined ? null : { by: first.check, detail: first.detail };
   }
   const scenario = mutantScenario(name, seed);

@@ -8,6 +8,7 @@ import { fleetScenarios } from "../../../sim/built-in/fleets.ts";
 import { nemesisScenarios } from "../../../sim/built-in/nemesis.ts";
 import { regionScenarios } from "../../../sim/built-in/regions.ts";
 import type { Scenario } from "../../../sim/scenario/scenario.ts";
+import { agreementScenario } from "../agreement/search.ts";
 import { shop } from "../seats/search.ts";
 
 const schema = [
@@ -256,12 +257,14 @@ const builtIns = [
 export const scenarioNames: readonly string[] = [
   ...Object.keys(json),
   randomSchemas.name,
+  "agreement",
   ...builtIns.map(({ name }) => name),
 ];
 
 /** @param seed decides where seeds have scenarios of their own. @throws Error when there is none of the name, or it is none the simulator takes. */
 export function mutantScenario(name: string, seed = "1"): Scenario {
   if (name === randomSchemas.name) return drawScenario(seed);
+  if (name === "agreement") return agreementScenario(seed);
   const builtIn = builtIns.find((one) => one.name === name);
   const written =
     json[name] ?? (builtIn && { nodes: builtIn.nodes, ...builtIn.build(builtIn.nodes) });

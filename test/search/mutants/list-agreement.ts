@@ -1,0 +1,200 @@
+/** Faults in agreement. They name no tests, because the simulator must catch each. */
+import type { Mutant } from "./mutant.ts";
+
+const within = (name: string) => ({
+  file: `core/agreement/${name}.ts`,
+  sim: [{ scenario: "agreement", seeds: 500 }],
+  tests: [],
+});
+
+export const agreementMutants: readonly Mutant[] = [
+  {
+    name: "agreement-unsynced-vote",
+    find: 'this.#afterSync(() => this.#ledger.send(candidate, { kind: "vote" }));',
+    replace: 'this.#ledger.send(candidate, { kind: "vote" });',
+    fault: "a vote is sent before it is synced",
+    ...within("voter"),
+  },
+  {
+    name: "agreement-vote-for-lower-stamp",
+    find: "if (compareStamps(message.stamp, ledger.stamp) < 0) return;",
+    replace: "",
+    fault: "a candidate that lacks committed rounds gets votes",
+    ...within("voter"),
+  },
+  {
+    name: "agreement-no-restamp",
+    find: "if (compareStamps(stamp, base) > 0)",
+    replace: "if (round.changes.length > 0)",
+    fault: "a new leader commits its state under the stamp of an earlier term",
+    ...within("leader"),
+  },
+  {
+    name: "agreement-read-without-round",
+    find: "one.isCurrent && one.round === this.#rounds",
+    replace: "one.isCurrent",
+    fault: "a deposed leader answers reads",
+    ...within("leader"),
+  },
+  {
+    name: "agreement-difference-on-wrong-base",
+    find: "compareStamps(step.base, base) === 0);\n    return at < 0 ? null : this.#recent.slice(at);",
+    replace:
+      "step.base.index === base.index);\nreturn at < 0 ? null : this.#recent.slice(at).map((step, i) => (i === 0 ? { ...step, base } : step));",
+    fault: "a difference is applied to a state with the same index from another term",
+    ...within("ledger"),
+  },
+  {
+    name: "agreement-empty-voter-votes",
+    find: "if (message.to !== ledger.ballot.id ||",
+    replace:
+      "if (!ledger.hasFile) ledger.ballot = { ...ledger.ballot, id: message.to };\nif (message.to !== ledger.ballot.id ||",
+    fault: "a node that lost its file answers as the voter that it was",
+    ...within("voter"),
+  },
+  {
+    name: "agreement-two-changes-at-once",
+    find: "if (voters !== null) executor.setVoters(voters);",
+    replace:
+      "if (voters !== null) executor.setVoters(voters);\nconst more = this.#nextVoters();\nif (more !== null) executor.setVoters(more);",
+    fault: "one round changes two voters",
+    ...within("leader"),
+  },
+  {
+    name: "agreement-timers-kept",
+    find: "else this.#endsAtMs[table].set(name, this.#context.nowMs + ms);",
+    replace: `else {
+const kept = ((this.#context as any).timers ??= new Map());
+if (this.#endsAtMs[table].has(name) || table === "delay" || !kept.has(name)) kept.set(name, this.#context.nowMs + ms);
+this.#endsAtMs[table].set(name, kept.get(name));
+}`,
+    fault: "a node that leads again goes on with the timers of its earlier term",
+    ...within("executor"),
+  },
+  {
+    name: "agreement-expiry-at-one-ttl",
+    find: "2 * (value?.ttlMs ?? 0)",
+    replace: "(value?.ttlMs ?? 0)",
+    fault: "a session ends while its holder relies on it",
+    ...within("executor"),
+  },
+  {
+    name: "agreement-two-votes",
+    find: 'if (this.#ledger.ballot.vote !== "") return;',
+    replace: "",
+    fault: "a voter votes twice in a term",
+    ...within("voter"),
+  },
+  {
+    name: "agreement-vote-by-index",
+    find: "compareStamps(message.stamp, ledger.stamp) < 0",
+    replace: "message.stamp.index < ledger.stamp.index",
+    fault: "a long state of an old term wins an election",
+    ...within("voter"),
+  },
+  {
+    name: "agreement-lower-term-accepted",
+    find: 'if (order < 0) return ledger.send(sender, { kind: "stale" });',
+    replace: "",
+    fault: "messages of earlier terms count",
+    ...within("voter"),
+  },
+  {
+    name: "agreement-half-is-majority",
+    find: ".length > voters.length",
+    replace: ".length >= voters.length",
+    fault: "half of an even number of voters decides",
+    ...within("state"),
+  },
+  {
+    name: "agreement-unsynced-ack",
+    find: "stamp: this.#ledger.syncedStamp,",
+    replace: "stamp: this.#ledger.stamp,",
+    fault: "the answer to a heartbeat names a stamp that is not synced",
+    ...within("voter"),
+  },
+  {
+    name: "agreement-unsynced-leader",
+    find: "if (writingSinceMs !== null) return false;",
+    replace: "",
+    fault: "a leader counts itself before it has synced",
+    ...within("leader"),
+  },
+  {
+    name: "agreement-part-out-of-place",
+    find: " || at !== copy.rows.length",
+    replace: "",
+    fault: "a repeated part of a state is added again",
+    ...within("voter"),
+  },
+  {
+    name: "agreement-open-write-repeated",
+    find: "isRepeatable(request.command) ? notLeader : unknown",
+    replace: "notLeader",
+    fault: "a write of a deposed leader's open round runs twice",
+    ...within("leader"),
+  },
+  {
+    name: "agreement-unknown-called-failed",
+    find: 'isRepeatable(command) ? "unavailable" : "unknown"',
+    replace: '"unavailable"',
+    fault: "a write that may have run is said to have failed",
+    ...within("forwarder"),
+  },
+  {
+    name: "agreement-blocking-read-never-fails",
+    find: "if (nowMs >= deadlineMs)",
+    replace: "if (nowMs >= deadlineMs && !isBlocking(command))",
+    fault: "a holder that is cut off does not learn of it",
+    ...within("forwarder"),
+  },
+  {
+    name: "agreement-no-lock-delay",
+    find: "tables.delay.has(key) || ",
+    replace: "",
+    fault: "a lock is granted before its last holder can know of the loss",
+    ...within("operations"),
+  },
+  {
+    name: "agreement-no-delay-after-recovery",
+    find: " || tables.delay.has(allKeys)",
+    replace: "",
+    fault: "a recovered group grants a lock that is still held",
+    ...within("operations"),
+  },
+  {
+    name: "agreement-token-from-count",
+    find: "token: index }",
+    replace: "token: after.lockIndex + 1 }",
+    fault: "tokens begin anew when a key is deleted",
+    ...within("operations"),
+  },
+  {
+    name: "agreement-conflict-not-undone",
+    find: ' || result?.is === "conflict"',
+    replace: "",
+    fault: "a transaction with a conflict keeps its other writes",
+    ...within("executor"),
+  },
+  {
+    name: "agreement-deletion-keeps-index",
+    find: "if (at > index && key.startsWith(read.key)) index = at;",
+    replace: ";",
+    fault: "a deletion does not wake the readers of a list",
+    ...within("executor"),
+  },
+  {
+    name: "agreement-inherited-sessions-last",
+    find: "startTimers(changes)",
+    replace: "startTimers(round.changes)",
+    fault: "sessions from earlier terms never expire",
+    ...within("leader"),
+  },
+  {
+    name: "agreement-no-hand-over",
+    find: "(this.#open === null && this.#isLeaving)",
+    replace: "false",
+    fault: "a leader that is to be removed stops serving, and stays",
+    ...within("leader"),
+  },
+];
