@@ -251,7 +251,7 @@ export function asReceived(one: Command): Command | Failure {
     command.write(w, one);
     return command.read(new Input(w.finish()));
   } catch (error) {
-    return failure("invalid", `malformed request: ${(error as Error).message}`);
+    return failure("invalid", `invalid request: ${(error as Error).message}`);
   }
 }
 

@@ -1,7 +1,6 @@
 /** Runs the machine of `core/agreement` on the network thread, with a clock, the transport and the voter's file. */
 import { Agreement } from "../../../core/agreement/agreement.ts";
 import {
-  checkCommand,
   type Command,
   failure,
   isRepeatable,
@@ -93,11 +92,8 @@ export class AgreementHost {
     if (input.type === "group" && isNewerGroup(input.group, this.#published))
       this.#published = input.group;
     if (input.type === "cancel") this.#asked.delete(input.id);
-    if (input.type !== "request") return this.#handle(input);
-    const command = checkCommand(input.command) ?? asReceived(input.command);
-    if ("is" in command) return this.#answer(input.id, command);
-    this.#asked.set(input.id, command);
-    this.#handle({ ...input, command });
+    if (input.type === "request") this.#asked.set(input.id, input.command);
+    this.#handle(input);
   }
 
   message(from: Address, bytes: Uint8Array): void {
@@ -210,15 +206,5 @@ export class AgreementHost {
   #answer(id: number, result: Result): void {
     this.#asked.delete(id);
     this.#options.report({ type: "answer", id, result });
-  }
-}
-
-/** A leader's own requests skip the network. They must not bring into its state what no other voter could decode. */
-function asReceived(command: Command): Command | Result {
-  try {
-    const message = decodeAgreement(encodeAgreement({ kind: "request", id: 0, command }));
-    return (message as { command: Command }).command;
-  } catch (error) {
-    return failure("invalid", `invalid request: ${(error as Error).message}`);
   }
 }
