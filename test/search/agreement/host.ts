@@ -22,6 +22,7 @@ import {
   refusal,
   unknownOutcome,
 } from "../../../packaging/exports/sim.ts";
+import { Table } from "./table.ts";
 import type { File, Witness } from "./witness.ts";
 
 /** Shorter than in production, so that a run has many elections and expiries. */
@@ -68,6 +69,7 @@ export class Host {
   readonly #node: Node;
   readonly #witness: Witness;
   readonly #machine: Agreement;
+  readonly #table: Table;
   /** The file after the last write, and after each write that is not yet synced. */
   #file: File | undefined;
   readonly #writes: File[] = [];
@@ -78,6 +80,7 @@ export class Host {
   constructor(node: Node) {
     this.#node = node;
     this.#witness = node.ghost;
+    this.#table = this.#witness.tables[node.n] = new Table(node.rng);
     const file = node.disk.get<File>("file");
     const changes = Object.values(file?.rows ?? {}).map((row) => decodeRow(toBytes(row)));
     this.#file = file;
@@ -148,14 +151,15 @@ export class Host {
     if (this.#witness.stuck === null) return;
     node.setTimer("tick", timing.tickMs);
     (this.#witness.ticksMs[node.n] ??= []).push(node.nowMs);
-    if (node.rng.chance(0.1)) this.#hearOfGroup();
+    this.#table.tick();
+    if (node.rng.chance(0.15)) this.#hearOfGroup();
     if (this.#machine.isActive) this.#handle({ type: "tick" });
   }
 
-  /** Stands in for the fleet's gossip. */
   #hearOfGroup(): void {
-    const { group } = this.#witness;
-    if (group !== undefined) this.#handle({ type: "group", group });
+    this.#table.exchange(this.#witness.fleet);
+    const { group } = this.#table;
+    if (group !== null) this.#handle({ type: "group", group });
   }
 
   #handle(event: AgreementEvent): void {
@@ -163,6 +167,8 @@ export class Host {
     const out: AgreementEffect[] = [];
     this.#machine.handle(event, node.monotonicMs, out);
     for (const effect of out) {
+      if (effect.type === "committed" || effect.type === "deposed")
+        this.#table.mirror.handle(effect);
       if (effect.type === "send") {
         const { to, message, isReliable } = effect;
         const packet = { kind: message.kind, bytes: toText(encodeAgreement(message)) };

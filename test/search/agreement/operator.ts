@@ -1,9 +1,10 @@
 /** Founds the group, changes its voters, destroys disks and recovers. When the faults are over, it demands progress. */
 import type { VoterName } from "../../../core/agreement/state.ts";
 import type { Steps } from "../../../packaging/exports/sim.ts";
-import { anyNode, ask, lockDelayMs, lockKey, newValue, ttlMs, type User } from "./clients.ts";
+import { anyNode, ask, keys, lockDelayMs, lockKey, newValue, ttlMs, type User } from "./clients.ts";
 import { addressOf, numberOf } from "./host.ts";
-import { isSettled } from "./witness.ts";
+import { rowOf } from "./table.ts";
+import { isSettled, textOf } from "./witness.ts";
 
 /** Ids of groups are multiples of this, so an index tells its group. */
 export const groupSpan = 100_000;
@@ -99,7 +100,10 @@ function* recover(user: User): Steps {
   while (state.group?.id !== id) yield* user.sleep(20);
 }
 
-/** Unless a majority of the disks is lost: the voters become the wanted ones, every node serves, and the lock is freed. */
+/**
+ * Unless a majority of the disks is lost: the voters become the wanted ones, every node serves, the lock is freed,
+ * and the mirror equals the state.
+ */
 function* demandProgress(user: User): Steps {
   const { state } = user;
   function* until(what: string, attempt: () => Steps<boolean>): Steps {
@@ -126,5 +130,20 @@ function* demandProgress(user: User): Steps {
   yield* until("the last holder's session does not end", function* () {
     const result = yield* ask(user, anyNode(user), { op: "get", key: lockKey });
     return result?.is === "keys" && result.entries.every(({ session }) => session === "");
+  });
+  // As a node of an older release would.
+  if (user.rng.chance(0.5))
+    user.rng
+      .pick(state.tables)
+      .write(user.rng.pick(keys), user.rng.pick([rowOf("stray"), undefined]));
+  yield* until("the mirror differs from the state", function* () {
+    const result = yield* ask(user, anyNode(user), { op: "list", key: "k/" });
+    if (result?.is !== "keys") return false;
+    const values = new Map(result.entries.map(({ key, value }) => [key, value]));
+    return state.tables.every(
+      (table) =>
+        table.group?.version === state.group?.version &&
+        keys.every((key) => textOf(table.get(key)?.value) === textOf(values.get(key))),
+    );
   });
 }

@@ -1,6 +1,7 @@
 /** Sees what every node stores, sends and commits, and notes the invariants that break. */
 import type { AgreementMessage, Ballot } from "../../../core/agreement/messages.ts";
 import type { Change, Entry, Group, Stamp } from "../../../core/agreement/state.ts";
+import type { Rows, Table } from "./table.ts";
 
 /** A voter's file. */
 export interface File {
@@ -73,6 +74,9 @@ export class Witness {
   /** By node: the id in its file, and the times of its ticks. */
   readonly ids: (string | undefined)[] = [];
   readonly ticksMs: number[][] = [];
+  /** The replicated table, at each node and in the rest of the fleet. */
+  readonly tables: Table[] = [];
+  readonly fleet: Rows = new Map();
   /** The nodes that wait for a sync. */
   readonly writing = new Set<number>();
   /** Why the group has not shown progress after the faults; null once it has. */

@@ -197,4 +197,11 @@ this.#endsAtMs[table].set(name, kept.get(name));
     fault: "a leader that is to be removed stops serving, and stays",
     ...within("leader"),
   },
+  {
+    name: "agreement-mirror-not-repaired",
+    find: 'this.#stale.set(key, "table");',
+    replace: ";",
+    fault: "a write that bypassed the voters stays in the mirror",
+    ...within("mirror"),
+  },
 ];

@@ -13,6 +13,7 @@ const copied = [
   "sim",
   "runtime",
   "test",
+  "packaging/exports",
   "packaging/script-names.ts",
   "package.json",
   "tsconfig.base.json",
