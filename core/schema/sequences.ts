@@ -35,12 +35,15 @@ interface Definition {
 
 export const sequenceMark = "/* patina: sequence */";
 const usual = { start: 1, increment: 1, minvalue: 1, maxvalue: Number.MAX_SAFE_INTEGER };
-/** ALWAYS comes first, since a later word would count as a misspelt merge policy. */
 const maxima: readonly (readonly [RegExp, number])[] = [
-  [/^(?:smallserial|serial2|(?:always )?(?:smallint|int2) identity)$/, 2 ** 15 - 1],
-  [/^(?:serial4?|(?:always )?int4 identity)$/, 2 ** 31 - 1],
-  [/^(?:bigserial|serial8|(?:always )?(?:bigint|int8|integer|int) identity)$/, usual.maxvalue],
+  [/^(?:smallserial|serial2|(?:smallint|int2)(?: always)? identity)$/, 2 ** 15 - 1],
+  [/^(?:serial4?|int4(?: always)? identity)$/, 2 ** 31 - 1],
+  [/^(?:bigserial|serial8|(?:bigint|int8|integer|int)(?: always)? identity)$/, usual.maxvalue],
 ];
+
+/** Whether a column of this declared type has a sequence, unless it has a default. */
+export const isSerialType = (type: string): boolean =>
+  maxima.some(([pattern]) => pattern.test(foldCase(type).replace(/\s+/g, " ")));
 
 export const usualSequenceName = (table: string, column: string): string =>
   `${table}_${column}_seq`;
@@ -165,6 +168,6 @@ export function refusePostgresForms(words: readonly Token[]): void {
   );
   if (identity === undefined) return;
   const why =
-    "GENERATED … AS IDENTITY: write a type such as INT4 IDENTITY or ALWAYS BIGINT IDENTITY";
+    "GENERATED … AS IDENTITY: write a type such as INT4 IDENTITY or BIGINT ALWAYS IDENTITY";
   throw new SchemaError(why, identity.at);
 }

@@ -59,7 +59,7 @@ test.skipIf(dir === null)(
   () => {
     const [a, b, old] = [open("a", []), open("b", []), openReleased()];
     const text = `CREATE VIEW s /* patina: sequence */ AS SELECT 7 AS start;
-    CREATE TABLE t (id SERIAL PRIMARY KEY, n ALWAYS INT4 IDENTITY CONSTRAINT s NOT NULL)`;
+    CREATE TABLE t (id SERIAL PRIMARY KEY, n INT4 ALWAYS IDENTITY CONSTRAINT s NOT NULL)`;
     a.changeSchema(t0, [{ name: "s.sql", text }]);
     sql(a, "INSERT INTO t DEFAULT VALUES", "SELECT setval('t_id_seq', 40), setval('s', 50)");
     sync(a, old);

@@ -1,13 +1,13 @@
-/** `currval` and `lastval`. Any connection can answer them if the session's value is passed as the last argument. */
+/** `currval` and `lastval`. Any connection can answer them if what the session knows is passed as arguments. */
 import { OpError } from "../../../core/crdt/op-values.ts";
 import { foldCase } from "../../../core/schema/parse-schema.ts";
 
-/** What `currval` gives, by the sequence's folded name. The empty name has what `lastval` gives. */
-export type CurrentValues = ReadonlyMap<string, number>;
+/** What `currval` gives, by the sequence's folded name. The empty name has the name that `lastval` means. */
+export type CurrentValues = ReadonlyMap<string, number | string>;
 
 /** The values that a connection has taken itself. */
 export interface TakenValues {
-  ofStatement?: Map<string, number> | undefined;
+  ofStatement?: Map<string, number | string> | undefined;
   ofTransaction?: CurrentValues | undefined;
 }
 
@@ -26,6 +26,7 @@ export function currentValueFunctions(taken: TakenValues) {
   return Object.entries({
     currval: (name: unknown, ofSession: unknown) =>
       typeof name === "string" ? current(foldCase(name), ofSession) : null,
-    lastval: (ofSession: unknown) => current("", ofSession),
+    lastval: (name: unknown = taken.ofTransaction?.get(""), ofSession?: unknown) =>
+      current((taken.ofStatement?.get("") ?? name ?? "") as string, ofSession),
   });
 }

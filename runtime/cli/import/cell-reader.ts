@@ -6,6 +6,7 @@ import { isSmallInteger, type Mark, plainDigits, plainNumber } from "./numbers.t
 import { shownText, type Typed, typeOption } from "./formats/records.ts";
 import type { ImportFlags } from "./source.ts";
 import { type Column, unknownType } from "./table-shape.ts";
+import { isSerialType } from "../../../core/schema/sequences.ts";
 
 /** A cell that cannot be stored. The caller adds its place. */
 export class WrongCell extends Error {
@@ -17,6 +18,7 @@ type Kind = "integer" | "real" | "number" | "boolean" | "date" | "text" | "any";
 export function kindOf(type: string): Kind {
   const affinity = affinityOf(type).toLowerCase();
   if (affinity === "integer" || affinity === "real" || affinity === "text") return affinity;
+  if (isSerialType(type)) return "integer";
   if (type.startsWith("BOOL")) return "boolean";
   if (/^(?:DATE|TIMESTAMP)/.test(type)) return "date";
   return /^(?:NUM|DEC|MONEY)/.test(type) || type === unknownType ? "number" : "any";

@@ -3,6 +3,7 @@ import { type PatinaClient, PatinaError } from "../../client/client.ts";
 import { quoteName, quoteText } from "../../../core/sql/quoting.ts";
 import { usageError } from "../common/exit-codes.ts";
 import { looseName } from "./formats/records.ts";
+import { isSerialType } from "../../../core/schema/sequences.ts";
 
 export interface Column {
   readonly name: string;
@@ -90,7 +91,7 @@ async function fromSchema(client: PatinaClient, name: string): Promise<TableShap
       name: column as string,
       type: (type as string).toUpperCase(),
       isNotNull: notNull === 1,
-      hasDefault: fallback !== null,
+      hasDefault: fallback !== null || isSerialType(type as string),
       isKey: key !== 0,
       isGenerated: hidden !== 0,
     });

@@ -1,6 +1,7 @@
 /** Generates TypeScript types for table rows, as `patina/client` returns them. */
 import { affinityOf } from "../../../core/crdt/affinity.ts";
 import type { Value } from "../../client/client.ts";
+import { isSerialType } from "../../../core/schema/sequences.ts";
 
 export interface TableColumns {
   readonly name: string;
@@ -68,7 +69,7 @@ function typeOf({ type, nullable }: Column, bigint: boolean): string {
   function found(): string {
     if (type === "" || /^any$/i.test(type)) return any;
     // SQLite has no booleans: it stores 1 and 0.
-    if (/^bool/i.test(type)) return integer;
+    if (/^bool/i.test(type) || isSerialType(type)) return integer;
     switch (affinityOf(type)) {
       case "integer":
         return integer;

@@ -6,7 +6,7 @@ import { sharedCluster } from "./shared-cluster.ts";
 
 const schema = `
 CREATE TABLE posts (id SERIAL PRIMARY KEY, n INT4);
-CREATE TABLE "Tags" (id ALWAYS SMALLINT IDENTITY PRIMARY KEY, n INT4);
+CREATE TABLE "Tags" (id SMALLINT ALWAYS IDENTITY PRIMARY KEY, n INT4);
 CREATE TABLE jobs (id BIGSERIAL PRIMARY KEY, n INT4);
 CREATE VIEW tickets /* patina: sequence */ AS SELECT 50 AS increment;`;
 const shared = await sharedCluster(1, true, schema);
@@ -33,6 +33,9 @@ test("a serial column counts as in PostgreSQL", () =>
     BEGIN; SELECT setval(pg_get_serial_sequence('"posts"', 'id'), coalesce(max(id), 1), max(id) IS NOT null) FROM posts => 90
     COMMIT; INSERT INTO posts (n) VALUES (0) RETURNING id => 91
     SELECT setval('"public"."posts_id_seq"', 20, false), nextval('posts_id_seq') => 20,20
+    SELECT setval('posts_id_seq', 30); SELECT lastval() => 30
+    SELECT nextval('posts_id_seq'), id FROM (SELECT id FROM posts ORDER BY -id LIMIT 2) AS p => 31,91 32,90
+    WITH p AS (SELECT id FROM posts ORDER BY -id) SELECT nextval('posts_id_seq'), id FROM p LIMIT 1 => 33,91
     DISCARD SEQUENCES; SELECT currval('posts_id_seq') => 55000`));
 
 test("an identity column refuses given values, and ends at its type's maximum", () =>
@@ -57,6 +60,7 @@ test("nextval takes one value for each call, or is refused", async () => {
     SELECT nextval('tickets') FROM generate_series(1, 2) ORDER BY 1 => 251 301
     SELECT nextval('nothing') => 42P01
     SELECT greatest(nextval('tickets'), 1) => 0A000
+    SELECT nextval('tickets') FROM posts ORDER BY n => 0A000
     SELECT * FROM tickets => 0A000
     DECLARE c CURSOR WITH HOLD FOR SELECT nextval('tickets') => 0A000
     BEGIN READ ONLY; SELECT nextval('tickets') => 25006`);

@@ -6,6 +6,7 @@ import type { TableRow } from "./page-query.ts";
 import { referenceOf, targetText } from "./references.ts";
 import type { RowStore } from "./row-store.ts";
 import { ValueField } from "./value-field.ts";
+import { isSerialType } from "../../../core/schema/sequences.ts";
 
 /** @param row null for a new row. @param focused the column to put the cursor in. */
 export function openRow(store: RowStore, row: TableRow | null, focused?: number): void {
@@ -16,7 +17,8 @@ export function openRow(store: RowStore, row: TableRow | null, focused?: number)
     const load = row === null || row.key.length === 0 ? null : () => store.value(row, column.name);
     const isEditable = writable && !column.generated;
     const isRowid = hasOneKey && column.key === 1 && /^integer$/i.test(column.type);
-    const described = isRowid ? { ...column, default: "chosen by the node" } : column;
+    const isChosen = isRowid || (column.default === null && isSerialType(column.type));
+    const described = isChosen ? { ...column, default: "chosen by the node" } : column;
     const reference = referenceOf(store.table, column.name);
     const target = reference && targetText(reference);
     return [

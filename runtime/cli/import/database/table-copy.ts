@@ -15,6 +15,7 @@ import type { Target } from "../source.ts";
 import type { Copy } from "./rewrite-schema.ts";
 import { addedKeyOf } from "./rewrite-table.ts";
 import { hasRow } from "./source-file.ts";
+import { isSerialType } from "../../../../core/schema/sequences.ts";
 
 export interface TableCopy {
   /** The table in the source, and its name in SQL. */
@@ -50,8 +51,13 @@ export function tableCopy(
       );
     }
     if (twin?.hidden !== 0) continue;
+    const value = `c.${quoteName(column.name)}`;
+    const hasValue = (test: string) => hasRow(source, `${from} AS c WHERE ${value} ${test}`);
+    // SQL text that leaves out a serial column gives NULL in the table's untyped stand-in.
+    const isSerial = column.type === "" && isSerialType(twin.type);
+    if (isSerial && hasValue("ISNULL") && !hasValue("NOTNULL")) continue;
     columns.push(twin.name);
-    values.push(`c.${quoteName(column.name)}`);
+    values.push(value);
   }
   const rowid = rowidOf(source, name);
   const identity = rowid === null ? keyOf(source, name).map(quoteName) : [rowid];

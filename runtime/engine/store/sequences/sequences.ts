@@ -176,7 +176,7 @@ export class Sequences {
   #next(open: Open): number {
     const value = this.#taped(`\0${open.name}`, () => this.#generate(open));
     this.#advance(open, value + open.sequence.increment);
-    (this.#taken.ofStatement ??= new Map()).set(open.name, value).set("", value);
+    (this.#taken.ofStatement ??= new Map()).set(open.name, value).set("", open.name);
     return value;
   }
 

@@ -36,7 +36,7 @@ export class SessionState implements SessionFacts {
   /** The portals that may have unread rows. */
   readonly reading = new Set<Portal>();
   readonly interrupt = new Interrupt();
-  readonly currentValues = new Map<string, number>();
+  readonly currentValues = new Map<string, number | string>();
   statementMs: number | undefined;
   readonly #isListenerReadOnly: boolean;
 

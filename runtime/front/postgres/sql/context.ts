@@ -11,7 +11,15 @@ import { PgError } from "../errors.ts";
 import { metered, type PgType } from "../types/types.ts";
 import type { Relation, Right } from "./relations.ts";
 import type { Rows, Scope } from "./scope.ts";
-import { type Execution, type Expr, type Getter, list, scaleOf, type Type } from "./typed.ts";
+import {
+  type Execution,
+  type Expr,
+  type Getter,
+  isVolatile,
+  list,
+  scaleOf,
+  type Type,
+} from "./typed.ts";
 import { isStyled, usualStyle } from "../../../base/sqlite/pg-values/text-forms.ts";
 import type { StatementStyle } from "./statement.ts";
 import type { SequenceMap } from "../../../../core/schema/sequences.ts";
@@ -45,6 +53,8 @@ export class Context {
   /** See `Query`. */
   changesSequence: string | undefined;
   readsSequence = false;
+  /** Known before any part is translated. */
+  mayCallNextval = false;
   /** It is a write with RETURNING. */
   returns = false;
   /** True in the rows of an INSERT with OVERRIDING SYSTEM VALUE. */
@@ -80,6 +90,11 @@ export class Context {
   /** SQLite ignores case and resolves names by other rules, so it is given only generated ones. */
   alias(): string {
     return `"#${++this.#aliases}"`;
+  }
+
+  /** Whether merging this subquery into its outer query would repeat a call, or move one before its ORDER BY. */
+  mustKeepApart(sql: string): boolean {
+    return isVolatile(sql) || (this.mayCallNextval && sql.includes(" ORDER BY "));
   }
 
   parameter(number: number): Expr {

@@ -218,7 +218,7 @@ export function derived(
   const query = rows.print(values.map(({ sql, stored }) => stored ?? sql));
   return {
     // OFFSET keeps SQLite from copying the expressions into the outer query, once for each use.
-    sql: isVolatile(query) ? `SELECT * FROM (${query}) LIMIT -1 OFFSET 0` : query,
+    sql: context.mustKeepApart(query) ? `SELECT * FROM (${query}) LIMIT -1 OFFSET 0` : query,
     columns: (alias) =>
       values.map(({ type, notNull = false, stored, scale, exact, rounded, typmod }, i) => {
         const sql = `${alias}.c${i}`;

@@ -81,7 +81,8 @@ export function withClause(scope: Scope, clause: WithClause | undefined): string
     const { sql, columns } = derived(context, scope.select(query));
     define(columns);
     // PostgreSQL evaluates a query with a volatile function once.
-    const once = table.ctematerialized === "CTEMaterializeAlways" || isVolatile(sql);
+    const once =
+      table.ctematerialized === "CTEMaterializeAlways" || scope.context.mustKeepApart(sql);
     return `${alias} AS ${once ? "MATERIALIZED " : ""}(${sql})`;
   });
   return `WITH ${clause.recursive ? "RECURSIVE " : ""}${definitions.join(", ")} `;
@@ -414,6 +415,10 @@ function ordered(
     if (name !== undefined) throw new PgError("42703", `column "${name}" does not exist`);
     throw unsupported("an expression in ORDER BY of UNION or VALUES", "Name a result column.");
   });
+  // PostgreSQL takes the values after sorting, unless it sorts by them.
+  const unsorted = rows.columns.filter(({ value }) => value.sql.includes("(nextval(\0"));
+  if (sortClause && unsorted.some(({ value }) => !keys.some((key) => key.value?.sql === value.sql)))
+    throw unsupported("nextval() with ORDER BY", "Sort the rows in a subquery.");
   const offset = limitOffset && rowCount(scope, "OFFSET", limitOffset);
   const limit = limitCount && rowCount(scope, "LIMIT", limitCount);
   const range = offset

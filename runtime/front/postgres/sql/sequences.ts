@@ -22,9 +22,10 @@ export function sequenceCall(scope: Scope, name: string, call: FuncCall): Expr {
   const args = (call.args ?? []).map((arg) => scope.expr(withoutRegclass(arg)));
   const [first, second] = args;
   let result: Expr | null = null;
-  if (name === "lastval") result = first ? null : current(context, null);
+  if (name === "lastval") result = first ? null : current(context, name, lastSequence);
   else if (first === undefined) result = null;
-  else if (name === "currval") result = second ? null : current(context, named(context, first));
+  else if (name === "currval")
+    result = second ? null : current(context, name, named(context, first));
   else if (name !== "pg_get_serial_sequence") result = change(context, name, first, args.slice(1));
   else if (second && args.length === 2) result = serialSequence(context, first, second);
   if (result === null) throw noFunction(name, args);
@@ -79,14 +80,16 @@ function change(context: Context, name: string, sequence: Expr, rest: Expr[]): E
   return applyBest(context, overloads, rest);
 }
 
-/** The statement itself may take a later value than the session has. @param sequence null for lastval() */
-function current(context: Context, sequence: Text | null): Expr {
+const lastSequence: Text = ({ session }) =>
+  (session.currentValues?.get("") ?? null) as string | null;
+
+/** It stays a call, since the statement itself may take a later value than the session has. */
+function current(context: Context, name: string, sequence: Text): Expr {
   context.readsSequence = true;
-  const { sql: known } = context.bound("int8", (execution) => {
-    return execution.session.currentValues?.get(sequence?.(execution) ?? "") ?? null;
+  const known = context.bound("int8", (execution) => {
+    return execution.session.currentValues?.get(sequence(execution) ?? "") ?? null;
   });
-  const call = sequence ? `currval(${context.bound("text", sequence).sql}, ` : "lastval(";
-  return { sql: `${call}${known})`, type: "int8" };
+  return { sql: `${name}(${context.bound("text", sequence).sql}, ${known.sql})`, type: "int8" };
 }
 
 function serialSequence(context: Context, tableName: Expr, columnName: Expr): Expr {

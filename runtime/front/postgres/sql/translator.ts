@@ -98,6 +98,7 @@ export class Translator {
         return relations.permitted(table, right, principal);
       });
       context.style = style;
+      context.mayCallNextval = /nextval/i.test(parsed.text);
       cached = {
         translated: withOrigin(withPosition(parsed, context, relations), origin),
         needs,
