@@ -19,6 +19,7 @@ import { RepeatedKeys } from "./repeated-keys.ts";
 import type { Format, Group, ImportFlags, Item, Row, SchemaObject, Source } from "./source.ts";
 import { tableOf } from "./statements.ts";
 import { describeTable } from "./table-shape.ts";
+import { raiseSequences } from "./raise-sequences.ts";
 
 interface Run {
   readonly input: Input;
@@ -154,6 +155,8 @@ async function load(
   const { onConflict = "fail" } = flags;
   const note = (text: string): void => input.note(text);
   try {
+    // First, so that rows which others insert meanwhile get none of the imported keys.
+    if (source.dump) await raiseSequences(client, source.dump, flags.table, note);
     const loading = { client, journal, onConflict, tally, placeOf, onBatch, note, signal };
     await new Loader(loading).load(source);
   } catch (error) {

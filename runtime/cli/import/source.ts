@@ -81,6 +81,8 @@ export interface Dump {
   /** What was left out or has another meaning, a sentence each. */
   readonly notes: readonly string[];
   readonly hasData: boolean;
+  /** The arguments of `setval`, by sequence. */
+  readonly positions: ReadonlyMap<string, { readonly value: bigint; readonly isUsed: boolean }>;
 }
 
 export interface Source {

@@ -68,9 +68,10 @@ test.each([
   "SELECT * FROM sizes",
   `INSERT INTO samples DEFAULT VALUES RETURNING note, data, ratio, big, doc, tags, counts, span, day = at::date,
     abs(extract(epoch FROM at - now())) < 600, round(extract(epoch FROM due - at)::float8 / 60), id::text LIKE '________-____-4%'`,
-  `INSERT INTO "People" (team, email, active) VALUES (99, 'ANN@x_y', false) RETURNING id > 2, mood, share, state`,
-  "INSERT INTO teams (name, captain) VALUES ('new', 1) RETURNING id > 5000",
-  "INSERT INTO lines (price, n) VALUES (0.145, 1) RETURNING id > 3, total",
+  `INSERT INTO "People" (team, email, active) VALUES (99, 'ANN@x_y', false) RETURNING id, mood, share, state`,
+  "INSERT INTO teams (name, captain) VALUES ('new', 1) RETURNING id",
+  "SELECT nextval('tickets')",
+  "INSERT INTO lines (price, n) VALUES (0.145, 1) RETURNING id, total",
 ])("gives PostgreSQL's rows: %s", async (sql) => {
   const [here, there] = await outcomes(sql);
   expect(there).toContainEqual(expect.any(Array));
@@ -93,17 +94,6 @@ test.each([
   expect(await outcomes(sql)).toEqual([code, code]);
 });
 
-test("a generated key fits the columns that refer to it", async () => {
-  await ours("BEGIN");
-  const [[team] = []] = await ours(
-    "INSERT INTO teams (name, captain) VALUES ('x', 1) RETURNING id",
-  );
-  expect(await ours(`INSERT INTO people_teams VALUES (1, ${team}) RETURNING team`)).toEqual([
-    [team],
-  ]);
-  await ours("ROLLBACK");
-});
-
 test("names everything that it leaves out", () => {
   expect(
     printed.split("\n").filter((line) => /^left out|kept as|ASCII|rownum/.test(line)),
@@ -112,7 +102,6 @@ test("names everything that it leaves out", () => {
       "left out CREATE FUNCTION public.one()",
       "left out CREATE FUNCTION public.touch()",
       "left out CREATE TRIGGER touched BEFORE UPDATE ON public.teams",
-      "left out sequence tickets",
       "left out table audit.teams: only the schema public is imported",
       "left out constraint People_phone_check of People: operator ~ on text is not supported",
       "left out generated column lines.hash: function md5(text) is not supported",
@@ -201,6 +190,33 @@ INSERT INTO app.many VALUES\n${rows.join(",\n")} ON CONFLICT DO NOTHING;`);
   expect(await ours("SELECT left(v, 7), count(DISTINCT id) FROM many GROUP BY v")).toEqual([
     ["я),\n\r\nx", "3000"],
   ]);
+});
+
+test("keeps shared and renamed sequences, names those that it refuses, and sets none back", async () => {
+  const dump = node.text(
+    dumpOf(`CREATE SEQUENCE public.old_seq START WITH 10 INCREMENT BY 5;
+CREATE SEQUENCE public.down START WITH -1 INCREMENT BY -1;
+CREATE SEQUENCE public.round MAXVALUE 9 CYCLE;
+CREATE TABLE public.pair (a integer DEFAULT nextval('public.old_seq'::regclass) NOT NULL, b bigint DEFAULT nextval('public.old_seq'::regclass));
+COPY public.pair (a, b) FROM stdin;\n\\.
+SELECT pg_catalog.setval('public.old_seq', 20, true);`),
+  );
+  expect(await node.import(dump)).toMatch(/sequence down: a descending.*sequence round: CYCLE/s);
+  expect(await ours("INSERT INTO pair DEFAULT VALUES RETURNING a, b")).toEqual([["25", "30"]]);
+  await node.import(dump);
+  expect(await ours("SELECT nextval('old_seq')")).toEqual([["35"]]);
+});
+
+test.each([
+  ["csv", "id,v\n,1\n"],
+  ["sql", "INSERT INTO notes (v) VALUES (2);"],
+] as const)("a serial key that a %s file leaves out is generated", async (format, text) => {
+  await node.import(node.text("CREATE TABLE notes (id SERIAL PRIMARY KEY, v INT);"), {
+    format: "sql",
+    create: true,
+  });
+  await node.import(node.text(text), { format, table: "notes" });
+  expect(await ours("DELETE FROM notes RETURNING id = v")).toEqual([["t"]]);
 });
 
 const table = "CREATE TABLE public.t (at date);";

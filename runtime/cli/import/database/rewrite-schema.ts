@@ -23,6 +23,7 @@ import type { SchemaObject } from "../source.ts";
 import { addedKeyOf, nameParentColumns, removeForeignKey, rewriteTable } from "./rewrite-table.ts";
 import type { FoundObject } from "./source-file.ts";
 import { StatementEdit } from "./statement-edit.ts";
+import { declaresSequence } from "../../../../core/schema/sequences.ts";
 
 /** Where the rows of a table of the source go. */
 export interface Copy {
@@ -71,7 +72,7 @@ export class SchemaRewrite {
     const virtual = objects.filter(({ kind }) => kind === "virtual");
     const late = virtual.flatMap((object) => this.#virtualTable(object, triggers));
     for (const { name, sql, notes } of this.#createAll([...late, ...ofKind("view", "trigger")])) {
-      this.schema.push({ name, sql, notes, isLate: true });
+      this.schema.push({ name, sql, notes, isLate: !declaresSequence({ kind: "view", sql }) });
     }
     // A changed foreign key recreates its table in the model, which drops the indexes.
     for (const { name, sql } of indexes) if (!this.#exists(name)) model.exec(sql);

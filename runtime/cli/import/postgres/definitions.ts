@@ -14,13 +14,14 @@ import { eachPiece, type Piece, treeOf } from "./dump-text.ts";
 
 export interface Column {
   readonly name: string;
-  type: Pg.TypeName;
+  readonly type: Pg.TypeName;
   readonly collation: string;
   notNull: boolean;
   default?: Pg.Node | undefined;
   generated?: Pg.Node | undefined;
-  isIdentity?: true;
-  isGeneratedKey?: boolean;
+  identity?: Pg.Constraint;
+  /** Its declaration up to NOT NULL, if it has a sequence. */
+  serial?: string;
 }
 
 export interface Table {
@@ -43,7 +44,9 @@ export class Definitions {
   readonly views = new Map<string, Pg.ViewStmt>();
   readonly enums = new Map<string, string[]>();
   readonly domains = new Map<string, ColumnType>();
-  readonly sequences = new Set<string>();
+  readonly sequences = new Map<string, readonly Pg.Node[]>();
+  /** The arguments of `setval`, by sequence. */
+  readonly positions = new Map<string, { readonly value: bigint; readonly isUsed: boolean }>();
   /** The indexes and keys of partitions that are parts of their parent's. */
   readonly attached = new Set<string>();
   /** What is left out or changes its meaning, a sentence each. */
@@ -60,9 +63,7 @@ export class Definitions {
       if (piece.kind !== "definition") found.hasData = true;
       else if (/^SELECT pg_catalog\.lo(?:_|write)|^[A-Z ]+ LARGE OBJECT /.test(piece.text))
         found.leaveOut("large objects", "move them to bytea columns first");
-      else if (
-        !/^SELECT (?:\* FROM )?pg_catalog\.(?:setval|set_config|pg_restore_)/.test(piece.text)
-      ) {
+      else {
         const tree = treeOf(input, piece);
         if (tree !== undefined) statements.push([tree, piece]);
       }
@@ -115,7 +116,7 @@ export class Definitions {
     return false;
   }
 
-  /** The sequence in the first argument of `nextval`. */
+  /** The sequence in the first argument of `nextval` or `setval`. */
   sequenceOf({ args: [first] = [] }: Pg.FuncCall): string {
     const parts = constantText(as(first, "TypeCast")?.arg ?? first)?.match(/(?:"[^"]*")+|[^."]+/g);
     const [relname = "", schemaname = this.schema] = (parts ?? [])
@@ -142,13 +143,25 @@ export class Definitions {
         domainType(this, tree.CreateDomainStmt),
       );
     } else if ("CreateSeqStmt" in tree) {
-      this.sequences.add(this.nameOf(tree.CreateSeqStmt.sequence));
-    } else if (/^(?:Grant|AlterDefaultPriv)/.test(kindOf(tree)))
+      const { sequence, options = [] } = tree.CreateSeqStmt;
+      if (this.isImported("sequence", sequence)) this.sequences.set(this.nameOf(sequence), options);
+    } else if ("SelectStmt" in tree) return this.#select(tree.SelectStmt);
+    else if (/^(?:Grant|AlterDefaultPriv)/.test(kindOf(tree)))
       this.leaveOut("privileges", "rights belong to tokens");
     else
       return (
         "VariableSetStmt" in tree || "AlterSeqStmt" in tree || withoutEffect.test(kindOf(tree))
       );
+    return true;
+  }
+
+  #select({ targetList: [target] = [], fromClause }: Pg.SelectStmt): boolean {
+    const call = as(as(target, "ResTarget")?.val, "FuncCall") ?? {};
+    const name = builtInName(call.funcname);
+    const [, value = "", isUsed] = (call.args ?? []).map(constantText);
+    if (name !== "setval" || !/^-?\d+$/.test(value))
+      return name === "set_config" || /pg_restore_\w+_stats/.test(JSON.stringify(fromClause));
+    this.positions.set(this.sequenceOf(call), { value: BigInt(value), isUsed: isUsed !== "false" });
     return true;
   }
 
@@ -187,7 +200,7 @@ export class Definitions {
       if (partition === undefined) this.attached.add(part?.relname ?? "");
       else partition.partitionOf = table;
     } else if (subtype === "AT_AddConstraint" && table && constraint) constrain(table, constraint);
-    else if (subtype === "AT_AddIdentity" && column) column.isIdentity = true;
+    else if (subtype === "AT_AddIdentity" && column && constraint) column.identity = constraint;
     else if (subtype === "AT_SetNotNull" && column) column.notNull = true;
     else if (subtype === "AT_ColumnDefault" && column) column.default = def;
     // With --clean, defaults are dropped before their tables are defined.
@@ -202,7 +215,7 @@ function constrain(table: Table, constraint: Pg.Constraint): void {
   if (column && contype === "CONSTR_NOTNULL") column.notNull = true;
   else if (column && contype === "CONSTR_DEFAULT") column.default = expression;
   else if (column && contype === "CONSTR_GENERATED") column.generated = expression;
-  else if (column && contype === "CONSTR_IDENTITY") column.isIdentity = true;
+  else if (column && contype === "CONSTR_IDENTITY") column.identity = constraint;
   else if (contype !== "CONSTR_NULL") table.constraints.push(constraint);
 }
 

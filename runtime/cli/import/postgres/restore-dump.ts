@@ -40,7 +40,8 @@ export async function restoreDump(input: Input, path: string, model: Db): Promis
     const { schema, omissions } = new SchemaRewrite(db, empty, userObjectsOf(db).objects);
     if (dump.hasData) await copyRows(input, dump, db, model);
     db.exec("COMMIT");
-    return { schema, notes: [...dump.notes, ...omissions], hasData: dump.hasData };
+    const { hasData, positions } = dump;
+    return { schema, notes: [...dump.notes, ...omissions], hasData, positions };
   } finally {
     db.close();
     empty.close();

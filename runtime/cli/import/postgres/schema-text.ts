@@ -5,13 +5,12 @@ import { as, builtInName, strings, unsupported } from "../../../front/postgres/s
 import { type ColumnType, columnType, identifier } from "./column-types.ts";
 import { type Column, type Definitions, rootOf, type Table } from "./definitions.ts";
 import { cast, type Scope, type Term, translate } from "./expressions.ts";
-import { markGeneratedKeys } from "./generated-keys.ts";
+import { declareSequences } from "./sequences.ts";
 import { type Relations, viewText } from "./views.ts";
 
 export function statementsOf(dump: Definitions): string[] {
-  markGeneratedKeys(dump);
   const relations: Relations = new Map();
-  const statements: string[] = [];
+  const statements = declareSequences(dump);
   for (const table of dump.tables.values()) {
     if (table.partitionOf !== undefined) notePartition(dump, table);
     else if (table.columns.length === 0)
@@ -83,7 +82,7 @@ function columnText(scope: Scope, table: Table, column: Column): string {
   const type = columnType(dump, column.type);
   const ofDomain = (kind: Pg.ConstrType) =>
     type.constraints?.filter(({ contype }) => contype === kind) ?? [];
-  const parts = [name, column.isGeneratedKey ? "INTEGER" : type.declared];
+  const parts = [name, column.serial ?? type.declared];
   if (column.notNull || ofDomain("CONSTR_NOTNULL").length > 0) parts.push("NOT NULL");
   const fallback = column.default ?? ofDomain("CONSTR_DEFAULT").at(-1)?.raw_expr;
   if (column.generated !== undefined) {

@@ -21,13 +21,17 @@ interface Framework {
   readonly needs: readonly [what: string, probe: string];
   readonly build?: string;
   readonly command: string;
-  /** The steps that a node refuses, each with a part of its message. docs/postgres.md lists them. */
-  readonly refused?: Readonly<Record<string, string>>;
 }
 
 /** Where `.ci/run` has `.ci/install-programs` put the libraries. */
 const libraries = join(import.meta.dirname, "../../../../node_modules/.cache/programs");
 const nodeModules = join(libraries, "node/node_modules");
+
+const inPython = (name: string): Framework => ({
+  folder: name,
+  needs: [`python3 with ${name} and psycopg`, `python3 -c 'import ${name}, psycopg'`],
+  command: "python3 main.py",
+});
 
 const inNode = (name: string): Framework => ({
   folder: "node",
@@ -36,6 +40,8 @@ const inNode = (name: string): Framework => ({
 });
 
 const frameworks: Readonly<Record<string, Framework>> = {
+  Django: inPython("django"),
+  SQLAlchemy: inPython("sqlalchemy"),
   ActiveRecord: {
     folder: "active-record",
     needs: [
@@ -43,9 +49,10 @@ const frameworks: Readonly<Record<string, Framework>> = {
       `ruby -e 'gem "activerecord", "~> 6.1"; gem "pg"'`,
     ],
     command: "ruby main.rb",
-    refused: { "reset keys": "function setval(" },
   },
-  TypeORM: { ...inNode("typeorm"), refused: { synchronize: "changing the schema" } },
+  Sequelize: inNode("sequelize"),
+  TypeORM: inNode("typeorm"),
+  Knex: inNode("knex"),
   Prisma: inNode("prisma"),
   GORM: {
     folder: "gorm",
@@ -53,11 +60,21 @@ const frameworks: Readonly<Record<string, Framework>> = {
     build: "go build",
     command: "./blog",
   },
+  Hibernate: {
+    folder: "hibernate",
+    needs: [
+      "Java 17, and Hibernate from .ci/install-programs",
+      `test -d "${libraries}/java" && javac --release 17 --version`,
+    ],
+    build: "javac Main.java",
+    command: "java -XX:TieredStopAtLevel=1 Main",
+  },
 };
 
 const env = {
   ...Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith("PG"))),
   PATH: [postgresPrograms ?? [], process.env["PATH"]].flat().join(delimiter),
+  CLASSPATH: [".", join(libraries, "java/*")].join(delimiter),
   PGHOST: "127.0.0.1",
   PGUSER: "app",
   // Some drivers send the machine's time zone.
@@ -123,7 +140,7 @@ for (const [name, framework] of Object.entries(frameworks)) {
     `${name} prints on two nodes what it prints on PostgreSQL`,
     skipFor(missing(framework)),
     async () => {
-      const { build = "true", command, refused = {} } = framework;
+      const { build = "true", command } = framework;
       const cwd = testFolder();
       const run = shellFor(framework, name, cwd);
       await run(`${build} && createdb && ${command} migrate && pg_dump -f dump.sql`);
@@ -143,14 +160,7 @@ for (const [name, framework] of Object.entries(frameworks)) {
         await cluster.agree(60_000);
       }
 
-      const expected = onPostgres.map((line): unknown => {
-        const [step = ""] = line.split(": ");
-        const message = refused[step];
-        return message === undefined
-          ? line
-          : expect.stringMatching(`^${step}: failed: .*${RegExp.escape(message)}`);
-      });
-      expect(onNodes).toEqual(expected);
+      expect(onNodes).toEqual(onPostgres);
     },
   );
 }
