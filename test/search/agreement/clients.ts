@@ -3,7 +3,7 @@ import { type Operation, type Result, verbs } from "../../../core/agreement/comm
 import type { Entry } from "../../../core/agreement/state.ts";
 import type { Client, Steps } from "../../../packaging/exports/sim.ts";
 import { type params, type Request, timing } from "./host.ts";
-import type { Hold, Witness } from "./witness.ts";
+import { fastest, type Hold, slowest, type Witness } from "./witness.ts";
 
 export type User = Client<typeof params, Witness>;
 
@@ -11,8 +11,6 @@ export type User = Client<typeof params, Witness>;
 export const keys = ["k/a", "k/b", "k/c"];
 export const lockKey = "lock/it";
 export const ttlMs = 250;
-/** Timers run up to a tenth fast or slow. */
-export const [fastest, slowest] = [1.1, 0.9];
 /** A node that misses its ticks for this long is frozen, and so is a holder on its machine. */
 const frozenMs = 75;
 /** An answer may be as old as a blocking read can last unconfirmed, and then the next read has to fail. */
@@ -86,6 +84,7 @@ export function* reader(user: User): Steps {
   for (;;) {
     yield* user.sleep(user.rng.below(100));
     const leaders = user.live.filter(({ state }) => state?.role === "leader");
+    if (leaders.length > 1) user.state.seen.add("a deposed leader is asked");
     if (leaders.length > 1 || (leaders.length > 0 && user.rng.chance(0.3)))
       yield* user.request(user.rng.pick(leaders), { op: "list", key: "k/" }, { timeoutMs: 100 });
   }
@@ -127,7 +126,7 @@ function* holdByTime(user: User, node: number, id: string, hold: Hold, askedMs: 
 function* holdByRead(user: User, node: number, id: string, hold: Hold, askedMs: number): Steps {
   const others = user.nodes.filter(({ n }) => n !== node);
   const untilMs = user.nowMs + 2 * lockDelayMs;
-  if (user.rng.chance(0.3) && untilMs < user.scenario.durationMs)
+  if (user.rng.chance(0.5) && untilMs < user.scenario.durationMs)
     user.fault({ kind: "partition", groups: [[node], others], untilMs });
   for (let after = hold.token; ; ) {
     const result = yield* ask(user, node, { op: "get", key: lockKey, after });

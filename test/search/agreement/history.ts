@@ -2,11 +2,11 @@
 import type { Result } from "../../../core/agreement/commands.ts";
 import type { Entry } from "../../../core/agreement/state.ts";
 import type { Call, Operation } from "../../../packaging/exports/sim.ts";
-import { fastest, keys, lockKey } from "./clients.ts";
+import { keys, lockKey } from "./clients.ts";
 import type { Request } from "./host.ts";
 import { type Input, type Key, keyText, versionOf } from "./model.ts";
 import { groupSpan } from "./operator.ts";
-import { type Hold, textOf, type Witness } from "./witness.ts";
+import { fastest, type Hold, textOf, type Witness } from "./witness.ts";
 
 const puts = new Set(["set", "cas", "lock", "unlock"]);
 const keyOf = (entry: Entry): Key => ({

@@ -42,6 +42,8 @@ export const params = {
   /** The mean time between an operator's actions; 0 for none. */
   operatorMs: 1000,
   losesDisks: true,
+  /** Until then a leader's ticks may be very late, so that it goes on long after it is deposed. */
+  lateTicksUntilMs: 0,
   /** Whether some holders rely on a blocking read. Their lock delay leaves time for few holds. */
   holdsByRead: true,
 };
@@ -149,7 +151,9 @@ export class Host {
   #tick(): void {
     const node = this.#node;
     if (this.#witness.stuck === null) return;
-    node.setTimer("tick", timing.tickMs);
+    const isLate =
+      this.#isLeader && node.nowMs < node.params.lateTicksUntilMs && node.rng.chance(0.2);
+    node.setTimer("tick", isLate ? node.rng.below(1500) : timing.tickMs);
     (this.#witness.ticksMs[node.n] ??= []).push(node.nowMs);
     this.#table.tick();
     if (node.rng.chance(0.15)) this.#hearOfGroup();

@@ -17,7 +17,7 @@ export default defineModule({
   clients: {
     operator: { count: 1, finish: true, run: operator },
     writer: { count: 3, run: writer },
-    holder: { count: 2, run: holder },
+    holder: { count: 3, run: holder },
     reader,
     watcher,
   },

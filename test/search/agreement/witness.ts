@@ -28,6 +28,9 @@ export interface Hold {
   untilMs: number;
 }
 
+/** Timers run up to a tenth fast or slow. */
+export const [fastest, slowest] = [1.1, 0.9];
+
 export const situations = [
   "a state arrives in several parts",
   "a crash falls between a write and its sync",
@@ -35,6 +38,7 @@ export const situations = [
   "a stored round is overwritten",
   "a leader is elected during a change of voters",
   "a leader hands over",
+  "a deposed leader is asked",
   "a voter is replaced at its own address",
   "a group grows from one voter",
   "a group shrinks from five voters",
@@ -84,6 +88,8 @@ export class Witness {
   readonly #versions = new Map<string, Version>();
   /** What is synced, by voter. A lost disk stays, because its last messages may still arrive. */
   readonly #disks = new Map<string, { ballot: Ballot; version: Version | undefined }>();
+  /** When lock delays may end at the earliest. */
+  readonly #delayedUntilMs = new Map<string, number>();
   readonly #leaders = new Map<string, number>();
   /** The last committed state of each group. */
   readonly #committed = new Map<number, Version>();
@@ -156,6 +162,8 @@ export class Witness {
     const version = this.#versions.get(nameOf(group, stamp)) as Version;
     const last = this.#committed.get(group);
     if (last === undefined) {
+      this.#delayedUntilMs.clear();
+      this.#checkDelays(changes, atMs);
       const keys = changes.flatMap(({ table, value }) => (table === "key" ? (value ?? []) : []));
       if (this.foundings.push({ group, atMs, keys }) > 1) this.seen.add("a group is recovered");
     } else {
@@ -194,11 +202,22 @@ export class Witness {
 
   #noteRounds({ parent, changes, atMs }: Version, since: Version): void {
     if (parent !== since && parent !== undefined) this.#noteRounds(parent, since);
+    this.#checkDelays(changes, atMs);
     for (const [i, { table, name, value }] of changes.entries()) {
       const isEnd = table === "session" && value === null;
       const what = table === "key" ? textOf(value?.value) : isEnd ? name : "";
       // The changes of a round keep their order, within one step of the simulator's clock.
       if (!this.ranAtMs.has(what)) this.ranAtMs.set(what, atMs + (i + 1) * 1e-5);
+    }
+  }
+
+  #checkDelays(changes: readonly Change[], atMs: number): void {
+    const isDelayed = (key: string) => atMs < (this.#delayedUntilMs.get(key) ?? 0);
+    for (const { table, name, value } of changes) {
+      if (table === "delay" && value !== null)
+        this.#delayedUntilMs.set(name, atMs + value / fastest);
+      if (table === "key" && value?.session && [name, ""].some(isDelayed))
+        this.broken ??= `${name} is acquired during a lock delay`;
     }
   }
 
