@@ -1,7 +1,7 @@
 /** The users of a group. Each value is written once, so a value and its holder name one version of a key. */
 import { type Operation, type Result, verbs } from "../../../core/agreement/commands.ts";
 import type { Entry } from "../../../core/agreement/state.ts";
-import type { Client, Steps } from "../../../packaging/exports/sim.ts";
+import type { BegunFault, Client, Steps } from "../../../packaging/exports/sim.ts";
 import { type params, type Request, timing } from "./host.ts";
 import { fastest, type Hold, slowest, type Witness } from "./witness.ts";
 
@@ -87,6 +87,26 @@ export function* reader(user: User): Steps {
     if (leaders.length > 1) user.state.seen.add("a deposed leader is asked");
     if (leaders.length > 1 || (leaders.length > 0 && user.rng.chance(0.3)))
       yield* user.request(user.rng.pick(leaders), { op: "list", key: "k/" }, { timeoutMs: 100 });
+  }
+}
+
+/** Cuts off one leader after another with a write that only it has, so that the voters' states branch. */
+export function* chaser(user: User): Steps {
+  const endMs = user.params.chasesUntilMs;
+  for (let victim = -1, cut: BegunFault | undefined; user.nowMs < endMs; ) {
+    yield* user.sleep(user.rng.below(100));
+    const leader = user.live.find(({ n, state }) => n !== victim && state?.role === "leader");
+    if (leader === undefined) continue;
+    victim = leader.n;
+    cut?.lift();
+    const groups = [[leader], user.nodes.filter(({ n }) => n !== leader.n)];
+    cut = user.fault({
+      kind: "partition",
+      groups,
+      untilMs: Math.min(user.nowMs + 1500, endMs + 200),
+    });
+    const set = { verb: "set", key: "k/b", value: newValue(user) };
+    yield* user.request(leader, { op: "txn", operations: [set] }, { timeoutMs: 50 });
   }
 }
 

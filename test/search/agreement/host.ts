@@ -42,6 +42,7 @@ export const params = {
   /** The mean time between an operator's actions; 0 for none. */
   operatorMs: 1000,
   losesDisks: true,
+  chasesUntilMs: 0,
   /** Until then a leader's ticks may be very late, so that it goes on long after it is deposed. */
   lateTicksUntilMs: 0,
   /** Whether some holders rely on a blocking read. Their lock delay leaves time for few holds. */

@@ -1,6 +1,6 @@
 /** Agreement as a protocol of one's own: `patina sim --use test/search/agreement/module.ts --runs 100`. */
 import { checkLinearizable, defineModule, type Sim } from "../../../packaging/exports/sim.ts";
-import { holder, reader, watcher, writer } from "./clients.ts";
+import { chaser, holder, reader, watcher, writer } from "./clients.ts";
 import { checkHolds, checkIndexes, historiesOf } from "./history.ts";
 import { Host, params } from "./host.ts";
 import { model } from "./model.ts";
@@ -20,6 +20,7 @@ export default defineModule({
     holder: { count: 3, run: holder },
     reader,
     watcher,
+    chaser,
   },
   always: { invariants: ({ state }) => state.broken ?? true },
   finally: {

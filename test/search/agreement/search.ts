@@ -46,6 +46,7 @@ export function agreementScenario(seed: string): Scenario {
       operatorMs: pick(rng, [0, 200, 1000]),
       holdsByRead: rng.below(3) === 0,
       lateTicksUntilMs: pick(rng, [0, 0, 0, toMs]),
+      chasesUntilMs: pick(rng, [0, 0, 0, 4000]),
       losesDisks: rng.below(2) === 0,
     },
     expect: { convergeWithinMs: 15_000 },

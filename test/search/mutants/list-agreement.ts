@@ -3,7 +3,7 @@ import type { Mutant } from "./mutant.ts";
 
 const within = (name: string) => ({
   file: `core/agreement/${name}.ts`,
-  sim: [{ scenario: "agreement", seeds: 500 }],
+  sim: [{ scenario: "agreement", seeds: 1000 }],
   tests: [],
 });
 
