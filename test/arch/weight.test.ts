@@ -32,6 +32,12 @@ describe("weight", () => {
       "serves PostgreSQL clients",
       "runtime/front/postgres/errors.ts",
     ],
+    [
+      "the network thread",
+      "runtime/engine/replication/thread/net-worker.ts",
+      "votes",
+      "core/agreement/agreement.ts",
+    ],
     ["the writer", "runtime/engine/writer/process/main.ts", "replicates", "core/node/replica.ts"],
   ])("%s (%s) starts without the code that %s", (_, entry, _what, file) => {
     const loaded = loadedBy(files, entry);

@@ -76,6 +76,11 @@ export function isAddressGiven(flags: NodeFlags): boolean {
   return givenAddress(flags) !== undefined;
 }
 
+/** Whether the node is one of `patina dev`. Its catalogue is there for locks, and is no part of the user's schema. */
+export function isDevNode(flags: NodeFlags): boolean {
+  return !isAddressGiven(flags) && flags.config === undefined && devConfigFile() !== null;
+}
+
 function fromEnvironment(name: string): string | undefined {
   const value = process.env[name];
   return value === "" ? undefined : value;
@@ -111,14 +116,14 @@ function configurationOf(file: string | undefined): LoadedConfig {
   }
 }
 
-function tokenOf({ token, tokenFile }: NodeFlags): string | undefined {
+export function tokenOf({ token, tokenFile }: NodeFlags): string | undefined {
   if (token !== undefined) return token;
   if (tokenFile !== undefined) return readOption("--token-file", tokenFile).trim();
   return fromEnvironment("PATINA_TOKEN");
 }
 
 /** The token that `patina init` wrote. It is sent only to the node of that configuration, never to a given address. */
-function tokenBeside(configFile: string | undefined): string | undefined {
+export function tokenBeside(configFile: string | undefined): string | undefined {
   if (configFile === undefined) return undefined;
   try {
     return readText(join(dirname(configFile), tokenFileName)).trim() || undefined;

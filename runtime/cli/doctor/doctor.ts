@@ -13,6 +13,7 @@ import {
   checkSchemaFiles,
   checkSources,
 } from "./checks.ts";
+import { checkAgreement } from "./agreement.ts";
 import { checkBackups } from "./backup.ts";
 import { checkCatalog } from "./catalog.ts";
 import { checkClock, checkLoad, checkReady, checkSchemas, checkSequences } from "./node.ts";
@@ -72,4 +73,5 @@ async function* findingsOf(loaded: LoadedConfig, deep: boolean): AsyncGenerator<
   yield* await checkSequences(config);
   yield* checkMerges(config);
   yield* checkCatalog(config);
+  yield* await checkAgreement(loaded);
 }

@@ -2,6 +2,7 @@
 import { randomInt } from "node:crypto";
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import type { PatinaClient } from "../../client/client.ts";
 import { freePorts, isFree } from "../../lab/cluster/free-ports.ts";
 import { LocalCluster } from "../../lab/cluster/local-cluster.ts";
 import { NodeStartError } from "../../lab/cluster/node-process.ts";
@@ -54,7 +55,7 @@ export async function startNodes(wanted: {
     schema: "",
     plaintext: true,
     ports,
-    settings: { "gossip.cluster_id": saved.clusterId },
+    settings: { "gossip.cluster_id": saved.clusterId, "catalog.enabled": true },
   });
   try {
     await cluster.startAll();
@@ -79,4 +80,20 @@ function readSaved(): Saved {
   } catch (error) {
     throw usageError(`cannot read ${savedFile}: ${systemReason(error)}; remove it`);
   }
+}
+
+/** Only the first node votes, since the next run may have fewer nodes. @throws PatinaError */
+export async function startGroup(client: PatinaClient): Promise<void> {
+  const { group } = await client.agreement();
+  const voters = ["n1"];
+  if (group === null || group.id === 0)
+    await client.agreement({
+      order: "init",
+      voters,
+      prefixes: ["locks/", "service/"],
+      force: true,
+    });
+  // The folder was copied, or the node has another port.
+  else if (group.state === null)
+    await client.agreement({ order: "recover", voters, old_voters_are_gone: true, delay_ms: 0 });
 }

@@ -17,9 +17,10 @@ import { plural } from "../common/format.ts";
 import { isAddressGiven } from "../common/find-node.ts";
 import { askOnce } from "../shell/prompt.ts";
 import { changeSchema } from "../schema/schema-change.ts";
+import { isOfCatalog, objectsOf } from "../schema/schema-model.ts";
 import type { Terminal } from "../common/terminal.ts";
 import { writeFiles } from "../tls/tls-files.ts";
-import { startNodes } from "./dev-nodes.ts";
+import { startGroup, startNodes } from "./dev-nodes.ts";
 import { devFolder, exampleTable } from "../common/project-files.ts";
 import { mergeSchema } from "./schema-merge.ts";
 
@@ -83,6 +84,10 @@ export async function devCommand(
   try {
     for (let i = 0; i < maxReadyPolls && !signal.aborted && !(await cluster.isReady()); i++)
       await sleep(pollMs);
+    const starting = startGroup(client).catch((error: Error) => {
+      if (!signal.aborted) terminal.complain(`warning: locks are unavailable: ${error.message}`);
+    });
+    if (await cluster.isReady()) await starting;
     let announce = (): void => {
       announce = () => {};
       printAddresses(nodes, path, flags, terminal);
@@ -123,7 +128,8 @@ async function applySave({ client, path, content, flags, ask, terminal }: Save):
   const { text } = content;
   const applied = existsSync(appliedFile) ? readFileSync(appliedFile, "utf8") : "";
   const base = await client.schema();
-  const { files, kept, dropped } = mergeSchema(applied, { name: path, text }, base);
+  const own = base.filter((sql) => !isOfCatalog(objectsOf([sql])[0]));
+  const { files, kept, dropped } = mergeSchema(applied, { name: path, text }, own);
   const consent = { yes: true, allowDestructive: flags.allowDestructive === true, ask };
   const changed = await changeSchema(client, { base, files }, consent, terminal);
   writeFileSync(`${appliedFile}.new`, text);
@@ -137,7 +143,7 @@ async function applySave({ client, path, content, flags, ask, terminal }: Save):
     if (news.length > 0) terminal.talk(`${why}: ${news.join(", ")} (see patina schema show)`);
   }
   if (changed) terminal.talk(terminal.paintTalk("green", `applied ${path}`));
-  else if (text !== applied && base.length > 0) terminal.talk(`${path}: nothing to change`);
+  else if (text !== applied && own.length > 0) terminal.talk(`${path}: nothing to change`);
 }
 
 /**

@@ -10,13 +10,19 @@ export function objectsOf(statements: readonly string[]): readonly SchemaObject[
   return split.objects;
 }
 
+let catalogNames: ReadonlySet<string> | undefined;
+const namesOfCatalog = () =>
+  (catalogNames ??= new Set(objectsOf([catalogSchema.text]).map(({ name }) => name)));
+
+export const isOfCatalog = (object?: { readonly name: string }): boolean =>
+  namesOfCatalog().has(object?.name ?? "");
+
 /** Leaves out the service catalogue. Unless all its objects are there, such names are the user's. */
 export function withoutCatalog<T extends { readonly name: string }>(
   objects: readonly T[],
 ): readonly T[] {
-  const own = new Set(objectsOf([catalogSchema.text]).map(({ name }) => name));
-  const others = objects.filter(({ name }) => !own.has(name));
-  return objects.length - others.length === own.size ? others : objects;
+  const others = objects.filter((object) => !isOfCatalog(object));
+  return objects.length - others.length === namesOfCatalog().size ? others : objects;
 }
 
 export function sameName(a: string, b: string): boolean {

@@ -5,7 +5,8 @@ import { ConfigError } from "../../engine/config/config-error.ts";
 import type { SchemaSource } from "../../../core/schema/schema-source.ts";
 import { CliError, type ExitCode, exitCodes } from "../common/exit-codes.ts";
 import type { Terminal } from "../common/terminal.ts";
-import { type NodeFlags, withNode } from "../common/find-node.ts";
+import { isDevNode, type NodeFlags, withNode } from "../common/find-node.ts";
+import { isOfCatalog, objectsOf } from "./schema-model.ts";
 
 export interface SchemaFlags extends NodeFlags {
   readonly json?: true;
@@ -93,7 +94,10 @@ export async function schemaAdoptCommand(
 
 /** @throws CliError */
 export async function schemaShowCommand(flags: SchemaFlags, terminal: Terminal): Promise<ExitCode> {
-  const statements = await withNode(flags, (client) => client.schema());
+  const all = await withNode(flags, (client) => client.schema());
+  const statements = isDevNode(flags)
+    ? all.filter((sql) => !isOfCatalog(objectsOf([sql])[0]))
+    : all;
   if (flags.json === true) terminal.print(JSON.stringify({ statements }));
   else for (const sql of statements) terminal.print(`${sql};`);
   return exitCodes.ok;

@@ -8,7 +8,8 @@ import { formatRefusal, type SchemaSource } from "../../../core/schema/schema-so
 import { SqliteStore } from "../../engine/store/sqlite-store.ts";
 import { CliError, type ExitCode, exitCodes } from "../common/exit-codes.ts";
 import type { Terminal } from "../common/terminal.ts";
-import { type NodeFlags, withNode } from "../common/find-node.ts";
+import { isDevNode, type NodeFlags, withNode } from "../common/find-node.ts";
+import { isOfCatalog } from "./schema-model.ts";
 import { tablesOf, typesOf } from "./table-types.ts";
 
 export interface TypesFlags extends NodeFlags {
@@ -36,7 +37,8 @@ export async function typesCommand(
     paths.length > 0
       ? ofFiles(paths)
       : await withNode(flags, async (client) => await client.query(columnsSql).all());
-  const tables = tablesOf(rows);
+  const isDev = paths.length === 0 && isDevNode(flags);
+  const tables = tablesOf(rows).filter((table) => !isDev || !isOfCatalog(table));
   if (flags.json === true) terminal.print(JSON.stringify({ tables }));
   else terminal.print(typesOf(tables, flags.bigint === true));
   return exitCodes.ok;

@@ -52,7 +52,7 @@ export class AgreementHost {
   }
 
   get counters(): Record<string, number> {
-    const { group, status } = this.#machine;
+    const [group, { status }] = [this.#machine.group ?? this.#reported, this.#machine];
     if (group === null) return {};
     return {
       agreement_voter: Number(hasVoter(group.voters, status.id)),
@@ -120,7 +120,7 @@ export class AgreementHost {
     }
     const { group, isActive } = this.#machine;
     if (group !== null && group !== this.#reported) this.#options.report({ type: "group", group });
-    this.#reported = group;
+    this.#reported = group ?? this.#reported;
     if (!isActive || this.#isTickDue) return;
     this.#isTickDue = true;
     // As in `DueTimers`, messages that arrived during a stall are handled before the tick.

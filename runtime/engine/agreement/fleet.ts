@@ -6,7 +6,7 @@ import { type Group, isNewerGroup, type VoterName } from "../../../core/agreemen
 import type { Address } from "../../../core/base/ids.ts";
 import type { Catalog } from "../catalog/catalog.ts";
 import { keysWithPrefix, whole } from "../catalog/statements.ts";
-import { type NodeService, ServiceError } from "../service/node-service.ts";
+import { type NodeService, type PeersWanted, ServiceError } from "../service/node-service.ts";
 
 const stepMs = 30_000;
 
@@ -134,7 +134,7 @@ export class Fleet {
 
   /**
    * Writes the reserved key if it still is `before`. Waits until all members have it, and their earlier writes are here.
-   * @param force does not wait for members that are down
+   * @param force if that takes long, waits only until the members that are not down have it
    * @returns whether the key then has this text
    */
   async swap(before: string, text: string, force: boolean): Promise<boolean> {
@@ -144,18 +144,18 @@ export class Fleet {
     const put = whole({ sql, parameters: [groupKey, text, before] });
     const version = await this.catalog.write([put], { writesMirror: true });
     if (version === null) return false;
-    const skips = force && this.node.members().some(({ state }) => state === "down");
-    const { wanted, applied } = await this.node.waitPeers(
-      version,
-      skips ? "all" : "decided",
-      stepMs,
-    );
-    if (applied < wanted) throw timeout("all members to learn of the group");
+    const reaches = async (peers: PeersWanted, ms: number): Promise<boolean> => {
+      const { wanted, applied } = await this.node.waitPeers(version, peers, ms);
+      return applied >= wanted;
+    };
+    const isDecided = await reaches("decided", force ? 2000 : stepMs);
+    if (!isDecided && !(force && (await reaches("all", stepMs))))
+      throw timeout("all members to learn of the group; each needs [catalog]");
     const { reader } = this.catalog;
     return reader.snapshot(() => reader.key(groupKey))?.value.toString() === text;
   }
 
-  /** Waits until all members that are not down know this group, and their earlier writes are here. */
+  /** Waits until all members that are not down know this group. */
   async spread(group: Group): Promise<void> {
     await until("the leader to publish the group", async () => {
       const text = this.catalog.state.groupText;

@@ -99,8 +99,9 @@ export class VoterFile {
     const bodies: Buffer[] = [];
     let at = headBytes;
     while (at + 8 < bytes.length) {
-      const body = bytes.subarray(at + 8, at + 8 + bytes.readUInt32BE(at));
-      if (body.length === 0 || crc32(body) !== bytes.readUInt32BE(at + 4)) break;
+      const length = bytes.readUInt32BE(at);
+      const body = bytes.subarray(at + 8, at + 8 + length);
+      if (length === 0 || body.length < length || crc32(body) !== bytes.readUInt32BE(at + 4)) break;
       bodies.push(body);
       at += 8 + body.length;
       if (slice.isOver) await slice.next();

@@ -1,7 +1,7 @@
 /** `patina dev` in an empty folder, with the commands that a user types beside it. */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { renameSync, writeFileSync } from "node:fs";
+import { renameSync, rmSync, writeFileSync } from "node:fs";
 import { createInterface } from "node:readline";
 import { expect, onTestFinished, test } from "vitest";
 import { runningPid } from "../../../runtime/node/pid-file.ts";
@@ -49,12 +49,19 @@ test("dev applies saves, keeps other tables and its data, and leaves no process 
   const row = '{"x":"x","y":null,"id":2}\n';
   await expect.poll(() => sql(query, "--api-addr", first.nodes[2]?.api ?? "")).toBe(row);
   expect((await patina(["dev"], { cwd })).stderr).toContain("already running");
-  expect((await patina(["doctor"], { cwd })).stdout).toContain("n1.db");
+  expect((await patina(["doctor"], { cwd })).stdout).toMatch(/n1.db.*ok +agreement/s);
+  for (const command of [["types"], ["schema", "show"]])
+    expect((await patina(command, { cwd })).stdout).toMatch(/^(?!.*catalog_).*table a/is);
   first.child.kill("SIGINT");
   expect(await once(first.child, "exit")).toEqual([0, null]);
   expect(pids()).toEqual([]);
 
+  rmSync(folder.path(".patina-dev/voter-n1.db.bin"));
   // The second run is killed at the end of the test, and its node must follow.
   expect((await start("--nodes", "1")).console).toBe(first.console);
   expect(await sql(query)).toBe(row);
+  expect(log).not.toMatch(/catalog_|warning/);
+  await expect
+    .poll(async () => (await patina(["agreement", "status"], { cwd })).stdout)
+    .toMatch(/n1 .* leader.*locks\/ service\//s);
 });

@@ -53,7 +53,7 @@ const service =
   "it changes the system's own folders and services; test/integration/node/service.test.ts has its like";
 const proxies = "it runs for ever; test/integration/cli/templates.test.ts does the same";
 const dumps = "it needs PostgreSQL; test/integration/postgres/import.test.ts does the same";
-const voters = "it takes several nodes, as the tests of agreement have";
+const voters = "it takes several nodes; test/integration/agreement/operators.test.ts has its like";
 const goesOn = "it goes on until Ctrl-C; test/integration/http/subscriptions.test.ts has its like";
 
 /** By page and first line. Their `patina` commands are still held against the program. */

@@ -40,7 +40,11 @@ export class TablesPage implements Page {
   update({ name, fields }: Route): void {
     const groups = this.#groups();
     const tables = groups.flatMap(([, members]) => members);
-    const last = tables.find((table) => table.name === this.#name) ?? tables[0];
+    // A new database invites to create a table, even if it has the catalogue's.
+    const isNew =
+      groups.at(-1)?.[1].length === tables.length && this.#session.node?.token.reads_all;
+    const last =
+      tables.find((table) => table.name === this.#name) ?? (isNew ? undefined : tables[0]);
     const table = name === null ? last : tables.find((one) => one.name === name);
     this.#name = table?.name ?? null;
     this.#drawList();

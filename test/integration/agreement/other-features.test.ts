@@ -1,0 +1,150 @@
+/** Agreement beside the database's own events, and beside the last release. */
+import { globSync, rmSync } from "node:fs";
+import { join } from "node:path";
+import { Client } from "pg";
+import { expect, onTestFinished, test } from "vitest";
+import { freePorts } from "../../../runtime/lab/cluster/free-ports.ts";
+import { unpackRelease } from "../../releases/sources.ts";
+import { agreementCluster, withConsulApi } from "../../support/agreement-cluster.ts";
+import { kvSchema, plannedCluster } from "../../support/node-process.ts";
+import { printedJson } from "../../support/patina-process.ts";
+import { clientsOf, pauseWriter } from "./keys.ts";
+
+test("SQL cannot change the mirror, and locks do not wait for a blocked or killed writer", async () => {
+  const [port = 0] = await freePorts(1);
+  const group = await agreementCluster({
+    nodes: 1,
+    schema: `${kvSchema} CREATE TRIGGER wipe AFTER INSERT ON kv BEGIN DELETE FROM catalog_keys WHERE key = new.k; END;`,
+    settings: { "api.pg.addr": `127.0.0.1:${port}` },
+  });
+  const { call, put, acquire, mirror } = clientsOf(group);
+  const node = group.cluster.node(0);
+  await put(0, "plain", "1");
+  const end = pauseWriter(node.pid);
+  expect([await acquire(0, "locks/a"), await acquire(0, "locks/a")]).toEqual([true, false]);
+  expect(await mirror(0)).toEqual({ plain: "1" });
+  end("SIGKILL");
+  await expect.poll(() => mirror(0)).toEqual({ plain: "1", "locks/a": "held" });
+
+  const pg = new Client({ host: "127.0.0.1", port, user: "test" });
+  await pg.connect();
+  onTestFinished(() => pg.end());
+  for (const sql of [
+    "INSERT INTO catalog_keys (key) VALUES ('locks/b')",
+    "INSERT INTO catalog_keys (key) VALUES ('locks/a') ON CONFLICT (key) DO UPDATE SET flags = 1",
+    "UPDATE catalog_keys SET key = 'free' WHERE key = 'locks/a'",
+    "UPDATE catalog_keys SET key = 'locks/b' WHERE key = 'plain'",
+    "UPDATE catalog_keys SET flags = 99 WHERE key = '/patina/agreement'",
+    "DELETE FROM catalog_keys",
+    "INSERT INTO kv VALUES ('locks/a', '')",
+  ]) {
+    const refusal = /agreed prefix|is reserved/;
+    expect((await node.transact([sql])).results[0]?.error, sql).toMatch(refusal);
+    await expect(
+      pg.query(`BEGIN; ${sql}`).then(() => pg.query("COMMIT")),
+      sql,
+    ).rejects.toThrow(refusal);
+  }
+  expect(await mirror(0)).toEqual({ plain: "1", "locks/a": "held" });
+  expect(await call(0, "GET", "kv/?keys")).toBe('["locks/a","plain"]');
+  expect(await call(0, "GET", "kv//patina/agreement")).toBe("404");
+  await call(0, "DELETE", "kv/?recurse");
+  expect(await node.rows("SELECT key FROM catalog_keys")).toContainEqual(["/patina/agreement"]);
+  expect(await node.metric("patina_agreement_mirror_repairs_total")).toBe(0);
+});
+
+test("voters in three regions keep their votes through a restore, collection and a rebuild, but not a reseed", async () => {
+  const group = await withConsulApi(
+    await plannedCluster({ settings: { "catalog.enabled": true } }),
+  );
+  const { cluster, order } = group;
+  const { put, get, acquire, mirror, run } = clientsOf(group);
+  const { argsOf } = cluster;
+  cluster.argsOf = (i) => [...argsOf(i), "--set", `gossip.region=r${i}`];
+  await cluster.startAll();
+  await expect.poll(() => cluster.isReady()).toBe(true);
+  const voters = ["n0", "n1", "n2"];
+  await order({ order: "init", voters, prefixes: ["locks/"] });
+  await put(1, "locks/a", "old");
+  await expect.poll(() => mirror(0)).toEqual({ "locks/a": "old" });
+  const backup = join(cluster.dir, "backup.db");
+  expect((await run(0, "backup", backup)).status).toBe(0);
+  expect(await acquire(1, "locks/a")).toBe(true);
+
+  await cluster
+    .node(1)
+    .transact([
+      "WITH RECURSIVE s(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM s WHERE i < 3000) INSERT INTO kv SELECT i, '' FROM s",
+    ]);
+  await cluster.node(1).transact(["DELETE FROM kv"], "?wait=all&wait_timeout=60");
+  const tombstones = () =>
+    Promise.all(cluster.nodes.map((node) => node.metric("patina_db_tombstones")));
+  const rounds = () =>
+    Promise.all(cluster.nodes.map((node) => node.metric("patina_collections_total")));
+  await expect.poll(rounds, { timeout: 120_000 }).not.toEqual([0, 0, 0]);
+  await expect.poll(tombstones).toEqual([0, 0, 0]);
+  await cluster.stop(0);
+  for (const file of globSync(`${cluster.plan(0).dbPath}*`)) rmSync(file, { recursive: true });
+  const region = ["--set", "gossip.region=r0"];
+  expect((await run(0, "restore", backup, ...region)).status).toBe(0);
+  await cluster.start(0);
+  expect((await get(0, "locks/a")).value).toBe("held");
+  await expect.poll(() => cluster.log(0)).toContain("was rebuilt from");
+  await cluster.stop(1);
+  expect(await acquire(0, "locks/a")).toBe(false);
+  await expect.poll(() => mirror(0)).toEqual({ "locks/a": "held" });
+  const { index } = await get(0, "locks/a");
+
+  await cluster.stopAll("SIGKILL");
+  const id = String(printedJson(await run(0, "reseed", backup, "--json", ...region))["reseed_id"]);
+  for (const i of [1, 2]) await run(i, "reseed", "--join", id);
+  await cluster.startAll();
+  await expect.poll(() => cluster.isReady()).toBe(true);
+  await expect.poll(() => cluster.log(1)).toContain("predates a reseed");
+  const { notes } = await order({
+    order: "recover",
+    voters: voters.toReversed(),
+    old_voters_are_gone: true,
+    delay_ms: 0,
+  });
+  expect(notes[0]).toContain("from catalog_keys");
+  expect(await get(1, "locks/a")).toEqual({
+    value: "old",
+    index: expect.toSatisfy((n: number) => n > index),
+  });
+  expect(await acquire(1, "locks/a")).toBe(true);
+});
+
+test("init names a node of 0.3.0, which carries the mirror, and whose writes to it are undone", async ({
+  skip,
+}) => {
+  const release = unpackRelease("3bc6da54");
+  if (release === null) return skip("this clone lacks the release's commit");
+  onTestFinished(() => rmSync(release, { recursive: true }));
+  const group = await withConsulApi(await plannedCluster({ nodes: 2 }));
+  const { cluster, order } = group;
+  const { call, put, get, mirror } = clientsOf(group);
+  await Promise.all([
+    cluster.start(0),
+    cluster.start(1, [], { program: join(release, "runtime/cli/main.ts") }),
+  ]);
+  await expect.poll(() => cluster.isReady()).toBe(true);
+  const init = { order: "init", voters: ["n0"], prefixes: ["locks/"] };
+  await Promise.all([
+    expect(order(init)).rejects.toThrow("older release: n1"),
+    expect(order({ ...init, voters: ["n1"], force: true })).rejects.toThrow(
+      "n1 cannot become a voter",
+    ),
+    order({ ...init, force: true }),
+  ]);
+  await put(0, "locks/a", "agreed");
+  await expect.poll(() => mirror(1)).toEqual({ "locks/a": "agreed" });
+  expect(await call(1, "PUT", "kv/locks/a?cas=0")).toMatch(/^501/);
+  expect(await call(1, "DELETE", "kv/?recurse")).toBe("true");
+  await put(1, "locks/b", "plain");
+  expect((await get(0, "locks/a")).value).toBe("agreed");
+  await expect
+    .poll(() => cluster.node(1).rows("SELECT key FROM catalog_keys ORDER BY key"))
+    .toEqual([["/patina/agreement"], ["locks/a"]]);
+  await expect.poll(() => cluster.node(0).metric("patina_agreement_mirror_repairs_total")).toBe(2);
+});
