@@ -19,18 +19,15 @@ export async function until(
   holds: () => boolean | Promise<boolean>,
   ms = stepMs,
 ): Promise<void> {
+  const hint = "see patina agreement status; the command can be repeated";
   for (
     const endMs = performance.now() + ms;
     !(await holds());
     await sleep(100, null, { ref: false })
   )
-    if (performance.now() > endMs) throw timeout(what);
+    if (performance.now() > endMs)
+      throw new ServiceError("timeout", `timed out waiting for ${what}`, { hint });
 }
-
-const timeout = (what: string): ServiceError =>
-  new ServiceError("timeout", `timed out waiting for ${what}`, {
-    hint: "see patina agreement status; the command can be repeated",
-  });
 
 export type FleetNode = Required<Pick<NodeService, "agreement" | "members" | "waitPeers">>;
 
@@ -144,13 +141,13 @@ export class Fleet {
     const put = whole({ sql, parameters: [groupKey, text, before] });
     const version = await this.catalog.write([put], { writesMirror: true });
     if (version === null) return false;
-    const reaches = async (peers: PeersWanted, ms: number): Promise<boolean> => {
-      const { wanted, applied } = await this.node.waitPeers(version, peers, ms);
+    let peers: PeersWanted = "decided";
+    // Short waits, since each goes on counting a member that is declared down meanwhile.
+    await until("all members, which need [catalog], to learn of the group", async () => {
+      const { wanted, applied } = await this.node.waitPeers(version, peers, force ? 2000 : stepMs);
+      if (force) peers = "all";
       return applied >= wanted;
-    };
-    const isDecided = await reaches("decided", force ? 2000 : stepMs);
-    if (!isDecided && !(force && (await reaches("all", stepMs))))
-      throw timeout("all members to learn of the group; each needs [catalog]");
+    });
     const { reader } = this.catalog;
     return reader.snapshot(() => reader.key(groupKey))?.value.toString() === text;
   }

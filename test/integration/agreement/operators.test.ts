@@ -3,6 +3,7 @@ import { existsSync, rmSync } from "node:fs";
 import { expect, test } from "vitest";
 import { voterFileOf } from "../../../runtime/engine/agreement/lazy-host.ts";
 import { agreementCluster, withConsulApi } from "../../support/agreement-cluster.ts";
+import { needsLinux } from "../../support/needs.ts";
 import { plannedCluster } from "../../support/node-process.ts";
 import { clientsOf, pauseWriter } from "./keys.ts";
 
@@ -65,6 +66,9 @@ test("of two inits one wins; a lock stays held while prefixes and voters change 
   await expect
     .poll(async () => cluster.node(await leader()).metric("patina_agreement_spare_voters"))
     .toBe(1);
+  await cluster.stop(3, "SIGKILL");
+  await leader();
+  await order({ order: "replace", old: "n3", new: "n4" });
   expect(await acquire(4, "locks/a")).toBe(false);
   expect((await get(0, "locks/a")).value).toBe("held");
 });
@@ -115,28 +119,32 @@ test("without a majority only agreed keys stop, and recover takes them from the 
   expect(await put(1, "locks/b?cas=0", "1")).toBe("true");
 });
 
-test("an init that was interrupted after its claim stops plain writes, and can be run again", async () => {
-  const group = await withConsulApi(await plannedCluster({ nodes: 2 }));
-  const { cluster, order } = group;
-  await cluster.startAll();
-  await expect.poll(() => cluster.isReady()).toBe(true);
-  await cluster.agree();
-  const init = { order: "init", voters: ["n0"], prefixes: ["locks/"] };
-  const resume = pauseWriter(cluster.node(1).pid);
-  const first = order(init).catch(String);
-  await expect
-    .poll(() => cluster.node(0).rows("SELECT value ->> 'id' FROM catalog_keys"))
-    .toEqual([[0]]);
-  const plain = await cluster
-    .node(0)
-    .transact(["INSERT INTO catalog_keys (key) VALUES ('locks/a')"]);
-  expect(plain.results[0]?.code).toBe("refused");
-  await cluster.stop(0, "SIGKILL");
-  await first;
-  resume("SIGCONT");
-  await cluster.start(0);
-  await cluster.agree();
-  await expect(order({ ...init, voters: ["n1"] }, 1)).rejects.toThrow("unfinished");
-  await order(init, 1);
-  expect(await clientsOf(group).acquire(1, "locks/a")).toBe(true);
-});
+test(
+  "an init that was interrupted after its claim stops plain writes, and can be run again",
+  needsLinux,
+  async () => {
+    const group = await withConsulApi(await plannedCluster({ nodes: 2 }));
+    const { cluster, order } = group;
+    await cluster.startAll();
+    await expect.poll(() => cluster.isReady()).toBe(true);
+    await cluster.agree();
+    const init = { order: "init", voters: ["n0"], prefixes: ["locks/"] };
+    const resume = pauseWriter(cluster.node(1).pid);
+    const first = order(init).catch(String);
+    await expect
+      .poll(() => cluster.node(0).rows("SELECT value ->> 'id' FROM catalog_keys"))
+      .toEqual([[0]]);
+    const plain = await cluster
+      .node(0)
+      .transact(["INSERT INTO catalog_keys (key) VALUES ('locks/a')"]);
+    expect(plain.results[0]?.code).toBe("refused");
+    await cluster.stop(0, "SIGKILL");
+    await first;
+    resume("SIGCONT");
+    await cluster.start(0);
+    await cluster.agree();
+    await expect(order({ ...init, voters: ["n1"] }, 1)).rejects.toThrow("unfinished");
+    await order(init, 1);
+    expect(await clientsOf(group).acquire(1, "locks/a")).toBe(true);
+  },
+);

@@ -45,6 +45,18 @@ test("the last ballot, stamp and rows are read back, also after a whole state an
     expect(await reopen(path)).toEqual({ ballot, stamp, changes: write(6).changes });
 });
 
+test("version 1 of the file keeps its bytes", async () => {
+  const { before, after } = await written();
+  expect(after.toString("latin1", 0, 12)).toBe("PATINAVOTER\u0001");
+  expect(after.readUIntBE(12, 6)).toBe(after.length);
+  expect(after.toString("latin1", 30)).toMatch(
+    /^{"address":"127.0.0.1:1","clusterId":0,"identity":"\d+:\d+:\d+"}/,
+  );
+  expect(after.toString("base64", before.length)).toMatchInlineSnapshot(
+    `"AAAAW5aypQhTeyJiYWxsb3QiOnsiaWQiOiJtZSIsImdyb3VwIjoxLCJ0ZXJtIjozLCJ2b3RlIjoieW91In0sInN0YW1wIjp7InRlcm0iOjEsImluZGV4IjozfX0GAgJrMwED"`,
+  );
+});
+
 test("the file does not grow with the number of writes", async () => {
   const { path, file } = await written();
   for (let i = 4; i < 20; i++)
