@@ -28,8 +28,9 @@ export function obstacle(
     case "delete-cas":
       return (entry?.modifyIndex ?? index) === index ? null : "stale";
     case "lock":
+      if (tables.delay.has(key)) return "delayed";
       if (!tables.session.has(session)) return "noSession";
-      if (tables.delay.has(key) || tables.delay.has(allKeys)) return "delayed";
+      if (tables.delay.has(allKeys)) return "delayed";
       return entry === undefined || entry.session === "" || entry.session === session
         ? null
         : "held";

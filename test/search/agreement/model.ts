@@ -75,8 +75,8 @@ function runStep({ group, keys, sessions, delayed }: Server, step: Step): string
     case "cas":
       return isExpected ? put() : "!stale";
     case "lock":
-      if (!sessions.has(session)) return "!noSession";
       if (delayed.has(key) && step.isDelayed) return "!delayed";
+      if (!sessions.has(session)) return "!noSession";
       delayed.delete(key);
       if (old?.holder === session) return put();
       return old?.holder ? "!held" : put({ holder: session, locks: (old?.locks ?? 0) + 1 });

@@ -71,10 +71,10 @@ func (s server) refusal(op step) string {
 		return "stale"
 	case old.Holder != op.Session && (verb == "unlock" || verb == "check-session"):
 		return "notHolder"
-	case verb == "lock" && !isAlive:
-		return "noSession"
 	case verb == "lock" && s.delayed[op.Key] && op.IsDelayed:
 		return "delayed"
+	case verb == "lock" && !isAlive:
+		return "noSession"
 	case verb == "lock" && old.Holder != "" && old.Holder != op.Session:
 		return "held"
 	}
