@@ -19,7 +19,9 @@ export interface AgreementCluster {
 export async function withConsulApi(cluster: LocalCluster): Promise<AgreementCluster> {
   const ports = await freePorts(cluster.plans.length);
   const address = (i: number) => cluster.plan(i).api.replace(/\d+$/, String(ports[i]));
+  const { argsOf } = cluster;
   cluster.argsOf = (i) => [
+    ...argsOf(i),
     "--set",
     "catalog.enabled=true",
     "--set",

@@ -18,5 +18,6 @@ test("no acknowledged write is lost, and all agree, through kills, pauses and re
   });
   expect(result.wrong, said.join("\n")).toBeNull();
   expect(result.acknowledged).toBeGreaterThan(0);
+  expect(result.agreed.answered).toBeGreaterThan(0);
   expect(Object.values(result.faults).reduce((sum, n) => sum + n, 0)).toBeGreaterThan(0);
 });

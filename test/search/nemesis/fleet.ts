@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { LocalCluster } from "../../../runtime/lab/cluster/local-cluster.ts";
 import type { NodeProcess } from "../../../runtime/lab/cluster/node-process.ts";
 import { UdpNetwork } from "../../../runtime/lab/cluster/udp-network.ts";
+import { withConsulApi } from "../../support/agreement-cluster.ts";
 import { patienceMs, until } from "../../support/chaos/until.ts";
 import { patina } from "../../support/patina-process.ts";
 
@@ -34,6 +35,8 @@ export interface Answer {
 export class Fleet {
   readonly all: readonly number[];
   readonly network: UdpNetwork;
+  /** The URL of Consul's API on each node; none without the catalogue. */
+  consulUrls: readonly string[] = [];
   readonly #plan: FleetPlan;
   readonly #cluster: LocalCluster;
 
@@ -63,7 +66,9 @@ export class Fleet {
         .replace("[gossip]", `[gossip]\nregion = "${plan.regions[node]}"`);
       writeFileSync(configFile, text);
     }
-    return new Fleet(plan, network, cluster);
+    const fleet = new Fleet(plan, network, cluster);
+    if (plan.hasCatalog) fleet.consulUrls = fleet.all.map((await withConsulApi(cluster)).consul);
+    return fleet;
   }
 
   process(node: number): NodeProcess {

@@ -1,7 +1,8 @@
 /**
  * A nemesis that draws from all features together, on five real nodes in two regions. Each cluster lives for some
  * episodes: signed or not, with the usual thresholds or small ones, and new or upgraded from a release. After each
- * episode every node must show exactly what the model has, and list the living service instances.
+ * episode every node must show exactly what the model has, and list the living service instances. The history of
+ * locks and agreed keys must be linearizable.
  */
 import { readFileSync, rmSync } from "node:fs";
 import { marksVariable } from "../../../runtime/base/process/marks.ts";
@@ -13,6 +14,7 @@ import {
 import { Draw } from "../../../sim/random-schema/draw.ts";
 import { createRng } from "../../../sim/kernel/rng.ts";
 import { type Release, releases, unpackRelease } from "../../releases/sources.ts";
+import { AgreedLoad, agreedPrefix } from "../soak/agreed-load.ts";
 import { Application } from "./application.ts";
 import { type Episode, episodes, type Stage } from "./episodes.ts";
 import { Fleet } from "./fleet.ts";
@@ -88,10 +90,17 @@ export async function runLife(life: ClusterLife): Promise<LifeResult> {
   let wrong: string | null = null;
   try {
     if (await begin(stage, release)) done.push(`upgrade from ${release}`);
+    let agreed = hasCatalog ? await beginAgreement(fleet, seed) : null;
     for (const episode of planned) {
       if (performance.now() > life.untilMs) break;
       tell(episode);
-      await episodes[episode](stage);
+      // A reseed makes the group void.
+      if (episode === "reseed") agreed = null;
+      // Seldom, because nodes meet only when the mirror is at rest.
+      agreed?.start(1000);
+      await episodes[episode](stage).finally(() => agreed?.stop());
+      const violation = await agreed?.verdict();
+      if (violation) throw new Error(violation);
       await app.check();
       done.push(episode);
     }
@@ -140,6 +149,12 @@ async function begin({ fleet, app, draw, tell }: Stage, from: Release | null): P
   await app.changeSchema(fleet.all, ["add table"]);
   await app.check();
   return release !== null;
+}
+
+/** The voters are of both regions. */
+async function beginAgreement(fleet: Fleet, seed: string): Promise<AgreedLoad> {
+  await fleet.command(0, "agreement", "init", "n0", "n1", "n3", "--prefix", agreedPrefix);
+  return new AgreedLoad(fleet.consulUrls, seed);
 }
 
 /** Looks for what the rows do not show: a difference that nodes repaired among themselves, or a damaged file. */

@@ -91,12 +91,12 @@ async function faults(network: SoakNetwork): Promise<boolean> {
   });
   const counts = Object.entries(result.faults).map(([kind, count]) => `${count} × ${kind}`);
   say(
-    `${result.random.done} transactions of random SQL, ${result.random.refused} refused; ${result.acknowledged} writes acknowledged, ${result.retried} of them at a second try, ${result.refused} refused; ${counts.join(", ")}`,
+    `${result.random.done} transactions of random SQL, ${result.random.refused} refused; ${result.acknowledged} writes acknowledged, ${result.retried} of them at a second try, ${result.refused} refused; ${result.agreed.answered} agreed requests answered, ${result.agreed.unknown} with unknown outcome; ${counts.join(", ")}`,
   );
   const again = `npm run soak -- --only faults --minutes ${shareMs / 60_000} --seed ${seed} --nodes ${nodes} --network ${network} --pause ${pause} --write-every ${writeEvery}`;
   say(
     result.wrong === null
-      ? "✓ No node ended, every acknowledged write is on every node, all show equal tables and the living services, and every row is sound."
+      ? "✓ No node ended, every acknowledged write is on every node, all show equal tables and the living services, every row is sound, and the agreed keys are linearizable."
       : `✗ ${result.wrong}\n  the same faults again: ${again}`,
   );
   return result.wrong === null;

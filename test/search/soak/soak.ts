@@ -5,7 +5,8 @@
  * nodes at different times, over which random SQL is run. No node may end by itself. At the end all run and
  * reach each other again, and every write that was acknowledged must be on every node, with equal state
  * hashes; each database must pass the check of every row, and the files must show equal tables. Services
- * register throughout, and the catalogue must list exactly the living ones.
+ * register throughout, and the catalogue must list exactly the living ones. Clients take locks throughout, and their
+ * history must be linearizable.
  */
 import { readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
@@ -28,6 +29,8 @@ import { UdpNetwork } from "../../../runtime/lab/cluster/udp-network.ts";
 import { until } from "../../support/chaos/until.ts";
 import { Services } from "../nemesis/services.ts";
 import { patina } from "../../support/patina-process.ts";
+import { startGroup } from "../../support/agreement-cluster.ts";
+import { AgreedLoad, agreedPrefix } from "./agreed-load.ts";
 import { GrowingSchema } from "./growing-schema.ts";
 import { RandomWriters } from "./random-writers.ts";
 import { SchemaFiles } from "./schema-files.ts";
@@ -56,6 +59,8 @@ export interface SoakResult {
   readonly retried: number;
   /** Transactions of random SQL over random tables. */
   readonly random: { readonly done: number; readonly refused: number };
+  /** Requests for agreed keys. */
+  readonly agreed: { readonly answered: number; readonly unknown: number };
   readonly faults: Readonly<Record<Fault, number>>;
   /** Null when all is well; else what is wrong. */
   readonly wrong: string | null;
@@ -92,8 +97,13 @@ export async function runSoak(plan: SoakPlan): Promise<SoakResult> {
   const soak = new Soak(plan, network, cluster);
   let wrong: string | null = "it did not come to an end";
   try {
-    await cluster.startAll();
-    await soak.run();
+    const { consul } = await startGroup(cluster, { prefixes: [agreedPrefix] });
+    await soak.run(
+      new AgreedLoad(
+        cluster.plans.map((_, i) => consul(i)),
+        plan.seed,
+      ),
+    );
     wrong = await soak.verdict();
     return { ...soak.counts, wrong };
   } finally {
@@ -122,6 +132,7 @@ class Soak {
   readonly #faults: Record<Fault, number>;
   readonly #disk: SmallDisk | null;
   readonly #services: Services;
+  #agreed: AgreedLoad | null = null;
   #load: Load | null = null;
   #writers: RandomWriters | null = null;
   #wrong: string | null = null;
@@ -154,11 +165,14 @@ class Soak {
   get counts(): Omit<SoakResult, "wrong"> {
     const { acknowledged = 0, refused = 0, retried = 0 } = this.#load ?? {};
     const random = { done: this.#writers?.done ?? 0, refused: this.#writers?.refused ?? 0 };
-    return { acknowledged, refused, retried, random, faults: this.#faults };
+    const agreed = this.#agreed?.counts ?? { answered: 0, unknown: 0 };
+    return { acknowledged, refused, retried, random, agreed, faults: this.#faults };
   }
 
   /** Writes and faults side by side, until the time is over and the last fault with it. */
-  async run(): Promise<void> {
+  async run(agreed: AgreedLoad): Promise<void> {
+    this.#agreed = agreed;
+    agreed.start(100);
     const untilMs = performance.now() + this.#plan.ms;
     const nodes = this.#cluster.plans.map((_, i) => () => this.#cluster.running(i));
     this.#load = new Load({ nodes, pauseMs: this.#plan.writePauseMs ?? 5 });
@@ -177,7 +191,8 @@ class Soak {
       ...this.#cluster.plans.map((_, i) => this.#serviceChanges(i, untilMs)),
     ]);
     this.#network?.heal();
-    await Promise.all([this.#load.stop(), this.#writers.stop()]);
+    await Promise.all([this.#load.stop(), this.#writers.stop(), agreed.stop()]);
+    if (this.#failure === null) this.#wrong = await agreed.verdict();
     this.#growing.grow();
     for (const i of this.#cluster.plans.keys()) await this.#giveSchema(i);
   }
@@ -320,7 +335,7 @@ class Soak {
 
   async end(): Promise<void> {
     await this.#cluster.stopAll("SIGKILL");
-    await Promise.all([this.#load?.stop(), this.#writers?.stop()]);
+    await Promise.all([this.#load?.stop(), this.#writers?.stop(), this.#agreed?.stop()]);
     this.#disk?.remove();
   }
 
