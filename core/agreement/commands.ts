@@ -49,20 +49,21 @@ export const reasons = [
 ] as const;
 export type Reason = (typeof reasons)[number];
 
+/** A command whose answer would be larger fails with `tooLarge`, so that a node can make room for it first. */
+export interface Bounded {
+  readonly maxBytes?: number;
+}
+
 /** A read with `after` blocks until its index is above that one, or the host cancels it. */
-export type Read =
-  | { readonly op: "get" | "list"; readonly key: string; readonly after?: number }
-  | {
-      readonly op: "sessions";
-      readonly id?: string;
-      readonly node?: string;
-      readonly after?: number;
-    };
+export type Read = Bounded & { readonly after?: number } & (
+    | { readonly op: "get" | "list"; readonly key: string }
+    | { readonly op: "sessions"; readonly id?: string; readonly node?: string }
+  );
 
 export type LeaderCommand =
   | Read
   /** All or nothing. */
-  | { readonly op: "txn"; readonly operations: readonly Operation[] }
+  | (Bounded & { readonly op: "txn"; readonly operations: readonly Operation[] })
   /** The id must be random: one that is used again would revive an ended session. */
   | { readonly op: "create"; readonly session: Omit<Session, "createIndex"> }
   | { readonly op: "renew" | "destroy"; readonly id: string }

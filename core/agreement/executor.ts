@@ -1,6 +1,7 @@
 /** Runs commands on a leader's state, and ends sessions and lock delays by its clock. It lasts for one term. */
 import { unreachable } from "../base/assert.ts";
 import {
+  type Bounded,
   failure,
   keysOf,
   type LeaderCommand,
@@ -29,6 +30,9 @@ import {
 const maxDeletions = 1024;
 /** A changed key is looked up once for each length of a listed prefix. */
 const maxListedLengths = 128;
+
+const roomFor = ({ maxBytes = Infinity }: Bounded): number =>
+  Math.min(maxBytes, limits.answerBytes);
 
 const tooLarge = failure(
   "tooLarge",
@@ -127,7 +131,7 @@ export class Executor {
       case "sessions":
         return this.#read(command);
       case "txn":
-        return this.#transact(command.operations);
+        return this.#transact(command.operations, roomFor(command));
       case "create": {
         const session = { ...command.session, createIndex: this.index + 1 };
         if (this.#find(session.id).length > 0)
@@ -182,7 +186,7 @@ export class Executor {
         changeBytes({ table: "session", name: value.id, value }),
       );
       this.workBytes += all.length + bytes;
-      return bytes > limits.answerBytes
+      return bytes > roomFor(read)
         ? tooLarge
         : { is: "sessions", index: this.#sessionsIndex, sessions };
     }
@@ -204,18 +208,19 @@ export class Executor {
     this.workBytes += entries.length;
     if (isKnown(index)) return { is: "unchanged" };
     const bytes = sum(entries, entryBytes);
-    this.workBytes += bytes;
-    return bytes > limits.answerBytes ? tooLarge : { is: "keys", index, entries };
+    const fits = bytes <= roomFor(read);
+    this.workBytes += fits ? bytes : entries.length * limits.rowBytes;
+    return fits ? { is: "keys", index, entries } : tooLarge;
   }
 
-  #transact(operations: readonly Operation[]): Result {
+  #transact(operations: readonly Operation[], maxBytes: number): Result {
     const failed: { at: number; reason: Reason }[] = [];
     const answers: Entry[][] = [];
     let bytes = 0;
     for (const [at, operation] of operations.entries()) {
       const reason = obstacle(this.#state, operation);
       if (reason !== null) failed.push({ at, reason });
-      else if (bytes <= limits.answerBytes) {
+      else if (bytes <= maxBytes) {
         const entries = perform(this.#state, operation, this.index + 1, (change) =>
           this.#write(change),
         );
@@ -224,7 +229,7 @@ export class Executor {
       }
     }
     this.workBytes += bytes;
-    if (bytes > limits.answerBytes) return tooLarge;
+    if (bytes > maxBytes) return tooLarge;
     if (failed.length > 0) return { is: "conflict", failed };
     return {
       is: "keys",

@@ -165,7 +165,7 @@ const change = union<Change, "table">("table", {
   group: { name: id, value: or(group, null) },
 });
 
-const after = optional(whole);
+const [after, maxBytes] = [optional(whole), optional(whole)];
 const operation = record<Operation>({
   verb: oneOf(verbs),
   key,
@@ -175,10 +175,10 @@ const operation = record<Operation>({
   session: optional(id),
 });
 const command = union<Command, "op">("op", {
-  get: { key, after },
-  list: { key, after },
-  sessions: { id: optional(id), node: optional(details), after },
-  txn: { operations: list(operation, limits.operations) },
+  get: { key, after, maxBytes },
+  list: { key, after, maxBytes },
+  sessions: { id: optional(id), node: optional(details), after, maxBytes },
+  txn: { operations: list(operation, limits.operations), maxBytes },
   create: { session: record(newSession) },
   renew: { id },
   destroy: { id },

@@ -17,6 +17,7 @@ describe.runIf(process.platform === "linux")(
       ["postgres notifications", 100, 1],
       ["consul /v1/agent/services", 10, 1200],
       ["consul agent/check/register", 10, 1],
+      ["consul /v1/kv/agreed/?recurse", 200, 1],
       ["consul filter", 40, 1, 'Notes matches "[ab]*a[ab]{900}[cd]"'],
       ["consul /v1/agent/checks?pretty", 10, 1],
       [

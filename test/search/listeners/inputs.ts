@@ -232,6 +232,29 @@ const rows: Readonly<Record<ListenerName, readonly Row[]>> = {
       "agent/health/service/name/tagged",
     ].flatMap((path) => [get(`/v1/${path}`), get(`/v1/${path}?pretty`)]),
     put("kv/key", ["‹a›"]),
+    put("kv/agreed/key", ["‹a›"]),
+    put("session/create", [
+      '{"Name":"‹a›"}',
+      '{"Checks":[‹"serfHealth",›"serfHealth"]}',
+      ...definitions,
+    ]),
+    put("txn", [
+      '[{"KV":{"Verb":"set","Key":"agreed/key","Value":"‹AAAA›"}}]',
+      '[{"KV":{‹"Flags":#,›"Index"‹ ›:‹9›}}]',
+      '[{"KV":{‹"k#":1,›"Verb":"get","Key":"‹/›"}}]',
+      ...json,
+    ]),
+    fixed(
+      "txn of lists",
+      request("PUT /v1/txn", `[${times(3, '{"KV":{"Verb":"get-tree","Key":"agreed/"}}')}]`),
+    ),
+    ...[
+      "kv/agreed/0",
+      "kv/agreed/?recurse",
+      "kv/agreed/?recurse&index=1",
+      "kv/?keys",
+      "session/list",
+    ].map((path) => get(`/v1/${path}`)),
     [
       "filter",
       4000,

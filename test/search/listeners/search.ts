@@ -144,6 +144,12 @@ export class LoadedNode {
   async #fill(): Promise<void> {
     const row = ["x".repeat(1e6), textOf("[‹{},›0]", 500_000)];
     await this.#node.transact([["INSERT INTO t VALUES (0, '', NULL), (1, ?, ?)", row]]);
+    await this.#node.post("/v1/agreement", { order: "init", voters: ["n"], prefixes: ["agreed/"] });
+    for (let i = 0; i < 8; i++) {
+      const put = request(`PUT /v1/kv/agreed/${i}?cas=0`, "x".repeat(500_000));
+      if (!(await this.#answers("consul", put, "200 OK")))
+        throw new Error("could not store an agreed key");
+    }
     const Notes = Array.from({ length: 400 }, (_, i) => (i * 7919).toString(2).slice(-10))
       .join("")
       .replaceAll("0", "a")

@@ -1,7 +1,6 @@
 /** `kv/` under an agreed prefix, and over a prefix that spans agreed and ordinary keys. */
 import type { Operation } from "../../../../core/agreement/commands.ts";
 import { compareText } from "../../../../core/crdt/value-order.ts";
-import { turn } from "../../../base/process/time-slice.ts";
 import { requireWrite } from "../../../engine/catalog/rights.ts";
 import { keysWithPrefix, removeKeys } from "../../../engine/catalog/statements.ts";
 import {
@@ -41,7 +40,6 @@ export function agreedWrite(asked: Asked, verb: "set" | "delete"): AgreedHandler
 async function read(call: AgreedCall): Promise<Reply> {
   const op = isOneKey(call) ? "get" : "list";
   const { index, entries } = await call.leader.read(call.exchange, { op, key: call.name });
-  await turn();
   return withIndex(shown(call, entries), index);
 }
 
@@ -49,7 +47,6 @@ async function readAcross(call: AgreedCall): Promise<Reply> {
   const { catalog, leader, exchange, name } = call;
   await call.caughtUp();
   const { index, entries } = await leader.read(exchange, { op: "list", key: name }, name);
-  await turn();
   // The leader may have a prefix that this node has not heard of.
   const agreed = new Set(entries.map(({ key }) => key));
   const ordinary = catalog.reader

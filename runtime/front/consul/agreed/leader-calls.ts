@@ -1,10 +1,19 @@
 /** Takes requests to the leader of agreement. No answer is kept or shared: each is confirmed after its request arrived. */
-import type { Failure, LeaderCommand, Read, Result } from "../../../../core/agreement/commands.ts";
+import type {
+  Bounded,
+  Failure,
+  LeaderCommand,
+  Read,
+  Result,
+} from "../../../../core/agreement/commands.ts";
+import { agreementConfig, limits } from "../../../../core/agreement/config.ts";
+import { isAgreed } from "../../../../core/agreement/state.ts";
+import { RunSlots } from "../../../base/process/run-slots.ts";
+import { turn } from "../../../base/process/time-slice.ts";
 import type { Catalog } from "../../../engine/catalog/catalog.ts";
 import { requireRead } from "../../../engine/catalog/rights.ts";
 import type { AgreementApi } from "../../../engine/service/agreement-service.ts";
 import type { ClientService } from "../../../engine/service/client-service.ts";
-import { isAgreed } from "../../../../core/agreement/state.ts";
 import { abandoned, type Exchange } from "../exchange.ts";
 import { blockingOf, spread } from "../parameters.ts";
 import { Refusal } from "../reply.ts";
@@ -56,10 +65,17 @@ interface Held {
 /** Ends a wait, but not its request. */
 const woken = new Error("woken");
 
+const smallBytes = 32 * 1024;
+const busy = new Refusal(503, "too many requests are waiting for large answers; try again later");
+
 export class LeaderCalls {
   readonly #catalog: Catalog;
   readonly #service: ClientService;
   readonly #held = new Set<Held>();
+  readonly #larger = [16, 1].map((count) => ({
+    maxBytes: limits.answerBytes / count,
+    slots: new RunSlots(count),
+  }));
   readonly #unsubscribe: () => void;
   /** The catalogue's index at the last change of a key that is not agreed. */
   #ordinaryIndex: number;
@@ -80,9 +96,21 @@ export class LeaderCalls {
     });
   }
 
-  /** @throws Refusal */
+  /**
+   * Asks for a small answer first, and for a larger one only in one of a few slots. That bounds the memory of the answers
+   * that are on their way.
+   * @throws Refusal
+   */
   async ask<C extends LeaderCommand>(command: C, signal?: AbortSignal): Promise<Answer<C>> {
-    const result = await (this.#catalog.node.agreement as AgreementApi).ask(command, { signal });
+    let result = await this.#send({ ...command, maxBytes: smallBytes }, signal);
+    // A holder that is cut off learns of it only when its read fails.
+    const untilMs = performance.now() + agreementConfig.requestMs;
+    const givesUp = () => (performance.now() > untilMs ? busy : null);
+    for (const { maxBytes, slots } of this.#larger) {
+      if (result.is !== "failure" || result.code !== "tooLarge") break;
+      const again = { ...command, maxBytes, after: undefined };
+      result = await slots.run(() => this.#send(again), { group: "", givesUp });
+    }
     if (result.is === "failure") throw refusalOf(result);
     return result as Answer<C>;
   }
@@ -118,6 +146,13 @@ export class LeaderCalls {
   close(why: Error): void {
     this.#unsubscribe();
     for (const { ended } of this.#held) ended.abort(why);
+  }
+
+  async #send(command: LeaderCommand & Bounded, signal?: AbortSignal): Promise<Result> {
+    const result = await (this.#catalog.node.agreement as AgreementApi).ask(command, { signal });
+    // Many answers may arrive together, and the caller serialises this one next.
+    if (result.is === "keys" || command.op === "sessions") await turn();
+    return result;
   }
 
   /** @returns null if the wait ended without an answer */

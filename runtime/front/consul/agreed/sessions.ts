@@ -3,7 +3,6 @@ import { randomUUID } from "node:crypto";
 import { limits } from "../../../../core/agreement/config.ts";
 import type { Session } from "../../../../core/agreement/state.ts";
 import { compareText } from "../../../../core/crdt/value-order.ts";
-import { turn } from "../../../base/process/time-slice.ts";
 import { Fields, parseDuration } from "../../../engine/catalog/definitions/fields.ts";
 import { requireWrite } from "../../../engine/catalog/rights.ts";
 import { jsonOf } from "../body.ts";
@@ -36,15 +35,16 @@ export function refuseNamespaces(fields: Fields): void {
 function detailsFrom(fields: Fields): Details {
   const Checks = fields.texts("Checks");
   const usual = fields.value("Checks") !== undefined && Checks.length === 0 ? [] : [serfHealthId];
+  const NodeChecks = fields.value("NodeChecks") === undefined ? usual : fields.texts("NodeChecks");
   const ofServices = fields
     .objects("ServiceChecks")
     .map((check) => ({ ID: check.text("ID"), Namespace: "" }) as const);
   return {
     Name: fields.text("Name"),
     TTL: fields.text("TTL"),
-    NodeChecks: fields.value("NodeChecks") === undefined ? usual : fields.texts("NodeChecks"),
+    NodeChecks,
     ServiceChecks: ofServices.length > 0 ? ofServices : null,
-    ...(Checks.length > 0 && { Checks }),
+    ...(Checks.length > 0 && Checks.join() !== NodeChecks.join() && { Checks }),
   };
 }
 
@@ -117,7 +117,6 @@ async function list(call: AgreedCall, only: { id?: string; node?: string } = {})
   if (Buffer.byteLength(call.name) > limits.keyBytes)
     throw new Refusal(400, "the name is too long");
   const { index, sessions } = await call.leader.read(call.exchange, { op: "sessions", ...only });
-  await turn();
   const sorted = sessions.toSorted((a, b) => compareText(a.id, b.id));
   return withIndex(jsonReply(`[${jsonOfAll(call, sorted, sessionJson).join(",")}]`), index);
 }

@@ -6,7 +6,6 @@ import {
   verbs,
 } from "../../../../core/agreement/commands.ts";
 import { limits } from "../../../../core/agreement/config.ts";
-import { turn } from "../../../base/process/time-slice.ts";
 import { Fields } from "../../../engine/catalog/definitions/fields.ts";
 import { may, requireRead, requireWrite } from "../../../engine/catalog/rights.ts";
 import { jsonOf } from "../body.ts";
@@ -74,7 +73,6 @@ async function transact(call: AgreedCall): Promise<Reply> {
     }));
     return jsonReply(JSON.stringify({ Results: null, Errors }), 409);
   }
-  await turn();
   const entries = may(principal, "read", "catalog_keys") ? result.entries : [];
   // After a write, a refusal would mislead. The leader has limited the answer.
   const isRead = operations.every(({ verb }) => isReadVerb(verb));

@@ -13,7 +13,7 @@ import {
   StepTooLongError,
 } from "../../../readers/reader-pool.ts";
 import { ServiceError, type Statement } from "../../../service/node-service.ts";
-import { RunSlots } from "./run-slots.ts";
+import { RunSlots } from "../../../../base/process/run-slots.ts";
 
 /** A query whose last run took more CPU time than this is not quick. */
 const quickMs = 50;

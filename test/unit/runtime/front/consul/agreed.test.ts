@@ -120,6 +120,26 @@ test("a transaction keeps all 64 bits of the flags, and lists keys in the order 
   expect(text.match(/locks[^"]+(?=","Flags":18446744073709551615)/g)).toEqual(keys);
 });
 
+test("large answers are asked for one at a time, and a transaction with one runs once", async () => {
+  const { put, get, voter } = await withVoter();
+  for (const key of "abc") await put(`kv/locks/${key}`, Buffer.alloc(400_000));
+  const ask = voter.ask.bind(voter);
+  const [gate, sizes] = [Promise.withResolvers<void>(), [] as string[]];
+  vi.spyOn(voter, "ask").mockImplementation(async (command) => {
+    const result = await ask(command);
+    if (command.op === "list" && sizes.push(result.is) && result.is === "keys") await gate.promise;
+    return result;
+  });
+  const lists = Promise.all([get("kv/locks/?keys"), get("kv/locks/?keys")]);
+  await expect.poll(() => sizes.length).toBeGreaterThan(4);
+  expect((await get("kv/locks/a?raw")).bytes).toHaveLength(400_000);
+  expect(sizes.filter((is) => is === "keys")).toHaveLength(1);
+  gate.resolve();
+  expect((await lists).map(({ json }) => json.length)).toEqual([3, 3]);
+  const steps = txn({ Verb: "cas", Key: "locks/d" }, { Verb: "get-tree", Key: "locks/" });
+  expect((await put("txn", steps)).json.Results).toHaveLength(5);
+});
+
 test("a list across prefixes wakes for either kind of key, and uses the mirror only if it may be stale", async () => {
   const { get, put, sql, held } = await withVoter();
   await sql("INSERT INTO catalog_keys (key, value) VALUES ('service/outdated', 'v')");

@@ -1,10 +1,7 @@
 /** Which run gets a reader next. */
 import { describe, expect, test } from "vitest";
-import {
-  RunSlots,
-  type SlotRequest,
-} from "../../../../../../../runtime/engine/live/process/scheduling/run-slots.ts";
-import { ServiceError } from "../../../../../../../runtime/engine/service/node-service.ts";
+import { RunSlots, type SlotRequest } from "../../../../../runtime/base/process/run-slots.ts";
+import { ServiceError } from "../../../../../runtime/engine/service/node-service.ts";
 
 const inGroup = (group = ""): SlotRequest => ({ group, givesUp: () => null });
 

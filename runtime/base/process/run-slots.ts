@@ -1,17 +1,16 @@
-/** Limits the runs that are in a pool at a time, so that waiting for a reader does not count against a run's timeout. */
-import { FairQueue } from "../../../../base/process/fair-queue.ts";
-import type { ServiceError } from "../../../service/node-service.ts";
+/** Limits the runs that are in a pool at a time, so that waiting for a slot does not count against a run's timeout. */
+import { FairQueue } from "./fair-queue.ts";
 
 export interface SlotRequest {
   /** The run's group. Groups are served round-robin. */
   readonly group: string;
   /** @returns an error if the run should stop waiting; otherwise null. */
-  readonly givesUp: () => ServiceError | null;
+  readonly givesUp: () => Error | null;
 }
 
 interface Waiting extends SlotRequest {
   readonly admit: () => void;
-  readonly refuse: (why: ServiceError) => void;
+  readonly refuse: (why: Error) => void;
 }
 
 export class RunSlots {
@@ -22,7 +21,7 @@ export class RunSlots {
     this.#free = slots;
   }
 
-  /** @throws ServiceError if it gives up waiting. */
+  /** @throws if it gives up waiting. */
   async run<T>(work: () => Promise<T>, request: SlotRequest): Promise<T> {
     if (this.#free > 0) this.#free--;
     else {
