@@ -9,7 +9,7 @@ export interface MemberView {
   readonly self: Address;
   /** How many other nodes it was told to join through. */
   readonly seeds: number;
-  /** Whether a seed has answered, or the node has none. */
+  /** Whether a seed has answered, or the node has none. The first view that says so must list the members it met. */
   readonly hasJoined: boolean;
   readonly up: readonly Address[];
   readonly down: readonly Address[];

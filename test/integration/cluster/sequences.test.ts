@@ -84,6 +84,10 @@ test("SQ01, SQ07: two nodes that are cut off give distinct keys, also after a cr
   network.heal();
   await cluster.meet();
   await Promise.all([0, 1].map((i) => writes.insert(i, "wide", 5000)));
+  await cluster.node(0).transact(["SELECT setval('small_id_seq', 32766)"]);
+  await cluster.agree();
+  const last = await Promise.all([0, 1].map((i) => writes.attempt(i, "small", 1)));
+  expect(last.sort()).toEqual(["ok", expect.stringContaining("no other node can spare one")]);
   await writes.expectAllKept();
 });
 
@@ -124,7 +128,9 @@ test("SQ01, SQ03, SQ04: a restored backup, a copied file and a newcomer beside a
   for (const i of [1, 2, 3]) await writes.insert(i);
   const dead = cluster.plan(0).dialled;
   await expect.poll(() => writes.attempt(3, "wide", 5000)).toContain(`is waiting for ${dead}`);
-  await run(3, "members", "forget", dead);
+  // It is refused while the member is only suspect.
+  const forget = () => cluster.node(3).post("/v1/members/forget", { name: dead });
+  await expect.poll(async () => (await forget()).status).toBe(200);
   await writes.insert(3, "wide", 5000);
   await writes.expectAllKept();
 }, 400_000);

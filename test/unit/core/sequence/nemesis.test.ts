@@ -74,7 +74,10 @@ class Fleet {
       message: (peer, message) => {
         heardMs.set(peer, node.nowMs);
         if (message.kind !== "hello") step([[at(peer), message]]);
-        else hasJoined ||= message.hasJoined;
+        else if (!hasJoined && message.hasJoined) {
+          hasJoined = true;
+          step();
+        }
       },
     };
   }
