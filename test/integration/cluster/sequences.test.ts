@@ -13,10 +13,10 @@ import { kvSchema, plannedCluster, startedCluster } from "../../support/node-pro
 import { patina } from "../../support/patina-process.ts";
 
 /** `wide` uses up a claim in about a thousand rows. */
-const schema = `CREATE TABLE item (id SERIAL PRIMARY KEY, v TEXT);
-CREATE TABLE small (id SMALLSERIAL PRIMARY KEY, v TEXT);
+const withoutSmall = `CREATE TABLE item (id SERIAL PRIMARY KEY, v TEXT);
 CREATE TABLE wide (id SERIAL PRIMARY KEY, v TEXT);
 CREATE VIEW wide_id_seq /* patina: sequence */ AS SELECT 1000 AS increment;`;
+const schema = `${withoutSmall} CREATE TABLE small (id SMALLSERIAL PRIMARY KEY, v TEXT);`;
 const settings = { "gossip.profile": "fast" };
 
 class Writes {
@@ -93,7 +93,8 @@ test("SQ01, SQ07: two nodes that are cut off give distinct keys, also after a cr
 
 test("SQ01, SQ03, SQ04: a restored backup, a copied file and a newcomer beside a dead host get keys of their own", async () => {
   const network = await UdpNetwork.open(4, "sequences");
-  const cluster = await plannedCluster({ nodes: 4, schema, network, settings });
+  // Two restores may leave too few small numbers to fill every reserve.
+  const cluster = await plannedCluster({ nodes: 4, schema: withoutSmall, network, settings });
   const writes = new Writes(cluster);
   const run = async (i: number, ...args: string[]): Promise<void> => {
     const finished = await patina([...args, "-c", cluster.plan(i).configFile]);

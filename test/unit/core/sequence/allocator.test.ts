@@ -147,6 +147,17 @@ test("SQ04: a newcomer borrows while a member is down, also in a small window", 
   expect(cluster.ranges("c").countOwned(1, 32_767)).toBeGreaterThan(2000);
 });
 
+test("SQ05: a small window that lost disks have drained stays low, and starves no other", () => {
+  const cluster = new Cluster();
+  cluster.windows.push([1, 32_767]);
+  cluster.run("abc");
+  for (const name of "bc") cluster.nodes.delete(name);
+  cluster.run("abc");
+  const low = [...cluster.nodes.values()].flatMap((node) => node.low(cluster.windows));
+  expect(new Set(low.map((want) => want.max))).toEqual(new Set([32_767]));
+  for (const name of "abc") expect(cluster.ranges(name).countOwned(1, 32_767)).toBeGreaterThan(0);
+});
+
 test("SQ05: 200 nodes that start together fill their reserves from one claim, and fall silent", () => {
   const names = Array.from({ length: 200 }, (_, i) => `n${i}`);
   const cluster = new Cluster(names);
