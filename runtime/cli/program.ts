@@ -21,6 +21,7 @@ import { add as importFile } from "./import/command.ts";
 import { add as jsonSchema } from "./config/json-schema-command.ts";
 import { add as init } from "./project/init-command.ts";
 import { add as leftOut } from "./left-out/command.ts";
+import { add as lock } from "./lock/command.ts";
 import { add as members } from "./status/members-command.ts";
 import { add as quarantine } from "./quarantine/command.ts";
 import { add as query } from "./query/command.ts";
@@ -53,7 +54,7 @@ const groups: Readonly<Record<string, readonly AddCommand[]>> = {
   "Get started:": [dev, demo, init],
   "Read and write data:": [sql, query, exec, subscribe, importFile, exportRows],
   "Manage the schema:": [schema, canary, types],
-  "Discover services:": [services, template, consul],
+  "Discover services:": [services, template, consul, lock],
   "Run a node:": [agent, config, reload, tls, token, agreement],
   "Inspect a cluster:": [status, members, doctor, syncState, subs],
   "Back up and recover:": [backup, restore, reseed, leftOut, quarantine],

@@ -7,6 +7,7 @@ import { Connection, type ConnectionOptions } from "./connection.ts";
 import type { Request } from "./exchange.ts";
 import { linesWithHeartbeat } from "./heartbeat.ts";
 import { LiveQuery, type SubscribeOptions } from "./live-query.ts";
+import { Contender, type Lock, type LockOptions } from "./lock.ts";
 import type {
   AgreementStatus,
   Followed,
@@ -36,6 +37,7 @@ import { type Value, type ValueOptions, valueReader } from "./values.ts";
 export type { LiveConnection } from "./live-follower.ts";
 export { LiveQuery, type SubscribeOptions } from "./live-query.ts";
 export type { LiveResult, RowChange } from "./live-rows.ts";
+export type { Lock, LockOptions } from "./lock.ts";
 export type {
   AgreementStatus,
   Followed,
@@ -257,6 +259,11 @@ export class PatinaClient {
   /** Yields the primary keys of a table's rows as they are written, until the loop ends. @throws PatinaError */
   updates(table: string, options: UpdatesOptions = {}): AsyncGenerator<TableUpdate> {
     return tableUpdates(this.#connection, table, this.#retries, options);
+  }
+
+  /** Waits for the lock of this name, which has one holder in the whole cluster. @throws PatinaError */
+  lock(name: string, options: LockOptions = {}): Promise<Lock> {
+    return new Contender(this.#connection, name, options).acquire();
   }
 
   /** Returns the status of the node that answers. */

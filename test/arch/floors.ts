@@ -27,7 +27,7 @@ const floors: Readonly<Record<string, readonly string[]>> = {
     "project backup demo doctor services",
     "shell config check",
     "import export",
-    "agent agreement completion consul experiment left-out quarantine query replay schema sim status template tls token",
+    "agent agreement completion consul experiment left-out lock quarantine query replay schema sim status template tls token",
     "common",
   ],
   "runtime/lab": ["study", "run", "cluster disk plot"],

@@ -45,7 +45,7 @@ export interface ChildOptions<Out> {
   ended(code: number | null, signal: string | null, failed: string | null): void;
 }
 
-const endsWithParent = ["setpriv", "--pdeathsig", "KILL"] as const;
+const endsWithParent = ["setpriv", "--pdeathsig", "KILL", "--"] as const;
 let launched: readonly string[] | null = null;
 
 /**
@@ -53,7 +53,7 @@ let launched: readonly string[] | null = null;
  * (prctl(2), PR_SET_PDEATHSIG) if util-linux's `setpriv` is installed and allowed to run. `setpriv` also sets
  * capabilities, even if to none, and a service manager may forbid that.
  */
-function launcher(): readonly string[] {
+export function launcher(): readonly string[] {
   if (launched === null) {
     const [program, ...words] = endsWithParent;
     const { status } = spawnSync(program, [...words, program, "--help"], { stdio: "ignore" });

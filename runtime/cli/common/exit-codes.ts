@@ -16,6 +16,8 @@ export const exitCodes = {
   notFound: 6,
   schemaRefused: 7,
   timeout: 8,
+  /** `patina lock` stopped its command. */
+  lockLost: 9,
   /** A broken invariant: a bug in this program. */
   invariant: 70,
   /** A second SIGINT or SIGTERM interrupted a graceful stop. After a single signal the exit code is 0. */

@@ -27,22 +27,27 @@ function findNode(flags: NodeFlags, retries?: number): PatinaClient {
   return connectorTo(flags, retries)();
 }
 
-/** Finds the node once. The result makes clients for it, which the caller closes. @throws CliError */
-export function connectorTo(flags: NodeFlags, retries?: number): () => PatinaClient {
+/** @throws CliError */
+export function clientOptionsOf(flags: NodeFlags): ConnectionOptions {
   const given = givenAddress(flags);
   const loaded = given === undefined ? configurationOf(flags.config) : null;
   const { address, ca } =
     loaded === null ? { address: given?.split(",") ?? [] } : configuredNode(loaded.config);
   const token = tokenOf(flags) ?? tokenBeside(loaded?.files[0]);
   const authorities = givenAuthority(flags) ?? ca;
+  return {
+    address,
+    ...(token === undefined ? {} : { token }),
+    ...(authorities === undefined ? {} : { ca: authorities }),
+  };
+}
+
+/** Finds the node once. The result makes clients for it, which the caller closes. @throws CliError */
+export function connectorTo(flags: NodeFlags, retries?: number): () => PatinaClient {
+  const options = clientOptionsOf(flags);
   return () => {
     try {
-      return new PatinaClient({
-        address,
-        ...(token === undefined ? {} : { token }),
-        ...(authorities === undefined ? {} : { ca: authorities }),
-        ...(retries === undefined ? {} : { retries }),
-      });
+      return new PatinaClient({ ...options, ...(retries === undefined ? {} : { retries }) });
     } catch (error) {
       if (error instanceof PatinaError) throw usageError(`--api-addr: ${error.message}`);
       throw error;
@@ -151,12 +156,15 @@ export async function withNode<T>(
   try {
     return await work(client);
   } catch (error) {
-    if (!(error instanceof PatinaError)) throw error;
-    const hint = hintOf(error);
-    throw new CliError(exitCodeOf(error), `${error.message}${hint === null ? "" : ` (${hint})`}`);
+    throw error instanceof PatinaError ? cliErrorOf(error) : error;
   } finally {
     client.close();
   }
+}
+
+export function cliErrorOf(error: PatinaError): CliError {
+  const hint = hintOf(error);
+  return new CliError(exitCodeOf(error), `${error.message}${hint === null ? "" : ` (${hint})`}`);
 }
 
 /** Replaces the node's hints, written for HTTP clients, with ones that name options and commands. */
@@ -169,6 +177,7 @@ export function exitCodeOf({ code, status }: PatinaError): ExitCode {
   if (code === "unreachable") return exitCodes.unreachable;
   if (code === "timeout" || code === "version_timeout") return exitCodes.timeout;
   if (code === "schema_refused") return exitCodes.schemaRefused;
+  if (code === "lock_lost") return exitCodes.lockLost;
   switch (status) {
     case 401:
     case 403:

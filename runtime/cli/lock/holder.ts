@@ -1,0 +1,70 @@
+/** The process that holds the lock of `patina lock`, and runs its command. */
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { constants } from "node:os";
+import { type ClientOptions, type Lock, type LockOptions, PatinaClient, type PatinaError } from "../../client/client.ts";
+import { launcher } from "../../base/process/child.ts";
+import { passedSignals, stopProcesses, trySignal } from "./processes.ts";
+
+export interface Job {
+  readonly client: ClientOptions;
+  readonly name: string;
+  readonly options: LockOptions;
+  readonly command: readonly string[];
+  /** The time between SIGTERM and SIGKILL. */
+  readonly graceMs: number;
+}
+
+export interface Report {
+  readonly token?: number;
+  readonly pid?: number | undefined;
+  readonly exitCode?: number;
+  readonly error?: ConstructorParameters<typeof PatinaError>;
+}
+
+/** Its reason is the name of a signal. */
+const cancelled = new AbortController();
+let pid: number | undefined;
+
+const report = (news: Report) => new Promise((sent) => process.send?.(news, sent));
+const codeOf = (signal: NodeJS.Signals): number => 128 + constants.signals[signal];
+
+async function run({ name, command, graceMs }: Job, lock: Lock): Promise<number> {
+  const { token } = lock;
+  const signal = AbortSignal.any([lock.signal, cancelled.signal]);
+  signal.throwIfAborted();
+  const [program = "", ...args] = [...launcher(), ...command];
+  const env = { ...process.env, PATINA_LOCK_NAME: name, PATINA_LOCK_TOKEN: String(token) };
+  const child = spawn(program, args, { env, stdio: "inherit", detached: true });
+  pid = child.pid;
+  void report({ token, pid });
+  try {
+    await Promise.race([once(child, "exit"), once(signal, "abort")]);
+    lock.signal.throwIfAborted();
+    return child.exitCode ?? codeOf(child.signalCode ?? "SIGTERM");
+  } finally {
+    if (pid !== undefined) await stopProcesses(pid, graceMs);
+  }
+}
+
+async function hold(job: Job): Promise<Report> {
+  try {
+    const options = { ...job.options, signal: cancelled.signal };
+    const lock = await new PatinaClient(job.client).lock(job.name, options);
+    return { exitCode: await run(job, lock).finally(() => lock.release()) };
+  } catch (error) {
+    if (cancelled.signal.aborted) return { exitCode: codeOf(cancelled.signal.reason as NodeJS.Signals) };
+    const { code, message, status, hint } = error as PatinaError;
+    return { error: [code, message, status, { hint: hint ?? undefined }] };
+  }
+}
+
+// A service manager signals all processes at once. This one must outlast the command.
+for (const signal of passedSignals) process.on(signal, () => {});
+process.on("disconnect", () => cancelled.abort("SIGHUP"));
+if (!process.connected) cancelled.abort("SIGHUP");
+process.on("message", (message: Job | NodeJS.Signals) => {
+  if (typeof message !== "string") void hold(message).then(report).then(() => process.exit());
+  else if (pid === undefined) cancelled.abort(message);
+  else trySignal(-pid, message);
+});

@@ -1,0 +1,42 @@
+/**
+ * `patina lock`. A second process, the holder, keeps the lock and runs the command, since this one may be killed or
+ * suspended. Whichever of the two outlives the other stops the command.
+ */
+import { fork } from "node:child_process";
+import { once } from "node:events";
+import { hostname } from "node:os";
+import { PatinaError } from "../../client/patina-error.ts";
+import { CliError, type ExitCode, exitCodes, usageError } from "../common/exit-codes.ts";
+import { cliErrorOf, clientOptionsOf, type NodeFlags } from "../common/find-node.ts";
+import type { CommonFlags } from "../common/patina-command.ts";
+import type { Terminal } from "../common/terminal.ts";
+import type { Job, Report } from "./holder.ts";
+import { passedSignals, stopProcesses } from "./processes.ts";
+
+export async function lockCommand(
+  name: string,
+  command: readonly string[],
+  flags: NodeFlags & CommonFlags & { readonly ttl: number; readonly wait?: number },
+  terminal: Terminal,
+): Promise<ExitCode> {
+  if (process.platform === "win32") throw usageError("patina lock does not run on Windows");
+  const { ttl, wait = Infinity } = flags;
+  const options = { ttl, wait, value: `${hostname()}:${process.pid}` };
+  // A whole TTL lies between the loss of a lock and its next holder.
+  const job: Job = { client: clientOptionsOf(flags), name, options, command, graceMs: ttl * 333 };
+  const holder = fork(new URL("./holder.ts", import.meta.url), { detached: true, serialization: "advanced" });
+  const send = (message: Job | NodeJS.Signals): void => void holder.send(message, () => {});
+  send(job);
+  for (const signal of passedSignals) process.on(signal, () => send(signal));
+  const report: Report = {};
+  holder.on("message", (news: Report) => {
+    Object.assign(report, news);
+    if (flags.json && news.pid !== undefined) terminal.print(JSON.stringify({ name, ...news }));
+  });
+  await once(holder, "close");
+  const { pid, error, exitCode } = report;
+  if (error !== undefined) throw cliErrorOf(new PatinaError(...error));
+  if (exitCode !== undefined) return exitCode as ExitCode;
+  if (pid !== undefined) await stopProcesses(pid, job.graceMs);
+  throw new CliError(exitCodes.lockLost, `lost lock "${name}": the process that held it has ended`);
+}

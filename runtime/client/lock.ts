@@ -1,0 +1,175 @@
+/** A lock of the whole cluster. `docs/locks.md` has its guarantees and the requests. */
+import { nameOf } from "./address.ts";
+import type { Connection } from "./connection.ts";
+import { brokenOff, PatinaError } from "./patina-error.ts";
+import { isTransient, pause, repeat } from "./repeat.ts";
+import { type LockAction, type LockState, lockTtl } from "./wire/locks.ts";
+
+/** The options of `PatinaClient.lock`. */
+export interface LockOptions {
+  /** Seconds without a renewal until the lock is lost: from 2 to 60. Others get it after twice that time. Default: 15. */
+  readonly ttl?: number;
+  /** Seconds to wait for the lock before failing with `timeout`; 0 tries once. Default: no limit. */
+  readonly wait?: number;
+  /** The value of the lock's key while it is held, such as the holder's address. */
+  readonly value?: string;
+  /** Cancels the wait. It has no effect once the lock is held. */
+  readonly signal?: AbortSignal;
+}
+
+/** A lock that was acquired. It is renewed until it is released or lost. */
+export interface Lock {
+  /** The fencing token: every later holder has a higher one. */
+  readonly token: number;
+  /** Aborted when the lock is released or lost. After a loss its reason is a `PatinaError` with the code `lock_lost`. */
+  readonly signal: AbortSignal;
+  /** Call when the work has stopped, also after a loss. It never fails: if no node answers, the lock expires. */
+  release(): Promise<void>;
+}
+
+/** A node without a majority says so within this time. */
+const verdictMs = 6000;
+
+export class Contender {
+  readonly #connection: Connection;
+  readonly #name: string;
+  readonly #options: LockOptions;
+  readonly #ttlMs: number;
+  /** How long a request blocks, and how late its answer may be. That leaves time to renew at two other nodes. */
+  readonly #stepMs: number;
+  readonly #ended = new AbortController();
+  #session: string | null = null;
+  /** A TTL after the last successful renewal was sent: its answer may have been delayed. */
+  #heldUntilMs = 0;
+  #whyNotRenewed = "";
+
+  constructor(connection: Connection, name: string, options: LockOptions) {
+    this.#connection = connection;
+    this.#name = name;
+    this.#options = options;
+    this.#ttlMs = 1000 * (options.ttl ?? lockTtl.usual);
+    this.#stepMs = this.#ttlMs / 5;
+  }
+
+  async acquire(): Promise<Lock> {
+    const { wait = Infinity, signal = this.#ended.signal } = this.#options;
+    if (!(wait >= 0)) throw new PatinaError("bad_parameter", "wait must be at least 0", 0);
+    const close = (): void => this.#lose("the client was closed");
+    this.#ended.signal.addEventListener("abort", this.#connection.whenClosed(close));
+    if (this.#connection.closed) close();
+    let token: number;
+    try {
+      token = await this.#wait(1000 * wait, AbortSignal.any([signal, this.#ended.signal]));
+    } catch (error) {
+      // A request without an answer may have acquired the lock, or may yet. It cannot once its session has ended.
+      await this.#release();
+      throw error;
+    }
+    void this.#watchClock();
+    void this.#renew(token);
+    const current = (): AbortSignal => this.#checkClock();
+    let released: Promise<void> | undefined;
+    return {
+      token,
+      // Timers do not run while the program is busy.
+      get signal() {
+        return current();
+      },
+      release: () => (released ??= this.#release()),
+    };
+  }
+
+  async #wait(waitMs: number, signal: AbortSignal): Promise<number> {
+    const endMs = performance.now() + waitMs;
+    let hasReachedNode = false;
+    const attempt = async (node: URL): Promise<LockState> => {
+      const ttl = this.#ttlMs / 1000;
+      this.#session ??= (await this.#post<{ session: string }>(node, "open", { ttl }, signal)).session;
+      hasReachedNode = true;
+      const nowMs = performance.now();
+      this.#heldUntilMs = nowMs + this.#ttlMs;
+      const wait = Math.max(0, Math.min(this.#stepMs, endMs - nowMs)) / 1000;
+      return await this.#post(node, "acquire", { wait, value: this.#options.value }, signal);
+    };
+    for (;;) {
+      let why = new PatinaError("timeout", `lock "${this.#name}" is not free`, 0);
+      try {
+        const answer = await repeat(this.#connection, { retries: 0, signal, attempt });
+        if (answer.state === "lost") this.#session = null;
+        if (answer.state === "held") {
+          if (this.#heldUntilMs - performance.now() > 2 * this.#stepMs) return answer.token;
+          why = new PatinaError("timeout", "the node answers too slowly for this ttl", 0);
+        }
+      } catch (error) {
+        if (!isTransient(error) || (error.code === "unreachable" && !hasReachedNode)) throw error;
+        why = error;
+        await pause(this.#stepMs / 8, signal);
+      }
+      if (performance.now() >= endMs) throw why;
+    }
+  }
+
+  async #renew(token: number): Promise<void> {
+    const { signal } = this.#ended;
+    for (let waitMs = 0; !signal.aborted; ) {
+      const { node } = this.#connection;
+      const askedMs = performance.now();
+      try {
+        const answer = await this.#post(node, "renew", { wait: waitMs / 1000 }, signal);
+        this.#checkClock();
+        if (answer.state !== "held" || answer.token !== token)
+          return this.#lose("its key was deleted, or its session has ended");
+        this.#heldUntilMs = askedMs + this.#ttlMs;
+        this.#whyNotRenewed = "";
+        waitMs = this.#stepMs;
+      } catch (error) {
+        this.#whyNotRenewed = `: ${(error as Error).message}`;
+        if (!signal.aborted) this.#connection.leave(node);
+        waitMs = 0;
+        await pause(this.#stepMs / 8, signal);
+      }
+    }
+  }
+
+  async #watchClock(): Promise<void> {
+    while (!this.#checkClock().aborted)
+      await pause(this.#heldUntilMs - performance.now(), this.#ended.signal);
+  }
+
+  #checkClock(): AbortSignal {
+    if (performance.now() >= this.#heldUntilMs)
+      this.#lose(`it was not renewed for ${this.#ttlMs / 1000} s${this.#whyNotRenewed}`);
+    return this.#ended.signal;
+  }
+
+  #lose(why: string): void {
+    this.#ended.abort(new PatinaError("lock_lost", `lost lock "${this.#name}": ${why}`, 0));
+  }
+
+  async #release(): Promise<void> {
+    this.#ended.abort();
+    if (this.#session === null || this.#connection.closed) return;
+    const signal = AbortSignal.timeout(1.5 * verdictMs);
+    const attempt = (node: URL) => this.#post(node, "release", {}, signal);
+    await repeat(this.#connection, { retries: 4, signal, attempt }).catch(() => {});
+  }
+
+  async #post<T = LockState>(
+    node: URL,
+    action: LockAction,
+    fields: { ttl?: number; wait?: number; value?: string | undefined },
+    cancel: AbortSignal,
+  ): Promise<T> {
+    cancel.throwIfAborted();
+    const lateMs = action === "renew" ? this.#stepMs : verdictMs;
+    const late = AbortSignal.timeout(Math.ceil(1000 * (fields.wait ?? 0) + lateMs));
+    const body = JSON.stringify({ name: this.#name, session: this.#session, ...fields });
+    const [path, signal] = [`/v1/locks/${action}`, AbortSignal.any([cancel, late])];
+    try {
+      return await this.#connection.json<T>({ method: "POST", path, body, node, signal });
+    } catch (error) {
+      cancel.throwIfAborted();
+      throw late.aborted ? brokenOff(`${nameOf(node)} did not answer`) : error;
+    }
+  }
+}

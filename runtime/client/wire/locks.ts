@@ -1,0 +1,11 @@
+/** What the node and the client share of `/v1/locks/`. */
+
+export const lockActions = ["open", "acquire", "renew", "release"] as const;
+export type LockAction = (typeof lockActions)[number];
+
+/** In seconds. The TTL is also the lock delay, of which a recovery outwaits a minute. */
+export const lockTtl = { least: 2, usual: 15, most: 60 } as const;
+
+export type LockState =
+  | { readonly state: "held"; readonly token: number }
+  | { readonly state: "waiting" | "lost" };
