@@ -15,6 +15,7 @@ export const httpErrorStatus = {
   misdirected: 421,
   headers_too_large: 431,
   not_implemented: 501,
+  unavailable: 503,
 } as const;
 
 type HttpErrorCode = keyof typeof httpErrorStatus;

@@ -32,6 +32,7 @@ export function triedCommands(at: Place, api: string): Readonly<Record<string, T
       says: '"changed":true',
     },
     "consul sync": { args: [...node, "--consul-addr", "nowhere"], says: "must be HOST:PORT" },
+    lock: { args: ["--api-addr", "no such host", "job", "--", "true"], says: "address" },
     types: { args: node, says: "export interface Kv {" },
     status: { args: node, says: "n0" },
     members: { args: node, says: "n0" },

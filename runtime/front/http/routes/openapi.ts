@@ -105,6 +105,15 @@ function querystring(properties: object): object {
   return { querystring: { type: "object", properties } };
 }
 
+function lockRequest(summary: string, properties: object, answer: object): FastifySchema {
+  const required = Object.keys(ofLock).filter((name) => name in properties);
+  const response = { 200: json("See docs/locks.md", { type: "object", properties: answer }), ...failed };
+  return described({ summary, body: { type: "object", required, properties }, response });
+}
+
+const ofLock = { name: text, session: text };
+const lockState = { state: { ...text, enum: ["held", "waiting", "lost"] }, token: integer };
+
 const executed = {
   type: "object",
   properties: {
@@ -623,6 +632,12 @@ export const schemas = {
     status: { type: "string", enum: ["passing", "warning", "critical"], default: "passing" },
     output: text,
   }),
+  locks: {
+    open: lockRequest("Opens a session for one lock", { ttl: seconds }, { session: text }),
+    acquire: lockRequest("Waits for a lock", { ...ofLock, wait: seconds, value: text }, lockState),
+    renew: lockRequest("Renews a lock and watches it", { ...ofLock, wait: seconds }, lockState),
+    release: lockRequest("Releases a lock and ends its session", ofLock, {}),
+  },
   backup: described({
     summary: "Writes a consistent copy of the database to a path on the node's machine",
     body: { type: "object", required: ["path"], properties: { path: text } },

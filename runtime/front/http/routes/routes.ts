@@ -17,6 +17,8 @@ import { HttpError, statusOf } from "../api-error.ts";
 import { callerOf, exchangeOf } from "../exchange.ts";
 import { agreement } from "./agreement.ts";
 import { health, livez, readyz } from "./health.ts";
+import { lockActions } from "../../../client/wire/locks.ts";
+import { locks } from "./locks.ts";
 import { jsonBody, jsonOf } from "../body/json-body.ts";
 import { followTrace, watchMembers } from "../streams/live-streams.ts";
 import { describeApi, schemas } from "./openapi.ts";
@@ -55,6 +57,8 @@ export async function addRoutes(app: FastifyInstance, ctx: ApiContext): Promise<
   addNodeRoutes(app, ctx);
   addAdminRoutes(app, ctx);
   addServiceRoutes(app, ctx);
+  for (const action of lockActions)
+    post(app, `/v1/locks/${action}`, schemas.locks[action], (...both) => locks(ctx, action, ...both));
   await addPage(app);
 }
 

@@ -1,0 +1,131 @@
+/** `POST /v1/locks/ACTION`: locks, made of agreed keys and sessions. Every request may be repeated, at any node. */
+import { randomUUID } from "node:crypto";
+import { setTimeout as sleep } from "node:timers/promises";
+import type { FastifyReply, FastifyRequest } from "fastify";
+import * as v from "valibot";
+import { type Command, type Failure, failure, type Result } from "../../../../core/agreement/commands.ts";
+import { type LockAction, type LockState, lockTtl } from "../../../client/wire/locks.ts";
+import { requireWrite } from "../../../engine/catalog/rights.ts";
+import { ServiceError } from "../../../engine/service/node-service.ts";
+import type { ApiContext } from "../api-context.ts";
+import { type ApiError, HttpError } from "../api-error.ts";
+import { jsonBody } from "../body/json-body.ts";
+import { callerOf } from "../exchange.ts";
+
+const prefix = "locks/";
+/** The end of a lock delay changes no key, so no read can block for it. */
+const delayRetryMs = 250;
+
+const seconds = (least: number, most: number) =>
+  v.message(v.pipe(v.number(), v.minValue(least), v.maxValue(most)), `must be from ${least} to ${most} seconds`);
+const openBody = v.object({ ttl: v.optional(seconds(lockTtl.least, lockTtl.most), lockTtl.usual) });
+const lockBody = v.object({
+  name: v.message(
+    v.pipe(v.string(), v.regex(/^(?!\/|.*\/\/)[^\p{Cc}\p{Cs}]{1,500}$/u)),
+    "must have 1 to 500 printable characters, and no leading or double slash",
+  ),
+  session: v.message(v.pipe(v.string(), v.uuid()), "must come from /v1/locks/open"),
+  wait: v.optional(seconds(0, lockTtl.most), 0),
+  value: v.optional(v.pipe(v.string(), v.maxLength(4096)), ""),
+});
+
+/** Returns null if `until` ends the request. */
+type Ask = (command: Command, until?: AbortSignal) => Promise<Result | null>;
+
+export async function locks(
+  { service, live }: ApiContext,
+  action: LockAction,
+  request: FastifyRequest,
+  reply: FastifyReply,
+): Promise<object> {
+  const { node, permissions } = service;
+  const over = new AbortController();
+  const ask: Ask = async (command, until) => {
+    requireWrite(permissions.principalOf(callerOf(request)), "catalog_keys");
+    const signal = until === undefined ? over.signal : AbortSignal.any([over.signal, until]);
+    const result = await (node.agreement?.ask(command, { signal }).catch((error: unknown) => {
+      if (!until?.aborted) throw error;
+      return null;
+    }) ?? failure("noGroup", "this node has no agreement"));
+    if (result?.is === "failure") throw errorOf(result);
+    return result;
+  };
+  const body = action === "open" ? jsonBody(request, openBody) : jsonBody(request, lockBody);
+  const limit = "wait" in body && body.wait > 0 ? service.streams : service.running;
+  const stream = { queuedBytes: 0, end: (why: ApiError) => over.abort(why) };
+  reply.raw.once("close", () => stream.end(new ServiceError("refused", "the request was cancelled")));
+  limit.enter();
+  live.add(stream);
+  try {
+    if ("name" in body) return await (action === "release" ? release(ask, body) : hold(ask, action, body));
+    const self = node.members().find(({ actorId }) => actorId === node.actorId);
+    return await open(ask, self?.name ?? "", Math.ceil(500 * body.ttl));
+  } finally {
+    live.delete(stream);
+    limit.leave();
+  }
+}
+
+/**
+ * A session lasts for twice its `ttlMs`, which is the lock's TTL. The second TTL is a lock delay, so that the holder has
+ * time to stop also if somebody destroys the session.
+ */
+async function open(ask: Ask, node: string, ttlMs: number): Promise<object> {
+  const session = { id: randomUUID(), node, ttlMs, lockDelayMs: 2 * ttlMs, deletesKeys: true, details: "" };
+  await ask({ op: "create", session });
+  return { session: session.id };
+}
+
+/** Renews the session. Then `acquire` blocks while the lock is not held, and `renew` while it is. */
+async function hold(
+  ask: Ask,
+  action: LockAction,
+  { name, session, wait, value }: v.InferOutput<typeof lockBody>,
+): Promise<LockState> {
+  const key = prefix + name;
+  const renewed = await ask({ op: "renew", id: session });
+  const [found] = renewed?.is === "sessions" ? renewed.sessions : [];
+  if (found === undefined) return { state: "lost" };
+  // The session must not expire while its own request blocks.
+  const until = AbortSignal.timeout(Math.min(Math.ceil(1000 * wait), found.ttlMs));
+  const lock = { verb: "lock", key, session, value: new TextEncoder().encode(value) } as const;
+  let state: LockState = { state: "waiting" };
+  for (let read = await ask({ op: "get", key }); read?.is === "keys"; ) {
+    const [entry] = read.entries;
+    let after = read.index;
+    if (entry?.session === session) {
+      state = { state: "held", token: entry.token };
+      if (action === "acquire") break;
+    } else if (action === "renew") return { state: "lost" };
+    else if (!entry?.session) {
+      const result = await ask({ op: "txn", operations: [lock] });
+      const [taken] = result?.is === "keys" ? result.entries : [];
+      if (taken !== undefined) return { state: "held", token: taken.token };
+      const reason = result?.is === "conflict" && result.failed[0]?.reason;
+      if (reason === "noSession") return { state: "lost" };
+      if (reason === "delayed") await sleep(Math.min(delayRetryMs, 1000 * wait));
+      after = 0;
+    }
+    read = wait === 0 ? null : await ask({ op: "get", key, after }, until);
+  }
+  return state;
+}
+
+async function release(ask: Ask, { name, session }: v.InferOutput<typeof lockBody>): Promise<object> {
+  const key = prefix + name;
+    // The key goes first, or the end of the session would start a lock delay.
+    await ask({ op: "txn", operations: [{ verb: "check-session", key, session }, { verb: "delete", key }] });
+  await ask({ op: "destroy", id: session });
+  return {};
+}
+
+function errorOf({ code, why }: Failure): ApiError {
+  if (code === "busy") return new ServiceError("overloaded", why);
+  if (code === "unavailable") return new HttpError("unavailable", why);
+  if (code === "unknown") return new HttpError("unavailable", `outcome unknown: ${why}`);
+  const hints: Partial<Record<typeof code, string>> = {
+    noGroup: `run patina agreement init NODE NODE NODE --prefix ${prefix}`,
+    notAgreed: `run patina agreement prefix add ${prefix}`,
+  };
+  return new ServiceError("refused", why, { hint: hints[code] ?? null });
+}
