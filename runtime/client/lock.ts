@@ -84,7 +84,9 @@ export class Contender {
     let hasReachedNode = false;
     const attempt = async (node: URL): Promise<LockState> => {
       const ttl = this.#ttlMs / 1000;
-      this.#session ??= (await this.#post<{ session: string }>(node, "open", { ttl }, signal)).session;
+      this.#session ??= (
+        await this.#post<{ session: string }>(node, "open", { ttl }, signal)
+      ).session;
       hasReachedNode = true;
       const nowMs = performance.now();
       this.#heldUntilMs = nowMs + this.#ttlMs;

@@ -2,7 +2,13 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { constants } from "node:os";
-import { type ClientOptions, type Lock, type LockOptions, PatinaClient, type PatinaError } from "../../client/client.ts";
+import {
+  type ClientOptions,
+  type Lock,
+  type LockOptions,
+  PatinaClient,
+  type PatinaError,
+} from "../../client/client.ts";
 import { launcher } from "../../base/process/child.ts";
 import { passedSignals, stopProcesses, trySignal } from "./processes.ts";
 
@@ -53,7 +59,8 @@ async function hold(job: Job): Promise<Report> {
     const lock = await new PatinaClient(job.client).lock(job.name, options);
     return { exitCode: await run(job, lock).finally(() => lock.release()) };
   } catch (error) {
-    if (cancelled.signal.aborted) return { exitCode: codeOf(cancelled.signal.reason as NodeJS.Signals) };
+    if (cancelled.signal.aborted)
+      return { exitCode: codeOf(cancelled.signal.reason as NodeJS.Signals) };
     const { code, message, status, hint } = error as PatinaError;
     return { error: [code, message, status, { hint: hint ?? undefined }] };
   }
@@ -64,7 +71,10 @@ for (const signal of passedSignals) process.on(signal, () => {});
 process.on("disconnect", () => cancelled.abort("SIGHUP"));
 if (!process.connected) cancelled.abort("SIGHUP");
 process.on("message", (message: Job | NodeJS.Signals) => {
-  if (typeof message !== "string") void hold(message).then(report).then(() => process.exit());
+  if (typeof message !== "string")
+    void hold(message)
+      .then(report)
+      .then(() => process.exit());
   else if (pid === undefined) cancelled.abort(message);
   else trySignal(-pid, message);
 });

@@ -24,7 +24,10 @@ export async function lockCommand(
   const options = { ttl, wait, value: `${hostname()}:${process.pid}` };
   // A whole TTL lies between the loss of a lock and its next holder.
   const job: Job = { client: clientOptionsOf(flags), name, options, command, graceMs: ttl * 333 };
-  const holder = fork(new URL("./holder.ts", import.meta.url), { detached: true, serialization: "advanced" });
+  const holder = fork(new URL("./holder.ts", import.meta.url), {
+    detached: true,
+    serialization: "advanced",
+  });
   const send = (message: Job | NodeJS.Signals): void => void holder.send(message, () => {});
   send(job);
   for (const signal of passedSignals) process.on(signal, () => send(signal));

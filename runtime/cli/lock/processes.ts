@@ -2,7 +2,14 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 
-export const passedSignals = ["SIGINT", "SIGTERM", "SIGHUP", "SIGQUIT", "SIGUSR1", "SIGUSR2"] as const;
+export const passedSignals = [
+  "SIGINT",
+  "SIGTERM",
+  "SIGHUP",
+  "SIGQUIT",
+  "SIGUSR1",
+  "SIGUSR2",
+] as const;
 
 /** @returns whether the process exists, or the group if `pid` is negative */
 export function trySignal(pid: number, signal: NodeJS.Signals | 0): boolean {
@@ -32,7 +39,8 @@ function groupsOf(sessions: Set<number>): number[] {
   const all = readdirSync("/proc").map(Number).filter(Boolean).flatMap(statOf);
   const sessionOf = new Map(all.map(({ pid, session }) => [pid, session]));
   for (const known of sessions)
-    for (const { parent, session } of all) if (sessionOf.get(parent) === known) sessions.add(session);
+    for (const { parent, session } of all)
+      if (sessionOf.get(parent) === known) sessions.add(session);
   return [...new Set(all.filter(({ session }) => sessions.has(session)).map(({ group }) => group))];
 }
 

@@ -35,7 +35,7 @@ export function workshop(env: Readonly<Record<string, string>> = {}) {
         await exited;
       };
       onTestFinished(() => end("SIGKILL"));
-      return Object.assign(() => printed, { end });
+      return Object.assign(() => printed, { end, exited });
     },
   };
 }

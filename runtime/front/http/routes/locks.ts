@@ -3,7 +3,12 @@ import { randomUUID } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { FastifyReply, FastifyRequest } from "fastify";
 import * as v from "valibot";
-import { type Command, type Failure, failure, type Result } from "../../../../core/agreement/commands.ts";
+import {
+  type Command,
+  type Failure,
+  failure,
+  type Result,
+} from "../../../../core/agreement/commands.ts";
 import { type LockAction, type LockState, lockTtl } from "../../../client/wire/locks.ts";
 import { requireWrite } from "../../../engine/catalog/rights.ts";
 import { ServiceError } from "../../../engine/service/node-service.ts";
@@ -17,7 +22,10 @@ const prefix = "locks/";
 const delayRetryMs = 250;
 
 const seconds = (least: number, most: number) =>
-  v.message(v.pipe(v.number(), v.minValue(least), v.maxValue(most)), `must be from ${least} to ${most} seconds`);
+  v.message(
+    v.pipe(v.number(), v.minValue(least), v.maxValue(most)),
+    `must be from ${least} to ${most} seconds`,
+  );
 const openBody = v.object({ ttl: v.optional(seconds(lockTtl.least, lockTtl.most), lockTtl.usual) });
 const lockBody = v.object({
   name: v.message(
@@ -53,11 +61,14 @@ export async function locks(
   const body = action === "open" ? jsonBody(request, openBody) : jsonBody(request, lockBody);
   const limit = "wait" in body && body.wait > 0 ? service.streams : service.running;
   const stream = { queuedBytes: 0, end: (why: ApiError) => over.abort(why) };
-  reply.raw.once("close", () => stream.end(new ServiceError("refused", "the request was cancelled")));
+  reply.raw.once("close", () =>
+    stream.end(new ServiceError("refused", "the request was cancelled")),
+  );
   limit.enter();
   live.add(stream);
   try {
-    if ("name" in body) return await (action === "release" ? release(ask, body) : hold(ask, action, body));
+    if ("name" in body)
+      return await (action === "release" ? release(ask, body) : hold(ask, action, body));
     const self = node.members().find(({ actorId }) => actorId === node.actorId);
     return await open(ask, self?.name ?? "", Math.ceil(500 * body.ttl));
   } finally {
@@ -71,7 +82,14 @@ export async function locks(
  * time to stop also if somebody destroys the session.
  */
 async function open(ask: Ask, node: string, ttlMs: number): Promise<object> {
-  const session = { id: randomUUID(), node, ttlMs, lockDelayMs: 2 * ttlMs, deletesKeys: true, details: "" };
+  const session = {
+    id: randomUUID(),
+    node,
+    ttlMs,
+    lockDelayMs: 2 * ttlMs,
+    deletesKeys: true,
+    details: "",
+  };
   await ask({ op: "create", session });
   return { session: session.id };
 }
@@ -111,10 +129,19 @@ async function hold(
   return state;
 }
 
-async function release(ask: Ask, { name, session }: v.InferOutput<typeof lockBody>): Promise<object> {
+async function release(
+  ask: Ask,
+  { name, session }: v.InferOutput<typeof lockBody>,
+): Promise<object> {
   const key = prefix + name;
-    // The key goes first, or the end of the session would start a lock delay.
-    await ask({ op: "txn", operations: [{ verb: "check-session", key, session }, { verb: "delete", key }] });
+  // The key goes first, or the end of the session would start a lock delay.
+  await ask({
+    op: "txn",
+    operations: [
+      { verb: "check-session", key, session },
+      { verb: "delete", key },
+    ],
+  });
   await ask({ op: "destroy", id: session });
   return {};
 }

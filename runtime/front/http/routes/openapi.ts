@@ -107,7 +107,10 @@ function querystring(properties: object): object {
 
 function lockRequest(summary: string, properties: object, answer: object): FastifySchema {
   const required = Object.keys(ofLock).filter((name) => name in properties);
-  const response = { 200: json("See docs/locks.md", { type: "object", properties: answer }), ...failed };
+  const response = {
+    200: json("See docs/locks.md", { type: "object", properties: answer }),
+    ...failed,
+  };
   return described({ summary, body: { type: "object", required, properties }, response });
 }
 

@@ -58,7 +58,9 @@ export async function addRoutes(app: FastifyInstance, ctx: ApiContext): Promise<
   addAdminRoutes(app, ctx);
   addServiceRoutes(app, ctx);
   for (const action of lockActions)
-    post(app, `/v1/locks/${action}`, schemas.locks[action], (...both) => locks(ctx, action, ...both));
+    post(app, `/v1/locks/${action}`, schemas.locks[action], (...both) =>
+      locks(ctx, action, ...both),
+    );
   await addPage(app);
 }
 

@@ -15,6 +15,7 @@ const codeMeaning: Readonly<Record<keyof typeof exitCodes, string>> = {
   notFound: "not found",
   schemaRefused: "the schema files cannot be applied",
   timeout: "timed out",
+  lockLost: "`patina lock` lost its lock",
   invariant: "a bug in Patina: please report it with the output",
   interrupted: "a second Ctrl-C interrupted a graceful shutdown",
   terminated: "a second SIGTERM interrupted a graceful shutdown",

@@ -2,7 +2,8 @@ import { expect, test } from "vitest";
 import { type ErrorCode, errorOf, withOutcome } from "../../../../runtime/client/patina-error.ts";
 import { errorStatus } from "../../../../runtime/front/http/api-error.ts";
 
-type OfNodes = Exclude<ErrorCode, "unreachable" | "unknown">;
+// `ErrorCode` cannot grow, since a program may have a case for each of its members.
+type OfNodes = Exclude<ErrorCode, "unreachable" | "unknown"> | "unavailable";
 
 test("the client knows the codes that the API has, and no others", () => {
   // The compiler holds one against the other.
