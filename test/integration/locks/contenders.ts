@@ -9,14 +9,16 @@ import { postgresPrograms } from "../postgres/frameworks/scratch-postgres.ts";
 
 export interface Contest {
   /** Starts a contender at this address of Consul's API. */
-  join(address: string): unknown;
-  /** Whether the contender there is the latest holder. */
+  join(address: string): Promise<void>;
+  /** Whether the contender there has become the holder. */
   holds(address: string): boolean;
-  /** Whether the other contender could take over. */
+  /** Its holder goes on after a loss, so it must keep the lock until it is cut off. */
+  readonly neverStops?: true;
+  /** Whether the standby is in place, and no handover is under way. */
   isReady?(): boolean;
   /** What showed two holders. It is called after the faults. */
-  overlaps(): string | Promise<string>;
-  printed(): string;
+  readonly overlaps: () => string | Promise<string>;
+  readonly printed: () => string;
 }
 
 const textOf = (path: string): string => (existsSync(path) ? readFileSync(path, "utf8") : "");
@@ -45,7 +47,7 @@ export function commands(places: number, wrapper: (address: string) => string[])
   const runs: (() => string)[] = [];
   write("hold.sh", holdScript);
   return {
-    join: (address) => {
+    join: async (address) => {
       const [program = "", ...args] = wrapper(address);
       for (const _ of files)
         keepDoing(2000, () => {
@@ -122,6 +124,7 @@ export function patroni(): Contest {
 export function terraform(): Contest {
   const users = new Map<string, ReturnType<typeof workshop>>();
   const runs: ReturnType<ReturnType<typeof workshop>["start"]>[] = [];
+  let isOver = false;
   const holds = (address: string): boolean => existsSync(users.get(address)?.path("began") ?? "");
   return {
     join: async (address) => {
@@ -138,9 +141,12 @@ export function terraform(): Contest {
         if (isFirst ? runs.length > 0 : holds(address)) return;
         runs.push(user.start("terraform", "apply", "-auto-approve", "-no-color", "-lock-timeout=9m"));
         await runs.at(-1)?.exited;
+        isOver = holds(address);
       });
     },
     holds,
+    neverStops: true,
+    isReady: () => !holds([...users.keys()][1] ?? "") || isOver,
     overlaps: async () => {
       const [first, second] = users.values();
       expect(await runs.at(-1)?.exited).toEqual([0, null]);

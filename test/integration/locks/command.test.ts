@@ -1,0 +1,68 @@
+/** `patina lock` on a real node. */
+import { readFileSync } from "node:fs";
+import { setTimeout as sleep } from "node:timers/promises";
+import { expect, test } from "vitest";
+import { agreementCluster } from "../../support/agreement-cluster.ts";
+import { commandOf, statusOf } from "../../support/child-processes.ts";
+import { needsLinux } from "../../support/needs.ts";
+import { main, patina } from "../../support/patina-process.ts";
+import { workshop } from "../consul/programs.ts";
+
+/** It ignores SIGTERM, and so do its children: one in its group, one in another, and one in another session. */
+const stubborn = `
+trap '' TERM; sleep 300 & a=$!; setsid sleep 300 & b=$!; set -m; sleep 300 & c=$!
+trap 'echo TERM >>signals' TERM
+echo "pids $PPID $$ $a $b $c."; wait; wait`;
+
+async function oneNode() {
+  const { cluster, consul } = await agreementCluster({ nodes: 1 });
+  const words = ["lock", "--api-addr", cluster.plan(0).api];
+  const start = async (name: string, script = stubborn) => {
+    const { start, path } = workshop();
+    const run = start(process.execPath, main, ...words, "--ttl=6", name, "--", "bash", "-c", script);
+    await expect.poll(run).toMatch(/^pids .*\./);
+    const [holder, ...pids] = run().match(/\d+/g)?.map(Number) as [number, ...number[]];
+    const living = () => pids.filter((pid) => commandOf(pid) !== "");
+    const signals = () => readFileSync(path("signals"), "utf8");
+    return { run, holder, pids, living, signals, front: Number(statusOf(holder, "PPid")) };
+  };
+  return { cluster, consul, start, lock: (...args: string[]) => patina([...words, ...args]) };
+}
+
+test("the command gets its arguments, the token and signals, and gives the exit code", needsLinux, async () => {
+  const { lock, start } = await oneNode();
+  expect(await lock("a", "--", "echo", "$HOME; *", "--wait")).toEqual({ status: 0, stdout: "$HOME; * --wait\n", stderr: "" });
+  const failed = await lock("--wait=0", "a", "--", "sh", "-c", "echo $PATINA_LOCK_NAME $PATINA_LOCK_TOKEN; exit 33");
+  expect(failed).toMatchObject({ status: 33, stdout: expect.stringMatching(/^a \d+\n$/) });
+  expect((await lock("--wait=0", "a", "--", "no-such-program")).stderr).toContain("no-such-program");
+
+  const { run, living } = await start("a", '(trap "" INT; exec sleep 300) & echo "pids $PPID $$ $!."; wait');
+  expect(await lock("--wait=0.2", "a", "--", "echo")).toEqual({ status: 8, stdout: "", stderr: 'patina: lock "a" is not free\n' });
+  await run.end("SIGINT");
+  expect([await run.exited, living()]).toEqual([[130, null], []]);
+});
+
+test("the command and its children end before the lock passes on", needsLinux, async () => {
+  const { cluster, consul, lock, start } = await oneNode();
+  const killed = await start("killed");
+  await killed.run.end("SIGKILL");
+  const seen = await lock("killed", "--", "cat", ...killed.pids.map((pid) => `/proc/${pid}/cmdline`), "/proc/self/comm");
+  expect([seen.stdout, killed.signals()]).toEqual(["cat\n", "TERM\n"]);
+
+  const orphaned = await start("orphaned", stubborn.replace("setsid", ""));
+  const deleted = await start("deleted");
+  const hung = await start("hung");
+  process.kill(hung.front, "SIGSTOP");
+  process.kill(orphaned.holder, "SIGKILL");
+  await fetch(`${consul(0)}/v1/kv/locks/deleted`, { method: "DELETE" });
+  for (const { run, living } of [orphaned, deleted]) expect([await run.exited, living()]).toEqual([[9, null], []]);
+
+  await sleep(5000);
+  expect(hung.living()).toEqual(hung.pids);
+  cluster.node(0).poke("SIGSTOP");
+  await expect.poll(hung.living).toEqual([]);
+  cluster.node(0).poke("SIGCONT");
+  await hung.run.end("SIGCONT");
+  expect(await hung.run.exited).toEqual([9, null]);
+  await expect.poll(hung.run).toContain('lost lock "hung": it was not renewed for 6 s');
+});
