@@ -43,7 +43,9 @@ test("holders take turns with rising tokens; when the leader hangs, only a holde
   expect(kept.map((lock) => lock.signal.reason as unknown)).toEqual([undefined, undefined]);
 
   await cluster.stop((at + 2) % 3, "SIGKILL");
-  await expect(clientAt(other).lock("d", { wait: 0 })).rejects.toThrow(/no leader|unknown|did not answer/);
+  await expect(clientAt(other).lock("d", { wait: 0 })).rejects.toThrow(
+    /no leader|unknown|did not answer/,
+  );
 });
 
 test("a holder learns that its key or session is gone, and a failed acquire leaves nothing", async () => {
@@ -70,7 +72,8 @@ test("a holder learns that its key or session is gone, and a failed acquire leav
   const lossy = clientAt(api, {
     fetch: async (url, request) => {
       const answer = await fetch(url, request);
-      if (answer.url.endsWith("acquire") && ++acquires <= toLose) throw new TypeError("fetch failed");
+      if (answer.url.endsWith("acquire") && ++acquires <= toLose)
+        throw new TypeError("fetch failed");
       return answer;
     },
   });
@@ -95,7 +98,8 @@ test("API workers serve locks without Consul's API, within limits and rights", a
   const { api, configFile } = cluster.plan(0);
   const client = clientAt(api);
   const hint = () => client.lock("a").catch((error: { hint: string }) => error.hint);
-  const order = async (body: object) => expect((await cluster.node(0).post("/v1/agreement", body)).status).toBe(200);
+  const order = async (body: object) =>
+    expect((await cluster.node(0).post("/v1/agreement", body)).status).toBe(200);
   expect(await hint()).toContain("patina agreement init");
   await order({ order: "init", voters: ["n0"], prefixes: ["locks/jobs/"] });
   expect(await hint()).toContain("patina agreement prefix add locks/");
@@ -105,15 +109,24 @@ test("API workers serve locks without Consul's API, within limits and rights", a
     await expect(client.lock("a", { ttl })).rejects.toThrow("ttl: must be from 2 to 60 seconds");
 
   // More holders than may block.
-  const held = await Promise.all([1, 2, 3, 4, 5, 6].map((n) => client.lock(`jobs/${n}`, { ttl: 5 })));
+  const held = await Promise.all(
+    [1, 2, 3, 4, 5, 6].map((n) => client.lock(`jobs/${n}`, { ttl: 5 })),
+  );
   await sleep(6000);
   expect(held.filter(({ signal }) => signal.aborted)).toEqual([]);
   await Promise.all(held.map((lock) => lock.release()));
 
   for (const right of ["read", "write"])
-    appendFileSync(configFile, `\n[[api.tokens]]\nname = "${right}"\nhash = "${hashToken(right)}"\n${right} = ["catalog_keys"]\n`);
+    appendFileSync(
+      configFile,
+      `\n[[api.tokens]]\nname = "${right}"\nhash = "${hashToken(right)}"\n${right} = ["catalog_keys"]\n`,
+    );
   await client.reload();
   await expect(client.lock("jobs/1")).rejects.toMatchObject({ code: "unauthorized" });
-  await expect(clientAt(api, { token: "read" }).lock("jobs/1")).rejects.toMatchObject({ code: "forbidden" });
-  expect((await clientAt(api, { token: "write" }).lock("jobs/1", { wait: 0 })).token).toBeGreaterThan(0);
+  await expect(clientAt(api, { token: "read" }).lock("jobs/1")).rejects.toMatchObject({
+    code: "forbidden",
+  });
+  expect(
+    (await clientAt(api, { token: "write" }).lock("jobs/1", { wait: 0 })).token,
+  ).toBeGreaterThan(0);
 });

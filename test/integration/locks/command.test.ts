@@ -19,7 +19,17 @@ async function oneNode() {
   const words = ["lock", "--api-addr", cluster.plan(0).api];
   const start = async (name: string, script = stubborn) => {
     const { start, path } = workshop();
-    const run = start(process.execPath, main, ...words, "--ttl=6", name, "--", "bash", "-c", script);
+    const run = start(
+      process.execPath,
+      main,
+      ...words,
+      "--ttl=6",
+      name,
+      "--",
+      "bash",
+      "-c",
+      script,
+    );
     await expect.poll(run).toMatch(/^pids .*\./);
     const [holder, ...pids] = run().match(/\d+/g)?.map(Number) as [number, ...number[]];
     const living = () => pids.filter((pid) => commandOf(pid) !== "");
@@ -29,24 +39,54 @@ async function oneNode() {
   return { cluster, consul, start, lock: (...args: string[]) => patina([...words, ...args]) };
 }
 
-test("the command gets its arguments, the token and signals, and gives the exit code", needsLinux, async () => {
-  const { lock, start } = await oneNode();
-  expect(await lock("a", "--", "echo", "$HOME; *", "--wait")).toEqual({ status: 0, stdout: "$HOME; * --wait\n", stderr: "" });
-  const failed = await lock("--wait=0", "a", "--", "sh", "-c", "echo $PATINA_LOCK_NAME $PATINA_LOCK_TOKEN; exit 33");
-  expect(failed).toMatchObject({ status: 33, stdout: expect.stringMatching(/^a \d+\n$/) });
-  expect((await lock("--wait=0", "a", "--", "no-such-program")).stderr).toContain("no-such-program");
+test(
+  "the command gets its arguments, the token and signals, and gives the exit code",
+  needsLinux,
+  async () => {
+    const { lock, start } = await oneNode();
+    expect(await lock("a", "--", "echo", "$HOME; *", "--wait")).toEqual({
+      status: 0,
+      stdout: "$HOME; * --wait\n",
+      stderr: "",
+    });
+    const failed = await lock(
+      "--wait=0",
+      "a",
+      "--",
+      "sh",
+      "-c",
+      "echo $PATINA_LOCK_NAME $PATINA_LOCK_TOKEN; exit 33",
+    );
+    expect(failed).toMatchObject({ status: 33, stdout: expect.stringMatching(/^a \d+\n$/) });
+    expect((await lock("--wait=0", "a", "--", "no-such-program")).stderr).toContain(
+      "no-such-program",
+    );
 
-  const { run, living } = await start("a", '(trap "" INT; exec sleep 300) & echo "pids $PPID $$ $!."; wait');
-  expect(await lock("--wait=0.2", "a", "--", "echo")).toEqual({ status: 8, stdout: "", stderr: 'patina: lock "a" is not free\n' });
-  await run.end("SIGINT");
-  expect([await run.exited, living()]).toEqual([[130, null], []]);
-});
+    const { run, living } = await start(
+      "a",
+      '(trap "" INT; exec sleep 300) & echo "pids $PPID $$ $!."; wait',
+    );
+    expect(await lock("--wait=0.2", "a", "--", "echo")).toEqual({
+      status: 8,
+      stdout: "",
+      stderr: 'patina: lock "a" is not free\n',
+    });
+    await run.end("SIGINT");
+    expect([await run.exited, living()]).toEqual([[130, null], []]);
+  },
+);
 
 test("the command and its children end before the lock passes on", needsLinux, async () => {
   const { cluster, consul, lock, start } = await oneNode();
   const killed = await start("killed");
   await killed.run.end("SIGKILL");
-  const seen = await lock("killed", "--", "cat", ...killed.pids.map((pid) => `/proc/${pid}/cmdline`), "/proc/self/comm");
+  const seen = await lock(
+    "killed",
+    "--",
+    "cat",
+    ...killed.pids.map((pid) => `/proc/${pid}/cmdline`),
+    "/proc/self/comm",
+  );
   expect([seen.stdout, killed.signals()]).toEqual(["cat\n", "TERM\n"]);
 
   const orphaned = await start("orphaned", stubborn.replace("setsid", ""));
@@ -55,7 +95,8 @@ test("the command and its children end before the lock passes on", needsLinux, a
   process.kill(hung.front, "SIGSTOP");
   process.kill(orphaned.holder, "SIGKILL");
   await fetch(`${consul(0)}/v1/kv/locks/deleted`, { method: "DELETE" });
-  for (const { run, living } of [orphaned, deleted]) expect([await run.exited, living()]).toEqual([[9, null], []]);
+  for (const { run, living } of [orphaned, deleted])
+    expect([await run.exited, living()]).toEqual([[9, null], []]);
 
   await sleep(5000);
   expect(hung.living()).toEqual(hung.pids);

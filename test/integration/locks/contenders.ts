@@ -104,11 +104,20 @@ export function patroni(): Contest {
         },
       };
       write(`${name}.yml`, JSON.stringify(config));
-      const pool = new pg.Pool({ connectionString: `postgres://app@${listen}/postgres` }).on("error", () => {});
+      const pool = new pg.Pool({ connectionString: `postgres://app@${listen}/postgres` }).on(
+        "error",
+        () => {},
+      );
       // PostgreSQL outlives a Patroni that is killed.
       const stop = [join(postgresPrograms ?? "", "pg_ctl"), "stop", "-mi", "-D", name];
-      onTestFinished(async () => void (await Promise.allSettled([pool.end(), run(...asUser, ...stop)])));
-      members.push({ address, pool, printed: start(...asUser, "python3", "-m", "patroni", `${name}.yml`) });
+      onTestFinished(
+        async () => void (await Promise.allSettled([pool.end(), run(...asUser, ...stop)])),
+      );
+      members.push({
+        address,
+        pool,
+        printed: start(...asUser, "python3", "-m", "patroni", `${name}.yml`),
+      });
     },
     holds: (address) => primaries[0]?.address === address,
     isReady: () => primaries[0]?.standbys === 1,
@@ -131,7 +140,10 @@ export function terraform(): Contest {
       const user = workshop();
       const isFirst = users.set(address, user).size === 1;
       const backend = { terraform: { backend: { consul: { address, path: "locks/state" } } } };
-      user.write("backend.tf.json", JSON.stringify({ ...backend, output: { by: { value: address } } }));
+      user.write(
+        "backend.tf.json",
+        JSON.stringify({ ...backend, output: { by: { value: address } } }),
+      );
       await user.run("terraform", "init");
       if (isFirst) await user.run("terraform", "apply", "-auto-approve");
       const command = `touch began; while ${isFirst} && [ -e began ]; do sleep 1; done`;
@@ -139,7 +151,9 @@ export function terraform(): Contest {
       user.write("job.tf.json", JSON.stringify({ resource: { terraform_data: { job } } }));
       keepDoing(2000, async () => {
         if (isFirst ? runs.length > 0 : holds(address)) return;
-        runs.push(user.start("terraform", "apply", "-auto-approve", "-no-color", "-lock-timeout=9m"));
+        runs.push(
+          user.start("terraform", "apply", "-auto-approve", "-no-color", "-lock-timeout=9m"),
+        );
         await runs.at(-1)?.exited;
         isOver = holds(address);
       });

@@ -12,12 +12,22 @@ import { asUser, commands, type Contest, patroni, terraform } from "./contenders
 
 const go = { cwd: join(import.meta.dirname, "go"), env: { ...process.env, GOPROXY: "off" } };
 const succeeds = (program: string, ...args: string[]) => spawnSync(program, args, go).status === 0;
-const needsGo = succeeds("go", "list", "-deps", ".") ? needs("flock") : skipFor("needs go, and the modules of locks/go/go.mod");
-const hasPatroni = postgresPrograms !== null && succeeds(...asUser, "python3", "-c", "import patroni, consul, psycopg");
-const needsPatroni = skipFor(hasPatroni ? null : "needs PostgreSQL, python3 with patroni[consul] and psycopg, and as root unshare");
+const needsGo = succeeds("go", "list", "-deps", ".")
+  ? needs("flock")
+  : skipFor("needs go, and the modules of locks/go/go.mod");
+const hasPatroni =
+  postgresPrograms !== null &&
+  succeeds(...asUser, "python3", "-c", "import patroni, consul, psycopg");
+const needsPatroni = skipFor(
+  hasPatroni
+    ? null
+    : "needs PostgreSQL, python3 with patroni[consul] and psycopg, and as root unshare",
+);
 
 const consulLock = (n: number) =>
-  commands(n, (address) => `consul lock -http-addr ${address} -shell=false -n ${n} locks/cli${n}`.split(" "));
+  commands(n, (address) =>
+    `consul lock -http-addr ${address} -shell=false -n ${n} locks/cli${n}`.split(" "),
+  );
 
 function goClient(n: number): Contest {
   const program = join(testFolder(), "hold");
@@ -41,7 +51,8 @@ async function runTrial(): Promise<Map<string, string>> {
   const { cluster, consul, leader } = await agreementCluster({ network });
   const address = (node: number) => new URL(consul(node)).host;
   const all = async (what: string, is: (contest: Contest) => boolean): Promise<void> => {
-    const late = () => contests.filter((one) => !is(one)).map(({ name, printed }) => `${name}: ${printed()}`);
+    const late = () =>
+      contests.filter((one) => !is(one)).map(({ name, printed }) => `${name}: ${printed()}`);
     await expect.poll(late, { message: what, timeout: 150_000 }).toEqual([]);
     console.log(new Date(), what); // DEBUG
   };
@@ -73,7 +84,12 @@ async function runTrial(): Promise<Map<string, string>> {
   for (let tries = 0; tries < 6 && (await leader()) !== first; tries++) await pause(await leader());
   const early = contests.filter((one) => one.neverStops && one.holds(address(second)));
   expect(early.map(({ name }) => name)).toEqual([]);
-  console.log(new Date(), first, await leader(), contests.map((one) => one.holds(address(first)))); // DEBUG
+  console.log(
+    new Date(),
+    first,
+    await leader(),
+    contests.map((one) => one.holds(address(first))),
+  ); // DEBUG
   await cutOff(first, second);
   await all("a standby", (one) => one.isReady?.() ?? true);
   await cutOff(second, first);
@@ -92,7 +108,10 @@ async function runTrial(): Promise<Map<string, string>> {
 let trial: ReturnType<typeof runTrial> | undefined;
 
 for (const [name, skip] of programs) {
-  test(`${name} at a time, with the leader killed, voters paused and holders cut off`, { ...skip, timeout: 600_000 }, async () => {
+  test(`${name} at a time, with the leader killed, voters paused and holders cut off`, {
+    ...skip,
+    timeout: 600_000,
+  }, async () => {
     expect((await (trial ??= runTrial())).get(name)).toBe("");
   });
 }

@@ -54,7 +54,8 @@ describe("commands and programs", () => {
   // These start their own nodes, so that the rest of their page runs without dig.
   const withDig = commands.filter(({ text }) => /\bdig @.*\n/.test(text) && / agent /.test(text));
   const shellPages = [...new Set(commands.map(({ page }) => page))];
-  const startsNodes = (page: string): boolean => / agent .*&$/ms.test(textOf(page));
+  const startsNodes = (page: string): boolean =>
+    / agent .*&$/ms.test(textOf(page) + (given[page] ?? ""));
   const givenHost = ownHost();
   /** Of the page of the client, which writes the row that the page of the API shows. */
   const clientHost = ownHost();
@@ -104,6 +105,7 @@ function unknownWords(program: Command, words: readonly string[]): string[] {
   let command = program;
   const unknown: string[] = [];
   for (const word of words) {
+    if (word === "--") break;
     const [name = ""] = word.split("=");
     const sub = command.commands.find((one) => one.name() === word);
     if (sub !== undefined) command = sub;

@@ -45,6 +45,9 @@ END
   "docs/import.md": `
 printf 'id,name\\n1,Ann\\n' > people.csv
 printf 'id,name\\n2,Bob\\n' | gzip > more.csv.gz`,
+  "docs/locks.md": `
+patina agent --set name=a --set db.path=a.db --set catalog.enabled=true --set api.addr=127.0.0.1:8080 --set gossip.addr=127.0.0.1:8787 &
+until patina agreement init a --prefix locks/; do kill -0 $!; sleep 1; done`,
   "docs/promises.md": "patina exec 'INSERT INTO seat VALUES (7, NULL)'",
   "docs/schema-changes.md": "patina schema show > schema.sql",
 };

@@ -45,7 +45,14 @@ test("a program that was busy for a TTL finds the signal aborted before any time
 });
 
 test("a grant that arrives too late is not used, and an ended session is replaced", async () => {
-  const lock = await lockAfter(62_000, session, held(61_000), [0, { state: "lost" }], session, held(0, 9));
+  const lock = await lockAfter(
+    62_000,
+    session,
+    held(61_000),
+    [0, { state: "lost" }],
+    session,
+    held(0, 9),
+  );
   expect([lock.token, lock.signal.aborted]).toEqual([9, false]);
 });
 
