@@ -82,6 +82,8 @@ export class Contender {
   async #wait(waitMs: number, signal: AbortSignal): Promise<number> {
     const endMs = performance.now() + waitMs;
     let hasReachedNode = false;
+    // A node may have no room for requests that block, and a free lock needs none.
+    let blockMs = 0;
     const attempt = async (node: URL): Promise<LockState> => {
       const ttl = this.#ttlMs / 1000;
       this.#session ??= (
@@ -90,13 +92,14 @@ export class Contender {
       hasReachedNode = true;
       const nowMs = performance.now();
       this.#heldUntilMs = nowMs + this.#ttlMs;
-      const wait = Math.max(0, Math.min(this.#stepMs, endMs - nowMs)) / 1000;
+      const wait = Math.max(0, Math.min(blockMs, endMs - nowMs)) / 1000;
       return await this.#post(node, "acquire", { wait, value: this.#options.value }, signal);
     };
     for (;;) {
       let why = new PatinaError("timeout", `lock "${this.#name}" is not free`, 0);
       try {
         const answer = await repeat(this.#connection, { retries: 0, signal, attempt });
+        blockMs = this.#stepMs;
         if (answer.state === "lost") this.#session = null;
         if (answer.state === "held") {
           if (this.#heldUntilMs - performance.now() > 2 * this.#stepMs) return answer.token;
@@ -105,6 +108,7 @@ export class Contender {
       } catch (error) {
         if (!isTransient(error) || (error.code === "unreachable" && !hasReachedNode)) throw error;
         why = error;
+        blockMs = 0;
         await pause(this.#stepMs / 8, signal);
       }
       if (performance.now() >= endMs) throw why;

@@ -49,7 +49,7 @@ test("holders take turns with rising tokens; when the leader hangs, only a holde
 });
 
 test("a holder learns that its key or session is gone, and a failed acquire leaves nothing", async () => {
-  const { cluster, consul } = await agreementCluster({ nodes: 1 });
+  const { cluster, consul } = await agreementCluster({ nodes: 1, settings: { "api.workers": 2 } });
   const { api } = cluster.plan(0);
   const [client, keys] = [clientAt(api), consulAt(new URL(consul(0)).host)];
   const sessions = async () => (await keys.get("session/list")).json as { ID: string }[];
@@ -87,7 +87,7 @@ test("a holder learns that its key or session is gone, and a failed acquire leav
   await sleep(1000);
   await held.release();
   const last = await waiter;
-  expect(acquires).toBe(1);
+  expect(acquires).toBeLessThanOrEqual(2);
   lossy.close();
   expect(String(last.signal.reason)).toContain("the client was closed");
 });

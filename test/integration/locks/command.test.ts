@@ -31,7 +31,7 @@ async function oneNode() {
       script,
     );
     await expect.poll(run).toMatch(/^pids .*\./);
-    const [holder, ...pids] = run().match(/\d+/g)?.map(Number) as [number, ...number[]];
+    const [holder, ...pids] = (run().match(/\d+/g) ?? []).map(Number) as [number, ...number[]];
     const living = () => pids.filter((pid) => commandOf(pid) !== "");
     const signals = () => readFileSync(path("signals"), "utf8");
     return { run, holder, pids, living, signals, front: Number(statusOf(holder, "PPid")) };
