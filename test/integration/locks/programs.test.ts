@@ -54,7 +54,6 @@ async function runTrial(): Promise<Map<string, string>> {
     const late = () =>
       contests.filter((one) => !is(one)).map(({ name, printed }) => `${name}: ${printed()}`);
     await expect.poll(late, { message: what, timeout: 150_000 }).toEqual([]);
-    console.log(new Date(), what); // DEBUG
   };
   const pause = async (node: number): Promise<void> => {
     cluster.node(node).poke("SIGSTOP");
@@ -84,12 +83,6 @@ async function runTrial(): Promise<Map<string, string>> {
   for (let tries = 0; tries < 6 && (await leader()) !== first; tries++) await pause(await leader());
   const early = contests.filter((one) => one.neverStops && one.holds(address(second)));
   expect(early.map(({ name }) => name)).toEqual([]);
-  console.log(
-    new Date(),
-    first,
-    await leader(),
-    contests.map((one) => one.holds(address(first))),
-  ); // DEBUG
   await cutOff(first, second);
   await all("a standby", (one) => one.isReady?.() ?? true);
   await cutOff(second, first);
@@ -99,7 +92,6 @@ async function runTrial(): Promise<Map<string, string>> {
   const found = new Map<string, string>();
   for (const { name, overlaps, printed } of contests) {
     const text = await overlaps();
-    console.log(name, printed().slice(-3000)); // DEBUG
     found.set(name, text && `${text}\n${printed()}`);
   }
   return found;
