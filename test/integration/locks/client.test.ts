@@ -14,6 +14,7 @@ function clientAt(address: string | string[], more: Partial<ClientOptions> = {})
   return client;
 }
 
+const tryOnce = { ttl: 60, wait: 0 };
 const lossOf = (lock: Lock) => expect.poll(() => String(lock.signal.reason));
 
 test("holders take turns with rising tokens; when the leader hangs, only a holder without another node loses", async () => {
@@ -43,7 +44,7 @@ test("holders take turns with rising tokens; when the leader hangs, only a holde
   expect(kept.map((lock) => lock.signal.reason as unknown)).toEqual([undefined, undefined]);
 
   await cluster.stop((at + 2) % 3, "SIGKILL");
-  await expect(clientAt(other).lock("d", { wait: 0 })).rejects.toThrow(
+  await expect(clientAt(other).lock("d", tryOnce)).rejects.toThrow(
     /no leader|unknown|did not answer/,
   );
 });
@@ -58,7 +59,7 @@ test("a holder learns that its key or session is gone, and a failed acquire leav
   expect((await keys.get("kv/locks/a?raw")).text).toBe("me");
   await keys.send("DELETE", "kv/locks/a");
   await lossOf(deleted).toContain("its key was deleted");
-  const destroyed = await client.lock("a", { ttl: 60, wait: 0 });
+  const destroyed = await client.lock("a", tryOnce);
   await deleted.release();
   expect((await keys.get("kv/locks/a")).status).toBe(200);
   expect(await sessions()).toMatchObject([{ Node: "n0", Behavior: "delete" }]);
@@ -77,7 +78,7 @@ test("a holder learns that its key or session is gone, and a failed acquire leav
       return answer;
     },
   });
-  await expect(lossy.lock("b", { wait: 0 })).rejects.toMatchObject({ code: "unreachable" });
+  await expect(lossy.lock("b", tryOnce)).rejects.toMatchObject({ code: "unreachable" });
   expect([await sessions(), (await keys.get("kv/locks/b")).status]).toEqual([[], 404]);
   const held = await lossy.lock("b", { ttl: 60 });
   expect(acquires).toBe(3);
@@ -126,7 +127,7 @@ test("API workers serve locks without Consul's API, within limits and rights", a
   await expect(clientAt(api, { token: "read" }).lock("jobs/1")).rejects.toMatchObject({
     code: "forbidden",
   });
-  expect(
-    (await clientAt(api, { token: "write" }).lock("jobs/1", { wait: 0 })).token,
-  ).toBeGreaterThan(0);
+  expect((await clientAt(api, { token: "write" }).lock("jobs/1", tryOnce)).token).toBeGreaterThan(
+    0,
+  );
 });

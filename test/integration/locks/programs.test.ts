@@ -59,7 +59,8 @@ async function runTrial(): Promise<Map<string, string>> {
     cluster.node(node).poke("SIGSTOP");
     await sleep(2000);
     cluster.node(node).poke("SIGCONT");
-    await sleep(1000);
+    // Confirming a blocking read takes a second without faults.
+    await sleep(2500);
   };
   const third = await leader();
   const [first, second] = [(third + 1) % 3, (third + 2) % 3];
