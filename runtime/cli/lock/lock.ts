@@ -38,6 +38,7 @@ export async function lockCommand(
   });
   await once(holder, "close");
   const { pid, error, exitCode } = report;
+  if (error?.[0] === "bad_parameter" || error?.[0] === "bad_shape") throw usageError(error[1]);
   if (error !== undefined) throw cliErrorOf(new PatinaError(...error));
   if (exitCode !== undefined) return exitCode as ExitCode;
   if (pid !== undefined) await stopProcesses(pid, job.graceMs);

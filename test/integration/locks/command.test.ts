@@ -49,6 +49,7 @@ test(
       stdout: "$HOME; * --wait\n",
       stderr: "",
     });
+    expect((await lock("a//b", "--", "true")).status).toBe(2);
     const failed = await lock(
       "--wait=0",
       "a",
