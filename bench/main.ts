@@ -8,6 +8,7 @@ interface Bench {
 }
 
 const benches: Readonly<Record<string, () => Promise<Bench>>> = {
+  agreement: () => import("./catalog/agreement.ts"),
   backup: () => import("./cluster/backup.ts"),
   catalog: () => import("./catalog/main.ts"),
   check: () => import("./check/main.ts"),

@@ -5,6 +5,7 @@ import { once } from "node:events";
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { Agent, request } from "node:http";
 import { join } from "node:path";
+import type { AgreementStatus } from "../../runtime/client/wire/node-status.ts";
 import { freePorts } from "../../runtime/lab/cluster/free-ports.ts";
 import { until } from "../../runtime/lab/cluster/until.ts";
 import { OwnCluster } from "../common/cluster-own.ts";
@@ -44,9 +45,10 @@ export class Server {
   }
 
   /** @throws Error unless the status is 200 */
-  async put(path: string, body: unknown = null): Promise<void> {
+  async put(path: string, body: unknown = null): Promise<string> {
     const { status, text } = await this.#send("PUT", path, JSON.stringify(body));
     if (status !== 200) throw new Error(`PUT ${path}: status ${status}: ${text}`);
+    return text;
   }
 
   /** Empty if the name has none, or the query fails. */
@@ -84,6 +86,9 @@ export abstract class Fleet {
 
   abstract start(): Promise<void>;
   abstract kill(i: number): Promise<void>;
+  abstract revive(i: number): Promise<void>;
+  /** Waits for a leader, and returns its position. */
+  abstract leader(): Promise<number>;
   abstract dispose(): Promise<void>;
 
   server(i: number): Server {
@@ -144,6 +149,30 @@ export class PatinaFleet extends Fleet {
     for (const [i, server] of this.servers.entries()) server.pid = this.cluster.node(i).pid;
   }
 
+  /** Makes all nodes voters. */
+  async agreeOn(prefix: string): Promise<void> {
+    await until("the nodes to be ready", () => this.cluster.isReady());
+    const voters = this.cluster.plans.map(({ name }) => name);
+    const answer = await this.cluster
+      .node(0)
+      .post("/v1/agreement", { order: "init", voters, prefixes: [prefix] });
+    if (!answer.ok) throw new Error(await answer.text());
+  }
+
+  async leader(): Promise<number> {
+    let leader = -1;
+    await until("a leader", async () => {
+      const { group } = await this.cluster.node(0).get<AgreementStatus>("/v1/agreement");
+      const addr = group?.voters.find(({ state }) => state === "leader")?.addr;
+      return (leader = this.cluster.plans.findIndex(({ dialled }) => dialled === addr)) >= 0;
+    });
+    return leader;
+  }
+
+  async revive(i: number): Promise<void> {
+    this.server(i).pid = (await this.cluster.start(i)).pid;
+  }
+
   async kill(i: number): Promise<void> {
     await this.cluster.stop(i, "SIGKILL");
   }
@@ -156,16 +185,19 @@ export class PatinaFleet extends Fleet {
 
 export class ConsulFleet extends Fleet {
   readonly #dir: string;
+  readonly #settings: object;
+  readonly #raftPorts = new Map<Server, number | undefined>();
   readonly #processes = new Map<Server, ChildProcess>();
 
-  private constructor(servers: Server[], parent: string) {
+  private constructor(servers: Server[], parent: string, settings: object) {
     super(servers);
+    this.#settings = settings;
     mkdirSync(parent, { recursive: true });
     this.#dir = mkdtempSync(join(parent, "consul-"));
   }
 
-  static async make(dir: string): Promise<ConsulFleet> {
-    return new ConsulFleet(await Server.onFreePorts(3), dir);
+  static async make(dir: string, settings = {}): Promise<ConsulFleet> {
+    return new ConsulFleet(await Server.onFreePorts(3), dir, settings);
   }
 
   async start(): Promise<void> {
@@ -187,13 +219,30 @@ export class ConsulFleet extends Fleet {
         retry_interval: "1s",
         ports: { ...ports, serf_wan: -1, grpc: -1 },
         disable_update_check: true,
+        ...this.#settings,
       };
-      const file = join(this.#dir, `n${i}.json`);
-      writeFileSync(file, JSON.stringify(config));
-      const child = spawn("consul", ["agent", "-config-file", file], { stdio: "ignore" });
-      this.#processes.set(server, child);
-      server.pid = child.pid ?? 0;
+      writeFileSync(this.#configFile(i), JSON.stringify(config));
+      this.#raftPorts.set(server, raft[i]);
+      await this.revive(i);
     }
+    this.servers.unshift(...this.servers.splice(await this.leader(), 1));
+  }
+
+  #configFile(i: number): string {
+    return join(this.#dir, `${this.server(i).httpPort}.json`);
+  }
+
+  async revive(i: number): Promise<void> {
+    const child = spawn("consul", ["agent", "-config-file", this.#configFile(i)], {
+      stdio: "ignore",
+    });
+    this.#processes.set(this.server(i), child);
+    this.server(i).pid = child.pid ?? 0;
+    await once(child, "spawn");
+  }
+
+  async leader(): Promise<number> {
+    const raft = this.servers.map((server) => this.#raftPorts.get(server));
     let leader = -1;
     for (const server of this.servers) {
       await until("Consul's leader", async () => {
@@ -202,7 +251,7 @@ export class ConsulFleet extends Fleet {
         return leader >= 0;
       });
     }
-    this.servers.unshift(...this.servers.splice(leader, 1));
+    return leader;
   }
 
   async kill(i: number): Promise<void> {

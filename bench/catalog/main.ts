@@ -100,14 +100,14 @@ async function measure<Of extends Fleet>(
 }
 
 /** Prints a part's figures as progress, so that they survive a later failure. */
-async function shown(title: string, part: Promise<Figure[]>): Promise<Figure[]> {
+export async function shown(title: string, part: Promise<Figure[]>): Promise<Figure[]> {
   process.stderr.write(`${title}…\n`);
   const figures = await part;
   for (const [label, value] of figures) process.stderr.write(`  ${label}: ${value}\n`);
   return figures;
 }
 
-function isInstalled(program: string, what: string): boolean {
+export function isInstalled(program: string, what: string): boolean {
   if (spawnSync(program, ["-h"], { stdio: "ignore" }).error === undefined) return true;
   process.stderr.write(`skipping ${what}: ${program} is not installed\n`);
   return false;
