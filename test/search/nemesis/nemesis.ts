@@ -104,7 +104,7 @@ export async function runLife(life: ClusterLife): Promise<LifeResult> {
       await app.check();
       done.push(episode);
     }
-    await examine(fleet);
+    await examine(stage);
   } catch (error) {
     wrong = (error as Error).message;
   }
@@ -158,13 +158,15 @@ async function beginAgreement(fleet: Fleet, seed: string): Promise<AgreedLoad> {
 }
 
 /** Looks for what the rows do not show: a difference that nodes repaired among themselves, or a damaged file. */
-async function examine(fleet: Fleet): Promise<void> {
+async function examine({ fleet, reseedId }: Stage): Promise<void> {
   await Promise.all(fleet.all.map((node) => fleet.stop(node)));
   for (const node of fleet.all) {
     const log = readFileSync(fleet.path(`n${node}.log`), "utf8");
     const alarms = log.match(/^\S+ (ERROR|FATAL|.*(bug in Patina|internal error:)).*/gm) ?? [];
-    // On a busy machine the watchdog reports a node that is only slow.
-    const alarm = alarms.find((line) => !line.includes("is not responding"));
+    // On a busy machine the watchdog reports a node that is only slow. After a reseed, voters report their void files.
+    const expected =
+      reseedId === null ? /is not responding/ : /is not responding|predates a reseed/;
+    const alarm = alarms.find((line) => !expected.test(line));
     if (alarm !== undefined) throw new Error(`n${node} logged: ${alarm}`);
     const said = await fleet
       .command(node, "doctor", "--deep", "--json")
