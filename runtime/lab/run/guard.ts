@@ -23,11 +23,12 @@ export function guardFor(nodes: number, limitMs = usualLimitMs): NonNullable<Run
       if ((error as { code?: unknown } | null)?.code !== "ERR_SCRIPT_EXECUTION_TIMEOUT")
         throw error;
       const seconds = Math.round(timeout / 1000);
-      throw new ScenarioError(
-        running() ?? "the module",
-        `has blocked the run for ${seconds} s of real time; a loop that waits must call ` +
-          (running()?.startsWith("protocol") ? "await node.sleep(ms)" : "yield* client.sleep(ms)"),
-      );
+      const name = running() ?? "the module";
+      const wait = name.startsWith("protocol") ? "await node.sleep(ms)" : "yield* client.sleep(ms)";
+      const advice = name.startsWith("finally")
+        ? "make fewer calls, or give the checker a lower budget"
+        : `a loop that waits must call ${wait}`;
+      throw new ScenarioError(name, `has blocked the run for ${seconds} s of real time; ${advice}`);
     } finally {
       delete context.work;
     }
