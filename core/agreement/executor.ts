@@ -153,11 +153,7 @@ export class Executor {
         const { version, wanted, prefixes } = command;
         if (version !== this.#group.version)
           return failure("invalid", "the group has changed meanwhile; try again");
-        // A voter may have moved with its file.
-        const voters = this.#group.voters.map(
-          (old) => wanted.find(({ id }) => id === old.id) ?? old,
-        );
-        this.#changeGroup({ voters, wanted, prefixes });
+        this.#changeGroup({ wanted, prefixes });
         const left = this.#state.under("").find(({ key }) => !isAgreed(this.#group, key));
         return left === undefined
           ? null

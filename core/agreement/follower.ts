@@ -40,8 +40,11 @@ export class Follower {
   acknowledged({ round, stamp, received }: Ack): void {
     const { nowMs } = this.#context;
     this.heardAtMs = nowMs;
+    const order = this.stamp === null ? 1 : compareStamps(stamp, this.stamp);
+    // Its file may have been set back. That is forbidden, but the sooner it is refilled, the less harm is done.
+    const hasFallen = order < 0 && round > this.round;
     this.round = Math.max(this.round, round);
-    if (this.stamp === null || compareStamps(stamp, this.stamp) > 0) {
+    if (order > 0 || hasFallen) {
       if (stamp.term === this.#ledger.ballot.term) this.#keptUpAtMs = nowMs;
       this.stamp = stamp;
       this.#copy = null;

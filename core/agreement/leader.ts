@@ -229,11 +229,10 @@ export class Leader {
     const { voters, wanted } = this.#group;
     const others = [...voters, ...wanted].filter(({ id }) => id !== this.#ledger.ballot.id);
     this.#followers = new Map(
-      others.map((name) => {
-        const known = this.#followers.get(name.id);
-        const isKnown = known?.name.address === name.address;
-        return [name.id, isKnown ? known : new Follower(this.#context, this.#ledger, name)];
-      }),
+      others.map((name) => [
+        name.id,
+        this.#followers.get(name.id) ?? new Follower(this.#context, this.#ledger, name),
+      ]),
     );
   }
 

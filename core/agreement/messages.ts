@@ -61,7 +61,7 @@ export interface Ballot {
   readonly vote: string;
 }
 
-/** A voter's file, or a write to it. */
+/** A voter's file, or a write to it. It is valid at one address only. */
 export interface Stored {
   readonly ballot: Ballot;
   readonly stamp: Stamp;

@@ -91,16 +91,15 @@ test("AG08: a newcomer that does not answer gets no vote", () => {
   expect(addresses(cluster)).toBe("012");
 });
 
-test("AG08: a voter that is wanted at another address is sought there", () => {
+test("AG06: a follower whose file was set back is refilled, and does not count until then", () => {
   const cluster = new Cluster();
-  const { version, prefixes, voters } = cluster.group;
-  const wanted = voters.with(2, { id: cluster.node(2).status.id, address: "4" as Address });
-  cluster.ask({ op: "configure", version, wanted, prefixes });
-  const sought = new Set<string>();
-  cluster.observe = (effects) =>
-    effects.forEach((one) => one.type === "send" && sought.add(one.to));
-  cluster.pass(500);
-  expect([addresses(cluster), [...sought].sort().join("")]).toEqual(["014", "014"]);
+  const { id, term, stamp, group } = cluster.node(1).status;
+  const ballot = { id, group: 1000, term, vote: "" };
+  cluster.ask(set("k1"));
+  cluster.wipe(1, { ballot, stamp, changes: [{ table: "group", name: "", value: group }] });
+  cluster.cutOff.add(2);
+  expect(outcome(cluster.ask(set("k2"), 0, 1000))).toBe("ok");
+  expect(cluster.node(1).status.keys).toBe(2);
 });
 
 test("AG08: a removed voter does not route by a change of the group that was never committed", () => {

@@ -6,6 +6,7 @@ import type {
   AgreementEffect,
   AgreementEvent,
   AgreementMessage,
+  Stored,
 } from "../../../../core/agreement/messages.ts";
 import type { Entry, Group, Session, VoterName } from "../../../../core/agreement/state.ts";
 import { decodeAgreement, encodeAgreement } from "../../../../core/agreement/wire.ts";
@@ -58,14 +59,14 @@ export class Cluster {
     return this.#nodes[n] as Agreement;
   }
 
-  wipe(n: number): void {
+  wipe(n: number, stored: Stored | null = null): void {
     const [address, rng] = [String(n) as Address, createRng(String(++this.#lastId))];
     this.#nodes[n] = new Agreement({
       address,
       config: agreementConfig,
       rng,
       nowMs: this.nowMs,
-      stored: null,
+      stored,
     });
   }
 
