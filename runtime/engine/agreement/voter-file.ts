@@ -1,13 +1,24 @@
 /**
  * A voter's file: a head, a record that names its owner, and a record for each write. Integers are big-endian.
  *
- *     head    "PATINAVOTER", version (1 byte), synced length (6), CRC-32 of these (4)
+ *     head    "PATINAVOTER", version (1 byte)
  *     record  length of the body (4), CRC-32 of the body (4), body
  *
- * The head is updated after each sync. So a bad record beyond its length is a torn write, and one before it is damage.
+ * After each sync an empty file beside it, the *mark*, is renamed to end in the synced length. So a bad record beyond
+ * that length is a torn write, and one before it is damage. A name also survives when an old copy is written over the folder.
  */
-import { type FileHandle, open, readFile, rename, rm, utimes } from "node:fs/promises";
-import { dirname } from "node:path";
+import { randomInt } from "node:crypto";
+import {
+  type FileHandle,
+  open,
+  readdir,
+  readFile,
+  rename,
+  rm,
+  utimes,
+  writeFile,
+} from "node:fs/promises";
+import { basename, dirname } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { crc32 } from "node:zlib";
 import type { Stored } from "../../../core/agreement/messages.ts";
@@ -20,7 +31,7 @@ import { fileIdentity, isCopy } from "../store/file/file-identity.ts";
 
 const magic = "PATINAVOTER";
 const version = 1;
-const headBytes = 22;
+const head = Buffer.from(magic + String.fromCharCode(version));
 /** The file is rewritten when it has doubled, and grown by this much besides. */
 const slackBytes = 4 * 2 ** 20;
 
@@ -37,6 +48,8 @@ export class VoterFile {
   readonly #owner: Owner;
   readonly #rows = new Map<string, Change>();
   #file: FileHandle | null = null;
+  /** Random for each rewrite, so that the mark of an earlier file is not taken for this one's. */
+  #edition = 0;
   #length = 0;
   #maxLength = 0;
 
@@ -76,12 +89,24 @@ export class VoterFile {
     const bytes = record(await encode({ ...last, changes: writes.flatMap((one) => one.changes) }));
     await file.writeFile(bytes);
     await file.datasync();
+    const mark = this.#mark();
     this.#length += bytes.length;
-    await file.write(head(this.#length), 0, headBytes, 0);
+    await rename(mark, this.#mark());
   }
 
   async close(): Promise<void> {
     await this.#file?.close().catch(() => {});
+  }
+
+  #mark(edition = this.#edition, length = this.#length): string {
+    return `${this.#path}.at-${edition}-${length}`;
+  }
+
+  /** The edition and length of each. */
+  async #marks(): Promise<number[][]> {
+    const start = `${basename(this.#path)}.at-`;
+    const names = (await readdir(dirname(this.#path))).filter((name) => name.startsWith(start));
+    return names.map((name) => name.slice(start.length).split("-").map(Number));
   }
 
   #apply(change: Change): void {
@@ -92,12 +117,11 @@ export class VoterFile {
 
   /** @returns the content, or why it is void */
   async #read(bytes: Buffer): Promise<Stored | string> {
-    if (bytes.length < headBytes || crc32(bytes.subarray(0, 18)) !== bytes.readUInt32BE(18))
-      return "it is damaged";
-    if (bytes[magic.length] !== version) throw new Error("it was written by a newer release");
+    if (bytes.indexOf(magic) === 0 && (bytes[magic.length] ?? 0) > version)
+      throw new Error("it was written by a newer release");
     const slice = new TimeSlice();
     const bodies: Buffer[] = [];
-    let at = headBytes;
+    let at = head.length;
     while (at + 8 < bytes.length) {
       const length = bytes.readUInt32BE(at);
       const body = bytes.subarray(at + 8, at + 8 + length);
@@ -106,8 +130,17 @@ export class VoterFile {
       at += 8 + body.length;
       if (slice.isOver) await slice.next();
     }
-    if (at < bytes.readUIntBE(12, 6)) return "it is damaged";
-    const owner = JSON.parse(String(bodies.shift())) as Owner & { identity: string };
+    if (bytes.indexOf(head) !== 0 || bodies.length < 2) return "it is damaged";
+    const owner = JSON.parse(String(bodies.shift())) as Owner & {
+      identity: string;
+      edition: number;
+    };
+    if (
+      (await this.#marks()).some(
+        ([edition, length = 0]) => edition === owner.edition && at < length,
+      )
+    )
+      return "it is damaged, or was set back";
     if (owner.address !== this.#owner.address) return `it belongs to address ${owner.address}`;
     if (owner.clusterId !== this.#owner.clusterId)
       return "it belongs to another cluster, or predates a reseed";
@@ -130,13 +163,16 @@ export class VoterFile {
     await rm(fresh, { force: true });
     const file = (this.#file = await open(fresh, "wx", 0o600));
     const identity = await identityOf(fresh);
-    const owner = record(Buffer.from(JSON.stringify({ ...this.#owner, identity })));
+    const edition = (this.#edition = randomInt(2 ** 47));
+    const owner = record(Buffer.from(JSON.stringify({ ...this.#owner, identity, edition })));
     const state = record(await encode(stored));
-    this.#length = headBytes + owner.length + state.length;
+    this.#length = head.length + owner.length + state.length;
     this.#maxLength = 2 * this.#length + slackBytes;
-    for (const part of [head(this.#length), owner, state]) await file.writeFile(part);
+    for (const part of [head, owner, state]) await file.writeFile(part);
     await file.sync();
     await rename(fresh, this.#path);
+    for (const mark of await this.#marks()) await rm(this.#mark(...mark), { force: true });
+    await writeFile(this.#mark(), "");
     if (process.platform === "win32") return;
     const folder = await open(dirname(this.#path));
     await folder.sync().finally(() => folder.close());
@@ -148,14 +184,6 @@ async function identityOf(path: string): Promise<string> {
   await sleep(11);
   await utimes(path, new Date(), new Date());
   return fileIdentity(path);
-}
-
-function head(length: number): Buffer {
-  const bytes = Buffer.alloc(headBytes);
-  bytes.writeUInt8(version, bytes.write(magic));
-  bytes.writeUIntBE(length, 12, 6);
-  bytes.writeUInt32BE(crc32(bytes.subarray(0, 18)), 18);
-  return bytes;
 }
 
 function record(body: Uint8Array): Buffer {

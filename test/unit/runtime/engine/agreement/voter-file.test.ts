@@ -1,7 +1,14 @@
-import { mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
+import {
+  appendFileSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from "node:fs";
 import { type FileHandle, open as openFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
-import { crc32 } from "node:zlib";
 import { expect, onTestFinished, test, vi } from "vitest";
 import type { VoterStatus } from "../../../../../core/agreement/commands.ts";
 import { address } from "../../../../../core/base/ids.ts";
@@ -48,9 +55,8 @@ test("the last ballot, stamp and rows are read back, also after a whole state an
 test("version 1 of the file keeps its bytes", async () => {
   const { before, after } = await written();
   expect(after.toString("latin1", 0, 12)).toBe("PATINAVOTER\u0001");
-  expect(after.readUIntBE(12, 6)).toBe(after.length);
-  expect(after.toString("latin1", 30)).toMatch(
-    /^{"address":"127.0.0.1:1","clusterId":0,"identity":"\d+:\d+:\d+"}/,
+  expect(after.toString("latin1", 20)).toMatch(
+    /^{"address":"127.0.0.1:1","clusterId":0,"identity":"\d+:\d+:\d+","edition":\d+}/,
   );
   expect(after.toString("base64", before.length)).toMatchInlineSnapshot(
     `"AAAAW5aypQhTeyJiYWxsb3QiOnsiaWQiOiJtZSIsImdyb3VwIjoxLCJ0ZXJtIjozLCJ2b3RlIjoieW91In0sInN0YW1wIjp7InRlcm0iOjEsImluZGV4IjozfX0GAgJrMwED"`,
@@ -68,9 +74,9 @@ test("the file does not grow with the number of writes", async () => {
 test.each([0, 3, 8, 40, -1])("a write that is torn at byte %i is dropped", async (at) => {
   for (const isZeroed of [false, true]) {
     const { path, before, after } = await written();
-    const torn = after.subarray(before.length).subarray(0, at);
-    writeFileSync(path, Buffer.concat([before, torn], isZeroed ? after.length : undefined));
-    expect(await reopen(path)).toMatchObject({ stamp: { index: 2 }, changes: { length: 2 } });
+    const next = after.subarray(before.length);
+    appendFileSync(path, Buffer.concat([next.subarray(0, at)], isZeroed ? next.length : undefined));
+    expect(await reopen(path)).toMatchObject({ stamp: { index: 3 }, changes: { length: 3 } });
   }
 });
 
@@ -79,9 +85,18 @@ test("a changed byte anywhere, or a missing end, sets the file aside", async () 
   for (const [at, byte] of after.entries())
     for (const bytes of [after.with(at, byte ^ 1), after.subarray(0, at)]) {
       writeFileSync(path, bytes);
-      expect(await reopen(path)).toBe("it is damaged");
+      expect(await reopen(path)).toContain("it is damaged");
     }
-  expect(readdirSync(dirname(path)).every((name) => name.startsWith("voter.void-"))).toBe(true);
+  expect(readdirSync(dirname(path)).every((name) => /^voter\.(void|at)-/.test(name))).toBe(true);
+});
+
+test("an earlier copy of the folder that is written over it sets the file aside", async () => {
+  const { path, file } = await written();
+  const paths = readdirSync(dirname(path)).map((name) => join(dirname(path), name));
+  const copies = paths.map((one) => [one, readFileSync(one)] as const);
+  await file.write([write(4)]);
+  for (const [one, bytes] of copies) writeFileSync(one, bytes);
+  expect(await reopen(path)).toBe("it is damaged, or was set back");
 });
 
 test("a copy, another address and another cluster id set the file aside", async () => {
@@ -98,7 +113,6 @@ test("a copy, another address and another cluster id set the file aside", async 
 test("a file of a newer release is left as it is", async () => {
   const { path, after } = await written();
   after[11] = 2;
-  after.writeUInt32BE(crc32(after.subarray(0, 18)), 18);
   writeFileSync(path, after);
   await expect(reopen(path)).rejects.toThrow("newer release");
   expect(readFileSync(path)).toEqual(after);
