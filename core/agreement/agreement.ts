@@ -159,6 +159,10 @@ export class Agreement {
     if (!isForNode(command))
       return leader === null ? reply(notLeader) : leader.request(from, id, command);
     if (command.op === "enlist" && !this.#ledger.hasFile) this.#ledger.setBallot({});
+    if (command.op === "fence" && command.group > this.#ledger.ballot.group) {
+      this.#voter.follow();
+      this.#ledger.setBallot({ group: command.group, term: 0, vote: "" });
+    }
     this.#ledger.afterSync(() => reply({ is: "status", status: this.status }));
   }
 

@@ -74,12 +74,16 @@ export type LeaderCommand =
       readonly wanted: readonly VoterName[];
       readonly prefixes: readonly string[];
     }
+  /** Starts a recovery's lock delay anew with this length, if it is running. */
+  | { readonly op: "delay"; readonly delayMs: number }
   | { readonly op: "status" };
 
 /** For one node, whether or not a group has a leader. */
 export type NodeCommand =
   /** Both give the node's status. `enlist` first creates its file, so that its id can be named in a group. */
   | { readonly op: "inspect" | "enlist" }
+  /** The node will never again serve or found a group with a lower id. */
+  | { readonly op: "fence"; readonly group: number }
   /**
    * Starts a group at its first voter, with `keys`, or else with the keys that the node has from an earlier group.
    * No lock is granted for `delayMs`.
@@ -97,6 +101,10 @@ export interface VoterStatus {
   /** "" if the node has no file. */
   readonly id: string;
   readonly isLeader: boolean;
+  /** It serves no group with a lower id. */
+  readonly fence: number;
+  /** The whole length of a recovery's lock delay while that runs; otherwise 0. */
+  readonly delayMs: number;
   readonly term: number;
   readonly stamp: Stamp;
   readonly group: Group | null;
@@ -148,7 +156,7 @@ export const failure = (code: Failure["code"], why: string): Failure => ({
 });
 
 export const isForNode = (command: Command): command is NodeCommand =>
-  command.op === "inspect" || command.op === "enlist" || command.op === "found";
+  ["inspect", "enlist", "fence", "found"].includes(command.op);
 
 export const isBlocking = (command: Command): command is Read & { after: number } =>
   "after" in command && command.after !== undefined;

@@ -14,6 +14,7 @@ import { limits } from "./config.ts";
 import type { Context } from "./messages.ts";
 import { obstacle, perform } from "./operations.ts";
 import {
+  allKeys,
   type Change,
   changeBytes,
   type Entry,
@@ -162,6 +163,10 @@ export class Executor {
               `the prefix still has keys, such as "${left.key}"; delete them first`,
             );
       }
+      case "delay":
+        if (this.#state.tables.delay.has(allKeys))
+          this.#write({ table: "delay", name: allKeys, value: command.delayMs || null });
+        return null;
       case "status":
         return null;
       default:

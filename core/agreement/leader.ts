@@ -17,6 +17,7 @@ import { type Ack, Follower } from "./follower.ts";
 import type { Ledger } from "./ledger.ts";
 import type { Context } from "./messages.ts";
 import {
+  allKeys,
   type Change,
   compareStamps,
   type Group,
@@ -46,6 +47,8 @@ export function statusOf(
   return {
     id: hasFile ? ballot.id : "",
     isLeader: leader !== null,
+    fence: ballot.group,
+    delayMs: state.tables.delay.get(allKeys) ?? 0,
     term: ballot.term,
     stamp: lastStamp,
     group: state.group,

@@ -181,7 +181,7 @@ export class Voter {
   #append(all: readonly Step[]): boolean {
     const ledger = this.#ledger;
     const at = all.findIndex(({ base }) => compareStamps(base, ledger.stamp) === 0);
-    if (at < 0) return false;
+    if (at < 0 || ledger.group === null) return false;
     const steps = all.slice(at);
     if (steps.some(({ stamp }, i) => compareStamps(stamp, (steps[i - 1] ?? ledger).stamp) <= 0))
       return false;

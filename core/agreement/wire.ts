@@ -187,11 +187,15 @@ const command = union<Command, "op">("op", {
   inspect: {},
   enlist: {},
   found: { group, delayMs: whole, keys: optional(list(entry)) },
+  fence: { group: whole },
+  delay: { delayMs: whole },
 });
 
 const status = record<VoterStatus>({
   id,
   isLeader: flag,
+  fence: whole,
+  delayMs: whole,
   term: whole,
   stamp,
   group: or(group, null),

@@ -21,11 +21,10 @@ export async function checkAgreement({ config, files }: LoadedConfig): Promise<F
     const status = await client.agreement();
     const unwell = (status.group?.voters ?? [])
       .filter(({ state }) => state !== "leader" && state !== "follower")
-      .map(({ name, state }) => `${name} is ${state}`);
+      .map(({ name, state }) => `${name} is ${state}`)
+      .concat(status.notes);
     const verdict = !status.group?.state ? "problem" : unwell.length > 0 ? "warning" : "ok";
-    return [
-      finding("agreement", verdict, [healthOf(status), ...unwell, ...status.notes].join("; ")),
-    ];
+    return [finding("agreement", verdict, [healthOf(status), ...unwell].join("; "))];
   } catch (error) {
     // The check of the catalogue reports a table that cannot be read.
     if (client === undefined) return [];

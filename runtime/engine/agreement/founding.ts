@@ -1,20 +1,20 @@
 /** Starts a group: the first one, or one that supersedes a group whose majority is lost. */
+import { randomInt } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
-import { limits } from "../../../core/agreement/config.ts";
 import { groupKey, parseGroup } from "../../../core/agreement/mirror.ts";
+import { blankEntry } from "../../../core/agreement/operations.ts";
 import {
   compareStamps,
   type Entry,
-  entryBytes,
   type Group,
   isAgreed,
   isMajority,
   isNewerGroup,
-  sum,
 } from "../../../core/agreement/state.ts";
+import type { Address } from "../../../core/base/ids.ts";
 import { indexesPerMs } from "../catalog/catalog.ts";
 import type { AgreementOrder } from "../service/agreement-service.ts";
-import { type Fleet, refusal, until } from "./fleet.ts";
+import { type Fleet, isSameSet, refusal, until } from "./fleet.ts";
 
 /** Together with the clock, this covers the rounds that only the lost voters knew, at up to 10,000 a second. */
 const lostIndexes = 1e10;
@@ -81,14 +81,26 @@ export async function recover(
 ): Promise<string[]> {
   const named = await fleet.enlist(order.voters);
   const addresses = [...named, ...known.voters, ...known.wanted].map(({ address }) => address);
-  const [leader, found] = await Promise.all([fleet.leader(), fleet.inspect(addresses)]);
+  // An interrupted recovery may have named any member.
+  const members = fleet.node
+    .members()
+    .filter(({ state }) => state === "alive" || state === "suspect");
+  const [leader, found] = await Promise.all([
+    fleet.leader(),
+    fleet.inspect([...addresses, ...members.map(({ addr }) => addr)]),
+  ]);
+  if (leader !== null && leader.delayMs > 0 && isSameSet(leader.group?.wanted ?? [], named)) {
+    if (order.delay_ms !== undefined) await fleet.ask({ op: "delay", delayMs: order.delay_ms });
+    return [];
+  }
   let old = known;
   for (const { group } of found.values())
     if (group !== null && isNewerGroup(group, old)) old = group;
   const survivors = [...found]
     .filter(([, { group }]) => group?.id === old.id)
     .toSorted(([, a], [, b]) => compareStamps(b.stamp, a.stamp));
-  if (leader !== null || isMajority(old.voters, (id) => survivors.some(([, one]) => one.id === id)))
+  const serves = (id: string) => survivors.some(([, one]) => one.id === id && one.fence === old.id);
+  if (leader !== null || isMajority(old.voters, serves))
     throw refusal("the group still has a majority of its voters", "use patina agreement replace");
   // One that missed the group's last change is behind the mirror, which has that change.
   const source = survivors.find(([, { stamp }]) => stamp.index >= old.version)?.[0];
@@ -100,33 +112,31 @@ export async function recover(
       `${fleet.nameOf(source)} has the newest keys`,
       "name it as a voter; it can be replaced afterwards",
     );
-  const id = firstIndex(
-    Math.max(old.version, ...[...found.values()].map(({ stamp }) => stamp.index)) + lostIndexes,
-  );
+  const indexes = [...found.values()].flatMap(({ stamp, fence }) => [stamp.index, fence]);
+  // Two recoveries at once must not take the same id.
+  const id = firstIndex(Math.max(old.version, ...indexes) + lostIndexes) + randomInt(1e9);
   const group = { ...old, id, version: id, voters, wanted: voters };
   const delayMs = order.delay_ms ?? 2 * Math.max(old.longestTtlMs, minuteMs) + minuteMs;
   const keys = source === undefined ? { keys: mirroredKeys(fleet, group) } : {};
+  for (const [address, status] of found)
+    if (
+      status.id !== "" &&
+      (await fleet.ask({ op: "fence", group: id - 1 }, address as Address)).fence >= id
+    )
+      throw refusal("another recovery is running", "see patina agreement status");
   await fleet.ask({ op: "found", group, delayMs, ...keys }, voters[0]?.address);
   await serving(fleet, group);
   return [
     `took the keys from ${source === undefined ? "catalog_keys" : fleet.nameOf(source)}; the last writes may be lost`,
-    `all sessions have ended, and no lock is granted for ${delayMs / 1000} s`,
+    "all sessions have ended",
   ];
 }
 
 function mirroredKeys({ catalog }: Fleet, group: Group): Entry[] {
-  const unlocked = {
-    createIndex: group.id,
-    modifyIndex: group.id,
-    lockIndex: 0,
-    session: "",
-    token: 0,
-  };
-  const entries: Entry[] = [];
-  for (const { key, value, flags } of catalog.state.keys.values())
-    if (isAgreed(group, key)) entries.push({ key, value, flags: String(flags), ...unlocked });
-  if (sum(entries, entryBytes) <= limits.stateBytes) return entries;
-  throw refusal(`the agreed keys in catalog_keys exceed ${limits.stateBytes} bytes`);
+  const rows = [...catalog.state.keys.values()].filter(({ key }) => isAgreed(group, key));
+  return rows.map(({ key, value, flags }) =>
+    Object.assign(blankEntry(key, group.id), { value, flags: String(flags) }),
+  );
 }
 
 async function serving(fleet: Fleet, group: Group): Promise<void> {

@@ -1,5 +1,6 @@
 /** Carries out `patina agreement` at any node. Each order may be repeated after an interruption. */
 import { isDeepStrictEqual } from "node:util";
+import { limits } from "../../../core/agreement/config.ts";
 import {
   type Group,
   hasVoter,
@@ -11,7 +12,7 @@ import type { AgreementStatus } from "../../client/wire/node-status.ts";
 import type { Catalog } from "../catalog/catalog.ts";
 import type { AgreementOrder } from "../service/agreement-service.ts";
 import { catalogOff } from "../service/catalog-service.ts";
-import { Fleet, type FleetNode, refusal, until } from "./fleet.ts";
+import { Fleet, type FleetNode, isSameSet, refusal, until } from "./fleet.ts";
 import { init, recover } from "./founding.ts";
 
 /** @param order null only asks for the status @throws ServiceError */
@@ -44,6 +45,8 @@ async function change(
 ): Promise<void> {
   let group = (await fleet.ask({ op: "status" })).group as Group;
   let { wanted, prefixes } = group;
+  if (order.order === "voters" && order.voters.length === 1 && group.voters.length > 1)
+    throw refusal("one voter would survive no failure", "name all three or five voters");
   if (order.order === "voters") wanted = await fleet.enlist(order.voters);
   else if (order.order === "replace") {
     const [fresh] = (await fleet.enlist([order.new])) as [VoterName];
@@ -75,10 +78,7 @@ async function change(
   if (changesVoters)
     await until("the voters to change", async () => {
       group = (await fleet.leader())?.group ?? group;
-      return (
-        group.voters.length === wanted.length &&
-        wanted.every(({ id }) => hasVoter(group.voters, id))
-      );
+      return isSameSet(group.voters, wanted);
     });
   await fleet.spread(group);
 }
@@ -116,6 +116,12 @@ async function statusOf(fleet: Fleet, notes: string[]): Promise<AgreementStatus>
       notes.push(
         `${name} has no usable voter's file: see its log, then run patina agreement replace ${name} ${name}`,
       );
+  if (leader !== null && leader.delayMs > 0)
+    notes.push(
+      `no lock is granted for up to ${leader.delayMs / 1000} s; if all former holders have stopped, repeat recover with --lock-delay 0`,
+    );
+  if (leader !== null && leader.bytes > 0.9 * limits.stateBytes)
+    notes.push(`keys and sessions are near their limit of ${limits.stateBytes} bytes: delete some`);
   const { id, prefixes } = group;
   const state = leader && {
     spare_voters: spareVoters(group, leader.healthy),

@@ -22,6 +22,7 @@ test("of two inits one wins; a lock stays held while prefixes and voters change 
   for (const [wrong, why] of [
     [{ prefixes: ["plain/"] }, "has keys"],
     [{ prefixes: ["/locks"] }, "leading"],
+    [{ prefixes: ["a/,b/"] }, "comma"],
     [{ voters: ["n0", "n1"] }, "three or five"],
     [{ voters: ["n0", "n1", "n1"] }, "different"],
     [{ voters: ["n0", "n1", "n9"] }, "no such running member: n9"],
@@ -35,6 +36,7 @@ test("of two inits one wins; a lock stays held while prefixes and voters change 
   expect(await acquire(4, "locks/a")).toBe(true);
   const five = await order({ order: "voters", voters: ["n0", "n1", "n2", "n3", "n4"] });
   expect(five.group?.voters).toHaveLength(5);
+  await expect(order({ order: "voters", voters: ["n0"] })).rejects.toThrow("no failure");
   await order({ ...init, order: "voters" });
 
   await expect(order({ order: "add_prefix", prefix: "plain/" })).rejects.toThrow("has keys");
@@ -113,10 +115,14 @@ test("without a majority only agreed keys stop, and recover takes them from the 
     ...recover.voters,
     "--old-voters-are-gone",
   );
-  expect(stdout).toMatch(/keys from n2.*no lock is granted for 180 s/s);
+  expect(stdout).toMatch(/keys from n2.*no lock is granted for up to 180 s/s);
   expect((await get(1, "locks/a")).index).toBeGreaterThan(before.index + 1e9);
   expect([await acquire(1, "locks/a"), await acquire(1, "locks/new")]).toEqual([false, false]);
   expect(await put(1, "locks/b?cas=0", "1")).toBe("true");
+  expect((await run(1, "doctor")).stdout).toMatch(/warning +agreement .*no lock is granted/);
+  expect((await run(1, "lock", "--wait", "0", "new", "true")).stderr).toContain("after a recovery");
+  await order({ ...recover, delay_ms: 0 });
+  expect(await acquire(1, "locks/new")).toBe(true);
 });
 
 test(

@@ -81,17 +81,21 @@ function* configure(user: User, nodes: readonly number[]): Steps {
     yield* ask(user, anyNode(user), { op: "configure", version, wanted, prefixes });
 }
 
-/** An operator vouches that the old majority is gone. This one destroys every voter's file but the founder's. */
+/** An operator vouches that the nodes which cannot be fenced are gone. This one destroys their files. */
 function* recover(user: User): Steps {
   const { state } = user;
   const nodes = drawNodes(user);
   const founder = nodes[0] as number;
-  const others = () => user.nodes.filter(({ n }) => n !== founder && state.hasGroup(n));
   yield* user.sleep(10);
-  for (const { n } of others()) yield* loseDisk(user, n);
-  const voters = others().length > 0 ? null : yield* enlist(user, nodes);
+  const id = groupSpan * (user.history.length + 1);
+  for (const { n } of user.nodes) {
+    if (state.ids[n] === undefined) continue;
+    if ((yield* ask(user, n, { op: "fence", group: id - 1 })) !== null) continue;
+    yield* loseDisk(user, n);
+    if (state.ids[n] !== undefined) return;
+  }
+  const voters = yield* enlist(user, nodes);
   if (voters === null) return;
-  const id = groupSpan * user.history.length;
   const group = { id, version: id, voters, wanted: voters, prefixes, longestTtlMs: 0 };
   const delayMs =
     state.group === undefined ? 0 : 2 * ttlMs + Number(user.params.holdsByRead) * lockDelayMs;

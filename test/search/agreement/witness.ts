@@ -110,10 +110,6 @@ export class Witness {
     );
   }
 
-  hasGroup(n: number): boolean {
-    return (this.#disks.get(this.ids[n] ?? "")?.ballot.group ?? 0) > 0;
-  }
-
   /** Whoever writes a stamp first is its leader, and `before` is the stamp that it built on. */
   wrote(
     group: Group,

@@ -16,6 +16,13 @@ export const agreementMutants: readonly Mutant[] = [
     ...within("voter"),
   },
   {
+    name: "agreement-fence-ignored",
+    find: 'this.#ledger.setBallot({ group: command.group, term: 0, vote: "" });',
+    replace: "",
+    fault: "an old group goes on beside its recovery",
+    ...within("agreement"),
+  },
+  {
     name: "agreement-vote-for-lower-stamp",
     find: "if (compareStamps(message.stamp, ledger.stamp) < 0) return;",
     replace: "",

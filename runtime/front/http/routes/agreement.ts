@@ -13,8 +13,8 @@ const prefix = v.pipe(
   v.string(),
   v.maxBytes(limits.keyBytes),
   v.check(
-    (text) => !/^$|^\/|\/\/|[\p{Cc}\p{Cs}]/u.test(text),
-    "a prefix such as locks/, without a leading or doubled slash",
+    (text) => !/^$|^\/|\/\/|[,\p{Cc}\p{Cs}]/u.test(text),
+    "one prefix such as locks/, without a comma or a leading or doubled slash",
   ),
 );
 const prefixes = v.pipe(v.array(prefix), v.minLength(1), v.maxLength(limits.prefixes));

@@ -121,7 +121,15 @@ async function hold(
       if (taken !== undefined) return { state: "held", token: taken.token };
       const reason = result?.is === "conflict" && result.failed[0]?.reason;
       if (reason === "noSession") return { state: "lost" };
-      if (reason === "delayed") await sleep(Math.min(delayRetryMs, 1000 * wait));
+      if (reason === "delayed") {
+        const group = await ask({ op: "status" });
+        if (group?.is === "status" && group.status.delayMs > 0)
+          throw new HttpError(
+            "unavailable",
+            "no lock is granted so soon after a recovery: see patina agreement status",
+          );
+        await sleep(Math.min(delayRetryMs, 1000 * wait));
+      }
       after = 0;
     }
     read = wait === 0 ? null : await ask({ op: "get", key, after }, until);

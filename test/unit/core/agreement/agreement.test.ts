@@ -220,3 +220,26 @@ test("AG15: a sole voter that hears of a newer group while it syncs its vote doe
   cluster.pass(0);
   expect(cluster.leader).toBe(-1);
 });
+
+test("AG15: the group of an interrupted recovery does not come alive beside the next (seeds 3602 and 3953)", () => {
+  const cluster = new Cluster(1);
+  cluster.cutOff.add(1);
+  cluster.found(2000, [1, 2]);
+  for (const n of [0, 1, 2]) cluster.ask({ op: "fence", group: 2999 }, n);
+  cluster.cutOff.clear();
+  cluster.pass(20_000);
+  expect(cluster.leader).toBe(-1);
+  expect(outcome(cluster.found(2500, [2]))).toBe("invalid");
+  expect(outcome(cluster.found(3000, [0]))).toBe("ok");
+  expect(outcome(cluster.ask(set("k"), 2, 500))).toBe("ok");
+});
+
+test("AG15: a recovery's lock delay can be changed only while it runs", () => {
+  const cluster = new Cluster(1);
+  cluster.found(2000, [0], { delayMs: 600_000 });
+  cluster.ask(create("s"));
+  expect(cluster.ask({ op: "delay", delayMs: 1000 })).toMatchObject({ status: { delayMs: 1000 } });
+  expect(outcome(cluster.ask(lock("k", "s"), 0, 1100))).toBe("delayed");
+  expect(cluster.ask({ op: "delay", delayMs: 1000 })).toMatchObject({ status: { delayMs: 0 } });
+  expect(outcome(cluster.ask(lock("k", "s")))).toBe("ok");
+});

@@ -66,10 +66,14 @@ function samples(n = 0, key = "k", value: Uint8Array = Uint8Array.of(255)) {
     { op: "inspect" },
     { op: "enlist" },
     { op: "found", group, delayMs: n, keys: [entry] },
+    { op: "fence", group: n },
+    { op: "delay", delayMs: n },
   ];
   const status = {
     id: "v",
     isLeader: true,
+    fence: n + 2,
+    delayMs: n + 1,
     term: n,
     stamp,
     group,
