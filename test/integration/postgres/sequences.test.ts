@@ -36,6 +36,8 @@ test("a serial column counts as in PostgreSQL", () =>
     SELECT setval('posts_id_seq', 30); SELECT lastval() => 30
     SELECT nextval('posts_id_seq'), id FROM (SELECT id FROM posts ORDER BY -id LIMIT 2) AS p => 31,91 32,90
     WITH p AS (SELECT id FROM posts ORDER BY -id) SELECT nextval('posts_id_seq'), id FROM p LIMIT 1 => 33,91
+    SELECT raiseval('posts_id_seq', max(id)) FROM posts => 91
+    SELECT raiseval('posts_id_seq', 5); SELECT nextval('posts_id_seq') => 92
     DISCARD SEQUENCES; SELECT currval('posts_id_seq') => 55000`));
 
 test("an identity column refuses given values, and ends at its type's maximum", () =>

@@ -86,6 +86,8 @@ describe("the same answer as PostgreSQL", () => {
     SELECT id, ntile(3) OVER (ORDER BY id), t::time FROM a
     SELECT to_char(t, 'YYYY-MM-DD"T"HH24:MI:SS.US MS, HH12 am PM'), to_char(d, 'Day FMDay DY, FMDD Mon month FMMONTH yy Q D ID DDD IYYY-IW'), to_char(t, '') FROM a
     SELECT * FROM generate_series('2024-01-31'::date, '2024-04-30', '1 month') WITH ORDINALITY
+    SELECT sum(v), avg(v), avg(v) FILTER (WHERE false), reverse('aé😀') FROM unnest('{1 month,-3 days 1 us,NULL,100 hours}'::interval[]) v
+    SELECT avg(g * interval '1 day') OVER (ORDER BY g ROWS BETWEEN 1 PRECEDING AND CURRENT ROW) FROM generate_series(1, 4) g ORDER BY 1
     SELECT g FROM generate_series($1::timestamp, $2, interval '-12 hours') g <- ["2024-03-01 00:00:00.5", "2024-02-28"]
     SELECT x, y, x @> y, x <@ y, x || y FROM unnest($1::jsonb[]) x, unnest($1::jsonb[]) y <- ["{1,1.0,null,\"null\",[],\"{}\",\"[1,[2,3]]\",[[2]],[2],\"{\\\"a\\\":[1,2],\\\"b\\\":1}\",\"{\\\"a\\\":[2]}\",\"{\\\"a\\\":2}\"}"]
     SELECT id, j ? 'n', j ?| ARRAY['s', NULL], j ?& $1, j ? NULL, j @> '{"n":5}', '["a"]'::jsonb ? 'a', '"a"'::jsonb ? 'a' FROM a <- ["{n,s}"]

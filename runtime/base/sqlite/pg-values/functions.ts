@@ -164,6 +164,7 @@ const strict = {
   pg_split_part: (s, separator, n) => splitPart(text(s), text(separator), int(n)),
   pg_lpad: (s, length, fill) => pad(text(s), int(length), text(fill), "left"),
   pg_rpad: (s, length, fill) => pad(text(s), int(length), text(fill), "right"),
+  pg_reverse: (s) => Array.from(text(s)).reverse().join(""),
   pg_repeat: (s, count) => repeat(text(s), int(count)),
   pg_arrays: (operator, a, b) => combineArrays(text(operator), a, b),
   pg_flat: flat,
@@ -269,6 +270,22 @@ export function addPgFunctions(db: Connection): void {
   );
   const result = reporting((sum: Sum) => sum.result());
   db.aggregate("pg_sum", { ...options, start: () => new Sum(), step, inverse, result } as never);
+  for (const name of ["sum", "avg"])
+    db.aggregate(`pg_interval_${name}`, { ...options, ...ofIntervals(name) } as never);
+}
+
+function ofIntervals(name: string) {
+  const none = { sum: { months: 0, days: 0, micros: 0n }, count: 0 };
+  const by = (operator: string, rows: number) =>
+    reporting(({ sum, count }: typeof none, value: Stored | null = null) =>
+      value === null
+        ? { sum, count }
+        : { sum: intervalArithmetic(operator, sum, value), count: count + rows },
+    );
+  const result = reporting(({ sum, count }: typeof none) =>
+    count === 0 ? null : intervalText(name === "sum" ? sum : intervalArithmetic("/", sum, count)),
+  );
+  return { start: () => none, step: by("+", 1), inverse: by("-", -1), result };
 }
 
 function reporting<Args extends unknown[]>(run: (...args: Args) => unknown): typeof run {

@@ -75,7 +75,7 @@ function ofFloats(apply: Apply, name: string, { sql, type }: Expr): Expr {
 const sumOrAverage: Aggregate = (context, apply, [given], name) => {
   const value = given as Expr;
   const { type } = value;
-  if (type === "interval") throw unsupported(`${name}() of this type`);
+  if (type === "interval") return { sql: apply(`pg_interval_${name}`, value.sql), type };
   if (!numbers.includes(type)) return null;
   if (type.startsWith("float")) return ofFloats(apply, name, value);
   const { sql } = context.exact(value);

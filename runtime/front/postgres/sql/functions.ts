@@ -164,6 +164,7 @@ const table: Readonly<Record<string, readonly Overload[]>> = {
   // SQLite returns the text if the pattern is empty, even when the replacement is NULL.
   replace: [overload("text text text: text", "iif($3 IS NULL, NULL, replace($1, $2, $3))")],
   split_part: [overload("text text int4: text", ["pg_split_part"])],
+  reverse: [overload("text: text", ["pg_reverse"])],
   repeat: [overload("text int4: text", "pg_repeat($1, $2)")],
   host: [overload("inet: text", ["pg_host"])],
   hashtext: [overload("text: int4", ["pg_hashtext"])],

@@ -13,7 +13,7 @@ import type { Scope } from "./scope.ts";
 import { as, builtInName, unsupported } from "./tree.ts";
 import type { Execution, Expr } from "./typed.ts";
 
-export const sequenceFunctions = /^(?:(?:next|curr|last|set)val|pg_get_serial_sequence)$/;
+export const sequenceFunctions = /^(?:(?:next|curr|last|set|raise)val|pg_get_serial_sequence)$/;
 
 type Text = (execution: Execution) => string | null;
 

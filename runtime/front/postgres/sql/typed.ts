@@ -133,7 +133,8 @@ export function amongSpellings({ spelled, type }: Expr, query: string, isNegated
 }
 
 /** Whether it may give another value each time it is evaluated. */
-export const isVolatile = (sql: string): boolean => /\((random(blob)?|nextval|setval)\(/.test(sql);
+export const isVolatile = (sql: string): boolean =>
+  /\((random(blob)?|(next|set|raise)val)\(/.test(sql);
 
 export const list = (values: readonly Expr[]): string => values.map(({ sql }) => sql).join(", ");
 
