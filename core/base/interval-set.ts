@@ -210,6 +210,7 @@ export class IntervalSet {
 
   /** The ranges of `from`..`to` that are in the set: ascending, disjoint. */
   within(from: number, to: number): Interval[] {
+    if (to < from) return [];
     const parts: Interval[] = [];
     const ends = this.#ends;
     let i = from >= this.#from ? ends.length : 2 * this.#firstEndingAtOrAfter(from);
@@ -218,7 +219,7 @@ export class IntervalSet {
       if (low > to) break;
       parts.push([Math.max(low, from), Math.min(ends[i + 1] as number, to)]);
     }
-    if (from <= this.#to && to >= this.#from && from <= to && !this.isEmpty) {
+    if (from <= this.#to && to >= this.#from && !this.isEmpty) {
       parts.push([Math.max(this.#from, from), Math.min(this.#to, to)]);
     }
     return parts;

@@ -34,6 +34,8 @@ interface Definition {
 }
 
 export const sequenceMark = "/* patina: sequence */";
+/** The table in which an export has the last value of each sequence. */
+export const exportedPositions = "patina_sequence";
 const usual = { start: 1, increment: 1, minvalue: 1, maxvalue: Number.MAX_SAFE_INTEGER };
 const maxima: readonly (readonly [RegExp, number])[] = [
   [/^(?:smallserial|serial2|(?:smallint|int2)(?: always)? identity)$/, 2 ** 15 - 1],

@@ -5,7 +5,7 @@ import { type Rng, shuffle } from "../base/rng.ts";
 import type { RangeMessage } from "../wire/range-messages.ts";
 import { Claimant } from "./claimant.ts";
 import { answerMs, type Envelope, type MemberView, Peers } from "./peers.ts";
-import type { Need, Ranges } from "./ranges.ts";
+import { type Need, type Ranges, small } from "./ranges.ts";
 import { Voter } from "./voter.ts";
 
 export interface AllocatorInput {
@@ -93,12 +93,13 @@ export class Allocator {
     return { sends: this.peers.outbox.splice(0), delayMs };
   }
 
-  /** The windows whose reserve is too small. Of those with one maximum, the widest and the narrowest stand for all. */
+  /** The windows whose reserve is too small. Of those with one maximum and reach, the widest and the narrowest stand for all. */
   low(windows: readonly Interval[]): Want[] {
     return windows
       .toSorted((a, b) => a[1] - b[1] || a[0] - b[0])
-      .filter(([, max], i, all) => all[i - 1]?.[1] !== max || all[i + 1]?.[1] !== max)
-      .map(([from, max]) => {
+      .map(([from, max]) => ({ from, max, end: `${max} ${this.peers.ranges.reach(from, max)}` }))
+      .filter(({ end }, i, all) => all[i - 1]?.end !== end || all[i + 1]?.end !== end)
+      .map(({ from, max }) => {
         const count = this.#reserve(from, max);
         return { from, max, count, goal: count };
       })
@@ -107,7 +108,7 @@ export class Allocator {
 
   #reserve(from: number, max: number): number {
     const share = (max - from + 1) / (this.peers.ranges.roster.size + 1);
-    return Math.min(reserve, Math.ceil(share / 4));
+    return Math.min(max <= small.max ? small.reserve : reserve, Math.ceil(share / 4));
   }
 
   #isMet({ from, max, goal }: Want): boolean {

@@ -22,6 +22,10 @@ export interface Need {
 const claimed = { least: 2 ** 20, perVoter: 2 ** 17 };
 /** How many numbers become used at a time. Each step costs a write, and cannot be lent any more. */
 const steps = { least: 1024, most: 16_384 };
+/** The numbers of a SMALLSERIAL are few, and are lost with their owner. So they are handed out in small amounts. */
+export const small = { max: 32_767, claimedAlone: 256, lent: 2048, reserve: 1024 };
+/** The most unclaimed numbers that a sequence skips. With none, a new table would often need a claim for its first key. */
+const maxGap = 32_768;
 
 export class Ranges {
   readonly author: ActorId;
@@ -57,9 +61,27 @@ export class Ranges {
     };
   }
 
-  /** Ascending. */
+  /** The last claimed number that a sequence at `from` can reach, or `from - 1`. Those beyond are for other sequences. */
+  reach(from: number, max: number): number {
+    let last = from - 1;
+    for (const [low, high] of this.granted.within(from, max)) {
+      if (low - last - 1 > maxGap) break;
+      last = high;
+    }
+    return last;
+  }
+
+  /** The owned numbers within reach, ascending. */
   owned(from: number, max: number): Interval[] {
-    return IntervalSet.of([this.used, this.spare].flatMap((set) => set.within(from, max))).ranges();
+    const to = this.reach(from, max);
+    return IntervalSet.of([this.used, this.spare].flatMap((set) => set.within(from, to))).ranges();
+  }
+
+  /** The highest number that any node may have given, for a sequence that stands at `from` on this one. */
+  lastGiven(from: number, max: number): number {
+    const others = IntervalSet.of(this.granted.within(from, this.reach(from, max)));
+    for (const set of [this.used, this.spare]) others.removeAll(set);
+    return others.max ?? Math.min(from - 1, max);
   }
 
   countOwned(from: number, max: number): number {
@@ -89,16 +111,22 @@ export class Ranges {
   free({ from, max, count }: Need, voters: number): Interval | null {
     const [gap] = this.granted.gaps(from, max);
     if (gap === undefined) return null;
-    const size = Math.max(claimed.least, voters * claimed.perVoter, 2 * count);
+    const usual = Math.max(claimed.least, voters * claimed.perVoter);
+    const size = Math.max(
+      voters === 1 && gap[0] <= small.max ? small.claimedAlone : usual,
+      2 * count,
+    );
     return [gap[0], Math.min(gap[1], gap[0] + (size - 1))];
   }
 
-  /** Gives up the upper half of the first spare range that is large enough. */
+  /** Gives up the upper half of the first spare range that is large enough; of small numbers, a part near its start. */
   lend({ from, max, count }: Need): Interval | null {
-    for (const [low, high] of this.spare.within(from, max)) {
+    for (const [low, high] of this.spare.within(from, this.reach(from, max))) {
       const half = Math.floor((high - low + 1) / 2);
       if (half < count) continue;
-      const lent: Interval = [high - half + 1, high];
+      const size = max <= small.max ? Math.min(half, Math.max(count, small.lent)) : half;
+      const last = size < half ? low + 2 * size - 1 : high;
+      const lent: Interval = [last - size + 1, last];
       this.spare.remove(...lent);
       this.isUnsaved = true;
       return lent;

@@ -50,6 +50,7 @@ export function statusReport(net: NetStatus, main: MainStatus): NodeStatus {
   return {
     ...known,
     schemaTrouble: store?.schemaTrouble ?? [],
+    sequences: store?.reserve?.sequences ?? [],
     canaries: store?.canaries ?? [],
     members: net.members,
     lag: net.lag,

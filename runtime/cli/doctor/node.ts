@@ -1,5 +1,6 @@
 /** The checks of `patina doctor` that ask the running node. */
 import { Connection, PatinaError } from "../../client/connection.ts";
+import type { Status } from "../../client/wire/node-status.ts";
 import type { NodeConfig } from "../../engine/config/node-config.ts";
 import { runningPid } from "../../node/pid-file.ts";
 import { clockOff } from "../../engine/replication/thread/monitoring/clock-reports.ts";
@@ -14,7 +15,7 @@ const waitMs = 3000;
 /** The last entry is the wording of release 0.2.0, which the node may still be running. */
 const transient = [...Object.values(transientStates), "the node catches up"];
 
-interface Health {
+interface Health extends Pick<Status, "sequences"> {
   readonly ready?: boolean;
   readonly why?: string;
   readonly clock_off_seconds?: number;
@@ -68,18 +69,19 @@ export async function checkLoad(config: NodeConfig): Promise<Finding[]> {
 
 /** Returns no findings if no node is running, or its schema has no sequence. */
 export async function checkSequences(config: NodeConfig): Promise<Finding[]> {
-  const { counters = {} } = await askNode(config, "/v1/status");
+  const { counters = {}, sequences = [] } = await askNode(config, "/v1/status");
   const {
     sequence_reserve: left,
     sequence_reserve_low: low,
     sequence_voters_away: away,
   } = counters;
   if (left === undefined) return [];
-  const what = `numbers left on this node: ${left}`;
-  if (low === 0 && away === 0) return [finding("sequences", "ok", what)];
+  const name = sequences.find((one) => one.left === left)?.name;
+  const what = `numbers left on this node: ${left}, for ${name}`;
+  if (left > 0 && low === 0 && away === 0) return [finding("sequences", "ok", what)];
   const why =
     away === 0
-      ? "the node has not joined its cluster, or a sequence is near its maximum"
+      ? "the node has not joined its cluster, or the sequence needs a wider type"
       : `new ones may wait for members that are away: ${away}; start them, or run patina members forget`;
   return [finding("sequences", left === 0 ? "problem" : "warning", `${what}; ${why}`)];
 }

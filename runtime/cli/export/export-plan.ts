@@ -1,5 +1,6 @@
 /** Decides what an export contains: its tables, and the statements that come before and after their rows. */
 import { foldCase } from "../../../core/schema/parse-schema.ts";
+import { type Sequence, sequencesOf } from "../../../core/schema/sequences.ts";
 import { SchemaError, tokenize } from "../../../core/sql/sql-tokens.ts";
 import type { PatinaClient } from "../../client/client.ts";
 import { schemaCopy } from "../../base/sqlite/schema-copy.ts";
@@ -22,7 +23,9 @@ export interface ExportedTable {
 export interface ExportPlan {
   readonly before: readonly string[];
   readonly tables: readonly ExportedTable[];
-  readonly after: readonly string[];
+  /** The positions of `sequences` are added once the rows have been read. */
+  readonly after: string[];
+  readonly sequences?: readonly Sequence[];
 }
 
 /** The result becomes a table whose columns have no type, so that every value keeps its own. */
@@ -85,9 +88,15 @@ export async function planOfSchema(
         before.push(isResult ? untypedTable(table) : sql);
       } else (kind === "virtual" || kind === "view" ? before : after).push(sql);
     }
-    if (!isWhole) return { before, tables, after };
+    const sequences = [...sequencesOf(objects).values()];
+    if (!isWhole) return { before, tables, after, sequences };
     const fill = fillVirtualTables(objects);
-    return { before: [...before, ...fill.before], tables, after: [...fill.after, ...after] };
+    return {
+      before: [...before, ...fill.before],
+      tables,
+      after: [...fill.after, ...after],
+      sequences,
+    };
   } finally {
     model.close();
   }

@@ -33,6 +33,7 @@ import { withScratchFolder } from "../common/scratch-folder.ts";
 import type { Terminal } from "../common/terminal.ts";
 import { type ExportPlan, planOfQuery, planOfSchema } from "./export-plan.ts";
 import { readTables, type TableRow, tablesByQuery } from "./read-tables.ts";
+import { addPositions } from "./sequence-positions.ts";
 import { type ExportFormat, exportWriter } from "./text-formats.ts";
 
 type Format = "sqlite" | ExportFormat;
@@ -94,6 +95,8 @@ export async function exportCommand(
           if (++total % 10_000 === 0) terminal.progress(`${name}: ${plural(total, "row")}`);
           yield row;
         }
+        if (format === "sql" || format === "sqlite")
+          await addPositions(client, plan, (text) => terminal.complain(text));
       }
       const write = (source: AsyncIterable<string | Buffer>): Promise<void> =>
         gzip ? pipeline(source, createGzip(), open()) : pipeline(source, open());

@@ -156,9 +156,10 @@ async function load(
   const note = (text: string): void => input.note(text);
   try {
     // First, so that rows which others insert meanwhile get none of the imported keys.
-    if (source.dump) await raiseSequences(client, source.dump, flags.table, note);
+    const keys = await raiseSequences(client, source, flags.table, note);
     const loading = { client, journal, onConflict, tally, placeOf, onBatch, note, signal };
-    await new Loader(loading).load(source);
+    await new Loader({ ...loading, onRead: keys.see }).load(source);
+    await keys.raise();
   } catch (error) {
     const before = tally.existing + tally.earlier;
     const upTo = (last: Item): string =>

@@ -30,6 +30,8 @@ export interface Loading {
   readonly onConflict: OnConflict;
   readonly tally: Tally;
   readonly placeOf: (item: Item) => string;
+  /** Also called for the groups that an earlier run has written. */
+  readonly onRead?: (group: Group) => void;
   readonly onBatch: (written: readonly Group[]) => void;
   readonly note: (text: string) => void;
   readonly signal: AbortSignal | undefined;
@@ -68,6 +70,7 @@ export class Loader {
       for await (const groups of source.read()) {
         for (const group of groups) {
           if (group.length === 0) continue;
+          this.#job.onRead?.(group);
           batch.push(group);
           bytes += bytesOf(group);
           const length = journal?.earlier[0]?.groups;

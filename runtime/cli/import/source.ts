@@ -87,6 +87,8 @@ export interface Dump {
 
 export interface Source {
   readonly dump?: Dump | undefined;
+  /** Where the sequences of an export stood. */
+  readonly positions?: Dump["positions"];
   /** Where the rows go, if the file is one table. */
   readonly table?: string;
   /** What was understood, for `--dry-run`: pairs such as "delimiter" and "semicolon". */

@@ -16,6 +16,7 @@ import { modes } from "./command.ts";
 import { CliError, exitCodes, usageError } from "../common/exit-codes.ts";
 import { planOfSchema } from "../export/export-plan.ts";
 import { readTables } from "../export/read-tables.ts";
+import { addPositions } from "../export/sequence-positions.ts";
 import { exportWriter } from "../export/text-formats.ts";
 import type { ImportFlags } from "../import/source.ts";
 import { objectsOf } from "../schema/schema-model.ts";
@@ -96,6 +97,7 @@ export const dotCommands: Readonly<Record<string, DotCommand>> = {
       const plan = await planOfSchema(client, await client.schema(), names);
       const writer = exportWriter("sql", plan, (line) => terminal.printExact(line));
       for await (const row of readTables(client, plan.tables)) writer.row(row);
+      await addPositions(client, plan, (text) => terminal.complain(text));
       writer.end();
     },
   },

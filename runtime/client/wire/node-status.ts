@@ -46,6 +46,16 @@ export interface Status {
     /** Seconds that each version is held back. If absent, versions are held until released. */
     readonly after?: number;
   }[];
+  /** Absent on older nodes. */
+  readonly sequences?: readonly {
+    readonly name: string;
+    /** This node gives no lower number. */
+    readonly next: number;
+    /** How many numbers it has without the help of other nodes. */
+    readonly left: number;
+    /** The highest number that any node may have given. */
+    readonly last: number;
+  }[];
   /** Null on a node without `[catalog]`. Absent on older nodes. */
   readonly catalog?: {
     /** The cluster's service instances by state. */

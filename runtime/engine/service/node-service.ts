@@ -324,6 +324,7 @@ export interface NodeStatus {
   /** How the node's schema files differ from the cluster's schema, and which parts the node cannot apply. */
   readonly schemaTrouble?: readonly string[];
   readonly canaries?: readonly CanaryInfo[];
+  readonly sequences?: Required<Status>["sequences"];
   /** Null on a node without `[catalog]`. */
   readonly catalog?: CatalogStatus | null;
   readonly members: Readonly<Record<MemberInfo["state"], number>>;

@@ -18,7 +18,7 @@ import type { ListenOrder, TableChanges, Versions } from "./change-listeners.ts"
 import type { UpgradeCopy } from "../store/copies/upgrade-copy.ts";
 import type { SchemaSource } from "../../../core/schema/schema-source.ts";
 import type { SigningKey } from "./signing-key.ts";
-import type { CanaryInfo, Replay, SchemaPlan } from "../service/node-service.ts";
+import type { CanaryInfo, NodeStatus, Replay, SchemaPlan } from "../service/node-service.ts";
 import type { Backfill } from "../store/migration/backfill.ts";
 import type { OperatorCommand } from "../service/operator-command.ts";
 import type { PlainResult, PlainStatement } from "../service/result.ts";
@@ -160,8 +160,7 @@ export interface CommittedVersion {
 }
 
 export interface SequenceReserve {
-  /** The fewest numbers that any sequence has left without the help of other nodes. */
-  readonly numbers: number;
+  readonly sequences: Required<NodeStatus>["sequences"];
   readonly isLow: boolean;
   /** The addresses of the roster that are not up. */
   readonly away: readonly string[];

@@ -67,6 +67,50 @@ test("SQ06: a single node counts from 1 without gaps, also across claims and a r
   expect(await node.rows("SELECT max(id) FROM wide")).toEqual([[2_999_001]]);
 });
 
+test("SQ06: a restored single node has small numbers left, and doctor names the sequence that has none", async () => {
+  const cluster = await startedCluster({ nodes: 1, schema });
+  const run = (...args: string[]) => patina([...args, "-c", cluster.plan(0).configFile]);
+  const writes = new Writes(cluster);
+  for (const table of ["item", "small"]) await writes.insert(0, table);
+  const backup = join(cluster.dir, "backup.db");
+  await run("backup", backup);
+  await cluster.stop(0);
+  removeDatabase(cluster.plan(0).dbPath);
+  await run("restore", backup);
+  const node = await cluster.start(0);
+  await writes.insert(0, "small", 1);
+  expect(await node.rows("SELECT max(id) FROM small")).toEqual([[257]]);
+  const doctor = async () => (await run("doctor")).stdout;
+  await expect.poll(doctor).toMatch(/ok +sequences.*: 32510, for small_id_seq/);
+  await node.transact(["SELECT setval('item_id_seq', 2147483647)"]);
+  await expect.poll(doctor).toMatch(/problem +sequences.*: 0, for item_id_seq/);
+});
+
+test("an export covers the numbers that another node gave, and leaves a SMALLSERIAL its range", async () => {
+  const [cluster, target] = [
+    await startedCluster({ nodes: 2, schema }),
+    await startedCluster({ nodes: 1, schema }),
+  ];
+  const writes = new Writes(cluster);
+  for (const i of [0, 1]) for (const table of ["item", "small"]) await writes.insert(i, table);
+  await cluster.agree();
+  const given = Number((await cluster.node(0).rows("SELECT max(id) FROM item"))[0]?.[0]);
+  await cluster.node(0).transact(["DELETE FROM item"]);
+  await cluster.agree();
+  for (const i of [0, 1]) {
+    const file = join(cluster.dir, `${i}.db`);
+    await patina(["export", file, "-c", cluster.plan(i).configFile]);
+    await target
+      .node(0)
+      .transact(["DELETE FROM item", "DELETE FROM small", "SELECT restartval('item_id_seq')"]);
+    expect(await patina(["import", file, "-c", target.plan(0).configFile])).toMatchObject({
+      status: 0,
+    });
+    for (const table of ["item", "small"]) await new Writes(target).insert(0, table, 1);
+    expect(await target.node(0).rows(`SELECT id > ${given} AND id < 3e6 FROM item`)).toEqual([[1]]);
+  }
+});
+
 test("SQ01, SQ07: two nodes that are cut off give distinct keys, also after a crash, until they run out", async () => {
   const network = await UdpNetwork.open(2, "sequences");
   const cluster = await startedCluster({ nodes: 2, schema, network, settings });

@@ -16,7 +16,7 @@ import { bytesOf, tableOf } from "../statements.ts";
 import { checkRows } from "./check-rows.ts";
 import { SchemaRewrite } from "./rewrite-schema.ts";
 import { RowOrder } from "./row-order.ts";
-import { type FoundObject, openSnapshot, userObjectsOf } from "./source-file.ts";
+import { type FoundObject, openSnapshot, positionsOf, userObjectsOf } from "./source-file.ts";
 import { tableCopy } from "./table-copy.ts";
 
 /** Groups are handed to the loader in portions of about this size. */
@@ -114,6 +114,7 @@ async function sourceOf(
     facts: program === "SQLite" ? [] : [["database of", program]],
     notes: flags.create === true ? omissions : [],
     schema,
+    positions: positionsOf(db),
     isRepeatable: tables.every(({ target }) => target.key.length > 0),
     pragmas: () => [
       ...(silences ? [triggersOff] : []),

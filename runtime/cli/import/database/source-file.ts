@@ -3,10 +3,12 @@ import { copyFileSync, existsSync, realpathSync } from "node:fs";
 import { join } from "node:path";
 import Database from "better-sqlite3";
 import { foldCase } from "../../../../core/schema/parse-schema.ts";
+import { exportedPositions } from "../../../../core/schema/sequences.ts";
 import type { Db } from "../../../base/sqlite/db.ts";
 import { type ObjectKind, ownPrefix } from "../../../../core/schema/schema-source.ts";
 import { withoutCatalog } from "../../schema/schema-model.ts";
 import type { Input } from "../input.ts";
+import type { Dump } from "../source.ts";
 
 export interface FoundObject {
   readonly kind: ObjectKind;
@@ -49,7 +51,7 @@ export function userObjectsOf(db: Db): { readonly program: string; objects: Foun
     .prepare(
       `SELECT iif(sql LIKE 'CREATE VIRTUAL %', 'virtual', type) AS kind, name, tbl_name AS "table", sql
        FROM sqlite_schema
-       WHERE sql IS NOT NULL AND name NOT LIKE 'sqlite~_%' ESCAPE '~'
+       WHERE sql IS NOT NULL AND name NOT LIKE 'sqlite~_%' ESCAPE '~' AND name <> '${exportedPositions}'
          AND name NOT IN (SELECT name FROM pragma_table_list WHERE type = 'shadow')
        ORDER BY rowid`,
     )
@@ -69,6 +71,13 @@ export function userObjectsOf(db: Db): { readonly program: string; objects: Foun
     ({ name, table }) => !ofCorrosion.test(name) && !ofCorrosion.test(table),
   );
   return { program: objects.length < all.length ? "Corrosion" : "SQLite", objects };
+}
+
+export function positionsOf(db: Db): Dump["positions"] {
+  if (!hasRow(db, `sqlite_schema WHERE name = '${exportedPositions}'`)) return new Map();
+  const sql = `SELECT concat(name), max(last) FROM ${exportedPositions} WHERE typeof(last) = 'integer' GROUP BY 1`;
+  const rows = db.prepare(sql).raw().safeIntegers().all() as [string, bigint][];
+  return new Map(rows.map(([name, value]) => [name, { value, isUsed: true }]));
 }
 
 export function hasRow(db: Db, from: string): boolean {

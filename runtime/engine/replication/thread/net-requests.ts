@@ -167,7 +167,7 @@ export class NetRequests {
         rejected_at_the_door_total: this.rejectedDoors,
         db_held_versions: info?.canaries.reduce((sum, { held }) => sum + held, 0) ?? 0,
         ...(info?.reserve && {
-          sequence_reserve: info.reserve.numbers,
+          sequence_reserve: Math.min(...info.reserve.sequences.map(({ left }) => left)),
           sequence_reserve_low: Number(info.reserve.isLow),
           sequence_voters_away: info.reserve.away.length,
         }),

@@ -28,9 +28,6 @@ export class NumberPool {
   readonly #db: Db;
   readonly #author: () => ActorId;
   #ranges: Ranges | undefined;
-  #wanted: readonly Interval[] = [];
-  /** For each maximum, the highest number given since `want`. */
-  readonly #reached = new Map<number, number>();
   /** How far the running transaction has advanced its sequences. */
   #advanced = 0;
 
@@ -53,12 +50,14 @@ export class NumberPool {
   next(from: number, max: number, step: number): number {
     const { ranges } = this;
     const need = { from, max, count: 2 * (this.#advanced += step) };
-    // A single node counts without gaps, even if it owns higher numbers.
-    if (!ranges.granted.has(from)) this.#claimAlone(need);
+    if (!ranges.used.has(from)) {
+      // A single node skips no unclaimed number, even if it owns higher ones.
+      const [gap] = ranges.granted.gaps(from, max);
+      if (gap !== undefined && ranges.countOwned(from, gap[0]) === 0) this.#claimAlone(need);
+    }
     do {
       const n = ranges.take(from, max, step);
       if (n === null) continue;
-      if (n > (this.#reached.get(max) ?? 0)) this.#reached.set(max, n);
       this.mayBeLow ||= ranges.isUnsaved;
       return n;
     } while (this.#claimAlone(need));
@@ -72,24 +71,11 @@ export class NumberPool {
     return range !== null;
   }
 
-  /** The owned ranges from this number on, ascending. */
-  owned(from: number): Interval[] {
-    return this.ranges.owned(from, Number.MAX_SAFE_INTEGER);
-  }
-
-  /** Keeps a reserve in these windows: the next number and the maximum of every sequence. */
-  want(windows: readonly Interval[]): void {
-    this.#wanted = windows;
-    this.#reached.clear();
-    if (windows.length === 0) return;
+  /** Call when a sequence was created or set, so that it gets a reserve. */
+  want(): void {
     this.mayBeLow = true;
     // The file cannot be read while a statement runs.
     void this.ranges;
-  }
-
-  get windows(): Interval[] {
-    const reached = Array.from(this.#reached, ([max, n]): Interval => [n + 1, max]);
-    return [...this.#wanted, ...reached].filter(([from, max]) => from <= max);
   }
 
   get isUnsaved(): boolean {

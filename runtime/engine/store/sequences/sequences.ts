@@ -93,16 +93,18 @@ export class Sequences {
 
   /** Call once the schema, or a floor from another node, has been applied. */
   follow(): void {
-    if (this.declared.size > 0) this.#db.exec(positionTableSql);
-    this.#want();
+    if (this.declared.size === 0) return;
+    this.#db.exec(positionTableSql);
+    this.#pool.want();
   }
 
-  #want(): void {
-    this.#pool.want(
-      [...this.declared.values()].map((sequence) => [
-        Math.max(this.#floorOf(sequence), this.positions.current(sequence.id).next),
-        sequence.maxvalue,
-      ]),
+  /** The numbers that each sequence has yet to pass, by its name. A running statement must not call it. */
+  windows(): Map<string, Interval> {
+    return new Map(
+      this.declared.values().map((sequence) => {
+        const from = Math.max(this.#floorOf(sequence), this.positions.current(sequence.id).next);
+        return [sequence.name, [from, sequence.maxvalue]];
+      }),
     );
   }
 
@@ -146,7 +148,7 @@ export class Sequences {
       if (position.era !== stored.era) this.positions.makeCurrent(position);
       if (floor === stored.floor) continue;
       write(["upsert", schemaTable, { ...floorKey, id: sequence.id, place: floor }]);
-      this.#want();
+      this.#pool.want();
     }
     return values;
   }
@@ -154,8 +156,9 @@ export class Sequences {
   /** A node without peers claims further numbers while a statement runs. */
   #mayOwn(from: number, max: number): Interval[] {
     if (from > max) return [];
-    const unclaimed = this.#pool.ranges.granted.gaps(from, max);
-    return IntervalSet.of([...this.#pool.owned(from), ...unclaimed]).ranges();
+    const { granted, used, spare } = this.#pool.ranges;
+    const owned = [used, spare].flatMap((set) => set.within(from, max));
+    return IntervalSet.of([...owned, ...granted.gaps(from, max)]).ranges();
   }
 
   #floorOf({ id, start, minvalue }: Sequence): number {

@@ -2,7 +2,7 @@
  * Runs `core/sequence` for the store's pool. It is in the writer process because statements take numbers while they
  * run, and each step must be stored first. The network thread carries its messages (`range-relay.ts`).
  */
-import type { Interval } from "../../../../core/base/interval-set.ts";
+import { type Interval, IntervalSet } from "../../../../core/base/interval-set.ts";
 import { OpError } from "../../../../core/crdt/op-values.ts";
 import {
   Allocator,
@@ -17,15 +17,18 @@ import {
   shortageCodes,
   widerHint,
 } from "../../store/sequences/number-pool.ts";
+import type { Sequences } from "../../store/sequences/sequences.ts";
 import type { SequenceReserve } from "../messages.ts";
 
 const maxNamed = 5;
 
 export class ClusterNumbers implements NumberSource {
   readonly #pool: NumberPool;
+  readonly #sequences: Sequences;
   #allocator: Allocator | undefined;
 
-  constructor(pool: NumberPool) {
+  constructor(pool: NumberPool, sequences: Sequences) {
+    this.#sequences = sequences;
     this.#pool = pool;
   }
 
@@ -39,7 +42,8 @@ export class ClusterNumbers implements NumberSource {
     const pool = this.#pool;
     pool.mayBeLow = false;
     this.#allocator = this.#current ?? new Allocator(pool.ranges, new SystemRng(), input.view);
-    const output = this.#allocator.step(performance.now(), input, pool.windows);
+    const windows = [...this.#sequences.windows().values()].filter(([from, max]) => from <= max);
+    const output = this.#allocator.step(performance.now(), input, windows);
     pool.save();
     return output;
   }
@@ -77,13 +81,20 @@ export class ClusterNumbers implements NumberSource {
   /** Null if the schema has no sequence. */
   get reserve(): SequenceReserve | null {
     const allocator = this.#current;
-    const { windows } = this.#pool;
-    if (allocator === undefined || windows.length === 0) return null;
+    const windows = this.#sequences.windows();
+    if (allocator === undefined || windows.size === 0) return null;
     const { isAlone, peers } = allocator;
-    const counts = windows.map(([from, max]) =>
-      isAlone ? max - from + 1 : peers.ranges.countOwned(from, max),
-    );
-    const isLow = !isAlone && allocator.low(windows).length > 0;
-    return { numbers: Math.min(...counts), isLow, away: peers.away };
+    const { ranges } = peers;
+    const sequences = Array.from(windows, ([name, [from, max]]) => {
+      const { granted, used, spare } = ranges;
+      const left = isAlone
+        ? IntervalSet.of(
+            [granted.gaps(from, max), used.within(from, max), spare.within(from, max)].flat(),
+          ).count
+        : ranges.countOwned(from, max);
+      return { name, next: from, left, last: ranges.lastGiven(from, max) };
+    });
+    const isLow = !isAlone && allocator.low([...windows.values()]).length > 0;
+    return { sequences, isLow, away: peers.away };
   }
 }

@@ -93,7 +93,7 @@ export class NodeStore {
     keptMs = 24 * 3_600_000,
   ) {
     this.sqlite = new SqliteStore({ ...options, checksPolicies: true });
-    this.numbers = new ClusterNumbers(this.sqlite.engine.numbers);
+    this.numbers = new ClusterNumbers(this.sqlite.engine.numbers, this.sqlite.engine.sequences);
     this.sqlite.schemaChanges.start(Date.now());
     this.#outcomes = new OutcomeTable(this.sqlite.engine.db, keptMs);
     this.groups = new GroupRunner(this.sqlite, this.#outcomes, begins);
@@ -354,7 +354,13 @@ export class NodeStore {
     if (followed === this.#followed && report.length === 0) return null;
     const before = this.#schema;
     const { news, ...rest } = this.#newsSince(before.objects, before.aside);
-    return { ...rest, news: [...news, ...report], left: cluster.left };
+    // A sequence's floor arrives like a schema change, but is not why rows stand aside.
+    const isSame = describeSchemaChange(before.objects, this.#schema.objects).length === 0;
+    return {
+      ...rest,
+      news: [...(isSame ? this.#unfinished() : news), ...report],
+      left: cluster.left,
+    };
   }
 
   #runAndReport(change: () => void): SchemaNews {

@@ -21,6 +21,7 @@ export function statusBody(status: NodeStatus): Required<Status> {
     schema,
     schema_differences: status.schemaDifferences ?? [],
     schema_trouble: status.schemaTrouble ?? [],
+    sequences: status.sequences ?? [],
     canaries: status.canaries ?? [],
     catalog: status.catalog ?? null,
     members: status.members,

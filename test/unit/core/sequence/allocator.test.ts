@@ -144,14 +144,14 @@ test("SQ04: a newcomer borrows while a member is down, also in a small window", 
   cluster.run("ab");
   cluster.run("bc", { down: list("a") });
   expect(cluster.ranges("c").countOwned(1, max)).toBeGreaterThan(32_768);
-  expect(cluster.ranges("c").countOwned(1, 32_767)).toBeGreaterThan(2000);
+  expect(cluster.ranges("c").countOwned(1, 32_767)).toBe(1024);
 });
 
 test("SQ05: a small window that lost disks have drained stays low, and starves no other", () => {
   const cluster = new Cluster();
   cluster.windows.push([1, 32_767]);
   cluster.run("abc");
-  for (const name of "bc") cluster.nodes.delete(name);
+  for (const name of "ab") cluster.nodes.delete(name);
   cluster.run("abc");
   const low = [...cluster.nodes.values()].flatMap((node) => node.low(cluster.windows));
   expect(new Set(low.map((want) => want.max))).toEqual(new Set([32_767]));
@@ -174,6 +174,44 @@ test("SQ06: a value is the least owned number that fits the increment", () => {
   ranges.gain([90, 200]);
   expect([1, 151, 201].map((from) => ranges.take(from, max, 50))).toEqual([101, 151, null]);
   expect(ranges.take(41, 89, 1)).toBeNull();
+  expect(ranges.countOwned(21, 20)).toBe(0);
   expect(new Ranges(author, ranges.toSave()).take(1, max, 1)).toBe(10);
   expect(new Ranges(actorId("b".repeat(32)), ranges.toSave()).take(1, max, 1)).toBeNull();
+});
+
+test("SQ05, SQ06: a sequence has its reserve where it stands, and never jumps to the range of another", () => {
+  const cluster = new Cluster();
+  const starts = [11, 50_000_000, 2_147_000_000];
+  cluster.windows = starts.map((from) => [from, max]);
+  cluster.run("ab");
+  for (const name of "ab")
+    for (const from of starts)
+      expect(cluster.ranges(name).countOwned(from, from + 2 ** 20)).toBeGreaterThanOrEqual(32_768);
+  expect(cluster.ranges("a").take(1, max, 1)).toBe(11);
+  expect(cluster.ranges("a").take(5_000_000, max, 1)).toBeNull();
+  let from = 11;
+  for (const name of "ab".repeat(10)) {
+    const key = cluster.ranges(name).take(from, max, 1) as number;
+    expect(key).toBeGreaterThanOrEqual(from);
+    expect(key).toBeLessThan(from + 2 ** 21);
+    from = key + 1;
+    cluster.windows[0] = [from, max];
+    cluster.run("ab");
+  }
+  for (const name of "ab")
+    expect(cluster.ranges(name).lastGiven(from, max)).toBeLessThan(from + 2 ** 22);
+  expect(cluster.ranges("a").lastGiven(11, max)).toBeGreaterThanOrEqual(from - 1);
+});
+
+test("SQ04: a borrower that is restored again and again finds small numbers above its last key", () => {
+  const cluster = new Cluster();
+  let from = 1;
+  for (let i = 0; i < 5; i++) {
+    cluster.nodes.delete("b");
+    cluster.windows = [[from, 32_767]];
+    cluster.run("ab");
+    const key = cluster.ranges("b").take(from, 32_767, 1) as number;
+    expect(key).toBeGreaterThanOrEqual(from);
+    from = key + 1;
+  }
 });

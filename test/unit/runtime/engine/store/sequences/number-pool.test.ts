@@ -2,10 +2,11 @@ import { expect, onTestFinished, test } from "vitest";
 import { actorId, address } from "../../../../../../core/base/ids.ts";
 import { NumberPool } from "../../../../../../runtime/engine/store/sequences/number-pool.ts";
 import { NodeStore } from "../../../../../../runtime/engine/writer/process/node-store.ts";
+import { sql, sync } from "../stores.ts";
 
 function open(letter: string) {
   const actor = actorId(letter.repeat(32));
-  const schema = ["CREATE TABLE t (id SERIAL PRIMARY KEY, v NOT NULL)"];
+  const schema = ["CREATE TABLE t (id SERIAL PRIMARY KEY, v NOT NULL UNIQUE)"];
   const node = new NodeStore({ path: ":memory:", actor, schema }, () => {});
   onTestFinished(() => node.sqlite.close());
   const { db, numbers } = node.sqlite.engine;
@@ -30,4 +31,13 @@ test("SQ06: a rebuilt file keeps the votes and the roster of the former one, but
     roster: ["peer"],
     spare: [],
   });
+});
+
+test("a peer's setval is not reported as a schema change, although rows stand aside", () => {
+  const [a, b] = [open("a").node, open("b").node];
+  for (const [i, { sqlite }] of [a, b].entries()) sql(sqlite, `INSERT INTO t VALUES (${i}, 0)`);
+  sql(a.sqlite, "SELECT setval('t_id_seq', 5)");
+  sync(a.sqlite, b.sqlite);
+  expect(b.info().conflicts).toBe(1);
+  expect(b.takeFollowed()?.news).toEqual([]);
 });
