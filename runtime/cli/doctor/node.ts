@@ -77,7 +77,7 @@ export async function checkSequences(config: NodeConfig): Promise<Finding[]> {
   } = counters;
   if (left === undefined) return [];
   const name = sequences.find((one) => one.left === left)?.name;
-  const what = `numbers left on this node: ${left}, for ${name}`;
+  const what = `numbers left on this node: ${left}${name === undefined ? "" : `, for ${name}`}`;
   if (left > 0 && low === 0 && away === 0) return [finding("sequences", "ok", what)];
   const why =
     away === 0

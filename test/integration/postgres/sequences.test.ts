@@ -84,6 +84,10 @@ test("a sequence needs the right to write its table, or its own name", async () 
   await expect(http.transaction([`SELECT "NextVal"('Tickets')`])).rejects.toThrow("may not write");
   await expect(http.transaction([["SELECT nextval(?)", ["tickets"]]])).rejects.toThrow("constant");
   await expect(http.query("SELECT nextval('posts_id_seq')").all()).rejects.toThrow("readonly");
+  expect((await http.status()).sequences).not.toEqual([]);
+  const { password: token } = await loginWith("blind", 'read = ["posts"]');
+  const blind = new PatinaClient({ address: cluster.node(0).api, token });
+  expect((await blind.status()).sequences).toEqual([]);
 });
 
 test("open transactions keep their keys, and a crash repeats no value that a client has seen", async () => {

@@ -10,7 +10,7 @@ import type {
   RouteOptions,
 } from "fastify";
 import * as v from "valibot";
-import type { Access } from "../../../engine/service/permissions.ts";
+import { type Access, whyNoAccess } from "../../../engine/service/permissions.ts";
 import { catalogActions } from "../../../engine/service/catalog-service.ts";
 import type { ApiContext, Handler } from "../api-context.ts";
 import { HttpError, statusOf } from "../api-error.ts";
@@ -111,7 +111,12 @@ function addNodeRoutes(app: FastifyInstance, ctx: ApiContext): void {
   post(app, "/v1/parameters", schemas.parameters, (request) => textParameters(ctx, request));
   get(app, "/v1/tables", schemas.tables, (request) => tables(ctx, request));
   post(app, "/v1/origins", schemas.origins, (request) => origins(ctx, request));
-  get(app, "/v1/status", schemas.status, async () => statusBody(await ctx.service.node.status()));
+  get(app, "/v1/status", schemas.status, async (request) => {
+    const body = statusBody(await ctx.service.node.status());
+    // Sequences tell the names and sizes of tables.
+    const principal = ctx.service.permissions.principalOf(callerOf(request));
+    return whyNoAccess(principal, "reader") === null ? body : { ...body, sequences: [] };
+  });
   get(app, "/v1/members", schemas.members, async (request, reply) => {
     if (flagOf(queryOf(request), "watch")) {
       watchMembers(ctx, request, reply);
