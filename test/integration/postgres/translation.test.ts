@@ -49,6 +49,20 @@ describe("the same answer as PostgreSQL", () => {
     UPDATE c SET tags = '{{a,b},{c,d}}', ns = '[0:0]={1}' RETURNING tags, ns
     SELECT x, x::timetz(0), x::time, x = '07:30+00', max(x) OVER () FROM unnest('{09:30+02,07:30Z,08:00:00.5,00:00+15,23:00-03:30}'::timetz[]) x ORDER BY 1
     SELECT timestamptz '2024-01-01 10:00+02'::timetz, time '10:00'::timetz
+    SELECT extract(epoch FROM x), code FROM (SELECT DISTINCT x, code, tags FROM c, unnest('{1 day,24:00:00,-2 days,-1 hour,9:00,100:00,1 mon,NULL}'::interval[]) x) d
+    SELECT count(*), min(x), max(x), max(x) FILTER (WHERE x < '0:00') FROM (SELECT x FROM unnest('{1 day,24:00:00,-2 days,-1 hour,9:00,100:00,1 mon,NULL}'::interval[]) x UNION SELECT '48:00' UNION SELECT '2 days' UNION ALL SELECT '1 day') d
+    SELECT clock - time '12:00', clock + interval '1 mon 15:00', interval '1:00' + clock, clock - interval '35:00', date '2024-02-28' + clock FROM c
+    SELECT small # 5, ~small, ~id # 9007199254740993 FROM c
+    SELECT sin(id)::float4, cos(id)::float4, tan(id)::float4, asin(1), acos(-1), atan(1), atan2(1, 0), sin(NULL), radians(id), degrees(id) FROM a
+    SELECT sqrt(x::numeric)::text FROM unnest(ARRAY['0', '4', '9.50', '0.5', '0.00002', '9999', '10000', '2e40', '2.00000000000000000001']) x
+    SELECT stddev(x), var_pop(x), variance(x) FILTER (WHERE x < 0), stddev_pop(x) FILTER (WHERE x < 0), stddev(x) FILTER (WHERE false) FROM unnest('{0.1,NULL,-7.3,1e6,3}'::float8[]) x
+    SELECT string_agg(DISTINCT s, $1), string_agg(DISTINCT s, NULL ORDER BY s DESC), string_agg(DISTINCT s, '-') FILTER (WHERE s IS NULL) FROM a <- [", "]
+    SELECT array_position(tags, NULL), array_position(tags, 'a'), array_position(ARRAY[102, 101]::bigint[], id), array_to_string(tags, ', '), array_to_string(ns, '') FROM c
+    SELECT array_agg(id::numeric(6, 2) ORDER BY id), array_agg(DISTINCT id::numeric(6, 1)), array_agg(id::numeric(6, 2)) @> '{1}' FROM a
+    SELECT x, x[1] = 1, 2 = ANY(x) FROM (SELECT array_agg(id::numeric(6, 2) ORDER BY id) x FROM a) d
+    SELECT nth_value(s, 2) OVER (ORDER BY id), jsonb_extract_path_text(j, 's'), json_extract_path('{"a": [1, "b"]}', 'a', '1') FROM a
+    SELECT JSON_OBJECT('s' VALUE s, 'j': j RETURNING jsonb), JSON_OBJECT('i': i), JSON_OBJECT(), JSON_ARRAY(i, b NULL ON NULL RETURNING jsonb), JSON_ARRAY(s, 1 NULL ON NULL) FROM a
+    SELECT JSON_OBJECT('j': j, 'a': 1)::text, JSON_ARRAY(j NULL ON NULL) FROM a
     SELECT 1 UNION SELECT 2 INTERSECT SELECT 3
     (SELECT id FROM a ORDER BY id LIMIT 2) UNION ALL (SELECT 2.5) UNION ALL SELECT NULL ORDER BY id DESC
     SELECT -2147483648, 2147483648, 0x1F, 1_000, 1e3, 0.12345678901234567::float8, E'a\n', $$?$$, ':a'
@@ -184,6 +198,8 @@ describe("the same SQLSTATE as PostgreSQL", () => {
     SELECT sum(1e308::float8) FROM a
     UPDATE c SET small = small + 1
     INSERT INTO c (id) VALUES ($1) <- ["2147483648"]
+    SELECT acos(id) FROM a
+    SELECT nth_value(id, 0) OVER () FROM a
     UPDATE c SET ratio = 1e39
     UPDATE c SET code = 'abcde'
     UPDATE c SET tags = '{long}'
@@ -213,6 +229,8 @@ test.each([
     "INSERT INTO b (id) VALUES (1), (2) ON CONFLICT (id) DO UPDATE SET i = (SELECT sum(i) FROM b)",
     "0A000",
   ],
+  ["SELECT JSON_ARRAY(1, NULL)", "0A000"],
+  ["SELECT interval '1 day' EXCEPT SELECT '24:00'", "0A000"],
   ["SELECT 2.0 ^ 64", "0A000"],
   ["SELECT 'a' = ANY(ARRAY[['a', 'b'], ['c', 'd']]::text[])", "0A000"],
 ])("%s is refused, since its answer would differ", async (sql, code) => {

@@ -1,6 +1,12 @@
 /** Arithmetic that fails where PostgreSQL's does. SQLite gives NULL for a division by zero and a REAL for an overflow. */
 import { integerNameOf, numericResult } from "./casts.ts";
-import { decimalArithmetic, divisionByZero, isInfinite, roundNumeric } from "./decimals.ts";
+import {
+  decimalArithmetic,
+  divisionByZero,
+  isInfinite,
+  roundNumeric,
+  squareRoot,
+} from "./decimals.ts";
 import { checkedInteger, maxDigits, numericText, refusedNaN, roundEven } from "./numbers.ts";
 import { notSupported, PgError, quoted } from "./pg-error.ts";
 import { floatOf, integerOf, numericOf, type Stored } from "./text-forms.ts";
@@ -51,7 +57,7 @@ function power(x: number, y: number): number {
   return x === 1 || (x === -1 && !Number.isFinite(y)) ? 1 : x ** y;
 }
 
-/** Roots, powers and logarithms have the 15 digits of a double. They must at least cover the whole part. */
+/** Powers and logarithms have the 15 digits of a double. They must at least cover the whole part. */
 function approximated(result: number): Stored {
   if (Math.abs(result) < 1e15 || !Number.isFinite(result)) return numericResult(result);
   throw notSupported(
@@ -68,8 +74,21 @@ export function math(name: string, type: string, value: Stored, places: Stored =
     return roundNumeric(numericOf(value), digits, name);
   }
   const x = floatOf(value);
+  if (isNumeric && name === "sqrt" && x >= 0 && x < Infinity) return squareRoot(numericOf(value));
   const result = checkedFloat(floatMath(name, x), [x], name !== "exp");
   return isNumeric ? approximated(result) : result;
+}
+
+export const noDeviations = { count: 0, sum: 0, squares: 0 };
+
+/** A step of Youngs and Cramer's method, which PostgreSQL uses for the variance of floats. */
+export function withDeviation(before: typeof noDeviations, value: Stored | null = null) {
+  if (value === null) return before;
+  const x = floatOf(value);
+  const [count, sum] = [before.count + 1, before.sum + x];
+  const gap = x * count - sum;
+  const squares = before.squares + (gap * gap) / (count * before.count || 1);
+  return { count, sum, squares: checkedFloat(squares, [x]) };
 }
 
 function floatMath(name: string, x: number): number {

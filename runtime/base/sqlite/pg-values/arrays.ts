@@ -41,11 +41,12 @@ export function elementsOf(array: Stored, element: ScalarName): Elements {
   });
 }
 
-/** `||`, `@>`, `<@`, `&&`, and `-` for `array_remove`. Equal elements must be spelled alike. */
-export function combineArrays(operator: string, a: Stored, b: Stored): Stored {
+/** `||`, `@>`, `<@`, `&&`, `position`, and `-` for `array_remove`. Equal elements must be spelled alike. */
+export function combineArrays(operator: string, a: Stored, b: Stored): Stored | null {
   if (operator === "<@") return combineArrays("@>", b, a);
   const [left, right] = [elementsOf(a, "text"), elementsOf(b, "text")];
   if (operator === "||") return storedArray([...left, ...right]);
+  if (operator === "position") return BigInt(left.indexOf(right[0] ?? null) + 1) || null;
   const members = new Set(operator === "-" ? right : left);
   if (operator === "-") return storedArray(left.filter((one) => !members.has(one)));
   members.delete(null);

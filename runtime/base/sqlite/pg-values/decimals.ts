@@ -91,12 +91,22 @@ export function spread(name: string, count: bigint, sum: Numeric, squares: Numer
   );
   if (dividend.units <= 0n) return "0";
   const variance = divide(dividend, fixedOf(divisor));
-  if (name.startsWith("var")) return written(variance);
+  return name.startsWith("var") ? written(variance) : rootAt(variance, variance.scale);
+}
+
+/** With at least 16 digits, which PostgreSQL estimates from the groups of four before the point. */
+export function squareRoot(value: Numeric): string {
+  const x = fixedOf(value);
+  return rootAt(x, Math.max(15 - 2 * leading(x).weight, x.scale));
+}
+
+function rootAt(x: Fixed, scale: number): string {
+  if (x.units < 0n) throw new PgError("2201F", "cannot take square root of a negative number");
   // Newton's method finds twice the root, so that it can be rounded.
-  const square = 4n * unitsAt(variance, 2 * variance.scale);
+  const square = 4n * unitsAt(x, 2 * scale);
   let root = 1n << BigInt(2 * square.toString(16).length);
   while (root * root > square) root = (root + square / root) / 2n;
-  return written({ units: (root + 1n) / 2n, scale: variance.scale });
+  return written({ units: (root + 1n) / 2n, scale });
 }
 
 /** Text that sorts as the numbers do. */

@@ -4,7 +4,7 @@
  */
 import { hash } from "node:crypto";
 import { OpError } from "../../../../core/crdt/op-values.ts";
-import { arithmetic, math } from "./arithmetic.ts";
+import { arithmetic, math, noDeviations, withDeviation } from "./arithmetic.ts";
 import { combineArrays, flat, storedArray } from "./arrays.ts";
 import { arrayOrder, cast, labelled, toJson } from "./casts.ts";
 import { numericKey, Sum, spread } from "./decimals.ts";
@@ -26,7 +26,17 @@ import { checkedInteger, parseNumeric, roundEven } from "./numbers.ts";
 import { PgError } from "./pg-error.ts";
 import { matches } from "./regular-expressions.ts";
 import { rowLockingFunctions } from "./row-locking.ts";
-import { changeCase, globOf, left, pad, repeat, right, splitPart, substring } from "./strings.ts";
+import {
+  changeCase,
+  globOf,
+  join,
+  left,
+  pad,
+  repeat,
+  right,
+  splitPart,
+  substring,
+} from "./strings.ts";
 import {
   booleanOf,
   bytesOf,
@@ -48,7 +58,7 @@ import {
   truncateIn,
 } from "./time-arithmetic.ts";
 import { formatTime } from "./time-format.ts";
-import { dateText, day, parseTime, second, timestampText } from "./times.ts";
+import { clockText, dateText, day, floorTo, parseTime, second, timestampText } from "./times.ts";
 import { fromLocal, toLocal, utc, zoneAtOffset, zoneCalled } from "./time-zones.ts";
 import { spellingsOf, timeBounds, timeRanges } from "./spellings.ts";
 import { currentValueFunctions, sequenceError } from "../current-values.ts";
@@ -68,6 +78,7 @@ const strict = {
   pg_cast: (value, from, to, ...style) => cast(value, text(from), text(to), styleOf(style)),
   pg_arith: (operator, type, a, b) => arithmetic(text(operator), text(type), a, b),
   pg_math: (name, type, x, places = 0n) => math(text(name), text(type), x, places),
+  pg_xor: (a, b) => integerOf(a) ^ integerOf(b),
   pg_fit: (value, type, size, scale = "") =>
     fit(value, text(type), {
       size: int(size),
@@ -96,6 +107,11 @@ const strict = {
 
   pg_time_add: (time, interval, sign, zone = utc) =>
     timestampText(addToInstant(instantOf(time), intervalOf(interval), integerOf(sign), text(zone))),
+  pg_clock_add(time, interval, sign) {
+    const micros =
+      parseTime(text(time), "time").clock + integerOf(sign) * intervalOf(interval).micros;
+    return clockText(micros - floorTo(micros, day));
+  },
   pg_time_diff(a, b) {
     const micros = instantOf(a) - instantOf(b);
     return intervalText({ months: 0, days: Number(micros / day), micros: micros % day });
@@ -166,6 +182,7 @@ const strict = {
   pg_rpad: (s, length, fill) => pad(text(s), int(length), text(fill), "right"),
   pg_reverse: (s) => Array.from(text(s)).reverse().join(""),
   pg_repeat: (s, count) => repeat(text(s), int(count)),
+  pg_join: (array, separator) => join(strings(flat(array)), text(separator)),
   pg_arrays: (operator, a, b) => combineArrays(text(operator), a, b),
   pg_flat: flat,
   pg_array_key: (array, type) => arrayOrder(array, text(type)),
@@ -270,6 +287,12 @@ export function addPgFunctions(db: Connection): void {
   );
   const result = reporting((sum: Sum) => sum.result());
   db.aggregate("pg_sum", { ...options, start: () => new Sum(), step, inverse, result } as never);
+  db.aggregate("pg_squared_deviations", {
+    ...options,
+    start: () => noDeviations,
+    step: reporting(withDeviation),
+    result: ({ count, squares }: typeof noDeviations) => (count === 0 ? null : squares),
+  } as never);
   for (const name of ["sum", "avg"])
     db.aggregate(`pg_interval_${name}`, { ...options, ...ofIntervals(name) } as never);
 }

@@ -49,6 +49,12 @@ export function repeat(text: string, count: number): string {
   return text.repeat(Math.max(count, 0));
 }
 
+export function join(parts: readonly string[], separator: string): string {
+  if (separator.length * parts.length > maxLength)
+    throw new PgError("54000", "requested length too large");
+  return parts.join(separator);
+}
+
 export function pad(text: string, length: number, fill: string, side: "left" | "right"): string {
   const missing = length - lengthOf(text);
   if (missing <= 0 || fill === "") return left(text, Math.max(length, 0));

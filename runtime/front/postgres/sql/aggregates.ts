@@ -18,6 +18,7 @@ import {
   list,
   numbers,
   scaleOf,
+  storedColumn,
   texts,
   times,
 } from "./typed.ts";
@@ -94,11 +95,14 @@ const spreads = ["stddev", "stddev_pop", "stddev_samp", "variance", "var_pop", "
 const spread: Aggregate = (context, apply, [given], name) => {
   const value = given as Expr;
   if (!numbers.includes(value.type)) return null;
-  if (value.type.startsWith("float"))
-    throw unsupported(`${name}() of this type`, "Cast it to numeric.");
   if (isVolatile(value.sql))
     throw unsupported(`${name}() of a random value`, "Compute it in a subquery.");
   const { sql } = context.exact(value);
+  if (value.type.startsWith("float")) {
+    const rows = `${apply("count", sql)} - ${name.endsWith("_pop") ? 0 : 1}`;
+    const variance = `(${apply("pg_squared_deviations", sql)} / (${rows}))`;
+    return { sql: name.startsWith("var") ? variance : `sqrt${variance}`, type: "float8" };
+  }
   const sums = [
     apply("count", sql),
     apply("pg_sum", sql),
@@ -117,11 +121,13 @@ const extreme: Aggregate = (_, apply, [value], name) => {
     const labels = quoteText(JSON.stringify(enumOf(type).labels));
     return { sql: `(${labels} ->> ${apply(name, keyOf(value as Expr, "order"))})`, type };
   }
-  if (type === "inet" || type === "timetz" || elementOf(type) !== null) {
-    const pair = apply(name, `hex(${keyOf(value as Expr, "order")}) || ' ' || ${sql}`);
+  if (/^(inet|timetz|interval)$/.test(type) || elementOf(type) !== null) {
+    const key = keyOf(value as Expr, "order");
+    const bytes = type === "interval" ? `pg_numeric_key(${key})` : key;
+    const pair = apply(name, `hex(${bytes}) || ' ' || ${sql}`);
     return { sql: `substr(ltrim(${pair}, '0123456789ABCDEF'), 2)`, type };
   }
-  if (type === "interval" || type === "bytea") throw unsupported(`${name}() of this type`);
+  if (type === "bytea") throw unsupported(`${name}() of this type`);
   if (![...numbers, ...times, ...texts, "time"].includes(type)) return null;
   return {
     sql: apply(name, sql),
@@ -147,22 +153,26 @@ const jsonObject: Aggregate = (context, apply, [key, value], name) => {
   return jsonResult(context, name, `('{ ' || ${apply("group_concat", `${pair}, ', '`)} || ' }')`);
 };
 
-const arrayAggregate: Aggregate = (_, apply, [value]) => {
+const arrayAggregate: Aggregate = (context, apply, [value]) => {
   const { sql, type } = value as Expr;
   if (/^(record|bytea)$|\]$/.test(type))
     throw unsupported("array_agg() of this type", "Use json_agg().");
-  return { sql: `nullif(${apply("json_group_array", sql)}, '[]')`, type: `${type}[]` };
+  const array = (element: string): string => `nullif(${apply("json_group_array", element)}, '[]')`;
+  if (type === "numeric" && value?.scale && !value.exact)
+    return storedColumn(array(context.exact(value).sql), "numeric[]", false, false);
+  return { sql: array(sql), type: `${type}[]` };
 };
 
 const stringAggregate: Aggregate = (context, apply, given) => {
   if (given[0]?.type === "bytea") throw unsupported("string_agg() of bytea");
   if (!given.every(({ type }) => isImplicit(type, "text"))) return null;
   const args = given.map((arg) => convert(context, arg, "text"));
+  const sql = apply("group_concat", list(args));
+  if (!sql.startsWith("group_concat(DISTINCT ")) return { sql, type: "text" };
   // With DISTINCT, SQLite allows only its default separator.
-  return {
-    sql: apply("group_concat", list(args[1]?.sql === "','" ? args.slice(0, 1) : args)),
-    type: "text",
-  };
+  const [value, separator] = args as [Expr, Expr];
+  const parts = `nullif(nullif(${apply("json_group_array", value.sql)}, '[]'), '[null]')`;
+  return { sql: `pg_join(${parts}, coalesce(${separator.sql}, ''))`, type: "text" };
 };
 
 const count: Aggregate = (_, apply, [value]) => ({
@@ -191,7 +201,7 @@ const aggregates = new Map<string, readonly [number, Aggregate]>([
 ]);
 
 const rankings = /^(row_number|rank|dense_rank|percent_rank|cume_dist|ntile)$/;
-const neighbors = /^(lag|lead|first_value|last_value)$/;
+const neighbors = /^(lag|lead|first_value|last_value|nth_value)$/;
 
 export function isAggregate(name: string): boolean {
   return aggregates.has(name) || rankings.test(name) || neighbors.test(name);
@@ -242,6 +252,8 @@ function applier(scope: Scope, name: string, call: FuncCall, args: Expr[], over:
   if (over !== "" && (call.agg_distinct || call.agg_order)) {
     throw unsupported("DISTINCT or ORDER BY in a window function's arguments");
   }
+  if (over !== "" && spreads.includes(name) && args[0]?.type.startsWith("float"))
+    throw unsupported(`${name}() of this type over a window`, "Cast it to numeric.");
   // SQLite loses separators when empty strings leave a moving frame.
   if (name === "string_agg" && over.includes("ROWS BETWEEN"))
     throw unsupported("string_agg() over a ROWS frame");
@@ -251,7 +263,7 @@ function applier(scope: Scope, name: string, call: FuncCall, args: Expr[], over:
     if (
       name.includes("json") ||
       spreads.includes(name) ||
-      (args[1] !== undefined && args[1].sql !== "','")
+      (args[1] !== undefined && args[1].known === undefined)
     ) {
       throw unsupported(
         `this form of ${name}(DISTINCT)`,
@@ -287,8 +299,10 @@ function windowFunction(context: Context, name: string, args: readonly Expr[], o
     const type = /^(percent|cume)/.test(name) ? "float8" : "int8";
     return { sql: `${name}()${over}`, type, notNull: true };
   }
-  if (first === undefined || args.length > (name.endsWith("value") ? 1 : 3))
-    throw noFunction(name, args);
+  const counts = name === "nth_value" ? [2] : name.endsWith("value") ? [1] : [1, 2, 3];
+  if (first === undefined || !counts.includes(args.length)) throw noFunction(name, args);
+  if (name === "nth_value" && offset?.sql === "(0)")
+    throw new PgError("22016", "argument of nth_value must be greater than zero");
   if (offset !== undefined && !/^\(\d{1,9}\)$/.test(offset.sql)) {
     throw unsupported(`an offset of ${name}() that is not a constant of 0 or more`);
   }

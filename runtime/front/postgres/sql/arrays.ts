@@ -1,5 +1,5 @@
 /** The operators and functions of arrays, which SQLite holds as JSON. */
-import { commonType, convert } from "./casts.ts";
+import { commonType, convert, isImplicit } from "./casts.ts";
 import type { Context } from "./context.ts";
 import { unsupported } from "./tree.ts";
 import { bool, type Expr, elementOf, shown } from "./typed.ts";
@@ -31,6 +31,7 @@ function combined(context: Context, name: string, left: Expr, right: Expr): Expr
     return { sql: `coalesce(pg_arrays('||', ${a.sql}, ${b.sql}), ${a.sql}, ${b.sql})`, type };
   }
   const sql = `pg_arrays('${name}', ${arrayKey(a)}, ${arrayKey(b)})`;
+  if (name === "position") return { sql, type: "int4" };
   return name === "-" ? { sql, type } : bool(sql);
 }
 
@@ -56,6 +57,12 @@ export function arrayFunction(
   other: Expr,
 ): Expr | null {
   if (name === "array_cat") return combined(context, "||", array, other);
+  if (name === "array_position")
+    return combined(context, "position", array, wrapped(context, other, array));
+  // Other types are written differently from how an array holds them.
+  const isPlain = /^(text|varchar|name|int\d|date)\[/.test(array.type);
+  if (name === "array_to_string" && isPlain && isImplicit(other.type, "text"))
+    return { sql: `pg_join(${array.sql}, ${convert(context, other, "text").sql})`, type: "text" };
   if (name !== "array_append" && name !== "array_remove") return null;
   const element = wrapped(context, other, array);
   return combined(context, name === "array_append" ? "||" : "-", array, element);

@@ -17,6 +17,7 @@ import {
 } from "./casts.ts";
 import type { Context } from "./context.ts";
 import { keywordFunction, scalarFunction } from "./functions.ts";
+import { buildArray, buildObject, constructed, jsonArgument } from "./json.ts";
 import { binary, comparable, compare, comparisons, keyOf, like, prefix } from "./operators.ts";
 import type { Scope } from "./scope.ts";
 import {
@@ -81,6 +82,23 @@ const kinds: { readonly [K in Kind]?: readonly [string, (node: Fields<K>, scope:
           return cast(scope.context, value, elementName);
         });
         return arrayOf(values, element as Type);
+      },
+    ],
+    JsonObjectConstructor: [
+      "exprs output",
+      ({ exprs = [], output }, scope) => {
+        const args = exprs
+          .map((node) => open(node, "JsonKeyValue", "key value"))
+          .flatMap(({ key, value }) => [scope.expr(key), jsonArgument(scope, value)]);
+        return constructed(scope.context, buildObject, args, output);
+      },
+    ],
+    JsonArrayConstructor: [
+      "exprs output absent_on_null",
+      ({ exprs = [], output, absent_on_null: skipsNull }, scope) => {
+        if (skipsNull && exprs.length > 0) throw unsupported("JSON_ARRAY without NULL ON NULL");
+        const args = exprs.map((node) => jsonArgument(scope, as(node, "JsonValueExpr")));
+        return constructed(scope.context, buildArray, args, output);
       },
     ],
     A_Expr: ["kind name lexpr rexpr", operation],

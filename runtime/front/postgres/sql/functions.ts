@@ -4,11 +4,13 @@ import type { Value } from "../../../../core/crdt/value.ts";
 import { PgError } from "../errors.ts";
 import { metered } from "../types/types.ts";
 import { types } from "../types/types.ts";
-import { applyBest, convert, type Overload, overload } from "./casts.ts";
+import { applyBest, convert, isImplicit, type Overload, overload } from "./casts.ts";
 import { arrayFunction, flat } from "./arrays.ts";
 import type { Context } from "./context.ts";
 import { buildArray, buildObject, jsonResult, toJson } from "./json.ts";
 import { advisoryCall, advisoryFunctions } from "./locking.ts";
+import { binary } from "./operators.ts";
+import { arrayOf } from "./sets.ts";
 import type { SessionFacts } from "./statement.ts";
 import { unsupported } from "./tree.ts";
 import { type Expr, elementOf, list, numbers, shown, times, type Type } from "./typed.ts";
@@ -35,6 +37,11 @@ const rounding = (name: string): Overload[] => [
 ];
 const operator = (name: string, types: readonly Type[]): Overload[] =>
   types.map((type) => overload(`${type} ${type}: ${type}`, ["pg_arith", name, type]));
+/** SQLite calls the C library as PostgreSQL does, but gives NULL outside the domain. */
+const trigonometry = ["sin", "cos", "tan", "asin", "acos", "atan"].map((name) => {
+  const failure = "iif($1 IS NULL, NULL, pg_fail('22003', 'input is out of range'))";
+  return [name, [overload("float8: float8", `coalesce(${name}($1), ${failure})`)]] as const;
+});
 const trim = (name: string): Overload[] => [
   overload("text: text", `${name}($1)`),
   overload("text text: text", `${name}($1, $2)`),
@@ -137,6 +144,10 @@ const table: Readonly<Record<string, readonly Overload[]>> = {
   mod: operator("%", numbers.slice(0, 4)),
   power: operator("^", ["float8", "numeric"]),
   pow: operator("^", ["float8", "numeric"]),
+  ...Object.fromEntries(trigonometry),
+  atan2: [overload("float8 float8: float8", "atan2($1, $2)")],
+  radians: [overload("float8: float8", "pg_arith('*', 'float8', $1, pi() / 180)")],
+  degrees: [overload("float8: float8", "pg_arith('/', 'float8', $1, pi() / 180)")],
   pi: [overload(": float8", "pi()")],
   random: [overload(": float8", "((random() & 9007199254740991) / 9007199254740992.0)")],
   gen_random_uuid: [overload(": uuid", "pg_uuid(randomblob(16))")],
@@ -267,6 +278,15 @@ function polymorphic(context: Context, name: string, args: readonly Expr[]): Exp
     const { sql } = convert(context, first, "text");
     const parts = args.slice(1).map((arg) => `${sql} || ${output(context, arg).sql}`);
     return { sql: `substr(concat(${parts.join(", ")}), length(${sql}) + 1)`, type: "text" };
+  }
+  const [, document, asText] = /^(jsonb?)_extract_path(_text)?$/.exec(name) ?? [];
+  if (document && second !== undefined) {
+    if (!args.every(({ type }, i) => isImplicit(type, i === 0 ? document : "text"))) return null;
+    const path = arrayOf(
+      args.slice(1).map((arg) => convert(context, arg, "text")),
+      "text",
+    );
+    return binary(context, asText ? "#>>" : "#>", convert(context, first, document), path);
   }
   if (elementOf(first.type) === null) return null;
   const length = `json_array_length(${flat(first)})`;

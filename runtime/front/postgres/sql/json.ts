@@ -1,8 +1,11 @@
 /** Builds JSON by joining texts. SQLite's own functions lose track of what is JSON in subqueries, and know no booleans. */
+import type { JsonOutput, JsonValueExpr } from "libpg-query";
 import { quoteText } from "../../../../core/sql/quoting.ts";
 import { PgError } from "../errors.ts";
-import { convert, settled } from "./casts.ts";
+import { convert, settled, typeNamed } from "./casts.ts";
 import type { Context } from "./context.ts";
+import type { Scope } from "./scope.ts";
+import { unsupported } from "./tree.ts";
 import { type Expr, elementOf, isInteger, isJson, joined, texts } from "./typed.ts";
 
 /** The value as JSON text; NULL if it is NULL. */
@@ -29,6 +32,24 @@ export function member(context: Context, value: Expr): string {
 /** @param name of the function, which says whether the result is json or jsonb */
 export function jsonResult(context: Context, name: string, sql: string): Expr {
   return convert(context, { sql, type: "json" }, name.includes("jsonb") ? "jsonb" : "json");
+}
+
+export function jsonArgument(scope: Scope, value: JsonValueExpr | undefined): Expr {
+  if (value?.format?.format_type !== "JS_FORMAT_DEFAULT") throw unsupported("FORMAT JSON");
+  return scope.expr(value.raw_expr);
+}
+
+/** JSON_OBJECT or JSON_ARRAY. Without RETURNING, the result is jsonb if an argument is. */
+export function constructed(
+  context: Context,
+  build: typeof buildArray,
+  args: readonly Expr[],
+  output: JsonOutput | undefined,
+): Expr {
+  const implied = args.some(({ type }) => type === "jsonb") ? "jsonb" : "json";
+  const type = output?.typeName ? typeNamed(context, output.typeName) : implied;
+  if (!isJson(type)) throw unsupported("RETURNING a type other than json or jsonb");
+  return jsonResult(context, type, build(context, args));
 }
 
 export function objectKey(context: Context, key: Expr): string {

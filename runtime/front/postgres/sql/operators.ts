@@ -193,6 +193,9 @@ const timeOperators: Readonly<Record<string, readonly Overload[]>> = {
       timeAdd(`${type} interval`, type, 1),
       timeAdd(`interval ${type}`, type, 1),
     ]),
+    overload("time interval: time", "pg_clock_add($1, $2, 1)"),
+    overload("interval time: time", "pg_clock_add($2, $1, 1)"),
+    overload("date time: timestamp", "pg_time_add($1, $2, 1)"),
   ],
   "-": [
     overload("date date: int4", "((unixepoch($1) - unixepoch($2)) / 86400)"),
@@ -202,6 +205,8 @@ const timeOperators: Readonly<Record<string, readonly Overload[]>> = {
       overload(`${type} ${type}: interval`, ["pg_time_diff"]),
       timeAdd(`${type} interval`, type, -1),
     ]),
+    overload("time interval: time", "pg_clock_add($1, $2, -1)"),
+    overload("time time: interval", ["pg_interval", "-"]),
   ],
   "*": [
     overload("interval float8: interval", ["pg_interval", "*"]),
@@ -319,6 +324,7 @@ function bitwise(context: Context, name: string, left: Expr, right: Expr): Expr 
   const type = commonType([left, right]);
   if (type === null || !isInteger(type)) return null;
   const [a, b] = [convert(context, left, type), convert(context, right, type)];
+  if (name === "#") return context.call("pg_xor", type, a, b);
   return { sql: `(${a.sql} ${name} ${b.sql})`, type };
 }
 
@@ -336,7 +342,7 @@ export function binary(context: Context, name: string, left: Expr, right: Expr):
   } else if (name === "||") result = concatenate(context, left, right);
   else if (/^[-#]>>?$/.test(name)) result = jsonStep(context, name, left, right);
   else if (/^!?~\*?$/.test(name)) result = matching(context, name, left, right);
-  else if (name === "&" || name === "|") result = bitwise(context, name, left, right);
+  else if (/^[&|#]$/.test(name)) result = bitwise(context, name, left, right);
   else throw unsupported(`operator ${shown(left.type)} ${name} ${shown(right.type)}`);
   const partial = [left.type, right.type].find((type) => /^(time(tz)?|inet)$/.test(type));
   if (result === null && partial) throw unsupported(`${name} on type ${partial}`);
@@ -345,6 +351,8 @@ export function binary(context: Context, name: string, left: Expr, right: Expr):
 }
 
 export function prefix(context: Context, name: string, operand: Expr): Expr {
+  const { sql, type } = operand;
+  if (name === "~" && isInteger(type)) return { sql: `(~${sql})`, type };
   if (name !== "-" && name !== "+") throw unsupported(`prefix operator ${name}`);
   if (operand.type === "unknown") throw notUnique(`${name} unknown`);
   const isInterval = operand.type === "interval" && name === "-";

@@ -146,6 +146,16 @@ function wrapped(
   return { columns: outputs(alias, names, types), print, simple: true };
 }
 
+/** Equal intervals can differ as text (`1 day`, `24:00:00`), so `regrouped` finishes what DISTINCT or UNION began. */
+const roughKey = (value: Expr): string =>
+  value.type === "interval" ? value.sql : distinctKey(value);
+
+function regrouped(sql: string, values: readonly Expr[]): string {
+  if (!values.some(({ type }) => type === "interval")) return sql;
+  const keys = values.map(({ type }, i) => keyOf({ sql: `c${i}`, type }, "equality"));
+  return `SELECT * FROM (${sql}) GROUP BY ${keys.join(", ")}`;
+}
+
 function operand(rows: Rows, values: readonly Expr[]): string {
   const sql = rows.print(values.map((value) => value.sql));
   return rows.simple ? sql : `SELECT * FROM (${sql})`;
@@ -179,11 +189,13 @@ function setOperation(
     left.columns.map(({ value }) => value),
     right,
   );
-  const keyed = (value: Expr): Expr => (all ? value : { ...value, sql: distinctKey(value) });
+  const key = name === "UNION" ? roughKey : distinctKey;
+  const keyed = (value: Expr): Expr => (all ? value : { ...value, sql: key(value) });
   const [a, b] = [pairs.map(([value]) => keyed(value)), pairs.map(([, value]) => keyed(value))];
   const isUnchanged = a.every(({ sql }, i) => sql === left.columns[i]?.value.sql);
   const head = (isUnchanged ? left.compound : undefined) ?? operand(left, a);
-  const compound = `${head} ${name} ${all ? "ALL " : ""}${operand(right, b)}`;
+  const both = `${head} ${name} ${all ? "ALL " : ""}${operand(right, b)}`;
+  const compound = all ? both : regrouped(both, a);
   const types = pairs.map(([x, y]) => ({
     ...x,
     scale: x.scale === y.scale ? x.scale : undefined,
@@ -294,7 +306,7 @@ function plain(scope: Scope, statement: SelectStmt): Rows {
     const shownValues = targets.map(({ value }) => settled(context, value));
     const unique = wrapped(
       context,
-      `SELECT DISTINCT ${selectList(shownValues.map(distinctKey))}${body}`,
+      regrouped(`SELECT DISTINCT ${selectList(shownValues.map(roughKey))}${body}`, shownValues),
       targets,
       shownValues,
     );

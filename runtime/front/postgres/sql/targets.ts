@@ -27,6 +27,8 @@ function nameOf(node: Node | undefined): readonly [name: string, strong: boolean
   if ("FuncCall" in node) return [strings(node.FuncCall.funcname).at(-1) ?? "", true];
   if ("SQLValueFunction" in node) return [keywordOf(node.SQLValueFunction), true];
   if ("CoalesceExpr" in node) return ["coalesce", true];
+  if ("JsonObjectConstructor" in node) return ["json_object", true];
+  if ("JsonArrayConstructor" in node) return ["json_array", true];
   if ("A_ArrayExpr" in node) return ["array", true];
   if ("MinMaxExpr" in node) return [node.MinMaxExpr.op === "IS_LEAST" ? "least" : "greatest", true];
   if ("A_Expr" in node) return node.A_Expr.kind === "AEXPR_NULLIF" ? ["nullif", true] : undefined;
