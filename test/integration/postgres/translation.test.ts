@@ -63,6 +63,9 @@ describe("the same answer as PostgreSQL", () => {
     SELECT nth_value(s, 2) OVER (ORDER BY id), jsonb_extract_path_text(j, 's'), json_extract_path('{"a": [1, "b"]}', 'a', '1') FROM a
     SELECT JSON_OBJECT('s' VALUE s, 'j': j RETURNING jsonb), JSON_OBJECT('i': i), JSON_OBJECT(), JSON_ARRAY(i, b NULL ON NULL RETURNING jsonb), JSON_ARRAY(s, 1 NULL ON NULL) FROM a
     SELECT JSON_OBJECT('j': j, 'a': 1)::text, JSON_ARRAY(j NULL ON NULL) FROM a
+    SELECT nullif(ratio, 0.1::float8), nullif(ratio, 0.1::float4), nullif(ratio, 1) FROM c
+    SELECT word NOT IN ($1, code, tags[1]), (code || ' ')::varchar IN ('x'::text, code) FROM c <- ["a"]
+    SELECT (SELECT y.t IN ($1, '2024-02-01T09:00:00Z', x.t)) FROM a x, b y <- ["2024-02-29"]
     SELECT 1 UNION SELECT 2 INTERSECT SELECT 3
     (SELECT id FROM a ORDER BY id LIMIT 2) UNION ALL (SELECT 2.5) UNION ALL SELECT NULL ORDER BY id DESC
     SELECT -2147483648, 2147483648, 0x1F, 1_000, 1e3, 0.12345678901234567::float8, E'a\n', $$?$$, ':a'

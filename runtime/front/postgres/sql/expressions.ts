@@ -323,9 +323,9 @@ function operation({ kind, name: names, lexpr, rexpr }: A_Expr, scope: Scope): E
           : b.type.startsWith("float") && a.type !== "float4"
             ? "float8"
             : null;
-      const isTime = left.type !== "unknown" && /^(date|timestamp)/.test(left.type);
-      const value = isTime ? left : convert(context, a, type ?? a.type);
-      if (!isTime && value.type !== "numeric" && keyOf(a, "equality") === a.sql)
+      const keepsType = /^(date|timestamp|float4$)/.test(left.type);
+      const value = keepsType ? left : convert(context, a, type ?? a.type);
+      if (!keepsType && value.type !== "numeric" && keyOf(a, "equality") === a.sql)
         return { sql: `nullif(${value.sql}, ${b.sql})`, type: value.type };
       const isEqual = compare(context, "=", a, b).sql;
       return context.choice([value], (one) => `iif(${isEqual}, NULL, ${list(one)})`);

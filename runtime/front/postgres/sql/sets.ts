@@ -4,7 +4,7 @@ import { flat } from "./arrays.ts";
 import { PgError } from "../errors.ts";
 import { commonType, convert, settled } from "./casts.ts";
 import type { Context } from "./context.ts";
-import { binary, comparable, keyOf } from "./operators.ts";
+import { binary, comparable, compare, keyOf } from "./operators.ts";
 import type { Rows, Scope } from "./scope.ts";
 import { as, builtInName, only, unsupported, unsupportedSyntax } from "./tree.ts";
 import {
@@ -13,6 +13,7 @@ import {
   type Expr,
   elementOf,
   isVolatile,
+  joined,
   list,
   type Named,
   shown,
@@ -77,9 +78,13 @@ export function compareRows(scope: Scope, name: string, sides: readonly Node[]):
   return bool(`(${tuple(a)} ${name} ${tuple(b)})`);
 }
 
-/** An open item of IN takes its type from the left side and the other items without columns. */
-function typedList(context: Context, values: readonly Expr[]): readonly Expr[] {
-  const listed = values.filter(({ sql }, i) => i === 0 || !sql.includes('".'));
+/** An open item of IN takes its type from the left side and the other items without columns of this query. */
+function typedList(
+  context: Context,
+  values: readonly Expr[],
+  columns: ReadonlySet<Expr>,
+): readonly Expr[] {
+  const listed = values.filter((value) => !columns.has(value));
   const type = commonType(listed);
   if (
     type === null ||
@@ -112,13 +117,31 @@ function typedLike(context: Context, left: Expr | undefined, value: Expr): Expr 
 
 export function among(scope: Scope, name: string, left: Node, items: readonly Node[]): Expr {
   const tested = operands(scope, left);
+  const columns = new Set<Expr>();
   const [listed, isConstant] = withConstancy(scope, () =>
-    items.map((node) => operands(scope, node)),
+    items.map((node) => {
+      const [before, row] = [scope.references.own, operands(scope, node)];
+      if (scope.references.own > before) columns.add(row[0] as Expr);
+      return row;
+    }),
   );
   const given = [tested, ...listed];
   const rows = given.every((row) => row.length === 1)
-    ? typedList(scope.context, given.flat()).map((value) => [value])
+    ? typedList(scope.context, given.flat(), columns).map((value) => [value])
     : given.map((row) => row.map((value, i) => typedLike(scope.context, given[0]?.[i], value)));
+  // Whether trailing spaces count is decided for each pair.
+  if (
+    columns.size > 0 &&
+    rows.every(({ length }) => length === 1) &&
+    rows.flat().some(({ type }) => type === "bpchar")
+  ) {
+    const [first, ...others] = rows.flat() as [Expr, ...Expr[]];
+    if (others.length > 1) refuseRepeating(first);
+    const again = () =>
+      first.parameter === undefined ? first : scope.context.parameter(first.parameter);
+    const tests = others.map((other) => compare(scope.context, name, again(), other).sql);
+    return bool(joined(tests, name === "=" ? "OR" : "AND"));
+  }
   const [subject = [], ...candidates] = comparableRows(scope.context, "=", rows);
   const values = `${subject.length > 1 ? "VALUES " : ""}${candidates.map(tuple).join(", ")}`;
   if (isConstant && tested.length === 1 && tested[0]?.spelled)
