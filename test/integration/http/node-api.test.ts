@@ -412,6 +412,7 @@ describe("health", () => {
         "/v1/backup",
         "/v1/canary",
         "/v1/health",
+        ...["open", "acquire", "renew", "release"].map((action) => `/v1/locks/${action}`),
         "/v1/members",
         "/v1/members/forget",
         "/v1/openapi.json",
