@@ -14,7 +14,7 @@ import {
 import type { AgreementConfig } from "./config.ts";
 import { Forwarder } from "./forwarder.ts";
 import { notLeader, statusOf } from "./leader.ts";
-import { Ledger } from "./ledger.ts";
+import { VoterStorage } from "./storage.ts";
 import type {
   AgreementEffect,
   AgreementEvent,
@@ -23,7 +23,7 @@ import type {
   Stored,
 } from "./messages.ts";
 import { allKeys, type Change, type Group, hasVoter, isAgreed, isNewerGroup } from "./state.ts";
-import { Voter } from "./voter.ts";
+import { type RoleName, Voter } from "./voter.ts";
 import { asReceived } from "./wire.ts";
 
 export interface AgreementOptions {
@@ -38,7 +38,7 @@ export interface AgreementOptions {
 
 export class Agreement {
   readonly #context: Context;
-  readonly #ledger: Ledger;
+  readonly #storage: VoterStorage;
   readonly #voter: Voter;
   readonly #forwarder: Forwarder;
   /** Messages from this node to itself. */
@@ -51,12 +51,14 @@ export class Agreement {
       if (to === address) this.#own.push(message);
       else this.#context.out.push({ type: "send", to, message, isReliable });
     };
-    this.#context = { address, config, rng, nowMs, out: [], send };
+    const drop = (from: Address, why: string): void =>
+      void this.#context.out.push({ type: "dropped", from, why });
+    this.#context = { address, config, rng, nowMs, out: [], send, drop };
     const freshId = [rng.uint32(), rng.uint32()]
       .map((n) => n.toString(16).padStart(8, "0"))
       .join("");
-    this.#ledger = new Ledger(this.#context, stored, freshId);
-    this.#voter = new Voter(this.#context, this.#ledger);
+    this.#storage = new VoterStorage(this.#context, stored, freshId);
+    this.#voter = new Voter(this.#context, this.#storage);
     this.#forwarder = new Forwarder(this.#context);
   }
 
@@ -65,17 +67,21 @@ export class Agreement {
     const [newest, published] = [this.#newest, this.#published];
     if (published === null || published.id !== newest?.id) return newest;
     // Nobody corrects a removed voter, whose last state may never have been committed.
-    const { id } = this.#ledger.ballot;
+    const { id } = this.#storage.hardState;
     return hasVoter(published.voters, id) || hasVoter(published.wanted, id) ? newest : published;
   }
 
   get #newest(): Group | null {
-    const own = this.#ledger.group;
+    const own = this.#storage.group;
     return own !== null && isNewerGroup(own, this.#published) ? own : this.#published;
   }
 
+  get role(): RoleName {
+    return this.#voter.role;
+  }
+
   get status(): VoterStatus {
-    return statusOf(this.#ledger, this.#voter.leader);
+    return statusOf(this.#storage, this.#voter.leader);
   }
 
   /** Whether the machine needs ticks. */
@@ -87,8 +93,8 @@ export class Agreement {
     const group = this.#newest;
     return (
       group !== null &&
-      group.id === this.#ledger.group?.id &&
-      hasVoter(group.voters, this.#ledger.ballot.id)
+      group.id === this.#storage.group?.id &&
+      hasVoter(group.voters, this.#storage.hardState.id)
     );
   }
 
@@ -100,10 +106,11 @@ export class Agreement {
     const { address } = this.#context;
     do {
       for (const message of this.#own.splice(0)) this.#receive(address, message);
-      if (this.#voter.leader !== null && !this.#isVoter) this.#voter.follow();
-      const { ballot } = this.#ledger;
-      if (this.#voter.leader !== null) this.#forwarder.heard(address, ballot.group, ballot.term);
-      this.#voter.leader?.advance();
+      if (this.#voter.leader !== null && !this.#isVoter) this.#voter.becomeFollower();
+      const { hardState } = this.#storage;
+      if (this.#voter.leader !== null)
+        this.#forwarder.heard(address, hardState.group, hardState.term);
+      this.#voter.advance();
       if (this.group !== null) this.#forwarder.flush(this.group);
     } while (this.#own.length > 0);
   }
@@ -127,19 +134,19 @@ export class Agreement {
       case "cancel":
         return this.#forwarder.cancel(event.id);
       case "stored":
-        return this.#ledger.stored();
+        return this.#storage.stored();
       case "group":
         if (isNewerGroup(event.group, this.#published)) this.#published = event.group;
         return;
       case "resign":
-        return this.#voter.resign();
+        return this.#voter.leader?.resign();
       default:
         unreachable(event);
     }
   }
 
   #receive(from: Address, message: AgreementMessage): void {
-    const { group, term } = this.#ledger.ballot;
+    const { group, term } = this.#storage.hardState;
     if (message.kind === "request") this.#serve(from, message.id, message.command);
     else if (message.kind === "reply") this.#forwarder.replied(from, message.id, message.result);
     else if (message.kind === "who") {
@@ -158,26 +165,26 @@ export class Agreement {
     const { leader } = this.#voter;
     if (!isForNode(command))
       return leader === null ? reply(notLeader) : leader.request(from, id, command);
-    if (command.op === "enlist" && !this.#ledger.hasFile) this.#ledger.setBallot({});
-    if (command.op === "fence" && command.group > this.#ledger.ballot.group) {
-      this.#voter.follow();
-      this.#ledger.setBallot({ group: command.group, term: 0, vote: "" });
+    if (command.op === "enlist" && !this.#storage.hasFile) this.#storage.setHardState({});
+    if (command.op === "fence" && command.group > this.#storage.hardState.group) {
+      this.#voter.becomeFollower();
+      this.#storage.setHardState({ group: command.group, term: 0, vote: "" });
     }
-    this.#ledger.afterSync(() => reply({ is: "status", status: this.status }));
+    this.#storage.afterSync(() => reply({ is: "status", status: this.status }));
   }
 
-  /** Only the first voter may found a group, and only once, so that its first stamp names one state. */
+  /** Only the first voter may found a group, and only once, so that its first position names one state. */
   #found({ group, delayMs, keys }: Command & { op: "found" }): Failure | null {
-    const ledger = this.#ledger;
-    if (group.voters[0]?.id !== ledger.ballot.id)
+    const storage = this.#storage;
+    if (group.voters[0]?.id !== storage.hardState.id)
       return failure("invalid", "this node is not the group's first voter");
     const isSuperseded = group.id < (this.#published?.id ?? 0);
-    if (isSuperseded || group.id <= Math.max(ledger.ballot.group, ledger.lastStamp.index))
+    if (isSuperseded || group.id <= Math.max(storage.hardState.group, storage.lastPosition.index))
       return failure("invalid", "this node already has this group or a newer one");
     const rows: Change[] = [{ table: "group", name: "", value: group }];
     if (delayMs > 0) rows.push({ table: "delay", name: allKeys, value: delayMs });
-    for (const entry of keys ?? ledger.state.under("")) {
-      const isEphemeral = ledger.state.tables.session.get(entry.session)?.deletesKeys === true;
+    for (const entry of keys ?? storage.state.under("")) {
+      const isEphemeral = storage.state.tables.session.get(entry.session)?.deletesKeys === true;
       if (isAgreed(group, entry.key) && !isEphemeral)
         rows.push({
           table: "key",
@@ -185,10 +192,9 @@ export class Agreement {
           value: { ...entry, session: "", modifyIndex: group.id },
         });
     }
-    this.#voter.follow();
-    ledger.ballot = { ...ledger.ballot, group: group.id, term: 0, vote: "" };
-    ledger.replace({ term: 0, index: group.id }, rows);
-    this.#voter.campaign();
+    this.#voter.becomeFollower();
+    storage.found(group.id, rows);
+    this.#voter.becomeCandidate();
     return null;
   }
 }

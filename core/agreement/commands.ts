@@ -6,7 +6,7 @@ import {
   entryBytes,
   type Group,
   type Session,
-  type Stamp,
+  type Position,
   sum,
   type VoterName,
 } from "./state.ts";
@@ -106,7 +106,7 @@ export interface VoterStatus {
   /** The whole length of a recovery's lock delay while that runs; otherwise 0. */
   readonly delayMs: number;
   readonly term: number;
-  readonly stamp: Stamp;
+  readonly stamp: Position;
   readonly group: Group | null;
   readonly keys: number;
   readonly sessions: number;

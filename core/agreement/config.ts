@@ -33,7 +33,7 @@ export interface AgreementConfig {
   readonly confirmMs: number;
   /** A round, or a message to a follower, takes no more once it has this size. */
   readonly batchBytes: number;
-  /** The size of the recent steps that a voter remembers for followers that lag. */
+  /** The size of the recent entries that a voter remembers for followers that lag. */
   readonly recentBytes: number;
 }
 

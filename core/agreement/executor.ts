@@ -1,5 +1,5 @@
 /** Runs commands on a leader's state, and ends sessions and lock delays by its clock. It lasts for one term. */
-import { unreachable } from "../base/assert.ts";
+import { assert, unreachable } from "../base/assert.ts";
 import {
   type Bounded,
   failure,
@@ -265,6 +265,13 @@ export class Executor {
   }
 
   #write(change: Change): void {
+    if (change.table === "key" && change.value !== null && change.value.session !== "") {
+      const [{ session, token }, { tables }] = [change.value, this.#state];
+      assert(tables.session.has(session), "a held key's session exists");
+      // Every token of an earlier command is at most the index.
+      if (tables.key.get(change.name)?.session !== session)
+        assert(token > this.index, "fencing tokens rise");
+    }
     this.#undo.push(this.#state.apply(change));
     this.#changes.push(change);
     this.workBytes += changeBytes(change);

@@ -1,99 +1,102 @@
-/** What a leader knows of one follower, and how it brings it up to date. One batch is on its way at a time. */
-import { type Ledger, stepBytes } from "./ledger.ts";
-import type { Context, VoterBody } from "./messages.ts";
-import { type Change, changeBytes, compareStamps, type Stamp, type VoterName } from "./state.ts";
+/** Takes a leader's log entries and snapshots: Raft's AppendEntries and InstallSnapshot, at the receiver. */
+import { limits } from "./config.ts";
+import type { Context, LogEntry, VoterMessage } from "./messages.ts";
+import {
+  type Change,
+  changeBytes,
+  comparePositions,
+  type Position,
+  sum,
+  type VoterName,
+} from "./state.ts";
+import type { VoterStorage } from "./storage.ts";
 
-export type Ack = VoterBody & { kind: "ack" };
-
-/** A batch is sent again if it has not arrived at this rate, so that repeats do not fill a slow link. */
-const slowBytesPerMs = 250;
+type Append = VoterMessage & { kind: "append" };
+type Chunk = VoterMessage & { kind: "snapshot" };
 
 export class Follower {
   readonly #context: Context;
-  readonly #ledger: Ledger;
-  readonly name: VoterName;
-  /** The last round that it has seen, and the stamp on its disk; null until it answers. */
-  round = 0;
-  stamp: Stamp | null = null;
-  heardAtMs: number;
-  /** When it last had the leader's state, or came closer to it by steps. */
-  #keptUpAtMs = -Infinity;
-  #sent = { round: 0, atMs: -Infinity };
-  #batch = { atMs: -Infinity, waitMs: 0 };
-  #copy: { readonly stamp: Stamp; readonly rows: readonly Change[]; at: number } | null = null;
+  readonly #storage: VoterStorage;
+  #leader = { id: "", group: -1, term: 0 };
+  /** The whole state, while it arrives. */
+  #snapshot: { readonly position: Position; readonly rows: Change[]; bytes: number } | null = null;
 
-  constructor(context: Context, ledger: Ledger, name: VoterName) {
+  constructor(context: Context, storage: VoterStorage) {
     this.#context = context;
-    this.#ledger = ledger;
-    this.name = name;
-    this.heardAtMs = context.nowMs;
+    this.#storage = storage;
   }
 
-  get isHealthy(): boolean {
-    return this.#context.nowMs - this.#keptUpAtMs < 2 * this.#context.config.electionMs;
-  }
-
-  get isCurrent(): boolean {
-    return this.stamp !== null && compareStamps(this.stamp, this.#ledger.stamp) === 0;
-  }
-
-  acknowledged({ round, stamp, received }: Ack): void {
-    const { nowMs } = this.#context;
-    this.heardAtMs = nowMs;
-    const order = this.stamp === null ? 1 : compareStamps(stamp, this.stamp);
-    // Its file may have been set back. That is forbidden, but the sooner it is refilled, the less harm is done.
-    const hasFallen = order < 0 && round > this.round;
-    this.round = Math.max(this.round, round);
-    if (order > 0 || hasFallen) {
-      if (stamp.term === this.#ledger.ballot.term) this.#keptUpAtMs = nowMs;
-      this.stamp = stamp;
-      this.#copy = null;
-      this.#batch.waitMs = 0;
-    } else if (this.#copy !== null) {
-      if (received > this.#copy.at && received < this.#copy.rows.length) this.#batch.waitMs = 0;
-      // It is lower after the follower's restart.
-      this.#copy.at = Math.min(received, this.#copy.rows.length);
+  /** Whether this voter is the first that has acted as leader of the current term. */
+  recognizes(id: string): boolean {
+    const { group, term } = this.#storage.hardState;
+    if (this.#leader.group !== group || this.#leader.term !== term) {
+      this.#leader = { id, group, term };
+      this.#snapshot = null;
     }
-    if (this.isCurrent) this.#keptUpAtMs = nowMs;
+    return this.#leader.id === id;
   }
 
-  /** Sends what is due: a batch, the number of a new round, or a heartbeat. */
-  update(round: number): void {
-    const { nowMs, config } = this.#context;
-    const { atMs, waitMs } = this.#batch;
-    const isReady = waitMs === 0 || (nowMs >= atMs + waitMs && this.heardAtMs > atMs);
-    if (this.stamp !== null && !this.isCurrent && isReady) this.#sendBatch(round, this.stamp);
-    else if (
-      (this.isCurrent && round > this.#sent.round) ||
-      nowMs - this.#sent.atMs >= config.heartbeatMs
-    )
-      this.#ledger.send(this.name, { kind: "append", round, steps: [] });
-    else return;
-    this.#sent = { round, atMs: nowMs };
-  }
-
-  #sendBatch(round: number, base: Stamp): void {
-    const ledger = this.#ledger;
-    const steps = this.#copy === null ? ledger.stepsFrom(base) : null;
-    if (steps !== null)
-      return ledger.send(this.name, {
-        kind: "append",
-        round,
-        steps: this.#take(steps, 0, stepBytes),
+  accept(leader: VoterName, message: Append | Chunk): void {
+    const flaw = flawOf(message);
+    if (flaw !== null) return this.#context.drop(leader.address, flaw);
+    const hasWritten =
+      message.kind === "append" ? this.#append(message.entries) : this.#addChunk(leader, message);
+    const acknowledge = (): void =>
+      this.#storage.send(leader, {
+        kind: "ack",
+        round: message.round,
+        position: this.#storage.syncedPosition,
+        received: this.#snapshot?.rows.length ?? 0,
       });
-    this.#copy ??= { stamp: ledger.stamp, rows: ledger.state.rows(), at: 0 };
-    const { stamp, rows, at } = this.#copy;
-    const part = this.#take(rows, at, changeBytes);
-    ledger.send(this.name, { kind: "part", round, stamp, at, total: rows.length, rows: part });
+    if (hasWritten) this.#storage.afterSyncInTerm(acknowledge);
+    else acknowledge();
   }
 
-  /** Takes a batch of the items, and sets the time at which it is given up for lost. */
-  #take<T>(items: readonly T[], from: number, size: (item: T) => number): T[] {
-    const { nowMs, config } = this.#context;
-    let [to, bytes] = [from, 0];
-    while (to < items.length && bytes < config.batchBytes) bytes += size(items[to++] as T);
-    const firstMs = config.heartbeatMs + bytes / slowBytesPerMs;
-    this.#batch = { atMs: nowMs, waitMs: Math.min(this.#batch.waitMs + firstMs, 8 * firstMs) };
-    return items.slice(from, to);
+  #append(all: readonly LogEntry[]): boolean {
+    const storage = this.#storage;
+    const at = all.findIndex(({ base }) => comparePositions(base, storage.position) === 0);
+    if (at < 0 || storage.group === null) return false;
+    const entries = all.slice(at);
+    for (const { changes } of entries) for (const change of changes) storage.state.apply(change);
+    storage.append(entries);
+    this.#snapshot = null;
+    return true;
   }
+
+  #addChunk({ address }: VoterName, { position, at, total, rows }: Chunk): boolean {
+    if (comparePositions(position, this.#storage.position) <= 0) return false;
+    if (this.#snapshot === null || comparePositions(position, this.#snapshot.position) > 0)
+      this.#snapshot = { position, rows: [], bytes: 0 };
+    const snapshot = this.#snapshot;
+    if (comparePositions(position, snapshot.position) < 0 || at !== snapshot.rows.length)
+      return false;
+    for (const row of rows) snapshot.rows.push(row);
+    snapshot.bytes += sum(rows, changeBytes);
+    const fits = snapshot.bytes <= 2 * limits.stateBytes;
+    if (fits && snapshot.rows.length < total) return false;
+    if (fits && snapshot.rows.some(({ table }) => table === "group")) {
+      this.#storage.installSnapshot(position, snapshot.rows);
+      return true;
+    }
+    this.#snapshot = null;
+    this.#context.drop(address, "the snapshot is too large, or has no group");
+    return false;
+  }
+}
+
+/** Why no correct leader sends this message; null if one may. */
+function flawOf(message: Append | Chunk): string | null {
+  const entries = message.kind === "append" ? message.entries : [];
+  for (const [i, { base, position }] of entries.entries())
+    if (
+      comparePositions(position, base) <= 0 ||
+      comparePositions(base, entries[i - 1]?.position ?? base) !== 0
+    )
+      return "the log entries are not consecutive";
+  const last = message.kind === "append" ? entries.at(-1) : message;
+  if ((last?.position.term ?? 0) > message.term) return "the state is from a future term";
+  const rows = message.kind === "append" ? entries.flatMap(({ changes }) => changes) : message.rows;
+  const isForeign = ({ table, name, value }: Change): boolean =>
+    table === "group" && (name !== "" || value?.id !== message.group);
+  return rows.some(isForeign) ? "the state is from another group" : null;
 }

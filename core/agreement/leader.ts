@@ -2,6 +2,7 @@
  * One term of a leader. It runs the waiting commands on its state, and answers them when a majority has seen that
  * round and stored its state. One round is open at a time, so each begins from a committed state.
  */
+import { assert } from "../base/assert.ts";
 import type { Address } from "../base/ids.ts";
 import {
   failure,
@@ -13,16 +14,17 @@ import {
   type VoterStatus,
 } from "./commands.ts";
 import { Executor } from "./executor.ts";
-import { type Ack, Follower } from "./follower.ts";
-import type { Ledger } from "./ledger.ts";
+import { type Ack, Progress } from "./progress.ts";
+import type { VoterStorage } from "./storage.ts";
 import type { Context } from "./messages.ts";
 import {
   allKeys,
   type Change,
-  compareStamps,
+  comparePositions,
   type Group,
   hasVoter,
   isMajority,
+  noPosition,
   type VoterName,
 } from "./state.ts";
 
@@ -41,16 +43,16 @@ interface Round {
 export const notLeader = failure("notLeader", "this node is not the leader");
 
 export function statusOf(
-  { hasFile, ballot, lastStamp, state }: Ledger,
+  { hasFile, hardState, lastPosition, state }: VoterStorage,
   leader: Leader | null,
 ): VoterStatus {
   return {
-    id: hasFile ? ballot.id : "",
+    id: hasFile ? hardState.id : "",
     isLeader: leader !== null,
-    fence: ballot.group,
+    fence: hardState.group,
     delayMs: state.tables.delay.get(allKeys) ?? 0,
-    term: ballot.term,
-    stamp: lastStamp,
+    term: hardState.term,
+    stamp: lastPosition,
     group: state.group,
     keys: state.tables.key.size,
     sessions: state.tables.session.size,
@@ -61,9 +63,9 @@ export function statusOf(
 
 export class Leader {
   readonly #context: Context;
-  readonly #ledger: Ledger;
+  readonly #storage: VoterStorage;
   readonly #executor: Executor;
-  #followers = new Map<string, Follower>();
+  #followers = new Map<string, Progress>();
   readonly #places = new Places();
   readonly #queue = new Set<Request>();
   /** Blocking reads that found nothing new. */
@@ -72,23 +74,27 @@ export class Leader {
   #open: Round | null = null;
   /** Whether timers and the voters are to be looked at in the next round. */
   #isUpkeepDue = false;
+  #committed = noPosition;
+  /** When a round was committed that this node's disk still lacks. */
+  #outrunAtMs = Infinity;
+  #resignedAtMs = Infinity;
 
-  constructor(context: Context, ledger: Ledger) {
+  constructor(context: Context, storage: VoterStorage) {
     this.#context = context;
-    this.#ledger = ledger;
-    // The first round only restamps the state: under an earlier term's stamp it could still be overwritten (AG03).
-    this.#executor = new Executor(context, ledger.state, ledger.stamp.index + 1);
+    this.#storage = storage;
+    // The first round is Raft's no-op: at an earlier term's position the state could still be overwritten (AG03).
+    this.#executor = new Executor(context, storage.state, storage.position.index + 1);
     this.#listFollowers();
     this.#propose({ changes: [], results: new Map() });
   }
 
   get #group(): Group {
-    return this.#ledger.group as Group;
+    return this.#storage.group as Group;
   }
 
   get healthy(): string[] {
     const others = [...this.#followers].filter(([, { isHealthy }]) => isHealthy);
-    return [this.#ledger.ballot.id, ...others.map(([id]) => id)];
+    return [this.#storage.hardState.id, ...others.map(([id]) => id)];
   }
 
   get successor(): VoterName | undefined {
@@ -99,18 +105,33 @@ export class Leader {
     });
   }
 
-  /** Whether it has lost its majority, its disk hangs, or it is to be removed, which it leaves to its successor. */
-  get mustResign(): boolean {
+  /** Whether it has lost its majority, its disk hangs, or it has resigned and found no successor in time. */
+  get mustStepDown(): boolean {
     const { nowMs, config } = this.#context;
     return (
       !this.#hasMajority(({ heardAtMs }) => nowMs - heardAtMs < 2 * config.electionMs) ||
-      nowMs - (this.#ledger.writingSinceMs ?? nowMs) > config.requestMs ||
-      (this.#open === null && this.#isLeaving)
+      nowMs - (this.#storage.writingSinceMs ?? nowMs) > config.requestMs ||
+      nowMs - this.#resignedAtMs >= config.electionMs
     );
   }
 
+  get canTransfer(): boolean {
+    return this.#open === null && this.#isLeaving;
+  }
+
+  /** It has resigned, its disk is much slower than the others', or it is to be removed, which its successor does. */
   get #isLeaving(): boolean {
-    return !hasVoter(this.#group.wanted, this.#ledger.ballot.id) && this.successor !== undefined;
+    const { nowMs, config } = this.#context;
+    const hasResigned = this.#resignedAtMs <= nowMs;
+    const isSlow = nowMs - this.#outrunAtMs > config.electionMs;
+    const isWanted = hasVoter(this.#group.wanted, this.#storage.hardState.id);
+    if (hasResigned && this.#followers.size === 0) return true;
+    return (hasResigned || isSlow || !isWanted) && this.successor !== undefined;
+  }
+
+  /** The open round is committed first, so that its clients get an answer and a successor is up to date. */
+  resign(): void {
+    this.#resignedAtMs = Math.min(this.#resignedAtMs, this.#context.nowMs);
   }
 
   request(from: Address, id: number, command: LeaderCommand): void {
@@ -173,40 +194,67 @@ export class Leader {
       this.#queue.delete(request);
       const result = executor.run(request.command) ?? {
         is: "status",
-        status: statusOf(this.#ledger, this),
+        status: statusOf(this.#storage, this),
       };
       if (result.is === "unchanged" && !this.#mustConfirm(request)) this.#blocked.add(request);
       else results.set(request, result);
     }
     const changes = executor.takeChanges();
     if (changes.length === 0 && results.size === 0 && this.#queue.size === 0) return false;
-    if (this.#group !== group) this.#listFollowers();
+    if (this.#group !== group) this.#reconfigured(group.voters);
     this.#propose({ changes, results });
     return true;
   }
 
+  #reconfigured(before: readonly VoterName[]): void {
+    const [{ voters }, { id, term }] = [this.#group, this.#storage.hardState];
+    const changed = [...before, ...voters].filter(
+      (one) => hasVoter(before, one.id) !== hasVoter(voters, one.id),
+    );
+    assert(changed.length <= 1, "a round adds or removes at most one voter");
+    assert(this.#committed.term === term, "the voters change only after the term's first commit");
+    assert(hasVoter(voters, id), "the voters include the leader");
+    this.#listFollowers();
+  }
+
   #propose(round: Round): void {
-    const base = this.#ledger.stamp;
-    const stamp = { term: this.#ledger.ballot.term, index: this.#executor.index };
-    if (compareStamps(stamp, base) > 0)
-      this.#ledger.record([{ base, stamp, changes: round.changes }]);
+    assert(this.#open === null, "one round is open at a time");
+    const base = this.#storage.position;
+    const position = { term: this.#storage.hardState.term, index: this.#executor.index };
+    assert(round.changes.length === 0 || position.index > base.index, "changes raise the index");
+    if (comparePositions(position, base) > 0)
+      this.#storage.append([{ base, position, changes: round.changes }]);
     // A sole voter waits for nobody, and would run its whole queue within one event.
-    else if (this.#queue.size > 0 && this.#group.voters.length === 1) this.#ledger.setBallot({});
+    else if (this.#queue.size > 0 && this.#group.voters.length === 1)
+      this.#storage.setHardState({});
     this.#rounds++;
     this.#open = round;
   }
 
   #commit(round: Round): boolean {
-    const { stamp, writingSinceMs, state } = this.#ledger;
-    if (writingSinceMs !== null) return false;
-    if (!this.#hasMajority((one) => one.isCurrent && one.round === this.#rounds)) return false;
+    const { position, syncedPosition, hardState, writingSinceMs, state } = this.#storage;
+    // A majority need not include the leader's own disk (Ongaro, section 10.2.1).
+    const isSynced = writingSinceMs === null;
+    if (!this.#hasMajority((one) => one.isCurrent && one.round === this.#rounds, isSynced))
+      return false;
+    assert(
+      !isSynced || comparePositions(syncedPosition, position) === 0,
+      "a leader counts itself only when it has synced",
+    );
+    assert(position.term === hardState.term, "a leader commits only in its own term");
+    assert(comparePositions(position, this.#committed) >= 0, "the committed position never falls");
+    if (this.#outrunAtMs === Infinity) {
+      this.#outrunAtMs = this.#context.nowMs;
+      this.#storage.afterSync(() => (this.#outrunAtMs = Infinity));
+    }
+    this.#committed = position;
     this.#open = null;
     for (const [request, result] of round.results) this.#reply(request, result);
     const isWhole = this.#rounds === 1;
     const changes = isWhole ? state.rows() : round.changes;
     if (changes.length === 0) return true;
     this.#executor.startTimers(changes);
-    this.#context.out.push({ type: "committed", stamp, isWhole, changes });
+    this.#context.out.push({ type: "committed", stamp: position, isWhole, changes });
     // To compare many changes with many readers would cost more than to run the reads.
     this.#wake(
       ({ command }) => changes.length > 64 || changes.some((change) => concerns(change, command)),
@@ -223,27 +271,26 @@ export class Leader {
       missing.length > 0
         ? missing.filter(({ id }) => healthy.includes(id)).map((voter) => voters.concat(voter))
         : voters
-            .filter(({ id }) => !hasVoter(wanted, id) && id !== this.#ledger.ballot.id)
+            .filter(({ id }) => !hasVoter(wanted, id) && id !== this.#storage.hardState.id)
             .map((voter) => voters.filter((other) => other !== voter));
     return choices.find((next) => isMajority(next, (id) => healthy.includes(id))) ?? null;
   }
 
   #listFollowers(): void {
     const { voters, wanted } = this.#group;
-    const others = [...voters, ...wanted].filter(({ id }) => id !== this.#ledger.ballot.id);
+    const others = [...voters, ...wanted].filter(({ id }) => id !== this.#storage.hardState.id);
     this.#followers = new Map(
       others.map((name) => [
         name.id,
-        this.#followers.get(name.id) ?? new Follower(this.#context, this.#ledger, name),
+        this.#followers.get(name.id) ?? new Progress(this.#context, this.#storage, name),
       ]),
     );
   }
 
-  #hasMajority(test: (follower: Follower) => boolean): boolean {
-    const own = this.#ledger.ballot.id;
-    return isMajority(
-      this.#group.voters,
-      (id) => id === own || test(this.#followers.get(id) as Follower),
+  #hasMajority(test: (follower: Progress) => boolean, countsSelf = true): boolean {
+    const own = this.#storage.hardState.id;
+    return isMajority(this.#group.voters, (id) =>
+      id === own ? countsSelf : test(this.#followers.get(id) as Progress),
     );
   }
 

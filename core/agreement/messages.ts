@@ -3,36 +3,36 @@ import type { Address } from "../base/ids.ts";
 import type { Rng } from "../base/rng.ts";
 import type { Command, Result } from "./commands.ts";
 import type { AgreementConfig } from "./config.ts";
-import type { Change, Group, Stamp } from "./state.ts";
+import type { Change, Group, Position } from "./state.ts";
 
-/** The difference between two states. */
-export interface Step {
-  readonly base: Stamp;
-  readonly stamp: Stamp;
+/** The difference that one round made. `base` is Raft's prevLogTerm and prevLogIndex. */
+export interface LogEntry {
+  readonly base: Position;
+  readonly position: Position;
   readonly changes: readonly Change[];
 }
 
 export type VoterBody =
-  /** A `poll` asks whether a `canvass` would succeed, and raises no term (Raft's pre-vote). */
-  | { readonly kind: "poll" | "canvass"; readonly stamp: Stamp }
-  /** `support` answers a poll, and `stale` a lower term. With `takeOver` a leader names its successor. */
-  | { readonly kind: "support" | "vote" | "stale" | "takeOver" }
-  /** Without steps, a heartbeat. */
-  | { readonly kind: "append"; readonly round: number; readonly steps: readonly Step[] }
-  /** Rows of the whole state, from position `at`. */
+  /** A `preVote` asks whether a `requestVote` would succeed, and raises no term. */
+  | { readonly kind: "preVote" | "requestVote"; readonly position: Position }
+  /** `stale` answers a lower term. With `timeoutNow` a leader names its successor. */
+  | { readonly kind: "preVoteGranted" | "voteGranted" | "stale" | "timeoutNow" }
+  /** Without entries, a heartbeat. */
+  | { readonly kind: "append"; readonly round: number; readonly entries: readonly LogEntry[] }
+  /** A chunk of the whole state, from row `at`. */
   | {
-      readonly kind: "part";
+      readonly kind: "snapshot";
       readonly round: number;
-      readonly stamp: Stamp;
+      readonly position: Position;
       readonly at: number;
       readonly total: number;
       readonly rows: readonly Change[];
     }
-  /** `stamp` is on the sender's disk. It has `received` rows of a whole state. */
+  /** `position` is on the sender's disk. It has `received` rows of a snapshot. */
   | {
       readonly kind: "ack";
       readonly round: number;
-      readonly stamp: Stamp;
+      readonly position: Position;
       readonly received: number;
     };
 
@@ -52,7 +52,7 @@ export type AgreementMessage =
   | { readonly kind: "request"; readonly id: number; readonly command: Command }
   | { readonly kind: "reply"; readonly id: number; readonly result: Result };
 
-export interface Ballot {
+export interface HardState {
   readonly id: string;
   /** The id of the newest group that has addressed this voter. */
   readonly group: number;
@@ -63,8 +63,8 @@ export interface Ballot {
 
 /** A voter's file, or a write to it. It is valid at one address only. */
 export interface Stored {
-  readonly ballot: Ballot;
-  readonly stamp: Stamp;
+  readonly hardState: HardState;
+  readonly position: Position;
   readonly changes: readonly Change[];
 }
 
@@ -84,7 +84,7 @@ export type AgreementEvent =
   | { readonly type: "stored" }
   /** The group as the fleet has heard of it. It tells where to ask, and can silence a voter, but grants nothing. */
   | { readonly type: "group"; readonly group: Group }
-  /** The node is about to stop. */
+  /** The node is about to stop. A leader hands over within `electionMs`. */
   | { readonly type: "resign" };
 
 export type AgreementEffect =
@@ -101,11 +101,13 @@ export type AgreementEffect =
   /** At the leader: a majority has stored these changes. The first of each term has all rows. */
   | {
       readonly type: "committed";
-      readonly stamp: Stamp;
+      readonly stamp: Position;
       readonly isWhole: boolean;
       readonly changes: readonly Change[];
     }
-  | { readonly type: "deposed" };
+  | { readonly type: "deposed" }
+  /** A peer's message broke the protocol, and is to be counted. */
+  | { readonly type: "dropped"; readonly from: Address; readonly why: string };
 
 /** What the parts of the machine share while it handles an event. */
 export interface Context {
@@ -115,4 +117,5 @@ export interface Context {
   nowMs: number;
   out: AgreementEffect[];
   send(to: Address, message: AgreementMessage): void;
+  drop(from: Address, why: string): void;
 }

@@ -16,7 +16,7 @@ export interface Group {
   /** The index of its last change. */
   readonly version: number;
   readonly voters: readonly VoterName[];
-  /** What `voters` is to become, one change at a time. */
+  /** What `voters` is to become, one change at a time. Those without a vote yet are Raft's learners. */
   readonly wanted: readonly VoterName[];
   readonly prefixes: readonly string[];
   /** The longest TTL that any session has had: a recovery must outwait it. */
@@ -61,15 +61,16 @@ export type Change =
 /** The name of a delay that applies to all keys. */
 export const allKeys = "";
 
-/** Identifies a state within a group: one leader wrote it, once. */
-export interface Stamp {
+/** Raft's last term and index. It identifies a state within a group: one leader wrote it, once. */
+export interface Position {
   readonly term: number;
   readonly index: number;
 }
 
-export const noStamp: Stamp = { term: 0, index: 0 };
+export const noPosition: Position = { term: 0, index: 0 };
 
-export const compareStamps = (a: Stamp, b: Stamp): number => a.term - b.term || a.index - b.index;
+export const comparePositions = (a: Position, b: Position): number =>
+  a.term - b.term || a.index - b.index;
 
 export const hasVoter = (voters: readonly VoterName[], id: string): boolean =>
   voters.some((voter) => voter.id === id);

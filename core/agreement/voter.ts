@@ -1,103 +1,90 @@
 /**
- * Elections, and following a leader. Elections are Raft's, with pre-vote (Ongaro, "Consensus: Bridging Theory and
- * Practice", sections 3.4, 3.6, 3.10 and 9.6); the stamp of the state stands for the end of the log.
+ * A voter's roles and elections. They are Raft's, with pre-vote and leadership transfer (Ongaro, "Consensus: Bridging
+ * Theory and Practice", sections 3.4, 3.6, 3.10 and 9.6). Only the four `become…` functions change the role.
  */
-import { unreachable } from "../base/assert.ts";
+import { assert, unreachable } from "../base/assert.ts";
 import type { Address } from "../base/ids.ts";
-import { limits } from "./config.ts";
+import { Follower } from "./follower.ts";
 import { Leader } from "./leader.ts";
-import type { Ledger } from "./ledger.ts";
-import type { Context, Step, VoterMessage } from "./messages.ts";
-import {
-  type Change,
-  changeBytes,
-  compareStamps,
-  hasVoter,
-  isMajority,
-  type Stamp,
-  sum,
-  type VoterName,
-} from "./state.ts";
+import type { Context, VoterMessage } from "./messages.ts";
+import { comparePositions, hasVoter, isMajority, type VoterName } from "./state.ts";
+import type { VoterStorage } from "./storage.ts";
+
+type Role =
+  | { readonly name: "follower" }
+  /** A candidate that times out keeps its `votes`: those of slow disks may still elect it in this term. */
+  | { readonly name: "preCandidate"; readonly preVotes: Set<string>; readonly votes: Set<string> }
+  | { readonly name: "candidate"; readonly votes: Set<string> }
+  | { readonly name: "leader"; readonly leader: Leader };
+
+export type RoleName = Role["name"];
 
 export class Voter {
   readonly #context: Context;
-  readonly #ledger: Ledger;
-  leader: Leader | null = null;
-  /** Who has answered this node's poll, and its canvass, in this term. */
-  #ayes: { support?: Set<string>; vote?: Set<string> } = {};
+  readonly #storage: VoterStorage;
+  #role: Role = { name: "follower" };
   #heardAtMs = -Infinity;
-  #campaignAtMs = 0;
+  #electionAtMs = 0;
   /** Campaigns since a leader was last heard. Each waits longer, so that slow disks and links get one through. */
   #campaigns = 0;
-  /** The whole state, while it arrives. */
-  #copy: { readonly stamp: Stamp; readonly rows: Change[]; bytes: number } | null = null;
+  readonly #follower: Follower;
 
-  constructor(context: Context, ledger: Ledger) {
+  constructor(context: Context, storage: VoterStorage) {
     this.#context = context;
-    this.#ledger = ledger;
-    if (ledger.group?.voters.length !== 1) this.#awaitLeader();
+    this.#storage = storage;
+    this.#follower = new Follower(context, storage);
+    if (storage.group?.voters.length !== 1) this.#resetElectionTimer();
+  }
+
+  get role(): RoleName {
+    return this.#role.name;
+  }
+
+  get leader(): Leader | null {
+    return this.#role.name === "leader" ? this.#role.leader : null;
   }
 
   tick(): void {
     if (this.leader !== null) {
       this.leader.tick();
-      if (this.leader.mustResign) this.resign();
-    } else if (this.#context.nowMs >= this.#campaignAtMs && this.#ledger.writingSinceMs === null)
-      this.#ask("poll");
+      if (this.leader.mustStepDown) this.#stepDown();
+    } else if (this.#context.nowMs >= this.#electionAtMs && this.#storage.writingSinceMs === null) {
+      if (this.#isVoter) this.#becomePreCandidate();
+    }
   }
 
-  resign(): void {
-    const successor = this.leader?.successor;
-    this.follow();
-    if (successor !== undefined) this.#ledger.send(successor, { kind: "takeOver" });
-  }
-
-  /** Gives up leading or campaigning. */
-  follow(): void {
-    if (this.leader !== null) this.#awaitLeader();
-    this.leader?.stop();
-    this.leader = null;
-    this.#ayes = {};
-    this.#copy = null;
-  }
-
-  campaign(): void {
-    if (!this.#isVoter) return;
-    this.follow();
-    this.#campaigns++;
-    this.#ledger.setBallot({ term: this.#ledger.ballot.term + 1, vote: this.#ledger.ballot.id });
-    const { stamp } = this.#ledger;
-    this.#afterSync(() => {
-      // Another node may have won this term meanwhile, and sent a state with other voters.
-      if (this.#ledger.stamp === stamp) this.#ask("canvass");
-    });
+  /** Does what the last events have made possible. */
+  advance(): void {
+    this.leader?.advance();
+    if (this.leader?.canTransfer === true) this.#stepDown();
   }
 
   receive(address: Address, message: VoterMessage): void {
-    const ledger = this.#ledger;
+    const storage = this.#storage;
     const { group, term } = message;
     const sender = { id: message.from, address };
-    if (message.to !== ledger.ballot.id || group < ledger.ballot.group) return;
-    const order = group - ledger.ballot.group || term - ledger.ballot.term;
-    if (order < 0) return ledger.send(sender, { kind: "stale" });
+    if (message.to !== storage.hardState.id || group < storage.hardState.group) return;
+    const order = group - storage.hardState.group || term - storage.hardState.term;
+    if (order < 0) return storage.send(sender, { kind: "stale" });
     if (order > 0) {
-      this.follow();
-      ledger.setBallot({ group, term, vote: "" });
+      this.becomeFollower();
+      storage.setHardState({ group, term, vote: "" });
     }
     switch (message.kind) {
-      case "poll":
-      case "canvass":
+      case "preVote":
+      case "requestVote":
         // A leader must have every committed round (AG02).
-        if (compareStamps(message.stamp, ledger.stamp) < 0) return;
-        return message.kind === "poll" ? this.#support(sender) : this.#vote(sender);
-      case "support":
-      case "vote":
-        return this.#count(message.kind, sender.id);
-      case "takeOver":
-        return this.campaign();
+        if (comparePositions(message.position, storage.position) < 0) return;
+        return message.kind === "preVote" ? this.#grantPreVote(sender) : this.#grantVote(sender);
+      case "preVoteGranted":
+        return this.#countPreVote(sender.id);
+      case "voteGranted":
+        // Votes are requested only after the node's own is counted.
+        return this.#votes.has(message.to) ? this.#countVote(sender.id) : undefined;
+      case "timeoutNow":
       case "append":
-      case "part":
-        return this.leader === null ? this.#accept(sender, message) : undefined;
+      case "snapshot":
+        return this.#hearLeader(sender, message);
       case "ack":
         return this.leader?.acknowledged(sender.id, message);
       case "stale":
@@ -107,101 +94,118 @@ export class Voter {
     }
   }
 
-  get #isVoter(): boolean {
-    return hasVoter(this.#ledger.group?.voters ?? [], this.#ledger.ballot.id);
+  /** Allowed in every role. */
+  becomeFollower(): void {
+    if (this.leader !== null) this.#resetElectionTimer();
+    this.leader?.stop();
+    this.#role = { name: "follower" };
   }
 
-  #awaitLeader(): void {
-    const { nowMs, config, rng } = this.#context;
-    const spreadMs = config.electionMs * Math.max(1, Math.min(this.#campaigns, 8));
-    this.#campaignAtMs = nowMs + config.electionMs + rng.below(spreadMs);
+  #becomePreCandidate(): void {
+    assert(this.role !== "leader", "a leader does not campaign");
+    assert(this.#isVoter, "a pre-candidate is a voter");
+    this.#role = { name: "preCandidate", preVotes: new Set(), votes: this.#votes };
+    this.#request("preVote");
+    this.#countPreVote(this.#storage.hardState.id);
   }
 
-  /** Messages carry the term in which they are sent, so what was meant for an earlier one is dropped. */
-  #afterSync(act: () => void): void {
-    const { group, term } = this.#ledger.ballot;
-    this.#ledger.afterSync(() => {
-      if (this.#ledger.ballot.group === group && this.#ledger.ballot.term === term) act();
+  /** After a pre-vote; or from a follower that founds a group, or that its leader names as successor. */
+  becomeCandidate(): void {
+    assert(this.role !== "leader", "a leader does not campaign");
+    assert(this.#isVoter, "a candidate is a voter");
+    const { id, term } = this.#storage.hardState;
+    const role: Role = (this.#role = { name: "candidate", votes: new Set() });
+    this.#campaigns++;
+    this.#storage.setHardState({ term: term + 1, vote: id });
+    this.#storage.afterSync(() => {
+      if (this.#role !== role) return;
+      this.#request("requestVote");
+      this.#countVote(id);
     });
   }
 
-  #ask(kind: "poll" | "canvass"): void {
-    const { group, ballot, stamp } = this.#ledger;
-    this.#awaitLeader();
-    if (group === null || !this.#isVoter) return;
-    const answer = kind === "poll" ? "support" : "vote";
-    this.#ayes[answer] = new Set();
-    for (const voter of group.voters)
-      if (voter.id !== ballot.id) this.#ledger.send(voter, { kind, stamp });
-    this.#count(answer, ballot.id);
+  #becomeLeader(): void {
+    assert(this.#isQuorum(this.#votes), "a new leader has the votes of a majority");
+    assert(this.#isVoter, "a new leader is a voter");
+    assert(
+      this.#storage.hasSyncedVote(this.#storage.hardState.id),
+      "a new leader voted for itself",
+    );
+    this.#campaigns = 0;
+    this.#role = { name: "leader", leader: new Leader(this.#context, this.#storage) };
   }
 
-  #support(candidate: VoterName): void {
+  #stepDown(): void {
+    const successor = this.leader?.successor;
+    this.becomeFollower();
+    if (successor !== undefined) this.#storage.send(successor, { kind: "timeoutNow" });
+  }
+
+  get #voters(): readonly VoterName[] {
+    return this.#storage.group?.voters ?? [];
+  }
+
+  get #isVoter(): boolean {
+    return hasVoter(this.#voters, this.#storage.hardState.id);
+  }
+
+  get #votes(): Set<string> {
+    return "votes" in this.#role ? this.#role.votes : new Set();
+  }
+
+  #isQuorum(ids: ReadonlySet<string>): boolean {
+    return isMajority(this.#voters, (id) => ids.has(id));
+  }
+
+  #resetElectionTimer(): void {
+    const { nowMs, config, rng } = this.#context;
+    const spreadMs = config.electionMs * Math.max(1, Math.min(this.#campaigns, 8));
+    this.#electionAtMs = nowMs + config.electionMs + rng.below(spreadMs);
+  }
+
+  #request(kind: "preVote" | "requestVote"): void {
+    const { hardState, position } = this.#storage;
+    this.#resetElectionTimer();
+    for (const voter of this.#voters)
+      if (voter.id !== hardState.id) this.#storage.send(voter, { kind, position });
+  }
+
+  #grantPreVote(candidate: VoterName): void {
     const { nowMs, config } = this.#context;
     if (this.leader === null && nowMs - this.#heardAtMs >= config.electionMs - config.heartbeatMs)
-      this.#ledger.send(candidate, { kind: "support" });
+      this.#storage.send(candidate, { kind: "preVoteGranted" });
   }
 
-  #vote(candidate: VoterName): void {
-    if (this.#ledger.ballot.vote !== "") return;
-    this.#ledger.setBallot({ vote: candidate.id });
-    this.#ayes = {};
+  #grantVote(candidate: VoterName): void {
+    if (this.#storage.hardState.vote !== "") return;
+    this.#storage.setHardState({ vote: candidate.id });
+    this.#defer();
+    this.#storage.afterSyncInTerm(() => this.#storage.send(candidate, { kind: "voteGranted" }));
+  }
+
+  #countPreVote(id: string): void {
+    if (this.#role.name === "preCandidate" && this.#isQuorum(this.#role.preVotes.add(id)))
+      this.becomeCandidate();
+  }
+
+  #countVote(id: string): void {
+    if (this.#isQuorum(this.#votes.add(id))) this.#becomeLeader();
+  }
+
+  #hearLeader(leader: VoterName, message: VoterMessage): void {
+    if (this.leader !== null || !this.#follower.recognizes(leader.id))
+      return this.#context.drop(leader.address, "the term already has another leader");
+    if (message.kind === "append" || message.kind === "snapshot") {
+      this.#campaigns = 0;
+      this.#defer();
+      this.#follower.accept(leader, message);
+    } else if (this.#isVoter) this.becomeCandidate();
+  }
+
+  /** Gives a leader or a candidate one election timeout. */
+  #defer(): void {
+    this.becomeFollower();
     this.#heardAtMs = this.#context.nowMs;
-    this.#awaitLeader();
-    this.#afterSync(() => this.#ledger.send(candidate, { kind: "vote" }));
-  }
-
-  #count(kind: "support" | "vote", id: string): void {
-    const ayes = this.#ayes[kind]?.add(id);
-    if (!isMajority(this.#ledger.group?.voters ?? [], (one) => ayes?.has(one) === true)) return;
-    if (kind === "support") return this.campaign();
-    this.#ayes = {};
-    this.#campaigns = 0;
-    this.leader = new Leader(this.#context, this.#ledger);
-  }
-
-  #accept(leader: VoterName, message: VoterMessage & { kind: "append" | "part" }): void {
-    this.#ayes = {};
-    this.#campaigns = 0;
-    this.#heardAtMs = this.#context.nowMs;
-    this.#awaitLeader();
-    const hasWritten =
-      message.kind === "append" ? this.#append(message.steps) : this.#addPart(message);
-    const acknowledge = (): void =>
-      this.#ledger.send(leader, {
-        kind: "ack",
-        round: message.round,
-        stamp: this.#ledger.syncedStamp,
-        received: this.#copy?.rows.length ?? 0,
-      });
-    if (hasWritten) this.#afterSync(acknowledge);
-    else acknowledge();
-  }
-
-  #append(all: readonly Step[]): boolean {
-    const ledger = this.#ledger;
-    const at = all.findIndex(({ base }) => compareStamps(base, ledger.stamp) === 0);
-    if (at < 0 || ledger.group === null) return false;
-    const steps = all.slice(at);
-    if (steps.some(({ stamp }, i) => compareStamps(stamp, (steps[i - 1] ?? ledger).stamp) <= 0))
-      return false;
-    for (const { changes } of steps) for (const change of changes) ledger.state.apply(change);
-    ledger.record(steps);
-    this.#copy = null;
-    return true;
-  }
-
-  #addPart({ stamp, at, total, rows }: VoterMessage & { kind: "part" }): boolean {
-    if (compareStamps(stamp, this.#ledger.stamp) <= 0) return false;
-    if (this.#copy === null || compareStamps(stamp, this.#copy.stamp) > 0)
-      this.#copy = { stamp, rows: [], bytes: 0 };
-    const copy = this.#copy;
-    if (compareStamps(stamp, copy.stamp) < 0 || at !== copy.rows.length) return false;
-    if (copy.bytes > 2 * limits.stateBytes) return false;
-    for (const row of rows) copy.rows.push(row);
-    copy.bytes += sum(rows, changeBytes);
-    if (copy.rows.length < total) return false;
-    this.#ledger.replace(stamp, copy.rows);
-    return true;
+    this.#resetElectionTimer();
   }
 }

@@ -20,7 +20,7 @@ import {
 } from "./commands.ts";
 import { limits } from "./config.ts";
 import type { AgreementMessage } from "./messages.ts";
-import type { Change, Entry, Group, Session, Stamp, VoterName } from "./state.ts";
+import type { Change, Entry, Group, Session, Position, VoterName } from "./state.ts";
 
 /** The channel's version, and the kind. */
 const header = Uint8Array.of(1, 32);
@@ -124,7 +124,7 @@ const id = text(limits.idBytes);
 const key = text(limits.keyBytes);
 const flags = text(20);
 const details = text(limits.sessionBytes);
-const stamp = record<Stamp>({ term: whole, index: whole });
+const position = record<Position>({ term: whole, index: whole });
 /** While a group changes, it has its old voters and its new ones. */
 const voters = list(
   record<VoterName>({ id, address: text(maxAddressBytes) as Codec<Address> }),
@@ -197,7 +197,7 @@ const status = record<VoterStatus>({
   fence: whole,
   delayMs: whole,
   term: whole,
-  stamp,
+  stamp: position,
   group: or(group, null),
   keys: whole,
   sessions: whole,
@@ -213,21 +213,21 @@ const result = union<Result, "is">("is", {
   unchanged: {},
 });
 
-const ballot = { group: whole, term: whole, from: id, to: id };
+const envelope = { group: whole, term: whole, from: id, to: id };
 const message = union<AgreementMessage, "kind">("kind", {
-  poll: { ...ballot, stamp },
-  support: ballot,
-  canvass: { ...ballot, stamp },
-  vote: ballot,
-  stale: ballot,
-  takeOver: ballot,
+  preVote: { ...envelope, position },
+  preVoteGranted: envelope,
+  requestVote: { ...envelope, position },
+  voteGranted: envelope,
+  stale: envelope,
+  timeoutNow: envelope,
   append: {
-    ...ballot,
+    ...envelope,
     round: whole,
-    steps: list(record({ base: stamp, stamp, changes: list(change) })),
+    entries: list(record({ base: position, position, changes: list(change) })),
   },
-  part: { ...ballot, round: whole, stamp, at: whole, total: whole, rows: list(change) },
-  ack: { ...ballot, round: whole, stamp, received: whole },
+  snapshot: { ...envelope, round: whole, position, at: whole, total: whole, rows: list(change) },
+  ack: { ...envelope, round: whole, position, received: whole },
   who: {},
   leader: { group: whole, term: whole },
   request: { id: whole, command },

@@ -1,4 +1,5 @@
 /** Runs the machine of `core/agreement` on the network thread, with a clock, the transport and the voter's file. */
+import { setTimeout as sleep } from "node:timers/promises";
 import { Agreement } from "../../../core/agreement/agreement.ts";
 import {
   type Command,
@@ -44,6 +45,7 @@ export class AgreementHost {
   #published: Group | null = null;
   #reported: Group | null = null;
   #isTickDue = false;
+  #dropped = 0;
   #reopen: NodeJS.Timeout | undefined;
 
   constructor(options: HostOptions) {
@@ -63,6 +65,7 @@ export class AgreementHost {
       agreement_sessions: status.sessions,
       agreement_state_bytes: status.bytes,
       agreement_waiting_requests: this.#asked.size,
+      agreement_dropped_messages_total: this.#dropped,
       agreement_file_failing: Number(this.#file === null),
     };
   }
@@ -81,6 +84,13 @@ export class AgreementHost {
       await file.close();
       this.#fail((error as Error).message);
     }
+  }
+
+  /** Resolves when this node has handed its leadership over, or has given up on that. */
+  async resign(): Promise<void> {
+    this.#handle({ type: "resign" });
+    for (let ms = 0; this.#machine.role === "leader" && ms < 2 * config.electionMs; ms += 10)
+      await sleep(10);
   }
 
   close(): void {
@@ -102,11 +112,13 @@ export class AgreementHost {
       if (message !== null) this.#handle({ type: "message", from, message });
     } catch (error) {
       if (!(error instanceof WireError)) throw error;
-      this.#options.log("warn", "could not decode a message from a peer", {
-        from,
-        why: error.message,
-      });
+      this.#drop(from, error.message);
     }
+  }
+
+  #drop(from: Address, why: string): void {
+    this.#dropped++;
+    this.#options.log("warn", "dropped an invalid agreement message from a peer", { from, why });
   }
 
   #handle(event: AgreementEvent): void {
@@ -139,6 +151,7 @@ export class AgreementHost {
       this.#writes.push(effect);
       this.#writing ??= this.#write(this.#file);
     } else if (effect.type === "answer") this.#answer(effect.id, effect.result);
+    else if (effect.type === "dropped") this.#drop(effect.from, effect.why);
     else {
       if (effect.type === "deposed")
         this.#options.log("info", "this node has stopped leading the voters", {});

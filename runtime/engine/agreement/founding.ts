@@ -4,7 +4,7 @@ import { isDeepStrictEqual } from "node:util";
 import { groupKey, parseGroup } from "../../../core/agreement/mirror.ts";
 import { blankEntry } from "../../../core/agreement/operations.ts";
 import {
-  compareStamps,
+  comparePositions,
   type Entry,
   type Group,
   isAgreed,
@@ -98,7 +98,7 @@ export async function recover(
     if (group !== null && isNewerGroup(group, old)) old = group;
   const survivors = [...found]
     .filter(([, { group }]) => group?.id === old.id)
-    .toSorted(([, a], [, b]) => compareStamps(b.stamp, a.stamp));
+    .toSorted(([, a], [, b]) => comparePositions(b.stamp, a.stamp));
   const serves = (id: string) => survivors.some(([, one]) => one.id === id && one.fence === old.id);
   if (leader !== null || isMajority(old.voters, serves))
     throw refusal("the group still has a majority of its voters", "use patina agreement replace");

@@ -41,6 +41,9 @@ export interface Owner {
   readonly clusterId: number;
 }
 
+/** The JSON that begins the record of a write. */
+type RecordHead = { readonly ballot: Stored["hardState"]; readonly stamp: Stored["position"] };
+
 export type Write = Stored & { readonly isWhole: boolean };
 
 export class VoterFile {
@@ -154,7 +157,8 @@ export class VoterFile {
         if (slice.isOver) await slice.next();
       }
     }
-    return { ...(JSON.parse(last) as Stored), changes: [...this.#rows.values()] };
+    const { ballot, stamp } = JSON.parse(last) as RecordHead;
+    return { hardState: ballot, position: stamp, changes: [...this.#rows.values()] };
   }
 
   async #rewrite(stored: Stored): Promise<void> {
@@ -193,9 +197,9 @@ function record(body: Uint8Array): Buffer {
   return bytes;
 }
 
-async function encode({ ballot, stamp, changes }: Stored): Promise<Uint8Array> {
+async function encode({ hardState, position, changes }: Stored): Promise<Uint8Array> {
   const [w, slice] = [new Writer(), new TimeSlice()];
-  w.string(JSON.stringify({ ballot, stamp }));
+  w.string(JSON.stringify({ ballot: hardState, stamp: position } satisfies RecordHead));
   for (const change of changes) {
     w.bytes(encodeRow(change));
     if (slice.isOver) await slice.next();

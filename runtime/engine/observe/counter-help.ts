@@ -73,6 +73,8 @@ export const counterHelp: Readonly<Record<string, string>> = {
   agreement_sessions: "Sessions at this voter.",
   agreement_state_bytes: "The size of the agreed keys and sessions, of at most 16 MiB.",
   agreement_waiting_requests: "This node's requests that wait for the leader.",
+  agreement_dropped_messages_total:
+    "Messages from peers that were malformed or broke the voters' protocol.",
   agreement_file_failing: "1 while the voter's file cannot be read or written.",
   agreement_mirror_backlog: "Agreed keys that the leader has yet to copy to catalog_keys.",
   agreement_mirror_repairs_total: "Writes to agreed keys that bypassed the voters and were undone.",

@@ -7,7 +7,7 @@ import type {
   AgreementEvent,
   AgreementMessage,
 } from "../../../core/agreement/messages.ts";
-import { noStamp } from "../../../core/agreement/state.ts";
+import { noPosition } from "../../../core/agreement/state.ts";
 import {
   decodeAgreement,
   decodeRow,
@@ -182,8 +182,14 @@ export class Host {
       } else if (effect.type === "store") this.#store(effect);
       else if (effect.type === "answer") this.#answer(effect.id, effect.result);
       else if (effect.type === "deposed") this.#isLeader = false;
+      else if (effect.type === "dropped") witness.broken ??= `a message is dropped: ${effect.why}`;
       else
-        witness.committed(this.#file?.ballot.group ?? 0, effect.stamp, effect.changes, node.nowMs);
+        witness.committed(
+          this.#file?.hardState.group ?? 0,
+          effect.stamp,
+          effect.changes,
+          node.nowMs,
+        );
     }
     if (this.#isLeader) return;
     const { isLeader, group, term } = this.#machine.status;
@@ -207,17 +213,23 @@ export class Host {
     } else reply(refusal(result.why));
   }
 
-  #store({ ballot, stamp, changes, isWhole }: AgreementEffect & { type: "store" }): void {
+  #store({ hardState, position, changes, isWhole }: AgreementEffect & { type: "store" }): void {
     const rows = new Map(Object.entries(isWhole ? {} : (this.#file?.rows ?? {})));
     for (const change of changes) {
       const name = `${change.table} ${change.name}`;
       if (change.value === null) rows.delete(name);
       else rows.set(name, toText(encodeRow(change)));
     }
-    const file = { ballot, stamp, rows: Object.fromEntries(rows) };
+    const file = { hardState, position, rows: Object.fromEntries(rows) };
     const row = rows.has("group ") ? decodeRow(toBytes(rows.get("group ") as string)) : null;
     if (row?.table === "group" && row.value !== null)
-      this.#witness.wrote(row.value, file, this.#file?.stamp ?? noStamp, changes, this.#node.nowMs);
+      this.#witness.wrote(
+        row.value,
+        file,
+        this.#file?.position ?? noPosition,
+        changes,
+        this.#node.nowMs,
+      );
     this.#file = file;
     if (this.#writes.push(file) === 1) this.#write();
   }

@@ -1,12 +1,12 @@
 /** Sees what every node stores, sends and commits, and notes the invariants that break. */
-import type { AgreementMessage, Ballot } from "../../../core/agreement/messages.ts";
-import type { Change, Entry, Group, Stamp } from "../../../core/agreement/state.ts";
+import type { AgreementMessage, HardState } from "../../../core/agreement/messages.ts";
+import type { Change, Entry, Group, Position } from "../../../core/agreement/state.ts";
 import type { Rows, Table } from "./table.ts";
 
 /** A voter's file. */
 export interface File {
-  readonly ballot: Ballot;
-  readonly stamp: Stamp;
+  readonly hardState: HardState;
+  readonly position: Position;
   /** By table and name: each row in its stored form. */
   readonly rows: Readonly<Record<string, string>>;
 }
@@ -14,7 +14,7 @@ export interface File {
 /** A state that some voter has had. */
 interface Version {
   readonly group: Group;
-  readonly stamp: Stamp;
+  readonly position: Position;
   readonly text: string;
   readonly parent: Version | undefined;
   readonly changes: readonly Change[];
@@ -55,14 +55,14 @@ export const situations = [
 
 export const textOf = (bytes: Uint8Array | undefined): string =>
   String.fromCharCode(...(bytes ?? []));
-const order = (a: Stamp, b: Stamp): number => a.term - b.term || a.index - b.index;
-const nameOf = (group: number, { term, index }: Stamp): string => `${group}/${term}/${index}`;
+const order = (a: Position, b: Position): number => a.term - b.term || a.index - b.index;
+const nameOf = (group: number, { term, index }: Position): string => `${group}/${term}/${index}`;
 const isMost = ({ voters }: Group, has: (id: string) => boolean): boolean =>
   voters.filter(({ id }) => has(id)).length > voters.length / 2;
 
 function includes(version: Version | undefined, earlier: Version): boolean {
   let at = version;
-  while (at !== undefined && order(at.stamp, earlier.stamp) > 0) at = at.parent;
+  while (at !== undefined && order(at.position, earlier.position) > 0) at = at.parent;
   return at === earlier;
 }
 
@@ -87,7 +87,7 @@ export class Witness {
   stuck: string | null = "the faults have not ended";
   readonly #versions = new Map<string, Version>();
   /** What is synced, by voter. A lost disk stays, because its last messages may still arrive. */
-  readonly #disks = new Map<string, { ballot: Ballot; version: Version | undefined }>();
+  readonly #disks = new Map<string, { hardState: HardState; version: Version | undefined }>();
   /** When lock delays may end at the earliest. */
   readonly #delayedUntilMs = new Map<string, number>();
   readonly #leaders = new Map<string, number>();
@@ -104,45 +104,45 @@ export class Witness {
     const last = this.#committed.get(this.group?.id ?? 0);
     if (last === undefined) return false;
     return [...this.#disks.values()].every(
-      ({ ballot, version = last }) =>
-        ballot.group <= last.group.id &&
+      ({ hardState, version = last }) =>
+        hardState.group <= last.group.id &&
         (!includes(version, last) || isMost(version.group, (id) => this.ids.includes(id))),
     );
   }
 
-  /** Whoever writes a stamp first is its leader, and `before` is the stamp that it built on. */
+  /** Whoever writes a position first is its leader, and `before` is the position that it built on. */
   wrote(
     group: Group,
-    { stamp, rows }: File,
-    before: Stamp,
+    { position, rows }: File,
+    before: Position,
     changes: readonly Change[],
     atMs: number,
   ): void {
-    const name = nameOf(group.id, stamp);
+    const name = nameOf(group.id, position);
     const text = Object.values(rows).sort().join();
     const parent = this.#versions.get(nameOf(group.id, before));
-    const version = this.#versions.get(name) ?? { group, stamp, text, parent, changes, atMs };
+    const version = this.#versions.get(name) ?? { group, position, text, parent, changes, atMs };
     this.#versions.set(name, version);
-    if (version.text !== text) this.broken ??= `two states have the stamp ${name}`;
+    if (version.text !== text) this.broken ??= `two states have the position ${name}`;
     if (parent !== undefined && !includes(version, parent))
       this.seen.add("a stored round is overwritten");
   }
 
-  synced(n: number, { ballot, stamp }: File): void {
-    this.ids[n] = ballot.id;
-    const version = this.#versions.get(nameOf(ballot.group, stamp));
-    this.#disks.set(ballot.id, { ballot, version });
-    this.#checkSurvival(ballot.group);
+  synced(n: number, { hardState, position }: File): void {
+    this.ids[n] = hardState.id;
+    const version = this.#versions.get(nameOf(hardState.group, position));
+    this.#disks.set(hardState.id, { hardState, version });
+    this.#checkSurvival(hardState.group);
   }
 
   sent(message: AgreementMessage): void {
-    if (message.kind === "takeOver") this.seen.add("a leader hands over");
-    if (message.kind === "part" && message.at > 0)
+    if (message.kind === "timeoutNow") this.seen.add("a leader hands over");
+    if (message.kind === "snapshot" && message.at > 0)
       this.seen.add("a state arrives in several parts");
-    if (message.kind !== "vote" && message.kind !== "canvass") return;
-    const ballot = this.#disks.get(message.from)?.ballot;
-    const chosen = message.kind === "vote" ? message.to : message.from;
-    if (ballot?.term !== message.term || ballot.vote !== chosen)
+    if (message.kind !== "voteGranted" && message.kind !== "requestVote") return;
+    const hardState = this.#disks.get(message.from)?.hardState;
+    const chosen = message.kind === "voteGranted" ? message.to : message.from;
+    if (hardState?.term !== message.term || hardState.vote !== chosen)
       this.broken ??= `a vote of term ${message.term} counts before it is synced`;
   }
 
@@ -154,8 +154,8 @@ export class Witness {
     if (!isSettled(group)) this.seen.add("a leader is elected during a change of voters");
   }
 
-  committed(group: number, stamp: Stamp, changes: readonly Change[], atMs: number): void {
-    const version = this.#versions.get(nameOf(group, stamp)) as Version;
+  committed(group: number, position: Position, changes: readonly Change[], atMs: number): void {
+    const version = this.#versions.get(nameOf(group, position)) as Version;
     const last = this.#committed.get(group);
     if (last === undefined) {
       this.#delayedUntilMs.clear();
@@ -166,7 +166,7 @@ export class Witness {
       // A deposed leader may learn late that its round was committed.
       if (includes(last, version)) return;
       if (!includes(version, last))
-        this.broken ??= `${nameOf(group, stamp)} lacks the committed ${nameOf(group, last.stamp)}`;
+        this.broken ??= `${nameOf(group, position)} lacks the committed ${nameOf(group, last.position)}`;
       this.#noteChange(last.group, version.group);
       this.#noteRounds(version, last);
     }
@@ -178,8 +178,8 @@ export class Witness {
   #checkSurvival(group: number): void {
     const last = this.#committed.get(group);
     if (last === undefined) return;
-    const name = nameOf(group, last.stamp);
-    const hasLeft = (id: string) => (this.#disks.get(id)?.ballot.group ?? 0) > group;
+    const name = nameOf(group, last.position);
+    const hasLeft = (id: string) => (this.#disks.get(id)?.hardState.group ?? 0) > group;
     const stateOf = (id: string): Version | undefined => {
       const version = this.#disks.get(id)?.version;
       return version?.group.id === group ? version : undefined;
@@ -190,9 +190,9 @@ export class Witness {
       const own = stateOf(candidate);
       if (own === undefined || includes(own, last)) continue;
       const wouldVote = (id: string) =>
-        !hasLeft(id) && order((stateOf(id) ?? own).stamp, own.stamp) <= 0;
+        !hasLeft(id) && order((stateOf(id) ?? own).position, own.position) <= 0;
       if (isMost(own.group, wouldVote))
-        this.broken ??= `${nameOf(group, own.stamp)} could be elected without the committed ${name}`;
+        this.broken ??= `${nameOf(group, own.position)} could be elected without the committed ${name}`;
     }
   }
 

@@ -590,7 +590,7 @@ export class NetNode {
   async #stop(graceMs: number): Promise<void> {
     if (this.#stopping) return;
     this.#stopping = true;
-    this.#requests.agreement?.loaded?.take({ type: "resign" });
+    await this.#requests.agreement?.loaded?.resign();
     this.#upkeep.stop();
     await this.#snapshots.close();
     await this.#joining?.stop();

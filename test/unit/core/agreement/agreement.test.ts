@@ -1,4 +1,6 @@
 import { expect, test } from "vitest";
+import type { AgreementEffect, VoterBody } from "../../../../core/agreement/messages.ts";
+import type { Change, Position } from "../../../../core/agreement/state.ts";
 import type { Address } from "../../../../core/base/ids.ts";
 import { Cluster, create, lock, outcome, set, txn } from "./cluster.ts";
 
@@ -16,7 +18,8 @@ test("AG01: a voter that returns from a cut does not depose the leader", () => {
 test.each([
   [[2], "ok"],
   [[1, 2], "waiting"],
-  [[0], "waiting"],
+  [[0], "ok"],
+  [[0, 1], "waiting"],
 ])("AG04: while the disks of nodes %j hang, a write is %s", (hung, expected) => {
   const cluster = new Cluster();
   for (const n of hung) cluster.hung.add(n);
@@ -36,24 +39,44 @@ test("AG05: reads and renewals need a majority, but no disk", () => {
   expect(outcomes()).toEqual(["waiting", "waiting"]);
 });
 
-test("AG06: a voter ignores steps that do not lead forward from its stamp", () => {
+const at = (index: number, term = 1) => ({ term, index });
+const append = (...pairs: [Position, Position][]): VoterBody => ({
+  kind: "append",
+  round: 1,
+  entries: pairs.map(([base, position]) => ({ base, position, changes: [] })),
+});
+const snapshot = (...rows: Change[]): VoterBody => ({
+  kind: "snapshot",
+  round: 1,
+  position: at(5000),
+  at: 0,
+  total: rows.length,
+  rows,
+});
+
+test.each([
+  ["an entry that leads nowhere", 0, 1, append([at(1001), at(1001)])],
+  ["a gap between entries", 0, 1, append([at(1001), at(1002)], [at(1003), at(1004)])],
+  ["an entry of a future term", 0, 1, append([at(1001), at(1002, 2)])],
+  ["a snapshot without a group", 0, 1, snapshot()],
+  ["a snapshot that deletes the group", 0, 1, snapshot({ table: "group", name: "", value: null })],
+  ["a second leader's entry at a follower", 2, 1, append([at(1001), at(1002)])],
+  ["a second leader's entry at the leader", 2, 0, append([at(1001), at(1002)])],
+  ["a follower's order to campaign", 2, 0, { kind: "timeoutNow" } as const],
+])("AG06, AG19: %s is counted and dropped", (_, sender, n, body) => {
   const cluster = new Cluster();
-  const before = cluster.node(1).status;
-  const [base, next] = [before.stamp, { term: 1, index: 5000 }];
-  const changes = [{ table: "delay", name: "k", value: 1 }] as const;
-  const append = {
-    kind: "append",
+  const before = cluster.node(n).status;
+  const message = {
+    ...body,
     group: 1000,
     term: 1,
-    from: "",
+    from: cluster.node(sender).status.id,
     to: before.id,
-    round: 1,
-  } as const;
-  const forward = { base, stamp: next, changes };
-  for (const steps of [[{ base, stamp: base, changes }], [forward, forward]])
-    cluster.post(1, { type: "message", from: "0" as Address, message: { ...append, steps } });
-  cluster.pass(0);
-  expect(cluster.node(1).status).toEqual(before);
+  };
+  const out: AgreementEffect[] = [];
+  cluster.node(n).handle({ type: "message", from: String(sender) as Address, message }, 0, out);
+  expect(out.filter(({ type }) => type !== "send")).toMatchObject([{ type: "dropped" }]);
+  expect(cluster.node(n).status).toEqual(before);
 });
 
 test("AG07: a voter that lost its file counts again only when it is named anew", () => {
@@ -93,10 +116,10 @@ test("AG08: a newcomer that does not answer gets no vote", () => {
 
 test("AG06: a follower whose file was set back is refilled, and does not count until then", () => {
   const cluster = new Cluster();
-  const { id, term, stamp, group } = cluster.node(1).status;
-  const ballot = { id, group: 1000, term, vote: "" };
+  const { id, term, stamp: position, group } = cluster.node(1).status;
+  const hardState = { id, group: 1000, term, vote: "" };
   cluster.ask(set("k1"));
-  cluster.wipe(1, { ballot, stamp, changes: [{ table: "group", name: "", value: group }] });
+  cluster.wipe(1, { hardState, position, changes: [{ table: "group", name: "", value: group }] });
   cluster.cutOff.add(2);
   expect(outcome(cluster.ask(set("k2"), 0, 1000))).toBe("ok");
   expect(cluster.node(1).status.keys).toBe(2);
@@ -115,14 +138,14 @@ test("AG08: a removed voter does not route by a change of the group that was nev
   expect(cluster.node(0).group).toEqual(cluster.group);
 });
 
-test("AG09: a leader that resigns has a successor at once, and one whose disk hangs after a while", () => {
+test("AG09: a leader that resigns has a successor at once, and one whose disk hangs within a second, failing no write", () => {
   const cluster = new Cluster();
   cluster.post(0, { type: "resign" });
   cluster.pass(0);
   expect(cluster.leader).toBe(1);
   cluster.hung.add(1);
-  expect(outcome(cluster.ask(set("k"), 3, 6000))).toBe("unknown");
-  expect(outcome(cluster.ask(set("k"), 3))).toBe("ok");
+  for (let i = 1; i <= 10; i++) expect(outcome(cluster.ask(set("k", i), 3, 100))).toBe("ok");
+  expect(cluster.leader).toBe(0);
 });
 
 test("AG10: a write that reached no leader is unavailable, and never runs", () => {

@@ -36,7 +36,7 @@ export class Cluster {
   /** The nodes whose syncs never end. */
   readonly hung = new Set<number>();
   /** Sees the effects of each event. */
-  observe?: (effects: readonly AgreementEffect[]) => void;
+  observe?: (effects: readonly AgreementEffect[], n: number, event: AgreementEvent) => void;
   readonly #nodes: Agreement[] = [];
   readonly #events: [number, AgreementEvent][] = [];
   #lastId = 0;
@@ -126,7 +126,7 @@ export class Cluster {
   #handle(n: number, event: AgreementEvent): void {
     const out: AgreementEffect[] = [];
     this.node(n).handle(event, this.nowMs, out);
-    this.observe?.(out);
+    this.observe?.(out, n, event);
     for (const effect of out) {
       if (effect.type === "answer") this.answers.set(effect.id, effect.result);
       if (effect.type === "store" && !this.hung.has(n)) this.post(n, { type: "stored" });

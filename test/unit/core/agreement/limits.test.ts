@@ -84,7 +84,7 @@ test("AG19: keys with lone surrogates are the same keys at the leader as at its 
 test("AG17: blocking reads leave places for writes, and writes for renewals", () => {
   const cluster = new Cluster();
   const read = { op: "get", key: "k", after: cluster.list().index } as const;
-  cluster.hung.add(0);
+  cluster.hung.add(1).add(2);
   for (const [command, share] of [
     [read, 0.5],
     [set("k2"), 0.25],

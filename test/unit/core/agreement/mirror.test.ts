@@ -1,6 +1,11 @@
 import { expect, test } from "vitest";
 import { Mirror, type MirrorRow, parseGroup } from "../../../../core/agreement/mirror.ts";
-import { type Change, type Entry, type Group, noStamp } from "../../../../core/agreement/state.ts";
+import {
+  type Change,
+  type Entry,
+  type Group,
+  noPosition,
+} from "../../../../core/agreement/state.ts";
 
 const group: Group = {
   id: 10,
@@ -22,7 +27,7 @@ function leading(shown: Record<string, string>, ...state: Change[]) {
   const table = Object.assign(rows, { group: null as Group | null });
   const mirror = new Mirror(table);
   const commit = (changes: Change[], isWhole = false) =>
-    mirror.handle({ type: "committed", stamp: noStamp, isWhole, changes });
+    mirror.handle({ type: "committed", stamp: noPosition, isWhole, changes });
   commit([{ table: "group", name: "", value: group }, ...state], true);
   /** @returns the keys of each batch */
   const drain = (): string[][] => {

@@ -22,7 +22,7 @@ import { Cluster } from "./cluster.ts";
 
 /** Every variant. Numbers differ from member to member, so that the golden bytes show their order. */
 function samples(n = 0, key = "k", value: Uint8Array = Uint8Array.of(255)) {
-  const stamp = { term: n + 1, index: n + 2 };
+  const position = { term: n + 1, index: n + 2 };
   const wanted = [{ id: "w", address: "2" as Address }];
   const voters = [{ id: "v", address: "1" as Address }];
   const group = { id: n + 3, version: n + 4, voters, wanted, prefixes: [key], longestTtlMs: n + 5 };
@@ -75,7 +75,7 @@ function samples(n = 0, key = "k", value: Uint8Array = Uint8Array.of(255)) {
     fence: n + 2,
     delayMs: n + 1,
     term: n,
-    stamp,
+    stamp: position,
     group,
     keys: 6,
     sessions: 7,
@@ -90,22 +90,22 @@ function samples(n = 0, key = "k", value: Uint8Array = Uint8Array.of(255)) {
     { is: "status", status },
     { is: "unchanged" },
   ];
-  const ballot = { group: n + 1000, term: n + 1, from: "v", to: "w" };
+  const envelope = { group: n + 1000, term: n + 1, from: "v", to: "w" };
   const messages: AgreementMessage[] = [
-    { kind: "poll", ...ballot, stamp },
-    { kind: "canvass", ...ballot, stamp },
-    { kind: "support", ...ballot },
-    { kind: "vote", ...ballot },
-    { kind: "stale", ...ballot },
-    { kind: "takeOver", ...ballot },
+    { kind: "preVote", ...envelope, position },
+    { kind: "requestVote", ...envelope, position },
+    { kind: "preVoteGranted", ...envelope },
+    { kind: "voteGranted", ...envelope },
+    { kind: "stale", ...envelope },
+    { kind: "timeoutNow", ...envelope },
     {
       kind: "append",
-      ...ballot,
+      ...envelope,
       round: 3,
-      steps: [{ base: { term: 0, index: n }, stamp, changes: rows.slice(1, 2) }],
+      entries: [{ base: { term: 0, index: n }, position, changes: rows.slice(1, 2) }],
     },
-    { kind: "part", ...ballot, round: 3, stamp, at: n, total: 5, rows },
-    { kind: "ack", ...ballot, round: 3, stamp, received: n },
+    { kind: "snapshot", ...envelope, round: 3, position, at: n, total: 5, rows },
+    { kind: "ack", ...envelope, round: 3, position, received: n },
     { kind: "who" },
     { kind: "leader", group: 3, term: n },
     ...commands.map((command) => ({ kind: "request", id: n, command }) as const),
@@ -138,10 +138,10 @@ test("AG19: a truncated message is malformed, and so is one with too many items 
   for (const bytes of samples().messages.map(encodeAgreement))
     for (let end = 2; end < bytes.length; end++)
       expect(() => decodeAgreement(bytes.subarray(0, end))).toThrow(WireError);
-  const stamp = { term: 1, index: 1 };
-  const step = {
-    base: stamp,
-    stamp,
+  const position = { term: 1, index: 1 };
+  const entry = {
+    base: position,
+    position,
     changes: Array.from(
       { length: 50_000 },
       (): Change => ({ table: "key", name: "", value: null }),
@@ -154,7 +154,7 @@ test("AG19: a truncated message is malformed, and so is one with too many items 
     from: "",
     to: "",
     round: 1,
-    steps: [step, step, step],
+    entries: [entry, entry, entry],
   });
   expect(() => decodeAgreement(bytes)).toThrow(WireError);
 });
@@ -180,21 +180,4 @@ test("AG19: a damaged message is malformed, or a voter handles it without throwi
       }
     }),
   );
-});
-
-test("AG19: a leader ignores a state that is sent in its own term", () => {
-  const cluster = new Cluster();
-  const before = cluster.node(0).status;
-  const part = {
-    kind: "part",
-    round: 1,
-    stamp: { term: 1, index: 5000 },
-    at: 0,
-    total: 0,
-    rows: [],
-  } as const;
-  const message = { ...part, group: 1000, term: 1, from: "", to: before.id };
-  cluster.post(0, { type: "message", from: "1" as Address, message });
-  cluster.pass(100);
-  expect(cluster.node(0).status).toEqual(before);
 });

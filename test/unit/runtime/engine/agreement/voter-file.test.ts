@@ -19,8 +19,8 @@ import { testFolder } from "../../../../support/folders.ts";
 
 const owner = { address: address("127.0.0.1:1"), clusterId: 0 };
 const write = (index: number, name = `k${index}`, value: number | null = index): Write => ({
-  ballot: { id: "me", group: 1, term: index, vote: "you" },
-  stamp: { term: 1, index },
+  hardState: { id: "me", group: 1, term: index, vote: "you" },
+  position: { term: 1, index },
   changes: [{ table: "delay", name, value }],
   isWhole: false,
 });
@@ -43,13 +43,13 @@ async function reopen(path: string, as = owner) {
   return (await file.open((why) => (reason = why)).finally(() => file.close())) ?? reason;
 }
 
-test("the last ballot, stamp and rows are read back, also after a whole state and a second start", async () => {
+test("the last hard state, position and rows are read back, also after a whole state and a second start", async () => {
   const { path, file } = await written();
   await file.write([write(4), { ...write(5), isWhole: true }, write(6)]);
   await file.write([write(7, "k5", null)]);
-  const { ballot, stamp } = write(7);
+  const { hardState, position } = write(7);
   for (let i = 0; i < 2; i++)
-    expect(await reopen(path)).toEqual({ ballot, stamp, changes: write(6).changes });
+    expect(await reopen(path)).toEqual({ hardState, position, changes: write(6).changes });
 });
 
 test("version 1 of the file keeps its bytes", async () => {
@@ -68,7 +68,7 @@ test("the file does not grow with the number of writes", async () => {
   for (let i = 4; i < 20; i++)
     await file.write(Array.from({ length: 500 }, () => write(i, "k".repeat(2000))));
   expect(statSync(path).size).toBeLessThan(6 * 2 ** 20);
-  expect(await reopen(path)).toMatchObject({ stamp: { index: 19 }, changes: { length: 4 } });
+  expect(await reopen(path)).toMatchObject({ position: { index: 19 }, changes: { length: 4 } });
 });
 
 test.each([0, 3, 8, 40, -1])("a write that is torn at byte %i is dropped", async (at) => {
@@ -76,7 +76,7 @@ test.each([0, 3, 8, 40, -1])("a write that is torn at byte %i is dropped", async
     const { path, before, after } = await written();
     const next = after.subarray(before.length);
     appendFileSync(path, Buffer.concat([next.subarray(0, at)], isZeroed ? next.length : undefined));
-    expect(await reopen(path)).toMatchObject({ stamp: { index: 3 }, changes: { length: 3 } });
+    expect(await reopen(path)).toMatchObject({ position: { index: 3 }, changes: { length: 3 } });
   }
 });
 
