@@ -73,6 +73,7 @@ export class Collector {
       answer: (now, to, answer, out) => this.#answer(now, to, answer, out),
       leads: () => this.#leader.round,
       whyWait: (now, present) => this.#leader.whyWait(now, present),
+      hasAbsentees: () => this.#leader.hasAbsentees,
       joined: (members, round) => this.#joined(members, round),
       changed: () => this.#gate(),
       elsewhere: (_now, from, era, out) => {

@@ -35,6 +35,7 @@ export interface CollectorOptions extends CollectConfig {
   /** See `retired.ts`. */
   readonly retired: {
     has(address: Address): boolean;
+    list(): readonly RetiredMember[];
     learn(now: Now, heard: readonly RetiredMember[], out: Effect[]): void;
   };
   readonly ledger: Ledger;

@@ -51,6 +51,11 @@ export class Electorate {
     this.#witnesses = witnesses;
   }
 
+  /** Whether some member is absent, even one that no longer counts. */
+  get hasAbsentees(): boolean {
+    return this.#absent.size > 0 || this.#retired.list().length > 0;
+  }
+
   /**
    * Call when the node starts.
    * @param seeds the seed addresses, which may be aliases of members

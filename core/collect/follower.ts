@@ -2,7 +2,7 @@
  * A member's part in a round of collection (`round.ts`). Until the member agrees, its state is in memory only: a
  * restart makes the round fail, which is harmless. What the member has agreed to is on disk.
  */
-import { unreachable } from "../base/assert.ts";
+import { assert, unreachable } from "../base/assert.ts";
 import type { Address } from "../base/ids.ts";
 import type { Interval } from "../base/interval-set.ts";
 import type { Effect, MemberNotice, Now } from "../node/event.ts";
@@ -10,7 +10,12 @@ import { type AgreedRound, lastRoundOf, ownEra, type Participant } from "../node
 import type { VersionRange } from "../node/store.ts";
 import { TimerSlot } from "../node/timer-slot.ts";
 import type { Ledger } from "../sync/ledger.ts";
-import type { CollectAnswer, CollectOrder, HeldOfActor } from "../wire/collect-messages.ts";
+import type {
+  CollectAnswer,
+  CollectOrder,
+  HeldOfActor,
+  HeldPart,
+} from "../wire/collect-messages.ts";
 import { maxRangesPerEntry } from "../wire/sync-messages.ts";
 import {
   type CollectorOptions,
@@ -45,6 +50,7 @@ export interface FollowerOptions {
   readonly leads: () => number;
   /** Names an absent member that this node still waits for; null if there is none. */
   readonly whyWait: (now: Now, present: readonly Participant[]) => string | null;
+  readonly hasAbsentees: () => boolean;
   /** Called when this node joins a round. From then on, data is accepted only from these members. */
   readonly joined: (members: readonly Participant[], round: number) => void;
   /** Called when this node's part in the round is over. */
@@ -164,10 +170,12 @@ export class Follower {
       return;
     }
     let agreed: AgreedRound = { round, stable, members: part.members, beganMs };
+    if (this.#told.hasAbsentees()) agreed = { ...agreed, hasAbsentees: true };
     if (regions.length > 0) agreed = { ...agreed, regions };
     if (own !== null && agree.region !== null) {
       agreed = { ...agreed, region: { mark: own.mark, era: round, stable: agree.region.stable } };
     }
+    assert(round > this.#kept.value.era, "a member agrees only to a round after its era");
     part.region = null;
     this.#kept.keep({ ...this.#kept.value, agreed }, out, (later, ok, effects) => {
       // Meanwhile the round was cancelled, or left because a snapshot was taken of the database.
@@ -184,6 +192,7 @@ export class Follower {
     const { agreed } = this.#kept.value;
     if (agreed === null) return;
     const { round, ...rest } = agreed;
+    assert(round > this.#kept.value.era, "eras rise");
     this.end();
     const region = agreed.region ?? this.#kept.value.region;
     const next = { ...rest, era: round, free: false, agreed: null, ...(region && { region }) };
@@ -224,6 +233,7 @@ export class Follower {
   }
 
   #close(now: Now, from: Address, { round, members }: Order<"close">, out: Effect[]): void {
+    assert(round > this.round, "a member leaves a round only for a later one");
     const epochs = new Map(
       members.map(({ address }) => [address, this.#options.members.identityOf(address)?.epoch]),
     );
@@ -236,8 +246,14 @@ export class Follower {
         ? null
         : { mark: own.mark, era: ownEra(this.#kept.value, own.mark), actors: heldIn(own.ledger) };
     const actors = heldIn(this.#options.ledger);
+    const parts = [this.#options.ledger, own?.ledger ?? []].flat().flatMap(partsIn);
     const beganMs = historyBeganMs(this.#options, this.#kept);
-    this.#told.answer(now, from, { type: "held", round, actors, region, beganMs }, out);
+    this.#told.answer(
+      now,
+      from,
+      { type: "held", round, actors, region, beganMs, ...(parts.length > 0 && { parts }) },
+      out,
+    );
   }
 
   /**
@@ -265,6 +281,17 @@ function heldIn(ledger: Ledger): HeldOfActor[] {
     }
   }
   return told;
+}
+
+function partsIn(ledger: Ledger): HeldPart[] {
+  return ledger.actors().flatMap((one) =>
+    one.partials().flatMap(({ version, count, have, pending }) => {
+      const chunks = have.clone();
+      chunks.addAll(pending);
+      const lacks = chunks.gaps(0, count - 1).slice(0, maxRangesPerEntry);
+      return chunks.isEmpty ? [] : { actor: one.actor, version, lacks };
+    }),
+  );
 }
 
 function holds(ledger: Ledger, versions: readonly VersionRange[]): boolean {

@@ -1,5 +1,5 @@
 /** Leads rounds of collection (`round.ts`). The leader is the live member with the first address. */
-import { unreachable } from "../base/assert.ts";
+import { assert, unreachable } from "../base/assert.ts";
 import type { Address } from "../base/ids.ts";
 import type { AbsentMember, Effect, MemberNotice, Now } from "../node/event.ts";
 import { notify } from "../node/notify.ts";
@@ -43,6 +43,10 @@ export class Leader {
   /** The round that this node leads; 0 if there is none. */
   get round(): number {
     return this.#round?.id ?? 0;
+  }
+
+  get hasAbsentees(): boolean {
+    return this.#electorate.hasAbsentees;
   }
 
   start(
@@ -164,6 +168,7 @@ export class Leader {
         if (round.step !== "begin") return;
         round.waiting.delete(from);
         if (round.waiting.size > 0) return;
+        assert(this.#kept.value.era >= round.id, "the leader frees only an era that it has begun");
         this.end();
         this.#pauseMs = minPauseMs;
         tell(round.members.length, null, out);

@@ -12,6 +12,7 @@
  *
  * The same steps cover each region's versions, among the members of that region.
  */
+import { assert } from "../base/assert.ts";
 import type { Address } from "../base/ids.ts";
 import type { Participant } from "../node/collection.ts";
 import type { RegionMark } from "../node/region.ts";
@@ -44,6 +45,7 @@ export class Round {
   }
 
   next(step: Round["step"]): void {
+    assert(this.waiting.size === 0, "a step begins when all members have answered the one before");
     this.step = step;
     for (const member of this.members) this.waiting.set(member.address, member);
   }
@@ -51,13 +53,18 @@ export class Round {
   /** Records which versions a member holds. */
   held(
     from: Address,
-    { actors, region, beganMs = 0 }: Extract<CollectAnswer, { type: "held" }>,
+    { actors, region, beganMs = 0, parts = [] }: Extract<CollectAnswer, { type: "held" }>,
   ): void {
     const member = this.waiting.get(from);
+    assert(
+      this.step === "close",
+      "the stable versions do not change once members are asked to agree",
+    );
+    assert(member !== undefined, "each member of the round is counted once");
     this.waiting.delete(from);
-    this.tally.add(actors);
+    this.tally.add(actors, parts);
     this.beganMs = Math.min(this.beganMs, beganMs);
-    if (region === null || member === undefined) return;
+    if (region === null) return;
     let told = this.regions.get(region.mark);
     if (told === undefined) {
       told = { members: [], eras: new Set(), tally: new Tally() };
@@ -65,6 +72,6 @@ export class Round {
     }
     told.members.push(member);
     told.eras.add(region.era);
-    told.tally.add(region.actors);
+    told.tally.add(region.actors, parts);
   }
 }

@@ -32,6 +32,7 @@ export interface AgreedRound {
   readonly stable: readonly VersionRange[];
   readonly members: readonly Participant[];
   readonly beganMs?: number | undefined;
+  readonly hasAbsentees?: boolean;
   readonly regions?: readonly RegionRound[] | undefined;
   /** Set if the round covers this node's regional rows too. */
   readonly region?: RegionEra | undefined;
@@ -52,6 +53,11 @@ export interface Collection {
   readonly agreed: AgreedRound | null;
   /** When the oldest of the members' databases was last empty, by the wall clock; 0 if that was not recorded. */
   readonly beganMs?: number | undefined;
+  /**
+   * Whether the round went ahead without some member. That one may be purging on another side, so the store keeps
+   * its records of where rows came from (`Store.ownInserts`).
+   */
+  readonly hasAbsentees?: boolean;
   /** The last round of each region. Absent until a round has covered a region. */
   readonly regions?: readonly RegionRound[] | undefined;
   /** The era of this node's regional rows. Absent until a round has covered them. */

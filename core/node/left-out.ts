@@ -3,7 +3,7 @@ import { counterValue } from "../crdt/policies.ts";
 import { idOf, type TableSchema } from "../crdt/schema.ts";
 import { integerValue, type Value } from "../crdt/value.ts";
 import type { CellWrite, RowChange } from "../wire/changes.ts";
-import type { CellState } from "../wire/row-state.ts";
+import type { CellState, Stamp } from "../wire/row-state.ts";
 import type { StoredRow, UnseenVersion } from "./unseen-versions.ts";
 
 export type LeftOutReason =
@@ -54,7 +54,7 @@ export class LeftOutList {
   add(
     rowName: string,
     { tables, ours, theirs }: RowSides,
-    { actor, hlc }: UnseenVersion,
+    { actor, hlc }: Stamp,
     change: RowChange,
     reason: LeftOutReason,
   ): void {

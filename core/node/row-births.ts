@@ -8,7 +8,6 @@ import type { ActorId } from "../base/ids.ts";
 import { fingerprintOf, lifeOf } from "../crdt/fingerprint.ts";
 import { VersionSet } from "../sync/version-set.ts";
 import type { RowChange } from "../wire/changes.ts";
-import { allStable } from "./collection.ts";
 import type { Arrival, OwnInserts, Store } from "./store.ts";
 
 /**
@@ -39,8 +38,7 @@ export class RowBirths {
    */
   constructor(from: Store, held: VersionSet, known: VersionSet) {
     this.#inserts = from.ownInserts(held.without(known).ranges());
-    // If this node's side has collected too, it has dropped its records, assuming that all members had those versions.
-    this.#unrecorded = VersionSet.of([...this.#inserts.unrecorded, ...allStable(from.collection)]);
+    this.#unrecorded = VersionSet.of(this.#inserts.unrecorded);
     const lacked = known.without(held).ranges();
     const firstLacked = new Map(lacked.toReversed().map((gap) => [gap.actor, gap.from]));
     let at = 0;

@@ -254,6 +254,8 @@ export interface Store {
   keepCollection(collection: Collection): void;
   /** Which rows this node itself has inserted in these versions, even if their content is gone. */
   ownInserts(versions: readonly VersionRange[]): OwnInserts;
+  /** The stable versions whose content was dropped although rows still refer to them. */
+  strippedVersions?(): Iterable<Pick<Chunk, "actor" | "version" | "hlc">>;
   /**
    * Drops tombstones of stable versions, if `collection.free` allows it. Scans about `maxRows` rows.
    * @returns whether there is more to scan.

@@ -36,6 +36,14 @@ export function rowNameOf({ table, key }: RowChange): string {
   return `${table}\0${encodeKeyText(key)}`;
 }
 
+export interface Sides {
+  /** The versions that the left-behind store holds, and those that the snapshot knows. */
+  readonly held: VersionSet;
+  readonly known: VersionSet;
+  /** Whether that store has had a round without the snapshot's side. */
+  readonly hasPurgedApart: boolean;
+}
+
 export class UnseenRows {
   readonly #from: Store;
   readonly #into: Store;
@@ -43,24 +51,31 @@ export class UnseenRows {
   readonly #waiting: VersionSet;
   /** The two sides have no version in common, so the snapshot's side has deleted none of these rows. */
   readonly #isUnrelated: boolean;
+  readonly #hasPurgedApart: boolean;
+  /** Whether the snapshot lacks versions of other nodes, which may return with them. */
+  readonly #wasInCompany: boolean;
   readonly #knownAuthors: ReadonlySet<string>;
   readonly #stamps: ReadonlySet<string>;
   /** The unseen writes of each row, in stamp order. */
   readonly #writes = new Map<string, Write[]>();
   readonly #judged = new Map<string, UnseenRow>();
 
-  /** `held`: the versions that `from` holds. `known`: those that `into` knows. */
   constructor(
     from: Store,
     into: Store,
     unseen: readonly UnseenVersion[],
-    { held, known }: { readonly held: VersionSet; readonly known: VersionSet },
+    { held, known, hasPurgedApart }: Sides,
   ) {
     this.#from = from;
     this.#into = into;
     this.#births = new RowBirths(from, held, known);
     this.#waiting = VersionSet.of(from.waitingVersions());
     this.#isUnrelated = held.common(known).ranges().length === 0;
+    this.#hasPurgedApart = hasPurgedApart;
+    this.#wasInCompany = held
+      .without(known)
+      .ranges()
+      .some(({ actor }) => !this.#isOwn(actor));
     this.#knownAuthors = new Set(known.ranges().map(({ actor }) => actor));
     this.#stamps = new Set(unseen.map(stampName));
     for (const version of unseen) {
@@ -110,7 +125,7 @@ export class UnseenRows {
     if (isAlive || birth === "new") return birth;
     if (isTheirsAlive) return "newer row";
     // The tombstone blocks the insert if another node that was also away returns with it at the same time.
-    return birth === "deleted" ? "done" : "new";
+    return birth === "deleted" && !this.#wasInCompany ? "done" : "new";
   }
 
   /** Whether the snapshot's side has had the row at this causal length. */
@@ -128,14 +143,19 @@ export class UnseenRows {
     )
       return "maybe deleted";
     if (birth === "received" || this.#isUnrelated) return "new";
+    // The round may have dropped the record, so its absence proves nothing.
+    if (this.#hasPurgedApart) return "maybe deleted";
     const columns = tableOf(this.#from, change.table)?.dataColumns.length ?? 0;
     const whole = writes.filter((one) => one.change.cells.length >= columns);
     const isUnrecorded = ({ version: { actor, version } }: Write): boolean =>
-      version === 0 || this.#births.isUnrecorded(actor, version);
+      this.#births.isUnrecorded(actor, version);
     if (whole.some(isUnrecorded)) return "new";
     // An earlier release kept no record of the rows that it received.
-    const own = [this.#from.actor, this.#from.regionalActor];
-    return writes.every(({ version }) => own.includes(version.actor)) ? "deleted" : "maybe deleted";
+    return writes.every(({ version }) => this.#isOwn(version.actor)) ? "deleted" : "maybe deleted";
+  }
+
+  #isOwn(author: string): boolean {
+    return author === this.#from.actor || author === this.#from.regionalActor;
   }
 }
 

@@ -10,7 +10,7 @@ import { type CellWrite, decodeChanges, type RowChange } from "../wire/changes.t
 import { decodeRowCells, type RowCells, type Stamp } from "../wire/row-state.ts";
 import { WireError } from "../wire/wire-error.ts";
 import { allStable } from "./collection.ts";
-import type { RowState, Store, VersionRange } from "./store.ts";
+import type { RowState, Served, Store, VersionRange } from "./store.ts";
 
 /** How many versions are read at a time. The next constant limits the bytes of rows. */
 const windowVersions = 256;
@@ -18,10 +18,7 @@ const windowBytes = 1024 * 1024;
 const schemaKey = ["text", "text", "text"] as const;
 
 export interface UnseenVersion extends Stamp {
-  /**
-   * The version number; 0 if the version was reconstructed from rows. The snapshot's side may then have had it after
-   * all.
-   */
+  /** The version number; 0 if it is unknown. The snapshot's side may then have had the version after all. */
   readonly version: number;
   readonly rows: RowChange[];
 }
@@ -42,23 +39,34 @@ export function readUnseen(
 ): UnseenVersion[] {
   const versions = new Map<string, UnseenVersion>();
   const markers = new VersionSet();
-  for (const { actor, from: first, to: last } of ranges) {
-    for (let at = first; at <= last; at += windowVersions) {
-      const to = Math.min(last, at + windowVersions - 1);
-      const served = from.serve([{ actor, from: at, to }], Number.MAX_SAFE_INTEGER);
-      for (const range of served.overwritten) markers.add(range);
-      for (const { version, hlc, payload } of served.chunks) {
-        const { rows } = entryOf(versions, { actor, hlc }, version);
-        for (const row of decodeChanges(payload)) rows.push(row);
-      }
+  for (const served of servedBy(from, ranges)) {
+    for (const range of served.overwritten) markers.add(range);
+    for (const { actor, version, hlc, payload } of served.chunks) {
+      const { rows } = entryOf(versions, { actor, hlc }, version);
+      for (const row of decodeChanges(payload)) rows.push(row);
     }
   }
   // A store that has collected drops the content of stable versions, even if rows still refer to them.
-  const stripped = markers.common(VersionSet.of(allStable(from.collection))).ranges();
-  if (stripped.length > 0)
-    addFromRows(versions, from, into, new Set(stripped.map((one) => one.actor)));
+  const stripped = markers.common(VersionSet.of(allStable(from.collection)));
+  if (stripped.ranges().length > 0) addFromRows(versions, from, into, stripped);
   return [...versions.values()].sort(
     (a, b) => compareHlc(a.hlc, b.hlc) || compareIds(a.actor, b.actor),
+  );
+}
+
+export function* servedBy(store: Store, ranges: readonly VersionRange[]): Generator<Served> {
+  for (const { actor, from, to: last } of ranges) {
+    for (let at = from; at <= last; at += windowVersions) {
+      const to = Math.min(last, at + windowVersions - 1);
+      yield store.serve([{ actor, from: at, to }], Number.MAX_SAFE_INTEGER);
+    }
+  }
+}
+
+/** The numbers of the versions of which only the stamp is left, by `stampName`. */
+export function strippedIn(store: Store): Map<string, number> {
+  return new Map(
+    Array.from(store.strippedVersions?.() ?? [], (one) => [stampName(one), one.version]),
   );
 }
 
@@ -73,13 +81,17 @@ function entryOf(
   return entry;
 }
 
-/** Adds the writes of these authors that `from` has in its rows, and that are later than all of theirs in `into`. */
+/**
+ * Adds the writes of the `stripped` versions from the rows of `from`. Earlier releases dropped a version's number too;
+ * such a write is added if it is later than all of its author's in `into`.
+ */
 function addFromRows(
   versions: Map<string, UnseenVersion>,
   from: Store,
   into: Store,
-  authors: ReadonlySet<ActorId>,
+  stripped: VersionSet,
 ): void {
+  const authors = new Set(stripped.ranges().map(({ actor }) => actor));
   const latest = new Map<ActorId, Hlc>();
   const isLater = ({ actor, hlc }: Stamp): boolean => {
     const known = latest.get(actor);
@@ -89,15 +101,13 @@ function addFromRows(
     for (const stamp of stampsOf(decodeRowCells(cells)))
       if (isLater(stamp)) latest.set(stamp.actor, stamp.hlc);
   }
-  for (const { table, key: bytes, causalLength, cells: encoded } of allRows(from)) {
-    const schema = tableOf(from, table);
-    const affinities = schema?.keyColumns.map((i) => schema.columns[i]?.affinity ?? "blob");
-    const key = decodeKey(bytes, affinities ?? schemaKey);
-    if (key === null) continue;
+  const [served, numbers] = [new Set(versions.keys()), strippedIn(from)];
+  for (const { table, key, causalLength, cells: encoded } of allRows(from)) {
     const add = (stamp: Stamp, cell: CellWrite | null): void => {
-      if (!isLater(stamp)) return;
-      const { version, rows } = entryOf(versions, stamp, 0);
-      if (version !== 0) return;
+      const version = numbers.get(stampName(stamp)) ?? 0;
+      const isUnseen = version === 0 ? isLater(stamp) : stripped.has(stamp.actor, version);
+      if (!isUnseen || served.has(stampName(stamp))) return;
+      const { rows } = entryOf(versions, stamp, version);
       const cells = rows.at(-1)?.key === key ? (rows.pop() as RowChange).cells : [];
       rows.push({ table, key, causalLength, cells: cell === null ? cells : [...cells, cell] });
     };
@@ -110,12 +120,17 @@ function addFromRows(
   }
 }
 
-function* allRows(store: Store): Generator<RowState> {
+export function* allRows(store: Store): Generator<Omit<RowState, "key"> & Pick<RowChange, "key">> {
   const end = new Uint8Array(0);
   for (const table of [schemaTable, ...store.tables.map(idOf)]) {
+    const schema = tableOf(store, table);
+    const affinities = schema?.keyColumns.map((i) => schema.columns[i]?.affinity ?? "blob");
     for (let at: Uint8Array | null = end; at !== null; ) {
       const { rows, next } = store.readRows(table, at, end, windowBytes);
-      yield* rows;
+      for (const row of rows) {
+        const key = decodeKey(row.key, affinities ?? schemaKey);
+        if (key !== null) yield { ...row, key };
+      }
       at = next;
     }
   }

@@ -14,12 +14,16 @@ import { VersionSet } from "../sync/version-set.ts";
 import { encodeChunks, type RowChange } from "../wire/changes.ts";
 import { targetChunkBytes } from "../wire/limits.ts";
 import { type LeftOut, LeftOutList, type LeftOutReason } from "./left-out.ts";
+import { allStable } from "./collection.ts";
+import { findPurgedDeletes } from "./purged-deletes.ts";
 import { knownTo, mayBeReceipt, receiptFor } from "./receipts.ts";
 import { rowNameOf, type UnseenRow, UnseenRows } from "./unseen-rows.ts";
 import type { Chunk, Store, StoreSummary, VersionRange } from "./store.ts";
 import { readUnseen, tableOf, type UnseenVersion } from "./unseen-versions.ts";
 
 const lastCounter = 0xffff;
+/** Peers hold a version in memory while they apply it. */
+const deletesPerVersion = 10_000;
 
 export interface CarriedOver {
   /** New versions, as if they had been committed now. */
@@ -54,12 +58,22 @@ export function writeUnseen(
   const known = knownTo(into, from.holdings());
   const missing = held.without(known);
   const unseen = readUnseen(from, into, missing.ranges());
-  const rows = new UnseenRows(from, into, unseen, { held, known });
+  const hasPurgedApart =
+    missing.common(VersionSet.of(allStable(from.collection))).ranges().length > 0;
+  const rows = new UnseenRows(from, into, unseen, { held, known, hasPurgedApart });
   const sorting = new Sorting(into, rows);
   const rebuildAt = unseen.findIndex((version) => version.rows.some(recreatesTables));
   const again: CarriedOver["versions"][number][] = [];
   const dealtWith = VersionSet.of(missing.ranges());
   let last: Hlc | null = null;
+  const write = (hlc: Hlc, changes: readonly RowChange[]): void => {
+    last = last !== null && compareHlc(hlc, last) <= 0 ? after(last) : hlc;
+    const head = { actor, version: again.length + 1, hlc: last };
+    const payloads = encodeChunks(changes, targetChunkBytes);
+    const count = payloads.length;
+    const chunks = payloads.map((payload, index) => seal({ ...head, index, count, payload }));
+    again.push({ chunks, summary: into.receive(wallMs, chunks, []).summary });
+  };
   for (const [at, one] of unseen.entries()) {
     const { hlc, version } = one;
     const isCopy = isCopyStamp(hlc, wallMs);
@@ -70,12 +84,18 @@ export function writeUnseen(
       if (!isWhole) dealtWith.remove({ actor: one.actor, from: version, to: version });
       continue;
     }
-    last = last !== null && compareHlc(hlc, last) <= 0 ? after(last) : hlc;
-    const head = { actor, version: again.length + 1, hlc: last };
-    const payloads = encodeChunks(kept, targetChunkBytes);
-    const count = payloads.length;
-    const chunks = payloads.map((payload, index) => seal({ ...head, index, count, payload }));
-    again.push({ chunks, summary: into.receive(wallMs, chunks, []).summary });
+    write(hlc, kept);
+  }
+  if (hasPurgedApart) {
+    const { proven, suspected } = findPurgedDeletes(from, into, held);
+    // The time of these deletes went with their tombstones.
+    const now = { actor, hlc: { ms: Math.floor(wallMs), counter: 0 } };
+    for (let at = 0; at < proven.length; at += deletesPerVersion)
+      write(now.hlc, proven.slice(at, at + deletesPerVersion));
+    for (const change of suspected) {
+      const name = rowNameOf(change);
+      sorting.leftOut.add(name, rows.get(name, change), now, change, "maybe deleted");
+    }
   }
   const authors = new Set(unseen.map((one) => one.actor));
   // The receipts of an earlier rebuild stay as they are.

@@ -2,6 +2,7 @@
  * Decides which peer is asked for a snapshot and which parts are kept, and resumes after an interruption. A partial
  * download is discarded only when another snapshot begins to arrive.
  */
+import { assert } from "../base/assert.ts";
 import type { Address } from "../base/ids.ts";
 import type { SnapshotPart, TransferEffect } from "./transfer.ts";
 
@@ -109,6 +110,7 @@ export class TransferReceiver {
     download.at += bytes.length;
     out.push({ type: "append", bytes, isLast: download.at >= total });
     if (download.at >= total) {
+      assert(this.#takenFrom === null, "a complete snapshot is refused before another is taken");
       this.#end(from, part, out);
       this.#takenFrom = from;
       out.push({ type: "taken", from, digest });

@@ -1,4 +1,5 @@
 /** Decides when a copy of this node's database is made for peers, which ranges they get, and when it is removed. */
+import { assert } from "../base/assert.ts";
 import type { Address } from "../base/ids.ts";
 import type { Rng } from "../base/rng.ts";
 import { noSnapshot, type SnapshotPart, snapshotComing, type TransferEffect } from "./transfer.ts";
@@ -87,6 +88,7 @@ export class TransferSender {
     }
     const snapshot = { ...copy, receivers: new Set(receivers), usedMs: nowMs };
     this.#snapshots.set(copy.id, snapshot);
+    assert(this.#snapshots.size <= maxSnapshots, "no more snapshots are kept than the limit");
     for (const to of receivers) {
       const message = "sending a snapshot of this node's database to a peer";
       out.push({ type: "log", level: "info", message, fields: { to, bytes: copy.total } });
@@ -106,6 +108,7 @@ export class TransferSender {
       return;
     }
     const { total, digest } = snapshot;
+    assert(from + window.length <= total, "a window ends within its snapshot");
     const { partBytes } = this.#options;
     for (let at = 0; at < window.length; at += partBytes) {
       const bytes = window.subarray(at, at + partBytes);

@@ -10,7 +10,7 @@ import type { RegionMark } from "../node/region.ts";
 import type { VersionRange } from "../node/store.ts";
 import { beginMessage, decoderTable, type DecoderTable, envelopeBytes } from "./envelope.ts";
 import { messageKinds, type MessageKind } from "./kinds.ts";
-import { maxAddressBytes } from "./limits.ts";
+import { maxAddressBytes, maxChunksPerVersion } from "./limits.ts";
 import type { Reader } from "./reader.ts";
 import { readRanges, versionBound, writeRanges } from "./sync-messages.ts";
 import { WireError } from "./wire-error.ts";
@@ -22,6 +22,13 @@ export interface HeldOfActor {
   readonly held: readonly Interval[];
   /** Versions held in part, or being written to the store. */
   readonly coming: readonly Interval[];
+}
+
+/** A version that a node holds in part, and chunks of it that the node lacks. */
+export interface HeldPart {
+  readonly actor: ActorId;
+  readonly version: number;
+  readonly lacks: readonly Interval[];
 }
 
 /** The regional versions that a node reports in a round. */
@@ -101,6 +108,8 @@ export type CollectAnswer =
       readonly region: HeldOfRegion | null;
       /** See `Collection`. */
       readonly beganMs?: number;
+      /** Shared and regional. Sent only with `beganMs`, and not by earlier releases. */
+      readonly parts?: readonly HeldPart[];
     }
   | { readonly type: "agreed" | "begun"; readonly round: number }
   | { readonly type: "refused"; readonly round: number; readonly why: string };
@@ -166,6 +175,7 @@ export function encodeCollect(message: CollectMessage): Uint8Array {
     body.varint(message.round);
     writeFields(message);
     if ("beganMs" in message && message.beganMs !== undefined) body.varint(message.beganMs);
+    if (message.type === "held" && message.parts !== undefined) writeParts(message.parts);
   }
   beginMessage(writer, kindOfCollect(message));
   writer.u32(checksum(body.view()));
@@ -237,6 +247,25 @@ function writeHeld(actors: readonly HeldOfActor[]): void {
     writeRanges(body, held, 1);
     writeRanges(body, coming, 1);
   }
+}
+
+function writeParts(parts: readonly HeldPart[]): void {
+  body.varint(parts.length);
+  for (const { actor, version, lacks } of parts) {
+    body.id(actor);
+    body.varint(version);
+    writeRanges(body, lacks, 0);
+  }
+}
+
+function readParts(r: Reader): { readonly parts?: readonly HeldPart[] } {
+  if (r.remaining === 0) return {};
+  const parts = Array.from({ length: r.count(18, maxActorsTold) }, () => ({
+    actor: r.id() as ActorId,
+    version: r.varint(),
+    lacks: readRanges(r, 0, maxChunksPerVersion),
+  }));
+  return { parts };
 }
 
 function writeVersions(ranges: readonly VersionRange[]): void {
@@ -319,7 +348,14 @@ function readStep(r: Reader): CollectMessage {
         ...readBegan(r),
       };
     case "held":
-      return { type, round, actors: readHeld(r), region: readHeldOfRegion(r), ...readBegan(r) };
+      return {
+        type,
+        round,
+        actors: readHeld(r),
+        region: readHeldOfRegion(r),
+        ...readBegan(r),
+        ...readParts(r),
+      };
     case "refused":
       return { type, round, why: r.string(maxWhyBytes) };
     case undefined:

@@ -99,9 +99,6 @@ export class Rebuilds implements Check {
 
   #findLost(node: SimNode, ours: ReadonlyMap<string, RowState>, rebuilt: Store): void {
     const [isHeld, now] = [heldBy(rebuilt), statesOf(rebuilt)];
-    // A node that is down may hold anything.
-    const isExtinct: IsHeld = (version) =>
-      this.#context.nodes.every(({ store }) => store !== null && !heldBy(store)(version));
     for (const [name, state] of ours) {
       const { causalLength, key } = state;
       const length = now.get(name)?.causalLength ?? 0;
@@ -110,7 +107,7 @@ export class Rebuilds implements Check {
         const { version, change, inserts } = write;
         // A delete needs no tombstone if the insert can no longer arrive, or was left out.
         const isOver =
-          length > 0 || inserts.some((one) => one.some(isHeld)) || inserts.flat().every(isExtinct);
+          length > 0 || inserts.length === 0 || inserts.some((one) => one.some(isHeld));
         if (
           causalLength % 2 === 0 &&
           length % 2 === 0 &&

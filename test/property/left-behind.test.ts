@@ -96,7 +96,14 @@ describe.each(["memory", "sqlite"] as const)("a %s store that was left behind", 
 
     for (const [era, store] of [[2, snapshot] as const, [1, behind] as const]) {
       if (store === behind && !bothCollect) continue;
-      store.keepCollection({ era, stable: allOf(store), members: [], free: true, agreed: null });
+      store.keepCollection({
+        era,
+        stable: allOf(store),
+        members: [],
+        free: true,
+        agreed: null,
+        hasAbsentees: true,
+      });
       while (store.forgetDead(100));
     }
     snapshot.renew(actorId("d".repeat(32)));

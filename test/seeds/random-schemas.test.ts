@@ -3,7 +3,7 @@ import { sqliteStores } from "../../runtime/lab/disk/sqlite-disk.ts";
 import { drawScenario } from "../../sim/random-schema/scenario.ts";
 import { runScenario } from "../../sim/run/run.ts";
 
-test("CT06: seed sweep/9296: a rebuilt node needs no tombstone for an insert that no node holds", () => {
+test("CT06: seed sweep/9296: a rebuilt node keeps the tombstone of a row whose insert the snapshot lacks", () => {
   const [seed, storeFactory] = ["sweep/9296", sqliteStores()];
   onTestFinished(() => storeFactory.dispose());
   const result = runScenario(drawScenario(seed, 2), { seed, storeFactory });

@@ -5,7 +5,7 @@ import { OpError } from "../../../core/crdt/op-values.ts";
 import type { TableSchema } from "../../../core/crdt/schema.ts";
 import { schemaTable } from "../../../core/schema/schema-rows.ts";
 import type { Value } from "../../../core/crdt/value.ts";
-import { allStable, type Collection, differInEra } from "../../../core/node/collection.ts";
+import { type Collection, differInEra } from "../../../core/node/collection.ts";
 import type {
   ActorHoldings,
   Chunk,
@@ -70,7 +70,12 @@ import { TableChanges } from "./migration/table-changes.ts";
 import { readTable } from "./local/table-rows.ts";
 import type { SqliteStoreOptions } from "./store-options.ts";
 import { ConflictList } from "./conflict-list.ts";
-import { readOwnInserts, withOriginsOf } from "./database/own-inserts.ts";
+import {
+  forgetOrigins,
+  readOwnInserts,
+  readStripped,
+  withOriginsOf,
+} from "./database/own-inserts.ts";
 import { copyBeforeUpgrade } from "./copies/upgrade-copy.ts";
 import type { Copied } from "./copies/backup.ts";
 import type { CheckpointOptions, WalCheckpoint } from "./database/upkeep.ts";
@@ -462,16 +467,7 @@ export class SqliteStore implements Store {
         if (differInEra(collection, engine.collected.collection))
           this.schemaChanges.beforeCollecting();
         engine.collected.keep(collection);
-        for (const { actor, from, to } of allStable(collection)) {
-          const log = engine.actors.find(actor);
-          if (log !== undefined && from === 1) engine.inserts.forget(log.n, to);
-        }
-        engine.fold();
-        engine.arrivals.forget(({ n, from, to }) => {
-          const { actor, held } = engine.actors.byNumber(n);
-          // Versions of a region that the node has left never become stable.
-          return !held.has(from) || engine.collected.stableOf(actor)?.hasAll(from, to) === true;
-        });
+        forgetOrigins(engine);
       });
       engine.checkpoint();
     });
@@ -479,6 +475,10 @@ export class SqliteStore implements Store {
 
   ownInserts(versions: readonly VersionRange[]): OwnInserts {
     return this.#work.guard(() => readOwnInserts(this.#engine, versions));
+  }
+
+  strippedVersions(): Pick<Chunk, "actor" | "version" | "hlc">[] {
+    return this.#work.guard(() => readStripped(this.#engine));
   }
 
   waitingVersions(): readonly VersionRange[] {

@@ -1,7 +1,9 @@
-/** Answers `Store.ownInserts` from the logs of inserts and arrivals. */
+/** What a rebuild needs to know about where rows came from: the logs of inserts and arrivals, and stripped versions. */
 import { hashText } from "../../../../core/base/hash.ts";
-import type { OwnInserts, VersionRange } from "../../../../core/node/store.ts";
+import { allStable } from "../../../../core/node/collection.ts";
+import type { Chunk, OwnInserts, VersionRange } from "../../../../core/node/store.ts";
 import { fingerprintOf } from "../../../../core/crdt/fingerprint.ts";
+import { maxOriginBytes } from "../log/arrival-log.ts";
 import type { Engine } from "./engine.ts";
 
 export function readOwnInserts(engine: Engine, versions: readonly VersionRange[]): OwnInserts {
@@ -25,6 +27,35 @@ export function readOwnInserts(engine: Engine, versions: readonly VersionRange[]
         yield { actor: engine.actors.idOf(n), ...arrival };
     },
   };
+}
+
+/** Drops the records of stable versions. While members are absent, it only keeps the logs within their limit. */
+export function forgetOrigins(engine: Engine): void {
+  const { collection } = engine.collected;
+  const keeps = collection.hasAbsentees === true;
+  if (!keeps || engine.inserts.bytes > maxOriginBytes) {
+    for (const { actor, from, to } of allStable(collection)) {
+      const log = engine.actors.find(actor);
+      if (log !== undefined && from === 1) engine.inserts.forget(log.n, to);
+    }
+  }
+  engine.fold();
+  if (keeps) return;
+  engine.arrivals.forget(({ n, from, to }) => {
+    const { actor, held } = engine.actors.byNumber(n);
+    // Versions of a region that the node has left never become stable.
+    return !held.has(from) || engine.collected.stableOf(actor)?.hasAll(from, to) === true;
+  });
+}
+
+export function readStripped({ db, actors }: Engine): Pick<Chunk, "actor" | "version" | "hlc">[] {
+  const sql = "SELECT actor, sum, ms, counter FROM patina_log WHERE version = 0 AND sum > 0";
+  const rows = db.prepare(sql).raw().all() as [number, number, number, number][];
+  return rows.map(([n, version, ms, counter]) => ({
+    actor: actors.idOf(n),
+    version,
+    hlc: { ms, counter },
+  }));
 }
 
 /** See `Store.withOriginsOf`. */

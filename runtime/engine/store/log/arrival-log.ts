@@ -13,7 +13,7 @@ export const arrivalLogTable =
   "CREATE TABLE IF NOT EXISTS patina_arrived (at INTEGER PRIMARY KEY, entries BLOB NOT NULL);";
 
 /** The size limit of the log: about two million rows, or more if their keys are consecutive integers. */
-const maxBytes = 16 * 1024 * 1024;
+export const maxOriginBytes = 16 * 1024 * 1024;
 
 /** An `Arrival` whose author is given by its number. */
 export interface LoggedArrival {
@@ -93,7 +93,7 @@ export class ArrivalLog {
     const last = this.#statements.pluck("SELECT max(at) FROM patina_arrived").get();
     const at = ((last as number | null) ?? 0) + w.length;
     this.#statements.get("INSERT INTO patina_arrived VALUES (?, ?)").run(at, w.view());
-    this.#dropUpTo(at - maxBytes);
+    this.#dropUpTo(at - maxOriginBytes);
     this.clear();
   }
 

@@ -112,6 +112,12 @@ export class InsertLog {
     return (this.#statements.pluck(sql).get(actor) as number | undefined) ?? null;
   }
 
+  get bytes(): number {
+    return this.#statements
+      .pluck("SELECT total(length(fingerprints)) FROM patina_inserted")
+      .get() as number;
+  }
+
   /** Fingerprints of the rows that these versions inserted. Covers only folded versions. */
   *read(actor: number, from: number, to: number): Generator<number> {
     const sql =

@@ -304,7 +304,7 @@ export class VersionLog {
 
   /**
    * Drops the content of versions that no peer can request any more, though state still refers to them. Only each one's
-   * stamp is kept. Covers unpacked rows after `after`, up to `last`.
+   * stamp is kept, and its number in place of the checksum. Covers unpacked rows after `after`, up to `last`.
    * @param but authors whose versions are kept
    * @returns the last log row stripped, or null if there are no more.
    */
@@ -317,7 +317,7 @@ export class VersionLog {
       .raw()
       .all(after, last, JSON.stringify(but), maxRows) as [number, number, number, number][];
     const keep = this.#statements.get(
-      "UPDATE patina_log SET version = 0, count = 0, sum = 0, effects = NULL, payload = NULL, seal = NULL WHERE id = ?",
+      "UPDATE patina_log SET version = 0, count = 0, sum = version, effects = NULL, payload = NULL, seal = NULL WHERE id = ?",
     );
     for (const [id, , , count] of rows) {
       if (count > 1) this.#removeChunks(id, count);

@@ -139,6 +139,66 @@ describe.each(["memory", "sqlite"] as const)("a %s store", (kind) => {
     expect(snapshot.holdings()).toEqual(behind.holdings());
   });
 
+  function purge(store: Store, era: number, hasAbsentees: boolean): void {
+    const stable = store.holdings().map(({ actor, head }) => ({ actor, from: 1, to: head }));
+    store.keepCollection({ era, stable, members: [], free: true, agreed: null, hasAbsentees });
+    while (store.forgetDead(100));
+  }
+
+  const keysOf = (store: Store) => [...store.rows("kv")].map(([k]) => k);
+
+  test.each([true, false])(
+    "CT16: deletes hold after both sides have purged (records kept: %s)",
+    (keeps) => {
+      const { behind, snapshot } = parted();
+      write(snapshot, 1500, ["insert", "kv", { k: "grant", v: "old", n: 0 }]);
+      sync(snapshot, behind);
+      for (const k of ["mine", "grant"]) write(behind, 2000, ["delete", "kv", { k }]);
+      write(
+        snapshot,
+        2000,
+        ["delete", "kv", { k: "theirs" }],
+        ["update", "kv", { k: "mine" }, { n: 1 }],
+      );
+      write(snapshot, 2000, ["insert", "kv", { k: "new", v: "new", n: 0 }]);
+      write(behind, 3000, ["update", "kv", { k: "theirs" }, { v: "whole", n: 1 }]);
+      purge(behind, 1, keeps);
+      purge(snapshot, 2, keeps);
+      snapshot.renew(fresh);
+      const { leftOut } = writeUnseen(behind, snapshot, 9000);
+      expect(keysOf(snapshot)).toEqual(["both", "gone", "new"]);
+      expect(leftOut.map(({ key, action }) => [action, key.get("k")])).toEqual([
+        ["write", "theirs"],
+      ]);
+    },
+  );
+
+  test("CT16: a purged delete of a row that the others have overwritten is listed", () => {
+    const { behind, snapshot } = parted();
+    write(behind, 2000, ["delete", "kv", { k: "both" }]);
+    write(snapshot, 3000, ["update", "kv", { k: "both" }, { v: "whole", n: 1 }]);
+    purge(behind, 1, true);
+    behind.checkpoint();
+    purge(snapshot, 2, true);
+    snapshot.renew(fresh);
+    expect(writeUnseen(behind, snapshot, 9000).leftOut).toMatchObject([
+      { action: "delete", key: new Map([["k", "both"]]) },
+    ]);
+    expect(keysOf(snapshot)).toContain("both");
+  });
+
+  test("CT06: a tombstone is kept although a purge has dropped the record of the row's arrival", () => {
+    const { behind, snapshot } = parted();
+    const third = stores[kind](actorId("d".repeat(32)));
+    write(third, 2000, ["insert", "kv", { k: "grant", v: "admin", n: 0 }]);
+    sync(third, behind);
+    purge(behind, 1, false);
+    write(behind, 3000, ["delete", "kv", { k: "grant" }]);
+    purge(snapshot, 2, false);
+    sync(third, again(behind, snapshot));
+    expect(keysOf(snapshot)).not.toContain("grant");
+  });
+
   test("CT06: where nothing is unseen nothing is written", () => {
     const { behind, snapshot } = parted();
     snapshot.renew(fresh);

@@ -1,0 +1,68 @@
+/**
+ * When both sides of a partition have purged, the side that is rebuilt has no tombstones left for its deletes. They
+ * show only as rows that the snapshot has and this node lacks, although it holds a version that wrote them (CT16).
+ */
+import { schemaTable } from "../schema/schema-rows.ts";
+import { VersionSet } from "../sync/version-set.ts";
+import type { RowChange } from "../wire/changes.ts";
+import { decodeRowCells } from "../wire/row-state.ts";
+import { isOfRegion, markOf } from "./region.ts";
+import { RowBirths } from "./row-births.ts";
+import type { Store } from "./store.ts";
+import {
+  allRows,
+  readRow,
+  servedBy,
+  stampName,
+  stampsOf,
+  strippedIn,
+  tableOf,
+} from "./unseen-versions.ts";
+
+export interface PurgedDeletes {
+  readonly proven: RowChange[];
+  /** The other side has overwritten or inserted these rows since, or no longer knows which versions wrote them. */
+  readonly suspected: RowChange[];
+}
+
+/** @param held the shared versions of `from`, or those of its region */
+export function findPurgedDeletes(from: Store, into: Store, held: VersionSet): PurgedDeletes {
+  const theirs = VersionSet.heldIn(into.holdings());
+  const authors = new Set(held.ranges().map(({ actor }) => actor));
+  const isRegional = [...authors].some((actor) => isOfRegion(actor, markOf(from.region)));
+  const numbers = strippedIn(into);
+  for (const { chunks } of servedBy(
+    into,
+    theirs.ranges().filter(({ actor }) => authors.has(actor)),
+  ))
+    for (const chunk of chunks) numbers.set(stampName(chunk), chunk.version);
+  const ourBirths = new RowBirths(from, held, new VersionSet());
+  const theirBirths = new RowBirths(into, theirs, held);
+  const isRelated = held.common(theirs).ranges().length > 0;
+  // A version in quarantine is held, but its rows are absent.
+  const isApplied = from.waitingVersions().length === 0;
+  const found: PurgedDeletes = { proven: [], suspected: [] };
+  for (const { table, key, causalLength, cells } of allRows(into)) {
+    const schema = table === schemaTable ? undefined : tableOf(from, table);
+    if (schema === undefined || (schema.regional === true) !== isRegional) continue;
+    if (causalLength % 2 === 0 || readRow(from, table, key) !== null) continue;
+    const change = { table, key, causalLength: causalLength + 1, cells: [] };
+    const stamps = stampsOf(decodeRowCells(cells)).filter(({ actor }) => authors.has(actor));
+    if (stamps.some((stamp) => held.has(stamp.actor, numbers.get(stampName(stamp)) ?? 0))) {
+      (isApplied ? found.proven : found.suspected).push(change);
+      continue;
+    }
+    const birth = theirBirths.of(change);
+    if (birth === "inserted") continue;
+    const mayBeOld =
+      (isRelated && into.collection.hasAbsentees === true) ||
+      stamps.some((stamp) => !numbers.has(stampName(stamp)));
+    if (
+      birth === "known" ||
+      (birth === "unrecorded" && mayBeOld) ||
+      ourBirths.of(change) !== "unrecorded"
+    )
+      found.suspected.push(change);
+  }
+  return found;
+}
