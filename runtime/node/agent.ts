@@ -314,7 +314,8 @@ function netOptions(
     gossip: {
       addr,
       externalAddr,
-      bootstrap,
+      bootstrap: [...new Set([...bootstrap, ...(gossip.mergeWith ?? [])])],
+      mergeWith: gossip.mergeWith,
       clusterId,
       reseedId,
       region,

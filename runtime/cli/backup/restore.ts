@@ -13,6 +13,9 @@ import { CliError, type ExitCode, exitCodes } from "../common/exit-codes.ts";
 import { formerSignatures } from "../tls/former-signatures.ts";
 import { formatBytes } from "../common/format.ts";
 import type { Terminal } from "../common/terminal.ts";
+import Database from "better-sqlite3";
+import { newLineage } from "../../../core/lineage/lineage.ts";
+import { writeLineage } from "../../engine/store/database/lineage-table.ts";
 
 export interface RestoreFlags extends ConfigFlags, SourceFlags, ClusterFlags {
   readonly json?: true;
@@ -32,6 +35,7 @@ export async function restoreCommand(
   const accept = acceptOwnCluster(loaded, flags, terminal);
   const { bytes, contents } = await bringBackup(source, path, accept, terminal);
   const { remarks } = schemaOutlook(path, config);
+  if (flags.otherCluster === true) leaveCluster(path);
   giveToNode(path);
   if (flags.json === true)
     terminal.print(JSON.stringify({ path, bytes, ...backupContentsJson(contents) }));
@@ -46,6 +50,16 @@ export async function restoreCommand(
   const remark = formerSignatures(path, config);
   if (remark !== null) terminal.talk(remark);
   return exitCodes.ok;
+}
+
+/** Lets the database join whichever cluster its seeds lead to. */
+function leaveCluster(path: string): void {
+  const db = new Database(path, { fileMustExist: true });
+  try {
+    writeLineage(db, newLineage);
+  } finally {
+    db.close();
+  }
 }
 
 /** The configured region; null if the configuration names none, as on a new machine. */

@@ -16,7 +16,14 @@ import {
 import { checkAgreement } from "./agreement.ts";
 import { checkBackups } from "./backup.ts";
 import { checkCatalog } from "./catalog.ts";
-import { checkClock, checkLoad, checkReady, checkSchemas, checkSequences } from "./node.ts";
+import {
+  checkClock,
+  checkCluster,
+  checkLoad,
+  checkReady,
+  checkSchemas,
+  checkSequences,
+} from "./node.ts";
 import { checkMerges } from "./merges.ts";
 import { checkPeers } from "./peers.ts";
 import { type ExitCode, exitCodes } from "../common/exit-codes.ts";
@@ -67,6 +74,7 @@ async function* findingsOf(loaded: LoadedConfig, deep: boolean): AsyncGenerator<
   yield* checkCertificates(config);
   yield* await checkBackups(config);
   yield* await checkClock(config);
+  yield* await checkCluster(config);
   yield* await checkLoad(config);
   yield* checkSchemaFiles(config);
   yield* await checkSchemas(config);

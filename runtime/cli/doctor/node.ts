@@ -10,6 +10,7 @@ import { finding } from "./checks.ts";
 import type { Finding } from "./doctor.ts";
 import { wayToNode } from "../common/find-node.ts";
 import { transientStates } from "../../../core/wait/readiness.ts";
+import { strangerRemedy } from "../../engine/replication/thread/peers/other-cluster.ts";
 
 const waitMs = 3000;
 /** The last entry is the wording of release 0.2.0, which the node may still be running. */
@@ -60,6 +61,12 @@ export async function checkSchemas(config: NodeConfig): Promise<Finding[]> {
     `${who} different tables or UNIQUE indexes from this node: see patina status for the ` +
     "differences";
   return [finding("schema", "warning", what)];
+}
+
+export async function checkCluster(config: NodeConfig): Promise<Finding[]> {
+  const { other_cluster_refused: refused } = (await askNode(config, "/v1/status")).counters ?? {};
+  const what = `this node and one of another cluster have refused each other (see the log); ${strangerRemedy}`;
+  return refused === 1 ? [finding("cluster", "warning", what)] : [];
 }
 
 export async function checkLoad(config: NodeConfig): Promise<Finding[]> {

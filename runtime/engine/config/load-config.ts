@@ -242,6 +242,7 @@ function assemble(values: ReadonlyMap<string, unknown>): NodeConfig {
       addr: get("gossip.addr"),
       externalAddr: orNull("gossip.external_addr"),
       bootstrap: get("gossip.bootstrap"),
+      mergeWith: get("gossip.merge_with"),
       clusterId: get("gossip.cluster_id"),
       reseedId: (values.get("gossip.reseed_id") as number | undefined) ?? null,
       region: get("gossip.region"),

@@ -19,6 +19,8 @@ export interface NodeConfig {
     /** The address that peers dial; null to use `addr`. */
     readonly externalAddr: string | null;
     readonly bootstrap: readonly string[];
+    /** Seeds in another cluster, whose rows are to be merged with this one's. */
+    readonly mergeWith?: readonly string[] | undefined;
     readonly clusterId: number;
     /** The id of the reseed that reset the cluster to a snapshot; null if not set. */
     readonly reseedId: number | null;

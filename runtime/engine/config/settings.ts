@@ -226,6 +226,12 @@ export const settings: Readonly<Record<string, Setting>> = {
     initial: [],
     about: "nodes to join through; host names are resolved",
   },
+  "gossip.merge_with": {
+    form: "list",
+    schema: v.array(hostPort, 'must be a list of "host:port"'),
+    initial: [],
+    about: "seeds in another cluster, whose rows are to be merged with this one's",
+  },
   "gossip.cluster_id": {
     form: "number",
     schema: whole(0, 0xffff_ffff),

@@ -52,6 +52,7 @@ export const counterHelp: Readonly<Record<string, string>> = {
   db_held_versions: "Versions of canary tables that this node holds back.",
   sequence_reserve: "The fewest numbers that any sequence has left on this node.",
   sequence_reserve_low: "1 while this node asks other nodes for sequence numbers.",
+  other_cluster_refused: "1 if a node with another history was refused in the last five minutes.",
   sequence_voters_away: "Nodes that vote on new sequence numbers, and are not up.",
   db_scrub_damage: "Damaged or missing versions found by the last check of the log.",
   db_scrub_timestamp_seconds:

@@ -37,6 +37,7 @@ export interface NetOptions {
     readonly addr: string;
     readonly externalAddr: string | null;
     readonly bootstrap: readonly string[];
+    readonly mergeWith?: readonly string[] | undefined;
     /** The id that signatures cover. It never changes. */
     readonly clusterId: number;
     /** The id used between peers since the cluster was restored from a snapshot; null: `clusterId` is used. */

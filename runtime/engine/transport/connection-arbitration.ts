@@ -17,7 +17,7 @@
 import { compareIds } from "../../../core/base/ids.ts";
 import type { Address } from "../../../core/base/ids.ts";
 import type { Control, Intent, Introduction } from "./control.ts";
-import { otherClusterReason, protocolVersion } from "./control.ts";
+import { otherClusterReason, protocolVersion, strangerReason } from "./control.ts";
 import { addressRefusal } from "./credentials.ts";
 import type { Dial } from "./dial.ts";
 import { describeCertificate } from "../security/certificate-info.ts";
@@ -30,6 +30,8 @@ import type { Cause, Peer } from "./transport.ts";
 export interface ArbitrationOwner {
   readonly peers: Peers;
   readonly self: Introduction;
+  /** See `TransportEvents.admit`. */
+  admit(who: Introduction): boolean;
   /** Counts and reports a rejected session. */
   turnedAway(session: Session, why: string): void;
   /** The session is ready to carry messages. */
@@ -255,7 +257,8 @@ export class ConnectionArbitration {
       return otherClusterReason(who.clusterId, self.clusterId);
     }
     const { certificate } = session.pipe;
-    return certificate === null ? null : addressRefusal(certificate, who.address);
+    const unproven = certificate === null ? null : addressRefusal(certificate, who.address);
+    return unproven ?? (this.#owner.admit(who) ? null : strangerReason);
   }
 
   #refuse(

@@ -7,6 +7,7 @@ import { maxAddressBytes } from "../../../core/wire/limits.ts";
 import { Reader } from "../../../core/wire/reader.ts";
 import { WireError } from "../../../core/wire/wire-error.ts";
 import { Writer } from "../../../core/wire/writer.ts";
+import { type Greeting, readGreeting, writeGreeting } from "../../../core/lineage/greeting.ts";
 
 /** Incremented when frames or lanes change in a way that older releases would misread. */
 export const protocolVersion = 1;
@@ -22,6 +23,8 @@ export interface Introduction {
   readonly instance: string;
   /** The stateless reset token (see `stateless-reset.ts`); empty if the carrier needs none. */
   readonly resetToken: Uint8Array;
+  /** Absent if the node runs an earlier release. */
+  readonly greeting?: Greeting | undefined;
 }
 
 /** `duplicate`: the two are connected, or about to be, by another connection. */
@@ -69,6 +72,10 @@ export function clusterIdsIn(text: string): readonly [refused: number, refusing:
   return match === null ? null : [Number(match[1]), Number(match[2])];
 }
 
+/** Also part of the wire format. */
+export const strangerReason = "it belongs to a cluster with another history";
+export const isStrangerReason = (text: string): boolean => text.includes(strangerReason);
+
 export function encodeControl(control: Control): Uint8Array {
   const writer = new Writer();
   writer.u8(kinds[control.type]);
@@ -95,6 +102,7 @@ export function encodeControl(control: Control): Uint8Array {
     default:
       control satisfies never;
   }
+  if ("who" in control && control.who.greeting) writeGreeting(writer, control.who.greeting);
   return writer.finish();
 }
 
@@ -112,10 +120,11 @@ function read(reader: Reader): Control | null {
   switch (reader.u8()) {
     case kinds.hello: {
       const who = readIntroduction(reader);
-      return { type: "hello", who, intent: intents[reader.u8()] ?? "meet" };
+      const intent = intents[reader.u8()] ?? "meet";
+      return { type: "hello", who: withGreeting(who, reader), intent };
     }
     case kinds.welcome:
-      return { type: "welcome", who: readIntroduction(reader) };
+      return { type: "welcome", who: withGreeting(readIntroduction(reader), reader) };
     case kinds.refused: {
       const code = refusalCodes[reader.u8()] ?? "turnedAway";
       const address = reader.string(maxAddressBytes) as Address;
@@ -132,6 +141,10 @@ function read(reader: Reader): Control | null {
     default:
       return null;
   }
+}
+
+function withGreeting(who: Introduction, reader: Reader): Introduction {
+  return reader.remaining === 0 ? who : { ...who, greeting: readGreeting(reader) };
 }
 
 function writeIntroduction(writer: Writer, who: Introduction): void {

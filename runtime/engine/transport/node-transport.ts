@@ -146,6 +146,10 @@ export class NodeTransport implements Transport, CarrierOwner, DialOwner, Arbitr
     for (const carrier of this.#carriers) carrier.rotate(credentials);
   }
 
+  greetAgain(): void {
+    for (const session of this.#sessions) if (session.isProvisional) session.end();
+  }
+
   stats(): TransportStats {
     return transportStats(this.peers.all(), this.#carriers, this.#counters);
   }
@@ -277,8 +281,13 @@ export class NodeTransport implements Transport, CarrierOwner, DialOwner, Arbitr
       : "plaintext is allowed only on loopback addresses";
   }
 
-  introduction(pipe: Pipe): Introduction {
-    return { ...this.self, resetToken: pipe.resetToken };
+  introduction({ pipe, dialledAs, peer }: Session): Introduction {
+    const greeting = this.#events.greeting?.(dialledAs ?? (peer as Peer).address);
+    return { ...this.self, resetToken: pipe.resetToken, greeting };
+  }
+
+  admit({ address, greeting }: Introduction): boolean {
+    return this.#events.admit?.(address, greeting ?? null) ?? true;
   }
 
   began(session: Session, dial: Dial): void {
@@ -311,6 +320,8 @@ export class NodeTransport implements Transport, CarrierOwner, DialOwner, Arbitr
 
   welcome(session: Session, who: Introduction): void {
     this.#arbitration.welcome(session, who);
+    // This node has entered a cluster since its hello, and the peer must learn that before any data.
+    if (session.isProvisional && this.introduction(session).greeting?.marks.length) session.end();
   }
 
   refused(session: Session, refusal: Extract<Control, { type: "refused" }>): void {

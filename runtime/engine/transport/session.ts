@@ -33,7 +33,7 @@ import type { Cause, Channel, Peer } from "./transport.ts";
 export type SessionState = "opening" | "meeting" | "ready" | "ending" | "closed";
 
 export interface SessionOwner {
-  introduction(pipe: Pipe): Introduction;
+  introduction(session: Session): Introduction;
   opened(session: Session): void;
   /** Called when the side that dialled has identified itself. */
   hello(session: Session, who: Introduction, intent: Intent): void;
@@ -59,6 +59,8 @@ export class Session implements PipeEvents {
   /** Null until the other side has proven who it is. */
   peer: Peer | null = null;
   instance = "";
+  /** Whether the peer was in no cluster when it greeted this node. */
+  isProvisional = false;
   /** The address that this side dialled; null for an accepted session. */
   readonly dialledAs: Address | null;
   /** Which channels have carried a message of ours. */
@@ -124,7 +126,7 @@ export class Session implements PipeEvents {
   // Calls from the owner
 
   sayHello(intent: Intent): void {
-    this.#sendControl({ type: "hello", who: this.#owner.introduction(this.pipe), intent });
+    this.#sendControl({ type: "hello", who: this.#owner.introduction(this), intent });
   }
 
   /**
@@ -136,12 +138,12 @@ export class Session implements PipeEvents {
     this.state = "ready";
     this.peer = peer;
     this.instance = who.instance;
+    this.isProvisional = who.greeting?.marks.length === 0;
     const { certificate } = this.pipe;
     if (certificate !== null) this.validUntilMs = Date.parse(certificate.validTo);
     this.pipe.expectReset(who.resetToken);
     this.#outbox = outbox;
-    if (!this.dialled)
-      this.#sendControl({ type: "welcome", who: this.#owner.introduction(this.pipe) });
+    if (!this.dialled) this.#sendControl({ type: "welcome", who: this.#owner.introduction(this) });
     const early = this.#early ?? [];
     this.#early = null;
     for (const [channel, bytes] of early) this.#deliver(channel, bytes);

@@ -7,6 +7,7 @@
  */
 import type { Address } from "../../../core/base/ids.ts";
 import type { Plane } from "../../../core/node/event.ts";
+import type { Greeting } from "../../../core/lineage/greeting.ts";
 
 /** What a message is for: one of the protocol's three planes, or host-to-host traffic outside the protocol. */
 export type Channel = Plane | "host";
@@ -26,6 +27,10 @@ export interface Peer {
 export type Cause = "closed" | "refusedByPeer" | "refusedHere" | "other";
 
 export interface TransportEvents {
+  /** What to tell a peer of this node's past (`core/lineage`). */
+  greeting?(to: Address): Greeting | undefined;
+  /** Whether an authenticated peer is of this node's cluster. Default: true. */
+  admit?(from: Address, greeting: Greeting | null): boolean;
   /** A dial was refused. Unlike `unreachable`, this is also reported when only datagrams were waiting. */
   refused?(to: Address, why: string, cause: Cause): void;
   /** Called with a message. The callee may keep `bytes`. */
@@ -92,6 +97,8 @@ export interface Transport {
   queuedBytes(to: Address): number;
   /** Uses these certificates for new connections. Existing connections continue. */
   rotate(tls: TransportTls): void;
+  /** Gracefully closes the connections to peers that were in no cluster, so that the next message needs a handshake. */
+  greetAgain?(): void;
   stats(): TransportStats;
   /** Notifies peers, sends queued messages for at most `graceMs`, and frees the port. */
   close(graceMs: number): Promise<void>;

@@ -22,6 +22,8 @@ import type { CanaryInfo, NodeStatus, Replay, SchemaPlan } from "../service/node
 import type { Backfill } from "../store/migration/backfill.ts";
 import type { OperatorCommand } from "../service/operator-command.ts";
 import type { PlainResult, PlainStatement } from "../service/result.ts";
+import type { History } from "../../../core/lineage/greeting.ts";
+import type { SavedLineage } from "../../../core/lineage/lineage.ts";
 
 /** The exit code with which the writer process asks for a successor. */
 export const restartExitCode = 75;
@@ -84,6 +86,7 @@ export type StoreCommand =
   | { readonly type: "admit"; readonly clientSocket: SocketKey }
   | { readonly type: "protocol"; readonly request: StoreRequest }
   | (AllocatorInput & { readonly type: "ranges" })
+  | { readonly type: "saveLineage"; readonly lineage: SavedLineage }
   | { readonly type: "saveEpoch"; readonly epoch: number }
   /** Confirms that no other node uses this author, and records the address at which peers reach this node. */
   | { readonly type: "settle"; readonly address: string }
@@ -217,6 +220,8 @@ export type StoreAnswer =
       readonly actor: ActorId;
       readonly node: NodeId;
       readonly epoch: number;
+      readonly lineage: SavedLineage | null;
+      readonly history: History;
       /** Why the node continues under a fresh actor or node id; null if it does not. */
       readonly renewal: { readonly why: string; readonly what: "actor" | "node" } | null;
       readonly holdings: readonly ActorHoldings[];
@@ -277,6 +282,8 @@ export type StoreAnswer =
   | (AllocatorOutput & { readonly type: "ranges" })
   /** Unsolicited: asks for the command `ranges`. */
   | { readonly type: "wantsRanges" }
+  /** Sent unasked when it has changed. */
+  | { readonly type: "history"; readonly history: History }
   | { readonly type: "protocol"; readonly response: StoreResponse }
   | (SchemaNews & { readonly type: "migrated"; readonly changed: boolean })
   /** Unsolicited: the cluster's schema has changed and this node has followed. `left`: the parts it cannot apply. */

@@ -40,6 +40,7 @@ import { explainRefusal } from "./peers/other-cluster.ts";
 import { answerCall, type Reply } from "../../../base/process/rpc.ts";
 import { assert } from "../../../../core/base/assert.ts";
 import { afterDamage } from "../../../base/sqlite/store-error.ts";
+import { Admission } from "./peers/admission.ts";
 
 export type OpenTransport = (options: TransportOptions) => Promise<Transport>;
 
@@ -68,6 +69,7 @@ export class NetNode {
   readonly #rtts = new Map<Address, number>();
   /** Round-trip times not yet reported to the main thread. */
   readonly #freshRtts = new Map<Address, number>();
+  readonly #admission: Admission;
   #joining: Joining | null = null;
   #left: (() => void) | null = null;
   #stopping = false;
@@ -97,6 +99,7 @@ export class NetNode {
     this.#requests = new NetRequests(this.#parts, (tls) => this.#rotate(tls));
     this.#snapshots = new SnapshotExchange(options.db.path, this.#parts, this.#rtts);
     this.#requests.snapshots = this.#snapshots;
+    this.#admission = this.#requests.admission = new Admission(options, this.#parts);
   }
 
   #signing: SigningKey | null = null;
@@ -161,7 +164,10 @@ export class NetNode {
       clusterId: gossip.reseedId ?? gossip.clusterId,
       path: voterFileOf(this.#options.db.path),
       send: (to, isReliable, bytes) => transport.send(to, "host", isReliable, bytes),
-      report: (output) => this.#reports.send({ type: "agreement", output }),
+      report: (output) => {
+        if (output.type === "group") this.#admission.sawGroup();
+        this.#reports.send({ type: "agreement", output });
+      },
       log: (level, message, fields) => this.#reports.rareLog(level, message, fields),
     });
     const { listening } = transport;
@@ -174,6 +180,8 @@ export class NetNode {
     this.#joining = new Joining({
       net: this.#options,
       self: address,
+      admission: this.#admission,
+      lineage: opened.lineage,
       beganEmpty: opened.holdings.length === 0,
       host: this.#parts.host,
       reports: this.#reports,
@@ -248,6 +256,7 @@ export class NetNode {
       regionalHead: () => this.#parts.host?.regionalHead ?? 0,
       committed: (chunks, summary) => this.#parts.host?.committed(chunks, summary),
       wantsRanges: () => this.#requests.ranges.wake(),
+      history: (history) => (this.#admission.history = history),
       followed: (news) => this.#followed(news),
       log: (level, message, fields) => this.#reports.log(level, message, fields),
       ended: ({ why, code }) => this.#fail(why, code),
@@ -257,6 +266,7 @@ export class NetNode {
       return null;
     }
     this.#parts.store = result.client;
+    this.#admission.history = result.opened.history;
     logOpened(result.opened, (message, fields) => this.#reports.log("warn", message, fields));
     return result.opened;
   }
@@ -319,6 +329,8 @@ export class NetNode {
   #transportEvents(): TransportEvents {
     const parts = this.#parts;
     return {
+      greeting: (to) => this.#admission.lineage?.greeting(to),
+      admit: (from, greeting) => this.#admission.lineage?.admit(from, greeting) ?? false,
       message: (from, channel, bytes) => {
         const { sealing } = parts;
         noteBuffers(bytes.length);
@@ -343,7 +355,10 @@ export class NetNode {
         this.#joining?.unreached(to, why, cause);
         if (channel !== "host") parts.host?.handle({ type: "unreachable", to, plane: channel });
       },
-      refused: (to, why, cause) => this.#unreached.note(performance.now(), to, why, cause, false),
+      refused: (to, why, cause) => {
+        this.#admission.refused(why);
+        this.#unreached.note(performance.now(), to, why, cause, false);
+      },
       rtt: (peer, rttMs) => {
         this.#rtts.set(peer, rttMs);
         this.#freshRtts.set(peer, rttMs);
@@ -358,6 +373,7 @@ export class NetNode {
       behind: () => parts.sealing?.behind ?? false,
       rejected: (from, why) => {
         this.#requests.rejectedDoors++;
+        this.#admission.refused(why);
         this.#reports.rareLog("warn", "rejected a connection or packet", {
           from,
           why: explainRefusal(why, "refusedHere"),

@@ -31,6 +31,7 @@ import type { Value } from "../../../../core/crdt/value.ts";
 import type { CellOrigin } from "../../store/merge/row-origins.ts";
 import { handlingOf, type OperatorCommand } from "../../service/operator-command.ts";
 import { assert } from "../../../../core/base/assert.ts";
+import type { Admission } from "./peers/admission.ts";
 
 /** The components of a node. Each is null until it has started. */
 export interface NodeParts {
@@ -51,6 +52,7 @@ export class NetRequests {
   readonly quarantined = new QuarantinedVersions();
   /** Unknown peers and malformed data that the transport rejected. */
   rejectedDoors = 0;
+  admission: Admission | null = null;
   readonly questions = new PeerQuestions({
     send: (to, message) => this.#parts.transport?.send(to, "host", true, encodeHost(message)),
     hinted: (peer) => this.#parts.reports.send({ type: "schemaHint", peer }),
@@ -164,6 +166,7 @@ export class NetRequests {
       counters: {
         ...sealCounters(this.#parts.sealing),
         ...this.agreement?.loaded?.counters,
+        other_cluster_refused: Number(this.admission?.hasMetStranger === true),
         rejected_at_the_door_total: this.rejectedDoors,
         db_held_versions: info?.canaries.reduce((sum, { held }) => sum + held, 0) ?? 0,
         ...(info?.reserve && {

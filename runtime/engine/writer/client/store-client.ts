@@ -19,6 +19,7 @@ import {
 import { afterBug, changes, type Job, JobQueue, type Lane, mayRepeat } from "./job-queue.ts";
 import { beginProgress, readMerging, readProgress } from "../progress.ts";
 import { maxExits } from "../../store/database/isolation.ts";
+import type { History } from "../../../../core/lineage/greeting.ts";
 
 /** A fatal failure of the store. Reported once. */
 export interface StoreEnd {
@@ -41,6 +42,7 @@ export interface StoreClientOptions {
   /** Called when the cluster's schema has changed and this node has followed. */
   followed(news: Extract<StoreAnswer, { type: "followed" }>): void;
   wantsRanges?(): void;
+  history?(history: History): void;
   log(level: "info" | "warn" | "error", message: string, fields?: object): void;
   ended(end: StoreEnd): void;
 }
@@ -233,6 +235,10 @@ export class StoreClient {
     }
     if (answer.type === "followed") {
       this.#options.followed(answer);
+      return;
+    }
+    if (answer.type === "history") {
+      this.#options.history?.(answer.history);
       return;
     }
     if (answer.type === "wantsRanges") {

@@ -30,13 +30,19 @@ const pipe: ParentPipe<StoreCommand> = new ParentPipe((command) =>
     pipe.send(answer);
     const versions = server.carry();
     if (versions.length > 0) pipe.send({ type: "committed", versions });
-    if (server.wantsRanges) pipe.send({ type: "wantsRanges" } satisfies StoreAnswer);
+    sendNews();
     // `admit` can arrive twice: the parent may resend one that was meant for the previous process.
     if (command.type === "admit" && !isOpenToClients) admitClients(command.clientSocket);
     if (command.type === "close") pipe.flush(() => process.exit(0));
     else if (server.needsRestart) pipe.flush(() => process.exit(restartExitCode));
   }),
 );
+
+function sendNews(): void {
+  if (server.wantsRanges) pipe.send({ type: "wantsRanges" } satisfies StoreAnswer);
+  const history = server.takeHistory();
+  if (history !== null) pipe.send({ type: "history", history } satisfies StoreAnswer);
+}
 
 /** Connects to the main thread. If that connection closes, the process is useless, so it exits and is restarted. */
 function admitClients(key: SocketKey): void {
@@ -60,7 +66,7 @@ function admitClients(key: SocketKey): void {
         const { answer, committed } = server.runGroup(command);
         // Answer the clients first: the node takes a while to process a version.
         clients.send(answer);
-        if (server.wantsRanges) pipe.send({ type: "wantsRanges" } satisfies StoreAnswer);
+        sendNews();
         if (command.members.every(({ replay }) => replay?.commits === false)) return;
         pipe.send({ type: "committed", versions: committed } satisfies StoreAnswer);
       });

@@ -39,6 +39,8 @@ import { ProgressWriter } from "../progress.ts";
 import { thresholds } from "../../../base/process/thresholds.ts";
 import { classOfCode } from "../../../base/sqlite/error-class.ts";
 import { addedLabel } from "../../store/schema/change-summary.ts";
+import type { History } from "../../../../core/lineage/greeting.ts";
+import { historyOf, readLineage, writeLineage } from "../../store/database/lineage-table.ts";
 
 /** The result of a group: the answer for the clients, and the versions for the node. */
 export interface GroupDone {
@@ -63,6 +65,7 @@ export class StoreServer {
   #path = "";
   /** Whether the author that this node writes as is settled. */
   #isAdmitted = false;
+  #history: History = "none";
   /** The mode of the database file at the last check. */
   #mode: number | undefined;
   #reports: ChangeReports | null = null;
@@ -113,6 +116,13 @@ export class StoreServer {
 
   get wantsRanges(): boolean {
     return this.#isAdmitted && this.#store?.sqlite.engine.numbers.mayBeLow === true;
+  }
+
+  /** The database's history, if it has grown since the last call. */
+  takeHistory(): History | null {
+    if (this.#store === null || this.#history === "exclusive") return null;
+    const history = historyOf(this.#store.sqlite.engine);
+    return history === "none" || history === this.#history ? null : (this.#history = history);
   }
 
   get kept(): KeptRehearsal | null {
@@ -180,6 +190,9 @@ export class StoreServer {
         // Until the author is settled, the file's numbers may be another node's.
         if (!this.#isAdmitted) return { type: "done" };
         return { type: "ranges", ...node.numbers.step(command) };
+      case "saveLineage":
+        writeLineage(store.engine.db, command.lineage);
+        return { type: "done" };
       case "saveEpoch":
         store.saveEpoch(command.epoch);
         return { type: "done" };
@@ -299,6 +312,8 @@ export class StoreServer {
       actor: store.actor,
       node: store.nodeId,
       epoch: store.epoch,
+      lineage: readLineage(store.engine.db),
+      history: historyOf(store.engine),
       renewal: renewal === null ? null : { ...renewal, why: why ?? renewal.why },
       holdings,
       summary: store.summary(),

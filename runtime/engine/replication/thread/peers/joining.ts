@@ -10,6 +10,9 @@ import type { Reports } from "../reports.ts";
 import { SeedWatch } from "./seed-watch.ts";
 import type { Cause } from "../../../transport/transport.ts";
 import { assert } from "../../../../../core/base/assert.ts";
+import type { Admission } from "./admission.ts";
+import type { SavedLineage } from "../../../../../core/lineage/lineage.ts";
+import { isStrangerReason } from "../../../transport/control.ts";
 
 export interface JoiningOptions {
   readonly net: NetOptions;
@@ -17,6 +20,8 @@ export interface JoiningOptions {
   /** The database held nothing when it was opened. */
   readonly beganEmpty: boolean;
   readonly host: ReplicaHost;
+  readonly admission: Admission;
+  readonly lineage: SavedLineage | null;
   readonly reports: Reports;
 }
 
@@ -33,6 +38,8 @@ export class Joining {
   readonly #watch: SeedWatch;
   readonly #known: KnownPeers;
   readonly #beganMs = performance.now();
+  /** The other nodes of `gossip.bootstrap`, by name and by address. */
+  #seeds: readonly Address[];
   #hasSettled = false;
   #reported: string | null | undefined;
   /** The last reason logged, with its numbers removed. */
@@ -67,6 +74,13 @@ export class Joining {
       isReseeded: net.gossip.reseedId !== null,
       activity: () => host.received,
     });
+    const names = net.gossip.bootstrap.filter((seed) => seed !== self) as Address[];
+    this.#seeds = names;
+    options.admission.start(host.replica, options.lineage, {
+      former: this.#known.members,
+      seeds: () => this.#seeds,
+      knows: (address) => this.#knows(address),
+    });
     let begun = false;
     this.#watch = new SeedWatch({
       bootstrap: net.gossip.bootstrap,
@@ -74,6 +88,7 @@ export class Joining {
       knows: (address) => membership.memberOf(address) !== undefined,
       alone: () => membership.size === 1,
       onSeeds: (seeds) => {
+        this.#seeds = this.#watch.isEmpty ? [] : [...new Set([...names, ...seeds])];
         this.watch.seeds = [...new Set([...seeds, ...known])];
         host.handle(
           begun ? { type: "seeds", seeds } : { type: "start", seeds, known, absent, retired },
@@ -120,7 +135,15 @@ export class Joining {
   }
 
   unreached(to: Address, why: string, cause: Cause): void {
-    this.watch.readiness.unreached(to, unreachedOf(why, cause));
+    // A stranger among a member's peers must not keep it from serving. Only a node with no seed of its own cluster is astray.
+    const isAtHome = !this.#seeds.includes(to) || this.#seeds.some((seed) => this.#knows(seed));
+    const isIgnored = isAtHome && isStrangerReason(why);
+    this.watch.readiness.unreached(to, unreachedOf(why, isIgnored ? "closed" : cause));
+  }
+
+  #knows(address: Address): boolean {
+    const { membership } = this.#options.host.replica;
+    return membership.memberOf(address) !== undefined || this.#known.addresses.includes(address);
   }
 
   async stop(): Promise<void> {
@@ -159,6 +182,7 @@ export class Joining {
     const first = this.#reported === undefined;
     this.#reported = why;
     const { reports } = this.#options;
+    if (why === null) this.#options.admission.lineage?.ready();
     reports.send({ type: "joining", why });
     if (why === null) reports.log("info", "the node is ready");
     // Skip the first reason, as most nodes are ready in a moment, and reasons that differ only in a number.

@@ -1,8 +1,11 @@
 /** Explains why one node refused another, and what the refusal means for readiness. */
 import type { Unreached } from "../../../../../core/wait/readiness.ts";
 import { minReseedId } from "../../../config/reseed-ids.ts";
-import { clusterIdsIn } from "../../../transport/control.ts";
+import { clusterIdsIn, isStrangerReason } from "../../../transport/control.ts";
 import type { Cause } from "../../../transport/transport.ts";
+
+export const strangerRemedy =
+  "check gossip.bootstrap. To move a node to the other cluster, stop it and move its database and its voter-* files away; to merge the rows of both clusters, set gossip.merge_with";
 
 export function unreachedOf(why: string, cause: Cause): Unreached {
   if (cause === "closed") return { kind: "closed" };
@@ -13,6 +16,8 @@ export function unreachedOf(why: string, cause: Cause): Unreached {
 
 /** Restates a mismatch of cluster ids from this node's side, with the remedy. Other reasons are returned unchanged. */
 export function explainRefusal(why: string, cause: Cause): string {
+  if (isStrangerReason(why))
+    return `the peer is in another cluster, and each has data of its own; ${strangerRemedy}`;
   const ids = clusterIdsIn(why);
   if (ids === null) return why;
   const [refused, refusing] = ids;

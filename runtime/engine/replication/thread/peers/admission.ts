@@ -1,0 +1,107 @@
+/** Runs `core/lineage` for the transport's handshakes, and stores its state. */
+import { existsSync, readFileSync, writeFileSync } from "node:fs";
+import type { History } from "../../../../../core/lineage/greeting.ts";
+import {
+  Lineage,
+  type LineageHost,
+  newLineage,
+  type SavedLineage,
+} from "../../../../../core/lineage/lineage.ts";
+import type { Replica } from "../../../../../core/node/replica.ts";
+import { voterFileOf } from "../../../agreement/lazy-host.ts";
+import { isStrangerReason } from "../../../transport/control.ts";
+import type { NetOptions } from "../../net-messages.ts";
+import type { NodeParts } from "../net-requests.ts";
+
+const retryMs = 1000;
+/** How long a refusal is reported. Seeds are dialled again well within this time. */
+const reportedMs = 300_000;
+
+export class Admission {
+  /** Null until the node has begun to join. */
+  lineage: Lineage | null = null;
+  /** As last reported by the writer process. */
+  history: History = "none";
+  readonly #parts: NodeParts;
+  readonly #gossip: NetOptions["gossip"];
+  readonly #voterFile: string;
+  /** A voter's file outlasts its database, so a copy of the marks lies beside it. */
+  readonly #voterMarks: string;
+  #saved = newLineage;
+  #hasGroup = false;
+  #refusedMs = -Infinity;
+
+  constructor({ db, gossip }: NetOptions, parts: NodeParts) {
+    this.#parts = parts;
+    this.#gossip = gossip;
+    this.#voterFile = voterFileOf(db.path);
+    this.#voterMarks = `${this.#voterFile}.cluster-${gossip.reseedId ?? gossip.clusterId}`;
+  }
+
+  get hasMetStranger(): boolean {
+    return performance.now() - this.#refusedMs < reportedMs;
+  }
+
+  start(
+    replica: Replica,
+    stored: SavedLineage | null,
+    peers: Pick<LineageHost, "former" | "seeds" | "knows">,
+  ): void {
+    const { bootstrap, mergeWith = [], reseedId } = this.#gossip;
+    const { address: self, nodeId } = replica.membership.identity;
+    const host: LineageHost = {
+      self,
+      nodeId,
+      bootstrap,
+      mergeWith,
+      ...peers,
+      authors: () => replica.ledger.actors().flatMap(({ actor, head }) => (head > 0 ? actor : [])),
+      history: () => (this.#hasGroup ? "exclusive" : this.history),
+      save: (lineage) => {
+        if (this.#saved.stage === "new") this.#parts.transport?.greetAgain?.();
+        void this.#save(lineage);
+      },
+    };
+    // `reseed --join` may have given the database regional rows, which are no history of its own.
+    const saved = stored ?? this.#ofVoter() ?? (reseedId === null ? null : newLineage);
+    this.#saved = saved ?? newLineage;
+    this.lineage = new Lineage(host, saved);
+  }
+
+  /** Call with the reason whenever a connection is refused, by either side. */
+  refused(why: string): void {
+    if (isStrangerReason(why)) this.#refusedMs = performance.now();
+  }
+
+  /** Call whenever the group of voters changes. */
+  sawGroup(): void {
+    this.#hasGroup = true;
+    if (!existsSync(this.#voterFile)) return;
+    try {
+      writeFileSync(this.#voterMarks, this.#saved.marks.join("\n"));
+    } catch (error) {
+      this.#warn((error as Error).message);
+    }
+  }
+
+  #ofVoter(): SavedLineage | null {
+    if (!existsSync(this.#voterFile) || !existsSync(this.#voterMarks)) return null;
+    const marks = readFileSync(this.#voterMarks, "utf8").match(/^[\da-f]{32}$/gm);
+    return marks === null ? null : { ...newLineage, stage: "member", marks };
+  }
+
+  async #save(lineage: SavedLineage): Promise<void> {
+    this.#saved = lineage;
+    if (this.#hasGroup) this.sawGroup();
+    while (this.#saved === lineage) {
+      const answer = await this.#parts.store?.call({ type: "saveLineage", lineage });
+      if (answer?.type !== "failed") return;
+      this.#warn(answer.why);
+      await new Promise((resolve) => setTimeout(resolve, retryMs).unref());
+    }
+  }
+
+  #warn(why: string): void {
+    this.#parts.reports.rareLog("warn", "could not store which cluster the node is in", { why });
+  }
+}

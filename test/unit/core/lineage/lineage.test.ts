@@ -1,0 +1,148 @@
+import { expect, test } from "vitest";
+import { type Address, address, type NodeId } from "../../../../core/base/ids.ts";
+import type { History } from "../../../../core/lineage/greeting.ts";
+import { Lineage, type SavedLineage } from "../../../../core/lineage/lineage.ts";
+import { createRng } from "../../../../sim/kernel/rng.ts";
+
+let ids = 0;
+
+/** A node at a one-letter address. Its seeds are a string of such letters. */
+class Node {
+  readonly nodeId = String(1e9 - ++ids).padStart(32, "0") as NodeId;
+  readonly peers = new Set<Node>();
+  self: Address;
+  authors = new Set<string>();
+  history: History = "none";
+  saved: SavedLineage | null = null;
+  lineage!: Lineage;
+
+  constructor(self: string, seeds = "") {
+    this.self = address(self);
+    this.restart(seeds);
+  }
+
+  restart(seeds: string, mergeWith = ""): this {
+    const host = {
+      self: this.self,
+      nodeId: this.nodeId,
+      bootstrap: [...seeds],
+      mergeWith: [...mergeWith],
+      former: [...this.peers],
+      seeds: () => [...seeds.replace(this.self, "")].map(address),
+      knows: (at: Address) => [...this.peers].some(({ self }) => self === at),
+      authors: () => [...this.authors].sort(),
+      history: () => this.history,
+      save: (saved: SavedLineage) => (this.saved = saved),
+    };
+    this.lineage = new Lineage(host, this.saved);
+    return this;
+  }
+
+  write(history: History = "rows"): this {
+    this.lineage.ready();
+    this.history = history;
+    this.authors.add(`a${this.nodeId.slice(1)}`);
+    return this;
+  }
+
+  dial(to: Node): boolean {
+    if (!to.lineage.admit(this.self, this.lineage.greeting(to.self))) return false;
+    if (!this.lineage.admit(to.self, to.lineage.greeting(this.self))) return false;
+    this.peers.add(to);
+    to.peers.add(this);
+    return true;
+  }
+
+  pull(from: Node): this {
+    if (!this.dial(from)) return this;
+    this.authors = new Set([...this.authors, ...from.authors]);
+    if (this.history === "none") this.history = from.history;
+    return this;
+  }
+}
+
+const meet = (a: Node, b: Node): boolean => a.dial(b) || b.dial(a);
+
+test("LN01: seeds that were added after the first write admit nobody", () => {
+  const [a, x] = [new Node("a").write(), new Node("x").write()];
+  expect(meet(a.restart("ax"), x.restart("ax"))).toBe(false);
+});
+
+test("LN01: another cluster is refused at the address of a former member", () => {
+  const a = new Node("a", "ab").write();
+  new Node("b", "ab").pull(a);
+  expect(meet(a, new Node("b", "x").pull(new Node("x").write()))).toBe(false);
+});
+
+test("LN02: an empty node with seeds of two clusters joins one, even before data arrives", () => {
+  const e = new Node("e", "aex");
+  e.lineage.ready();
+  expect(e.dial(new Node("a").write())).toBe(true);
+  expect(meet(e.restart("aex"), new Node("x").write())).toBe(false);
+});
+
+test("LN03: a founder admits its seed, unless that has moved or both have given numbers", () => {
+  const founder = () => new Node("b", "ab").write("exclusive");
+  expect(founder().dial(new Node("a").write())).toBe(true);
+  expect(new Node("a").write().dial(founder())).toBe(true);
+  expect(meet(founder(), new Node("a").write("exclusive"))).toBe(false);
+  const moved = Object.assign(new Node("x").write(), { self: address("a") }).restart("b");
+  expect(meet(founder(), moved)).toBe(false);
+});
+
+test("LN04: a first node that lost its disk is taken back, unless it has given numbers", () => {
+  const b = new Node("b", "a").pull(new Node("a").write());
+  expect(meet(b, new Node("a").write("exclusive"))).toBe(false);
+  expect(b.dial(new Node("a").write())).toBe(true);
+});
+
+test("LN05: one node's setting merges two clusters for good", () => {
+  const [a, x] = [new Node("a").write("exclusive"), new Node("x").write("exclusive")];
+  const [b, y] = [new Node("b", "a").pull(a), new Node("y", "x").pull(x)];
+  expect(x.restart("a", "a").dial(a)).toBe(true);
+  expect(b.pull(x.restart("")).dial(y)).toBe(true);
+});
+
+test("LN06: members that are upgraded apart meet again, even without a common author", () => {
+  const [a, b] = [new Node("a"), new Node("b", "a")];
+  b.dial(a);
+  for (const node of [a, b]) Object.assign(node.write("exclusive"), { saved: null }).restart("");
+  expect(a.dial(b)).toBe(true);
+});
+
+test("LN06: a backup of an earlier release is admitted after a hundred replacements", () => {
+  let last = new Node("a").write();
+  const old = Object.assign(new Node("r"), { authors: last.authors, history: "rows", saved: null });
+  for (let i = 0; i < 100; i++) last = new Node("b").pull(last).write();
+  Object.assign(last, { saved: null }).restart("");
+  expect(old.restart("b").dial(last)).toBe(true);
+});
+
+test("LN01, LN03: however two clusters start, each becomes whole and they never mix", () => {
+  for (let seed = 0; seed < 500; seed++) {
+    const rng = createRng(String(seed));
+    const clusters = ["abcde", "vwxyz"].map((names) => {
+      const seedsOf = (self: string): string =>
+        [names, names.slice(0, 2), names.replace(self, ""), `${names[0]}${self}`][
+          seed % 4
+        ] as string;
+      const nodes = [...names].map((name) => new Node(name, seedsOf(name)));
+      const any = () => nodes[rng.below(nodes.length)] as Node;
+      for (let step = rng.below(30); step > 0; step--) {
+        const [one, other, draw] = [any(), any(), rng.below(5)];
+        if (draw === 0) one.write();
+        else if (draw === 1) one.lineage.ready();
+        else if (draw === 2) one.restart(seedsOf(one.self));
+        else if (one !== other) one[draw === 3 ? "dial" : "pull"](other);
+      }
+      for (const node of nodes) node.write();
+      for (const _ of nodes) for (const a of nodes) for (const b of nodes) if (a !== b) a.pull(b);
+      for (const node of nodes) expect(node.authors.size, `seed ${seed}`).toBe(nodes.length);
+      return nodes.map((node) => node.restart("abvw"));
+    }) as [Node[], Node[]];
+    expect(
+      clusters[0].some((a) => clusters[1].some((x) => meet(a, x))),
+      `seed ${seed}`,
+    ).toBe(false);
+  }
+});
