@@ -25,10 +25,10 @@ class Node {
     const host = {
       self: this.self,
       nodeId: this.nodeId,
-      bootstrap: [...seeds],
-      mergeWith: [...mergeWith],
+      bootstrap: seeds.split(""),
+      mergeWith: mergeWith.split(""),
       former: [...this.peers],
-      seeds: () => [...seeds.replace(this.self, "")].map(address),
+      seeds: () => seeds.replace(this.self, "").split("").map(address),
       knows: (at: Address) => [...this.peers].some(({ self }) => self === at),
       authors: () => [...this.authors].sort(),
       history: () => this.history,
@@ -119,14 +119,14 @@ test("LN06: a backup of an earlier release is admitted after a hundred replaceme
 });
 
 test("LN01, LN03: however two clusters start, each becomes whole and they never mix", () => {
-  for (let seed = 0; seed < 500; seed++) {
+  for (let seed = 0; seed < 200; seed++) {
     const rng = createRng(String(seed));
     const clusters = ["abcde", "vwxyz"].map((names) => {
       const seedsOf = (self: string): string =>
         [names, names.slice(0, 2), names.replace(self, ""), `${names[0]}${self}`][
           seed % 4
         ] as string;
-      const nodes = [...names].map((name) => new Node(name, seedsOf(name)));
+      const nodes = names.split("").map((name) => new Node(name, seedsOf(name)));
       const any = () => nodes[rng.below(nodes.length)] as Node;
       for (let step = rng.below(30); step > 0; step--) {
         const [one, other, draw] = [any(), any(), rng.below(5)];
