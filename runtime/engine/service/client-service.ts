@@ -171,7 +171,7 @@ export class ClientService {
     this.permissions = new Permissions(this.tokens, this.#inspections, denied);
     const { permissions } = this;
     this.live = new LiveService({ node, permissions, binder: this.#binder, held: this.#held });
-    const room = { limits: { ...transactionLimits, ...limits }, bytes: 0 };
+    const room = { limits: { ...transactionLimits, ...limits }, bytes: 0, keptBytes: 0 };
     this.#host = {
       node,
       permissions,

@@ -138,10 +138,31 @@ export interface StatementRecord {
   readonly keys: GeneratedKeys;
   /** A digest of its result. */
   readonly digest: string;
-  /** The locks that it took. Absent if a reader ran it. */
+  /** The locks that it took. Absent if a reader ran it, or after a rollback to a savepoint before it. */
   readonly locks?: readonly string[];
   /** If present, it does not run again, and `digest` covers the transaction's locked rows in these tables. */
   readonly reads?: readonly string[];
+  /** A digest of the changes that it made. */
+  readonly effects?: string;
+  /** The changes themselves, if another run may make others. */
+  readonly kept?:
+    | {
+        readonly changes: readonly (readonly [table: string, kind: string, ...values: Value[]])[];
+        /** The rows that it locked, as it left them. Null if its changes cannot take its place. */
+        readonly rows: {
+          readonly keys: readonly (readonly [table: string, key: readonly unknown[]])[];
+          readonly digest: string;
+          readonly bytes: number;
+        } | null;
+        readonly bytes: number;
+      }
+    | undefined;
+  /** Set if it was rolled back: how many savepoints begin before it and are rolled back after it, and its former locks. */
+  readonly undone?: {
+    readonly opens: number;
+    readonly closes: number;
+    readonly locks?: readonly string[] | undefined;
+  };
 }
 
 /** A statement that has run in an open transaction, with what is needed to run it again. */
@@ -189,6 +210,8 @@ export interface ReplayReport {
   /** For each of the request's statements that succeeded. Only a rehearsal has `records`. */
   readonly results: readonly StatementResult[];
   readonly records: readonly StatementRecord[];
+  /** For the statement that failed. Its digest covers the error. */
+  readonly failed?: (StatementRecord & { readonly ms: number }) | undefined;
   /** The logged statements that took more keys than before, by position, with all their keys. */
   readonly moreKeys: readonly (readonly [position: number, keys: GeneratedKeys])[];
   /** How long the log took. */

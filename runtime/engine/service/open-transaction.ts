@@ -159,13 +159,8 @@ export class OpenTransaction {
 
   rollbackTo(position: number): void {
     assert(this.#call === null, "a transaction returns to a savepoint between calls");
-    const { entries } = this.#log;
-    let length = position;
-    // The client may still act on what it has read, so the stricter levels keep the reads that saw no undone write.
-    if (this.#options.isolation !== "read committed") {
-      while (entries[length]?.writes === false) length++;
-    }
-    this.#log.truncate(length);
+    if (this.#options.isolation === "read committed") this.#log.dropFrom(position);
+    else this.#log.undoFrom(position);
     this.#host.holders.released(this.#holder);
   }
 
@@ -287,7 +282,7 @@ export class OpenTransaction {
     const writes = permitted.some((one) => one.writes);
     const { locks = [] } = call.options;
     for (const table of locks) this.#locked.add(table);
-    const onlyReads = !writes && locks.length === 0 && this.#log.lockedLength === 0;
+    const onlyReads = !writes && locks.length === 0 && this.#log.onlyReads;
     // The statements before a refused one are rehearsed for their results.
     const commits = call.commits && refusal === null && !onlyReads;
     let timeoutMs = leftMs;
@@ -365,7 +360,10 @@ export class OpenTransaction {
     }
     this.#log.replayed(report.replayMs);
     if (report.end === "conflict") throw conflict("update");
-    if (!call.commits) this.#record(batch.permitted, report);
+    if (!call.commits) {
+      this.#record(batch.permitted, report);
+      this.#recordFailure(batch.permitted, report, locking !== undefined);
+    }
     if (report.end === "rehearsed") return { results, error: batch.refusal };
     if (blocked === undefined) return { results, error: this.#shown(result) };
     const why = `could not obtain lock on row in relation "${blocked.table}"`;
@@ -385,6 +383,17 @@ export class OpenTransaction {
       const ms = record.reads ? 0 : (report.results[i] as StatementResult).seconds * 1000;
       this.#log.add({ logged, statement, writes, ms });
     });
+  }
+
+  /** An error is a result too: a duplicate key shows that a row exists. */
+  #recordFailure(permitted: Batch["permitted"], report: ReplayReport, isInWriter: boolean): void {
+    if (report.failed === undefined || this.#options.isolation === "read committed") return;
+    const { statement } = permitted[report.records.length] as Batch["permitted"][number];
+    const { ms, ...record } = report.failed;
+    const logged = { sql: statement.sql, parameters: statement.parameters, ...record };
+    const entry = { logged, statement, writes: false, ms };
+    if (isInWriter) this.#log.addUndone([entry]);
+    else this.#log.add(entry);
   }
 
   #shown({ error }: Failed): ServiceError {

@@ -2,7 +2,7 @@
  * One run of a transaction that spans several round trips (`service/open-transaction.ts`): its log, whose results must
  * repeat, and then its new statements.
  */
-import { createHash } from "node:crypto";
+import { createHash, hash } from "node:crypto";
 import { OpError } from "../../../core/crdt/op-values.ts";
 import { machineMs } from "../../base/process/clock.ts";
 import type {
@@ -17,33 +17,48 @@ import { withoutPrefixes } from "./result.ts";
 import type { RepeatableFunctions } from "../store/repeatable-functions.ts";
 import { type GeneratedKeys, KeyTape, type KeyRuns } from "../store/tables/key-runs.ts";
 import { plainValue } from "./request-fingerprint.ts";
+import { sqlFailure } from "./sql-failure.ts";
 
 /** Thrown to end a rehearsal, so that the store undoes it like any failed transaction. */
 export const rehearsed = new OpError("REHEARSED", "the rehearsal was rolled back");
 const differs = new OpError("DIFFERS", "a logged statement gave another result");
 
-/** Runs statements under row locks (`writer/process/row-locks.ts`). */
-export interface StatementLocks {
-  readonly blocked: ReplayReport["blocked"];
-  repeat(logged: LoggedStatement, execute: () => StatementResult): StatementResult;
+/** Runs statements in the writer, under row locks (`writer/process/repeater.ts`). */
+export interface StatementRunner {
+  readonly locks: {
+    readonly blocked: ReplayReport["blocked"];
+    /** Covers the transaction's locked rows in these tables. */
+    digestOf(tables: readonly string[]): string;
+  };
+  /** @param again runs the statement, and tells whether its result is the same. @returns false for a conflict */
+  repeat(logged: LoggedStatement, again: () => boolean): boolean;
   /** @param index the statement's place in its request */
-  run(index: number, execute: () => StatementResult): [StatementResult, Partial<StatementRecord>];
-  /** Covers the transaction's locked rows in these tables. */
-  digestOf(tables: readonly string[]): string;
+  run(
+    index: number,
+    sql: string,
+    execute: () => StatementResult,
+  ): [StatementResult, Partial<StatementRecord>];
+}
+
+/** Whether the error is about a statement and its rows, rather than about a lock or the store. */
+export function isSqlError(error: unknown): error is Error {
+  const { code, sqlite } = sqlFailure(error as Error);
+  return code === "sql" && sqlite !== null;
 }
 
 export class ReplayRun {
   readonly #replay: Replay;
   readonly #keys: Pick<KeyRuns, "tape">;
-  readonly #locks: StatementLocks | undefined;
+  readonly #runner: StatementRunner | undefined;
   readonly #results: StatementResult[] = [];
   readonly #records: StatementRecord[] = [];
   readonly #moreKeys: [number, GeneratedKeys][] = [];
+  #failed: ReplayReport["failed"];
   #replayMs = 0;
   #isInLog = true;
 
-  constructor(replay: Replay, keys: Pick<KeyRuns, "tape">, locks?: StatementLocks) {
-    this.#locks = locks;
+  constructor(replay: Replay, keys: Pick<KeyRuns, "tape">, runner?: StatementRunner) {
+    this.#runner = runner;
     this.#replay = replay;
     this.#keys = keys;
   }
@@ -73,26 +88,44 @@ export class ReplayRun {
     log.forEach((logged, i) => {
       const { sql, parameters, seed, keys, digest, reads } = logged;
       if (reads !== undefined) {
-        if (this.#locks?.digestOf(reads) !== digest) throw differs;
+        if (this.#runner?.locks.digestOf(reads) !== digest) throw differs;
         return;
       }
-      const tape = new KeyTape(keys);
-      const again = () => taped({ sql, parameters: withoutPrefixes(parameters) }, seed, tape);
-      const result = this.#locks?.repeat(logged, again) ?? again();
-      if (digestOf(result) !== digest) throw differs;
-      // A trigger may insert more rows than last time, and a new statement may show their keys.
+      let tape = new KeyTape([]);
+      const again = (): boolean => {
+        tape = new KeyTape(keys);
+        try {
+          const statement = { sql, parameters: withoutPrefixes(parameters) };
+          return digestOf(taped(statement, seed, tape)) === digest;
+        } catch (error) {
+          if (isSqlError(error) && digestOfError(error) === digest) return true;
+          throw error;
+        }
+      };
+      if (!(this.#runner?.repeat(logged, again) ?? again())) throw differs;
+      // It may take more values of a sequence than last time, and a new statement may show them.
       if (tape.hasGrown) this.#moreKeys.push([i, tape.keys]);
     });
     this.#replayMs = machineMs() - fromMs;
     this.#isInLog = false;
     statements.forEach((statement, i) => {
-      if (commits && functions === null && this.#locks === undefined) {
+      if (commits && functions === null && this.#runner === undefined) {
         this.#results.push(execute(statement));
         return;
       }
       const [seed, tape] = [`${this.#replay.seed} ${i}`, new KeyTape([])];
-      const first = () => taped(statement, seed, tape);
-      const [result, record] = this.#locks?.run(i, first) ?? [first(), undefined];
+      const first = (): StatementResult => {
+        const beganMs = machineMs();
+        try {
+          return taped(statement, seed, tape);
+        } catch (error) {
+          const ms = machineMs() - beganMs;
+          if (isSqlError(error))
+            this.#failed = { seed, keys: tape.keys, digest: digestOfError(error), ms };
+          throw error;
+        }
+      };
+      const [result, record] = this.#runner?.run(i, statement.sql, first) ?? [first(), undefined];
       this.#results.push(result);
       if (commits) return;
       const digest = record?.digest ?? digestOf(result);
@@ -103,20 +136,23 @@ export class ReplayRun {
 
   /**
    * @param code the code of the error that ended the run
-   * @param isSqlError whether that error is about a statement, rather than about the store
+   * @param isOfSql whether that error is about a statement, rather than about the store
    */
-  report(code: string, isSqlError: boolean): ReplayReport {
-    const isConflict = code === differs.code || (this.#isInLog && isSqlError);
+  report(code: string, isOfSql: boolean): ReplayReport {
+    const isConflict = code === differs.code || (this.#isInLog && isOfSql);
     return {
       end: code === rehearsed.code ? "rehearsed" : isConflict ? "conflict" : "failed",
       results: this.#results,
       records: this.#records,
       moreKeys: this.#moreKeys,
       replayMs: this.#replayMs,
-      blocked: this.#locks?.blocked,
+      failed: this.#failed,
+      blocked: this.#runner?.locks.blocked,
     };
   }
 }
+
+const digestOfError = ({ message }: Error): string => hash("sha256", message, "base64");
 
 /** Covers all that a client learns from a result. */
 function digestOf({ rowsAffected, answer }: StatementResult): string {

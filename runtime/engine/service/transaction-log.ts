@@ -1,4 +1,5 @@
 /** The statements that an open transaction has run, and the limits on what they may cost. */
+import { maySetSequence } from "../../base/sqlite/text/sequence-calls.ts";
 import type { LoggedStatement, Statement } from "./node-service.ts";
 import { sizeOfStatements } from "./query-rules.ts";
 import { tooLarge } from "./transaction-error.ts";
@@ -24,6 +25,8 @@ export type TransactionLimits = Readonly<typeof transactionLimits>;
 export interface LogRoom {
   readonly limits: TransactionLimits;
   bytes: number;
+  /** The size of all kept changes. Those beyond `logBytes` are dropped. */
+  keptBytes: number;
 }
 
 export interface LogEntry {
@@ -56,9 +59,14 @@ export class TransactionLog {
     return this.#ms;
   }
 
-  /** How many statements the writer must know the locks of. Once it has run one, it runs all that follow. */
+  /** How many statements the writer must know the locks of. */
   get lockedLength(): number {
-    return this.entries.at(-1)?.logged.locks === undefined ? 0 : this.entries.length;
+    return this.entries.findLastIndex(({ logged }) => logged.locks !== undefined) + 1;
+  }
+
+  /** Whether a reader can run it. */
+  get onlyReads(): boolean {
+    return this.entries.every(({ logged }) => !logged.locks && !logged.undone);
   }
 
   /** Call before each rehearsal. @throws TransactionError if it would exceed a limit */
@@ -88,17 +96,58 @@ export class TransactionLog {
   }
 
   add(entry: LogEntry): void {
+    const { keptBytes, limits } = this.#room;
+    if (keptBytes + (entry.logged.kept?.bytes ?? 0) > limits.logBytes)
+      entry.logged = { ...entry.logged, kept: undefined };
     this.entries.push(entry);
     this.#count(entry, 1);
   }
 
-  truncate(length: number): void {
+  /** @returns the entries that it has removed */
+  truncate(length: number): LogEntry[] {
     this.copied = Math.min(this.copied, length);
-    for (const entry of this.entries.splice(length)) this.#count(entry, -1);
+    const removed = this.entries.splice(length);
+    for (const entry of removed) this.#count(entry, -1);
+    return removed;
+  }
+
+  /** Rolls back to a savepoint, but keeps the statements since: the client may act on their results. */
+  undoFrom(position: number): void {
+    const from = this.entries.findIndex(({ logged }, i) => i >= position && logged.locks);
+    if (from >= 0) this.addUndone(this.truncate(from));
+  }
+
+  /** Adds statements that run within a savepoint, which is then rolled back. They hold no locks. */
+  addUndone(entries: readonly LogEntry[]): void {
+    // No rollback takes back the position of a sequence.
+    const all = entries.filter(({ logged }) => !maySetSequence(logged.sql));
+    all.forEach((entry, i) => {
+      const { locks, undone = { opens: 0, closes: 0, locks }, kept: _, ...rest } = entry.logged;
+      const opens = undone.opens + Number(i === 0);
+      const closes = undone.closes + Number(i === all.length - 1);
+      this.add({
+        ...entry,
+        writes: false,
+        logged: { ...rest, undone: { ...undone, opens, closes } },
+      });
+    });
+  }
+
+  /** Rolls back to a savepoint at READ COMMITTED. Reads of rows that stay locked remain, until one has seen undone work. */
+  dropFrom(position: number): void {
+    const undone = new Set<string>();
+    for (const entry of this.truncate(position)) {
+      const { locks = [], ...logged } = entry.logged;
+      for (const lock of locks) if (!lock.includes("\0")) undone.add(lock.slice(1));
+      if (position === 0 || logged.reads?.some((table) => undone.has(table))) return;
+      if (logged.reads) this.add({ ...entry, writes: false, logged });
+    }
   }
 
   #count({ statement, logged, ms }: LogEntry, sign: 1 | -1): void {
-    const ofLocks = (logged.locks ?? []).reduce((sum, lock) => sum + lock.length, 0);
+    const locks = logged.locks ?? logged.undone?.locks ?? [];
+    const ofLocks = locks.reduce((sum, lock) => sum + lock.length, 0);
+    this.#room.keptBytes += sign * (logged.kept?.bytes ?? 0);
     const bytes = sign * (bytesOf([statement]) + ofLocks);
     this.#bytes += bytes;
     this.#room.bytes += bytes;

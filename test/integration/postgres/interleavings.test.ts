@@ -22,6 +22,6 @@ test(
       `postgres://app@127.0.0.1:${port}/postgres`,
       "25",
     ]);
-    expect(stdout).toMatch(/none differs, [1-9]\d* wait in both/);
+    expect(stdout).toMatch(/ 0 histories differ; [1-9]\d* statements wait in both/);
   },
 );

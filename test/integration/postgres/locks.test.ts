@@ -25,6 +25,7 @@ async function session(first = "") {
 
 const impatient = "SET lock_timeout = 1";
 const locked = "ERROR 55P03";
+const upsert = "INSERT INTO accounts VALUES (1, 1) ON CONFLICT (id) DO UPDATE SET balance =";
 const add = (id: number): string =>
   `UPDATE accounts SET balance = balance + 1 WHERE id = ${id} RETURNING balance`;
 
@@ -83,6 +84,9 @@ test.each([
   ["SELECT 1 FROM accounts ORDER BY balance, id DESC LIMIT 1 FOR UPDATE", add(3), add(1)],
   ["SELECT 1 FROM accounts FOR SHARE", "DELETE FROM accounts", "SELECT FROM accounts FOR SHARE"],
   ["UPDATE accounts SET balance = 0 WHERE id < 9", add(1), "INSERT INTO accounts VALUES (4, 4)"],
+  ["UPDATE accounts SET balance = balance", add(1), "INSERT INTO accounts VALUES (4, 4)"],
+  [`${upsert} accounts.balance`, add(1), add(2)],
+  [`${upsert} 5 WHERE false`, add(1), add(2)],
   ["DELETE FROM accounts WHERE id > 2 OR id = 1", add(3), "INSERT INTO accounts VALUES (4, 4)"],
   ["INSERT INTO kv VALUES ('a')", "INSERT INTO kv VALUES ('a')", "INSERT INTO kv VALUES ('b')"],
   [
@@ -97,6 +101,23 @@ test.each([
   expect(await a("INSERT INTO kv VALUES ('last'); COMMIT")).toBe("");
   expect(await b(waits)).not.toBe(locked);
 });
+
+test.each(["READ COMMITTED", "SERIALIZABLE"])(
+  "rows drawn at random commit at %s",
+  async (level) => {
+    const a = await session("INSERT INTO accounts (id) SELECT generate_series(4, 200)");
+    const draw =
+      "SELECT id FROM accounts WHERE balance = 0 ORDER BY random() LIMIT 9 FOR UPDATE SKIP LOCKED";
+    await a(`BEGIN ISOLATION LEVEL ${level}; ${draw}`);
+    const ids = await a(
+      `UPDATE accounts SET balance = 1 + floor(random() * 99) WHERE id IN (${draw}) RETURNING id, balance`,
+    );
+    if (level === "READ COMMITTED") await session(`DELETE FROM accounts WHERE id IN (${draw})`);
+    expect(await a("COMMIT")).toBe("");
+    const stored = await a("SELECT id, balance FROM accounts WHERE balance > 0");
+    expect(stored.split(" ").sort()).toEqual(ids.split(" ").sort());
+  },
+);
 
 test("NOWAIT fails on a held row, also after the writer has restarted, and statement_timeout ends a wait", async () => {
   const [a, b] = [await session(`BEGIN; ${add(1)}`), await session()];

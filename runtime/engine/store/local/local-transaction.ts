@@ -115,9 +115,13 @@ export class SqlSession {
     this.#capture.keysAside.begin(anyTable);
   }
 
-  deferForeignKeys(): void {
-    this.#engine.deferring = true;
-    this.#engine.db.exec("PRAGMA defer_foreign_keys = ON");
+  get defersForeignKeys(): boolean {
+    return this.#engine.deferring;
+  }
+
+  deferForeignKeys(defers = true): void {
+    this.#engine.deferring = defers;
+    this.#engine.db.exec(`PRAGMA defer_foreign_keys = ${defers}`);
   }
 
   prepare(sql: string): Prepared {
@@ -132,6 +136,8 @@ export class OpenTransaction implements LocalTransaction {
   readonly #session: SqlSession;
   readonly #batch: InsertBatch;
   readonly #savepoints: Savepoint[] = [];
+  /** For each open `mark`: restores what SQLite does not roll back. */
+  readonly #marks: (() => void)[] = [];
   readonly results = new ResultCollector();
   /** What the last call of `run` took from sequences. */
   currentValues: CurrentValues | undefined;
@@ -153,6 +159,41 @@ export class OpenTransaction implements LocalTransaction {
   /** Its changes to replicated tables, up to the last `flush`. */
   get changes(): Pick<Capture, "length" | "at"> {
     return this.#capture;
+  }
+
+  /** Sets a savepoint that no statement can name. */
+  mark(): void {
+    this.flush();
+    this.#db.exec("SAVEPOINT patina_mark");
+    const [{ length, firesTriggers }, { room }] = [this.#capture, this.results];
+    const defers = this.#session.defersForeignKeys;
+    this.#marks.push(() => {
+      this.#capture.cut(length);
+      this.#capture.firesTriggers = firesTriggers;
+      this.results.room = room;
+      if (this.#session.defersForeignKeys !== defers) this.#session.deferForeignKeys(defers);
+    });
+  }
+
+  /** Releases the last mark, or rolls back to it, even past an error that would end the transaction. */
+  unmark(keeps: boolean): void {
+    const restore = this.#marks.pop();
+    this.flush();
+    this.#db.exec(`${keeps ? "" : "ROLLBACK TO patina_mark;"} RELEASE patina_mark`);
+    if (keeps) return;
+    restore?.();
+    this.#doomedBy = null;
+  }
+
+  withoutTriggers(work: () => void): void {
+    const { firesTriggers } = this.#capture;
+    this.#capture.firesTriggers = false;
+    try {
+      work();
+      this.flush();
+    } finally {
+      this.#capture.firesTriggers = firesTriggers;
+    }
   }
 
   /** Call after the last statement. @throws the error that ended the transaction earlier, if any. */

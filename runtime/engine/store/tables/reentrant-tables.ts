@@ -55,7 +55,7 @@ function reaches(all: Effects, from: ReadonlySet<string>, table: string): boolea
 }
 
 /** Foreign keys that change rows when the row that they refer to changes. */
-function actionsOf(db: Db): (readonly [parent: string, child: string])[] {
+export function actionsOf(db: Db): (readonly [parent: string, child: string])[] {
   const rows = db
     .prepare(
       `SELECT DISTINCT f."table", l.name FROM pragma_table_list AS l, pragma_foreign_key_list(l.name) AS f

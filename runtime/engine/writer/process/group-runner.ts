@@ -20,6 +20,7 @@ import { keptSeconds } from "./packed-result.ts";
 import { refusals } from "../recovery.ts";
 import type { KeptRehearsal } from "../precedence.ts";
 import { OpenLogs } from "./open-logs.ts";
+import { Repeater } from "./repeater.ts";
 import { RowLocks } from "./row-locks.ts";
 import { ReplayRun, rehearsed } from "../../service/replay-run.ts";
 import { requestFingerprint } from "../../service/request-fingerprint.ts";
@@ -190,7 +191,9 @@ export class GroupRunner {
   #rehearse(group: number, attempt: Attempt, costMs: number): MemberOutcome {
     const { replay, statements } = attempt.member;
     assert(replay?.commits === false, "a transaction that is kept open never commits");
-    const continues = this.#kept?.seed === replay.log.at(-1)?.seed;
+    const last = replay.log.at(-1);
+    // A statement loses its locks in a rollback to a savepoint.
+    const continues = this.#kept?.seed === last?.seed && last?.locks !== undefined;
     if (!continues || statements.some(([sql]) => asksConnection.test(sql))) this.endRehearsal();
     const { code, message: error } = rehearsed;
     let next: Kept | null = null;
@@ -302,7 +305,8 @@ export class GroupRunner {
     const repeats = log.length > 0 || !replay.commits;
     const functions = repeats ? (this.#functions ??= new RepeatableFunctions(db)) : null;
     functions?.prepare([...log, ...statements]);
-    attempt.replay = new ReplayRun({ ...replay, log }, keys, attempt.locks);
+    const repeater = attempt.locks && new Repeater(this.#store.engine, transaction, attempt.locks);
+    attempt.replay = new ReplayRun({ ...replay, log }, keys, repeater);
     return attempt.replay.run(statements, functions, execute);
   }
 

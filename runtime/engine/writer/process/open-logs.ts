@@ -66,7 +66,7 @@ export class OpenLogs {
     if (!this.#isComplete || own.statements.length < from) return null;
     own.statements.length = from;
     for (const statement of tail) own.statements.push(statement);
-    own.releaseFrom(own.statements.length);
+    own.releaseFrom(own.statements.findLastIndex(({ locks }) => locks !== undefined) + 1);
     this.#logs.set(id, own);
     return own;
   }

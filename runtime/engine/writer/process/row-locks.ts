@@ -7,21 +7,18 @@ import { OpError } from "../../../../core/crdt/op-values.ts";
 import { foldCase } from "../../../../core/schema/parse-schema.ts";
 import { type RowLocker, rowLocking } from "../../../base/sqlite/pg-values/row-locking.ts";
 import type { Locking } from "../../service/lock-holders.ts";
-import type {
-  LoggedStatement,
-  ReplayReport,
-  StatementRecord,
-  StatementResult,
-} from "../../service/node-service.ts";
-import type { StatementLocks } from "../../service/replay-run.ts";
+import type { ReplayReport, StatementRecord, StatementResult } from "../../service/node-service.ts";
 import type { Engine } from "../../store/database/engine.ts";
 import type { OpenTransaction } from "../../store/local/local-transaction.ts";
 import { type Key, type LockedTable, lockedTables, textOf } from "./lock-names.ts";
 import type { OpenLog } from "./open-logs.ts";
+import type { Kept } from "./statement-effects.ts";
 
 /** Once a transaction has this many locks, a statement that needs more than a few locks whole tables. */
 const maxLocks = 100_000;
 const fewLocks = 32;
+/** Each row that `rowsMet` covers costs a query. */
+const maxRowsMet = 10_000;
 
 const blocked = new OpError("BLOCKED", "another transaction holds a lock");
 const nameOf = (table: string, key: Key): string => `${table}\0${textOf(key)}`;
@@ -33,18 +30,22 @@ interface Seen {
   readonly keys: Key[];
 }
 
-export class RowLocks implements RowLocker, StatementLocks {
+export class RowLocks implements RowLocker {
   /** That of the current request. */
   locking: Locking;
   blocked: ReplayReport["blocked"];
   readonly #own: OpenLog;
-  readonly #commits: boolean;
+  readonly commits: boolean;
   readonly #transaction: OpenTransaction;
   readonly #table: (name: string) => LockedTable | undefined;
   readonly #seen = new Map<string, Seen>();
   /** The locks of the running statement. One that repeats has them already. */
   #locks = new Set<string>();
   #repeats = false;
+  /** Whether it is kept to the rows of those locks. */
+  #filters = false;
+  /** The rows that it has locked or written, with repetitions. */
+  #met: (readonly [table: string, key: Key])[] = [];
   /** The size of the results that will not repeat. */
   #passingBytes = 0;
 
@@ -57,7 +58,7 @@ export class RowLocks implements RowLocker, StatementLocks {
     this.#table = lockedTables(engine);
     this.#transaction = transaction;
     this.#own = own;
-    this.#commits = commits;
+    this.commits = commits;
     this.locking = locking;
   }
 
@@ -68,10 +69,43 @@ export class RowLocks implements RowLocker, StatementLocks {
     this.#passingBytes = 0;
   }
 
-  repeat({ locks }: LoggedStatement, execute: () => StatementResult): StatementResult {
+  /** Runs a logged statement. Call `accept` unless it is undone. */
+  repeat<T>(locks: readonly string[] | undefined, filters: boolean, execute: () => T): T {
     this.#locks = new Set(locks);
     this.#repeats = true;
+    this.#filters = filters;
     return this.#watch(execute);
+  }
+
+  /** Adds the last statement's rows to those that `digestOf` covers. */
+  accept(): void {
+    for (const [table, key] of this.#met) {
+      if (!this.#seen.has(table)) this.#seen.set(table, { digest: "", keys: [] });
+      this.#seen.get(table)?.keys.push(key);
+    }
+  }
+
+  holdsRowsMet(): boolean {
+    return this.#met.every(([table, key]) => this.#holds(table, key));
+  }
+
+  /** The last statement's rows as they are now. Null if they are many, or not all replicated. */
+  rowsMet(): Kept["rows"] {
+    const keys = [...new Map(this.#met.map((row) => [nameOf(...row), row])).values()];
+    if (keys.length > maxRowsMet || keys.some(([table]) => !this.#table(table))) return null;
+    const rows = keys.map(([table, key]) => this.#rowText(table, key));
+    const bytes = keys.reduce((sum, row) => sum + 32 + String(row).length, 0);
+    return { keys, bytes, digest: hash("sha256", rows.join("\n"), "base64") };
+  }
+
+  /** Makes these the running statement's rows. @returns whether they are unchanged */
+  meet({ keys, digest }: NonNullable<Kept["rows"]>): boolean {
+    this.#met = [...keys];
+    return this.rowsMet()?.digest === digest;
+  }
+
+  #rowText(table: string, key: Key): string {
+    return textOf((this.#table(table)?.row.get(key) ?? []) as Key);
   }
 
   run(index: number, execute: () => StatementResult): [StatementResult, Partial<StatementRecord>] {
@@ -79,7 +113,8 @@ export class RowLocks implements RowLocker, StatementLocks {
     this.#repeats = false;
     const { room } = this.#transaction.results;
     const result = this.#watch(execute);
-    if (this.#commits) return [result, {}];
+    if (this.commits) return [result, {}];
+    this.accept();
     const locks = [...this.#locks];
     this.#own.take(this.#own.statements.length + index, locks);
     const reads = this.locking.reads[index] ?? null;
@@ -92,10 +127,7 @@ export class RowLocks implements RowLocker, StatementLocks {
     const digests = tables.map((table) => {
       const seen = this.#seen.get(table);
       if (seen === undefined || seen.keys.length === 0) return seen?.digest;
-      const query = this.#table(table)?.row;
-      const rows = new Set(
-        seen.keys.splice(0).map((key) => textOf((query?.get(key) ?? []) as Key)),
-      );
+      const rows = new Set(seen.keys.splice(0).map((key) => this.#rowText(table, key)));
       return (seen.digest = hash("sha256", seen.digest + [...rows].sort().join("\n"), "base64"));
     });
     return digests.join();
@@ -114,14 +146,19 @@ export class RowLocks implements RowLocker, StatementLocks {
       const needed = [`k${table}`, how + nameOf(table, key)];
       return needed.every((lock) => this.#own.blockers(lock).length === 0);
     }
-    if (!skips && !this.locking.isReadCommitted) return true;
+    if (!this.#filters || (!skips && !this.locking.isReadCommitted)) return true;
     // Deletes from local tables are not captured, so their rows are not known.
     if (how === "delete" && this.#table(table) === undefined) return true;
+    return this.#holds(table, key);
+  }
+
+  #holds(table: string, key: Key): boolean {
     const name = nameOf(table, key);
     return [`n${name}`, `x${name}`, `s${name}`, `x${table}`].some((lock) => this.#locks.has(lock));
   }
 
-  #watch(execute: () => StatementResult): StatementResult {
+  #watch<T>(execute: () => T): T {
+    this.#met = [];
     const { changes } = this.#transaction;
     const from = changes.length;
     rowLocking.locker = this;
@@ -157,9 +194,7 @@ export class RowLocks implements RowLocker, StatementLocks {
 
   #lockRow(mode: string, table: string, key: Key, waits: boolean): void {
     if (!this.#repeats) this.#take(mode, table, key, waits);
-    if (this.#commits && !this.#repeats) return;
-    if (!this.#seen.has(table)) this.#seen.set(table, { digest: "", keys: [] });
-    this.#seen.get(table)?.keys.push(key);
+    if (this.#repeats || !this.commits) this.#met.push([table, key]);
   }
 
   /** Each lock of a row comes with the weakest lock of its table, which a lock of the whole table excludes. */
@@ -175,7 +210,7 @@ export class RowLocks implements RowLocker, StatementLocks {
         if (waits) this.#own.releaseFrom(this.#own.statements.length);
         throw blocked;
       }
-      if (!this.#commits) this.#locks.add(lock);
+      if (!this.commits) this.#locks.add(lock);
     }
   }
 }

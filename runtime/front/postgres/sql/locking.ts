@@ -3,6 +3,7 @@ import type { FuncCall, Node, SelectStmt } from "libpg-query";
 import { foldCase } from "../../../../core/schema/parse-schema.ts";
 import { quoteName, quoteText } from "../../../../core/sql/quoting.ts";
 import { hashtext } from "../../../base/sqlite/pg-values/hashtext.ts";
+import { holds } from "../../../engine/rights/authenticator.ts";
 import { unlimited } from "../../common/allowance.ts";
 import { applyBest, cast } from "./casts.ts";
 import type { Context } from "./context.ts";
@@ -113,9 +114,10 @@ export class LockingClauses {
 
 /**
  * Keeps an UPDATE or DELETE to the rows that it chose at first. The writer sees changed rows by itself, but an UPDATE
- * must also lock those that it leaves as they are: `locking` wraps one of its values.
+ * must also lock those that it leaves as they are: `locking` wraps one of its values, or the condition of an upsert.
  */
 export function chosenRows(
+  { style: { readable } }: Context,
   { name, columns }: Relation,
   verb: "update" | "delete",
   where: string,
@@ -123,7 +125,8 @@ export function chosenRows(
   const [table, prefix] = [foldCase(name), `${quoteName(name)}.`];
   const key = columns.filter(({ isKey }) => isKey).map((one) => prefix + quoteName(one.name));
   // Reading the key takes a right that a statement without conditions does not need.
-  if (key.length === 0 || !where.includes(prefix)) return { where, locking: (value) => value };
+  const mayRead = !readable || holds(readable, name) || where.includes(prefix);
+  if (key.length === 0 || !mayRead) return { where, locking: (value) => value };
   return {
     where: narrowed(where, [call("pg_may_choose", verb === "delete" ? verb : "", table, key)]),
     locking: (value) => `CASE WHEN ${call("pg_lock_row", "n", table, key)} THEN ${value} END`,

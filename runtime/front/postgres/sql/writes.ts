@@ -253,7 +253,9 @@ function onConflict(target: Target, clause: OnConflictClause): string {
   // Only these have the same value whether the row is inserted or updated.
   const copied = new Set(targetList?.map(copiedColumn));
   scope.context.assigned = new Map(inserted.filter(([name]) => copied.has(name)));
-  return ` ON CONFLICT${index} DO UPDATE SET ${set}${where(scope, whereClause)}`;
+  const guard = where(scope, whereClause).slice(" WHERE ".length) || "1";
+  const { locking } = chosenRows(scope.context, relation, "update", "");
+  return ` ON CONFLICT${index} DO UPDATE SET ${set} WHERE ${locking(guard)}`;
 }
 
 /** The column of `c = excluded.c`. */
@@ -340,6 +342,7 @@ export function update(statement: UpdateStmt, outer: Scope): Write {
   const from = fromClause(scope, statement.fromClause);
   // PostgreSQL infers the types of parameters from WHERE first.
   const { where: filter, locking } = chosenRows(
+    outer.context,
     target.relation,
     "update",
     where(scope, statement.whereClause),
@@ -364,7 +367,7 @@ export function remove(statement: DeleteStmt, outer: Scope): Write {
   const filter = where(scope, statement.whereClause);
   const rest = using === null ? filter : ` WHERE EXISTS (SELECT 1 FROM ${using}${filter})`;
   return target.returning(
-    `${prefix}DELETE FROM ${target.sql}${chosenRows(target.relation, "delete", rest).where}`,
+    `${prefix}DELETE FROM ${target.sql}${chosenRows(outer.context, target.relation, "delete", rest).where}`,
     statement.returningClause,
     scope,
   );

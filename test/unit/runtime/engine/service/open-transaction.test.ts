@@ -247,7 +247,7 @@ describe("what must repeat", () => {
     expect(new Set(writer.rows("SELECT id FROM note").flat())).toEqual(new Set(keys.slice(1)));
   });
 
-  test("keys that a trigger takes only in a later replay repeat from then on", async () => {
+  test("a trigger inserts no more rows in a later replay", async () => {
     const trigger =
       "CREATE TRIGGER each AFTER INSERT ON account BEGIN INSERT INTO note (body) SELECT id FROM account; END;";
     const writer = writerOf(accounts + notes + trigger);
@@ -256,7 +256,7 @@ describe("what must repeat", () => {
     await commit(writer.begin(), "INSERT INTO account VALUES (2, 2)");
     const seen = await shown(open, "SELECT * FROM note");
     expect(await commit(open)).toBe("ok");
-    expect([seen.length, writer.rows("SELECT * FROM note")]).toEqual([3, seen]);
+    expect([seen.length, writer.rows("SELECT * FROM note")]).toEqual([2, seen]);
   });
 
   test("an index still refuses the time 'now', or the writer asks for a new connection", async () => {

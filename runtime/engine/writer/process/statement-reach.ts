@@ -1,0 +1,88 @@
+/** Tells from a statement's text, and from the triggers that it may fire, why a second run could write something else. */
+import { foldCase } from "../../../../core/schema/parse-schema.ts";
+import { isPunctuation, isWord } from "../../../../core/sql/quoting.ts";
+import type { Token } from "../../../../core/sql/sql-tokens.ts";
+import { writtenBy } from "../../../base/sqlite/text/trigger-text.ts";
+import type { Engine } from "../../store/database/engine.ts";
+import { tokensOf } from "../../store/local/local-statement.ts";
+import { mainVerb } from "../../store/tables/keyless-insert.ts";
+import { actionsOf } from "../../store/tables/reentrant-tables.ts";
+
+export interface Reach {
+  /** Whether it writes from a query of a table, whose rows it need not have locked. */
+  readonly queries: boolean;
+  readonly isRandom: boolean;
+  /** Whether only a change of its own rows can change what it writes. */
+  readonly isClosed: boolean;
+  /** Whether it may write a local table, which the store does not capture. */
+  readonly writesLocal: boolean;
+  /** Set if it writes a local table itself, from a query. */
+  readonly watched: { readonly event: string; readonly table: string } | null;
+}
+
+type Finder = (sql: string) => Reach;
+const ofSchema = new WeakMap<Engine["plans"], Finder>();
+const maxCachedCharacters = 1024 * 1024;
+
+export function reachOf(engine: Engine, sql: string): Reach {
+  const find = ofSchema.get(engine.plans) ?? finder(engine);
+  ofSchema.set(engine.plans, find);
+  return find(sql);
+}
+
+function finder({ db, plans }: Engine): Finder {
+  const pairs = (sql: string) => db.prepare(sql).raw().all() as [string, string][];
+  const types = new Map(pairs("SELECT lower(name), type FROM pragma_table_list"));
+  for (const name of plans.keys()) types.set(foldCase(name), "replicated");
+  const triggers = pairs(
+    "SELECT lower(tbl_name), sql FROM sqlite_schema WHERE type = 'trigger' AND name NOT GLOB 'patina_*'",
+  ).map(([table, sql]) => {
+    const tokens = tokensOf(sql);
+    const writes = tokens.flatMap((_, i) => writtenBy(tokens.slice(i, i + 8)) ?? []);
+    return { table, writes, queries: hasQuery(tokens, types) };
+  });
+  const actions = actionsOf(db);
+
+  const read: Finder = (sql) => {
+    const tokens = tokensOf(sql);
+    const words = tokens.slice(mainVerb(tokens));
+    const target = writtenBy(words);
+    const event = ["UPDATE", "DELETE"].find((verb) => isWord(words[0], verb)) ?? "INSERT";
+    const written = new Set(target === null ? [] : [target]);
+    for (const table of written) {
+      for (const [parent, child] of actions) if (parent === table) written.add(child);
+      for (const one of triggers)
+        if (one.table === table) one.writes.forEach((to) => written.add(to));
+    }
+    const fired = triggers.filter(({ table }) => written.has(table));
+    const queries = target !== null && hasQuery(tokens, types);
+    const isRandom = sql.includes("pg_may_choose") && /\brandom(blob)?\(/.test(sql);
+    const keepsToRows =
+      event === "INSERT" ? !/\b(NOTHING|IGNORE)\b/i.test(sql) : sql.includes("pg_may_choose");
+    return {
+      queries: queries || fired.some((one) => one.queries),
+      isRandom,
+      isClosed: keepsToRows && !queries && !isRandom && fired.length === 0,
+      writesLocal: [...written].some((table) => types.get(table) === "table"),
+      watched: queries && types.get(target) === "table" ? { event, table: target } : null,
+    };
+  };
+  const known = new Map<string, Reach>();
+  let characters = 0;
+  return (sql) => {
+    if (known.has(sql)) return known.get(sql) as Reach;
+    if (characters > maxCachedCharacters) known.clear();
+    characters = (known.size === 0 ? 0 : characters) + sql.length;
+    return known.set(sql, read(sql)).get(sql) as Reach;
+  };
+}
+
+/** May take a column for the table of the same name. */
+function hasQuery(tokens: readonly Token[], tables: ReadonlyMap<string, unknown>): boolean {
+  let hasFrom = false;
+  return tokens.some((token, i) => {
+    hasFrom ||= isWord(token, "FROM") && !isWord(tokens[i - 1], "DELETE");
+    if (token.kind !== "name" || !tables.has(foldCase(token.name))) return false;
+    return (hasFrom || isWord(tokens[i - 1], "IN")) && !isPunctuation(tokens[i + 1], ".");
+  });
+}
