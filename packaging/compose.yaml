@@ -11,7 +11,7 @@ x-node: &node
     certificates:
       condition: service_completed_successfully
   restart: unless-stopped
-  stop_grace_period: 15s
+  stop_grace_period: 30s
   read_only: true
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]

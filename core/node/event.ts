@@ -90,6 +90,8 @@ export type Event =
     }
   /** Somebody waits for a version, or the host is about to stop: versions that wait for their batch leave now. */
   | { readonly type: "hurry" }
+  /** The life cycle wants a report of what this peer holds. */
+  | { readonly type: "askHoldings"; readonly peer: Address }
   /** The operator says that an absent member is gone for good. */
   | { readonly type: "retire"; readonly address: Address }
   /** The operator asks for a graceful leave; `{notice: left}` follows once it has been announced. */

@@ -8,6 +8,7 @@ import type { ActorId, Address } from "../base/ids.ts";
 import type { Rng } from "../base/rng.ts";
 import type { Members } from "../sync/contacts.ts";
 import type { Ledger } from "../sync/ledger.ts";
+import { emptyBuckets, firstToken } from "../sync/peer-holdings.ts";
 import { VersionSet } from "../sync/version-set.ts";
 import { decodeMessage } from "../wire/envelope.ts";
 import { encodeAsk, maxSyncBytes, syncDecoders, type SyncMessage } from "../wire/sync-messages.ts";
@@ -16,10 +17,6 @@ import type { IdSource } from "./ids.ts";
 import { TimerSlot } from "./timer-slot.ts";
 
 const askEveryMs = 250;
-/** Handover tokens start here, above all tokens of anti-entropy. */
-const firstToken = 2 ** 40;
-/** The hash of an empty ledger. It differs from the peer's, so the peer lists all its holdings. */
-const emptyBuckets = new Int32Array(2);
 
 interface Asked {
   readonly peer: Address;
@@ -42,7 +39,7 @@ export class Handover {
     this.#rng = rng;
     this.#timer = new TimerSlot(ids);
     // An answer to a question from before a restart must not count now.
-    this.#nextToken = firstToken + rng.uint32();
+    this.#nextToken = firstToken.ofMove + rng.uint32();
   }
 
   start(now: Now, out: Effect[]): void {
@@ -71,7 +68,7 @@ export class Handover {
     if (decoded.type !== "message") return false;
     const { message } = decoded;
     if (message.type !== "tell" && message.type !== "ask") return false;
-    if (message.token < firstToken) return false;
+    if (message.token < firstToken.ofMove || message.token >= firstToken.ofReport) return false;
     if (message.type === "tell") this.#told(from, message, own, out);
     return true;
   }

@@ -257,6 +257,16 @@ export class RegionalGroup {
     return this.#group.sync.catchUp;
   }
 
+  get peerHoldings(): ReplicationGroup["sync"]["peerHoldings"] {
+    return this.#group.sync.peerHoldings;
+  }
+
+  askHoldings(peer: Address, out: Effect[]): void {
+    const before = out.length;
+    this.peerHoldings.ask(peer, out);
+    this.#tellOutside(before, out);
+  }
+
   queues(): QueueSize[] {
     return this.#group.queues().map((queue) => ({ ...queue, name: `regional_${queue.name}` }));
   }

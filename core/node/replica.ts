@@ -16,6 +16,7 @@ import type { ActorLedger } from "../sync/actor-ledger.ts";
 import type { CatchUp } from "../sync/catch-up.ts";
 import type { ChunkPool } from "../sync/chunk-pool.ts";
 import { Ledger } from "../sync/ledger.ts";
+import type { Condition, PeerHoldings } from "../sync/peer-holdings.ts";
 import { StateView } from "../sync/state-view.ts";
 import type { SyncStats } from "../sync/sync.ts";
 import { isCollect } from "../wire/collect-messages.ts";
@@ -171,6 +172,17 @@ export class Replica {
     return this.#all.sync.catchUp;
   }
 
+  /** What peers are known to hold of the shared tables. */
+  get peerHoldings(): PeerHoldings {
+    return this.#all.sync.peerHoldings;
+  }
+
+  /** From now on the node's reports of its holdings carry this condition. */
+  reportCondition(condition: (asker: Address) => Condition): void {
+    this.peerHoldings.condition = condition;
+    if (this.#region !== null) this.#region.peerHoldings.condition = condition;
+  }
+
   /** Whether any versions are held but not applied yet. */
   get waiting(): boolean {
     return this.#all.state.quarantined || this.#region?.waiting === true;
@@ -285,6 +297,11 @@ export class Replica {
       case "collect":
         if (event.regional === true) this.#collector.collectRegion(now, out);
         else this.#collector.collect(now, out);
+        break;
+      case "askHoldings":
+        this.peerHoldings.ask(event.peer, out);
+        if (this.membership.regionOf(event.peer) === this.membership.identity.region)
+          this.#region?.askHoldings(event.peer, out);
         break;
       case "retire":
         this.retired.retire(now, event.address, out);
@@ -431,6 +448,7 @@ export class Replica {
       generation: this.#regions++,
     });
     this.#region = region;
+    region.peerHoldings.condition = this.peerHoldings.condition;
     this.ledger.without = region.mark;
     return region;
   }

@@ -31,6 +31,7 @@ import type { Ledger } from "./ledger.ts";
 import { MarkerPool } from "./marker-pool.ts";
 import { OtherSchemas } from "./other-schemas.ts";
 import { Outlier } from "./outlier.ts";
+import { PeerHoldings } from "./peer-holdings.ts";
 import { Pulls } from "./pulls.ts";
 import { Repair } from "./repair.ts";
 import { Serving } from "./serving.ts";
@@ -54,6 +55,7 @@ export interface SyncOptions {
 }
 
 export class Sync {
+  readonly peerHoldings: PeerHoldings;
   readonly #ledger: Ledger;
   readonly #inbox: Inbox;
   readonly #state: StateView;
@@ -87,6 +89,7 @@ export class Sync {
       rng.fork("pulls"),
       options.batching,
     );
+    this.peerHoldings = new PeerHoldings(ledger, rng.fork("reports"));
     this.#serving = new Serving(ledger, config, ids);
     this.#repair = new Repair(ledger, state, config, ids, rng.fork("repair"));
     this.#digestTimer = new TimerSlot(ids);
@@ -178,6 +181,7 @@ export class Sync {
 
   memberChanged(now: Now, about: Address, state: MemberState, out: Effect[]): void {
     this.#contacts.memberChanged(about, state);
+    this.peerHoldings.memberChanged(about, state);
     if (state === "down" || state === "left") this.#gone(now, about);
     this.#work(now, out);
   }
@@ -190,6 +194,7 @@ export class Sync {
 
   forgotten(about: Address): void {
     this.#contacts.forget(about);
+    this.peerHoldings.forget(about);
     this.#otherSchemas.forget(about);
   }
 
@@ -222,17 +227,22 @@ export class Sync {
   #dispatch(now: Now, from: Address, message: SyncMessage, out: Effect[]): string | null {
     switch (message.type) {
       case "digest":
+        this.peerHoldings.heard(from, message.holdings);
         this.#compare(now, from, message, out);
         return null;
-      case "ask":
-        this.#serving.ask(from, message, out);
+      case "ask": {
+        this.peerHoldings.heard(from, message.holdings);
+        const token = this.peerHoldings.answerToken(from, message.token);
+        if (token !== null) this.#serving.ask(from, { ...message, token }, out);
         // The requesting peer may hold versions that this node lacks.
         if (!this.#ledger.hasHeld(message.holdings)) {
           this.#pulls.begin(now, from, message.holdings, false, out);
         }
         return null;
+      }
       case "tell":
         this.#authorWatch.told(from, message.entries, message.last);
+        if (this.peerHoldings.told(from, message)) return null;
         return this.#pulls.tell(now, from, message, out);
       case "request":
         this.#serving.request(from, message, out);

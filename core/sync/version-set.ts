@@ -23,6 +23,16 @@ export class VersionSet {
     return set;
   }
 
+  get count(): number {
+    let count = 0;
+    for (const versions of this.#byActor.values()) count += versions.count;
+    return count;
+  }
+
+  filter(keeps: (range: VersionRange) => boolean): VersionSet {
+    return VersionSet.of(this.ranges().filter(keeps));
+  }
+
   has(actor: ActorId, version: number): boolean {
     return this.#byActor.get(actor)?.has(version) === true;
   }

@@ -8,7 +8,7 @@ import type { Rng } from "../base/rng.ts";
 import type { Replica } from "../node/replica.ts";
 import type { HostMessage } from "../wire/host-messages.ts";
 import { audienceOf, digestOf, type PeersWanted } from "./audience.ts";
-import type { JoinWatch } from "./join-watch.ts";
+import type { JoinWatch } from "../life/join-watch.ts";
 import { type Awaited, VersionWaits } from "./version-waits.ts";
 
 export type WaitMessage = Extract<HostMessage, { kind: "askApplied" | "applied" }>;

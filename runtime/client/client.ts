@@ -412,6 +412,16 @@ export class PatinaClient {
   }
 
   /**
+   * Takes the node out of the cluster for good, and stops it. With `force` it leaves even if it cannot hand over its
+   * versions or its vote. @returns what was done.
+   */
+  async leave({ force = false }: { readonly force?: boolean } = {}): Promise<readonly string[]> {
+    if (this.#connection.count > 1)
+      throw new TypeError("leave needs a client with the URL of one node");
+    return ((await this.#order("/v1/leave", { force })) as { changes: string[] }).changes;
+  }
+
+  /**
    * The voters that agree on locks and chosen keys.
    * @param order a body of `POST /v1/agreement`, to carry out first.
    */

@@ -67,6 +67,8 @@ export interface AgentOptions {
   readonly version: string;
   /** Called if the node fails fatally after it has started. */
   readonly failed: (error: AgentError) => void;
+  /** Called when an operator has made the node leave. It must lead to `stop`, which is the default. */
+  readonly left?: () => void;
 }
 
 interface StartOptions extends AgentOptions {
@@ -74,6 +76,7 @@ interface StartOptions extends AgentOptions {
   readonly loadAgain: () => LoadedConfig;
   /** The addresses that the front ends have bound. They are kept across the restart for a rebuild. */
   readonly bound: BoundAddresses;
+  readonly left: () => void;
 }
 
 /** A running node, as `startAgent` returns it. */
@@ -85,11 +88,11 @@ export interface Agent {
   reload(): Promise<readonly string[]>;
   /** See `LocalNode.pulse`. Reports an idle store during a rebuild. */
   pulse(): Promise<{ readonly storeBusyMs: number }>;
-  /** Leaves the cluster, ends running requests and closes the database. */
+  /** Ends running requests, hands over, leaves the cluster and closes the database. See `node.handedOver`. */
   stop(): Promise<void>;
 }
 
-/** Time limits for the steps of a graceful stop. The spec allows 10 s in total. */
+/** Time limits for the steps of a graceful stop. */
 const clientGraceMs = 3000;
 const leaveGraceMs = 3000;
 /** The time allowed for leaving before an immediate restart. Peers that miss the leave message see the node rejoin. */
@@ -119,7 +122,9 @@ const dayMs = 86_400_000;
 export async function startAgent(given: AgentOptions): Promise<Agent> {
   const loadAgain = (): LoadedConfig => completeConfig(given.loadAgain());
   const bound: BoundAddresses = new Map();
-  const options = { ...given, loaded: completeConfig(given.loaded), loadAgain, bound };
+  let agent: Agent | null = null;
+  const left = given.left ?? (() => void agent?.stop());
+  const options = { ...given, loaded: completeConfig(given.loaded), loadAgain, bound, left };
   const { config } = options.loaded;
   const other = runningPid(config.db.path);
   // The pid file alone proves nothing: it may have been copied along with a database in use.
@@ -135,11 +140,12 @@ export async function startAgent(given: AgentOptions): Promise<Agent> {
   try {
     removeSnapshots(config.db.path);
     removeLeftovers(config.db.path);
-    return new RebuildingAgent(await start(options, 0), {
+    agent = new RebuildingAgent(await start(options, 0), {
       log: options.log.log,
       restart: (loaded, rebuilds) => start({ ...options, loaded }, rebuilds),
       failed: (why) => options.failed(new AgentError("open", why)),
     });
+    return agent;
   } catch (error) {
     removePid(config.db.path);
     throw error;
@@ -216,7 +222,7 @@ async function start(options: StartOptions, rebuilds: number): Promise<StartedAg
       catalog?.close();
       service.close();
       metrics.close();
-      await node.stop(comesBack ? briefLeaveMs : leaveGraceMs);
+      await node.stop(comesBack ? briefLeaveMs : leaveGraceMs, !comesBack);
       removePid(config.db.path);
       // An unreachable span collector must not delay the stop.
       await Promise.race([spans.close().catch(() => {}), sleep(spanGraceMs)]);
@@ -240,6 +246,7 @@ async function startNode(
   const readers = Math.min(maxReaders, Math.max(4, availableParallelism()));
   const node = new LocalNode({
     ...hooks,
+    left: options.left,
     net: { ...netOptions(config, reseedId), schema, tls },
     subscriptions: config.subscriptions,
     log: options.log.log,

@@ -25,7 +25,8 @@ import type { ApiWorkers } from "../front/workers/api-workers.ts";
 import { MemberList } from "./member-list.ts";
 import { NodeSchema } from "./node-schema.ts";
 import { statusReport } from "./status-report.ts";
-import { Unready } from "./unready.ts";
+import { DiskHealth } from "./disk-health.ts";
+import { WriteGate } from "./write-gate.ts";
 import type {
   MigrateReply,
   NetFailure,
@@ -50,7 +51,8 @@ import {
   type WholeResult,
 } from "../engine/service/node-service.ts";
 import type { NodeService as ReleasedService } from "./released-service.ts";
-import { transientStates } from "../../core/wait/readiness.ts";
+import { transientStates } from "../../core/life/readiness.ts";
+import type { HandedOver } from "../../core/life/departure.ts";
 
 export interface LocalNodeOptions {
   readonly net: Omit<NetOptions, "clientSocket">;
@@ -67,6 +69,8 @@ export interface LocalNodeOptions {
   readonly rebuilds: number;
   /** Called when a peer's snapshot has arrived and the node must be rebuilt from it. */
   readonly leftBehind: (snapshot: PeerSnapshot) => void;
+  /** Called when `leave` has succeeded, and the node must be stopped. */
+  readonly left?: () => void;
   /** Called on a fatal failure. */
   readonly failed: (failure: { readonly why: string; readonly code: NetFailure }) => void;
 }
@@ -81,6 +85,10 @@ const readerIdleMs = 300_000;
 /** The last reader is kept longer, so that occasional queries do not wait for a process to start. */
 const lastReaderIdleMs = 3_600_000;
 const needsRebuild = "the node must be rebuilt from a peer's snapshot";
+const abandonedMessage =
+  "could not hand over acknowledged writes: they may exist only in this database; keep it, and start the node again when it can reach a peer";
+const unconfirmedMessage =
+  "no running member has confirmed that it holds this node's versions: keep this database until one does";
 /** How long a stop waits for transactions that are already queued. */
 const drainGraceMs = 1000;
 
@@ -93,7 +101,14 @@ export class LocalNode implements NodeService, ReleasedService {
   readonly #members = new MemberList();
   readonly #trace: LiveTrace;
   readonly #schemas: NodeSchema;
-  readonly #unready: Unready;
+  readonly #disk: DiskHealth;
+  readonly #gate = new WriteGate();
+  #isComplete = false;
+  #needsRebuild = false;
+  #leaves: Promise<readonly string[]> | null = null;
+  #hasLeft = false;
+  /** After a stop: what could not be handed over to other members. */
+  handedOver: HandedOver | null = null;
   readonly #beganMs = machineMs();
   #started: Started | null = null;
   readonly #schema: KnownSchema;
@@ -142,7 +157,7 @@ export class LocalNode implements NodeService, ReleasedService {
       restart: (why) => this.#net.send({ type: "restartStore", why }),
       ended: (end) => options.failed(end),
     });
-    this.#unready = new Unready(options.log);
+    this.#disk = new DiskHealth(options.log);
     this.#net = new NetThread(
       { ...options.net, clientSocket: this.#transactions.key },
       () => this.#inlineReader.refresh(),
@@ -194,11 +209,11 @@ export class LocalNode implements NodeService, ReleasedService {
   }
 
   get hasCaughtUp(): boolean {
-    return this.#unready.joining === null && this.#unready.behind === null;
+    return this.#gate.state.hasData;
   }
 
   get unready(): string | null {
-    return this.#stopping ? transientStates.stopping : this.#unready.why;
+    return this.#gate.state.why ?? this.#disk.why;
   }
 
   get schemaDifferingPeers(): number {
@@ -223,13 +238,15 @@ export class LocalNode implements NodeService, ReleasedService {
   async transact(request: TransactRequest): Promise<TransactResult> {
     if (this.#stopping) throw stopping();
     this.asked();
-    const { behind } = this.#unready;
-    if (behind !== null) throw new ServiceError("shutting_down", behind);
+    if (!this.#gate.isOpen && request.replay?.onlyReads !== true) {
+      if (request.isOwn !== true) await this.#gate.pass(request.timeoutMs, request.withdrawal);
+      else if (this.#needsRebuild) throw new ServiceError("shutting_down", needsRebuild);
+    }
     const result = await (request.replay?.onlyReads === true
       ? this.#readers.rehearse(request, request.replay)
       : this.#transactions.transact(request));
     if (result.type === "failed") this.#schema.learnFrom(result.error);
-    this.#unready.transacted(result);
+    this.#disk.transacted(result);
     return result;
   }
 
@@ -292,6 +309,19 @@ export class LocalNode implements NodeService, ReleasedService {
     throw new ServiceError("refused", `member ${name} is not down`, { hint });
   }
 
+  leave(force: boolean): Promise<readonly string[]> {
+    return (this.#leaves ??= this.#leave(force).finally(() => (this.#leaves = null)));
+  }
+
+  async #leave(force: boolean): Promise<readonly string[]> {
+    const { prepareToLeave } = await import("./leave.ts");
+    if (this.#stopping) throw stopping();
+    const done = await prepareToLeave(this, this.#gate, this.#net, force);
+    this.#hasLeft = true;
+    setImmediate(() => this.#options.left?.());
+    return done;
+  }
+
   readonly origins: NonNullable<NodeService["origins"]> = async (table, key) => {
     if (this.#stopping) throw stopping();
     const origins = await this.#net.call("origins", table, key);
@@ -318,7 +348,8 @@ export class LocalNode implements NodeService, ReleasedService {
         addr: this.#started?.address ?? gossip.addr,
         uptimeSeconds: (machineMs() - this.#beganMs) / 1000,
         unready: this.unready,
-        storeFailing: this.#unready.storeFailing,
+        phase: this.#gate.state.phase,
+        storeFailing: this.#disk.storeFailing,
         schema: { hash, tables },
         schemaDifferences: this.#schemas.differences.lines,
         schemaDifferingPeers: this.#schemas.differences.peers,
@@ -343,8 +374,11 @@ export class LocalNode implements NodeService, ReleasedService {
     return this.#trace.subscribe(line, planes);
   }
 
-  backup(path: string): Promise<void> {
-    return this.#readers.backup(path, this.backupOrigin);
+  async backup(path: string): Promise<void> {
+    // A node that its peers refuse, or that must be rebuilt, may hold rows that are worth a copy.
+    const isCatchingUp = this.unready?.startsWith(transientStates.catchingUp) === true;
+    if (!this.#isComplete || isCatchingUp) await this.#gate.pass();
+    await this.#readers.backup(path, this.backupOrigin);
   }
 
   /** The metadata for a backup made now. */
@@ -386,7 +420,10 @@ export class LocalNode implements NodeService, ReleasedService {
   }
 
   readonly planSchema: NodeService["planSchema"] = (schema) => this.#schemas.plan(schema);
-  readonly operate: NodeService["operate"] = (command) => this.#schemas.operate(command);
+  readonly operate: NodeService["operate"] = async (command) => {
+    if (command.type !== "retryVersions") await this.#gate.pass();
+    return await this.#schemas.operate(command);
+  };
   readonly changeSchema: ReleasedService["changeSchema"] = (schema, options) =>
     this.operate({ type: "changeSchema", schema, options });
   readonly undoSchema: ReleasedService["undoSchema"] = (options) =>
@@ -421,25 +458,35 @@ export class LocalNode implements NodeService, ReleasedService {
 
   /** Marks the node as not ready and refuses new requests. */
   announceStop(): void {
+    this.#gate.close();
     this.#stopping = true;
   }
 
-  /** Leaves the cluster and closes the database. */
-  async stop(graceMs: number): Promise<void> {
-    this.#stopping = true;
+  /** Leaves the cluster and closes the database. @param handsOver false if the node starts again at once */
+  async stop(graceMs: number, handsOver = false): Promise<void> {
+    this.announceStop();
     this.agreement.catalog = null;
     const closed = this.live.close();
     this.#readers.close();
     this.#inlineReader.close();
     await closed;
     await this.#transactions.drain(drainGraceMs);
+    if (handsOver) await this.#handOver();
     const stopped = new Promise<void>((resolve) => {
       this.#stopped = resolve;
     });
-    this.#net.send({ type: "stop", graceMs });
+    this.#net.send({ type: "stop", graceMs, isForGood: this.#hasLeft });
     await stopped;
     this.#transactions.close();
     await this.#net.terminate();
+  }
+
+  async #handOver(): Promise<void> {
+    const { log, net } = this.#options;
+    const { unconfirmed, abandoned } = (this.handedOver = await this.#net.call("handOver"));
+    if (abandoned > 0) log.error({ versions: abandoned, db: net.db.path }, abandonedMessage);
+    else if (unconfirmed > 0 && this.members().length > 1)
+      log.warn({ versions: unconfirmed, db: net.db.path }, unconfirmedMessage);
   }
 
   /** Ends threads and processes at once; the database is left as a crash would leave it. */
@@ -474,7 +521,8 @@ export class LocalNode implements NodeService, ReleasedService {
         break;
       }
       case "joining":
-        this.#unready.joining = report.why;
+        this.#isComplete = report.isComplete;
+        this.#gate.follow(report.state);
         if (report.why === null) {
           this.#joined();
           this.#schemas.differences.compareAll(performance.now());
@@ -488,9 +536,8 @@ export class LocalNode implements NodeService, ReleasedService {
         );
         break;
       case "leftBehind":
-        if (this.#unready.behind === null)
-          this.#options.log.warn({ why: report.why }, needsRebuild);
-        this.#unready.behind = report.why;
+        if (!this.#needsRebuild) this.#options.log.warn({ why: report.why }, needsRebuild);
+        this.#needsRebuild = true;
         if (report.snapshot !== null) this.#options.leftBehind(report.snapshot);
         break;
       case "otherSchema":
@@ -503,7 +550,7 @@ export class LocalNode implements NodeService, ReleasedService {
         void this.#schemas.answerLive(report);
         break;
       case "storing":
-        this.#unready.received(report.failing);
+        this.#disk.received(report.failing);
         break;
       case "shedding":
         this.sheds = report.sheds;

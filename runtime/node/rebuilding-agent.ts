@@ -45,6 +45,7 @@ export class RebuildingAgent implements Agent {
   #current: StartedAgent;
   #rebuilding: Promise<void> | null = null;
   #stopping = false;
+  #stopped: Promise<void> | null = null;
   #rebuilds = 0;
 
   constructor(first: StartedAgent, options: RebuildOptions) {
@@ -76,7 +77,7 @@ export class RebuildingAgent implements Agent {
   async stop(): Promise<void> {
     this.#stopping = true;
     await this.#rebuilding;
-    await this.#current.stop();
+    await (this.#stopped ??= this.#current.stop());
   }
 
   #watch(): void {

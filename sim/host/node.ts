@@ -13,7 +13,7 @@ import { writeAgain } from "../../core/node/write-again.ts";
 import { sampleMembers } from "../../core/swim/remembered-members.ts";
 import type { Identity } from "../../core/swim/identity.ts";
 import { RareEvents } from "../../core/trace/rare-events.ts";
-import type { FormerMember } from "../../core/wait/former-members.ts";
+import type { FormerMember } from "../../core/life/former-members.ts";
 import { evCheckpoint } from "../kernel/event-kinds.ts";
 import type { Kernel } from "../kernel/kernel.ts";
 import type { Packet } from "../network/packet.ts";
@@ -58,6 +58,8 @@ export class SimNode extends Host {
   epoch = 0;
   /** When the database was last empty; stands for the time saved in it. */
   beganMs = 0;
+  /** Whether the database has held all of the cluster's data; stands for the mark saved in it. */
+  isComplete = true;
   summary: StoreSummary = emptySummary;
   /** Members that the node knew when it went down; stands for the list saved on its disk. */
   #remembered: readonly Address[] = [];
@@ -178,8 +180,9 @@ export class SimNode extends Host {
   begin(seeds: readonly Address[], known: readonly Identity[]): void {
     if (this.#world.hasClients) {
       const rng = this.#rng.fork(`waits/${this.boot}`);
+      if (this.store?.holdings().length === 0) this.isComplete = known.length > 0;
       this.waits = new NodeWaits(this.#world, this, this.#downRetentionMs, rng);
-      this.waits.start([...seeds, ...this.#remembered], known.length > 0);
+      this.waits.start(seeds, this.#remembered, known.length > 0);
     }
     if (known.length > 0) {
       const { membership } = this.#replicaRunning();
@@ -373,6 +376,10 @@ export class SimNode extends Host {
       case "outlier":
         // Holds new transactions, so that no more writes are acknowledged.
         this.#held ??= [];
+        if (this.waits !== null) {
+          this.waits.life.faults.rebuild = "the node must be rebuilt";
+          this.waits.life.dueMs = 0;
+        }
         if (effect.type === "outlier") this.#world.outdated(this, effect.peer, "outlier");
         else this.#world.outdated(this, effect.peers[0] as Address, "forgotten", effect.peers);
         break;

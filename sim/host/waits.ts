@@ -1,12 +1,13 @@
 /**
- * Runs the state machines for readiness and for clients' waits on a simulated node. Their messages share the
+ * Runs the state machines for the life cycle and for clients' waits on a simulated node. Their messages share the
  * connections of the `sync` plane. Not used in a run without clients.
  */
 import type { Address } from "../../core/base/ids.ts";
 import type { Rng } from "../../core/base/rng.ts";
 import type { Replica } from "../../core/node/replica.ts";
-import type { FormerMember } from "../../core/wait/former-members.ts";
-import { JoinWatch } from "../../core/wait/join-watch.ts";
+import type { FormerMember } from "../../core/life/former-members.ts";
+import type { Seeds } from "../../core/life/arrival.ts";
+import { LifeCycle } from "../../core/life/life-cycle.ts";
 import {
   type WaitEffect,
   type WaitRequest,
@@ -22,31 +23,37 @@ import type { World } from "./world-port.ts";
 
 /** The delay before a full queue is tried again. */
 const againUs = 10_000;
+/** How often a node that is not ready looks at its life cycle, if it has events. */
+const soonMs = 20;
 
 export class NodeWaits {
   readonly #world: World;
   readonly #node: SimNode;
-  readonly #join: JoinWatch;
+  readonly life: LifeCycle;
   readonly #waits: Waits;
   readonly #done = new Map<number, (result: WaitResult) => void>();
   #hadCaughtUp = false;
+  #steppedMs = 0;
+  #timerMs = Infinity;
+  #handedOver: ((unconfirmed: number) => void) | null = null;
 
   constructor(world: World, node: SimNode, downRetentionMs: number, rng: Rng) {
     const [replica, store] = [node.replica as Replica, node.store as SimStore];
     this.#world = world;
     this.#node = node;
-    this.#join = new JoinWatch(this.#nowMs, {
+    this.life = new LifeCycle(this.#nowMs, {
       replica,
       former: node.formerMembers,
       downRetentionMs,
-      namesItself: true,
-      beganEmpty: store.holdings().length === 0,
+      isComplete: node.isComplete,
+      sharedVersions: 0,
+      rng: rng.fork("life"),
       isReseeded: false,
       activity: () => 0,
     });
     this.#waits = new Waits({
       replica,
-      join: this.#join,
+      join: this.life,
       isQuarantined: (actor, from, to) =>
         store.quarantined > 0 &&
         store
@@ -62,17 +69,32 @@ export class NodeWaits {
 
   /** What `/readyz` would answer. */
   get isReady(): boolean {
-    return this.#join.look(this.#nowMs) === null;
+    return this.life.state.phase === "ready";
+  }
+
+  /** What SIGTERM begins with. `done` gets the number of versions that no staying member has confirmed. */
+  handOver(done: (unconfirmed: number) => void): void {
+    this.#handedOver = done;
+    this.life.leave(this.#nowMs);
+    this.#step();
   }
 
   toSave(): readonly FormerMember[] {
-    return this.#join.toSave(this.#nowMs);
+    return this.life.join.toSave(this.#nowMs);
   }
 
   /** @param isWarm the node is assumed to have been running with the others */
-  start(seeds: readonly Address[], isWarm: boolean): void {
-    this.#join.seeds = seeds;
-    if (isWarm) this.#join.end();
+  start(others: readonly Address[], remembered: readonly Address[], isWarm: boolean): void {
+    this.life.seeds = { others, place: others.length === 0 ? "first" : this.#place };
+    this.life.join.seeds = [...others, ...remembered];
+    if (isWarm) this.life.join.end();
+  }
+
+  /** The scenario's seeds, or else its initial nodes, share one bootstrap list. */
+  get #place(): Seeds["place"] {
+    const { seeds, nodes = [] } = this.#world.scenario ?? {};
+    const at = seeds?.indexOf(this.#node.n) ?? this.#node.n;
+    return at === 0 ? "first" : at > 0 && at < nodes.length ? "listed" : "unlisted";
   }
 
   /** Queues the start of a client's wait. `done` is called inside the node's handler. */
@@ -97,12 +119,33 @@ export class NodeWaits {
 
   /** Call after each event that the replica has handled. */
   handled(): void {
-    this.#join.look(this.#nowMs);
-    if (this.#join.readiness.hasCaughtUp && !this.#hadCaughtUp) {
+    const dueMs = Math.min(this.life.dueMs, this.isReady ? Infinity : this.#steppedMs + soonMs);
+    if (this.#nowMs >= dueMs) this.#step();
+    if (this.life.join.readiness.hasCaughtUp && !this.#hadCaughtUp) {
       this.#hadCaughtUp = true;
       for (const check of this.#world.checks) check.caughtUp?.(this.#node);
     }
     if (this.#waits.forVersions > 0) this.#run((out) => this.#waits.moved(this.#nowMs, null, out));
+  }
+
+  #step(): void {
+    const { life } = this;
+    const nowMs = (this.#steppedMs = this.#nowMs);
+    for (const event of life.step(nowMs)) this.#soon(0, () => this.#node.signal(event));
+    this.#node.isComplete = life.isComplete;
+    const [done, result] = [this.#handedOver, life.handedOver];
+    if (done !== null && result !== null) {
+      this.#handedOver = null;
+      this.#world.after(0, () => this.#node.waits === this && done(result.unconfirmed));
+    }
+    // A ready node has events often enough.
+    if (this.isReady || life.dueMs >= this.#timerMs) return;
+    const dueMs = (this.#timerMs = life.dueMs);
+    this.#soon(Math.ceil((dueMs - nowMs) * 1000) + 1, () => {
+      if (this.#timerMs !== dueMs) return;
+      this.#timerMs = Infinity;
+      this.handled();
+    });
   }
 
   #soon(afterUs: number, work: (out: WaitEffect[]) => void): void {

@@ -8,6 +8,7 @@ import type { Kernel } from "../kernel/kernel.ts";
 import type { Network } from "../network/network.ts";
 import type { Packet } from "../network/packet.ts";
 import type { Host } from "./host.ts";
+import type { Scenario } from "../scenario/scenario.ts";
 import type { SimNode } from "./node.ts";
 import type { SendEffect } from "./sender.ts";
 import type { Task, TaskFailure } from "./task.ts";
@@ -37,6 +38,7 @@ export interface World extends HostWorld {
   readonly checks: readonly Check[];
   /** Whether there may be clients, who can wait for peers and ask whether a node is ready. */
   readonly hasClients: boolean;
+  readonly scenario?: Pick<Scenario, "seeds" | "nodes">;
   /** Calls `work` in an event of its own. */
   after(us: number, work: () => void): void;
   /** The number of the node at this address; −1 if there is none. */

@@ -1,6 +1,7 @@
 /** The calls of clients: hands each to its node, answers as the HTTP API would, and keeps the history. */
 import type { ActorId } from "../../core/base/ids.ts";
 import { OpError } from "../../core/crdt/op-values.ts";
+import { holdWritesMs } from "../../core/life/life-cycle.ts";
 import type { CommitOutcome } from "../../core/node/store.ts";
 import type { TraceEvent } from "../../core/trace/trace-event.ts";
 import { commitUs } from "../host/costs.ts";
@@ -44,6 +45,9 @@ const dayMs = 86_400_000;
 
 /** Matches errors that depend on the data, although SQLite gives them the code of a syntax error. */
 const ofDataPattern = /^(malformed JSON|integer overflow)/;
+
+/** How often a write that is held looks whether its node has become ready. */
+const heldPollMs = 10;
 
 export class Calls {
   /** The first call whose statement is invalid regardless of the data. */
@@ -123,8 +127,14 @@ export class Calls {
     this.#answer(pending, overloaded(node), refusalUs);
   }
 
-  #write(pending: Pending): void {
+  #write(pending: Pending, heldMs = 0): void {
     const { call, node } = pending;
+    const why = node.waits?.life.state.why ?? null;
+    if (why !== null) {
+      if (heldMs >= holdWritesMs) this.#answer(pending, failure(503, "shutting_down", why));
+      else this.#later(pending, heldPollMs * 1000, () => this.#write(pending, heldMs + heldPollMs));
+      return;
+    }
     const { mustChange, wait, waitTimeoutMs = defaultWaitMs } = call.options;
     const results: StatementResult[] = [];
     const done = (outcome: CommitOutcome | TaskFailure): void => {

@@ -596,6 +596,7 @@ export class SimWorld implements World, NetworkPort, CheckContext {
     this.#boots[node.n] = -1;
     node.adopt(snapshot);
     node.beganMs = peer.beganMs;
+    node.isComplete = peer.isComplete;
     node.statePending = false;
     this.agreement.gone(node);
     const t = this.kernel.nowUs;

@@ -10,6 +10,7 @@ export const protocolRooms = [
   "gossip",
   "node",
   "sequence",
+  "life",
   "snapshot",
   "swim",
   "sync",

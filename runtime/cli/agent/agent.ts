@@ -27,8 +27,8 @@ export interface AgentFlags extends ConfigFlags {
   readonly json?: true;
 }
 
-/** A graceful stop that takes longer is cut short. The limit comes from the spec. */
-const stopBoundMs = 9500;
+/** A graceful stop that takes longer is cut short, before Kubernetes would kill it. */
+const stopBoundMs = 25_000;
 
 const failureCodes: Readonly<Record<NetFailure, ExitCode>> = {
   schema: exitCodes.schemaRefused,
@@ -109,7 +109,9 @@ export async function agentCommand(flags: AgentFlags, terminal: Terminal): Promi
   await agent.stop();
   clearTimeout(bound);
   log.log.info({}, "stopped");
-  return await end(exitCodes.ok);
+  // After `patina leave --force` a failure would make the service manager start the node again.
+  const hasAbandoned = !ending.hasLeft && (agent.node.handedOver?.abandoned ?? 0) > 0;
+  return await end(hasAbandoned ? exitCodes.notHandedOver : exitCodes.ok);
 }
 
 /** Reports readiness to the service manager only once the node can serve clients. */
@@ -135,6 +137,10 @@ async function start(
       loadAgain: () => readConfig(flags),
       log,
       version: programVersion(),
+      left: () => {
+        ending.hasLeft = true;
+        ending.end(exitCodes.ok);
+      },
       failed: (error) => {
         log.log.fatal({ why: error.message }, "fatal error; the node is exiting");
         ending.end(failureCodes[error.code]);
@@ -163,6 +169,7 @@ function end(code: ExitCode): Promise<never> {
 class Ending {
   readonly wanted: Promise<ExitCode>;
   signal: NodeJS.Signals | null = null;
+  hasLeft = false;
   #resolve: (code: ExitCode) => void = () => {};
 
   constructor() {

@@ -16,10 +16,12 @@ import type { Terminal } from "../common/terminal.ts";
 import { programVersion } from "../common/version.ts";
 import { withCliErrors } from "./backup-source.ts";
 import { runningConfigOf } from "../common/config-source.ts";
-import { isAddressGiven } from "../common/find-node.ts";
+import { isAddressGiven, withNode } from "../common/find-node.ts";
 import { isAddress } from "../../engine/config/backup-place.ts";
 import { copyOwner } from "../../engine/store/copies/backup-access.ts";
 import { removeLeftovers, temporaryOf } from "../../engine/store/copies/backup-leftovers.ts";
+import { runningPid } from "../../node/pid-file.ts";
+import { readIsComplete } from "../../engine/store/database/complete.ts";
 import { reseedIdOf } from "../../engine/store/database/reseed-id.ts";
 
 /** @throws CliError */
@@ -35,6 +37,7 @@ export async function backupToTarget(
     throw new CliError(exitCodes.usage, why);
   }
   const { db, gossip, name, backup } = runningConfigOf(flags).config;
+  if (runningPid(db.path) !== null) await requireReady(flags);
   return await withCliErrors(async () => {
     const node = nodeIn(db.path);
     removeLeftovers(db.path);
@@ -81,6 +84,14 @@ export async function backupToTarget(
   });
 }
 
+/** A restore takes the newest backup, so one of a node that lacks data would hide better ones. */
+async function requireReady(flags: BackupFlags): Promise<void> {
+  // The files can be read without a token, and if the node does not answer.
+  const status = await withNode(flags, (client) => client.status()).catch(() => null);
+  if (status?.phase === "joining" || status?.phase === "behind")
+    throw new CliError(exitCodes.failure, `no backup was made, because ${status.unready}`);
+}
+
 function createFolder(path: string, database: string): void {
   if (existsSync(path)) return;
   try {
@@ -94,6 +105,10 @@ function createFolder(path: string, database: string): void {
 function nodeIn(path: string): string {
   const db = openReader(path);
   try {
+    if (!readIsComplete(db)) {
+      const why = `no backup was made, because ${path} has not received all of the cluster's data; back up a node that is ready`;
+      throw new CliError(exitCodes.failure, why);
+    }
     return db.prepare("SELECT node FROM patina_state").pluck().get() as string;
   } finally {
     db.close();

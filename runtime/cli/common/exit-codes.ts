@@ -18,6 +18,8 @@ export const exitCodes = {
   timeout: 8,
   /** `patina lock` stopped its command. */
   lockLost: 9,
+  /** A node stopped with versions that no other member is known to hold. */
+  notHandedOver: 10,
   /** A broken invariant: a bug in this program. */
   invariant: 70,
   /** A second SIGINT or SIGTERM interrupted a graceful stop. After a single signal the exit code is 0. */

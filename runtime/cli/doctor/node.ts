@@ -9,8 +9,8 @@ import { CliError } from "../common/exit-codes.ts";
 import { finding } from "./checks.ts";
 import type { Finding } from "./doctor.ts";
 import { wayToNode } from "../common/find-node.ts";
-import { transientStates } from "../../../core/wait/readiness.ts";
 import { strangerRemedy } from "../../engine/replication/thread/peers/other-cluster.ts";
+import { transientStates } from "../../../core/life/readiness.ts";
 
 const waitMs = 3000;
 /** The last entry is the wording of release 0.2.0, which the node may still be running. */

@@ -165,7 +165,7 @@ function configText(
   flags: InitFlags,
 ): string {
   const gossip = (to: string): string => JSON.stringify(formatHostPort(to, flags.gossipPort));
-  const peers = hosts.filter((other) => other.host !== host).map((other) => gossip(other.host));
+  const peers = hosts.length > 1 ? hosts.map((other) => gossip(other.host)) : [];
   const addr =
     isIP(host) === 0
       ? `addr = ${gossip(isLoopback(host) ? "127.0.0.1" : "0.0.0.0")}\nexternal_addr = ${gossip(host)}`

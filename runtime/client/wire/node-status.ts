@@ -26,6 +26,8 @@ export interface Status {
   readonly ready: boolean;
   /** Why the node is not ready. */
   readonly unready: string | null;
+  /** Where the node is in its life cycle. Absent on older nodes. */
+  readonly phase?: "joining" | "ready" | "behind" | "leaving";
   /** Why changes from peers cannot be stored; null if they can. */
   readonly store_failing: string | null;
   readonly schema: { readonly hash: string; readonly tables: readonly string[] };

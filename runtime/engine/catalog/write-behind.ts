@@ -14,7 +14,7 @@ const timeoutMs = 60_000;
 export async function commit(
   node: Pick<NodeService, "transact">,
   statements: readonly Statement[],
-  options: { readonly writesMirror?: boolean } = {},
+  options: { readonly writesMirror?: boolean; readonly isOwn?: boolean } = {},
 ): Promise<number | null> {
   if (statements.length === 0) return null;
   const result = await node.transact({ statements, timeoutMs, idempotencyKey: null, ...options });
@@ -131,7 +131,7 @@ export class WriteBehind {
   /** Null if the statements are committed. @throws errors that are not their fault */
   async #refusalOf(statements: readonly Statement[]): Promise<ServiceError | null> {
     try {
-      await commit(this.#node, statements);
+      await commit(this.#node, statements, { isOwn: true });
       return null;
     } catch (error) {
       if (error instanceof ServiceError && error.code === "sql" && !isFileTrouble(error.sqlite))

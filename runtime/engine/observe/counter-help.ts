@@ -59,6 +59,7 @@ export const counterHelp: Readonly<Record<string, string>> = {
     "Time of the last check of the log for damage; 0: none since the start.",
   idempotency_keys: "Idempotency keys that are remembered.",
   version_waits: "Queries that wait for a version.",
+  unshared_versions: "Versions that no other member is known to hold.",
   peer_waits: "Transactions that wait for peers.",
   net_loop_delay_p99_seconds: "Delay of the network thread, 99th percentile.",
   net_loop_delay_max_seconds: "Longest delay of the network thread.",

@@ -3,6 +3,7 @@
  * thread sends them straight to the writer process.
  */
 import type { Address } from "../../../core/base/ids.ts";
+import type { LifeState } from "../../../core/life/life-cycle.ts";
 import type { HostInput, HostOutput } from "../agreement/agreement-host.ts";
 import type { TransportStats, TransportTls } from "../transport/transport.ts";
 import type { SocketKey } from "../../base/process/private-socket.ts";
@@ -80,6 +81,8 @@ export type NetCalls = Pick<
   | "operate"
   | "origins"
   | "forgetMember"
+  | "handOver"
+  | "stay"
   | "check"
   | "rotate"
   | "askSchema"
@@ -105,7 +108,7 @@ export type NetCommand =
   | { readonly type: "refuseSnapshot"; readonly why: string }
   /** End the writer process and start it again. */
   | { readonly type: "restartStore"; readonly why: string }
-  | { readonly type: "stop"; readonly graceMs: number };
+  | { readonly type: "stop"; readonly graceMs: number; readonly isForGood: boolean };
 
 export type MigrateReply =
   | {
@@ -158,8 +161,13 @@ export type NetReport =
       /** The new region, if the node has moved. */
       readonly region?: string;
     }
-  /** Why the node has not joined its cluster; null once it has. */
-  | { readonly type: "joining"; readonly why: string | null }
+  /** The state of the life cycle has changed. `why` repeats its reason. */
+  | {
+      readonly type: "joining";
+      readonly why: string | null;
+      readonly state: LifeState;
+      readonly isComplete: boolean;
+    }
   /** Asks for a copy of the database in this new file. */
   | { readonly type: "makeSnapshot"; readonly path: string }
   /**

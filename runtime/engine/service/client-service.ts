@@ -577,6 +577,13 @@ export class ClientService {
     });
   }
 
+  /** See `NodeService.leave`. */
+  async leave(caller: Caller, force: boolean): Promise<readonly string[]> {
+    this.permissions.access(caller, "admin");
+    if (this.node.leave === undefined) throw new ServiceError("refused", "this node cannot leave");
+    return await this.node.leave(force);
+  }
+
   /** Reloads the configuration, including the schema files. @returns one line per change */
   async reload(caller: Caller): Promise<readonly string[]> {
     this.permissions.access(caller, "admin");

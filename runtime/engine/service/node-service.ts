@@ -125,6 +125,8 @@ export interface TransactRequest {
   readonly mustChange?: boolean;
   /** Set by the node itself when it copies agreed keys to `catalog_keys`. */
   readonly writesMirror?: boolean;
+  /** Set by the node for its own registrations, which it repairs later: the write does not wait for readiness. */
+  readonly isOwn?: boolean;
   readonly limit?: WriteLimit | undefined;
   readonly withdrawal?: Withdrawal;
   readonly schemaVersion?: SchemaInfo["version"];
@@ -339,6 +341,7 @@ export interface NodeStatus {
   readonly uptimeSeconds: number;
   /** Why the node is not ready; null if it is. */
   readonly unready: string | null;
+  readonly phase?: "joining" | "ready" | "behind" | "leaving";
   /** Why writes cannot be stored, such as a full disk; null if they can. */
   readonly storeFailing: string | null;
   readonly schema: { readonly hash: string; readonly tables: readonly string[] };
@@ -528,6 +531,11 @@ export interface NodeService {
   origins?(table: string, key: readonly Value[]): Promise<readonly CellOrigin[] | null>;
   /** Tells the cluster that an absent member is gone for good. @returns its addresses @throws ServiceError */
   forgetMember?(nameOrAddress: string): Promise<readonly string[]>;
+  /**
+   * Gives up the node's vote, hands its versions over, and then stops it and has it forgotten.
+   * @param force whether to leave even if a step fails @returns one line per step @throws ServiceError
+   */
+  leave?(force: boolean): Promise<readonly string[]>;
   status(): Promise<NodeStatus>;
   members(): readonly MemberInfo[];
   /** Listens for changes of members. Returns a function that unsubscribes. */

@@ -90,6 +90,7 @@ export type StoreCommand =
   | { readonly type: "saveEpoch"; readonly epoch: number }
   /** Confirms that no other node uses this author, and records the address at which peers reach this node. */
   | { readonly type: "settle"; readonly address: string }
+  | { readonly type: "saveComplete"; readonly isComplete: boolean }
   /** Switch to a fresh author, and rewrite under it everything written since `sinceMs`. */
   | { readonly type: "renew"; readonly sinceMs: number }
   | {
@@ -229,6 +230,7 @@ export type StoreAnswer =
       readonly collection: Collection;
       /** When the database was last empty; 0 if that was not recorded. */
       readonly beganMs: number;
+      readonly isComplete: boolean;
       readonly schema: StoredSchema;
       /** Set if the file was upgraded from an older release. */
       readonly upgraded: UpgradeCopy | null;

@@ -88,8 +88,8 @@ export async function startConsulApi(
   };
 
   /**
-   * Clients would take an empty list for the truth, and a removal would miss what has not arrived. An agent of Consul
-   * without servers answers 500 too. Removals wait a little first, since scripts seldom repeat them.
+   * Clients would take an empty list for the truth, and a write could lose to an older delete. An agent of Consul
+   * without servers answers 500 too. Writes wait a little first, since scripts seldom repeat them.
    */
   const caughtUp = async (method: string): Promise<void> => {
     const deadline = performance.now() + (method === "GET" ? 0 : holdMs);
@@ -104,11 +104,7 @@ export async function startConsulApi(
   /** Null if the route can be answered now. */
   const readyFor = (route: Route): Promise<void> | null => {
     if (route.path.startsWith("agent/")) return null;
-    if (catalog.unready === null) return catalog.completing();
-    if (!("call" in route) || route.isPut !== true) return caughtUp(route.method);
-    // Its peers may be about to tell the node that the key is agreed.
-    const mayLearn = route.agreed !== undefined && catalog.state.members.size > 1;
-    return mayLearn ? caughtUp(route.method).catch(() => {}) : null;
+    return catalog.unready === null ? catalog.completing() : caughtUp(route.method);
   };
 
   const handle: RequestListener = (request, response) => {

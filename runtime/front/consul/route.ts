@@ -63,8 +63,6 @@ export interface QueryRoute extends Path {
 export interface CallRoute extends Path {
   /** Whether it needs no token. */
   readonly isOpen?: boolean;
-  /** Whether it only stores what it is given, which a node can do before it has caught up. */
-  readonly isPut?: boolean;
   /** @throws Refusal or ServiceError */
   call(call: Call): Reply | Promise<Reply>;
 }

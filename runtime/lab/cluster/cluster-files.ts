@@ -94,10 +94,7 @@ function configText(plan: ClusterPlan, node: NodePlan, bootstrap: readonly strin
       "gossip",
       [
         `addr = ${text(node.gossip)}`,
-        `bootstrap = [${bootstrap
-          .filter((other) => other !== node.dialled)
-          .map(text)
-          .join(", ")}]`,
+        `bootstrap = [${bootstrap.map(text).join(", ")}]`,
         ...(node.dialled === node.gossip ? [] : [`external_addr = ${text(node.dialled)}`]),
       ],
     ],

@@ -13,7 +13,7 @@ import type {
   TransportTls,
 } from "../../transport/transport.ts";
 import { LazyHost, voterFileOf } from "../../agreement/lazy-host.ts";
-import { CertificateError } from "../../security/certificate-info.ts";
+import { CertificateError, readCertificate } from "../../security/certificate-info.ts";
 import { type SigningKey, signingKeyOf } from "../../writer/signing-key.ts";
 import type { StoreAnswer } from "../../writer/messages.ts";
 import { type Opened, StoreClient } from "../../writer/client/store-client.ts";
@@ -21,7 +21,7 @@ import type { MemberInfo } from "../../service/node-service.ts";
 import { ClockReports } from "./monitoring/clock-reports.ts";
 import { LoadReports } from "./monitoring/load-reports.ts";
 import { SnapshotExchange } from "./snapshots/exchange.ts";
-import { Joining } from "./peers/joining.ts";
+import { LifeHost } from "./peers/life-host.ts";
 import type { NetCommand, NetFailure, NetOptions, NetReport } from "../net-messages.ts";
 import { NetRequests, type NodeParts } from "./net-requests.ts";
 import { makeSigning, rotateSigning } from "./signatures/net-signing.ts";
@@ -70,7 +70,6 @@ export class NetNode {
   /** Round-trip times not yet reported to the main thread. */
   readonly #freshRtts = new Map<Address, number>();
   readonly #admission: Admission;
-  #joining: Joining | null = null;
   #left: (() => void) | null = null;
   #stopping = false;
   /** The latest identity epoch taken since startup. */
@@ -89,6 +88,7 @@ export class NetNode {
       store: null,
       host: null,
       transport: null,
+      lifeHost: null,
       sealing: null,
     };
     this.#clocks = new ClockReports(this.#reports, (actor) => {
@@ -121,6 +121,7 @@ export class NetNode {
   #collectEveryMs = collectEveryMs;
   /** The certificates in force. */
   #tls: TransportTls | null;
+  #expiresMs = Infinity;
   readonly #snapshots: SnapshotExchange;
   readonly #upkeep = new StoreUpkeep({
     store: () => this.#parts.store,
@@ -147,6 +148,7 @@ export class NetNode {
     if (!(await this.#saveEpoch(epoch))) return;
     const transport = await this.#listen();
     if (transport === null) return;
+    if (tls !== null) this.#expiresMs = readCertificate(tls.cert).expiresMs;
     const { gossip, name } = this.#options;
     const address = (gossip.externalAddr ?? transport.listening) as Address;
     const { node: nodeId, actor, schema } = opened;
@@ -177,18 +179,22 @@ export class NetNode {
     const started = { ...names, schema, schemaGrew, freshAuthor, region };
     this.#reports.send({ type: "started", ...started });
     this.#memberChanged(address);
-    this.#joining = new Joining({
+    this.#parts.lifeHost = new LifeHost({
       net: this.#options,
       self: address,
       admission: this.#admission,
       lineage: opened.lineage,
-      beganEmpty: opened.holdings.length === 0,
+      isComplete: opened.isComplete,
+      saveComplete: async (isComplete) =>
+        (await this.#parts.store?.call({ type: "saveComplete", isComplete }))?.type === "done",
+      expiresMs: () => this.#expiresMs,
       host: this.#parts.host,
       reports: this.#reports,
     });
-    this.#requests.start(this.#parts.host, this.#joining.watch);
-    await this.#joining.start();
-    this.#requests.ranges.view = () => (this.#stopping ? null : (this.#joining?.view() ?? null));
+    this.#requests.start(this.#parts.host, this.#parts.lifeHost.life);
+    await this.#parts.lifeHost.start();
+    this.#requests.ranges.view = () =>
+      this.#stopping ? null : (this.#parts.lifeHost?.view() ?? null);
     this.#upkeep.start();
   }
 
@@ -225,7 +231,7 @@ export class NetNode {
         this.#parts.store?.restart(command.why);
         break;
       case "stop":
-        void this.#stop(command.graceMs);
+        void this.#stop(command.graceMs, command.isForGood);
         break;
     }
   }
@@ -352,12 +358,13 @@ export class NetNode {
       unreachable: (to, channel, why, cause) => {
         const alone = (parts.host?.replica.membership.size ?? 1) === 1;
         this.#unreached.note(performance.now(), to, why, cause, alone);
-        this.#joining?.unreached(to, why, cause);
+        this.#parts.lifeHost?.unreached(to, why, cause);
         if (channel !== "host") parts.host?.handle({ type: "unreachable", to, plane: channel });
       },
       refused: (to, why, cause) => {
         this.#admission.refused(why);
         this.#unreached.note(performance.now(), to, why, cause, false);
+        this.#parts.lifeHost?.unreached(to, why, cause);
       },
       rtt: (peer, rttMs) => {
         this.#rtts.set(peer, rttMs);
@@ -522,6 +529,7 @@ export class NetNode {
         return why;
       }
       this.#tls = tls;
+      this.#expiresMs = readCertificate(tls.cert).expiresMs;
       if (this.#signing !== null) this.#signing = signing;
       return null;
     } catch (error) {
@@ -536,7 +544,7 @@ export class NetNode {
     switch (notice.type) {
       case "member":
         this.#memberChanged(notice.about);
-        this.#joining?.memberChanged();
+        this.#parts.lifeHost?.memberChanged();
         this.#requests.ranges.membersChanged();
         if (this.#parts.host?.tracing === true) {
           const { about, state, incarnation: inc, epoch } = notice;
@@ -603,14 +611,14 @@ export class NetNode {
   // Shutdown
 
   /** Leaves the cluster, ends running work and closes the database. */
-  async #stop(graceMs: number): Promise<void> {
+  async #stop(graceMs: number, isForGood: boolean): Promise<void> {
     if (this.#stopping) return;
     this.#stopping = true;
     await this.#requests.agreement?.loaded?.resign();
     this.#upkeep.stop();
     await this.#snapshots.close();
-    await this.#joining?.stop();
-    await this.#leave(graceMs);
+    await this.#parts.lifeHost?.stop();
+    await this.#leave(graceMs, isForGood);
     const { store, host, transport } = this.#parts;
     await store?.close(storeGraceMs);
     host?.handle({ type: "hurry" });
@@ -620,15 +628,18 @@ export class NetNode {
     this.#reports.send({ type: "stopped" });
   }
 
-  #leave(graceMs: number): Promise<void> {
+  #leave(graceMs: number, isForGood: boolean): Promise<void> {
     return new Promise((resolve) => {
       const timer = setTimeout(resolve, graceMs);
       this.#left = () => {
         clearTimeout(timer);
         resolve();
       };
-      if (this.#parts.host === null) this.#left();
-      else this.#parts.host.handle({ type: "leave" });
+      const { host } = this.#parts;
+      if (host === null) return this.#left();
+      host.handle({ type: "leave" });
+      if (isForGood)
+        host.handle({ type: "retire", address: host.replica.membership.identity.address });
     });
   }
 }

@@ -13,7 +13,9 @@ import type {
   StoreInfo,
 } from "../../writer/messages.ts";
 import type { StoreClient } from "../../writer/client/store-client.ts";
-import type { JoinWatch } from "../../../../core/wait/join-watch.ts";
+import type { HandedOver } from "../../../../core/life/departure.ts";
+import type { LifeCycle } from "../../../../core/life/life-cycle.ts";
+import type { LifeHost } from "./peers/life-host.ts";
 import type { WaitResult } from "../../../../core/wait/waits.ts";
 import { decodeHost, encodeHost } from "../../../../core/wire/host-messages.ts";
 import type { SnapshotExchange } from "./snapshots/exchange.ts";
@@ -39,6 +41,7 @@ export interface NodeParts {
   store: StoreClient | null;
   host: ReplicaHost | null;
   transport: Transport | null;
+  lifeHost: LifeHost | null;
   /** Null if versions are not signed. */
   sealing: Signing | null;
 }
@@ -75,7 +78,7 @@ export class NetRequests {
     this.ranges = new RangeRelay(parts);
   }
 
-  start(host: ReplicaHost, join: JoinWatch): void {
+  start(host: ReplicaHost, join: LifeCycle): void {
     assert(this.#waits === null, "the network thread starts one replica");
     const isQuarantined = this.quarantined.hasAny.bind(this.quarantined);
     this.#waits = new WaitHost(
@@ -88,6 +91,19 @@ export class NetRequests {
   stop(): void {
     this.#waits?.stop();
     this.agreement?.loaded?.close();
+  }
+
+  /** Resolves when staying members hold what this node holds, or the time for that is over. */
+  async handOver(): Promise<HandedOver> {
+    // The store reports its last commits before it answers.
+    this.#info = null;
+    await this.#storeInfo();
+    return (await this.#parts.lifeHost?.handOver()) ?? { unconfirmed: 0, abandoned: 0 };
+  }
+
+  /** Goes on after a hand-over. */
+  stay(): void {
+    this.#parts.lifeHost?.stay();
   }
 
   /** The peer's statements for replicated tables and their UNIQUE indexes; null if it does not answer. */
@@ -174,6 +190,7 @@ export class NetRequests {
           sequence_reserve_low: Number(info.reserve.isLow),
           sequence_voters_away: info.reserve.away.length,
         }),
+        unshared_versions: this.#parts.lifeHost?.life.unsharedVersions ?? 0,
         version_waits: this.#waits?.machine.forVersions ?? 0,
         peer_waits: this.#waits?.machine.forPeers ?? 0,
       },
@@ -232,6 +249,9 @@ export class NetRequests {
     // The roster of sequences outlasts the list of members.
     if (named.length === 0 && (await this.#storeInfo())?.reserve?.away.includes(wanted) === true)
       absent.add(wanted as Address);
+    const life = this.#parts.lifeHost?.life;
+    const awaited = life?.isComplete === false ? [...life.seeds.others, ...life.join.seeds] : [];
+    if (named.length === 0 && awaited.includes(wanted as Address)) absent.add(wanted as Address);
     this.ranges.membersChanged();
     for (const address of absent) {
       reports.log("info", "an operator has declared a member gone for good", { address });

@@ -8,6 +8,7 @@ import { writeAgain } from "../../../../core/node/write-again.ts";
 import { assert } from "../../../../core/base/assert.ts";
 import { machineMs } from "../../../base/process/clock.ts";
 import { limitDeadBuffers } from "../../../base/process/dead-buffers.ts";
+import { readIsComplete, writeIsComplete } from "../../store/database/complete.ts";
 import { readBeganMs, writeBeganMs } from "../../store/database/began.ts";
 import { storedSchema } from "../../store/file/stored-statements.ts";
 import { SchemaRefusedError } from "../../store/schema/schema-refusal.ts";
@@ -199,6 +200,9 @@ export class StoreServer {
       case "saveCredential":
         store.saveCredential(command.key, command.credential);
         return { type: "done" };
+      case "saveComplete":
+        writeIsComplete(store.engine.db, command.isComplete);
+        return { type: "done" };
       case "settle":
         store.settle(command.address);
         return { type: "done" };
@@ -306,7 +310,10 @@ export class StoreServer {
     this.#followMode();
     this.#signing = options.signing;
     const holdings = store.holdings();
-    if (holdings.length === 0) writeBeganMs(store.engine.db, Date.now());
+    if (holdings.length === 0) {
+      writeBeganMs(store.engine.db, Date.now());
+      writeIsComplete(store.engine.db, false);
+    }
     return {
       type: "opened",
       actor: store.actor,
@@ -318,6 +325,7 @@ export class StoreServer {
       holdings,
       summary: store.summary(),
       collection: store.collection,
+      isComplete: readIsComplete(store.engine.db),
       beganMs: readBeganMs(store.engine.db),
       schema: node.schema(),
       upgraded,

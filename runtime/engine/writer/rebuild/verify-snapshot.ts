@@ -9,6 +9,7 @@ import type { Chunk, Want } from "../../../../core/node/store.ts";
 import { Authors } from "../../security/authors.ts";
 import { readCertificate } from "../../security/certificate-info.ts";
 import { SealCheck } from "../../security/seal-check.ts";
+import { readIsComplete, writeIsComplete } from "../../store/database/complete.ts";
 import { readBeganMs, writeBeganMs } from "../../store/database/began.ts";
 import { createLike } from "../../store/copies/backup-access.ts";
 import { reseedIdOf, writeReseedId } from "../../store/database/reseed-id.ts";
@@ -68,6 +69,7 @@ export async function verifySnapshot(
     const into = open(proven, schema);
     try {
       writeBeganMs(into.engine.db, readBeganMs(from.engine.db));
+      writeIsComplete(into.engine.db, readIsComplete(from.engine.db));
       proof = await rebuild(from, into, checkOf(from, into, trust));
     } finally {
       into.close();

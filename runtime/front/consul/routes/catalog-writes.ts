@@ -173,7 +173,7 @@ async function forceLeave({ catalog, principal, name: node }: Call): Promise<Rep
 }
 
 export const catalogWrites: readonly CallRoute[] = [
-  { method: "PUT", path: "catalog/register", isPut: true, call: register },
+  { method: "PUT", path: "catalog/register", call: register },
   { method: "PUT", path: "catalog/deregister", call: deregister },
   {
     method: "PUT",

@@ -117,7 +117,6 @@ export const kvRoutes: readonly Route[] = [
     resolve: cleanKey,
     parameters: ["flags", "cas", "acquire", "release"],
     agreed: (asked) => agreedWrite(asked, "set"),
-    isPut: true,
     call: async (call) => {
       const { catalog, principal, name: key, parameters, body: value } = call;
       refuseConditions(call);

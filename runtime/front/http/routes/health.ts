@@ -3,7 +3,7 @@ import type { FastifyReply, FastifyRequest } from "fastify";
 import type { ApiContext } from "../api-context.ts";
 import { badParameter, numberOf, queryOf } from "./request-options.ts";
 import { realText } from "../../../client/wire/value-text.ts";
-import { transientStates } from "../../../../core/wait/readiness.ts";
+import { transientStates } from "../../../../core/life/readiness.ts";
 
 /**
  * A node is unhealthy if it exceeds a bound that the caller gives, or if it cannot store writes (its figures then look

@@ -549,6 +549,17 @@ export const schemas = {
       ...failed,
     },
   }),
+  leave: described({
+    summary: "Takes this node out of the cluster for good, and stops it",
+    body: { type: "object", properties: { force: { type: "boolean" } } },
+    response: {
+      200: json("What was done", {
+        type: "object",
+        properties: { changes: { type: "array", items: text } },
+      }),
+      ...failed,
+    },
+  }),
   quarantineRetry: described({
     summary: "Merges again the versions whose merge failed on this node",
     response: {

@@ -187,6 +187,8 @@ const canaryBody = v.object({
 
 const forgetBody = v.object({ name: v.pipe(v.string(), v.minLength(1), v.maxLength(255)) });
 
+const leaveBody = v.object({ force: v.optional(v.boolean(), false) });
+
 const backupBody = v.object({ path: v.pipe(v.string(), v.minLength(1)) });
 
 function addAdminRoutes(app: FastifyInstance, ctx: ApiContext): void {
@@ -249,6 +251,10 @@ function addAdminRoutes(app: FastifyInstance, ctx: ApiContext): void {
     ),
   });
   post(app, "/v1/members/forget", schemas.membersForget, forget, "admin");
+  const leave: Handler = async (request) => ({
+    changes: await ctx.service.leave(callerOf(request), jsonBody(request, leaveBody).force),
+  });
+  post(app, "/v1/leave", schemas.leave, leave, "admin");
   const retry: Handler = (request) => operate(request, { type: "retryVersions" });
   post(app, "/v1/quarantine/retry", schemas.quarantineRetry, retry, "admin");
   get(app, "/v1/agreement", schemas.agreement, (request) => agreement(ctx, request));

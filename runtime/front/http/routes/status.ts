@@ -17,6 +17,7 @@ export function statusBody(status: NodeStatus): Required<Status> {
     uptime_seconds: status.uptimeSeconds,
     ready: status.unready === null,
     unready: status.unready,
+    phase: status.phase ?? (status.unready === null ? "ready" : "joining"),
     store_failing: status.storeFailing,
     schema,
     schema_differences: status.schemaDifferences ?? [],

@@ -2,8 +2,8 @@
 import { describe, expect, test } from "vitest";
 import type { Address } from "../../../../core/base/ids.ts";
 import type { PeersWanted } from "../../../../core/wait/audience.ts";
-import type { FormerMember } from "../../../../core/wait/former-members.ts";
-import { JoinWatch } from "../../../../core/wait/join-watch.ts";
+import type { FormerMember } from "../../../../core/life/former-members.ts";
+import { JoinWatch } from "../../../../core/life/join-watch.ts";
 import { maxWaits } from "../../../../core/wait/version-waits.ts";
 import {
   type WaitEffect,
@@ -35,8 +35,6 @@ class Process {
       replica,
       former: former ?? [],
       downRetentionMs: dayMs,
-      namesItself: true,
-      beganEmpty: false,
       isReseeded: false,
       activity: () => 0,
     });

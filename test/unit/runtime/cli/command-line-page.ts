@@ -16,6 +16,7 @@ const codeMeaning: Readonly<Record<keyof typeof exitCodes, string>> = {
   schemaRefused: "the schema files cannot be applied",
   timeout: "timed out",
   lockLost: "`patina lock` lost its lock",
+  notHandedOver: "a node stopped with writes that it could not hand over: keep its database",
   invariant: "a bug in Patina: please report it with the output",
   interrupted: "a second Ctrl-C interrupted a graceful shutdown",
   terminated: "a second SIGTERM interrupted a graceful shutdown",

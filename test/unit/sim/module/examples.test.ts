@@ -42,7 +42,10 @@ test("one plot shows that random push takes more copies than the tree", () => {
 
 test("a dissemination that returns null leaves the tree as it is", () => {
   const tree = scenarioOf("push", { nodes: 6, params: { way: "tree" } });
-  const { planes } = runScenario(scenarioOf("push", { nodes: 6 }), { seed: 1 });
+  const { planes } = runScenario(scenarioOf("push", { nodes: 6 }), {
+    seed: 1,
+    use: {},
+  });
   expect(runScenario(tree, { seed: 1, use: push }).planes).toEqual(planes);
 });
 

@@ -8,7 +8,7 @@ import { readFileSync } from "node:fs";
 import * as v from "valibot";
 import type { Address } from "../../../../../core/base/ids.ts";
 import type { AbsentMember, RetiredMember } from "../../../../../core/node/event.ts";
-import type { FormerMember } from "../../../../../core/wait/former-members.ts";
+import type { FormerMember } from "../../../../../core/life/former-members.ts";
 import { maxRemembered, sampleMembers } from "../../../../../core/swim/remembered-members.ts";
 import { parseHostPort } from "../../../transport/address.ts";
 
@@ -56,6 +56,8 @@ export interface KnownPeersOptions {
   members(): readonly FormerMember[];
   /** The members that are gone for good; null until the replica has started. */
   retired?(): readonly RetiredMember[] | null;
+  /** See `LifeCycle.sharedVersions`. */
+  sharedVersions?(): number;
   failed(why: string): void;
 }
 
@@ -67,6 +69,7 @@ export class KnownPeers {
   /** The members that the previous run saved. */
   readonly members: readonly FormerMember[];
   readonly retired: readonly RetiredMember[];
+  readonly sharedVersions: number;
   readonly #options: KnownPeersOptions;
   readonly #path: string;
   /** When each peer was last seen, in ms since 1970. */
@@ -80,11 +83,12 @@ export class KnownPeers {
   constructor(options: KnownPeersOptions) {
     this.#options = options;
     this.#path = knownPeersPath(options.dbPath);
-    const { seen, absent, members, retired } = read(this.#path, options.clusterId);
+    const { seen, absent, members, retired, shared = 0 } = read(this.#path, options.clusterId);
     this.#seen = seen;
     this.#absent = absent;
     this.members = members;
     this.retired = retired;
+    this.sharedVersions = shared;
   }
 
   get absent(): readonly AbsentMember[] {
@@ -124,10 +128,17 @@ export class KnownPeers {
     if (all.size + this.#absent.length + members.length + this.members.length === 0) return;
     const { clusterId } = this.#options;
     const retired = this.#options.retired?.() ?? this.retired;
-    const content = JSON.stringify([[...this.#seen.keys()].sort(), this.#absent, members, retired]);
+    const shared = this.#options.sharedVersions?.() ?? 0;
+    const content = JSON.stringify([
+      [...this.#seen.keys()].sort(),
+      this.#absent,
+      members,
+      retired,
+      shared,
+    ]);
     if (content === this.#written) return;
     this.#written = content;
-    const text = `${JSON.stringify({ cluster_id: clusterId, seen: Object.fromEntries(this.#seen), absent: this.#absent, members, retired })}\n`;
+    const text = `${JSON.stringify({ cluster_id: clusterId, seen: Object.fromEntries(this.#seen), absent: this.#absent, members, retired, shared })}\n`;
     this.#writing = this.#writing
       .then(() => replace(this.#path, text))
       .catch((error: unknown) => this.#options.failed((error as Error).message));
@@ -149,6 +160,7 @@ function read(
   readonly absent: readonly AbsentMember[];
   readonly members: readonly FormerMember[];
   readonly retired: readonly RetiredMember[];
+  readonly shared?: number;
 } {
   const seen = new Map<Address, number>();
   try {
@@ -160,6 +172,7 @@ function read(
       absent?: unknown;
       members?: unknown;
       retired?: unknown;
+      shared?: unknown;
     };
     // The node was moved to another cluster, so these peers are irrelevant.
     if (file.cluster_id !== clusterId) return { seen, absent: [], members: [], retired: [] };
@@ -173,6 +186,7 @@ function read(
       absent: v.parse(absentMembers, file.absent ?? []) as AbsentMember[],
       members: v.parse(formerMembers, file.members ?? []) as FormerMember[],
       retired: v.parse(retiredMembers, file.retired ?? []) as RetiredMember[],
+      shared: v.parse(count, file.shared ?? 0),
     };
   } catch {
     // The file does not exist yet, or is damaged.

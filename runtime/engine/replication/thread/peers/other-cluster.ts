@@ -1,5 +1,5 @@
 /** Explains why one node refused another, and what the refusal means for readiness. */
-import type { Unreached } from "../../../../../core/wait/readiness.ts";
+import type { Unreached } from "../../../../../core/life/readiness.ts";
 import { minReseedId } from "../../../config/reseed-ids.ts";
 import { clusterIdsIn, isStrangerReason } from "../../../transport/control.ts";
 import type { Cause } from "../../../transport/transport.ts";
@@ -9,7 +9,9 @@ export const strangerRemedy =
 
 export function unreachedOf(why: string, cause: Cause): Unreached {
   if (cause === "closed") return { kind: "closed" };
-  if (cause === "other") return { kind: "silent" };
+  // A peer with an expired certificate is as good as down.
+  if (cause === "other" || (cause === "refusedHere" && why.includes("expired")))
+    return { kind: "silent" };
   const kind = clusterIdsIn(why) === null ? "refused" : "otherCluster";
   return { kind, why: explainRefusal(why, cause) };
 }

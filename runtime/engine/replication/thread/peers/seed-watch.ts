@@ -7,6 +7,7 @@
 import { lookup } from "node:dns/promises";
 import { isIP } from "node:net";
 import { address, type Address } from "../../../../../core/base/ids.ts";
+import type { Seeds as SeedList } from "../../../../../core/life/arrival.ts";
 import { formatHostPort, parseHostPort } from "../../../transport/address.ts";
 
 export interface SeedWatchOptions {
@@ -43,6 +44,9 @@ export class SeedWatch {
   /** The last known addresses of each configured name or address. */
   readonly #found = new Map<Address, readonly Address[]>();
   readonly #failing = new Set<string>();
+  #hasNoName = false;
+  /** The addresses of this node, if peers know it by a name. */
+  #aliases: readonly string[] = [];
   #reported: readonly Address[] | null = null;
   #retryMs: number;
   #resolvedMs = 0;
@@ -57,12 +61,28 @@ export class SeedWatch {
 
   /** Resolves when the seeds have been looked up and reported for the first time. */
   async start(): Promise<void> {
+    const { bootstrap, self, find } = this.#options;
+    if (bootstrap.length > 0 && !bootstrap.includes(self))
+      this.#aliases = (await resolveSeeds([self], "" as Address, find)).found.get(self) ?? [];
     await this.#resolve();
   }
 
   /** Whether it is certain that the node has no seed but itself. */
   get isEmpty(): boolean {
     return this.#reported?.length === 0 && this.#failing.size === 0;
+  }
+
+  /** @param listening the address that the node has bound, which may stand for it in the list too */
+  list(listening: string): SeedList {
+    const options = this.#options;
+    const own = new Set([options.self, listening, ...this.#aliases]);
+    const all = options.bootstrap.map(address).flatMap((name) => {
+      return options.knows(name) ? name : (this.#found.get(name)?.toSorted() ?? name);
+    });
+    const others = [...new Set(all)].filter((seed) => !own.has(seed));
+    const at = all.findIndex((seed) => own.has(seed));
+    if (at === 0 || all.length === 0) return { others, place: "first" };
+    return { others, place: at > 0 ? "listed" : this.#hasNoName ? "unknown" : "unlisted" };
   }
 
   stop(): void {
@@ -78,6 +98,8 @@ export class SeedWatch {
     this.#reportFailures(seeds.failed);
     // A name that fails to resolve keeps its old addresses, which may still be right.
     for (const [name, addresses] of seeds.found) this.#found.set(name, addresses);
+    this.#hasNoName =
+      this.#found.size === 0 && seeds.failed.every(({ why }) => why === "ENOTFOUND");
     this.#reportSeeds();
     if (hasNames(bootstrap)) this.#schedule();
   }

@@ -90,7 +90,9 @@ export class SnapshotExchange {
   }
 
   #report(what: string, snapshot: PeerSnapshot | null): void {
-    this.#parts.reports.send({ type: "leftBehind", why: `${this.#need?.why}: ${what}`, snapshot });
+    const why = `${this.#need?.why}: ${what}`;
+    this.#parts.lifeHost?.needsRebuild(why);
+    this.#parts.reports.send({ type: "leftBehind", why, snapshot });
   }
 
   #copy(path: string): Promise<void> {

@@ -250,15 +250,14 @@ test("a node that has not caught up answers only for its own agent", async () =>
   expect(idsOf(await get("health/service/web"))).toEqual(["web"]);
 });
 
-test("a node that has not caught up takes puts at once, and holds removals until it has", async () => {
+test("RD04: a node that has not caught up holds puts and removals until it has", async () => {
   const { get, put, send, node, sql } = await smallConsul();
   node.unready = "joining";
   const removal = send("DELETE", "kv/late");
-  expect((await put("kv/k", "v")).status).toBe(200);
-  expect((await put("catalog/register", { Node: "db", Address: "10.0.0.9" })).status).toBe(200);
+  const puts = [put("kv/k", "v"), put("catalog/register", { Node: "db", Address: "10.0.0.9" })];
   await sql("INSERT INTO catalog_keys (key, value) VALUES ('late', 'v')");
   node.unready = null;
-  expect((await removal).status).toBe(200);
+  for (const write of [removal, ...puts]) expect((await write).status).toBe(200);
   expect((await get("kv/?keys")).text.trim()).toBe('["k"]');
 });
 

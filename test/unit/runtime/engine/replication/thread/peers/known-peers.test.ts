@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import type { AbsentMember } from "../../../../../../../core/node/event.ts";
 import type { Address, NodeId } from "../../../../../../../core/base/ids.ts";
-import type { FormerMember } from "../../../../../../../core/wait/former-members.ts";
+import type { FormerMember } from "../../../../../../../core/life/former-members.ts";
 import {
   KnownPeers,
   knownPeersPath,

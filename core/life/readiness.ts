@@ -1,7 +1,6 @@
 /**
- * Decides whether a node has joined its cluster and may serve clients: it knows a peer and holds what its peers held
- * when it arrived, or it is meant to be the first node. So that nodes never wait for each other forever, a node that is
- * alone and was not refused by any seed starts by itself after a while.
+ * Decides when a node with a complete database has rejoined its cluster after a start: it holds what its peers held when
+ * it came back. If it is alone and no seed has refused it, it serves what it has.
  */
 import type { Address } from "../base/ids.ts";
 
@@ -18,17 +17,8 @@ export interface Surroundings {
   readonly peers: number;
   /** The addresses through which the node may join, without its own. */
   readonly seeds: readonly Address[];
-  /**
-   * Whether the node's bootstrap list contains its own address. All nodes then share the list, and one must start
-   * first.
-   */
-  readonly namesItself: boolean;
-  /** Whether the node's database was empty at startup. */
-  readonly beganEmpty: boolean;
   /** Whether the cluster was restored from a snapshot. Nodes from before the reseed may still be up. */
   readonly isReseeded: boolean;
-  /** Whether clients have written to this node. */
-  readonly written: boolean;
   /** `told`: peers that have reported what they hold. `missing` of `total` versions are still to be fetched. */
   readonly told: number;
   readonly missing: number;
@@ -36,16 +26,9 @@ export interface Surroundings {
 }
 
 /** If every seed refuses the connection, a node that may be the first starts after this long. */
-const firstAfterMs = 2000;
+export const firstAfterMs = 2000;
 /** If no seed answers, as in a partition, a node with data starts serving it after this long. */
 const aloneWithDataMs = 5000;
-/** If no seed answers, an empty node that is in its own bootstrap list starts as the first node after this long. */
-const aloneInListMs = 10_000;
-/**
- * The same wait for an empty node that lists only other nodes. It is the longest, since the node was meant to join
- * them.
- */
-const aloneOutsideMs = 30_000;
 /** Wait for reports from this many peers, if there are as many: a single one may be new and just as empty. */
 const peersHeard = 3;
 /** How long to wait for the other reports after the first. */
@@ -58,13 +41,15 @@ export type Unreached =
   | { readonly kind: "closed" | "silent" }
   | { readonly kind: "refused" | "otherCluster"; readonly why: string };
 
+export function catchingUp(missing: number, total: number): string {
+  return `${transientStates.catchingUp}: it has ${total - missing} of ${total} versions; ${missing} are missing`;
+}
+
 export class Readiness {
   readonly #beganMs: number;
   readonly #unreached = new Map<Address, Unreached>();
-  /** Whether the node has joined. It then stays ready, whatever happens to its peers. */
+  /** Whether the node has joined. */
   #settled = false;
-  /** Whether the node started alone and empty. It is then ready unless a peer appears that holds more. */
-  #first = false;
   #firstReportMs: number | null = null;
   #progress = "";
   #progressMs: number;
@@ -87,9 +72,27 @@ export class Readiness {
     this.#unreached.set(seed, why);
   }
 
+  /** Call while a peer is alive: earlier failures say nothing about the next ones. */
+  reached(): void {
+    this.#unreached.clear();
+  }
+
+  isClosed(address: Address): boolean {
+    return this.#unreached.get(address)?.kind === "closed";
+  }
+
+  /** @param isReseeded whether to disregard peers of another cluster, which may be from before the reseed */
+  refusals(peers: readonly Address[], isReseeded: boolean): string[] {
+    return peers.flatMap((peer) => {
+      const unreached = this.#unreached.get(peer);
+      if (unreached === undefined || !("why" in unreached)) return [];
+      if (unreached.kind === "otherCluster" && isReseeded) return [];
+      return `the node cannot join through ${peer}: ${unreached.why}`;
+    });
+  }
+
   /** Why the node is not ready; null if it is. @param activity a number that changes while data arrives from peers */
   look(nowMs: number, around: Surroundings, activity: number): string | null {
-    if (this.#first && around.written) this.#settled = true;
     if (this.#settled) return null;
     // Missing versions count even without peers: the one that was sending them may have just gone.
     if (around.peers > 0 || around.missing > 0)
@@ -98,28 +101,16 @@ export class Readiness {
   }
 
   #checkAlone(nowMs: number, around: Surroundings): string | null {
-    if (this.#first) return null;
-    const { seeds, beganEmpty, namesItself, isReseeded } = around;
-    for (const seed of seeds) {
-      const unreached = this.#unreached.get(seed);
-      if (unreached === undefined || !("why" in unreached)) continue;
-      if (unreached.kind === "otherCluster" && isReseeded && !beganEmpty) continue;
-      return `the node cannot join through ${seed}: ${unreached.why}`;
-    }
+    const { seeds, isReseeded } = around;
+    const [refusal] = this.refusals(seeds, isReseeded);
+    if (refusal !== undefined) return refusal;
     const waitedMs = nowMs - this.#beganMs;
-    const mayBegin = namesItself || !beganEmpty;
-    const gone = seeds.every((seed) => this.#unreached.get(seed)?.kind === "closed");
-    const patienceMs = !beganEmpty ? aloneWithDataMs : namesItself ? aloneInListMs : aloneOutsideMs;
-    const begins =
-      seeds.length === 0 ||
-      waitedMs >= patienceMs ||
-      (mayBegin && gone && waitedMs >= firstAfterMs);
-    if (!begins) {
+    const patienceMs = seeds.every((seed) => this.isClosed(seed)) ? firstAfterMs : aloneWithDataMs;
+    if (seeds.length > 0 && waitedMs < patienceMs) {
       const leftSec = Math.ceil((patienceMs - waitedMs) / 1000);
       return `${transientStates.joining}: none of its ${seeds.length} bootstrap nodes has answered; it will start alone in ${leftSec} s`;
     }
-    if (beganEmpty) this.#first = true;
-    else this.#settled = true;
+    this.#settled = true;
     return null;
   }
 
@@ -135,17 +126,14 @@ export class Readiness {
     const heard =
       told >= wanted ||
       (this.#firstReportMs !== null && nowMs - this.#firstReportMs >= othersHaveMs);
-    if ((heard && missing === 0) || nowMs - this.#progressMs >= stuckMs) {
+    const patienceMs = peers > 0 ? stuckMs : aloneWithDataMs;
+    if ((heard && missing === 0) || nowMs - this.#progressMs >= patienceMs) {
       this.gaveUp = missing;
       this.hasCaughtUp = heard && missing === 0;
       this.#settled = true;
       return null;
     }
-    if (missing > 0) {
-      const held = total - missing;
-      return `${transientStates.catchingUp}: it has ${held} of ${total} versions that it lacked when it joined; ${missing} are missing`;
-    }
-    if (this.#first) return null;
+    if (missing > 0) return catchingUp(missing, total);
     return `${transientStates.joining}: ${told} of ${wanted} peers have reported their versions`;
   }
 }

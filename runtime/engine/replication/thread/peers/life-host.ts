@@ -1,7 +1,9 @@
-/** Joins the cluster: finds the seeds, remembers peers from earlier runs, and decides when the node is ready. */
+/** Hosts the node's life cycle: gives it the seeds, the peers of earlier runs and the time, and reports its state. */
 import type { Address } from "../../../../../core/base/ids.ts";
 import type { MemberView } from "../../../../../core/sequence/peers.ts";
-import { JoinWatch } from "../../../../../core/wait/join-watch.ts";
+import type { HandedOver } from "../../../../../core/life/departure.ts";
+import { LifeCycle, type LifeState } from "../../../../../core/life/life-cycle.ts";
+import { SystemRng } from "../../../../base/process/random.ts";
 import type { NetOptions } from "../../net-messages.ts";
 import { KnownPeers } from "./known-peers.ts";
 import { unreachedOf } from "./other-cluster.ts";
@@ -14,11 +16,14 @@ import type { Admission } from "./admission.ts";
 import type { SavedLineage } from "../../../../../core/lineage/lineage.ts";
 import { isStrangerReason } from "../../../transport/control.ts";
 
-export interface JoiningOptions {
+export interface LifeHostOptions {
   readonly net: NetOptions;
   readonly self: Address;
-  /** The database held nothing when it was opened. */
-  readonly beganEmpty: boolean;
+  readonly isComplete: boolean;
+  /** Resolves with whether the mark is stored. */
+  readonly saveComplete: (isComplete: boolean) => Promise<boolean>;
+  /** When the node's certificate expires, in ms since 1970. */
+  readonly expiresMs: () => number;
   readonly host: ReplicaHost;
   readonly admission: Admission;
   readonly lineage: SavedLineage | null;
@@ -28,13 +33,14 @@ export interface JoiningOptions {
 /** Poll often at first: a node joins a healthy cluster within moments. */
 const soonMs = 20;
 const soonForMs = 2000;
-const laterMs = 250;
+const expiredMessage =
+  "the node's certificate has expired, so no peer accepts its writes: renew it with patina tls rotate, then run patina reload";
 const unmetMessage =
   "some members known before the restart have not been seen yet: wait=decided answers 202 until they are";
 
-export class Joining {
-  readonly watch: JoinWatch;
-  readonly #options: JoiningOptions;
+export class LifeHost {
+  readonly life: LifeCycle;
+  readonly #options: LifeHostOptions;
   readonly #watch: SeedWatch;
   readonly #known: KnownPeers;
   readonly #beganMs = performance.now();
@@ -46,9 +52,13 @@ export class Joining {
   #logged = "";
   #timer: NodeJS.Timeout | null = null;
   #stopped = false;
+  /** The mark in the database; null while it is being written. */
+  #savedComplete: boolean | null;
+  #handedOver: PromiseWithResolvers<HandedOver> | null = null;
 
-  constructor(options: JoiningOptions) {
+  constructor(options: LifeHostOptions) {
     this.#options = options;
+    this.#savedComplete = options.isComplete;
     const { net, self, host, reports } = options;
     const { membership } = host.replica;
     this.#known = new KnownPeers({
@@ -57,7 +67,8 @@ export class Joining {
       alive: () => membership.aliveAddresses(),
       absent: () => (begun ? host.absentMembers() : null),
       retired: () => (begun ? host.replica.retired.list() : null),
-      members: () => this.watch.toSave(performance.now()),
+      members: () => this.life.join.toSave(performance.now()),
+      sharedVersions: () => this.life.sharedVersions,
       failed: (why) =>
         reports.rareLog("warn", "could not save the list of known peers for the next start", {
           why,
@@ -65,12 +76,13 @@ export class Joining {
     });
     const known = this.#known.addresses.filter((address) => address !== self);
     const { absent, retired } = this.#known;
-    this.watch = new JoinWatch(this.#beganMs, {
+    this.life = new LifeCycle(this.#beganMs, {
       replica: host.replica,
       former: this.#known.members,
       downRetentionMs: host.config.swim.downRetentionMs,
-      namesItself: net.gossip.bootstrap.includes(self),
-      beganEmpty: options.beganEmpty,
+      isComplete: options.isComplete,
+      sharedVersions: this.#known.sharedVersions,
+      rng: new SystemRng(),
       isReseeded: net.gossip.reseedId !== null,
       activity: () => host.received,
     });
@@ -89,7 +101,7 @@ export class Joining {
       alone: () => membership.size === 1,
       onSeeds: (seeds) => {
         this.#seeds = this.#watch.isEmpty ? [] : [...new Set([...names, ...seeds])];
-        this.watch.seeds = [...new Set([...seeds, ...known])];
+        this.life.join.seeds = [...new Set([...seeds, ...known])];
         host.handle(
           begun ? { type: "seeds", seeds } : { type: "start", seeds, known, absent, retired },
         );
@@ -112,7 +124,24 @@ export class Joining {
   /** Call when a member joins, leaves or changes state. */
   memberChanged(): void {
     this.#known.changed();
-    if (this.#timer !== null) this.#poll();
+    if (this.life.state.phase !== "ready") this.#pollSoon();
+  }
+
+  needsRebuild(why: string): void {
+    this.life.faults.rebuild = why;
+    this.#pollSoon();
+  }
+
+  handOver(): Promise<HandedOver> {
+    this.#options.host.handle({ type: "hurry" });
+    this.life.leave(performance.now());
+    this.#pollSoon();
+    return (this.#handedOver ??= Promise.withResolvers()).promise;
+  }
+
+  stay(): void {
+    if (this.#handedOver === null && !this.#stopped) this.life.stay();
+    this.#pollSoon();
   }
 
   view(): MemberView {
@@ -128,7 +157,7 @@ export class Joining {
       seeds: this.#watch.isEmpty ? 0 : net.gossip.bootstrap.filter((seed) => seed !== self).length,
       hasJoined: this.#watch.isEmpty || (!membership.joining && membership.size > 1),
       up: inState("alive", "suspect"),
-      down: [...inState("down"), ...this.watch.unmet(performance.now())],
+      down: [...inState("down"), ...this.life.unmet(performance.now())],
       left: inState("left"),
       forgotten: retired.list().map(({ address }) => address),
     };
@@ -138,7 +167,7 @@ export class Joining {
     // A stranger among a member's peers must not keep it from serving. Only a node with no seed of its own cluster is astray.
     const isAtHome = !this.#seeds.includes(to) || this.#seeds.some((seed) => this.#knows(seed));
     const isIgnored = isAtHome && isStrangerReason(why);
-    this.watch.readiness.unreached(to, unreachedOf(why, isIgnored ? "closed" : cause));
+    this.life.join.readiness.unreached(to, unreachedOf(why, isIgnored ? "closed" : cause));
   }
 
   #knows(address: Address): boolean {
@@ -153,42 +182,70 @@ export class Joining {
     await this.#known.close();
   }
 
+  /** Not at once, since the replica may be in the middle of an event. */
+  #pollSoon(): void {
+    if (this.#timer === null) return;
+    clearTimeout(this.#timer);
+    this.#timer = null;
+    setImmediate(() => this.#poll());
+  }
+
   #poll(): void {
     if (this.#stopped) return;
-    if (this.#timer !== null) clearTimeout(this.#timer);
-    this.#timer = null;
+    const { life } = this;
+    const { net, host, expiresMs } = this.#options;
     const nowMs = performance.now();
-    this.#report(this.watch.look(nowMs));
-    if (this.watch.readiness.settled && !this.#hasSettled) this.#settled(nowMs);
-    if (this.watch.isOver) return;
-    const waitMs = nowMs - this.#beganMs < soonForMs ? soonMs : laterMs;
-    this.#timer = setTimeout(() => this.#poll(), waitMs);
+    life.seeds = this.#watch.list(net.gossip.addr);
+    life.faults.certificate = Date.now() > expiresMs() ? expiredMessage : null;
+    for (const event of life.step(nowMs)) host.handle(event);
+    // After a crash, a node that has taken writes must not wait for its data again.
+    if (life.isComplete === this.#savedComplete || life.state.why !== null)
+      this.#report(life.state);
+    if (life.isComplete !== this.#savedComplete) void this.#saveComplete(life.isComplete);
+    if (life.join.readiness.settled && !this.#hasSettled) this.#settled(nowMs);
+    if (life.handedOver !== null) {
+      this.#handedOver?.resolve(life.handedOver);
+      this.#handedOver = null;
+    }
+    const isSoon = life.state.why !== null && nowMs - this.#beganMs < soonForMs;
+    this.#timer = setTimeout(() => this.#poll(), isSoon ? soonMs : life.dueMs - nowMs);
+  }
+
+  async #saveComplete(isComplete: boolean): Promise<void> {
+    if (this.#savedComplete === null) return;
+    this.#savedComplete = null;
+    const isSaved = await this.#options.saveComplete(isComplete);
+    this.#savedComplete = isSaved ? isComplete : !isComplete;
+    if (isSaved) this.#pollSoon();
   }
 
   #settled(nowMs: number): void {
     const { reports } = this.#options;
     this.#hasSettled = true;
-    const { gaveUp: versions } = this.watch.readiness;
+    const { gaveUp: versions } = this.life.join.readiness;
     if (versions > 0) {
       const what = "the node is ready, but its peers did not send some versions that they hold";
       reports.log("warn", what, { versions });
     }
-    const members = this.watch.unmet(nowMs);
+    const members = this.life.unmet(nowMs);
     if (members.length > 0) reports.log("warn", unmetMessage, { members });
   }
 
-  #report(why: string | null): void {
+  #report(state: LifeState): void {
+    const { phase, why } = state;
     if (why === this.#reported) return;
     const first = this.#reported === undefined;
     this.#reported = why;
     const { reports } = this.#options;
     if (why === null) this.#options.admission.lineage?.ready();
-    reports.send({ type: "joining", why });
+    reports.send({ type: "joining", why, state, isComplete: this.life.isComplete });
     if (why === null) reports.log("info", "the node is ready");
     // Skip the first reason, as most nodes are ready in a moment, and reasons that differ only in a number.
-    const reason = why?.replace(/\d+/g, "") ?? null;
-    if (first || reason === null || reason === this.#logged) return;
+    const reason = why?.replace(/\d+/g, "") ?? "";
+    if (first || reason === this.#logged) return;
     this.#logged = reason;
-    reports.rareLog("info", "the node is not ready yet", { why });
+    if (phase === "behind" && this.life.faults.rebuild === null)
+      reports.rareLog("warn", "the node is not ready any more", { why });
+    else if (phase === "joining") reports.rareLog("info", "the node is not ready yet", { why });
   }
 }

@@ -7,8 +7,7 @@ import type { Replica } from "../node/replica.ts";
 import { type FormerMember, FormerMembers } from "./former-members.ts";
 import { othersHaveMs, Readiness, stuckMs, type Surroundings } from "./readiness.ts";
 
-export interface JoinWatchOptions
-  extends Pick<Surroundings, "namesItself" | "beganEmpty" | "isReseeded"> {
+export interface JoinWatchOptions extends Pick<Surroundings, "isReseeded"> {
   readonly replica: Replica;
   /** What `toSave()` returned in the node's last run. */
   readonly former: readonly FormerMember[];
@@ -75,6 +74,11 @@ export class JoinWatch {
     return this.#former.unmet(nowMs).map(({ address }) => address);
   }
 
+  /** Why these peers turn the node away. */
+  refusals(peers: readonly Address[]): string[] {
+    return this.readiness.refusals(peers, this.#options.isReseeded);
+  }
+
   toSave(nowMs: number): FormerMember[] {
     return this.#former.toSave(nowMs);
   }
@@ -95,16 +99,13 @@ export class JoinWatch {
   }
 
   #surroundings(nowMs: number): Surroundings {
-    const { replica, namesItself, beganEmpty, isReseeded } = this.#options;
-    const { catchUp, membership, regional, ledger, actor } = replica;
+    const { replica, isReseeded } = this.#options;
+    const { catchUp, membership, regional } = replica;
     const isRegionSilent = regional !== null && regional.peers > 0 && regional.catchUp.peers === 0;
     return {
       peers: membership.aliveCount,
       seeds: this.seeds,
-      namesItself,
-      beganEmpty,
       isReseeded,
-      written: (ledger.get(actor)?.head ?? 0) > 0,
       told: isRegionSilent && nowMs - this.#beganMs < regionHasMs ? 0 : catchUp.peers,
       missing: catchUp.missing() + (regional?.catchUp.missing() ?? 0),
       total: catchUp.total + (regional?.catchUp.total ?? 0),

@@ -1,7 +1,7 @@
 /** When a node is ready, whoever the others are and whatever they do. */
 import { describe, expect, test } from "vitest";
 import type { Address } from "../../../../core/base/ids.ts";
-import { Readiness, type Surroundings } from "../../../../core/wait/readiness.ts";
+import { Readiness, type Surroundings } from "../../../../core/life/readiness.ts";
 import { unreachedOf } from "../../../../runtime/engine/replication/thread/peers/other-cluster.ts";
 import type { Cause } from "../../../../runtime/engine/transport/transport.ts";
 
@@ -9,10 +9,7 @@ const [a, b] = ["10.0.0.1:1", "10.0.0.2:1"] as Address[] as [Address, Address];
 const alone: Surroundings = {
   peers: 0,
   seeds: [a, b],
-  namesItself: false,
-  beganEmpty: true,
   isReseeded: false,
-  written: false,
   told: 0,
   missing: 0,
   total: 0,
@@ -40,21 +37,14 @@ describe("alone", () => {
   });
 
   test("RD02: a node with data serves it soon if all seeds refuse the connection, and later if none answers", () => {
-    expect(readyAt({ ...alone, beganEmpty: false }, gone)).toBe(2);
-    expect(readyAt({ ...alone, beganEmpty: false })).toBe(5);
-  });
-
-  test("RD02: an empty node waits longer, but eventually starts alone, since all may be waiting for each other", () => {
-    expect(readyAt({ ...alone, namesItself: true }, gone)).toBe(2);
-    expect(readyAt({ ...alone, namesItself: true })).toBe(10);
-    expect(readyAt(alone, gone)).toBe(30);
-    expect(readyAt(alone)).toBe(30);
+    expect(readyAt(alone, gone)).toBe(2);
+    expect(readyAt(alone)).toBe(5);
   });
 
   test("RD03: a refused node is not ready, whatever it holds, and reports which peer refused it and why", () => {
     const why =
       'refused by the peer, with the reason "it belongs to the cluster with id 2, this node to 1"';
-    expect(readyAt({ ...alone, beganEmpty: false }, { ...gone, [b]: "refusedByPeer" })).toBeNull();
+    expect(readyAt(alone, { ...gone, [b]: "refusedByPeer" })).toBeNull();
     const readiness = new Readiness(0);
     readiness.unreached(b, unreachedOf(why, "refusedByPeer"));
     expect(readiness.look(60_000, alone, 0)).toBe(
@@ -72,7 +62,7 @@ describe("among others", () => {
     const readiness = new Readiness(0);
     expect(readiness.look(0, { ...joined, told: 1 }, 0)).toMatch(/1 of 3 peers have reported/);
     expect(readiness.look(10, { ...joined, missing: 30, total: 40 }, 0)).toMatch(
-      /has 10 of 40 versions .* 30 are missing/,
+      /has 10 of 40 versions; 30 are missing/,
     );
     expect(readiness.look(20, { ...joined, total: 40 }, 0)).toBeNull();
     // From then on it serves, whatever comes: others are cut off, or hold more.
@@ -102,15 +92,5 @@ describe("among others", () => {
     const readiness = new Readiness(0);
     expect(readiness.look(50_000, { ...joined, missing: 5, total: 9 }, 1)).not.toBeNull();
     expect(readiness.look(51_000, { ...alone, missing: 5, total: 9 }, 1)).toMatch(/5 are missing/);
-  });
-
-  test("RD04: a node that started empty and alone waits when a peer with more data appears, unless it was written to", () => {
-    for (const written of [false, true]) {
-      const readiness = new Readiness(0);
-      expect(readiness.look(0, { ...alone, seeds: [] }, 0)).toBeNull();
-      expect(readiness.look(100, { ...joined, told: 0, written }, 0)).toBeNull();
-      const why = readiness.look(200, { ...joined, missing: 3, total: 3, written }, 0);
-      expect(why === null).toBe(written);
-    }
   });
 });

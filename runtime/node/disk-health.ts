@@ -1,4 +1,4 @@
-/** Tracks why the node is not ready for clients: it has not joined, needs a rebuild, or cannot write to disk. */
+/** Tracks whether the node can write to its disk. Writes are still tried while it cannot, since only they can tell. */
 import type { Logger } from "../engine/observe/logger.ts";
 import {
   ofClients,
@@ -7,13 +7,8 @@ import {
 } from "../engine/replication/store-failures.ts";
 import type { TransactResult } from "../engine/service/node-service.ts";
 import { isFileTrouble } from "../base/sqlite/error-class.ts";
-import { transientStates } from "../../core/wait/readiness.ts";
 
-export class Unready {
-  /** Why the node has not joined its cluster; null once it has. */
-  joining: string | null = transientStates.joining;
-  /** Set if the node missed a purge of tombstones by its peers. It then refuses writes until it is rebuilt. */
-  behind: string | null = null;
+export class DiskHealth {
   readonly #peerWrites = new LastStoreFailure();
   readonly #clientWrites = new LastStoreFailure();
   readonly #failures: StoreFailures;
@@ -28,10 +23,8 @@ export class Unready {
     );
   }
 
-  /** Why the node is not ready; null if it is ready. */
+  /** Why the disk makes the node unready; null if it works. */
   get why(): string | null {
-    if (this.behind !== null) return this.behind;
-    if (this.joining !== null) return this.joining;
     const peers = this.#peerWrites.whyNot(performance.now());
     if (peers !== null) return `could not store changes from peers: ${peers}`;
     const clients = this.#clientWrites.whyNot(performance.now());

@@ -1,0 +1,142 @@
+/**
+ * Decides when a database that began empty is complete: it holds what a complete peer reported (RD06), or there is no
+ * cluster yet, and this node is one that may found it (RD07).
+ */
+import type { Address } from "../base/ids.ts";
+import type { Replica } from "../node/replica.ts";
+import type { PeerHoldings, Report } from "../sync/peer-holdings.ts";
+import { catchingUp, firstAfterMs, othersHaveMs, stuckMs, transientStates } from "./readiness.ts";
+
+export interface Seeds {
+  /** The bootstrap list without this node. A name that does not resolve stands for itself. */
+  readonly others: readonly Address[];
+  /** This node's place in that list. `unknown`: none of the names exists, so one may come to mean this node. */
+  readonly place: "first" | "listed" | "unlisted" | "unknown";
+}
+
+export interface ArrivalFacts {
+  readonly seeds: Seeds;
+  /** The seeds and members that are not alive, and that no operator has forgotten. */
+  readonly absent: readonly Address[];
+  /** Whether it is certain that no node listens there. */
+  readonly isClosed: (address: Address) => boolean;
+  /** How many versions any peers have listed that this node lacks. */
+  readonly missing: number;
+  /** The time since data last arrived. */
+  readonly idleMs: number;
+}
+
+/** How long silent seeds are waited for before a cluster is founded without them. */
+const withoutSilentMs = 10_000;
+/** A headless service of Kubernetes has no name until its first pod is ready. */
+const withoutNamesMs = 30_000;
+/** In a large new cluster, this many empty members stand for all. */
+const reportsToFound = 8;
+/** One version that no node can take must not keep every new node out. */
+const negligibleShare = 0.01;
+
+export class Arrival {
+  readonly #replica: Replica;
+  readonly #beganMs: number;
+  #peers = 0;
+  #peersChangedMs: number;
+
+  constructor(nowMs: number, replica: Replica) {
+    this.#replica = replica;
+    this.#beganMs = this.#peersChangedMs = nowMs;
+  }
+
+  /** Why the database is not complete; null if it is. */
+  look(nowMs: number, facts: ArrivalFacts): string | null {
+    const { peerHoldings, ledger, membership } = this.#replica;
+    if (membership.aliveCount !== this.#peers) this.#peersChangedMs = nowMs;
+    this.#peers = membership.aliveCount;
+    const known = ledger.heldVersions + facts.missing;
+    const complete = this.#completeIn(peerHoldings);
+    // A peer that founded a cluster while it was cut off is complete too, but lacks most of what others hold.
+    const isStuck = facts.idleMs >= othersHaveMs && facts.absent.length === 0;
+    const best = Math.max(0, ...complete.map(({ held }) => held.count));
+    const sources = complete.filter(({ held }) => 2 * held.count >= (isStuck ? best : known));
+    if (sources.length > 0)
+      return whyShortOf(peerHoldings, sources, facts) ?? this.#whyRegionIncomplete(nowMs, facts);
+    if (this.#isNobodyElseLeft(nowMs, facts) || (known === 0 && this.#mayFound(nowMs, facts)))
+      return null;
+    if (facts.missing > 0 && facts.idleMs < othersHaveMs) return catchingUp(facts.missing, known);
+    const waits = `${transientStates.joining}: no node with the cluster's data has answered`;
+    if (facts.absent.length === 0) return waits;
+    const remedy =
+      known === 0
+        ? "to found a new cluster here, put this node's address first in gossip.bootstrap"
+        : "if they are lost, run patina members forget for each";
+    return `${waits} (waiting for ${some(facts.absent)}); ${remedy}`;
+  }
+
+  #completeIn({ reports }: PeerHoldings): Report[] {
+    const { retired } = this.#replica;
+    return [...reports].flatMap(([peer, one]) =>
+      one.isIncomplete || retired.has(peer) ? [] : one,
+    );
+  }
+
+  #whyRegionIncomplete(nowMs: number, facts: ArrivalFacts): string | null {
+    const { regional, membership } = this.#replica;
+    if (regional === null) return null;
+    const holdings = regional.peerHoldings;
+    const sources = this.#completeIn(holdings);
+    if (sources.length > 0) return whyShortOf(holdings, sources, facts);
+    // A living member that has no regional tables never reports.
+    const isEarly = nowMs - this.#peersChangedMs < othersHaveMs;
+    const self = membership.identity;
+    const unheard = membership.members().flatMap(({ address, region, state }) => {
+      if (region !== self.region || address === self.address) return [];
+      const isAwaited = state === "alive" ? isEarly : state !== "left";
+      return isAwaited && !holdings.reports.has(address) ? address : [];
+    });
+    if (unheard.length === 0) return null;
+    return `${transientStates.joining}: no node with the region's rows has answered (waiting for ${some(unheard)}); if they are lost, run patina members forget for each`;
+  }
+
+  /** Whether all members are incomplete and none of them misses another, so that waiting can bring nothing. */
+  #isNobodyElseLeft(nowMs: number, { absent, missing, idleMs }: ArrivalFacts): boolean {
+    const { membership, peerHoldings } = this.#replica;
+    if (absent.length > 0 || (missing > 0 && idleMs < othersHaveMs)) return false;
+    return membership.aliveAddresses().every((peer) => {
+      const report = peerHoldings.reports.get(peer);
+      const isSettled = nowMs - this.#peersChangedMs >= firstAfterMs;
+      return isSettled && report?.isIncomplete === true && !report.awaits;
+    });
+  }
+
+  #mayFound(nowMs: number, { seeds, absent, isClosed }: ArrivalFacts): boolean {
+    const { peerHoldings, membership } = this.#replica;
+    const { reports } = peerHoldings;
+    const waitedMs = nowMs - this.#beganMs;
+    // A living member that has not reported may have the data.
+    if (reports.size < Math.min(membership.aliveCount, reportsToFound)) return false;
+    if (seeds.place === "unknown") return waitedMs >= withoutNamesMs;
+    const empty = seeds.others.flatMap((seed) => reports.get(seed) ?? []);
+    if (seeds.place === "unlisted" && !empty.some(({ listsAsker }) => listsAsker)) return false;
+    if (absent.every(isClosed)) return waitedMs >= firstAfterMs;
+    const present = seeds.others.filter((seed) => !absent.includes(seed));
+    const areMost = 2 * (present.length + 1) > seeds.others.length + 1;
+    return (seeds.place === "first" || areMost) && waitedMs >= withoutSilentMs;
+  }
+}
+
+/** Null if the node holds all that one of the sources reported. */
+function whyShortOf(
+  holdings: PeerHoldings,
+  sources: readonly Report[],
+  { idleMs }: ArrivalFacts,
+): string | null {
+  const missing = Math.min(...sources.map(({ held }) => holdings.lacking(held)));
+  const total = holdings.ledger.heldVersions + missing;
+  return missing <= (idleMs < stuckMs ? 0 : total * negligibleShare)
+    ? null
+    : catchingUp(missing, total);
+}
+
+function some(addresses: readonly Address[]): string {
+  const more = addresses.length > 3 ? ` and ${addresses.length - 3} more` : "";
+  return addresses.slice(0, 3).join(", ") + more;
+}

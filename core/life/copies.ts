@@ -1,0 +1,57 @@
+/** Finds the versions that no other member is known to hold (RD11), among the shared tables or the region's. */
+import type { ActorId, Address } from "../base/ids.ts";
+import type { Replica } from "../node/replica.ts";
+import type { Member } from "../swim/roster.ts";
+import type { PeerHoldings } from "../sync/peer-holdings.ts";
+import type { VersionSet } from "../sync/version-set.ts";
+
+/** The nodes that replicate the same tables as this one. */
+export interface Group {
+  readonly holdings: PeerHoldings;
+  readonly author: ActorId;
+  /** Without this node, and those that an operator has forgotten. */
+  readonly members: readonly Member[];
+}
+
+export function groupsOf({ membership, retired, regional, peerHoldings, actor }: Replica): Group[] {
+  const self = membership.identity;
+  const members = membership
+    .members()
+    .filter(({ address }) => address !== self.address && !retired.has(address));
+  const all = { holdings: peerHoldings, author: actor, members };
+  if (regional === null) return [all];
+  const near = members.filter(({ region }) => region === self.region);
+  return [all, { holdings: regional.peerHoldings, author: regional.author, members: near }];
+}
+
+export function isUp({ state }: Member): boolean {
+  return state === "alive" || state === "suspect";
+}
+
+/** The members that have neither stopped nor begun to. */
+export function stayingIn({ members, holdings }: Group): Member[] {
+  return members.filter(
+    ({ state, address }) => state !== "left" && holdings.reports.get(address)?.isLeaving !== true,
+  );
+}
+
+/**
+ * Those of the versions that no other member has confirmed, or written itself. A member that has stopped may have
+ * relied on this node, so its copy counts only when the whole cluster stops.
+ */
+export function unsharedIn(group: Group, versions: VersionSet): VersionSet {
+  const staying = stayingIn(group);
+  const keepers = staying.length > 0 ? staying : group.members;
+  const authors = new Set(keepers.map(({ actor }) => actor));
+  authors.delete(group.author);
+  let rest = versions.filter(({ actor }) => !authors.has(actor));
+  for (const { address } of keepers) {
+    const copy = group.holdings.copies.get(address);
+    if (copy !== undefined) rest = rest.without(copy);
+  }
+  return rest;
+}
+
+export function addressesOf(members: readonly Member[]): Address[] {
+  return members.map(({ address }) => address);
+}

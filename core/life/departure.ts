@@ -1,0 +1,80 @@
+/**
+ * Hands a stopping node's versions over (RD10). A peer's report counts only if the peer had not begun to stop, so
+ * whatever it confirms, it will hand over in its turn.
+ */
+import type { Address } from "../base/ids.ts";
+import type { Replica } from "../node/replica.ts";
+import type { PeerHoldings } from "../sync/peer-holdings.ts";
+import type { VersionSet } from "../sync/version-set.ts";
+import { addressesOf, type Group, groupsOf, isUp, stayingIn, unsharedIn } from "./copies.ts";
+
+export interface HandedOver {
+  /** How many versions no staying member has confirmed since the node began to stop. */
+  readonly unconfirmed: number;
+  /** How many of those no other member is known to hold at all, although there are others. */
+  readonly abandoned: number;
+}
+
+/**
+ * How long a hand-over lasts at most: while peers answer; if none does; and if other members have confirmed everything
+ * earlier. Kubernetes kills a process after 30 s, and systemd after 90.
+ */
+export const handOverMs = { answered: 15_000, unanswered: 5000, shared: 1000 };
+
+export class Departure {
+  /** Null while the hand-over goes on. */
+  result: HandedOver | null = null;
+  /** The members that could take what is left. */
+  takers: readonly Address[] = [];
+  readonly #replica: Replica;
+  readonly #beganMs: number;
+  /** What the node held when it began to stop. Versions that arrive later are their senders' concern. */
+  readonly #owed = new Map<PeerHoldings, VersionSet>();
+
+  constructor(nowMs: number, replica: Replica) {
+    this.#replica = replica;
+    this.#beganMs = nowMs;
+    for (const { holdings } of groupsOf(replica)) {
+      holdings.forgetReports();
+      this.#owed.set(holdings, holdings.held());
+    }
+  }
+
+  /**
+   * @param unmet the members of the node's last run that it has not seen since
+   * @param shared what other members held when that run ended
+   */
+  look(nowMs: number, unmet: readonly Address[], shared: VersionSet): void {
+    if (this.result !== null) return;
+    const takers = new Set<Address>();
+    let [unconfirmed, abandoned, limitMs] = [0, 0, 0];
+    for (const group of groupsOf(this.#replica)) {
+      const rest = this.#unconfirmedIn(group);
+      unconfirmed += rest.count;
+      if (rest.count === 0 || group.members.length + unmet.length === 0) continue;
+      const unshared = unsharedIn(group, rest.without(shared)).count;
+      abandoned += unshared;
+      const staying = [...addressesOf(stayingIn(group)), ...unmet];
+      // When the whole cluster stops, its nodes still exchange what they can.
+      const stopping = unshared > 0 ? addressesOf(group.members.filter(isUp)) : [];
+      for (const peer of staying.length > 0 ? staying : stopping) {
+        takers.add(peer);
+        const silentMs = unshared > 0 ? handOverMs.unanswered : handOverMs.shared;
+        const peerMs = group.holdings.reports.has(peer) ? handOverMs.answered : silentMs;
+        limitMs = Math.max(limitMs, peerMs);
+      }
+    }
+    this.takers = [...takers];
+    if (nowMs - this.#beganMs >= limitMs) this.result = { unconfirmed, abandoned };
+  }
+
+  #unconfirmedIn({ holdings, author }: Group): VersionSet {
+    let rest = this.#owed.get(holdings) ?? holdings.held();
+    // The replica may learn of the last commits only now.
+    for (const [from, to] of holdings.ledger.get(author)?.held.ranges() ?? [])
+      rest.add({ actor: author, from, to });
+    for (const { isLeaving, held } of holdings.reports.values())
+      if (!isLeaving) rest = rest.without(held);
+    return rest;
+  }
+}

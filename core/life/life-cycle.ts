@@ -1,0 +1,267 @@
+/**
+ * A node's life cycle, which governs `/readyz`, clients' writes and backups. It runs beside the replica.
+ *
+ *     joining ──▶ ready ◀──▶ behind        any of them ──▶ leaving
+ *
+ * The host calls `step` when `dueMs` has come, and may call it sooner. It hands the events that `step` returns to the
+ * replica, and stores `isComplete` in the database before it acts on `state`.
+ */
+import { assert } from "../base/assert.ts";
+import type { Address } from "../base/ids.ts";
+import type { Rng } from "../base/rng.ts";
+import type { Event } from "../node/event.ts";
+import type { Replica } from "../node/replica.ts";
+import type { Condition, PeerHoldings } from "../sync/peer-holdings.ts";
+import { VersionSet } from "../sync/version-set.ts";
+import { Arrival, type Seeds } from "./arrival.ts";
+import { addressesOf, type Group, groupsOf, unsharedIn } from "./copies.ts";
+import { Departure, type HandedOver } from "./departure.ts";
+import { Inquiry, pausesMs } from "./inquiry.ts";
+import { JoinWatch, type JoinWatchOptions } from "./join-watch.ts";
+import { catchingUp, stuckMs, transientStates } from "./readiness.ts";
+
+export interface LifeState {
+  readonly phase: "joining" | "ready" | "behind" | "leaving";
+  /** Null if the node is ready. */
+  readonly why: string | null;
+  /** Whether its rows are fit to serve: they may be old, but no large part is known to be missing. */
+  readonly hasData: boolean;
+}
+
+export interface LifeOptions extends JoinWatchOptions {
+  /** False for an empty database, and else as it was last stored. */
+  readonly isComplete: boolean;
+  /** `sharedVersions` at the end of the node's last run. */
+  readonly sharedVersions: number;
+  readonly rng: Rng;
+}
+
+export const starting: LifeState = {
+  phase: "joining",
+  why: transientStates.joining,
+  hasData: false,
+};
+const ready: LifeState = { phase: "ready", why: null, hasData: true };
+
+/** How long a client's write waits for the node to become ready. A node with data starts alone well within it. */
+export const holdWritesMs = 10_000;
+/** A backlog that is fetched within this time does not make the node unready. */
+const behindAfterMs = 500;
+/** A node is shut out if it reaches nobody and this many peers refuse it. A single one may be at fault itself. */
+const refusalsToShutOut = 2;
+const stepMs = { changing: 250, calm: 1000 };
+
+export class LifeCycle {
+  state = starting;
+  dueMs = 0;
+  readonly join: JoinWatch;
+  seeds: Seeds = { others: [], place: "first" };
+  /** Set by the host: why the node must be rebuilt from a snapshot, and why its certificate is not valid. */
+  readonly faults: Record<"rebuild" | "certificate", string | null> = {
+    rebuild: null,
+    certificate: null,
+  };
+  readonly #replica: Replica;
+  readonly #activity: () => number;
+  readonly #inquiry: Inquiry;
+  readonly #sharedBefore: VersionSet;
+  #arrival: Arrival | null;
+  #departure: Departure | null = null;
+  #awaits = true;
+  #aheadSinceMs: number | null = null;
+  #progress = 0;
+  #progressMs: number;
+
+  constructor(nowMs: number, options: LifeOptions) {
+    const { replica } = options;
+    this.#replica = replica;
+    this.#activity = options.activity;
+    this.#inquiry = new Inquiry(replica, options.rng);
+    this.#progressMs = nowMs;
+    this.join = new JoinWatch(nowMs, options);
+    this.#arrival = options.isComplete ? null : new Arrival(nowMs, replica);
+    const held = VersionSet.of(this.#holdings().flatMap((one) => one.held().ranges()));
+    this.#sharedBefore = held.count === options.sharedVersions ? held : new VersionSet();
+    replica.reportCondition((asker) => this.#conditionFor(asker));
+  }
+
+  /** Whether the database has held all of the cluster's data at some time. */
+  get isComplete(): boolean {
+    return this.#arrival === null;
+  }
+
+  /** How the hand-over has ended; null until then. */
+  get handedOver(): HandedOver | null {
+    return this.#departure?.result ?? null;
+  }
+
+  /** How many versions no other member is known to hold. */
+  get unsharedVersions(): number {
+    return groupsOf(this.#replica).reduce((sum, group) => sum + this.#unshared(group), 0);
+  }
+
+  /** For the next run: how many versions the node holds if it has abandoned none, and else 0. */
+  get sharedVersions(): number {
+    if (this.handedOver?.abandoned !== 0) return 0;
+    return this.#holdings().reduce((sum, { ledger }) => sum + ledger.heldVersions, 0);
+  }
+
+  /** RD05. */
+  isCurrent(nowMs: number): boolean {
+    return this.state.hasData && this.join.isCurrent(nowMs);
+  }
+
+  /** The members of its last run that the node has not seen since. */
+  unmet(nowMs: number): Address[] {
+    return this.join.unmet(nowMs);
+  }
+
+  /** Begins a hand-over. The host must have stopped its clients' writes. */
+  leave(nowMs: number): void {
+    this.#departure = new Departure(nowMs, this.#replica);
+  }
+
+  /** Calls off a departure that has not been announced. */
+  stay(): void {
+    assert(!this.#replica.membership.leaving, "a node that has announced its leave does not stay");
+    this.#departure = null;
+  }
+
+  step(nowMs: number): Event[] {
+    const progress = this.#activity() + this.#replica.ledger.heldVersions;
+    if (progress !== this.#progress) this.#progressMs = nowMs;
+    this.#progress = progress;
+    this.state = this.#look(nowMs);
+    const isReady = this.state.phase === "ready";
+    assert(this.isComplete || !isReady, "a node with an incomplete database is not ready");
+    const isCalm = isReady && this.join.isOver && this.#aheadSinceMs === null;
+    const pauses = this.isComplete && this.#departure === null ? pausesMs.routine : pausesMs.urgent;
+    const peers = this.#inquiry.round(nowMs, pauses, () => this.#peersToAsk());
+    this.dueMs = nowMs + (isCalm ? stepMs.calm : stepMs.changing);
+    if (this.#inquiry.dueMs > nowMs) this.dueMs = Math.min(this.dueMs, this.#inquiry.dueMs);
+    return peers.map((peer) => ({ type: "askHoldings", peer }));
+  }
+
+  #look(nowMs: number): LifeState {
+    if (this.#departure !== null) {
+      this.#departure.look(nowMs, this.join.unmet(nowMs), this.#sharedBefore);
+      return { phase: "leaving", why: transientStates.stopping, hasData: this.state.hasData };
+    }
+    const { rebuild } = this.faults;
+    if (rebuild !== null) return { phase: "behind", why: rebuild, hasData: false };
+    const backlog = this.#whyFarBehind(nowMs);
+    const joining = this.#whyJoining(nowMs);
+    if (joining !== null) return { phase: "joining", why: joining, hasData: false };
+    if (backlog !== null) return { phase: "behind", why: backlog, hasData: false };
+    const shutOut = this.#whyShutOut();
+    return shutOut === null ? ready : { phase: "behind", why: shutOut, hasData: true };
+  }
+
+  #whyJoining(nowMs: number): string | null {
+    const { readiness } = this.join;
+    const { catchUp, peerHoldings, membership } = this.#replica;
+    if (this.#arrival !== null) {
+      const absent = this.#absent(nowMs);
+      this.#awaits = absent.length > 0;
+      const { ahead } = peerHoldings;
+      const why = this.#arrival.look(nowMs, {
+        seeds: this.seeds,
+        absent,
+        isClosed: (address) => readiness.isClosed(address),
+        missing: Math.max(catchUp.missing(), ahead === null ? 0 : peerHoldings.lacking(ahead.held)),
+        idleMs: nowMs - this.#progressMs,
+      });
+      const [refusal] = membership.aliveCount > 0 ? [] : readiness.refusals(absent, false);
+      if (refusal !== undefined || why !== null) return refusal ?? why;
+      this.#arrival = null;
+    }
+    const why = this.join.look(nowMs);
+    // What the present members write from now on is load, however much it is.
+    if (why === null && this.state.phase === "joining")
+      for (const { compared } of this.#holdings())
+        for (const peer of membership.aliveAddresses()) compared.add(peer);
+    return why;
+  }
+
+  /** RD08. Only a first comparison can show that the node is far behind, so load never does. */
+  #whyFarBehind(nowMs: number): string | null {
+    const { membership, peerHoldings } = this.#replica;
+    const isAlive = (peer: Address): boolean => membership.aliveAddresses().includes(peer);
+    // The smaller side of a partition meets the others anew. The larger one keeps serving when it heals.
+    if (membership.stats().down >= membership.size)
+      for (const { compared } of this.#holdings())
+        for (const peer of compared) if (!isAlive(peer)) compared.delete(peer);
+    for (const holdings of this.#holdings()) {
+      const { ahead, ledger } = holdings;
+      if (ahead === null || !this.isComplete) continue;
+      const missing = holdings.lacking(ahead.held);
+      const sinceMs = (this.#aheadSinceMs ??= nowMs);
+      if (missing === 0 || nowMs - Math.max(this.#progressMs, sinceMs) >= stuckMs) {
+        holdings.ahead = null;
+        continue;
+      }
+      if (nowMs - sinceMs < behindAfterMs) return null;
+      // It took itself for a new cluster, so it has no data to serve if the peer goes away again.
+      if (ahead.wasEmpty && holdings === peerHoldings && this.state.phase === "ready")
+        this.#arrival = new Arrival(nowMs, this.#replica);
+      holdings.ahead = { ...ahead, wasEmpty: false };
+      return isAlive(ahead.peer) ? catchingUp(missing, ledger.heldVersions + missing) : null;
+    }
+    this.#aheadSinceMs = null;
+    return null;
+  }
+
+  /** RD09. Unlike a partition this does not end by itself, so no write would ever spread. */
+  #whyShutOut(): string | null {
+    const { membership } = this.#replica;
+    const { readiness } = this.join;
+    const { certificate } = this.faults;
+    if (membership.aliveCount > 0) {
+      readiness.reached();
+      return certificate;
+    }
+    const others = [...new Set([...this.join.seeds, ...addressesOf(this.#members())])];
+    const refusals = this.join.refusals(others);
+    if (certificate !== null && others.length > 0) return certificate;
+    return refusals.length >= refusalsToShutOut ? (refusals[0] as string) : null;
+  }
+
+  #absent(nowMs: number): Address[] {
+    const { membership, retired } = this.#replica;
+    const alive = new Set(membership.aliveAddresses());
+    const all = [...this.seeds.others, ...this.join.unmet(nowMs), ...addressesOf(this.#members())];
+    return [...new Set(all)].filter((one) => !alive.has(one) && !retired.has(one));
+  }
+
+  #conditionFor(asker: Address): Condition {
+    return {
+      isIncomplete: !this.isComplete,
+      isLeaving: this.#departure !== null,
+      awaits: this.#awaits,
+      listsAsker: this.seeds.others.includes(asker),
+    };
+  }
+
+  #peersToAsk(): Address[] {
+    const inquiry = this.#inquiry;
+    if (this.#departure !== null)
+      return this.handedOver === null ? inquiry.forDeparture(this.#departure.takers) : [];
+    return groupsOf(this.#replica).flatMap((group) => {
+      if (!this.isComplete) return inquiry.forArrival(group, this.seeds.others);
+      return this.#unshared(group) > 0 ? inquiry.forConfirmation(group) : [];
+    });
+  }
+
+  #unshared(group: Group): number {
+    return unsharedIn(group, group.holdings.held().without(this.#sharedBefore)).count;
+  }
+
+  #members(): Group["members"] {
+    return (groupsOf(this.#replica)[0] as Group).members;
+  }
+
+  #holdings(): PeerHoldings[] {
+    const { peerHoldings, regional } = this.#replica;
+    return regional === null ? [peerHoldings] : [peerHoldings, regional.peerHoldings];
+  }
+}

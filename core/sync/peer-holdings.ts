@@ -1,0 +1,146 @@
+/**
+ * What peers hold, for a node that arrives or departs. A report is an ordinary listing of holdings that was asked for
+ * with a token from a range of its own. The peer adds its `Condition` to the token, so that both are of the same moment.
+ * An older release repeats the token unchanged, and so counts as complete and staying.
+ */
+import type { Lanes } from "../base/hash.ts";
+import type { Address } from "../base/ids.ts";
+import type { Rng } from "../base/rng.ts";
+import type { Effect, MemberState } from "../node/event.ts";
+import { encodeAsk, type SyncMessage } from "../wire/sync-messages.ts";
+import { equalHashes } from "../wire/wire-hash.ts";
+import type { Ledger } from "./ledger.ts";
+import { VersionSet } from "./version-set.ts";
+
+/** Tokens of pulls are below both. */
+export const firstToken = { ofMove: 2 ** 40, ofReport: 2 ** 41 };
+/** The hash of an empty ledger. It differs from the peer's, so the peer lists all its holdings. */
+export const emptyBuckets = new Int32Array(2);
+
+/** The bits of a token, lowest first. `awaits`: it misses a seed or a member. `listsAsker`: as one of its seeds. */
+const flags = ["isIncomplete", "isLeaving", "awaits", "listsAsker"] as const;
+/** Leaves room for further flags. */
+const tokenStep = 256;
+export type Condition = Readonly<Record<(typeof flags)[number], boolean>>;
+
+export interface Report extends Condition {
+  readonly held: VersionSet;
+}
+
+/** Overflow policy: the peer that was heard longest ago is dropped. */
+const maxCopies = 8;
+
+type Tell = Extract<SyncMessage, { type: "tell" }>;
+
+export class PeerHoldings {
+  readonly ledger: Ledger;
+  /** Set by the life cycle. Without it the node keeps no records, and reports as an older release does. */
+  condition: ((asker: Address) => Condition) | null = null;
+  /** The answers since `forgetReports`. */
+  readonly reports = new Map<Address, Report>();
+  /** What a few peers were last known to hold. */
+  readonly copies = new Map<Address, VersionSet>();
+  /** The peers that this node has compared with. Only a first comparison can set `ahead`. */
+  readonly compared = new Set<Address>();
+  /** A peer that had more new versions than this node held in all. */
+  ahead: { readonly peer: Address; readonly held: VersionSet; readonly wasEmpty: boolean } | null =
+    null;
+  /** Listings of which further pages are due. */
+  readonly #pages = new Map<Address, { token: number; next: number; held: VersionSet }>();
+  #token: number;
+
+  constructor(ledger: Ledger, rng: Rng) {
+    this.ledger = ledger;
+    // An answer to a question from before a restart must not count now.
+    this.#token = firstToken.ofReport + rng.uint32() * tokenStep;
+  }
+
+  /** Also voids the answers that are on their way. */
+  forgetReports(): void {
+    this.reports.clear();
+    this.#token += tokenStep;
+  }
+
+  /** The question also makes the peer fetch what it lacks. */
+  ask(to: Address, out: Effect[]): void {
+    const bytes = encodeAsk(this.#token, this.ledger.hash, emptyBuckets);
+    out.push({ type: "send", to, plane: "sync", reliable: true, kind: "syncSummary", bytes });
+  }
+
+  /** The token to answer with. Null if the peer moves to another region, and must not rely on this node. */
+  answerToken(asker: Address, token: number): number | null {
+    if (token < firstToken.ofMove || this.condition === null) return token;
+    const condition = this.condition(asker);
+    if (token < firstToken.ofReport) return condition.isLeaving ? null : token;
+    const bare = token - (token % tokenStep);
+    return flags.reduce((sum, flag, bit) => sum + (Number(condition[flag]) << bit), bare);
+  }
+
+  /** Call with the hash of a peer's holdings. */
+  heard(from: Address, holdings: Readonly<Lanes>): void {
+    if (this.condition === null || !equalHashes(holdings, this.ledger.hash)) return;
+    this.compared.add(from);
+    this.#noteCopy(from, this.held());
+  }
+
+  /** Call with each page of a listing. @returns whether it is part of a report, and so of no pull */
+  told(from: Address, tell: Tell): boolean {
+    const isReport = tell.token >= firstToken.ofReport;
+    const isFirst = !this.compared.has(from);
+    const held = this.condition !== null && (isReport || isFirst) ? this.#gather(from, tell) : null;
+    if (held === null) return isReport;
+    this.compared.add(from);
+    const { heldVersions } = this.ledger;
+    if (isFirst && this.lacking(held) > heldVersions)
+      this.ahead = { peer: from, held, wasEmpty: heldVersions === 0 };
+    const bits = tell.token - this.#token;
+    if (bits >= 0 && bits < tokenStep) {
+      const condition = Object.fromEntries(flags.map((flag, i) => [flag, (bits >> i) % 2 === 1]));
+      this.reports.set(from, { ...(condition as Condition), held });
+      this.#noteCopy(from, held);
+    }
+    return isReport;
+  }
+
+  memberChanged(about: Address, state: MemberState): void {
+    // It may have restarted with another database.
+    if (state === "alive") this.reports.delete(about);
+  }
+
+  forget(about: Address): void {
+    for (const records of [this.reports, this.copies, this.compared, this.#pages])
+      records.delete(about);
+  }
+
+  /** The versions that this node holds in full. */
+  held(): VersionSet {
+    return VersionSet.heldIn(this.ledger.holdings());
+  }
+
+  /** How many of these versions this node lacks. */
+  lacking(versions: VersionSet): number {
+    return versions.without(this.held()).count;
+  }
+
+  #noteCopy(peer: Address, held: VersionSet): void {
+    const { copies } = this;
+    copies.delete(peer);
+    copies.set(peer, held);
+    if (copies.size > maxCopies) copies.delete(copies.keys().next().value as Address);
+  }
+
+  /** @returns the listing, once it is whole */
+  #gather(from: Address, { token, page, last, entries }: Tell): VersionSet | null {
+    if (page === 0) this.#pages.set(from, { token, next: 0, held: new VersionSet() });
+    const pages = this.#pages.get(from);
+    if (pages?.token !== token || pages.next !== page) return null;
+    pages.next++;
+    for (const { actor, held } of entries) {
+      if (this.ledger.open(actor) === null) continue;
+      for (const [first, to] of held) pages.held.add({ actor, from: first, to });
+    }
+    if (!last) return null;
+    this.#pages.delete(from);
+    return pages.held;
+  }
+}

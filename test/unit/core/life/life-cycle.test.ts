@@ -1,0 +1,231 @@
+/** The life cycle beside real replicas. */
+import { describe, expect, test } from "vitest";
+import { handOverMs } from "../../../../core/life/departure.ts";
+import { LifeCycle } from "../../../../core/life/life-cycle.ts";
+import { createRng } from "../../../../sim/kernel/rng.ts";
+import { Cluster, identityOf } from "../node/cluster.ts";
+
+const at = (n: number) => identityOf(n).address;
+const all = [0, 1, 2, 3];
+
+class Fleet extends Cluster {
+  readonly lives = new Map<number, LifeCycle>();
+
+  /** The first `running` of four nodes are ready, and hold ten versions. */
+  constructor(running: number) {
+    super({ nodes: 4, absent: all.slice(running) });
+    for (const n of all.slice(0, running)) this.attach(n, true).join.end();
+    if (running > 0) this.write(0, 10).pass(3000);
+  }
+
+  attach(n: number, isComplete: boolean, sharedVersions = 0) {
+    const life = new LifeCycle(this.nowMs, {
+      replica: this.node(n).replica,
+      former: [],
+      downRetentionMs: 86_400_000,
+      isReseeded: false,
+      activity: () => 0,
+      isComplete,
+      sharedVersions,
+      rng: createRng(`life/${n}`),
+    });
+    this.lives.set(n, life);
+    return life;
+  }
+
+  /** Starts an empty node with this bootstrap list. */
+  arrive(n: number, list: readonly number[]) {
+    const life = this.attach(n, false);
+    const others = list.filter((seed) => seed !== n).map(at);
+    const place = (list[0] ?? n) === n ? "first" : list.includes(n) ? "listed" : "unlisted";
+    life.seeds = { others, place };
+    life.join.seeds = others;
+    this.node(n).down = false;
+    this.handle(n, { type: "start", seeds: others });
+    return life;
+  }
+
+  life(n: number) {
+    return this.lives.get(n) as LifeCycle;
+  }
+
+  write(n: number, count: number) {
+    for (let i = 0; i < count; i++) this.put(n, `${n}/${this.nowMs}/${i}`);
+    return this;
+  }
+
+  /** @returns the phases that each node went through */
+  pass(ms: number) {
+    const seen = new Map([...this.lives.keys()].map((n) => [n, new Set<string>()]));
+    for (let left = ms; left > 0; left -= 50) {
+      for (const [n, life] of this.lives) {
+        if (this.node(n).down) continue;
+        for (const event of life.step(this.nowMs)) this.handle(n, event);
+        seen.get(n)?.add(life.state.phase);
+      }
+      this.run(50);
+    }
+    return [...seen.values()].map((phases) => [...phases].join(" "));
+  }
+
+  /** Messages pass, but no rows. */
+  withholdRows() {
+    this.loses = ({ effect }) => effect.kind === "syncChunks" || effect.kind === "push";
+  }
+}
+
+describe("arrival", () => {
+  test("RD06: empty nodes do not vouch for each other, however long their seed is away", () => {
+    const fleet = new Fleet(1);
+    fleet.cut([0], [1, 2, 3]);
+    fleet.arrive(1, [0]);
+    fleet.arrive(2, [0, 1]);
+    fleet.arrive(3, [2]);
+    expect(fleet.pass(120_000)).toEqual(["ready", "joining", "joining", "joining"]);
+    expect(fleet.life(1).state.why).toMatch(/waiting for n0.*gossip.bootstrap/);
+    fleet.heal();
+    expect(fleet.pass(20_000).slice(1)).toEqual(Array(3).fill("joining ready"));
+    expect(fleet.agrees).toBe(true);
+  });
+
+  test("RD06: a node whose only source is lost waits until an operator forgets that member", () => {
+    const fleet = new Fleet(1);
+    fleet.withholdRows();
+    fleet.arrive(1, [0]);
+    fleet.pass(1000);
+    fleet.node(0).down = true;
+    expect(fleet.pass(120_000)[1]).toBe("joining");
+    fleet.handle(1, { type: "retire", address: at(0) });
+    expect(fleet.pass(6000)[1]).toMatch(/ready$/);
+  });
+
+  test("RD06: a peer of an older release counts as complete", () => {
+    const fleet = new Fleet(1);
+    fleet.node(0).replica.peerHoldings.condition = null;
+    fleet.arrive(1, [0]);
+    expect(fleet.pass(2000)[1]).toBe("joining ready");
+  });
+
+  test.each([
+    ["no seeds", "", 0],
+    ["a common list", "012 012 012", 2],
+    ["lists of the others", "12 02 01", 2],
+    ["a ring", "1 2 0", 2],
+    ["the first of a list, alone", "012", 10],
+    ["most of a list", "301 301", 10],
+    ["most of the lists of the others", "13 03", 10],
+    ["a later one of a list, alone", "102", null],
+    ["a list without it", "3", null],
+  ])("RD07: founding with %s", (_, lists, afterSec) => {
+    const fleet = new Fleet(0);
+    lists.split(" ").forEach((list, n) => fleet.arrive(n, list.split("").map(Number)));
+    expect(fleet.pass((afterSec ?? 120) * 1000).join()).not.toContain("ready");
+    for (const phases of fleet.pass(3000)) expect(phases.endsWith("ready")).toBe(afterSec !== null);
+  });
+});
+
+describe("falling behind", () => {
+  test("RD08: nodes that took themselves for a new cluster join again when they find the data", () => {
+    const fleet = new Fleet(1);
+    fleet.cut([0], [1, 2]);
+    for (const n of [1, 2]) fleet.arrive(n, [0, 1, 2]);
+    expect(fleet.pass(12_000)[1]).toBe("joining ready");
+    fleet.withholdRows();
+    expect(fleet.pass(10_000)).toEqual(["ready", "ready joining", "ready joining"]);
+    fleet.cut([0], [1, 2]);
+    expect(fleet.pass(120_000)).toEqual(["ready", "joining", "joining"]);
+    fleet.heal();
+    expect(fleet.pass(20_000)).toEqual(["ready", "joining ready", "joining ready"]);
+  });
+
+  test.each([
+    [0, ["ready", "ready", "ready behind"]],
+    [2, ["ready", "ready", "ready"]],
+  ])(
+    "RD08: after node %i wrote most versions in a partition, the phases are %j",
+    (writer, phases) => {
+      const fleet = new Fleet(3);
+      fleet.cut([0, 1], [2]);
+      expect(fleet.write(writer, 50).pass(30_000)).toEqual(Array(3).fill("ready"));
+      fleet.withholdRows();
+      expect(fleet.pass(10_000)).toEqual(phases);
+      fleet.heal();
+      expect(fleet.pass(20_000)[2]).toMatch(/ready$/);
+    },
+  );
+
+  test("RD08: no load makes a node unready", () => {
+    const fleet = new Fleet(3);
+    fleet.withholdRows();
+    expect(fleet.write(0, 500).write(1, 50).pass(30_000)).toEqual(Array(3).fill("ready"));
+  });
+
+  test("RD09: a node that two peers refuse is not ready until one accepts it", () => {
+    const fleet = new Fleet(3);
+    fleet.cut([0], [1, 2]);
+    fleet.pass(30_000);
+    const phases = [1, 2].map((n) => {
+      fleet.life(0).join.readiness.unreached(at(n), { kind: "refused", why: "unknown authority" });
+      return fleet.pass(100)[0];
+    });
+    fleet.heal();
+    expect([...phases, fleet.pass(10_000)[0]]).toEqual(["ready", "behind", "behind ready"]);
+  });
+});
+
+describe("departure", () => {
+  function stop(fleet: Fleet, nodes: readonly number[], withinMs: number) {
+    for (const n of nodes) fleet.life(n).leave(fleet.nowMs);
+    fleet.pass(withinMs + 100);
+    return nodes.map((n) => fleet.life(n).handedOver);
+  }
+
+  test("RD10, RD11: writes of a partition are counted, and handed over to a member that is still listed as down", () => {
+    const fleet = new Fleet(2);
+    fleet.cut([0], [1]);
+    fleet.write(1, 5).pass(30_000);
+    expect([0, 1].map((n) => fleet.life(n).unsharedVersions)).toEqual([0, 5]);
+    fleet.heal();
+    expect(stop(fleet, [1], 1000)).toEqual([{ unconfirmed: 0, abandoned: 0 }]);
+    expect(fleet.agrees).toBe(true);
+  });
+
+  test("RD10: two nodes that stop together do not rely on each other", () => {
+    const fleet = new Fleet(3);
+    fleet.cut([0], [1, 2]);
+    fleet.write(1, 5).pass(30_000);
+    const results = stop(fleet, [1, 2], handOverMs.unanswered);
+    expect(results.map((one) => one?.abandoned)).toEqual([5, 5]);
+  });
+
+  test("RD10: a node hands over what a departed member gave it", () => {
+    const fleet = new Fleet(3);
+    fleet.cut([0], [1, 2]);
+    expect(stop(fleet.write(1, 5), [1], 1000)[0]?.unconfirmed).toBe(0);
+    fleet.handle(1, { type: "leave" });
+    fleet.pass(2000);
+    expect(stop(fleet, [2], handOverMs.unanswered)[0]?.abandoned).toBe(5);
+  });
+
+  test("RD10: a whole cluster stops at once, and a node that is cut off abandons nothing that had spread", () => {
+    const results = stop(new Fleet(3).write(1, 5), [0, 1, 2], 1000);
+    const apart = new Fleet(3);
+    apart.cut([0], [1, 2]);
+    results.push(...stop(apart, [0], handOverMs.shared));
+    expect(results.map((one) => one?.abandoned)).toEqual([0, 0, 0, 0]);
+    const { sharedVersions } = apart.life(0);
+    apart.restart(0);
+    expect(apart.attach(0, true, sharedVersions).unsharedVersions).toBe(0);
+    expect(apart.attach(0, true).unsharedVersions).toBe(10);
+  });
+
+  test("RD10: a peer that answers but takes nothing is waited for within the bound", () => {
+    const fleet = new Fleet(2);
+    fleet.withholdRows();
+    expect(stop(fleet.write(1, 5), [1], handOverMs.answered - 500)).toEqual([null]);
+    fleet.pass(500);
+    expect(fleet.life(1).handedOver).toEqual({ unconfirmed: 5, abandoned: 5 });
+    fleet.life(1).stay();
+    expect(fleet.pass(100)[1]).toBe("ready");
+  });
+});
