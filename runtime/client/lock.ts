@@ -15,6 +15,8 @@ export interface LockOptions {
   readonly value?: string;
   /** Cancels the wait. It has no effect once the lock is held. */
   readonly signal?: AbortSignal;
+  /** Called when the wait begins and when its reason changes, with a text such as `held by "web-1:4711"`. */
+  readonly onWait?: (reason: string) => void;
 }
 
 /** A lock that was acquired. It is renewed until it is released or lost. */
@@ -95,11 +97,14 @@ export class Contender {
       const wait = Math.max(0, Math.min(blockMs, endMs - nowMs)) / 1000;
       return await this.#post(node, "acquire", { wait, value: this.#options.value }, signal);
     };
-    for (;;) {
-      let why = new PatinaError("timeout", `lock "${this.#name}" is not free`, 0);
+    for (let reported = ""; ; ) {
+      let why: PatinaError | null = null;
+      let reason = "it is held, or its last holder may still be stopping";
       try {
         const answer = await repeat(this.#connection, { retries: 0, signal, attempt });
         blockMs = this.#stepMs;
+        if (answer.state === "waiting" && answer.holder)
+          reason = `held by ${JSON.stringify(answer.holder)}`;
         if (answer.state === "lost") this.#session = null;
         if (answer.state === "held") {
           if (this.#heldUntilMs - performance.now() > 2 * this.#stepMs) return answer.token;
@@ -111,7 +116,14 @@ export class Contender {
         blockMs = 0;
         await pause(this.#stepMs / 8, signal);
       }
-      if (performance.now() >= endMs) throw why;
+      const waited = waitMs > 0 ? ` after ${waitMs / 1000} s` : "";
+      if (performance.now() >= endMs)
+        throw (
+          why ??
+          new PatinaError("timeout", `lock "${this.#name}" is not free${waited}: ${reason}`, 0)
+        );
+      reason = why?.message ?? reason;
+      if (reason !== reported) this.#options.onWait?.((reported = reason));
     }
   }
 
@@ -175,7 +187,9 @@ export class Contender {
       return await this.#connection.json<T>({ method: "POST", path, body, node, signal });
     } catch (error) {
       cancel.throwIfAborted();
-      throw late.aborted ? brokenOff(`${nameOf(node)} did not answer`) : error;
+      throw late.aborted
+        ? brokenOff(`${nameOf(node)} did not answer in time; it or the voters may be slow`)
+        : error;
     }
   }
 }

@@ -10,7 +10,7 @@ import {
   type PatinaError,
 } from "../../client/client.ts";
 import { launcher } from "../../base/process/child.ts";
-import { passedSignals, stopProcesses, trySignal } from "./processes.ts";
+import { passedSignals, stopProcesses, trackSessions, trySignal } from "./processes.ts";
 
 export interface Job {
   readonly client: ClientOptions;
@@ -24,6 +24,8 @@ export interface Job {
 export interface Report {
   readonly token?: number;
   readonly pid?: number | undefined;
+  readonly sessions?: Set<number>;
+  readonly waiting?: string;
   readonly exitCode?: number;
   readonly error?: ConstructorParameters<typeof PatinaError>;
 }
@@ -31,9 +33,19 @@ export interface Report {
 /** Its reason is the name of a signal. */
 const cancelled = new AbortController();
 let pid: number | undefined;
+/** Those of the command and its descendants. Once a parent has ended, nothing links its children to the command. */
+const sessions = new Set<number>();
+const trackEveryMs = 500;
+let wasSignalled = false;
 
 const report = (news: Report) => new Promise((sent) => process.send?.(news, sent));
 const codeOf = (signal: NodeJS.Signals): number => 128 + constants.signals[signal];
+
+function track(): void {
+  const before = [...sessions].join();
+  trackSessions(sessions);
+  if ([...sessions].join() !== before) void report({ sessions });
+}
 
 async function run({ name, command, graceMs }: Job, lock: Lock): Promise<number> {
   const { token } = lock;
@@ -44,18 +56,24 @@ async function run({ name, command, graceMs }: Job, lock: Lock): Promise<number>
   const child = spawn(program, args, { env, stdio: "inherit", detached: true });
   pid = child.pid;
   void report({ token, pid });
+  if (pid !== undefined) sessions.add(pid);
+  const tracking = setInterval(track, trackEveryMs);
   try {
     await Promise.race([once(child, "exit"), once(signal, "abort")]);
     lock.signal.throwIfAborted();
     return child.exitCode ?? codeOf(child.signalCode ?? "SIGTERM");
   } finally {
-    if (pid !== undefined) await stopProcesses(pid, graceMs);
+    clearInterval(tracking);
+    // A command that succeeds by itself may leave a daemon, as `pg_ctl start` does.
+    const hasSucceeded = child.exitCode === 0 && !wasSignalled;
+    if (pid !== undefined) await stopProcesses(hasSucceeded ? new Set([pid]) : sessions, graceMs);
   }
 }
 
 async function hold(job: Job): Promise<Report> {
   try {
-    const options = { ...job.options, signal: cancelled.signal };
+    const onWait = (waiting: string): void => void report({ waiting });
+    const options = { ...job.options, onWait, signal: cancelled.signal };
     const lock = await new PatinaClient(job.client).lock(job.name, options);
     return { exitCode: await run(job, lock).finally(() => lock.release()) };
   } catch (error) {
@@ -67,7 +85,7 @@ async function hold(job: Job): Promise<Report> {
 }
 
 // A service manager signals all processes at once. This one must outlast the command.
-for (const signal of passedSignals) process.on(signal, () => {});
+for (const signal of passedSignals) process.on(signal, () => (wasSignalled = true));
 process.on("disconnect", () => cancelled.abort("SIGHUP"));
 if (!process.connected) cancelled.abort("SIGHUP");
 process.on("message", (message: Job | NodeJS.Signals) => {
@@ -76,5 +94,9 @@ process.on("message", (message: Job | NodeJS.Signals) => {
       .then(report)
       .then(() => process.exit());
   else if (pid === undefined) cancelled.abort(message);
-  else trySignal(-pid, message);
+  else {
+    wasSignalled = true;
+    track();
+    trySignal(-pid, message);
+  }
 });

@@ -6,12 +6,13 @@ import { fork } from "node:child_process";
 import { once } from "node:events";
 import { hostname } from "node:os";
 import { PatinaError } from "../../client/patina-error.ts";
+import { shownLine } from "../../engine/observe/terminal-escape.ts";
 import { CliError, type ExitCode, exitCodes, usageError } from "../common/exit-codes.ts";
 import { cliErrorOf, clientOptionsOf, type NodeFlags } from "../common/find-node.ts";
 import type { CommonFlags } from "../common/patina-command.ts";
 import type { Terminal } from "../common/terminal.ts";
 import type { Job, Report } from "./holder.ts";
-import { passedSignals, stopProcesses } from "./processes.ts";
+import { passedSignals, stopProcesses, whyNotRunnable } from "./processes.ts";
 
 export async function lockCommand(
   name: string,
@@ -20,6 +21,8 @@ export async function lockCommand(
   terminal: Terminal,
 ): Promise<ExitCode> {
   if (process.platform === "win32") throw usageError("patina lock does not run on Windows");
+  const obstacle = whyNotRunnable(command[0] ?? "");
+  if (obstacle !== null) throw new CliError(obstacle[0] as ExitCode, obstacle[1]);
   const { ttl, wait = Infinity } = flags;
   const options = { ttl, wait, value: `${hostname()}:${process.pid}` };
   // A whole TTL lies between the loss of a lock and its next holder.
@@ -34,13 +37,15 @@ export async function lockCommand(
   const report: Report = {};
   holder.on("message", (news: Report) => {
     Object.assign(report, news);
+    if (news.waiting !== undefined && !flags.json)
+      terminal.talk(shownLine(`waiting for lock "${name}": ${news.waiting}`));
     if (flags.json && news.pid !== undefined) terminal.print(JSON.stringify({ name, ...news }));
   });
   await once(holder, "close");
-  const { pid, error, exitCode } = report;
+  const { pid, sessions, error, exitCode } = report;
   if (error?.[0] === "bad_parameter" || error?.[0] === "bad_shape") throw usageError(error[1]);
   if (error !== undefined) throw cliErrorOf(new PatinaError(...error));
   if (exitCode !== undefined) return exitCode as ExitCode;
-  if (pid !== undefined) await stopProcesses(pid, job.graceMs);
+  if (pid !== undefined) await stopProcesses(sessions ?? new Set([pid]), job.graceMs);
   throw new CliError(exitCodes.lockLost, `lost lock "${name}": the process that held it has ended`);
 }

@@ -1,5 +1,6 @@
 /** Signals a command that leads a session of its own, and the processes that it has started. */
-import { readdirSync, readFileSync } from "node:fs";
+import { accessSync, constants, readdirSync, readFileSync, statSync } from "node:fs";
+import { resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 
 export const passedSignals = [
@@ -20,27 +21,48 @@ export function trySignal(pid: number, signal: NodeJS.Signals | 0): boolean {
   }
 }
 
+/** Why execvp(3) would fail, with a shell's exit code for that; null if the program can be run. */
+export function whyNotRunnable(program: string): [code: number, why: string] | null {
+  const folders = program.includes("/")
+    ? [""]
+    : (process.env["PATH"] ?? "/bin:/usr/bin").split(":");
+  let exists = false;
+  for (const path of folders.map((folder) => resolve(folder, program)))
+    try {
+      const isFile = statSync(path).isFile();
+      exists = true;
+      accessSync(path, constants.X_OK);
+      if (isFile) return null;
+    } catch {
+      // The next folder may have it.
+    }
+  return exists ? [126, `not executable: ${program}`] : [127, `no such program: ${program}`];
+}
+
 /** Sends SIGTERM, and SIGKILL after `graceMs`. Returns when all have ended. */
-export async function stopProcesses(leader: number, graceMs: number): Promise<void> {
+export async function stopProcesses(sessions: Set<number>, graceMs: number): Promise<void> {
   const killAtMs = performance.now() + graceMs;
-  const sessions = new Set([leader]);
-  const living = (): number[] =>
-    process.platform === "linux" ? groupsOf(sessions) : [leader].filter((id) => trySignal(-id, 0));
-  let groups = living();
+  let groups = trackSessions(sessions);
   for (const group of groups) trySignal(-group, "SIGTERM");
-  for (; groups.length > 0; groups = living()) {
+  for (; groups.length > 0; groups = trackSessions(sessions)) {
     if (performance.now() >= killAtMs) for (const group of groups) trySignal(-group, "SIGKILL");
     await sleep(50);
   }
 }
 
-/** The process groups in these sessions, to which it adds those of children. timeout(1), for one, starts a group. */
-function groupsOf(sessions: Set<number>): number[] {
+/**
+ * Adds the sessions that children have started, and removes those that have ended, since their ids may be used again.
+ * @returns their process groups. timeout(1), for one, starts a group.
+ */
+export function trackSessions(sessions: Set<number>): number[] {
+  if (process.platform !== "linux") return [...sessions].filter((id) => trySignal(-id, 0));
   const all = readdirSync("/proc").map(Number).filter(Boolean).flatMap(statOf);
   const sessionOf = new Map(all.map(({ pid, session }) => [pid, session]));
   for (const known of sessions)
     for (const { parent, session } of all)
       if (sessionOf.get(parent) === known) sessions.add(session);
+  const living = new Set(sessionOf.values());
+  for (const known of sessions) if (!living.has(known)) sessions.delete(known);
   return [...new Set(all.filter(({ session }) => sessions.has(session)).map(({ group }) => group))];
 }
 

@@ -8,4 +8,5 @@ export const lockTtl = { least: 2, usual: 15, most: 60 } as const;
 
 export type LockState =
   | { readonly state: "held"; readonly token: number }
-  | { readonly state: "waiting" | "lost" };
+  /** `holder` is the value of the key, if that is held and the token may read it. */
+  | { readonly state: "waiting" | "lost"; readonly holder?: string };

@@ -36,14 +36,20 @@ async function oneNode() {
     const signals = () => readFileSync(path("signals"), "utf8");
     return { run, holder, pids, living, signals, front: Number(statusOf(holder, "PPid")) };
   };
-  return { cluster, consul, start, lock: (...args: string[]) => patina([...words, ...args]) };
+  return {
+    words,
+    cluster,
+    consul,
+    start,
+    lock: (...args: string[]) => patina([...words, ...args]),
+  };
 }
 
 test(
   "the command gets its arguments, the token and signals, and gives the exit code",
   needsLinux,
   async () => {
-    const { lock, start } = await oneNode();
+    const { lock, start, words } = await oneNode();
     expect(await lock("a", "--", "echo", "$HOME; *", "--wait")).toEqual({
       status: 0,
       stdout: "$HOME; * --wait\n",
@@ -59,9 +65,10 @@ test(
       "echo $PATINA_LOCK_NAME $PATINA_LOCK_TOKEN; exit 33",
     );
     expect(failed).toMatchObject({ status: 33, stdout: expect.stringMatching(/^a \d+\n$/) });
-    expect((await lock("--wait=0", "a", "--", "no-such-program")).stderr).toContain(
-      "no-such-program",
-    );
+    expect(await lock("--wait=0", "a", "--", "absent")).toMatchObject({
+      status: 127,
+      stderr: "patina: no such program: absent\n",
+    });
 
     const { run, living } = await start(
       "a",
@@ -70,10 +77,33 @@ test(
     expect(await lock("--wait=0.2", "a", "--", "echo")).toEqual({
       status: 8,
       stdout: "",
-      stderr: 'patina: lock "a" is not free\n',
+      stderr: expect.stringMatching(
+        /patina: lock "a" is not free after 0.2 s: held by ".+:\d+"\n$/,
+      ),
     });
+    const waiter = workshop().start(
+      "sh",
+      "-c",
+      '"$@" 2>&1',
+      "sh",
+      process.execPath,
+      main,
+      ...words,
+      "a",
+      "true",
+    );
+    await expect.poll(waiter).toMatch(/^waiting for lock "a": held by ".+:\d+"/);
     await run.end("SIGINT");
     expect([await run.exited, living()]).toEqual([[130, null], []]);
+    expect(await waiter.exited).toEqual([0, null]);
+
+    // The signal ends the command first, which orphans its worker.
+    const runner = await start(
+      "a",
+      'setsid sh -c "echo pids $PPID \\$\\$.; exec sleep 300" & wait',
+    );
+    await runner.run.end("SIGTERM");
+    expect([await runner.run.exited, runner.living()]).toEqual([[143, null], []]);
   },
 );
 

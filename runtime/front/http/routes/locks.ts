@@ -10,7 +10,7 @@ import {
   type Result,
 } from "../../../../core/agreement/commands.ts";
 import { type LockAction, type LockState, lockTtl } from "../../../client/wire/locks.ts";
-import { requireWrite } from "../../../engine/catalog/rights.ts";
+import { may, requireWrite } from "../../../engine/catalog/rights.ts";
 import { ServiceError } from "../../../engine/service/node-service.ts";
 import type { ApiContext } from "../api-context.ts";
 import { type ApiError, HttpError } from "../api-error.ts";
@@ -20,6 +20,8 @@ import { callerOf } from "../exchange.ts";
 const prefix = "locks/";
 /** The end of a lock delay changes no key, so no read can block for it. */
 const delayRetryMs = 250;
+/** Enough for a host's name and a process id. */
+const holderBytes = 300;
 
 const seconds = (least: number, most: number) =>
   v.message(
@@ -67,8 +69,12 @@ export async function locks(
   limit.enter();
   live.add(stream);
   try {
-    if ("name" in body)
-      return await (action === "release" ? release(ask, body) : hold(ask, action, body));
+    if ("name" in body) {
+      if (action === "release") return await release(ask, body);
+      const answer = await hold(ask, action, body);
+      const mayRead = () => may(permissions.principalOf(callerOf(request)), "read", "catalog_keys");
+      return "holder" in answer && !mayRead() ? { state: answer.state } : answer;
+    }
     const self = node.members().find(({ actorId }) => actorId === node.actorId);
     return await open(ask, self?.name ?? "", Math.ceil(500 * body.ttl));
   } finally {
@@ -115,7 +121,11 @@ async function hold(
       state = { state: "held", token: entry.token };
       if (action === "acquire") break;
     } else if (action === "renew") return { state: "lost" };
-    else if (!entry?.session) {
+    else if (entry?.session) {
+      const holder = new TextDecoder().decode(entry.value.subarray(0, holderBytes));
+      state = { state: "waiting", ...(holder !== "" && { holder }) };
+    } else {
+      state = { state: "waiting" };
       const result = await ask({ op: "txn", operations: [lock] });
       const [taken] = result?.is === "keys" ? result.entries : [];
       if (taken !== undefined) return { state: "held", token: taken.token };
