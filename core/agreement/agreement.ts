@@ -22,7 +22,15 @@ import type {
   Context,
   Stored,
 } from "./messages.ts";
-import { allKeys, type Change, type Group, hasVoter, isAgreed, isNewerGroup } from "./state.ts";
+import {
+  allKeys,
+  type Change,
+  type Group,
+  hasVoter,
+  isAgreed,
+  isNewerGroup,
+  isRelated,
+} from "./state.ts";
 import { type RoleName, Voter } from "./voter.ts";
 import { asReceived } from "./wire.ts";
 
@@ -34,6 +42,7 @@ export interface AgreementOptions {
   readonly nowMs: number;
   /** The voter's file, synced since it was opened; null if there is none, or it is a copy. */
   readonly stored: Stored | null;
+  readonly voidIndex?: VoterStatus["voidIndex"];
 }
 
 export class Agreement {
@@ -44,8 +53,13 @@ export class Agreement {
   /** Messages from this node to itself. */
   readonly #own: AgreementMessage[] = [];
   #published: Group | null = null;
+  /** A node that is about to stop must not be given the vote of another that does. */
+  #leavingUntilMs = -Infinity;
+  #mirror: VoterStatus["mirror"];
+  readonly #voidIndex: VoterStatus["voidIndex"];
 
-  constructor({ address, config, rng, nowMs, stored }: AgreementOptions) {
+  constructor({ address, config, rng, nowMs, stored, voidIndex }: AgreementOptions) {
+    this.#voidIndex = voidIndex;
     const send = (to: Address, message: AgreementMessage): void => {
       const isReliable = message.kind === "request" || message.kind === "reply";
       if (to === address) this.#own.push(message);
@@ -73,7 +87,10 @@ export class Agreement {
 
   get #newest(): Group | null {
     const own = this.#storage.group;
-    return own !== null && isNewerGroup(own, this.#published) ? own : this.#published;
+    return own !== null &&
+      (isNewerGroup(own, this.#published) || !isRelated(own, this.#published ?? own))
+      ? own
+      : this.#published;
   }
 
   get role(): RoleName {
@@ -81,7 +98,11 @@ export class Agreement {
   }
 
   get status(): VoterStatus {
-    return statusOf(this.#storage, this.#voter.leader);
+    return {
+      ...statusOf(this.#storage, this.#voter.leader),
+      mirror: this.#mirror,
+      voidIndex: this.#voidIndex,
+    };
   }
 
   /** Whether the machine needs ticks. */
@@ -135,10 +156,15 @@ export class Agreement {
         return this.#forwarder.cancel(event.id);
       case "stored":
         return this.#storage.stored();
+      case "mirror":
+        this.#mirror = event.at;
+        return;
       case "group":
+        if (!isRelated(event.group, this.#storage.group ?? event.group)) return;
         if (isNewerGroup(event.group, this.#published)) this.#published = event.group;
         return;
       case "resign":
+        this.#leavingUntilMs = this.#context.nowMs + 10 * this.#context.config.requestMs;
         return this.#voter.leader?.resign();
       default:
         unreachable(event);
@@ -165,6 +191,8 @@ export class Agreement {
     const { leader } = this.#voter;
     if (!isForNode(command))
       return leader === null ? reply(notLeader) : leader.request(from, id, command);
+    if (command.op === "enlist" && this.#context.nowMs < this.#leavingUntilMs)
+      return reply(failure("unavailable", "this node is leaving"));
     if (command.op === "enlist" && !this.#storage.hasFile) this.#storage.setHardState({});
     if (command.op === "fence" && command.group > this.#storage.hardState.group) {
       this.#voter.becomeFollower();

@@ -5,6 +5,7 @@ import {
   type Entry,
   entryBytes,
   type Group,
+  type GroupPosition,
   type Session,
   type Position,
   sum,
@@ -113,6 +114,10 @@ export interface VoterStatus {
   readonly bytes: number;
   /** At the leader: the ids of those that answer and keep up, its own too. */
   readonly healthy: readonly string[];
+  /** The checkpoint of the node's mirror. */
+  readonly mirror?: GroupPosition | undefined;
+  /** The highest index in a voter's file that the node has set aside. */
+  readonly voidIndex?: number | undefined;
 }
 
 /** Only after `unknown` may the command take effect. `notLeader` never reaches a client. */

@@ -3,7 +3,7 @@ import type { Address } from "../base/ids.ts";
 import type { Rng } from "../base/rng.ts";
 import type { Command, Result } from "./commands.ts";
 import type { AgreementConfig } from "./config.ts";
-import type { Change, Group, Position } from "./state.ts";
+import type { Change, Group, GroupPosition, Position } from "./state.ts";
 
 /** The difference that one round made. `base` is Raft's prevLogTerm and prevLogIndex. */
 export interface LogEntry {
@@ -84,6 +84,8 @@ export type AgreementEvent =
   | { readonly type: "stored" }
   /** The group as the fleet has heard of it. It tells where to ask, and can silence a voter, but grants nothing. */
   | { readonly type: "group"; readonly group: Group }
+  /** The checkpoint in the node's table has changed. It is only reported in the status. */
+  | { readonly type: "mirror"; readonly at: GroupPosition | undefined }
   /** The node is about to stop. A leader hands over within `electionMs`. */
   | { readonly type: "resign" };
 

@@ -1,19 +1,27 @@
 /**
  * The leader copies committed keys into a replicated table, and rewrites whatever differs there. One reserved key
- * tells the fleet of the group.
+ * tells the fleet of the group, and others say which state the rows are (`checkpoint.ts`).
  */
+import {
+  checkpointKey,
+  checkpointRow,
+  ephemeralKey,
+  hashRow,
+  type MirrorRow,
+  parseCheckpoint,
+  reservedPrefix,
+} from "./checkpoint.ts";
 import type { AgreementEffect } from "./messages.ts";
-import { type Entry, entryBytes, type Group, isAgreed, isNewerGroup } from "./state.ts";
+import { type Group, isAgreed, isNewerGroup, isRelated } from "./state.ts";
 
-/** Consul's API drops a leading slash, so no client's key has this name. */
-export const groupKey = "/patina/agreement";
+const emptyRow: MirrorRow = { value: new Uint8Array(0), flags: "0" };
 
-const batchBytes = 256 * 1024;
+export const isMirrored = (group: Group, key: string): boolean =>
+  isAgreed(group, key) || key.startsWith(reservedPrefix);
 
 export type MirrorEvent = Extract<AgreementEffect, { type: "committed" | "deposed" }>;
-export type MirrorRow = Pick<Entry, "value" | "flags">;
 
-/** The table at the leader's node. */
+/** The table at one node. */
 export interface MirrorTable {
   readonly group: Group | null;
   keys(): Iterable<string>;
@@ -29,17 +37,35 @@ export interface MirrorBatch {
   readonly repaired: readonly string[];
 }
 
-/** Reads the reserved key's JSON. Nodes of older releases let clients write anything there, which gives null. */
+/** The reserved key's JSON. Prefixes that are being added are among `prefixes` too, so that older releases guard them. */
+type Published = Group & { readonly claimed?: readonly string[] };
+
+export const claimsOf = (text: string): readonly string[] =>
+  (parseGroup(text) && (JSON.parse(text) as Published).claimed) ?? [];
+
+export function withClaim(text: string, prefix: string): string {
+  const { prefixes, claimed = [], ...rest } = JSON.parse(text) as Published;
+  if (prefixes.includes(prefix)) return text;
+  return JSON.stringify({
+    ...rest,
+    prefixes: [...prefixes, prefix],
+    claimed: [...claimed, prefix],
+  });
+}
+
+/** Nodes of older releases let clients write anything to the reserved key, which gives null. */
 export function parseGroup(text: string): Group | null {
   try {
-    const group = JSON.parse(text) as Group;
-    const { id, version, longestTtlMs, voters, wanted, prefixes } = group;
+    const { claimed = [], ...group } = JSON.parse(text) as Published;
+    const { id, origin = 0, version, longestTtlMs, voters, wanted, prefixes } = group;
     const names = [...voters, ...wanted].flatMap((voter) => [voter.id, voter.address]);
     const isValid =
-      [voters, wanted, prefixes].every(Array.isArray) &&
-      [id, version, longestTtlMs].every((n) => Number.isSafeInteger(n) && n >= 0) &&
+      [voters, wanted, prefixes, claimed].every(Array.isArray) &&
+      [id, origin, version, longestTtlMs].every((n) => Number.isSafeInteger(n) && n >= 0) &&
       [...names, ...prefixes].every((name) => typeof name === "string" && name !== "");
-    return isValid ? group : null;
+    return isValid
+      ? { ...group, prefixes: prefixes.filter((one) => !claimed.includes(one)) }
+      : null;
   } catch {
     return null;
   }
@@ -49,7 +75,11 @@ export class Mirror {
   readonly #table: MirrorTable;
   /** Null unless this node leads. */
   #group: Group | null = null;
-  readonly #entries = new Map<string, MirrorRow>();
+  #term = 0;
+  readonly #entries = new Map<string, MirrorRow & { readonly hash: bigint }>();
+  #digest = 0n;
+  /** The sessions whose keys end with them. */
+  readonly #deleters = new Set<string>();
   /** Keys that may differ, oldest first, and on which side they changed. */
   readonly #stale = new Map<string, "state" | "table">();
 
@@ -66,20 +96,39 @@ export class Mirror {
       this.#group = null;
       this.#entries.clear();
       this.#stale.clear();
+      this.#deleters.clear();
+      this.#digest = 0n;
     }
     if (event.type === "deposed") return;
-    for (const { table, name, value } of event.changes) {
+    const { changes, stamp } = event;
+    this.#term = stamp.term;
+    // A whole state lists keys before their sessions.
+    for (const { table, name, value } of changes)
+      if (table === "session" && value?.deletesKeys === true) this.#deleters.add(name);
+    for (const { table, name, value } of changes) {
       if (table === "group") {
         this.#group = value;
         for (const key of this.#table.keys()) if (this.#owns(key)) this.#stale.set(key, "state");
       } else if (table === "key") {
-        if (value === null) this.#entries.delete(name);
-        else this.#entries.set(name, value);
-        // Keys that come and go must not pile up while the table cannot be written.
-        if (value === null && this.#table.get(name) === undefined) this.#stale.delete(name);
-        else this.#stale.set(name, "state");
-      }
+        this.#set(name, value);
+        this.#set(ephemeralKey(name), this.#deleters.has(value?.session ?? "") ? emptyRow : null);
+      } else if (table === "session" && value === null) this.#deleters.delete(name);
     }
+    if (this.#group !== null && changes.some(({ table }) => table === "key" || table === "group"))
+      this.#set(
+        checkpointKey,
+        checkpointRow({ group: this.#group.id, ...stamp, digest: String(this.#digest) }),
+      );
+  }
+
+  #set(key: string, row: MirrorRow | null): void {
+    const hash = row === null || key === checkpointKey ? 0n : hashRow(key, row);
+    this.#digest ^= hash ^ (this.#entries.get(key)?.hash ?? 0n);
+    if (row === null) this.#entries.delete(key);
+    else this.#entries.set(key, { value: row.value, flags: row.flags, hash });
+    // Keys that come and go must not pile up while the table cannot be written.
+    if (row === null && this.#table.get(key) === undefined) this.#stale.delete(key);
+    else this.#stale.set(key, "state");
   }
 
   /** Call for every changed row of the table. */
@@ -88,33 +137,40 @@ export class Mirror {
       if (this.#owns(key) && !this.#stale.has(key)) this.#stale.set(key, "table");
   }
 
-  /** Call when the write of a batch has failed, or shows in the table. Its keys are compared again after all others. */
+  /** Call when the write of a batch has failed, or shows in the table. Its keys are compared again. */
   ended({ rows }: MirrorBatch): void {
     for (const key of rows.keys())
       if (this.#owns(key) && this.#differs(key)) this.#stale.set(key, "state");
   }
 
-  /** What to write next; null if nothing differs. One batch may be outstanding. */
+  /** All that differs, to be written in one transaction; null if nothing does. One batch may be outstanding. */
   next(): MirrorBatch | null {
     const [own, shown] = [this.#group, this.#table.group];
-    if (own === null || (shown !== null && isNewerGroup(shown, own))) return null;
+    if (own === null || this.#mustYield(own)) return null;
     const rows = new Map<string, MirrorRow | undefined>();
     const repaired: string[] = [];
-    let bytes = 0;
     for (const [key, side] of this.#stale) {
-      if (bytes >= batchBytes) break;
       this.#stale.delete(key);
       if (!this.#owns(key) || !this.#differs(key)) continue;
       rows.set(key, this.#entries.get(key));
-      bytes += entryBytes({ ...rows.get(key), key });
-      if (side === "table") repaired.push(key);
+      if (side === "table" && isAgreed(own, key)) repaired.push(key);
     }
-    const group = isNewerGroup(own, shown) ? own : null;
+    const group = isNewerGroup(own, shown) || !isRelated(own, shown ?? own) ? own : null;
     return group === null && rows.size === 0 ? null : { group, rows, repaired };
   }
 
+  /** Two leaders must not undo each other's writes for ever. Of unrelated groups, the one that began first writes. */
+  #mustYield(own: Group): boolean {
+    const shown = this.#table.group ?? own;
+    if (!isRelated(own, shown)) return (shown.origin ?? shown.id) < (own.origin ?? own.id);
+    const checkpoint = parseCheckpoint(this.#table.get(checkpointKey));
+    return (
+      isNewerGroup(shown, own) || (checkpoint?.group === own.id && checkpoint.term > this.#term)
+    );
+  }
+
   #owns(key: string): boolean {
-    return this.#group !== null && isAgreed(this.#group, key);
+    return this.#group !== null && isMirrored(this.#group, key);
   }
 
   #differs(key: string): boolean {

@@ -11,8 +11,10 @@ export interface VoterName {
 }
 
 export interface Group {
-  /** Its first index. A group with a higher id supersedes it. */
+  /** Its first index. A related group with a higher id supersedes it. */
   readonly id: number;
+  /** The id of the group that `init` started, from which this one descends. Older releases do not keep it. */
+  readonly origin?: number;
   /** The index of its last change. */
   readonly version: number;
   readonly voters: readonly VoterName[];
@@ -72,6 +74,14 @@ export const noPosition: Position = { term: 0, index: 0 };
 export const comparePositions = (a: Position, b: Position): number =>
   a.term - b.term || a.index - b.index;
 
+/** Identifies a state across recoveries. */
+export interface GroupPosition extends Position {
+  readonly group: number;
+}
+
+export const compareGroupPositions = (a: GroupPosition, b: GroupPosition): number =>
+  a.group - b.group || comparePositions(a, b);
+
 export const hasVoter = (voters: readonly VoterName[], id: string): boolean =>
   voters.some((voter) => voter.id === id);
 
@@ -85,8 +95,16 @@ export const spareVoters = ({ voters }: Group, healthy: readonly string[]): numb
 export const isAgreed = ({ prefixes }: Group, key: string): boolean =>
   prefixes.some((prefix) => key.startsWith(prefix));
 
+/** False if the two are known to come from different runs of `init` (AG25). An id of 0 is only a claim. */
+export function isRelated(a: Group, b: Group): boolean {
+  const [older, { origin }] = a.id < b.id ? [a, b] : [b, a];
+  if (origin === undefined || older.id === 0) return true;
+  return older.origin === undefined ? origin <= older.id : origin === older.origin;
+}
+
 export const isNewerGroup = (group: Group, than: Group | null): boolean =>
-  than === null || (group.id - than.id || group.version - than.version) > 0;
+  than === null ||
+  (isRelated(group, than) && (group.id - than.id || group.version - than.version) > 0);
 
 export const entryBytes = ({ key, value }: { key: string; value?: Uint8Array }): number =>
   limits.rowBytes + utf8Length(key) + (value?.length ?? 0);

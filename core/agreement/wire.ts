@@ -1,6 +1,7 @@
 /**
  * Agreement's messages, which are one kind on the channel `host`, and the rows of a voter's file. Members are written
- * in the order given here, and a variant or a word as its position: add only at the end of such lists.
+ * in the order given here, and a variant or a word as its position: add only at the end of such lists. Members
+ * that older releases lack are `trailing`; further ones need a second trailer after theirs.
  */
 import type { Address } from "../base/ids.ts";
 import { maxAddressBytes } from "../wire/limits.ts";
@@ -29,10 +30,16 @@ const maxRows = (2 * limits.stateBytes) / limits.rowBytes;
 /** Counts the items of all lists together, which bounds the work of one message. */
 class Input extends Reader {
   itemsLeft = maxRows;
+  readonly trailer: (() => void)[] = [];
+}
+
+class Output extends Writer {
+  readonly trailer: [Codec<unknown>, unknown][] = [];
 }
 
 interface Codec<T> {
-  write(w: Writer, value: T): void;
+  readonly isTrailing?: true;
+  write(w: Output, value: T): void;
   read(r: Input): T;
 }
 type Members<T> = { readonly [K in keyof Required<T>]: Codec<T[K]> };
@@ -72,6 +79,25 @@ const or = <T, const None>(codec: Codec<T>, none: None): Codec<T | None> => ({
 });
 const optional = <T>(codec: Codec<T>): Codec<T | undefined> => or(codec, undefined);
 
+/** An optional member that is written after the whole message or row, where older releases do not look. */
+const trailing = <T>(codec: Codec<T>): Codec<T | undefined> => ({
+  ...optional(codec),
+  isTrailing: true,
+});
+
+function encode<T>(codec: Codec<T>, one: T, w = new Output()): Uint8Array {
+  codec.write(w, one);
+  if (w.trailer.some(([, member]) => member !== undefined))
+    for (const [its, member] of w.trailer) its.write(w, member);
+  return w.finish();
+}
+
+function decode<T>(codec: Codec<T>, r: Input): T {
+  const one = codec.read(r);
+  if (r.remaining > 0) for (const read of r.trailer) read();
+  return one;
+}
+
 const list = <T>(codec: Codec<T>, most = maxRows): Codec<readonly T[]> => ({
   write(w, items) {
     w.varint(items.length);
@@ -88,11 +114,19 @@ function record<T>(members: Members<T>): Codec<T> {
   const names = Object.keys(members) as (keyof T)[];
   return {
     write(w, object) {
-      for (const name of names) members[name].write(w, object[name]);
+      for (const name of names)
+        if (members[name].isTrailing) w.trailer.push([members[name], object[name]]);
+        else members[name].write(w, object[name]);
     },
     read(r) {
       const object = {} as T;
-      for (const name of names) object[name] = members[name].read(r);
+      for (const name of names)
+        if (members[name].isTrailing)
+          r.trailer.push(() => {
+            const member = members[name].read(r);
+            if (member !== undefined) object[name] = member;
+          });
+        else object[name] = members[name].read(r);
       return object;
     },
   };
@@ -138,6 +172,7 @@ const group = record<Group>({
   wanted: voters,
   prefixes,
   longestTtlMs: whole,
+  origin: trailing(whole),
 });
 const entry = record<Entry>({
   key,
@@ -203,6 +238,8 @@ const status = record<VoterStatus>({
   sessions: whole,
   bytes: whole,
   healthy: list(id),
+  mirror: trailing(record({ group: whole, term: whole, index: whole })),
+  voidIndex: trailing(whole),
 });
 const result = union<Result, "is">("is", {
   failure: { code: oneOf(failureCodes), why: details },
@@ -235,35 +272,28 @@ const message = union<AgreementMessage, "kind">("kind", {
 });
 
 export function encodeAgreement(one: AgreementMessage): Uint8Array {
-  const w = new Writer();
+  const w = new Output();
   w.raw(header);
-  message.write(w, one);
-  return w.finish();
+  return encode(message, one, w);
 }
 
 /** Null for a message of another kind. @throws WireError if the bytes are malformed. */
 export function decodeAgreement(bytes: Uint8Array): AgreementMessage | null {
   if (header.some((byte, i) => bytes[i] !== byte)) return null;
   if (bytes.length > 2 * limits.stateBytes) throw new WireError("the message is too long");
-  return message.read(new Input(bytes, header.length));
+  return decode(message, new Input(bytes, header.length));
 }
 
 /** A command as another node would get it. A leader must not store from its own clients what no follower can read. */
 export function asReceived(one: Command): Command | Failure {
   try {
-    const w = new Writer();
-    command.write(w, one);
-    return command.read(new Input(w.finish()));
+    return decode(command, new Input(encode(command, one)));
   } catch (error) {
     return failure("invalid", `invalid request: ${(error as Error).message}`);
   }
 }
 
-export function encodeRow(row: Change): Uint8Array {
-  const w = new Writer();
-  change.write(w, row);
-  return w.finish();
-}
+export const encodeRow = (row: Change): Uint8Array => encode(change, row);
 
 /** @throws WireError if the bytes are malformed. */
-export const decodeRow = (bytes: Uint8Array): Change => change.read(new Input(bytes));
+export const decodeRow = (bytes: Uint8Array): Change => decode(change, new Input(bytes));

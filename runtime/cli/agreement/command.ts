@@ -1,10 +1,16 @@
 /** `patina agreement`. */
+import { Option } from "commander";
 import type { AgreementOrder } from "../../engine/service/agreement-service.ts";
 import { repeated, wholeNumber } from "../common/options.ts";
 import type { AddCommand, CommonFlags } from "../common/patina-command.ts";
 import type { Terminal } from "../common/terminal.ts";
 
-type Flags = CommonFlags & { force?: true; prefix: string[]; lockDelay?: number };
+type Flags = CommonFlags & {
+  force?: true;
+  prefix: string[];
+  lockDelay?: number;
+  keysFrom?: "voter" | "mirror";
+};
 
 const run = async (order: AgreementOrder | null, flags: Flags, terminal: Terminal) =>
   (await import("./agreement.ts")).agreementCommand(order, flags, terminal);
@@ -81,10 +87,22 @@ export const add: AddCommand = (program) => {
       "grant no lock for this long (default: until all old sessions have expired)",
       wholeNumber("--lock-delay", 0, 604_800),
     )
+    .addOption(
+      new Option(
+        "--keys-from <SOURCE>",
+        "take these keys even if they are older or incomplete (default: the newest)",
+      ).choices(["voter", "mirror"]),
+    )
     .runs((voters: string[], flags: Flags, terminal: Terminal) => {
       const delay = flags.lockDelay === undefined ? {} : { delay_ms: flags.lockDelay * 1000 };
       return run(
-        { order: "recover", voters, old_voters_are_gone: true, ...delay },
+        {
+          order: "recover",
+          voters,
+          old_voters_are_gone: true,
+          keys_from: flags.keysFrom,
+          ...delay,
+        },
         flags,
         terminal,
       );

@@ -1,5 +1,5 @@
 /** Says how many more voters may fail. */
-import { groupKey } from "../../../core/agreement/mirror.ts";
+import { groupKey } from "../../../core/agreement/checkpoint.ts";
 import { PatinaClient } from "../../client/client.ts";
 import type { LoadedConfig } from "../../engine/config/load-config.ts";
 import { openReader } from "../../engine/store/local/reader.ts";

@@ -19,7 +19,8 @@ import type { Answer, Question } from "../service/agreement-service.ts";
 import { type Owner, VoterFile, type Write } from "./voter-file.ts";
 
 type GroupNews = Extract<AgreementEvent, { type: "group" }>;
-export type HostInput = Question | GroupNews | { readonly type: "resign" };
+type MirrorNews = Extract<AgreementEvent, { type: "mirror" }>;
+export type HostInput = Question | GroupNews | MirrorNews | { readonly type: "resign" };
 export type HostOutput = Answer | GroupNews | MirrorEvent;
 
 export interface HostOptions extends Owner {
@@ -200,7 +201,10 @@ export class AgreementHost {
           "agreement was interrupted on this node",
         ),
       );
-    [this.#file, this.#writes, this.#machine] = [file, [], this.#newMachine(stored)];
+    const { mirror } = this.#machine.status;
+    [this.#file, this.#writes] = [file, []];
+    this.#machine = this.#newMachine(stored);
+    this.#handle({ type: "mirror", at: mirror });
     const group = this.#published;
     this.#handle(group === null ? { type: "tick" } : { type: "group", group });
   }
@@ -213,6 +217,7 @@ export class AgreementHost {
       rng: new SystemRng(),
       nowMs: performance.now(),
       stored,
+      voidIndex: this.#file?.voidIndex,
     });
   }
 

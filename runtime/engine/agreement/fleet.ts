@@ -1,7 +1,8 @@
 /** The steps that an operator's orders share: finding and asking nodes, and writing the reserved key. */
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Command, VoterStatus } from "../../../core/agreement/commands.ts";
-import { groupKey, parseGroup } from "../../../core/agreement/mirror.ts";
+import { groupKey } from "../../../core/agreement/checkpoint.ts";
+import { parseGroup } from "../../../core/agreement/mirror.ts";
 import {
   type Group,
   hasVoter,
@@ -11,7 +12,12 @@ import {
 import type { Address } from "../../../core/base/ids.ts";
 import type { Catalog } from "../catalog/catalog.ts";
 import { keysWithPrefix, whole } from "../catalog/statements.ts";
-import { type NodeService, type PeersWanted, ServiceError } from "../service/node-service.ts";
+import {
+  type MemberInfo,
+  type NodeService,
+  type PeersWanted,
+  ServiceError,
+} from "../service/node-service.ts";
 
 const stepMs = 30_000;
 
@@ -37,7 +43,9 @@ export async function until(
       throw new ServiceError("timeout", `timed out waiting for ${what}`, { hint });
 }
 
-export type FleetNode = Required<Pick<NodeService, "agreement" | "members" | "waitPeers">>;
+export type FleetNode = Required<
+  Pick<NodeService, "agreement" | "members" | "waitPeers" | "actorId">
+> & { readonly agreement: { resign(): void } };
 
 /** All methods may throw ServiceError. */
 export class Fleet {
@@ -47,6 +55,10 @@ export class Fleet {
   constructor(node: FleetNode, catalog: Catalog) {
     this.node = node;
     this.catalog = catalog;
+  }
+
+  get running(): MemberInfo[] {
+    return this.node.members().filter(({ state }) => state === "alive" || state === "suspect");
   }
 
   nameOf(address: string): string {
@@ -88,9 +100,7 @@ export class Fleet {
   }
 
   async enlist(names: readonly string[]): Promise<VoterName[]> {
-    const running = this.node
-      .members()
-      .filter(({ state }) => state === "alive" || state === "suspect");
+    const { running } = this;
     const addresses = names.map((given) => {
       const [member, other] = running.filter(({ name, addr }) => given === name || given === addr);
       if (other !== undefined)
@@ -111,7 +121,7 @@ export class Fleet {
       } catch {
         throw refusal(
           `${name} cannot become a voter`,
-          "it must be reachable, run this release with [catalog], and have room on its disk",
+          "it must be reachable and not leaving, run this release with [catalog], and have room on its disk",
         );
       }
     };

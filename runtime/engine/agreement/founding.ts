@@ -1,31 +1,27 @@
-/** Starts a group: the first one, or one that supersedes a group whose majority is lost. */
-import { randomInt } from "node:crypto";
+/** Starts a cluster's first group. */
+import { setTimeout as sleep } from "node:timers/promises";
 import { isDeepStrictEqual } from "node:util";
-import { groupKey, parseGroup } from "../../../core/agreement/mirror.ts";
-import { blankEntry } from "../../../core/agreement/operations.ts";
-import {
-  comparePositions,
-  type Entry,
-  type Group,
-  isAgreed,
-  isMajority,
-  isNewerGroup,
-} from "../../../core/agreement/state.ts";
-import type { Address } from "../../../core/base/ids.ts";
-import { indexesPerMs } from "../catalog/catalog.ts";
+import { groupKey } from "../../../core/agreement/checkpoint.ts";
+import type { VoterStatus } from "../../../core/agreement/commands.ts";
+import { parseGroup } from "../../../core/agreement/mirror.ts";
+import { nextGroupId } from "../../../core/agreement/recovery.ts";
+import type { Group } from "../../../core/agreement/state.ts";
 import type { AgreementOrder } from "../service/agreement-service.ts";
-import { type Fleet, isSameSet, refusal, until } from "./fleet.ts";
+import { type Fleet, refusal, until } from "./fleet.ts";
 
-/** Together with the clock, this covers the rounds that only the lost voters knew, at up to 10,000 a second. */
-const lostIndexes = 1e10;
-/** Consul's longest lock delay. Also the least TTL that is assumed, since the last sessions may be unknown. */
-const minuteMs = 60_000;
-
-function firstIndex(above: number): number {
-  const index = Math.max(Date.now() * indexesPerMs, above + 1);
-  if (index >= 1e14)
+/** Resolves when the clock has passed the id. */
+export async function drawGroupId(
+  marginMs: number,
+  known: number,
+  found: ReadonlyMap<string, VoterStatus>,
+): Promise<{ id: number; notes: string[] }> {
+  const { id, waitMs, isAhead } = nextGroupId(Date.now(), marginMs, known, found.values());
+  if (id >= 1e14)
     throw refusal("the group's indexes would exceed 14 digits", "check this node's clock");
-  return index;
+  await sleep(waitMs);
+  const note =
+    "fencing tokens are ahead of this node's clock: check it, since they could fall if a backup is restored on new hosts";
+  return { id, notes: isAhead ? [note] : [] };
 }
 
 /**
@@ -47,9 +43,10 @@ export async function init(fleet: Fleet, order: AgreementOrder & { order: "init"
       "see patina agreement status",
     );
   if (known !== null && known.id > 0) return await serving(fleet, known);
-  const id = known?.version ?? firstIndex(catalog.state.index);
-  const group = { id, version: id, voters, wanted: voters, prefixes, longestTtlMs: 0 };
-  for (const [address, status] of await fleet.inspectAll(order.force)) {
+  const found = await fleet.inspectAll(order.force);
+  const id = known?.version ?? (await drawGroupId(0, catalog.state.index, found)).id;
+  const group = { id, origin: id, version: id, voters, wanted: voters, prefixes, longestTtlMs: 0 };
+  for (const [address, status] of found) {
     if (status.group?.id === id) return await serving(fleet, group);
     if (status.group !== null)
       throw refusal(
@@ -73,73 +70,7 @@ export async function init(fleet: Fleet, order: AgreementOrder & { order: "init"
   await serving(fleet, group);
 }
 
-/** @returns what the operator must know */
-export async function recover(
-  fleet: Fleet,
-  known: Group,
-  order: AgreementOrder & { order: "recover" },
-): Promise<string[]> {
-  const named = await fleet.enlist(order.voters);
-  const addresses = [...named, ...known.voters, ...known.wanted].map(({ address }) => address);
-  // An interrupted recovery may have named any member.
-  const members = fleet.node
-    .members()
-    .filter(({ state }) => state === "alive" || state === "suspect");
-  const [leader, found] = await Promise.all([
-    fleet.leader(),
-    fleet.inspect([...addresses, ...members.map(({ addr }) => addr)]),
-  ]);
-  if (leader !== null && leader.delayMs > 0 && isSameSet(leader.group?.wanted ?? [], named)) {
-    if (order.delay_ms !== undefined) await fleet.ask({ op: "delay", delayMs: order.delay_ms });
-    return [];
-  }
-  let old = known;
-  for (const { group } of found.values())
-    if (group !== null && isNewerGroup(group, old)) old = group;
-  const survivors = [...found]
-    .filter(([, { group }]) => group?.id === old.id)
-    .toSorted(([, a], [, b]) => comparePositions(b.stamp, a.stamp));
-  const serves = (id: string) => survivors.some(([, one]) => one.id === id && one.fence === old.id);
-  if (leader !== null || isMajority(old.voters, serves))
-    throw refusal("the group still has a majority of its voters", "use patina agreement replace");
-  // One that missed the group's last change is behind the mirror, which has that change.
-  const source = survivors.find(([, { stamp }]) => stamp.index >= old.version)?.[0];
-  const voters = named.toSorted(
-    (a, b) => Number(b.address === source) - Number(a.address === source),
-  );
-  if (source !== undefined && voters[0]?.address !== source)
-    throw refusal(
-      `${fleet.nameOf(source)} has the newest keys`,
-      "name it as a voter; it can be replaced afterwards",
-    );
-  const indexes = [...found.values()].flatMap(({ stamp, fence }) => [stamp.index, fence]);
-  // Two recoveries at once must not take the same id.
-  const id = firstIndex(Math.max(old.version, ...indexes) + lostIndexes) + randomInt(1e9);
-  const group = { ...old, id, version: id, voters, wanted: voters };
-  const delayMs = order.delay_ms ?? 2 * Math.max(old.longestTtlMs, minuteMs) + minuteMs;
-  const keys = source === undefined ? { keys: mirroredKeys(fleet, group) } : {};
-  for (const [address, status] of found)
-    if (
-      status.id !== "" &&
-      (await fleet.ask({ op: "fence", group: id - 1 }, address as Address)).fence >= id
-    )
-      throw refusal("another recovery is running", "see patina agreement status");
-  await fleet.ask({ op: "found", group, delayMs, ...keys }, voters[0]?.address);
-  await serving(fleet, group);
-  return [
-    `took the keys from ${source === undefined ? "catalog_keys" : fleet.nameOf(source)}; the last writes may be lost`,
-    "all sessions have ended",
-  ];
-}
-
-function mirroredKeys({ catalog }: Fleet, group: Group): Entry[] {
-  const rows = [...catalog.state.keys.values()].filter(({ key }) => isAgreed(group, key));
-  return rows.map(({ key, value, flags }) =>
-    Object.assign(blankEntry(key, group.id), { value, flags: String(flags) }),
-  );
-}
-
-async function serving(fleet: Fleet, group: Group): Promise<void> {
+export async function serving(fleet: Fleet, group: Group): Promise<void> {
   await fleet.spread(group);
   await until("all voters to follow a leader", async () => {
     const leader = await fleet.leader();

@@ -1,8 +1,9 @@
 /** Agreement on the main thread: learns the group from the catalogue, and writes the mirror while this node leads. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Command, failure, isForNode, type Result } from "../../../core/agreement/commands.ts";
-import { groupKey, Mirror, type MirrorBatch, parseGroup } from "../../../core/agreement/mirror.ts";
-import { type Group, isNewerGroup } from "../../../core/agreement/state.ts";
+import { checkpointKey, groupKey, parseCheckpoint } from "../../../core/agreement/checkpoint.ts";
+import { Mirror, type MirrorBatch, parseGroup } from "../../../core/agreement/mirror.ts";
+import { type Group, isNewerGroup, isRelated } from "../../../core/agreement/state.ts";
 import type { Catalog } from "../catalog/catalog.ts";
 import { putKey, removeKey } from "../catalog/statements.ts";
 import type { Logger } from "../observe/logger.ts";
@@ -23,9 +24,12 @@ export class NodeAgreement extends AgreementCaller {
   #known: Group | null = null;
   readonly #table = {
     group: null as Group | null,
-    keys: () => this.catalog?.state.keys.keys() ?? [],
+    keys: () => {
+      const state = this.catalog?.state;
+      return state ? [...state.keys.keys(), ...state.reserved.keys()] : [];
+    },
     get: (key: string) => {
-      const row = this.catalog?.state.keys.get(key);
+      const row = this.catalog?.state.keys.get(key) ?? this.catalog?.state.reserved.get(key);
       return row && { value: row.value, flags: String(row.flags) };
     },
   };
@@ -63,8 +67,14 @@ export class NodeAgreement extends AgreementCaller {
       this.#chooseGroup();
       void this.#write();
     };
+    state.reservedChanged = (key) => {
+      if (key === checkpointKey)
+        this.#send({ type: "mirror", at: parseCheckpoint(this.#table.get(key)) ?? undefined });
+      changed([key]);
+    };
     state.groupChanged();
-    changed(state.keys.keys());
+    if (state.reserved.has(checkpointKey)) state.reservedChanged(checkpointKey);
+    changed(this.#table.keys());
   }
 
   take(output: HostOutput): void {
@@ -90,8 +100,17 @@ export class NodeAgreement extends AgreementCaller {
     return await super.ask(command, options);
   }
 
+  resign(): void {
+    this.#send({ type: "resign" });
+  }
+
   #chooseGroup(): void {
     const { group } = this.#table;
+    if (group !== null && !isRelated(group, this.#known ?? group))
+      this.#warn(
+        { voters: group.voters.map(({ address }) => address) },
+        "ignored a group of voters from another init; stop the unwanted group's voters, delete their voter's files, and restart the nodes that used it",
+      );
     this.group = group !== null && isNewerGroup(group, this.#known) ? group : this.#known;
   }
 

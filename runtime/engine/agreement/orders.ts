@@ -1,19 +1,16 @@
 /** Carries out `patina agreement` at any node. Each order may be repeated after an interruption. */
-import { isDeepStrictEqual } from "node:util";
+
 import { limits } from "../../../core/agreement/config.ts";
-import {
-  type Group,
-  hasVoter,
-  isAgreed,
-  spareVoters,
-  type VoterName,
-} from "../../../core/agreement/state.ts";
+import { claimsOf } from "../../../core/agreement/mirror.ts";
+import { hasVoter, spareVoters, type VoterName } from "../../../core/agreement/state.ts";
 import type { AgreementStatus } from "../../client/wire/node-status.ts";
 import type { Catalog } from "../catalog/catalog.ts";
 import type { AgreementOrder } from "../service/agreement-service.ts";
 import { catalogOff } from "../service/catalog-service.ts";
-import { Fleet, type FleetNode, isSameSet, refusal, until } from "./fleet.ts";
-import { init, recover } from "./founding.ts";
+import { Fleet, type FleetNode, refusal, until } from "./fleet.ts";
+import { init } from "./founding.ts";
+import { reconfigure } from "./reconfigure.ts";
+import { recover } from "./recover.ts";
 
 /** @param order null only asks for the status @throws ServiceError */
 export async function carryOut(
@@ -34,53 +31,9 @@ export async function carryOut(
     if (group === null)
       throw refusal("the cluster has no agreement group", "see patina agreement init");
     if (order.order === "recover") notes = await recover(fleet, group, order);
-    else await change(fleet, order);
+    else notes = await reconfigure(fleet, order);
   }
   return await statusOf(fleet, notes);
-}
-
-async function change(
-  fleet: Fleet,
-  order: Exclude<AgreementOrder, { order: "init" | "recover" }>,
-): Promise<void> {
-  let group = (await fleet.ask({ op: "status" })).group as Group;
-  let { wanted, prefixes } = group;
-  if (order.order === "voters" && order.voters.length === 1 && group.voters.length > 1)
-    throw refusal("one voter would survive no failure", "name all three or five voters");
-  if (order.order === "voters") wanted = await fleet.enlist(order.voters);
-  else if (order.order === "replace") {
-    const [fresh] = (await fleet.enlist([order.new])) as [VoterName];
-    const old = wanted.find(({ address }) => [address, fleet.nameOf(address)].includes(order.old));
-    if (old === undefined && !hasVoter(wanted, fresh.id))
-      throw refusal(`no such voter: ${order.old}`, "see patina agreement status");
-    if (old !== undefined && wanted.some((one) => one !== old && one.address === fresh.address))
-      throw refusal(`${order.new} is already a voter`);
-    wanted = wanted.map((one) => (one === old ? fresh : one));
-  } else if (order.order === "remove_prefix") {
-    if (!prefixes.includes(order.prefix)) throw refusal(`no such prefix: ${order.prefix}`);
-    prefixes = prefixes.filter((one) => one !== order.prefix);
-    if (!isAgreed({ ...group, prefixes }, order.prefix)) {
-      // Rows that the mirror has yet to delete would stay as plain keys.
-      await until("the mirror", () => fleet.keyUnder(order.prefix) === undefined, 2000).catch(() =>
-        fleet.requireEmpty([order.prefix]),
-      );
-    }
-  } else if (!isAgreed(group, order.prefix)) {
-    await fleet.inspectAll(order.force);
-    await fleet.spread(group);
-    fleet.requireEmpty([order.prefix]);
-    prefixes = [...prefixes, order.prefix];
-  }
-  const changesVoters = wanted !== group.wanted;
-  if (!isDeepStrictEqual([wanted, prefixes], [group.wanted, group.prefixes]))
-    group = (await fleet.ask({ op: "configure", version: group.version, wanted, prefixes }))
-      .group as Group;
-  if (changesVoters)
-    await until("the voters to change", async () => {
-      group = (await fleet.leader())?.group ?? group;
-      return isSameSet(group.voters, wanted);
-    });
-  await fleet.spread(group);
 }
 
 async function statusOf(fleet: Fleet, notes: string[]): Promise<AgreementStatus> {
@@ -111,6 +64,8 @@ async function statusOf(fleet: Fleet, notes: string[]): Promise<AgreementStatus>
     notes.push(
       "init is unfinished: run it again with these voters and prefixes, or use patina agreement recover",
     );
+  for (const prefix of claimsOf(fleet.catalog.state.groupText))
+    notes.push(`prefix add ${prefix} is unfinished, and writes under it are refused: run it again`);
   for (const { name, state } of voters)
     if (state === "lost" && leader !== null)
       notes.push(

@@ -55,6 +55,8 @@ export class VoterFile {
   #edition = 0;
   #length = 0;
   #maxLength = 0;
+  /** The highest index found on opening. Files that are set aside keep it in their names. A later group must begin above it. */
+  voidIndex = 0;
 
   constructor(path: string, owner: Owner) {
     this.#path = path;
@@ -66,10 +68,12 @@ export class VoterFile {
    * @returns null if there is no usable file
    */
   async open(setAside: (why: string, path: string) => void): Promise<Stored | null> {
+    for (const [, index = 0] of await this.#siblings("void"))
+      if (Number.isSafeInteger(index)) this.voidIndex = Math.max(this.voidIndex, index);
     if (fileIdentity(this.#path) === "") return null;
     const found = await this.#read(await readFile(this.#path));
     if (typeof found === "string") {
-      const aside = `${this.#path}.void-${Date.now()}`;
+      const aside = `${this.#path}.void-${Date.now()}-${this.voidIndex}`;
       await rename(this.#path, aside);
       setAside(found, aside);
       this.#rows.clear();
@@ -105,9 +109,9 @@ export class VoterFile {
     return `${this.#path}.at-${edition}-${length}`;
   }
 
-  /** The edition and length of each. */
-  async #marks(): Promise<number[][]> {
-    const start = `${basename(this.#path)}.at-`;
+  /** The numbers in the names of marks, or of files that were set aside. */
+  async #siblings(kind: "at" | "void"): Promise<number[][]> {
+    const start = `${basename(this.#path)}.${kind}-`;
     const names = (await readdir(dirname(this.#path))).filter((name) => name.startsWith(start));
     return names.map((name) => name.slice(start.length).split("-").map(Number));
   }
@@ -138,8 +142,11 @@ export class VoterFile {
       identity: string;
       edition: number;
     };
+    const last = bodies.at(-1) as Buffer;
+    const { ballot, stamp } = JSON.parse(new Reader(last).string(last.length)) as RecordHead;
+    this.voidIndex = Math.max(this.voidIndex, stamp.index);
     if (
-      (await this.#marks()).some(
+      (await this.#siblings("at")).some(
         ([edition, length = 0]) => edition === owner.edition && at < length,
       )
     )
@@ -148,16 +155,16 @@ export class VoterFile {
     if (owner.clusterId !== this.#owner.clusterId)
       return "it belongs to another cluster, or predates a reseed";
     if (isCopy(owner.identity, await identityOf(this.#path))) return "it is a copy";
-    let last = "";
+
     for (const body of bodies) {
       const r = new Reader(body);
-      last = r.string(body.length);
+      r.string(body.length);
       while (r.remaining > 0) {
         this.#apply(decodeRow(r.bytes(body.length)));
         if (slice.isOver) await slice.next();
       }
     }
-    const { ballot, stamp } = JSON.parse(last) as RecordHead;
+
     return { hardState: ballot, position: stamp, changes: [...this.#rows.values()] };
   }
 
@@ -175,7 +182,7 @@ export class VoterFile {
     for (const part of [head, owner, state]) await file.writeFile(part);
     await file.sync();
     await rename(fresh, this.#path);
-    for (const mark of await this.#marks()) await rm(this.#mark(...mark), { force: true });
+    for (const mark of await this.#siblings("at")) await rm(this.#mark(...mark), { force: true });
     await writeFile(this.#mark(), "");
     if (process.platform === "win32") return;
     const folder = await open(dirname(this.#path));

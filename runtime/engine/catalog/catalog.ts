@@ -41,7 +41,7 @@ export interface CatalogOptions {
 }
 
 /** A restarted node continues above its last run. Indexes stay below 10^14, since Lua writes numbers with 14 digits. */
-export const indexesPerMs = 20;
+const indexesPerMs = 20;
 const readyPollMs = 100;
 
 export class Catalog {

@@ -1,5 +1,5 @@
 /** The statements that write the catalogue's replicated tables. Writing a row unchanged makes no version, unless it is `whole`. */
-import { groupKey } from "../../../core/agreement/mirror.ts";
+import { groupKey, reservedPrefix } from "../../../core/agreement/checkpoint.ts";
 import type { Value } from "../../../core/crdt/value.ts";
 import type { Statement } from "../service/node-service.ts";
 import type { CheckRecord, InstanceRecord, KeyRecord, NodeRecord } from "./records.ts";
@@ -78,16 +78,17 @@ export function putKey({ key, value, flags }: KeyRecord): Statement {
 }
 
 /** Takes the prefix twice. No byte of UTF-8 is as high as 0xff. */
-const hasPrefix = `key >= ? AND key < ? || x'ff' AND key <> '${groupKey}'`;
+const hasPrefix = `key >= ? AND key < ? || x'ff' AND instr(key || '/', '${reservedPrefix}') <> 1`;
 export const keysWithPrefix = `SELECT key FROM catalog_keys WHERE ${hasPrefix}`;
 
 export function removeKey(key: string): Statement {
   return sql("DELETE FROM catalog_keys WHERE key = ?", key);
 }
 
-const isMirrored = `EXISTS (
-  SELECT 1 FROM json_each((SELECT value FROM catalog_keys WHERE key = '${groupKey}' AND json_valid(value)), '$.prefixes') AS p
+const isUnder = (list: "prefixes" | "claimed"): string => `EXISTS (
+  SELECT 1 FROM json_each((SELECT value FROM catalog_keys WHERE key = '${groupKey}' AND json_valid(value)), '$.${list}') AS p
   WHERE instr(catalog_keys.key, p.value) = 1)`;
+const isMirrored = `(${isUnder("prefixes")} AND NOT ${isUnder("claimed")})`;
 
 /** Leaves out agreed keys, which only the voters can delete. */
 export function removeKeys(prefix: string): Statement {

@@ -55,8 +55,15 @@ export class AgreementCaller implements AgreementApi {
 export type AgreementOrder = Readonly<
   | { order: "init"; voters: string[]; prefixes: string[]; force: boolean }
   | { order: "replace"; old: string; new: string }
+  | { order: "retire"; old: string }
   | { order: "voters"; voters: string[] }
   | { order: "add_prefix"; prefix: string; force: boolean }
   | { order: "remove_prefix"; prefix: string }
-  | { order: "recover"; voters: string[]; old_voters_are_gone: true; delay_ms?: number | undefined }
+  | {
+      order: "recover";
+      voters: string[];
+      old_voters_are_gone: true;
+      delay_ms?: number | undefined;
+      keys_from?: "voter" | "mirror" | undefined;
+    }
 >;

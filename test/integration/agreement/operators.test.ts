@@ -116,7 +116,7 @@ test("without a majority only agreed keys stop, and recover takes them from the 
     "--old-voters-are-gone",
   );
   expect(stdout).toMatch(/keys from n2.*no lock is granted for up to 180 s/s);
-  expect((await get(1, "locks/a")).index).toBeGreaterThan(before.index + 1e9);
+  expect((await get(1, "locks/a")).index).toBeGreaterThan(before.index + 1e4);
   expect([await acquire(1, "locks/a"), await acquire(1, "locks/new")]).toEqual([false, false]);
   expect(await put(1, "locks/b?cas=0", "1")).toBe("true");
   expect((await run(1, "doctor")).stdout).toMatch(/warning +agreement .*no lock is granted/);

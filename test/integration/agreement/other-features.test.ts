@@ -40,6 +40,7 @@ test(
       "UPDATE catalog_keys SET key = 'locks/b' WHERE key = 'plain'",
       "UPDATE catalog_keys SET flags = 99 WHERE key = '/patina/agreement'",
       "DELETE FROM catalog_keys",
+      "DELETE FROM catalog_keys WHERE key = '/patina/agreement/checkpoint'",
       "INSERT INTO kv VALUES ('locks/a', '')",
     ]) {
       const refusal = /agreed prefix|is reserved/;
@@ -150,6 +151,6 @@ test("init names a node of 0.3.0, which carries the mirror, and whose writes to 
   expect((await get(0, "locks/a")).value).toBe("agreed");
   await expect
     .poll(() => cluster.node(1).rows("SELECT key FROM catalog_keys ORDER BY key"))
-    .toEqual([["/patina/agreement"], ["locks/a"]]);
+    .toEqual([["/patina/agreement"], ["/patina/agreement/checkpoint"], ["locks/a"]]);
   await expect.poll(() => cluster.node(0).metric("patina_agreement_mirror_repairs_total")).toBe(2);
 });

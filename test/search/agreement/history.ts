@@ -5,7 +5,7 @@ import type { Call, Operation } from "../../../packaging/exports/sim.ts";
 import { keys, lockKey } from "./clients.ts";
 import type { Request } from "./host.ts";
 import { type Input, type Key, keyText, versionOf } from "./model.ts";
-import { groupSpan } from "./operator.ts";
+
 import { fastest, type Hold, textOf, type Witness } from "./witness.ts";
 
 const puts = new Set(["set", "cas", "lock", "unlock"]);
@@ -24,7 +24,7 @@ function resultText(result: Result | undefined): string | undefined {
   return result?.is === "sessions" ? (result.sessions[0]?.id ?? "") : undefined;
 }
 
-function* readsOf(calls: readonly Call[]): Generator<[Call, Result & { is: "keys" }]> {
+export function* readsOf(calls: readonly Call[]): Generator<[Call, Result & { is: "keys" }]> {
   for (const call of calls) {
     const result = resultOf(call);
     if (result?.is === "keys" && call.data.op !== "txn") yield [call, result];
@@ -69,14 +69,14 @@ function inputOf(
  * Each unknown outcome can double a checker's work, so where the witness can tell, such a call is left out or given an
  * instant. That only takes orders away: a witness that errs can cause a false alarm, but no false pass.
  */
-export function historiesOf(
-  calls: readonly Call[],
-  { foundings, ranAtMs }: Witness,
-): Operation[][] {
+export function historiesOf(all: readonly Call[], witness: Witness): Operation[][] {
+  const { foundings, ranAtMs } = witness;
+  // The book has its own keys and its own check.
+  const calls = all.filter(({ client }) => !client.startsWith("author"));
   const versions = new Map<string, string>();
   for (const [, { entries }] of readsOf(calls))
     for (const entry of entries) {
-      const group = entry.modifyIndex - (entry.modifyIndex % groupSpan);
+      const group = witness.groupOf(entry.modifyIndex);
       versions.set(`${entry.key} ${entry.modifyIndex}`, versionOf(group, keyOf(entry)));
     }
   const isOfLock = ({ client, data }: Call) => client.startsWith("holder") || data.key === lockKey;

@@ -1,5 +1,6 @@
 /** Runs the real machine on a simulated node. Messages and rows go through their codec, and syncs do not block it. */
 import { Agreement } from "../../../core/agreement/agreement.ts";
+import { checkpointKey, parseCheckpoint } from "../../../core/agreement/checkpoint.ts";
 import type { Command, Result } from "../../../core/agreement/commands.ts";
 import { agreementConfig } from "../../../core/agreement/config.ts";
 import type {
@@ -34,6 +35,9 @@ export const timing = {
   confirmMs: 150,
 };
 
+/** Less than `requestMs`, after which a disk is taken to hang. */
+export const slowSyncMs = 450;
+
 export const params = {
   /** The mean time of a sync. One in fifty takes twenty times as long. */
   syncMs: 3,
@@ -42,6 +46,8 @@ export const params = {
   /** The mean time between an operator's actions; 0 for none. */
   operatorMs: 1000,
   losesDisks: true,
+  /** Whether the operator replaces one host after another, and writes a book to see what survives. */
+  replacesHosts: false,
   chasesUntilMs: 0,
   /** Until then a leader's ticks may be very late, so that it goes on long after it is deposed. */
   lateTicksUntilMs: 0,
@@ -53,7 +59,7 @@ export const params = {
 export type Request = (Command | { op: "resign" }) & { waitMs?: number; to?: number };
 
 export const addressOf = (n: number): Address => `n${n}` as Address;
-export const numberOf = (address: Address): number => Number(address.slice(1));
+export const numberOf = (address: string): number => Number(address.slice(1));
 
 const toText = (bytes: Uint8Array): string => Buffer.from(bytes).toString("base64");
 const toBytes = (text: string): Uint8Array => Buffer.from(text, "base64");
@@ -121,6 +127,11 @@ export class Host {
       this.#handle({ type: "resign" });
       return reply(null);
     }
+    if (command.op === "inspect")
+      this.#handle({
+        type: "mirror",
+        at: parseCheckpoint(this.#table.get(checkpointKey)) ?? undefined,
+      });
     const id = ++this.#lastId;
     this.#replies.set(id, reply);
     if (waitMs !== undefined) this.#node.setTimer(`cancel ${id}`, waitMs, id);
@@ -238,6 +249,10 @@ export class Host {
     const node = this.#node;
     this.#witness.writing.add(node.n);
     node.disk.set("file", this.#writes[0]);
-    node.setTimer("sync", node.params.syncMs * (node.rng.chance(0.02) ? 20 : 2 * node.rng.unit()));
+    const usualMs = node.params.syncMs * (node.rng.chance(0.02) ? 20 : 2 * node.rng.unit());
+    node.setTimer(
+      "sync",
+      node.nowMs < (this.#witness.slowUntilMs[node.n] ?? 0) ? slowSyncMs : usualMs,
+    );
   }
 }

@@ -5,6 +5,7 @@ import { checkHolds, checkIndexes, historiesOf } from "./history.ts";
 import { Host, params } from "./host.ts";
 import { model } from "./model.ts";
 import { operator } from "./operator.ts";
+import { author, checkBook, checkEphemeral } from "./recoveries.ts";
 import { situations, Witness } from "./witness.ts";
 
 /** Small enough that a history is called undecided before the simulator's watchdog ends the whole search. */
@@ -21,6 +22,7 @@ export default defineModule({
     reader,
     watcher,
     chaser,
+    author,
   },
   always: { invariants: ({ state }) => state.broken ?? true },
   finally: {
@@ -33,6 +35,8 @@ export default defineModule({
       }
       return true;
     },
+    recovered: ({ history, state }) => checkBook(history, state),
+    ephemeral: ({ history }) => checkEphemeral(history),
     indexes: ({ history }) => checkIndexes(history),
     progress: ({ state }) => state.stuck ?? true,
   },

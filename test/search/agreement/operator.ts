@@ -1,14 +1,25 @@
-/** Founds the group, changes its voters, destroys disks and recovers. When the faults are over, it demands progress. */
-import type { VoterName } from "../../../core/agreement/state.ts";
+/** Founds the group, changes its voters, replaces hosts and recovers. When the faults are over, it demands progress. */
+import { groupKey } from "../../../core/agreement/checkpoint.ts";
+import type { VoterStatus } from "../../../core/agreement/commands.ts";
+import { chooseSource, copiesOf, nextGroupId } from "../../../core/agreement/recovery.ts";
+import type { Group, VoterName } from "../../../core/agreement/state.ts";
 import type { Steps } from "../../../packaging/exports/sim.ts";
 import { anyNode, ask, keys, lockDelayMs, lockKey, newValue, ttlMs, type User } from "./clients.ts";
-import { addressOf, numberOf } from "./host.ts";
-import { rowOf } from "./table.ts";
+import { addressOf, numberOf, slowSyncMs } from "./host.ts";
+import { bookPrefix, contentsKey, serialOf } from "./recoveries.ts";
+import { rowOf, type Table } from "./table.ts";
 import { isSettled, textOf } from "./witness.ts";
 
-/** Ids of groups are multiples of this, so an index tells its group. */
-export const groupSpan = 100_000;
-const prefixes = ["k/", "lock/"];
+const prefixes = ["k/", "lock/", bookPrefix];
+const noGroup: Group = {
+  id: 0,
+  origin: 1,
+  version: 0,
+  voters: [],
+  wanted: [],
+  prefixes,
+  longestTtlMs: 0,
+};
 
 export function* operator(user: User): Steps {
   const { rng, state, params, scenario } = user;
@@ -20,7 +31,7 @@ export function* operator(user: User): Steps {
       continue;
     }
     yield* user.sleep(Math.min(lastMs - user.nowMs + 1, rng.below(2 * params.operatorMs || 1e6)));
-    if (user.nowMs < lastMs) yield* act(user);
+    if (user.nowMs < lastMs) yield* (params.replacesHosts ? replaceHosts : act)(user);
   }
   yield* user.sleep(Math.max(0, scenario.durationMs - user.nowMs));
   yield* demandProgress(user);
@@ -32,7 +43,8 @@ function* act(user: User): Steps {
   const nodes = state.group?.wanted.map(({ address }) => numberOf(address)) ?? [];
   const leader = user.live.find((node) => node.state?.role === "leader")?.n ?? rng.pick(nodes);
   const [dice, old] = [rng.unit(), rng.chance(0.5) ? leader : rng.pick(nodes)];
-  if (dice < 0.15) yield* ask(user, leader, { op: "resign" });
+  if (dice < 0.05) state.slowUntilMs[old] = user.nowMs + 1000;
+  else if (dice < 0.15) yield* ask(user, leader, { op: "resign" });
   else if (dice < 0.4 && params.losesDisks) {
     yield* loseDisk(user, old);
     yield* user.sleep(rng.below(600));
@@ -47,17 +59,69 @@ function* act(user: User): Steps {
   } else yield* configure(user, drawNodes(user));
 }
 
+function* replaceHosts(user: User): Steps {
+  const { rng, state } = user;
+  const all = user.nodes.map(({ n }) => n);
+  const nodes = state.group?.wanted.map(({ address }) => numberOf(address)) ?? [];
+  const [dice, old] = [rng.unit(), rng.pick(nodes)];
+  const fresh = all.find((n) => !nodes.includes(n));
+  const others = nodes.filter((n) => n !== old);
+  state.backups.push(rng.pick(state.tables).backup());
+  if (rng.chance(0.2)) state.slowUntilMs[rng.pick(nodes)] = user.nowMs + 1000;
+  if (dice < 0.3) {
+    yield* configure(user, others.concat(fresh ?? []));
+    const votes = () => state.group?.voters.some(({ id }) => id === state.ids[old]);
+    for (let i = 0; i < 20 && votes(); i++) yield* user.sleep(50);
+    if (votes()) return;
+    state.seen.add("a voter leaves");
+    yield* loseDisk(user, old);
+    if (fresh === undefined) yield* configure(user, nodes);
+  } else if (dice < 0.6) {
+    yield* loseDisk(user, old);
+    yield* configure(user, [...others, fresh ?? old]);
+  } else if (dice < 0.75) {
+    // The survivor falls behind, but its mirror does not.
+    const cut = user.fault({ kind: "partition", groups: [[old], all.filter((n) => n !== old)] });
+    yield* user.sleep(800);
+    for (const n of others) yield* loseDisk(user, n);
+    cut.lift();
+  } else if (dice < 0.85) for (const n of nodes) yield* loseDisk(user, n);
+  else yield* reseed(user);
+}
+
+/** New hosts start from any earlier backup, so only the clock knows of the last tokens. */
+function* reseed(user: User): Steps {
+  const { state, nodes, rng } = user;
+  const crashes = nodes.map(({ n }) => user.fault({ kind: "crash", node: n, disk: "lost" }));
+  yield* user.sleep(10);
+  for (const table of state.tables) table.clear();
+  state.fleet = new Map(rng.pick(state.backups));
+  state.seen.add("the cluster is reseeded");
+  for (const crash of crashes) crash.lift();
+  for (const { n } of nodes) countReplaced(user, n);
+  yield* user.sleep(10);
+}
+
+function countReplaced({ state, nodes }: User, node: number): void {
+  state.replaced[node] = (state.replaced[node] ?? 0) + 1;
+  if (nodes.every(({ n }) => (state.replaced[n] ?? 0) >= 3))
+    state.seen.add("every host is replaced three times");
+}
+
 function drawNodes({ rng, nodes }: User): number[] {
   const count = rng.pick([1, 3, 3, 3, 3, 5, 5].filter((size) => size <= nodes.length));
   return rng.sample(nodes, count).map(({ n }) => n);
 }
 
 function* loseDisk(user: User, node: number): Steps {
+  const { state } = user;
+  const id = state.ids[node];
   const isLate = user.nowMs >= user.scenario.durationMs;
   const crash = isLate ? null : user.fault({ kind: "crash", node, disk: "lost" });
   yield* user.sleep(10);
   crash?.lift();
   yield* user.sleep(10);
+  if (state.ids[node] !== id) countReplaced(user, node);
 }
 
 function* enlist(user: User, nodes: readonly number[]): Steps<VoterName[] | null> {
@@ -81,25 +145,71 @@ function* configure(user: User, nodes: readonly number[]): Steps {
     yield* ask(user, anyNode(user), { op: "configure", version, wanted, prefixes });
 }
 
+/** The nodes that answer, and the highest serial number that SQL shows at any of them. */
+function* inspect(user: User): Steps<{ found: Map<string, VoterStatus>; serial: number }> {
+  const found = new Map<string, VoterStatus>();
+  let serial = 0;
+  for (const { n } of user.nodes) {
+    const table = user.state.tables[n];
+    const shown = serialOf(table?.get(contentsKey)?.value);
+    const result = yield* ask(user, n, { op: "inspect" });
+    if (result?.is !== "status") continue;
+    found.set(addressOf(n), result.status);
+    if (table === user.state.tables[n]) serial = Math.max(serial, shown);
+  }
+  return { found, serial };
+}
+
+/** Waits a little for a mirror that is behind or torn, and then settles for a voter's older state. */
+function* findSource(user: User, id: number): Steps<ReturnType<typeof chooseSource>> {
+  const { state } = user;
+  const { found, serial } = yield* inspect(user);
+  const [copies, node] = [copiesOf(noGroup, found), anyNode(user)];
+  const choose = (forced?: "voter") =>
+    chooseSource(noGroup, copies, state.tables[node] as Table, forced);
+  for (let i = 0; i < 10; i++) {
+    const source = choose();
+    if (source.is === "torn") state.seen.add("a recovery meets a torn mirror");
+    if (source.is === "mirror" && choose("voter").is === "voter")
+      state.seen.add("a mirror is newer than the surviving voters");
+    if (source.is === "mirror" || source.is === "voter") {
+      // What an earlier recovery has given up is not demanded of this one.
+      if (
+        serial >=
+        Math.max(state.group?.id ?? 0, ...[...found.values()].map(({ group }) => group?.id ?? 0))
+      )
+        state.serialsSeen.set(id, serial);
+      return source;
+    }
+    yield* user.sleep(50);
+  }
+  return choose("voter");
+}
+
 /** An operator vouches that the nodes which cannot be fenced are gone. This one destroys their files. */
 function* recover(user: User): Steps {
   const { state } = user;
-  const nodes = drawNodes(user);
-  const founder = nodes[0] as number;
   yield* user.sleep(10);
-  const id = groupSpan * (user.history.length + 1);
+  const { found } = yield* inspect(user);
+  const marginMs = user.rng.below(100);
+  const { id, waitMs } = nextGroupId(user.nowMs, marginMs, 0, found.values());
+  yield* user.sleep(waitMs);
   for (const { n } of user.nodes) {
     if (state.ids[n] === undefined) continue;
     if ((yield* ask(user, n, { op: "fence", group: id - 1 })) !== null) continue;
     yield* loseDisk(user, n);
     if (state.ids[n] !== undefined) return;
   }
-  const voters = yield* enlist(user, nodes);
+  const source = yield* findSource(user, id);
+  const drawn = drawNodes(user);
+  const founder = source.is === "voter" ? numberOf(source.address) : (drawn[0] as number);
+  const voters = yield* enlist(user, [...new Set([founder, ...drawn])].slice(0, drawn.length));
   if (voters === null) return;
-  const group = { id, version: id, voters, wanted: voters, prefixes, longestTtlMs: 0 };
+  const group = { ...noGroup, id, version: id, voters, wanted: voters };
+  const start = source.is !== "voter" && { keys: source.is === "mirror" ? source.keys : [] };
   const delayMs =
     state.group === undefined ? 0 : 2 * ttlMs + Number(user.params.holdsByRead) * lockDelayMs;
-  if ((yield* ask(user, founder, { op: "found", group, delayMs })) === null) return;
+  if ((yield* ask(user, founder, { op: "found", group, delayMs, ...start })) === null) return;
   state.stuck = "the new group has elected no leader";
   while (state.group?.id !== id) yield* user.sleep(20);
 }
@@ -131,6 +241,21 @@ function* demandProgress(user: User): Steps {
       const operations = [{ verb: "get-tree", key: "k/" } as const, set];
       return (yield* ask(user, n, { op: "txn", operations })) !== null;
     });
+  if (user.params.replacesHosts && (state.group?.voters.length ?? 0) >= 3)
+    yield* until("writes wait for the leader's slow disk", function* () {
+      const leader = user.live.find((node) => node.state?.role === "leader")?.n;
+      if (leader === undefined) return false;
+      const untilMs = (state.slowUntilMs[leader] = user.nowMs + slowSyncMs / 2);
+      const set = { verb: "set", key: "k/c", value: newValue(user) } as const;
+      const result = yield* ask(user, leader, { op: "txn", operations: [set] });
+      if (result !== null && user.nowMs < untilMs) return true;
+      yield* user.sleep(slowSyncMs);
+      return false;
+    });
+  // As a node would that has run `init` by itself, and then joins.
+  const stranger = { ...noGroup, id: 1e13, origin: 1e13, version: 1e13 };
+  if (user.rng.chance(0.3))
+    user.rng.pick(state.tables).write(groupKey, rowOf(JSON.stringify(stranger)));
   yield* until("the last holder's session does not end", function* () {
     const result = yield* ask(user, anyNode(user), { op: "get", key: lockKey });
     return result?.is === "keys" && result.entries.every(({ session }) => session === "");

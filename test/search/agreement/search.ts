@@ -8,7 +8,8 @@ import { Witness } from "./witness.ts";
 
 export function agreementScenario(seed: string): Scenario {
   const rng = createRng(seed).fork("agreement");
-  const [fromMs, toMs] = [pick(rng, [0, 400, 400, 400, 400]), 9000];
+  const replacesHosts = rng.fork("hosts").below(4) === 0;
+  const [fromMs, toMs] = [pick(rng, [0, 400, 400, 400, 400]), replacesHosts ? 16_000 : 9000];
   // Disks are lost by the operator, who must know when to recover.
   const disks = ["torn", "kept"] as const;
   const swarm = { kind: "swarm", atMs: fromMs, toMs, disks } as const;
@@ -25,7 +26,7 @@ export function agreementScenario(seed: string): Scenario {
   return defineScenario({
     name: "agreement",
     nodes: pick(rng, [3, 4, 4, 5, 6]),
-    durationMs: 10_000,
+    durationMs: replacesHosts ? 25_000 : 10_000,
     network: {
       latencyMs: pick(rng, [
         { min: 0.2, max: 1 },
@@ -48,6 +49,7 @@ export function agreementScenario(seed: string): Scenario {
       lateTicksUntilMs: pick(rng, [0, 0, 0, toMs]),
       chasesUntilMs: pick(rng, [0, 0, 0, 4000]),
       losesDisks: rng.below(2) === 0,
+      ...(replacesHosts && { replacesHosts, operatorMs: 600, holdsByRead: false }),
     },
     expect: { convergeWithinMs: 15_000 },
   });

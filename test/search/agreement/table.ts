@@ -1,15 +1,17 @@
 /** A node's copy of the replicated table, and the real mirror that writes it. The later write of a row wins. */
-import {
-  groupKey,
-  Mirror,
-  type MirrorBatch,
-  type MirrorRow,
-  parseGroup,
-} from "../../../core/agreement/mirror.ts";
+import { groupKey, type MirrorRow } from "../../../core/agreement/checkpoint.ts";
+import { Mirror, type MirrorBatch, parseGroup } from "../../../core/agreement/mirror.ts";
+import { chooseSource } from "../../../core/agreement/recovery.ts";
 import type { Group } from "../../../core/agreement/state.ts";
 import type { Random } from "../../../packaging/exports/sim.ts";
 
-export type Rows = Map<string, { readonly time: number; readonly row: MirrorRow | undefined }>;
+/** The rows of one transaction have the same `version`, a random number below 1. */
+type Cell = {
+  readonly time: number;
+  readonly version: number;
+  readonly row: MirrorRow | undefined;
+};
+export type Rows = Map<string, Cell>;
 
 export const rowOf = (text: string): MirrorRow => ({ value: Buffer.from(text), flags: "0" });
 
@@ -19,6 +21,8 @@ export class Table {
   readonly #rows: Rows = new Map();
   readonly #rng: Random;
   #batch: MirrorBatch | null = null;
+  /** Whether a row has changed since the batch was made. */
+  #hasChanged = false;
 
   constructor(rng: Random) {
     this.#rng = rng;
@@ -33,32 +37,47 @@ export class Table {
   }
 
   /** Of two writes that have not seen each other, either may win. */
-  write(key: string, row: MirrorRow | undefined): void {
-    this.#put(key, (this.#rows.get(key)?.time ?? 0) + 1 + this.#rng.unit(), row);
+  write(key: string, row: MirrorRow | undefined, version = this.#rng.unit()): void {
+    this.#put(key, { time: (this.#rows.get(key)?.time ?? 0) + 1 + version, version, row });
+  }
+
+  backup(): Rows {
+    return new Map(this.#rows);
+  }
+
+  clear(): void {
+    this.#rows.clear();
+    this.group = null;
   }
 
   /** Ends the mirror's outstanding write, which may fail, and begins the next. */
   tick(): void {
     const batch = this.#batch;
     if (batch !== null && this.#rng.chance(0.9)) {
-      for (const [key, row] of batch.rows) this.write(key, row);
-      if (batch.group !== null) this.write(groupKey, rowOf(JSON.stringify(batch.group)));
+      const [version, isAlone] = [this.#rng.unit(), !this.#hasChanged];
+      for (const [key, row] of batch.rows) this.write(key, row, version);
+      if (batch.group !== null) this.write(groupKey, rowOf(JSON.stringify(batch.group)), version);
+      if (isAlone && chooseSource(this.group as Group, [], this).is !== "mirror")
+        throw new Error("a write of the mirror leaves a state that cannot be recovered");
     }
     if (batch !== null) this.mirror.ended(batch);
     this.#batch = this.mirror.next();
+    this.#hasChanged = false;
   }
 
-  /** Stands in for gossip. A crash loses the writes that the fleet has not got. */
+  /** Stands in for gossip, in which transactions overtake each other. A crash loses the writes that the fleet has not got. */
   exchange(fleet: Rows): void {
-    for (const [key, own] of this.#rows)
-      if (own.time > (fleet.get(key)?.time ?? 0)) fleet.set(key, own);
-    for (const [key, { time, row }] of fleet)
-      if (time !== this.#rows.get(key)?.time) this.#put(key, time, row);
+    const share = this.#rng.pick([0.7, 1, 1]);
+    const wins = (cell: Cell, other: Cell | undefined) =>
+      cell.version < share && cell.time > (other?.time ?? 0);
+    for (const [key, cell] of this.#rows) if (wins(cell, fleet.get(key))) fleet.set(key, cell);
+    for (const [key, cell] of fleet) if (wins(cell, this.#rows.get(key))) this.#put(key, cell);
   }
 
-  #put(key: string, time: number, row: MirrorRow | undefined): void {
-    this.#rows.set(key, { time, row });
-    if (key === groupKey) this.group = parseGroup(String(row?.value));
+  #put(key: string, cell: Cell): void {
+    this.#hasChanged = true;
+    this.#rows.set(key, cell);
+    if (key === groupKey) this.group = parseGroup(String(cell.row?.value));
     else this.mirror.changed([key]);
   }
 }

@@ -44,6 +44,11 @@ export const situations = [
   "a group shrinks from five voters",
   "the wanted voters change midway",
   "a group is recovered",
+  "a mirror is newer than the surviving voters",
+  "a recovery meets a torn mirror",
+  "the cluster is reseeded",
+  "a voter leaves",
+  "every host is replaced three times",
   "a lock is granted after a recovery",
   "a node without a vote forwards",
   "an outcome is unknown",
@@ -80,7 +85,13 @@ export class Witness {
   readonly ticksMs: number[][] = [];
   /** The replicated table, at each node and in the rest of the fleet. */
   readonly tables: Table[] = [];
-  readonly fleet: Rows = new Map();
+  fleet: Rows = new Map();
+  readonly backups: Rows[] = [];
+  /** By node: how often its disk was replaced, and until when it is slow. */
+  readonly replaced: number[] = [];
+  readonly slowUntilMs: number[] = [];
+  /** By group: the book's highest serial number in the mirrors from which it could have been recovered. */
+  readonly serialsSeen = new Map<number, number>();
   /** The nodes that wait for a sync. */
   readonly writing = new Set<number>();
   /** Why the group has not shown progress after the faults; null once it has. */
@@ -97,6 +108,11 @@ export class Witness {
   /** The newest committed group. */
   get group(): Group | undefined {
     return this.#committed.get(this.foundings.at(-1)?.group ?? 0)?.group;
+  }
+
+  /** The group that gave this index. */
+  groupOf(index: number): number {
+    return this.foundings.findLast(({ group }) => group <= index)?.group ?? 0;
   }
 
   /** Whether a majority still has its disks, also of each change of voters that may yet be committed. */

@@ -2,7 +2,7 @@
  * The catalogue in memory, joined with this node's view of the members. DNS and Consul's API answer from here. It agrees
  * with the view `catalog_health`. `table-follower.ts` keeps it current.
  */
-import { groupKey } from "../../../../core/agreement/mirror.ts";
+import { groupKey, reservedPrefix } from "../../../../core/agreement/checkpoint.ts";
 import { isDeepStrictEqual } from "node:util";
 import { presenceOf } from "../../../../core/catalog/view.ts";
 import { compareText } from "../../../../core/crdt/value-order.ts";
@@ -87,6 +87,9 @@ export class CatalogState {
   /** The value of the reserved key, which is not among `keys`; "" if there is none. */
   groupText = "";
   groupChanged = (): void => {};
+  /** The rows under the reserved key, which are not among `keys` either. */
+  readonly reserved = new Map<string, KeyRecord>();
+  reservedChanged = (_key: string): void => {};
   readonly #keys = new Map<string, Indexed<KeyRecord>>();
   readonly #members = new Map<string, MemberInfo>();
   readonly #listeners = new Set<(change: CatalogChange) => void>();
@@ -190,6 +193,11 @@ export class CatalogState {
     if (key === groupKey) {
       this.groupText = record?.value.toString() ?? "";
       return this.groupChanged();
+    }
+    if (key.startsWith(reservedPrefix)) {
+      if (record === null) this.reserved.delete(key);
+      else this.reserved.set(key, record);
+      return this.reservedChanged(key);
     }
     const before = this.#keys.get(key);
     const after = record === null ? undefined : this.#indexed(record, before);

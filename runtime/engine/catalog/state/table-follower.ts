@@ -2,7 +2,7 @@
  * Keeps the catalogue in memory equal to its tables. The store reports which rows changed; they are read again by key.
  * An instance is always read together with its checks, so that it never shows as passing before they arrive.
  */
-import { groupKey } from "../../../../core/agreement/mirror.ts";
+import { groupKey } from "../../../../core/agreement/checkpoint.ts";
 import type { Logger } from "../../observe/logger.ts";
 import type { NodeService, TableChange } from "../../service/node-service.ts";
 import { TimeSlice } from "../../../base/process/time-slice.ts";
@@ -115,7 +115,8 @@ export class TableFollower {
       for (const id of [...instances.keys(), ...checksOf.keys()])
         this.#mark(["catalog_instances", name, id]);
     }
-    for (const key of [groupKey, ...this.#state.keys.keys()]) this.#mark(["catalog_keys", key]);
+    for (const key of [groupKey, ...this.#state.reserved.keys(), ...this.#state.keys.keys()])
+      this.#mark(["catalog_keys", key]);
     this.#isAllStale = false;
   }
 

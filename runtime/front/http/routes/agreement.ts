@@ -22,6 +22,7 @@ const prefixes = v.pipe(v.array(prefix), v.minLength(1), v.maxLength(limits.pref
 const orderBody = v.variant("order", [
   v.object({ order: v.literal("init"), voters, prefixes, force }),
   v.object({ order: v.literal("replace"), old: node, new: node }),
+  v.object({ order: v.literal("retire"), old: node }),
   v.object({ order: v.literal("voters"), voters }),
   v.object({ order: v.literal("add_prefix"), prefix, force }),
   v.object({ order: v.literal("remove_prefix"), prefix }),
@@ -29,6 +30,7 @@ const orderBody = v.variant("order", [
     order: v.literal("recover"),
     voters,
     old_voters_are_gone: v.literal(true),
+    keys_from: v.optional(v.picklist(["voter", "mirror"])),
     delay_ms: v.optional(
       v.pipe(v.number(), v.safeInteger(), v.minValue(0), v.maxValue(7 * 86_400_000)),
     ),

@@ -70,9 +70,21 @@ export class Cluster {
     });
   }
 
-  found(id: number, nodes: number[], more: { keys?: readonly Entry[]; delayMs?: number } = {}) {
+  found(
+    id: number,
+    nodes: number[],
+    more: { keys?: readonly Entry[]; delayMs?: number; origin?: number } = {},
+  ) {
     const voters = this.#enlist(nodes);
-    const group = { id, version: id, voters, wanted: voters, prefixes: ["k"], longestTtlMs: 0 };
+    const group = {
+      id,
+      version: id,
+      voters,
+      wanted: voters,
+      prefixes: ["k"],
+      longestTtlMs: 0,
+      origin: more.origin ?? 1000,
+    };
     const result = this.ask({ op: "found", group, delayMs: 0, ...more }, nodes[0]);
     if (outcome(result) === "ok") this.publish(group);
     return result;

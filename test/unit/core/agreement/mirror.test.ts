@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
-import { Mirror, type MirrorRow, parseGroup } from "../../../../core/agreement/mirror.ts";
+import { checkpointKey, type MirrorRow } from "../../../../core/agreement/checkpoint.ts";
+import { claimsOf, Mirror, parseGroup, withClaim } from "../../../../core/agreement/mirror.ts";
 import {
   type Change,
   type Entry,
@@ -47,12 +48,13 @@ function leading(shown: Record<string, string>, ...state: Change[]) {
 test("AG20: a new leader writes the group and the agreed keys that differ, and no others", () => {
   const shown = { "a/same": "1", "a/old": "1", "a/gone": "1", plain: "1" };
   const { table, drain } = leading(shown, set("a/same", "1"), set("a/old", "2"), set("a/new", "3"));
-  expect(drain()).toEqual([["a/old", "a/gone", "a/new"]]);
+  expect(drain()).toEqual([["a/old", "a/gone", "a/new", checkpointKey]]);
   expect([...table].map(([key, { value }]) => `${key}=${String(value)}`)).toEqual([
     "a/same=1",
     "a/old=2",
     "plain=1",
     "a/new=3",
+    expect.stringContaining(checkpointKey),
   ]);
   expect(table.group).toBe(group);
 });
@@ -73,10 +75,12 @@ test("AG20: a key that is deleted while its write is on the way is deleted after
   table.set("a/1", row("x"));
   mirror.changed(["a/1"]);
   mirror.ended(batch);
-  expect(mirror.next()).toMatchObject({ rows: new Map([["a/1", undefined]]), repaired: [] });
+  const { rows, repaired } = mirror.next()!;
+  expect([...rows]).toContainEqual(["a/1", undefined]);
+  expect(repaired).toEqual([]);
 });
 
-test("AG21: batches are bounded, a failed one is repeated last, and the backlog holds only keys that exist", () => {
+test("AG21: a batch has all that differs, a failed one is repeated, and the backlog holds only keys that exist", () => {
   const large = "x".repeat(200_000);
   const { mirror, commit, drain } = leading(
     {},
@@ -84,8 +88,8 @@ test("AG21: batches are bounded, a failed one is repeated last, and the backlog 
   );
   mirror.ended(mirror.next()!);
   for (let i = 0; i < 100; i++) commit([set(`a/t${i}`, "x"), set(`a/t${i}`, null)]);
-  expect(mirror.backlog).toBe(3);
-  expect(drain()).toEqual([["a/3", "a/1"], ["a/2"]]);
+  expect(mirror.backlog).toBe(4);
+  expect(drain()).toEqual([["a/1", "a/2", "a/3", checkpointKey]]);
 });
 
 test.each([{ id: 11, version: 11 }, { version: 13 }, null])(
@@ -104,4 +108,14 @@ test("a malformed reserved key names no group", () => {
   for (const text of ["", "null", "{}", "7"]) expect(parseGroup(text)).toBeNull();
   for (const wrong of [{ id: -1 }, { prefixes: "a/" }, { prefixes: [""] }, { voters: [null] }])
     expect(parseGroup(JSON.stringify({ ...group, ...wrong }))).toBeNull();
+});
+
+test("a claimed prefix is not yet agreed, but older releases guard it", () => {
+  const text = withClaim(withClaim(JSON.stringify(group), "b/"), "c/");
+  expect([parseGroup(text), claimsOf(text), withClaim(text, "b/")]).toEqual([
+    group,
+    ["b/", "c/"],
+    text,
+  ]);
+  expect(JSON.parse(text)).toMatchObject({ prefixes: ["a/", "b/", "c/"] });
 });

@@ -181,3 +181,26 @@ test("AG19: a damaged message is malformed, or a voter handles it without throwi
     }),
   );
 });
+
+test("AG19: members that older releases lack follow the bytes that those read", () => {
+  const old = samples().messages.at(-2) as {
+    kind: "reply";
+    id: number;
+    result: Result & { is: "status" };
+  };
+  const { status } = old.result;
+  const more = {
+    group: { ...status.group!, origin: 1 },
+    mirror: { group: 2, term: 3, index: 4 },
+    voidIndex: 5,
+  };
+  const message: AgreementMessage = {
+    kind: "reply",
+    id: 0,
+    result: { is: "status", status: { ...status, ...more } },
+  };
+  expect([...encodeAgreement(message)]).toEqual([...encodeAgreement(old), 1, 1, 1, 2, 3, 4, 1, 5]);
+  expect(decodeAgreement(encodeAgreement(message))).toEqual(message);
+  const row: Change = { table: "group", name: "", value: more.group };
+  expect(decodeRow(encodeRow(row))).toEqual(row);
+});

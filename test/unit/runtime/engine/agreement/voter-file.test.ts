@@ -159,3 +159,11 @@ test("a full disk or a failed sync is not acknowledged, and the voter returns wh
     expect(await caller.ask({ op: "get", key: `a/${method}` })).toMatchObject({ entries: [{}] });
   }
 });
+
+test("AG24: the index of a file that a reseed has set aside is known at every later start", async () => {
+  const { path } = await written();
+  for (let start = 0; start < 2; start++) {
+    const file = new VoterFile(path, { ...owner, clusterId: 1 });
+    expect([await file.open(() => {}), file.voidIndex]).toEqual([null, 3]);
+  }
+});
