@@ -28,6 +28,8 @@ export interface RowOutcome {
   readonly values: readonly Value[];
   /** The values that an inserted row began with. What a counter has gained since is an increment (CR28). */
   readonly initial?: readonly Value[] | null;
+  /** By data column: the value that a counter was last reset to. What it has gained since is an increment (CR30). */
+  readonly resets?: readonly (Value | undefined)[] | null;
   /** Whether an update also writes the columns that it left unchanged (CR29). */
   readonly whole?: boolean;
 }
@@ -101,7 +103,6 @@ function allCells(rules: TableRules, after: RowOutcome): Cells {
 /** Like `allCells`, with each counter split into its initial value and an increment. */
 function countedCells(rules: TableRules, { values, initial }: RowOutcome): Cells {
   const cells = new FoundCells();
-  const sentApart: CellWrite[] = [];
   values.forEach((value, i) => {
     const column = nameOf(rules, i);
     const base = rules.policies[i] === "counter" ? (initial?.[i] ?? null) : null;
@@ -113,11 +114,9 @@ function countedCells(rules: TableRules, { values, initial }: RowOutcome): Cells
     const total = integerValue(increment);
     cells.add(i, total, true, { column, add: total, total });
     // Left unwritten, the default loses to the value of a concurrent plain insert.
-    if (valuesEqual(base, rules.defaults[i] as Value)) return;
-    sentApart.push(cells.sent.pop() as CellWrite);
-    cells.add(i, base, false, { column, value: base });
+    if (!valuesEqual(base, rules.defaults[i] as Value)) cells.addBase(i, column, base);
   });
-  return sentApart.length === 0 ? cells : Object.assign(cells, { sentApart });
+  return cells;
 }
 
 /**
@@ -129,6 +128,13 @@ class FoundCells implements Cells {
   values: Value[] = [];
   totals: boolean[] | null = null;
   sent: CellWrite[] = [];
+  declare sentApart?: CellWrite[];
+
+  /** Sets the base of a counter, after its increment if it has one. */
+  addBase(i: number, column: string, value: Value): void {
+    if (this.columns.at(-1) === i) (this.sentApart ??= []).push(this.sent.pop() as CellWrite);
+    this.add(i, value, false, { column, value });
+  }
 
   add(i: number, value: Value, isTotal: boolean, sent: CellWrite): void {
     if (isTotal) this.totals ??= this.columns.map(() => false);
@@ -152,6 +158,13 @@ function changedCells(rules: TableRules, before: Row, after: RowOutcome, actor: 
     const value = after.values[i] as Value;
     const held = before.values[i] as Value;
     const policy = rules.policies[i];
+    const reset = after.resets?.[i] ?? null;
+    const base = baseFor(before, i, reset);
+    if (base !== null) {
+      if (!valuesEqual(value, reset)) addIncrement(rules, before, i, value, actor, cells, reset);
+      cells.addBase(i, nameOf(rules, i), base);
+      continue;
+    }
     if (valuesEqual(value, held) && !(after.whole === true && policy === "lww")) continue;
     if (policy === "counter") {
       addIncrement(rules, before, i, value, actor, cells);
@@ -171,6 +184,17 @@ function changedCells(rules: TableRules, before: Row, after: RowOutcome, actor: 
   return cells;
 }
 
+/**
+ * The base that makes a counter show `reset` beside the increments seen here. Bases replace each other, so concurrent
+ * resets subtract those increments once. Null if there is no reset, or the base would not fit in 64 bits.
+ */
+function baseFor(before: Row, i: number, reset: Value): Value {
+  if (!isCount(reset)) return null;
+  const tallies = before.counters?.[i]?.tallies ?? [];
+  const base = BigInt(reset) - exactCount({ base: 0, tallies });
+  return isInt64(base) ? integerValue(base) : null;
+}
+
 function addIncrement(
   rules: TableRules,
   before: Row,
@@ -178,14 +202,16 @@ function addIncrement(
   value: Value,
   actor: ActorId,
   cells: FoundCells,
+  reset: Value = null,
 ): void {
-  const held = before.values[i] as Value;
+  const held = reset ?? (before.values[i] as Value);
   assert(isCount(value) && isCount(held), "a counter holds integers");
   const own = tallyOf(before, i, actor)?.total ?? 0;
   assert(isCount(own), "a tally is an integer");
   // The exact sum may lie beyond the 64-bit limit that the counter shows. Subtract the exact sum, so that the counter
   // ends up at the written value.
-  const counter = typeof held === "bigint" ? (before.counters?.[i] ?? null) : null;
+  const counter =
+    typeof held === "bigint" && reset === null ? (before.counters?.[i] ?? null) : null;
   const increment = BigInt(value) - (counter === null ? BigInt(held) : exactCount(counter));
   const total = BigInt(own) + increment;
   if (!isInt64(increment) || !isInt64(total)) {

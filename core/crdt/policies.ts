@@ -47,7 +47,7 @@ export interface Tally {
   total: Value;
 }
 
-/** A counter cell: its base (the inserted value or the default) and what each actor has added. */
+/** A counter cell: its base (from the default, an insert or a reset) and what each actor has added. */
 export interface Counter {
   base: Value;
   /** What each actor has added, sorted by actor. */
@@ -60,6 +60,11 @@ const maxInt64 = 2n ** 63n - 1n;
 /** A counter holds only INTEGERs. */
 export function isCount(value: Value): value is number | bigint {
   return typeof value === "bigint" || (typeof value === "number" && Number.isInteger(value));
+}
+
+/** Whether a counter starts over if a program stores this value, which it may have computed from the old one (CR30). */
+export function isStartValue(old: Value, value: Value, byDefault: Value): boolean {
+  return value === 0 || value === byDefault || (value === 1 && isCount(old) && old > 1);
 }
 
 /**

@@ -15,6 +15,7 @@ import {
   OpError,
   type OpKey,
 } from "../../core/crdt/op-values.ts";
+import { isStartValue } from "../../core/crdt/policies.ts";
 import type { Row } from "../../core/crdt/row.ts";
 import type { TableRules } from "../../core/crdt/table-rules.ts";
 import type { Value } from "../../core/crdt/value.ts";
@@ -40,6 +41,7 @@ interface PendingRow {
   /** Data columns; shared with the row until something is written. */
   values: Value[];
   initial: readonly Value[] | null;
+  resets: Value[] | null;
   whole: boolean;
 }
 
@@ -138,7 +140,10 @@ export class Transaction {
       const column = rules.dataColumns[i] as (typeof rules.dataColumns)[number];
       const given = columns[column.name];
       if (given === undefined) continue;
-      values[i] = dataValue(rules, i, given);
+      const [old, value] = [values[i] as Value, dataValue(rules, i, given)];
+      const counts = column.policy === "counter" && old !== value;
+      if (counts && isStartValue(old, value, column.defaultValue)) (row.resets ??= [])[i] = value;
+      values[i] = value;
       row.whole = rules.schema.wholeRows === true;
     }
     row.values = values;
@@ -170,6 +175,7 @@ export class Transaction {
       born: false,
       values: alive ? before.values : noValues,
       initial: null,
+      resets: null,
       whole: false,
     };
     // Usually there is only one, and an array literal takes a third of the memory that `push` would.

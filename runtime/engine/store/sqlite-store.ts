@@ -322,7 +322,11 @@ export class SqliteStore implements Store {
   commit(wallMs: number, ops: readonly Op[], also?: () => void): CommitOutcome {
     const body = (): void => {
       this.#session.expectOperations();
-      for (let i = 0; i < ops.length; i++) runOp(this.#engine, ops[i] as Op);
+      for (const op of ops) {
+        this.#capture.operatesOn = op[1];
+        runOp(this.#engine, op);
+      }
+      this.#capture.operatesOn = null;
       if (this.#session.asides.any)
         this.#session.asides.settle(0, (to) => this.#session.expectTriggers(to));
       also?.();

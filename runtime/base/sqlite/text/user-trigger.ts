@@ -8,7 +8,7 @@ import { SchemaError, type Token, tokenize } from "../../../../core/sql/sql-toke
 import { type SchemaObject } from "../../../../core/schema/schema-source.ts";
 import { type Edit, edited } from "../../../../core/sql/sql-edits.ts";
 import { changedBy, readTrigger } from "./trigger-text.ts";
-import { triggerValues, upsertAssignments } from "./upsert-text.ts";
+import { assignmentsIn, onlyAdds, triggerValues, upsertAssignments } from "./upsert-text.ts";
 
 /** The statement with `WHEN patina_is_local() AND (…)`. INSTEAD OF triggers of views never see merges. */
 export function localTrigger(object: SchemaObject): string {
@@ -18,18 +18,29 @@ export function localTrigger(object: SchemaObject): string {
 /**
  * Like `localTrigger`, but also reports the trigger's progress to `trigger-frames.ts` where that is needed.
  * @param stirring folded names of the tables whose changes may fire triggers
+ * @param counters folded names of the counter columns
  */
-export function guardedTrigger(object: SchemaObject, stirring: ReadonlySet<string>): string {
+export function guardedTrigger(
+  object: SchemaObject,
+  stirring: ReadonlySet<string>,
+  counters: readonly string[] = [],
+): string {
   const text = readTrigger(object);
   if (text === null) return localTrigger(object);
   const isMarked =
     text.statements.some(({ writes }) => writes !== null && stirring.has(writes)) ||
-    upsertAssignments(object.tokens).length > 0;
+    mayCount(object.tokens, counters);
   if (!isMarked && !text.onDelete) return localTrigger(object);
   const name = quoteText(foldCase(object.name));
   const deletes = text.onDelete ? `, ${quoteText(text.table)}` : "";
   const sql = conditional(object, `patina_fires(${name}${deletes})`);
-  return isMarked ? withProgressCalls(sql, name) : sql;
+  return isMarked ? withProgressCalls(sql, name, counters) : sql;
+}
+
+/** Whether the store needs the text to tell what it does to a counter (`counting-statement.ts`). */
+function mayCount(tokens: readonly Token[], counters: readonly string[]): boolean {
+  if (upsertAssignments(tokens).length > 0) return true;
+  return assignmentsIn(tokens).some((one) => counters.includes(one.column) && !onlyAdds(one));
 }
 
 function isInsteadOf({ tokens }: SchemaObject): boolean {
@@ -57,7 +68,7 @@ function conditional(object: SchemaObject, first: string): string {
 }
 
 /** Adds a call before each statement, and one at the trigger's end, which may be a RAISE(IGNORE). @param name quoted */
-function withProgressCalls(sql: string, name: string): string {
+function withProgressCalls(sql: string, name: string, counters: readonly string[]): string {
   const tokens = tokenize(sql).filter(({ kind }) => kind !== "directive");
   const edits: Edit[] = [];
   const begin = tokens.findIndex((token) => isWord(token, "BEGIN"));
@@ -69,7 +80,7 @@ function withProgressCalls(sql: string, name: string): string {
       edits.push({ at: token.at, end: token.at, text: `SELECT patina_end(${name}); ` });
     } else if (isFirst) {
       const end = tokens.findIndex((one, i) => i > at && isPunctuation(one, ";"));
-      const args = [name, ...stepArguments(sql, tokens.slice(at, end))].join(", ");
+      const args = [name, ...stepArguments(sql, tokens.slice(at, end), counters)].join(", ");
       edits.push({ at: token.at, end: token.at, text: `SELECT patina_step(${args}); ` });
     }
     if (isWord(token, "RAISE") && isWord(tokens[at + 2], "IGNORE")) {
@@ -81,14 +92,17 @@ function withProgressCalls(sql: string, name: string): string {
   return edited(sql, edits);
 }
 
-/** The table that a statement changes; for an upsert also its text, and the values that it takes from NEW and OLD. */
-function stepArguments(sql: string, statement: readonly Token[]): string[] {
+/** The table that a statement changes; if it may count, also its text, and the values that it takes from NEW and OLD. */
+function stepArguments(
+  sql: string,
+  statement: readonly Token[],
+  counters: readonly string[],
+): string[] {
   const changed = changedBy(statement);
   if (changed === null) return [];
-  const assignments = upsertAssignments(statement);
-  if (assignments.length === 0) return [quoteText(changed)];
+  if (!mayCount(statement, counters)) return [quoteText(changed)];
   const text = sql.slice(statement[0]?.at, statement.at(-1)?.end);
-  const values = triggerValues(assignments).map((token) =>
+  const values = triggerValues(assignmentsIn(statement)).map((token) =>
     sql.slice(token.at, statement[statement.indexOf(token) + 2]?.end),
   );
   return [quoteText(changed), quoteText(text), ...values];

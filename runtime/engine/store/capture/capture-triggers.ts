@@ -24,7 +24,7 @@ export function triggerNames(plan: TablePlan): string[] {
   const asides = ["aside_update", "aside_delete", "aside_moved"];
   return ["insert", "delete", "rekey", "rowid", "whole", "was_update", "was_delete", ...asides]
     .map((kind) => `patina_capture_${plan.n}_${kind}`)
-    .concat(updates);
+    .concat(updates, rowTriggerName(plan, "old"), rowTriggerName(plan, "excluded"));
 }
 
 /** An argument of a capture function, as SQL. */
@@ -66,6 +66,7 @@ export function triggersOf(plan: TablePlan): string[] {
   ];
   if (plan.rowids !== null) sqls.push(rowidTrigger(plan));
   if (plan.schema.wholeRows === true) sqls.push(wholeRowTrigger(plan));
+  if (plan.rules.hasCounters) sqls.push(...resetTriggers(plan));
   if (plan.reentrant) {
     for (const event of ["UPDATE", "DELETE"]) {
       const was = trigger(plan, `was_${event.toLowerCase()}`, "was", event, null, row("OLD"));
@@ -82,6 +83,20 @@ export function triggersOf(plan: TablePlan): string[] {
     sqls.push(trigger(plan, `update_${i}`, "update", event, when, args));
   }
   return sqls;
+}
+
+const rowTriggerName = ({ n }: TablePlan, row: string): string => `patina_capture_${n}_${row}`;
+
+/** Report the rows that a counter's new value is computed from, if the statement may reset it. */
+function resetTriggers(plan: TablePlan): string[] {
+  const counters = plan.dataNames.filter((_, i) => plan.rules.policies[i] === "counter");
+  const make = (row: string, event: string, side: string): string =>
+    `CREATE TEMP TRIGGER ${rowTriggerName(plan, row)} BEFORE ${event} ON main.${plan.table} ` +
+    `WHEN ${functionName(plan, "update", "may_reset")}() BEGIN ` +
+    `SELECT ${functionName(plan, "update", row)}(${rowArgs(plan, side)
+      .map(({ sql }) => sql)
+      .join()}); END`;
+  return [make("old", `UPDATE OF ${counters.join()}`, "OLD"), make("excluded", "INSERT", "NEW")];
 }
 
 /** Reports each updated row, even if no value changes. */

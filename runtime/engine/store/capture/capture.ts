@@ -11,6 +11,8 @@
 import { isUtf8 } from "node:buffer";
 import { assert } from "../../../../core/base/assert.ts";
 import { OpError } from "../../../../core/crdt/op-values.ts";
+import { isStartValue } from "../../../../core/crdt/policies.ts";
+import type { Value } from "../../../../core/crdt/value.ts";
 import { makeAsideTriggers } from "./aside-triggers.ts";
 import {
   asideTriggersOf,
@@ -20,10 +22,10 @@ import {
   triggersOf,
   wholeRowTrigger,
 } from "./capture-triggers.ts";
-import type { BoundUpsert } from "./counting-upsert.ts";
+import type { BoundStatement } from "./counting-statement.ts";
 import type { Db } from "../../../base/sqlite/db.ts";
 import { KeysAside } from "./keys-aside.ts";
-import { isAmbiguous, notUtf8 } from "../../../base/sqlite/sql-value.ts";
+import { fromSqlExact, isAmbiguous, notUtf8 } from "../../../base/sqlite/sql-value.ts";
 import type { TablePlan } from "../tables/table-plan.ts";
 import { TriggerFrames } from "./trigger-frames.ts";
 
@@ -51,7 +53,9 @@ export interface CapturedStream {
   /** Whether the rows come from their statements' parameters, with valid UTF-8 text and no −0. */
   readonly told: boolean;
   /** For an insert into a table with counters: the upsert that made it. */
-  readonly by?: BoundUpsert;
+  readonly by?: BoundStatement;
+  /** For an update of a counter: whether it is a reset. Call between statements. */
+  readonly resets?: (old: Value, value: Value) => boolean;
 }
 
 /**
@@ -79,6 +83,8 @@ export class Capture {
   on = false;
   /** Whether the user's triggers fire in the current local transaction. */
   firesTriggers = true;
+  /** The table of the running operation, which assigns as `SET n = ?` does. */
+  operatesOn: string | null = null;
   /** The table in which the current statement writes whole rows, whatever the table's policy. */
   #wholeIn: TablePlan | null = null;
   #streams: CapturedStream[] = none;
@@ -166,6 +172,7 @@ export class Capture {
     this.#streams = none;
     this.#args = none;
     this.#overflowed = false;
+    this.operatesOn = null;
     this.#wholeIn = null;
     this.#expectedPlan = null;
   }
@@ -278,7 +285,38 @@ export class Capture {
       if (key.every((bytes) => bytes === null || isUtf8(bytes as Uint8Array))) return 1;
       throw notUtf8(`a primary key of ${plan.schema.name}`);
     });
+    if (plan.rules.hasCounters) this.#installResets(plan);
     for (const sql of triggersOf(plan)) this.#db.exec(sql);
+  }
+
+  #installResets(plan: TablePlan): void {
+    const options = { varargs: true, deterministic: false, safeIntegers: true };
+    this.#db.function(functionName(plan, "update", "may_reset"), options, () =>
+      Number(this.on && this.frames.countingIn(plan)?.counting.mayReset(plan) === true),
+    );
+    for (const row of ["old", "excluded"] as const) {
+      this.#db.function(functionName(plan, "update", row), options, (...args: unknown[]) => {
+        (this.frames.countingIn(plan) as BoundStatement)[row] = args.map(fromSqlExact);
+      });
+    }
+  }
+
+  /** Adds what the running statement means for the table's counters. */
+  #counted(stream: CapturedStream, args: readonly unknown[]): CapturedStream {
+    const { kind, plan, told } = stream;
+    const by = this.frames.countingIn(plan);
+    if (kind === "insert") return by === null || told ? stream : { ...stream, by };
+    const i = kind === "update" ? Number(args[0]) : -1;
+    if (plan.rules.policies[i] !== "counter") return stream;
+    if (by?.old !== undefined) {
+      const bound = { ...by };
+      return { ...stream, resets: (_, value) => by.counting.resets(plan, i, value, bound) };
+    }
+    if (this.operatesOn !== plan.schema.name || this.frames.inTrigger) return stream;
+    return {
+      ...stream,
+      resets: (old, value) => isStartValue(old, value, plan.rules.defaults[i] ?? null),
+    };
   }
 
   /**
@@ -320,9 +358,7 @@ export class Capture {
   #push(from: CapturedStream, args: unknown[]): void {
     const { kind, plan } = from;
     if (kind === "whole" && plan.schema.wholeRows !== true && plan !== this.#wholeIn) return;
-    const mayCount = kind === "insert" && !from.told && plan.rules.hasCounters;
-    const by = mayCount ? this.frames.upsertInto(plan) : null;
-    const stream = by === null ? from : { ...from, by };
+    const stream = plan.rules.hasCounters ? this.#counted(from, args) : from;
     if (this.#args.length >= maxChanges) {
       this.#overflowed = true;
       return;

@@ -32,6 +32,8 @@ export class RowChange {
   values: Value[] = noValues;
   /** The data columns that an inserted row began with, if its table has counters. */
   initial: readonly Value[] | null = null;
+  /** By data column: the value that a counter was last reset to. */
+  resets: Value[] | null = null;
   /** Whether an update writes all columns. `before` and `values` are complete then. */
   whole = false;
   /** The rowid under which the row's clock was stored before the transaction, as far as known; 0 if stored by key. */
@@ -281,7 +283,7 @@ function integerKeyOf(raw: unknown): number | bigint {
 
 /** Applies one captured change to `row`. */
 function applyChange(
-  { plan, exact, by }: CapturedStream,
+  { plan, exact, by, resets }: CapturedStream,
   row: RowChange,
   kind: TouchKind,
   args: readonly unknown[],
@@ -303,6 +305,11 @@ function applyChange(
   }
   if (kind === "update") {
     update(plan, row, args, exact);
+    if (resets === undefined || row.born) return;
+    const [old = null, value = null] = args
+      .slice(1 + row.key.length)
+      .map((raw) => read(raw, "integer", exact));
+    if (resets(old, value)) (row.resets ??= [])[Number(args[0])] = value;
     return;
   }
   const values = readData(plan, args, keyFrom(plan, kind) + row.key.length, exact);
@@ -325,7 +332,7 @@ function applyChange(
     row.values = values;
     if (plan.rules.hasCounters)
       row.initial =
-        by?.upsert.initialValues(plan, row.key, values, by.parameters) ?? values.slice();
+        by?.counting.initialValues(plan, row.key, values, by.parameters) ?? values.slice();
   } else {
     remove(row, values);
   }

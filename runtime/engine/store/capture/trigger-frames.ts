@@ -7,9 +7,9 @@ import { foldCase } from "../../../../core/schema/parse-schema.ts";
 import { tokenize } from "../../../../core/sql/sql-tokens.ts";
 import type { Db } from "../../../base/sqlite/db.ts";
 import { fromSqlExact } from "../../../base/sqlite/sql-value.ts";
-import { upsertAssignments } from "../../../base/sqlite/text/upsert-text.ts";
+import { assignmentsIn } from "../../../base/sqlite/text/upsert-text.ts";
 import type { TablePlan } from "../tables/table-plan.ts";
-import { type BoundUpsert, CountingUpsert } from "./counting-upsert.ts";
+import { type BoundStatement, CountingStatement } from "./counting-statement.ts";
 
 interface Frame {
   readonly trigger: string;
@@ -17,17 +17,17 @@ interface Frame {
    * The table that the trigger's current statement inserts into or updates, case-folded; null for any other statement.
    */
   readonly changes: string | null;
-  /** That statement, if it is an upsert. */
-  readonly upsert: BoundUpsert | null;
+  /** That statement, if it may assign to a counter. */
+  readonly counting: BoundStatement | null;
 }
 
 export class TriggerFrames {
   readonly #stack: Frame[] = [];
   /** Like `Frame.changes`, for the top-level statement. */
   #changes: string | null = null;
-  #upsert: BoundUpsert | null = null;
-  /** The upserts in triggers, by their text. */
-  readonly #upserts = new Map<string, CountingUpsert>();
+  #counting: BoundStatement | null = null;
+  /** Such statements in triggers, by their text. */
+  readonly #statements = new Map<string, CountingStatement>();
 
   /** @param isLocal whether the store is running a local transaction. */
   constructor(db: Db, isLocal: () => boolean) {
@@ -37,9 +37,9 @@ export class TriggerFrames {
     });
     db.function("patina_step", { ...options, safeIntegers: true }, (...args: unknown[]) => {
       const [trigger, changes = null, sql] = args as [string, string?, string?];
-      const upsert = sql === undefined ? null : this.#bind(db, sql, args.slice(3));
+      const counting = sql === undefined ? null : this.#bind(db, sql, args.slice(3));
       if (this.#stack.at(-1)?.trigger === trigger) this.#stack.pop();
-      this.#stack.push({ trigger, changes, upsert });
+      this.#stack.push({ trigger, changes, counting });
       return null;
     });
     db.function("patina_end", options, (trigger: unknown) => {
@@ -49,8 +49,8 @@ export class TriggerFrames {
   }
 
   /** Call before each statement. @param changes see `Frame.changes` */
-  begin(changes: string | null, upsert: BoundUpsert | null = null): void {
-    this.#upsert = upsert;
+  begin(changes: string | null, counting: BoundStatement | null = null): void {
+    this.#counting = counting;
     this.#stack.length = 0;
     this.#changes = changes;
   }
@@ -60,23 +60,23 @@ export class TriggerFrames {
     return this.#stack.length > 0;
   }
 
-  /** The statement that is running, if it is an upsert into this table. */
-  upsertInto({ schema }: TablePlan): BoundUpsert | null {
-    const { changes, upsert } = this.#stack.at(-1) ?? {
+  /** The statement that is running, if it may assign to a counter of this table. */
+  countingIn({ schema }: TablePlan): BoundStatement | null {
+    const { changes, counting } = this.#stack.at(-1) ?? {
       changes: this.#changes,
-      upsert: this.#upsert,
+      counting: this.#counting,
     };
-    return upsert !== null && changes === foldCase(schema.name) ? upsert : null;
+    return counting !== null && changes === foldCase(schema.name) ? counting : null;
   }
 
-  #bind(db: Db, sql: string, values: readonly unknown[]): BoundUpsert {
-    let upsert = this.#upserts.get(sql);
-    if (upsert === undefined) {
+  #bind(db: Db, sql: string, values: readonly unknown[]): BoundStatement {
+    let counting = this.#statements.get(sql);
+    if (counting === undefined) {
       const tokens = tokenize(sql).filter(({ kind }) => kind !== "directive");
-      upsert = new CountingUpsert(db, sql, tokens, upsertAssignments(tokens));
-      this.#upserts.set(sql, upsert);
+      counting = new CountingStatement(db, sql, tokens, assignmentsIn(tokens));
+      this.#statements.set(sql, counting);
     }
-    return { upsert, parameters: values.map(fromSqlExact) };
+    return { counting, parameters: values.map(fromSqlExact) };
   }
 
   #fires(trigger: string, deletesFrom: unknown): boolean {

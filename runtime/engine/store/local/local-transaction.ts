@@ -343,8 +343,8 @@ export class OpenTransaction implements LocalTransaction {
     return this.#capture.length;
   }
 
-  #announce({ changes, aside, upsert, wholeIn }: Prepared, parameters: Parameters): void {
-    this.#capture.frames.begin(changes, upsert === null ? null : { upsert, parameters });
+  #announce({ changes, aside, counting, wholeIn }: Prepared, parameters: Parameters): void {
+    this.#capture.frames.begin(changes, counting === null ? null : { counting, parameters });
     this.#capture.expectWholeRows(wholeIn);
     this.#capture.keysAside.begin(changes, aside?.insert ?? undefined);
   }

@@ -5,8 +5,8 @@ import { columnNames } from "../../../base/sqlite/table-info.ts";
 import { wholeRowsWords } from "../../../../core/schema/parse-table.ts";
 import { says } from "../../../../core/schema/schema-text.ts";
 import { type Token, tokenize } from "../../../../core/sql/sql-tokens.ts";
-import { CountingUpsert } from "../capture/counting-upsert.ts";
-import { upsertAssignments } from "../../../base/sqlite/text/upsert-text.ts";
+import { CountingStatement } from "../capture/counting-statement.ts";
+import { assignmentsIn } from "../../../base/sqlite/text/upsert-text.ts";
 import { type AsideStatement, asideStatement } from "./aside-statement.ts";
 import type { Db, Statement } from "../../../base/sqlite/db.ts";
 import type { Engine } from "../database/engine.ts";
@@ -51,8 +51,8 @@ export interface Prepared {
   readonly sequences: SequenceUse | null;
   /** The same statement for aside rows; null if it cannot affect any. */
   readonly aside: AsideStatement | null;
-  /** Set for an upsert into a table with counters. */
-  readonly upsert: CountingUpsert | null;
+  /** Set for an upsert or UPDATE of a table with counters. */
+  readonly counting: CountingStatement | null;
   /** The statement's table, if it has the comment `patina: whole rows`. */
   readonly wholeIn: TablePlan | null;
 }
@@ -165,11 +165,12 @@ export class UserStatements {
     const writes = writtenBy(firstWords(tokens));
     const find = (table: string) => this.#tables.get(table);
     const target = find(changes ?? "") ?? null;
-    const assigned = target?.rules.hasCounters === true ? upsertAssignments(tokens) : [];
-    const upsert = assigned.length > 0 ? new CountingUpsert(this.#db, sql, tokens, assigned) : null;
+    const assigned = target?.rules.hasCounters === true ? assignmentsIn(tokens) : [];
+    const counting =
+      assigned.length > 0 ? new CountingStatement(this.#db, sql, tokens, assigned) : null;
     const isWhole = sql.includes(wholeRowsWords) && says(tokenize(sql), wholeRowsWords);
     const wholeIn = isWhole ? target : null;
-    const common = { kind, changes, writes, insert, upsert, sequences, wholeIn };
+    const common = { kind, changes, writes, insert, counting, sequences, wholeIn };
     if (asking === null) {
       const statement = prepare(sql);
       const asks = this.#asked;

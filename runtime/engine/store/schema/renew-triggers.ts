@@ -49,12 +49,15 @@ function wantedTriggers(db: Db, objects: readonly SchemaObject[]): ReadonlyMap<s
     objects.filter(({ kind, local }) => kind === "table" && !local).map(({ sql }) => sql),
   );
   const find = keyedTables(db, parsed.ok ? parsed.tables : []);
+  const counters = (parsed.ok ? parsed.tables : []).flatMap(({ columns }) =>
+    columns.filter(({ policy }) => policy === "counter").map(({ name }) => foldCase(name)),
+  );
   const stirring = tablesFiringTriggers(db);
   const triggers = new VirtualTriggers(objects);
   const wanted = new Map<string, string>();
   for (const object of objects) {
     if (object.kind !== "trigger") continue;
-    const all = triggers.make(object, (local) => guardedTrigger(local, stirring));
+    const all = triggers.make(object, (local) => guardedTrigger(local, stirring, counters));
     for (const made of all) {
       const { name, sql } = asStored(askInTrigger(made, find));
       wanted.set(name, sql);

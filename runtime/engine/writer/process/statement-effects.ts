@@ -30,7 +30,7 @@ export class Effects {
   isComplete = true;
 
   add({ stream, args }: ReturnType<OpenTransaction["changes"]["at"]>): void {
-    const { plan, kind, exact, by } = stream;
+    const { plan, kind, exact, by, resets } = stream;
     const { keyAffinities: keys, dataAffinities: data, schema } = plan;
     if (kind === "was") return;
     const isInternal = schema.name.startsWith(ownPrefix);
@@ -43,6 +43,7 @@ export class Effects {
     const values = args
       .slice(0, row.length * (kind === "rekey" ? 2 : 1))
       .map((raw, i) => (exact ? fromSqlExact(raw) : fromSql(raw, row[i % row.length] ?? "blob")));
+    this.isComplete &&= resets?.(values.at(-2) ?? null, values.at(-1) ?? null) !== true;
     this.#add([schema.name, kind, ...values]);
   }
 

@@ -1,0 +1,100 @@
+/** Several nodes assign to a counter at once. */
+import fc from "fast-check";
+import { expect, test } from "vitest";
+import type { Parameters } from "../../../../../../runtime/engine/store/local/local-transaction.ts";
+import type { SqliteStore } from "../../../../../../runtime/engine/store/sqlite-store.ts";
+import { ask, fullState, sql, storeMaker, sync, t0 } from "../stores.ts";
+
+const open = storeMaker();
+const schema = `
+  CREATE TABLE hits (k TEXT PRIMARY KEY, win INTEGER, cap INTEGER, n INTEGER COUNTER NOT NULL DEFAULT 0);
+  CREATE TABLE request (id INTEGER PRIMARY KEY, win INTEGER);
+  CREATE TRIGGER limited AFTER INSERT ON request BEGIN
+    UPDATE hits SET n = iif(win < NEW.win, 1, n + 1), win = NEW.win;
+  END;`;
+const set = (assignments: string) => `UPDATE hits SET ${assignments}`;
+const limiter = set("n = CASE WHEN win < ? THEN 1 ELSE n + 1 END, win = ?");
+const upsert = `INSERT INTO hits VALUES ('k', ?, 0, 3) ON CONFLICT (k) DO UPDATE
+  SET n = CASE WHEN hits.win = excluded.win THEN hits.n + excluded.n ELSE excluded.n END, win = excluded.win`;
+const bucket = set("n = min(cap, n + (:now - win) * 10) - 1, win = :now");
+
+function merged(stores: readonly SqliteStore[]): unknown {
+  const [first] = stores as [SqliteStore];
+  for (const from of stores) for (const to of stores) if (from !== to) sync(from, to);
+  for (const store of stores) expect(fullState(store)).toEqual(fullState(first));
+  return ask(first, "SELECT n FROM hits")[0]?.[0];
+}
+
+function atTwenty(stores = ["a", "b", "c"].map((name) => open(name, [schema]))): SqliteStore[] {
+  sql(stores[0] as SqliteStore, "REPLACE INTO hits VALUES ('k', 1, 50, 5)");
+  merged(stores);
+  for (const store of stores) sql(store, set("n = n + 5"));
+  expect(merged(stores)).toBe(20);
+  return stores;
+}
+
+test.each<[string, number, Parameters?]>([
+  [limiter, 1, [2, 2]],
+  [limiter, 23, [1, 1]],
+  [upsert, 3, [2]],
+  [upsert, 29, [1]],
+  ["INSERT INTO request (win) VALUES (2)", 1],
+  ["INSERT INTO request (win) VALUES (1)", 23],
+  [`${set("n = 0, win = 2 WHERE win < 2")}; ${set("n = n + 1")}`, 3],
+  [set("n = CASE WHEN win < (SELECT max(cap) FROM hits) THEN 1 ELSE n + 1 END"), 1],
+  [set("n = ?"), 0, [0]],
+  [set("n = ?"), 1, [1]],
+  [`${set("n = 0")}; ${set("n = max(n, 0) + 1")}`, 3],
+  [set("n = 100"), 100],
+  [set("n = cap"), 50],
+  [set("n = max(0, n - 30)"), 0],
+  [bucket, 49, { now: 9 }],
+  [bucket, 39, { now: 3 }],
+  [bucket, 17, { now: 1 }],
+  [set("n = ?"), 35, [25]],
+  [set("n = 21"), 23],
+  [set("n = (SELECT 22)"), 26],
+  [set("n = n - 20"), -40],
+  [set("n = n - CASE WHEN win THEN 20 ELSE 0 END"), -40],
+  [set("n = min(cap, n + 2), win = 2"), 26],
+  [set("n = hits.n + v.n FROM (SELECT 22 AS n) v"), 86],
+])("CR30: at 20 on three nodes, %s gives %i", (text, expected, parameters = []) => {
+  const stores = atTwenty();
+  for (const store of stores)
+    store.transact(t0, (transaction) => {
+      for (const statement of text.split(";")) transaction.run(statement, parameters);
+    });
+  expect(merged(stores)).toBe(expected);
+});
+
+test("CR30: a counter ends at its last reset plus the increments that this had not seen", () => {
+  const stores = atTwenty();
+  let nowMs = t0 + 1e6;
+  const step = fc.tuple(fc.constantFrom("add", "reset", "both", "sync"), fc.nat(2), fc.nat(2));
+  const property = fc.property(fc.array(step, { maxLength: 24, size: "max" }), (steps) => {
+    atTwenty(stores);
+    // Each increment is another bit, so a sum is also a set.
+    const seen = [0, 0, 0];
+    let [start, all, cleared] = [20, 0, 0];
+    steps.forEach(([kind, at, from], i) => {
+      const store = stores[at] as SqliteStore;
+      if (kind === "sync") {
+        if (from !== at) sync(stores[from] as SqliteStore, store);
+        seen[at] = (seen[at] ?? 0) | (seen[from] ?? 0);
+        return;
+      }
+      store.transact((nowMs += 1000), (transaction) => {
+        if (kind !== "add") {
+          [start, cleared] = [(i + 1) * 2 ** 30, seen[at] ?? 0];
+          transaction.run(set(`n = ${start}`));
+        }
+        if (kind === "reset") return;
+        transaction.run(set("n = n + ?"), [2 ** i]);
+        [all, seen[at]] = [all + 2 ** i, (seen[at] ?? 0) + 2 ** i];
+      });
+    });
+    expect(merged(stores)).toBe(start + all - cleared);
+  });
+  fc.assert(property, { numRuns: 20 });
+  for (const store of stores) expect(store.check()).toEqual([]);
+});
