@@ -126,6 +126,19 @@ export function policyContract(tested: StoreUnderTest): void {
       }
     });
 
+    test("CR30: concurrent resets take effect once, and keep an increment that they had not seen", () => {
+      const [one, two] = [openC(alice), openC(bob)];
+      commit(one, t0, ["insert", "c", { k: "a", n: 10 }]);
+      add(one, 10);
+      sync(one, two, t0);
+      for (const store of [one, two]) commit(store, t0, ["update", "c", { k: "a" }, { n: 0 }]);
+      add(one, 3);
+      sync(one, two, t0);
+      sync(two, one, t0);
+      expect(rows(one, "c")).toEqual([["a", 3, null]]);
+      expect(fullState(one)).toEqual(fullState(two));
+    });
+
     test("CR14: a counter that was added to past 64 bits shows what is written next", () => {
       const [one, two] = [openC(alice), openC(bob)];
       const most = 2n ** 63n - 1n;

@@ -84,3 +84,16 @@ test.skipIf(dir === null)("SC21: a released node has the same rows after a new d
   for (const store of [a, old])
     expect(rows(store, "t").map((row) => row[2])).toEqual([null, null, 1, 2]);
 });
+
+test.skipIf(dir === null)("CR30: a released node merges resets, and counts beside them", () => {
+  const [a, b, old] = [open("a", []), open("b", []), openReleased()];
+  const text = "CREATE TABLE t (k INT PRIMARY KEY, n INTEGER COUNTER NOT NULL DEFAULT 0)";
+  a.changeSchema(t0, [{ name: "s.sql", text }]);
+  sql(a, "INSERT INTO t VALUES (1, 5)", "UPDATE t SET n = n + 15");
+  syncAll(a, b, old);
+  for (const store of [a, b]) sql(store, "UPDATE t SET n = 0", "UPDATE t SET n = n + 1");
+  sql(old, "UPDATE t SET n = n + 100");
+  syncAll(a, b, old);
+  expect(rows(old, "t")).toEqual([[1, 102]]);
+  expect([fullState(old), old.check()]).toEqual([fullState(a), []]);
+});

@@ -3,6 +3,14 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import type { Parameters } from "../../../../../../runtime/engine/store/local/local-transaction.ts";
 import type { SqliteStore } from "../../../../../../runtime/engine/store/sqlite-store.ts";
+import { operator } from "../../../../../../runtime/engine/rights/authenticator.ts";
+import { withoutPrefixes } from "../../../../../../runtime/engine/service/result.ts";
+import type {
+  Parsed,
+  Query,
+  SessionFacts,
+} from "../../../../../../runtime/front/postgres/sql/statement.ts";
+import { Translator } from "../../../../../../runtime/front/postgres/sql/translator.ts";
 import { ask, fullState, sql, storeMaker, sync, t0 } from "../stores.ts";
 
 const open = storeMaker();
@@ -65,6 +73,29 @@ test.each<[string, number, Parameters?]>([
       for (const statement of text.split(";")) transaction.run(statement, parameters);
     });
   expect(merged(stores)).toBe(expected);
+});
+
+test.each([
+  [limiter.replaceAll("?", "$1"), 1],
+  [upsert.replace("?", "$1"), 3],
+  [set("n = least(cap, n + ($1 - win) * 10) - 1, win = $1"), 29],
+  [set("n = greatest(0, n - 15 * $1)"), 0],
+  [set("n = 100, win = $1"), 100],
+  [set("n = n - 10 * $1"), -40],
+])("CR30: in PostgreSQL's dialect, %s gives %i", async (text, expected) => {
+  const translator = await Translator.load(() => ({
+    statements: schema.split(";", 1),
+    version: 1,
+  }));
+  const query = translator.translate(translator.parse(text)[0] as Parsed, [], operator) as Query;
+  const bound = query.bind([2], {} as SessionFacts);
+  const stores = atTwenty();
+  for (const store of stores)
+    store.transact(
+      t0,
+      (transaction) => void transaction.run(bound.sql, withoutPrefixes(bound.parameters)),
+    );
+  expect(merged(stores), bound.sql).toBe(expected);
 });
 
 test("CR30: a counter ends at its last reset plus the increments that this had not seen", () => {
