@@ -140,8 +140,7 @@ export class Application {
     for (const nodes of takesRows ? groups : groups.slice(0, 1)) {
       const first = this.#draw.between(0, nodes.length - 1);
       for (const node of [...nodes.slice(first), ...nodes.slice(0, first)]) {
-        const body = { allow_destructive: true };
-        const { status, text } = await this.#fleet.post(node, "/v1/schema/undo", body);
+        const { status, text } = await this.#undoAt(node, nodes === groups[0]);
         this.#tell(`  n${node}: undo ${change.what}: ${text}`);
         if (status === 200) break;
         if (witnesses.has(node))
@@ -151,6 +150,15 @@ export class Application {
     }
     change.undone?.();
     this.model.contents.tables = change.before;
+  }
+
+  /** After the undo of a regional change, a node asks that the next change be named. */
+  async #undoAt(node: number, isNext: boolean): ReturnType<Fleet["post"]> {
+    const ask = (change?: string) =>
+      this.#fleet.post(node, "/v1/schema/undo", { allow_destructive: true, change });
+    const answer = await ask();
+    const named = /already undone.*--change (\w+)/.exec(answer.text)?.[1];
+    return isNext && named !== undefined ? await ask(named) : answer;
   }
 
   /** The node has another database from now on. */
