@@ -4,9 +4,10 @@ import type { Interval } from "../base/interval-set.ts";
 import { type Rng, shuffle } from "../base/rng.ts";
 import type { RangeMessage } from "../wire/range-messages.ts";
 import { Claimant } from "./claimant.ts";
-import { answerMs, type Envelope, type MemberView, Peers } from "./peers.ts";
+import { answerMs, type Envelope, type MemberView, Peers, slowMs } from "./peers.ts";
 import { type Need, type Ranges, small } from "./ranges.ts";
 import { Voter } from "./voter.ts";
+import { Succession } from "./succession.ts";
 
 export interface AllocatorInput {
   readonly view: MemberView;
@@ -19,6 +20,8 @@ export interface AllocatorOutput {
   readonly sends: readonly Envelope[];
   /** When to call `step` again, unless something changes earlier. */
   readonly delayMs: number | null;
+  /** The node may now leave the cluster. Further steps do nothing. */
+  readonly hasLeft: boolean;
 }
 
 /** A need that is met once the node owns `goal` numbers of its window. */
@@ -29,13 +32,12 @@ const reserve = 32_768;
 const maxAsked = 32;
 /** Refusals come faster than loans, which wait for a disk. This keeps a search from outrunning them. */
 const refusedMs = 20;
-/** The longest pause between searches, and the shortest between renewals of the witnesses. */
-const slowMs = 60_000;
 
 export class Allocator {
   readonly peers: Peers;
   readonly #voter: Voter;
   readonly #claimant: Claimant;
+  readonly #succession: Succession;
   /** Unanswered requests. Overflow policy: the oldest is dropped, and its answer becomes a gap. */
   #asked: RangeMessage<"borrow">[] = [];
   /** What statements have lacked, by the maximum of their sequence. */
@@ -43,13 +45,13 @@ export class Allocator {
   #search: Iterator<void> | null = null;
   #nextMs = 0;
   #pauseMs = answerMs;
-  #renewMs = Infinity;
   #nowMs = 0;
 
   constructor(ranges: Ranges, rng: Rng, view: MemberView) {
     this.peers = new Peers(ranges, rng, view);
     this.#voter = new Voter(this.peers);
     this.#claimant = new Claimant(this.peers, this.#voter);
+    this.#succession = new Succession(this.peers, this.#claimant);
   }
 
   /** Such a node keeps no reserve: it may gain any free range when a statement needs it. */
@@ -77,6 +79,7 @@ export class Allocator {
     { view, heard }: AllocatorInput,
     windows: readonly Interval[],
   ): AllocatorOutput {
+    if (this.#succession.hasLeft) return { sends: [], delayMs: null, hasLeft: true };
     this.#nowMs = nowMs;
     if (this.#search === null && view.up.length > this.peers.view.up.length) this.#restart();
     this.peers.see(view);
@@ -85,12 +88,13 @@ export class Allocator {
     const wants = this.isAlone ? [] : [...this.#lacking.values(), ...this.low(windows)];
     if (wants.length === 0) this.#restart();
     else if (nowMs >= this.#nextMs) this.#searchOn(wants);
-    this.#renewWitnesses(windows.length > 0);
+    this.#succession.renew(nowMs);
     if (this.#claimant.advance(nowMs)) this.#restart();
+    this.#succession.leave(nowMs);
     const searchMs = wants.length > 0 ? this.#nextMs : Infinity;
-    const dueMs = Math.min(searchMs, this.#claimant.dueMs, this.#renewMs);
+    const dueMs = Math.min(searchMs, this.#claimant.dueMs, this.#succession.dueMs);
     const delayMs = dueMs === Infinity ? null : Math.max(1, dueMs - nowMs);
-    return { sends: this.peers.outbox.splice(0), delayMs };
+    return { sends: this.peers.outbox.splice(0), delayMs, hasLeft: this.#succession.hasLeft };
   }
 
   /** The windows whose reserve is too small. Of those with one maximum and reach, the widest and the narrowest stand for all. */
@@ -162,19 +166,6 @@ export class Allocator {
     } else if (mayClaim) yield this.#claimant.begin(this.#nowMs, want);
   }
 
-  /** Claims are rare, so without this a fleet that replaces its nodes one by one would lose its witnesses. */
-  #renewWitnesses(hasSequences: boolean): void {
-    const { ranges, view, leader, away } = this.peers;
-    const isStale = away.length > 0 || ranges.witnesses.length !== ranges.roster.size + 1;
-    if (!hasSequences || !isStale || this.isAlone || leader !== view.self) this.#renewMs = Infinity;
-    else if (this.#renewMs > this.#nowMs)
-      this.#renewMs = Math.min(this.#renewMs, this.#nowMs + slowMs);
-    else {
-      this.#renewMs = this.#nowMs + slowMs;
-      this.#claimant.begin(this.#nowMs, null);
-    }
-  }
-
   #receive(from: Address, message: RangeMessage | null): void {
     const { peers } = this;
     const { ranges } = peers;
@@ -187,7 +178,12 @@ export class Allocator {
     peers.older.delete(from);
     peers.enrol([from, ...("roster" in message ? message.roster : [])]);
     if ("granted" in message) ranges.grant(message.granted);
+    if ("term" in message) ranges.learnTerm(message.term);
     switch (message.kind) {
+      case "renew":
+        return this.#succession.asked();
+      case "resign":
+        return this.#succession.resigned(from, message);
       case "borrow": {
         const lent = ranges.lend(message);
         if (lent === null && message.mayClaim) this.#claimant.begin(this.#nowMs, message);

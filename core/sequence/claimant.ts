@@ -8,8 +8,8 @@ import type { Voter } from "./voter.ts";
 export class Claimant {
   readonly #peers: Peers;
   readonly #voter: Voter;
-  /** Who has granted the claim with its present hash, and whether as a witness. */
-  readonly #votes = new Map<Address, boolean>();
+  /** Who has granted the claim with its present hash; null for a release without sequences. */
+  readonly #votes = new Map<Address, RangeMessage<"vote"> | null>();
   /** Who was sent the roster since the claim was last repeated. */
   readonly #told = new Set<Address>();
   #claim: RangeMessage<"claim"> | null = null;
@@ -41,14 +41,16 @@ export class Claimant {
 
   #propose(isPoll: boolean, ranges: RangeMessage<"claim">["ranges"]): void {
     const id = this.#peers.newId();
-    this.#claim = { kind: "claim", id, hash: -1, isPoll, ranges, absent: [], roster: [] };
+    const { term, granted } = this.#peers.ranges;
+    const known = { term, granted: granted.ranges() };
+    this.#claim = { kind: "claim", id, hash: -1, isPoll, ranges, absent: [], roster: [], ...known };
   }
 
   count(nowMs: number, from: Address, vote: RangeMessage<"vote">): void {
     const claim = this.#claim;
     if (vote.id !== claim?.id) return;
     if (vote.hash === claim.hash) {
-      if (vote.isGranted) this.#votes.set(from, vote.isWitness);
+      if (vote.isGranted) this.#votes.set(from, vote);
       else if (vote.roster.length === 0) this.#giveUp(nowMs);
     } else if (!this.#told.has(from)) {
       this.#told.add(from);
@@ -57,15 +59,16 @@ export class Claimant {
   }
 
   abstains(from: Address): void {
-    this.#votes.set(from, false);
+    this.#votes.set(from, null);
   }
 
   /** @returns whether the claim was won */
   advance(nowMs: number): boolean {
     if (this.#claim === null) return false;
     const { view, ranges, away: absent, leader } = this.#peers;
-    if (this.#claim.isPoll && (view.down.length > 0 || leader !== view.self))
-      return this.#giveUp(nowMs);
+    if (this.#claim.term !== ranges.term) this.#propose(true, []);
+    const awaitsDown = this.#need !== null && view.down.length > 0;
+    if (this.#claim.isPoll && (awaitsDown || leader !== view.self)) return this.#giveUp(nowMs);
     const { voters, hash } = this.#voter.electorate(absent);
     if (hash !== this.#claim.hash) {
       this.#claim = { ...this.#claim, hash, absent };
@@ -82,20 +85,30 @@ export class Claimant {
       this.#nextMs = nowMs + answerMs + voters.length * 5;
       return false;
     }
-    const witnesses = voters.filter((one) => this.#votes.get(one) === true);
-    if (absent.length > 0 && witnesses.length <= absent.length) return this.#giveUp(nowMs);
+    if (absent.length > 0 && !this.#outnumbers(voters, absent)) return this.#giveUp(nowMs);
     if (this.#claim.isPoll) {
       const range = this.#need && ranges.free(this.#need, voters.length);
       this.#propose(false, range === null ? [] : [range]);
       return this.advance(nowMs);
     }
-    const won = { kind: "won", id: this.#claim.id, hash } as const;
+    const won = { kind: "won", id: this.#claim.id, hash, term: ranges.term + 1 } as const;
     for (const range of this.#claim.ranges) ranges.gain(range);
     this.#voter.won(won);
     for (const lender of this.#peers.lenders) this.#peers.send(lender, won);
     this.#claim = null;
     this.#nextMs = nowMs;
     return true;
+  }
+
+  /** Whether the absent cannot win a claim of their own (SQ03). */
+  #outnumbers(voters: readonly Address[], absent: readonly Address[]): boolean {
+    const votes = voters.flatMap((one) => this.#votes.get(one) ?? []);
+    const witnesses = votes.filter((vote) => vote.isWitness).length;
+    // If most witnesses have lost their disks, they may have made others that no voter knows of.
+    const isComplete = votes.every((vote) => vote.witnesses <= 2 * witnesses);
+    const isExcused = (one: Address): boolean =>
+      isComplete && votes.every((vote) => vote.excused.includes(one));
+    return witnesses > absent.filter((one) => !isExcused(one)).length;
   }
 
   #giveUp(nowMs: number): false {

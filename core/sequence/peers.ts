@@ -16,12 +16,16 @@ export interface MemberView {
   readonly left: readonly Address[];
   /** Declared gone for good by an operator. */
   readonly forgotten: readonly Address[];
+  /** The node is stopping. The host announces that once a step has returned `hasLeft`. */
+  readonly isLeaving?: boolean;
 }
 
 export type Envelope = readonly [peer: Address, message: RangeMessage];
 
 /** How long to wait for an answer before going on. A later one still counts. */
 export const answerMs = 500;
+/** The longest pause between two tries. */
+export const slowMs = 60_000;
 
 export class Peers {
   readonly ranges: Ranges;
@@ -39,7 +43,9 @@ export class Peers {
 
   see(view: MemberView): void {
     this.view = view;
-    this.enrol([...view.up, ...view.down, ...view.left]);
+    // A witness has voted with all that matter. To a newcomer, one that left may be the only owner of numbers.
+    const left = this.ranges.witnesses.length > 0 ? [] : view.left;
+    this.enrol([...view.up, ...view.down, ...left]);
     this.ranges.strike([view.self, ...view.forgotten]);
   }
 

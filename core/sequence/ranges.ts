@@ -10,6 +10,10 @@ export interface SavedRanges {
   readonly used: readonly Interval[];
   readonly roster: readonly Address[];
   readonly witnesses: readonly Address[];
+  /** Release 0.4.0 stored none of these. */
+  readonly term?: number;
+  readonly electors?: readonly Address[];
+  readonly pending?: readonly Address[];
 }
 
 /** `count` consecutive numbers are wanted somewhere in `from`..`max`. */
@@ -35,8 +39,14 @@ export class Ranges {
   readonly used: IntervalSet;
   /** The other nodes that vote on claims. */
   readonly roster: Set<Address>;
-  /** The voters of the last won claim, if this author was one. */
+  /** Rises with each won claim. */
+  term: number;
+  /** The voters of the last won claim that have not resigned, if this author is one. */
+  electors: readonly Address[];
+  /** The electors, without those that a claim granted since has left out. */
   witnesses: readonly Address[];
+  /** The voters of the claims granted since, which may have been won. */
+  pending: readonly Address[];
   /** The host clears this when it has stored `toSave()`. */
   isUnsaved = false;
 
@@ -48,6 +58,17 @@ export class Ranges {
     this.spare = IntervalSet.of(own?.spare ?? []);
     this.used = IntervalSet.of(own?.used ?? []);
     this.witnesses = own?.witnesses ?? [];
+    this.term = own?.term ?? 0;
+    this.electors = own?.electors ?? [];
+    this.pending = own?.pending ?? own?.roster ?? [];
+  }
+
+  /** A node that has missed a won claim is no witness any more. */
+  learnTerm(term: number): void {
+    if (term <= this.term) return;
+    this.term = term;
+    this.witnesses = this.electors = this.pending = [];
+    this.isUnsaved = true;
   }
 
   toSave(): SavedRanges {
@@ -58,6 +79,9 @@ export class Ranges {
       used: this.used.ranges(),
       roster: [...this.roster],
       witnesses: this.witnesses,
+      term: this.term,
+      electors: this.electors,
+      pending: this.pending,
     };
   }
 

@@ -27,27 +27,35 @@ export class Voter {
     const present = new Set(voters);
     const witnesses = ranges.witnesses.filter((one) => present.has(one));
     const isWitness = witnesses.length > 0;
+    const rivals = new Set([...ranges.electors, ...ranges.pending]);
+    const excused = absent.filter((one) => !rivals.has(one));
     const isFree = !claim.ranges.some((range) => ranges.granted.hasAny(...range));
     const isGranted =
       hash === claim.hash &&
       (isFree || id === this.#last?.id) &&
-      (!isWitness || witnesses.length > absent.length);
+      (!isWitness || witnesses.length > absent.length - excused.length);
     if (isGranted && !claim.isPoll) {
       this.#last = { ...claim, voters };
       ranges.grant(claim.ranges);
       // The claim may be won without this node hearing of it.
       ranges.witnesses = witnesses;
+      ranges.pending = [...new Set([...ranges.pending, ...voters])];
       ranges.isUnsaved = true;
     }
     const roster = hash === claim.hash ? [] : voters;
     const granted = ranges.granted.ranges();
-    return { kind: "vote", id, hash, isGranted, isWitness, granted, roster };
+    const standing = { term: ranges.term, isWitness, excused, witnesses: witnesses.length };
+    return { kind: "vote", id, hash, isGranted, granted, roster, ...standing };
   }
 
-  won({ id, hash }: RangeMessage<"won">): void {
+  won({ id, hash, term }: RangeMessage<"won">): void {
     if (id !== this.#last?.id || hash !== this.#last.hash) return;
     const { ranges } = this.#peers;
-    ranges.witnesses = this.#last.voters;
+    if (term > 0 && term < ranges.term) return;
+    ranges.learnTerm(term);
+    ranges.witnesses = ranges.electors = this.#last.voters;
+    // An earlier release begins no new term, so a resignation must name these voters.
+    ranges.pending = term === 0 ? this.#last.voters : [];
     ranges.strike(this.#last.absent);
     ranges.isUnsaved = true;
     this.#last = null;

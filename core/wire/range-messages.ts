@@ -18,6 +18,8 @@ const fieldsOf = {
     ranges: "ranges",
     absent: "addresses",
     roster: "addresses",
+    term: "number",
+    granted: "ranges",
   },
   vote: {
     id: "number",
@@ -26,8 +28,16 @@ const fieldsOf = {
     isWitness: "flag",
     granted: "ranges",
     roster: "addresses",
+    term: "number",
+    /** The absent that cannot be witnesses, as far as the voter knows. */
+    excused: "addresses",
+    /** How many witnesses it expects among the voters. */
+    witnesses: "number",
   },
-  won: { id: "number", hash: "number" },
+  won: { id: "number", hash: "number", term: "number" },
+  /** Asks the leader to renew the witnesses. */
+  renew: {},
+  resign: { term: "number", pending: "addresses", granted: "ranges" },
 } as const;
 
 interface Types {
@@ -85,7 +95,12 @@ export function readRangeMessage(r: Reader): RangeMessage | null {
   const kind = kinds[r.u8()];
   if (kind === undefined) return null;
   const fields = Object.entries<keyof Types>(fieldsOf[kind]);
-  const values = fields.map(([name, type]) => [name, codecs[type].read(r)]);
+  let isOlder = false;
+  const values = fields.map(([name, type]) => {
+    // The messages of release 0.4.0 end before the term.
+    isOlder ||= name === "term" && r.remaining === 0;
+    return [name, isOlder ? (type === "number" ? 0 : []) : codecs[type].read(r)];
+  });
   const message = { kind, ...Object.fromEntries(values) } as RangeMessage;
   if (message.kind === "borrow" && Math.min(message.from, message.count) < 1)
     throw new WireError("invalid request for numbers");

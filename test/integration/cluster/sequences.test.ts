@@ -199,7 +199,7 @@ test("SQ07: a transaction over PostgreSQL's protocol waits for numbers, or is to
   await client.query("COMMIT");
   expect(rows[0].id).toBeGreaterThan(500_000_000);
   expect((await client.query("SELECT id FROM item")).rows).toEqual(rows);
-  await cluster.stop(1);
+  await cluster.stop(1, "SIGKILL");
   await client.query("SELECT setval('item_id_seq', 900000000)");
   await expect(insert("item")).rejects.toMatchObject({ code: "53000" });
   await client.end();

@@ -2,6 +2,7 @@
 import type { Mutant } from "./mutant.ts";
 
 const byNemesis = { sim: [], tests: ["test/unit/core/sequence/nemesis.test.ts"] };
+const byReplacing = { sim: [], tests: ["test/unit/core/sequence/replacing.test.ts"] };
 const byScript = { sim: [], tests: ["test/unit/core/sequence/allocator.test.ts"] };
 
 export const sequenceMutants: readonly Mutant[] = [
@@ -40,7 +41,7 @@ export const sequenceMutants: readonly Mutant[] = [
   {
     name: "sequence-no-majority",
     file: "core/sequence/claimant.ts",
-    find: "witnesses.length <= absent.length",
+    find: "!this.#outnumbers(voters, absent)",
     replace: "false",
     fault: "a node that has lost its disk counts towards a majority",
     ...byScript,
@@ -68,5 +69,29 @@ export const sequenceMutants: readonly Mutant[] = [
     replace: "",
     fault: "a voter that missed the outcome sides with those it left out",
     ...byScript,
+  },
+  {
+    name: "sequence-ignores-resignation",
+    file: "core/sequence/allocator.ts",
+    find: "return this.#succession.resigned(from, message);",
+    replace: "return;",
+    fault: "witnesses that have left block all claims",
+    ...byReplacing,
+  },
+  {
+    name: "sequence-resigns-in-word-only",
+    file: "core/sequence/succession.ts",
+    find: "ranges.witnesses = ranges.electors = [];",
+    replace: "",
+    fault: "nodes that have resigned return as a majority of their own",
+    ...byReplacing,
+  },
+  {
+    name: "sequence-no-renewal",
+    file: "core/sequence/allocator.ts",
+    find: "this.#succession.renew(nowMs);",
+    replace: "",
+    fault: "newcomers become witnesses only when numbers run out",
+    ...byReplacing,
   },
 ];

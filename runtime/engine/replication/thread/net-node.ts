@@ -193,8 +193,7 @@ export class NetNode {
     });
     this.#requests.start(this.#parts.host, this.#parts.lifeHost.life);
     await this.#parts.lifeHost.start();
-    this.#requests.ranges.view = () =>
-      this.#stopping ? null : (this.#parts.lifeHost?.view() ?? null);
+    this.#requests.ranges.view = () => this.#parts.lifeHost?.view() ?? null;
     this.#upkeep.start();
   }
 
@@ -617,6 +616,7 @@ export class NetNode {
     await this.#requests.agreement?.loaded?.resign();
     this.#upkeep.stop();
     await this.#snapshots.close();
+    await this.#requests.ranges.leave();
     await this.#parts.lifeHost?.stop();
     await this.#leave(graceMs, isForGood);
     const { store, host, transport } = this.#parts;

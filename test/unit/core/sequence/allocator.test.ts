@@ -103,6 +103,8 @@ test("SQ02: of two claims to one range, a voter grants only the first", () => {
       ranges: [[5e6, 6e6]],
       absent: [],
       roster: [],
+      term: 1,
+      granted: [],
     } as const;
     const { sends } = node.step(0, { view: node.peers.view, heard: [[address("a"), claim]] }, []);
     return sends[0]?.[1] as { hash: number; isGranted: boolean };

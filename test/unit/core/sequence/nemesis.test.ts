@@ -35,14 +35,18 @@ class Fleet {
     this.#running.set(n, ranges);
     const heardMs = new Map<number, number>();
     let hasJoined = isFirst || (disk.get("joined") as unknown) === ranges.author;
+    let isLeaving = false;
     const view = (): MemberView => {
       const up = [...heardMs].flatMap(([peer, ms]) => (node.nowMs - ms < 1000 ? at(peer) : []));
-      return { self: at(n), seeds: 0, hasJoined, up, down: [], left: [], forgotten: [] };
+      return { self: at(n), seeds: 0, hasJoined, up, down: [], left: [], forgotten: [], isLeaving };
     };
-    const allocator = new Allocator(ranges, createRng(String(rng.unit())), view());
+    const begin = () => new Allocator(ranges, createRng(String(rng.unit())), view());
+    let allocator = begin();
     let from = 1;
     const step = (heard: AllocatorInput["heard"] = []): void => {
-      const { sends, delayMs } = allocator.step(node.nowMs, { view: view(), heard }, [[from, max]]);
+      const { sends, delayMs, hasLeft } = allocator.step(node.nowMs, { view: view(), heard }, [
+        [from, max],
+      ]);
       if (hasJoined) disk.set("joined", ranges.author);
       if (ranges.isUnsaved) {
         disk.set("ranges", ranges.toSave());
@@ -54,9 +58,12 @@ class Fleet {
       for (const [to, message] of sends)
         for (let copies = rng.chance(0.1) ? 2 : 1; copies > 0; copies--)
           node.send(Number(to), message, { bytes: 100 });
+      // A graceful restart.
+      if (hasLeft) [isLeaving, allocator] = [false, begin()];
       if (delayMs !== null) node.setTimer("step", delayMs);
     };
     const work = (): void => {
+      isLeaving ||= node.nowMs < 25_000 && rng.chance(0.03);
       const need = { from, max, count: 1 };
       if (allocator.isAlone) ranges.gain(ranges.free(need, 1) as [number, number]);
       const taken = ranges.take(from, max, 1);

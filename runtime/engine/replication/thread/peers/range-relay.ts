@@ -5,6 +5,7 @@ import type { MemberView } from "../../../../../core/sequence/peers.ts";
 import { encodeHost, rangesId } from "../../../../../core/wire/host-messages.ts";
 import type { RangeMessage } from "../../../../../core/wire/range-messages.ts";
 import type { NodeParts } from "../net-requests.ts";
+import { handOverMs } from "../../../../../core/sequence/succession.ts";
 
 /** Overflow policy: further messages are dropped, as if the network had lost them. */
 const maxHeard = 16_384;
@@ -20,6 +21,9 @@ export class RangeRelay {
   #timer: NodeJS.Timeout | undefined;
   #dueMs = Infinity;
   #isRunning = false;
+  /** Set once the node is stopping. */
+  #left: (() => void) | null = null;
+  #hasLeft = false;
 
   constructor(parts: NodeParts) {
     this.#parts = parts;
@@ -34,6 +38,17 @@ export class RangeRelay {
     if (this.#timer !== undefined) this.wake(gatherMs);
   }
 
+  /** Hands this node's part in claims to the others. Call it before the leave is announced. */
+  async leave(): Promise<void> {
+    if (this.#timer !== undefined && this.view() !== null)
+      await new Promise<void>((resolve) => {
+        this.#left = resolve;
+        setTimeout(resolve, handOverMs + retryMs).unref();
+        this.wake();
+      });
+    this.#hasLeft = true;
+  }
+
   wake(delayMs = 0): void {
     const dueMs = performance.now() + delayMs;
     if (dueMs >= this.#dueMs) return;
@@ -43,19 +58,24 @@ export class RangeRelay {
   }
 
   async #step(): Promise<void> {
-    if (this.#isRunning) return;
+    if (this.#isRunning || this.#hasLeft) return;
     const { store, transport } = this.#parts;
     const view = this.view();
     this.#dueMs = Infinity;
     if (view === null || store === null) return this.wake(gatherMs);
     this.#isRunning = true;
-    const answer = await store.call({ type: "ranges", view, heard: this.#heard.splice(0) });
+    const answer = await store.call({
+      type: "ranges",
+      view: { ...view, isLeaving: this.#left !== null },
+      heard: this.#heard.splice(0),
+    });
     this.#isRunning = false;
     // The timer may have fired meanwhile.
     if (this.#dueMs < Infinity) this.#timer?.refresh();
     if (answer.type !== "ranges") return this.wake(retryMs);
     for (const [to, message] of answer.sends)
       transport?.send(to, "host", true, encodeHost({ kind: "ranges", id: rangesId, message }));
+    if (answer.hasLeft) this.#left?.();
     this.wake(answer.delayMs ?? Infinity);
   }
 }

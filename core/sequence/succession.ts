@@ -1,0 +1,98 @@
+/** Keeps the witnesses among the running nodes while hosts are replaced (SQ08, SQ09). Claims alone are too rare for that. */
+import type { Address } from "../base/ids.ts";
+import type { RangeMessage } from "../wire/range-messages.ts";
+import type { Claimant } from "./claimant.ts";
+import { answerMs, type Peers, slowMs } from "./peers.ts";
+
+/** A renewal costs every node a synced write, so a larger fleet gathers more changes into one. */
+const perMemberMs = 50;
+/** How long a node that is stopping waits for newcomers to become witnesses. */
+export const handOverMs = 2000;
+
+export class Succession {
+  hasLeft = false;
+  readonly #peers: Peers;
+  readonly #claimant: Claimant;
+  /** Those that have resigned, while membership still lists them as up. */
+  #resigned: Address[] = [];
+  /** The term in which another node last asked for a renewal. */
+  #askedInTerm = -1;
+  #members = "";
+  #failures = 0;
+  #renewMs = Infinity;
+  #leaveMs = Infinity;
+
+  constructor(peers: Peers, claimant: Claimant) {
+    this.#peers = peers;
+    this.#claimant = claimant;
+  }
+
+  get dueMs(): number {
+    return Math.min(this.#renewMs, this.#leaveMs);
+  }
+
+  asked(): void {
+    this.#askedInTerm = this.#peers.ranges.term;
+  }
+
+  resigned(from: Address, { term, pending }: RangeMessage<"resign">): void {
+    const { ranges } = this.#peers;
+    const isOther = (one: Address): boolean => one !== from;
+    // The sender may have voted for a claim that was won without either node hearing of it.
+    const inherited = term === ranges.term ? pending : [];
+    this.#peers.enrol(inherited);
+    ranges.pending = [...new Set([...ranges.pending, ...inherited])].filter(isOther);
+    ranges.electors = ranges.electors.filter(isOther);
+    ranges.witnesses = ranges.witnesses.filter(isOther);
+    ranges.isUnsaved = true;
+    this.#resigned = [...this.#resigned.filter(isOther), from];
+  }
+
+  renew(nowMs: number): void {
+    const { ranges, view, leader, away } = this.#peers;
+    const witnesses = new Set(ranges.witnesses);
+    const leads = leader === view.self;
+    const members = `${ranges.term} ${view.up.length} ${away.length} ${leader}`;
+    if (members !== this.#members) [this.#members, this.#failures] = [members, 0];
+    const isStale =
+      ranges.pending.length > 0 ||
+      [view.self, ...view.up].some((one) => !witnesses.has(one)) ||
+      (leads &&
+        (this.#askedInTerm === ranges.term || away.some((one) => !view.down.includes(one))));
+    if (!isStale || ranges.roster.size === 0 || ranges.granted.isEmpty) {
+      this.#renewMs = Infinity;
+      return;
+    }
+    if (nowMs >= this.#renewMs) {
+      this.#renewMs = Infinity;
+      this.#failures++;
+      if (leads) this.#claimant.begin(nowMs, null);
+      else this.#peers.send(leader, { kind: "renew" });
+    }
+    const firstMs = perMemberMs * (view.up.length + 1) + (leads ? 0 : answerMs);
+    this.#renewMs = Math.min(
+      this.#renewMs,
+      nowMs + Math.min(firstMs * 2 ** this.#failures, slowMs),
+    );
+  }
+
+  /** Resigns if the node is stopping, once its successors are witnesses or the time is over. */
+  leave(nowMs: number): void {
+    const { ranges, view, lenders } = this.#peers;
+    this.#resigned = this.#resigned.filter((one) => view.up.includes(one));
+    if (view.isLeaving !== true) return;
+    this.#leaveMs = Math.min(this.#leaveMs, nowMs + handOverMs);
+    const staying = lenders.filter((one) => !this.#resigned.includes(one));
+    const heirs = staying.filter((one) => ranges.witnesses.includes(one));
+    const { term, pending, granted } = ranges;
+    const isSettled = heirs.length === staying.length && pending.length === 0;
+    if (!isSettled && !granted.isEmpty && nowMs < this.#leaveMs) return;
+    this.hasLeft = true;
+    // The last witness stays one, for its next start. Term 0 is that of earlier releases, which ignore a resignation.
+    if (term === 0 || (heirs.length === 0 && ranges.witnesses.length > 0)) return;
+    ranges.witnesses = ranges.electors = [];
+    ranges.isUnsaved = true;
+    const resign = { kind: "resign", term, pending, granted: granted.ranges() } as const;
+    for (const to of lenders) this.#peers.send(to, resign);
+  }
+}
