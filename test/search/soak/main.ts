@@ -1,4 +1,4 @@
-/** `npm run soak`: two searches on real nodes, one of all features together (`../nemesis`), one of faults under load. */
+/** `npm run soak`: three searches on real nodes: all features together (`../nemesis`), faults under load, and replaced hosts (`../hosts`). */
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -7,13 +7,16 @@ import { whyNoNamespaces } from "../../support/chaos/namespaces.ts";
 import { runLife } from "../nemesis/nemesis.ts";
 import { scriptOptions, wrongUse } from "../../script-options.ts";
 import { runSoak, type SoakNetwork } from "./soak.ts";
+import { replaceHosts } from "../hosts/replace-hosts.ts";
+import { releases } from "../../releases/sources.ts";
 
 const usage =
-  "usage: npm run soak -- [--minutes M] [--seed S] [--only features|faults] [--nodes N] [--network none|proxies|namespaces] [--pause SECONDS] [--write-every MS]";
+  "usage: npm run soak -- [--minutes M] [--seed S] [--only features|faults|hosts] [--from RELEASE] [--nodes N] [--network none|proxies|namespaces] [--pause SECONDS] [--write-every MS]";
 const { values } = scriptOptions(usage, {
   options: {
     minutes: { type: "string", default: "5" },
     seed: { type: "string", default: String(Date.now()) },
+    from: { type: "string" },
     only: { type: "string" },
     nodes: { type: "string", default: "5" },
     network: { type: "string", default: "proxies" },
@@ -28,8 +31,12 @@ const [minutes, nodes, pause, writeEvery] = [
   Number(values["write-every"]),
 ];
 const { network, only, seed } = values;
-if (![undefined, "features", "faults"].includes(only))
-  wrongUse("--only takes features or faults", usage);
+if (![undefined, "features", "faults", "hosts"].includes(only))
+  wrongUse("--only takes features, faults or hosts", usage);
+// The first three have no locks or sequences.
+const upgradable = releases.slice(3);
+const from = upgradable.find((release) => release === values.from);
+if (from !== values.from) wrongUse(`--from takes ${upgradable.join(" or ")}`, usage);
 if (!(minutes > 0) || !(nodes >= 2) || !(pause >= 0) || !(writeEvery >= 0) || !isNetwork(network)) {
   wrongUse("one of these is out of range, or no network", usage);
 }
@@ -38,13 +45,14 @@ if (why !== null) {
   process.stderr.write(`no namespaces: ${why}; take --network proxies\n`);
   process.exit(1);
 }
-const shareMs = (minutes * 60_000) / (only === undefined ? 2 : 1);
+const shareMs = (minutes * 60_000) / (only === undefined ? 3 : 1);
 const dir = mkdtempSync(join(tmpdir(), "patina-soak-"));
 const tell = (line: string): void => void process.stderr.write(`  ${line}\n`);
 const say = (line: string): void => void process.stdout.write(`${line}\n`);
 
-const isSound =
-  (only === "faults" || (await features())) && (only === "features" || (await faults(network)));
+let isSound = true;
+for (const [name, search] of Object.entries({ features, faults: () => faults(network), hosts }))
+  if ((only ?? name) === name) isSound &&= await search();
 if (isSound) rmSync(dir, { recursive: true });
 else process.exitCode = 1;
 
@@ -98,6 +106,21 @@ async function faults(network: SoakNetwork): Promise<boolean> {
     result.wrong === null
       ? "✓ No node ended, every acknowledged write is on every node, all show equal tables and the living services, every row is sound, and the agreed keys are linearizable."
       : `✗ ${result.wrong}\n  the same faults again: ${again}`,
+  );
+  return result.wrong === null;
+}
+
+async function hosts(): Promise<boolean> {
+  say(`hosts are replaced for ${shareMs / 60_000} min, seed ${seed}`);
+  const result = await replaceHosts({ seed, ms: shareMs, dir: join(dir, "hosts"), from, tell });
+  say(
+    `${result.replaced} hosts replaced; ${result.acknowledged} writes acknowledged, ${result.refused} refused, ${result.unknown} with unknown outcome; ${result.locks} locks; ${result.purges} purges`,
+  );
+  const again = `npm run soak -- --only hosts --minutes ${shareMs / 60_000} --seed ${seed}${from ? ` --from ${from}` : ""}`;
+  say(
+    result.wrong === null
+      ? "✓ No acknowledged write was lost, no deleted row came back, and fencing tokens rose."
+      : `✗ ${result.wrong}\n  the same episodes again: ${again}`,
   );
   return result.wrong === null;
 }
