@@ -75,6 +75,11 @@ export class Lineage {
     };
   }
 
+  /** Until then the node must claim no numbers with others: founders would take them for separate histories. */
+  get isInCluster(): boolean {
+    return this.#saved.stage !== "new";
+  }
+
   /** Call before the node serves clients. If it has joined no cluster by then, it founds one. */
   ready(): void {
     if (this.#saved.stage !== "new") return;

@@ -84,3 +84,17 @@ test("LN01: another cluster's backup joins only if it was restored with --other-
   await restore("--other-cluster");
   await expect.poll(() => keys(0)).toBe("ax");
 });
+
+test("LN03: founders with a sequence and different lists of seeds become one cluster", async () => {
+  const cluster = await plannedCluster({
+    nodes: 2,
+    schema: "CREATE TABLE t (id SERIAL PRIMARY KEY);",
+  });
+  const { restart } = operate(cluster);
+  const nodes = await Promise.all([restart(0, [1]), restart(1, [0])]);
+  for (const node of nodes)
+    await expect
+      .poll(async () => (await node.transact(["INSERT INTO t DEFAULT VALUES"])).version)
+      .toBeTypeOf("number");
+  for (const node of nodes) await expect.poll(() => node.rows("SELECT id FROM t")).toHaveLength(2);
+});

@@ -33,6 +33,8 @@ export interface LifeHostOptions {
 /** Poll often at first: a node joins a healthy cluster within moments. */
 const soonMs = 20;
 const soonForMs = 2000;
+/** A sequence that appears this long after the node caught up is new to the cluster. */
+const schemaKnownMs = 5000;
 const expiredMessage =
   "the node's certificate has expired, so no peer accepts its writes: renew it with patina tls rotate, then run patina reload";
 const unmetMessage =
@@ -46,7 +48,8 @@ export class LifeHost {
   readonly #beganMs = performance.now();
   /** The other nodes of `gossip.bootstrap`, by name and by address. */
   #seeds: readonly Address[];
-  #hasSettled = false;
+  #settledMs = Infinity;
+  #leftEarlier: readonly Address[] | undefined;
   #reported: string | null | undefined;
   /** The last reason logged, with its numbers removed. */
   #logged = "";
@@ -145,20 +148,24 @@ export class LifeHost {
   }
 
   view(): MemberView {
-    const { self, host, net } = this.#options;
+    const { self, host, net, admission } = this.#options;
     const { membership, retired } = host.replica;
     const others = membership
       .members()
       .filter(({ address }) => address !== self && !retired.has(address));
     const inState = (...states: string[]): Address[] =>
       others.flatMap(({ state, address }) => (states.includes(state) ? address : []));
+    const hasPeers = !membership.joining && membership.size > 1;
+    // The first view is taken when the schema has a sequence. Members that left before that own no numbers.
+    const isLater = performance.now() > this.#settledMs + schemaKnownMs;
+    const leftEarlier = (this.#leftEarlier ??= isLater ? inState("left") : []);
     return {
       self,
       seeds: this.#watch.isEmpty ? 0 : net.gossip.bootstrap.filter((seed) => seed !== self).length,
-      hasJoined: this.#watch.isEmpty || (!membership.joining && membership.size > 1),
+      hasJoined: this.#watch.isEmpty || (hasPeers && admission.lineage?.isInCluster === true),
       up: inState("alive", "suspect"),
       down: [...inState("down"), ...this.life.unmet(performance.now())],
-      left: inState("left"),
+      left: inState("left").filter((address) => !leftEarlier.includes(address)),
       forgotten: retired.list().map(({ address }) => address),
     };
   }
@@ -202,7 +209,7 @@ export class LifeHost {
     if (life.isComplete === this.#savedComplete || life.state.why !== null)
       this.#report(life.state);
     if (life.isComplete !== this.#savedComplete) void this.#saveComplete(life.isComplete);
-    if (life.join.readiness.settled && !this.#hasSettled) this.#settled(nowMs);
+    if (life.join.readiness.settled && this.#settledMs === Infinity) this.#settled(nowMs);
     if (life.handedOver !== null) {
       this.#handedOver?.resolve(life.handedOver);
       this.#handedOver = null;
@@ -221,7 +228,7 @@ export class LifeHost {
 
   #settled(nowMs: number): void {
     const { reports } = this.#options;
-    this.#hasSettled = true;
+    this.#settledMs = nowMs;
     const { gaveUp: versions } = this.life.join.readiness;
     if (versions > 0) {
       const what = "the node is ready, but its peers did not send some versions that they hold";
