@@ -9,7 +9,7 @@ export const schema = `CREATE TABLE item (k INTEGER PRIMARY KEY NOT NULL, v INTE
 CREATE TABLE orders (id BIGSERIAL PRIMARY KEY, v INTEGER);
 CREATE VIEW orders_id_seq /* patina: sequence */ AS SELECT 10000 AS increment;`;
 /** An order's key in the history is its negated value, so two orders with one id show as a lost write. */
-export const allRows = "SELECT k, v FROM item UNION ALL SELECT -v, v FROM orders";
+export const allRows = "SELECT k, v FROM item UNION ALL SELECT -v, v FROM orders ORDER BY 1";
 
 const pauseMs = 50;
 /** For each host, so that one that holds its writes does not stop the others'. */
