@@ -61,6 +61,15 @@ test("a transaction's advisory locks end with it, or with their savepoint", asyn
   expect(await b(tries)).toBe("true,true,true");
 });
 
+test("a conflict does not fail the statement that takes an advisory lock", async () => {
+  const a = await session("BEGIN ISOLATION LEVEL SERIALIZABLE; SELECT * FROM accounts");
+  await session(add(1));
+  expect([await a("SELECT pg_try_advisory_lock(77)"), await a(add(2))]).toEqual([
+    "true",
+    "ERROR 40001",
+  ]);
+});
+
 test("hashtext() gives PostgreSQL's keys, and EXPLAIN takes no lock", async () => {
   const [a, b] = [await session(), await session()];
   const sum =

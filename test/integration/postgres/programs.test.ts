@@ -68,6 +68,7 @@ test(
       "BEGIN;",
       "UPDATE accounts SET balance = balance - 1 WHERE id = :a;",
       "UPDATE accounts SET balance = balance + 1 WHERE id = :a + 2;",
+      "INSERT INTO kv SELECT gen_random_uuid()::text, sum(abs(balance))::text FROM accounts;",
       "END;",
     ];
     writeFileSync(file, lines.join("\n"));

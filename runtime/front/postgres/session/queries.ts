@@ -37,7 +37,9 @@ export async function runQuery(
   const values = query.advisory ? await withAdvisory(session, query, portal.values) : portal.values;
   if (query.readsSequence) await pipeline.settle(false);
   const writes = verb !== "SELECT" || query.changesSequence !== undefined;
-  if (writes || locks.length > 0 || !pipeline.isEmpty || transaction.isLogging) {
+  // A conflict here would hide from the client that it now holds the advisory lock.
+  const isLogged = !query.onlyAdvisory && transaction.isLogging;
+  if (writes || locks.length > 0 || !pipeline.isEmpty || isLogged) {
     pipeline.add({
       locks,
       statements: () => afterwards(bindQuery(session, query, values), (one) => [one]),

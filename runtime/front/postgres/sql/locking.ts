@@ -182,9 +182,13 @@ export function advisoryCall(
 }
 
 /** The calls that `advisoryCall` has collected. */
-export function advisoryCalls({ advisory }: Context): Pick<Query, "advisory"> {
+export function advisoryCalls(
+  { advisory }: Context,
+  sql: string,
+): Pick<Query, "advisory" | "onlyAdvisory"> {
   if (advisory.length === 0) return {};
   return {
+    onlyAdvisory: !sql.includes(" FROM "),
     advisory: (values, session) =>
       advisory.map(({ name, key }) => {
         const parts = key.map((get) => get({ values, session, allowance: unlimited }));

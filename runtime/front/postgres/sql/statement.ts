@@ -156,6 +156,8 @@ export interface Query {
   readonly readsSequence?: boolean | undefined;
   /** Its calls of advisory lock functions, if any. `bind` takes their results after the parameters. */
   readonly advisory?: (values: readonly Value[], session: SessionFacts) => AdvisoryCall[];
+  /** Whether it has such calls, and reads no table. */
+  readonly onlyAdvisory?: boolean;
   /** Absent if `bind` spends no allowance. */
   readonly origin?: Origin;
   /**

@@ -245,7 +245,7 @@ function queryOf(tree: Node, context: Context): Query {
     setsStyle: context.setsStyle,
     changesSequence: context.changesSequence,
     readsSequence: context.readsSequence,
-    ...advisoryCalls(context),
+    ...advisoryCalls(context, sql),
     bind: (values, session, allowance = unlimited) => bind({ values, session, allowance }),
   };
 }
