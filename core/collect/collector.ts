@@ -204,10 +204,18 @@ export class Collector {
 
   /**
    * Another node is about to start from a snapshot of this node's database. That node takes no part in a round that is
-   * under way, so this node leaves the round, too. @returns false if this node's own database is outdated
+   * under way, so this node leaves the round, too. @returns false if a member has a newer database
    */
   giveSnapshot(): boolean {
-    if (this.outdated) return false;
+    if (this.outdated) {
+      // If all that are ahead are gone, the others would wait for each other forever.
+      const { peers } = this.#ahead();
+      return this.#options.members
+        .members()
+        .every(
+          ({ address, state }) => state === "down" || state === "left" || !peers.includes(address),
+        );
+    }
     if (this.#follower.round !== 0) this.#follower.end();
     return true;
   }

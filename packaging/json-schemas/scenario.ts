@@ -273,6 +273,10 @@ const fields: Fields = {
       ratePerSec: about("registrations and removals a second", number(0.001, 10_000), 5),
     }),
   ),
+  fleet: about(
+    "every host is replaced again and again",
+    object({ ratePerSec: about("writes a second", number(0.001, 1000), 8) }),
+  ),
   cpu: about(
     "finite processors",
     object({

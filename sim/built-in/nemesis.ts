@@ -1,7 +1,7 @@
 /** Scenarios with random faults of every kind, alone or combined with schema changes and tombstone collection. */
 import { nemesisKinds } from "../scenario/scenario.ts";
 import type { BuiltIn } from "./built-in.ts";
-import { writes } from "./parts.ts";
+import { ordinaryNetwork, writes } from "./parts.ts";
 
 /** The network, clocks and expectations that these scenarios share. */
 const troubled = {
@@ -86,6 +86,22 @@ export const nemesisScenarios: readonly BuiltIn[] = [
   },
   {
     name: "replaced-nodes",
+    summary: "Every host is replaced several times, under writes, purges, locks and sequences.",
+    nodes: 3,
+    minNodes: 3,
+    build: () => ({
+      durationMs: 22_000,
+      ...troubled,
+      start: "warm",
+      network: ordinaryNetwork,
+      expect: { convergeWithinMs: 120_000 },
+      profile: "fast",
+      fleet: { ratePerSec: 6 },
+      collect: { everyMs: 1000, forgetAfterMs: 2000 },
+    }),
+  },
+  {
+    name: "emptied-nodes",
     summary: "Nodes start with empty disks in a partition, and purge deleted rows by themselves.",
     nodes: 5,
     minNodes: 3,

@@ -79,8 +79,10 @@ export class WholeVersions implements Check {
     }
     const held = VersionSet.heldIn(holdings);
     const isHeld = (v: VersionRecord): boolean => held.has(v.actor, v.version);
-    const model = modelRows(store.tables, this.#context.history.rows, isHeld);
-    const stored = storedRows(store.tables, (table) => store.rows(table));
+    const model = new Map(modelRows(store.tables, this.#context.history.rows, isHeld));
+    const stored = new Map(storedRows(store.tables, (table) => store.rows(table)));
+    for (const { name, purged } of history.rows)
+      if (!purged.every(isHeld)) for (const rows of [model, stored]) rows.delete(name);
     const difference = firstDifference(model, stored);
     if (difference !== null) {
       this.#context.report("whole-versions", node.n, difference);

@@ -36,6 +36,8 @@ export class Faults {
   readonly ran: { readonly id: number; fault: Fault }[] = [];
   /** Notified when a partition ends. */
   watch: Partitions | null = null;
+  /** The nodes that a starting node is told of, if not those of the scenario. */
+  bootstrap: ReadonlySet<SimNode> | null = null;
   readonly triggers: Triggers;
   readonly #world: SimWorld;
   readonly #rng: Rng;
@@ -304,6 +306,8 @@ export class Faults {
   /** The bootstrap addresses of a starting node. */
   seedsOf(node: SimNode): Address[] {
     const { nodes, scenario } = this.#world;
+    if (this.bootstrap !== null)
+      return [...this.bootstrap].flatMap((other) => (other === node ? [] : other.address));
     if (scenario.seeds !== undefined) {
       return scenario.seeds.filter((n) => n !== node.n).map((n) => (nodes[n] as SimNode).address);
     }

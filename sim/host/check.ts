@@ -32,6 +32,7 @@ export const builtInChecks = [
   "snapshots",
   "catalog",
   "pacing",
+  "fleet",
 ] as const;
 
 export type BuiltInCheck = (typeof builtInChecks)[number];
@@ -74,6 +75,8 @@ export interface Check {
    * @param isRebuild whether a snapshot replaces its replicated tables
    */
   dying?(node: SimNode, fate: DiskFate | "left", isRebuild?: boolean): void;
+  /** Called before a node's database is replaced by a copy of that of `source`. */
+  adopting?(node: SimNode, source: SimNode): void;
   /** Called before a node carries its writes over to a snapshot. @returns what to call afterwards */
   rebuilding?(node: SimNode, former: Store, snapshot: Store): (carried: CarriedOver) => void;
   booted?(node: SimNode): void;

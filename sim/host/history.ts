@@ -40,6 +40,8 @@ export interface WrittenRow {
   readonly writes: Write[];
   /** The version with the latest stamp that wrote the row; null before the first write. */
   latest: VersionRecord | null;
+  /** The deletes that were purged. `writes` is incomplete for a node of another side, which lacks one of them. */
+  readonly purged: VersionRecord[];
 }
 
 export class History {
@@ -103,6 +105,9 @@ export class History {
         life = Math.max(life, change.causalLength);
       }
       if (life === 0 || life % 2 === 1) continue;
+      for (const { version, row: change } of row.writes)
+        if (change.causalLength === life && versions.has(version.actor, version.version))
+          row.purged.push(version);
       const later = row.writes.filter(
         ({ version, row: change }) =>
           change.causalLength > life || !known.has(version.actor, version.version),
@@ -126,7 +131,7 @@ export class History {
     const name = rowName(row.table, row.key);
     let found = this.#rows.get(name);
     if (found === undefined) {
-      found = { name, table: row.table, writes: [], latest: null };
+      found = { name, table: row.table, writes: [], latest: null, purged: [] };
       this.#rows.set(name, found);
     }
     return found;

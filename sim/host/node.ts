@@ -63,6 +63,8 @@ export class SimNode extends Host {
   summary: StoreSummary = emptySummary;
   /** Members that the node knew when it went down; stands for the list saved on its disk. */
   #remembered: readonly Address[] = [];
+  /** The bootstrap addresses of the last start. */
+  seeds: readonly Address[] = [];
   formerMembers: readonly FormerMember[] = [];
   #downRetentionMs = 0;
   // Throttles the node's `state` lines in the trace (`world.ts`).
@@ -178,6 +180,7 @@ export class SimNode extends Host {
 
   /** Starts the replica. `known`: members it knows from the start; `seeds`: bootstrap addresses. */
   begin(seeds: readonly Address[], known: readonly Identity[]): void {
+    this.seeds = seeds;
     if (this.#world.hasClients) {
       const rng = this.#rng.fork(`waits/${this.boot}`);
       if (this.store?.holdings().length === 0) this.isComplete = known.length > 0;
@@ -270,7 +273,9 @@ export class SimNode extends Host {
 
   protected override takes(packet: Packet): boolean {
     return (
-      this.waits?.takes(packet) === true || this.#world.transfers?.takes(this, packet) === true
+      this.waits?.takes(packet) === true ||
+      this.#world.transfers?.takes(this, packet) === true ||
+      this.#world.services?.takes(this, packet) === true
     );
   }
 

@@ -35,6 +35,8 @@ export interface HostWorld {
 export interface World extends HostWorld {
   /** Takes the packets of snapshots, if the scenario gives these a size. */
   readonly transfers: { takes(node: SimNode, packet: Packet): boolean } | null;
+  /** Takes the packets of state machines that run beside the replica. */
+  readonly services?: World["transfers"];
   readonly checks: readonly Check[];
   /** Whether there may be clients, who can wait for peers and ask whether a node is ready. */
   readonly hasClients: boolean;

@@ -23,6 +23,8 @@ import { Drivers } from "./drivers.ts";
 import { type Dump, dumpNodes } from "./dump.ts";
 import * as ev from "../kernel/event-kinds.ts";
 import { Faults, leaveWithinUs } from "../faults/faults.ts";
+import type { Fleet } from "../fleet/fleet.ts";
+import { runFleet } from "../fleet/fleet-run.ts";
 import { forgetEffects } from "../host/handler.ts";
 import type { Hostile } from "../world/hostile.ts";
 import type { SimNode } from "../host/node.ts";
@@ -128,6 +130,7 @@ export class Run {
   readonly #seed: string;
   readonly #meter: WindowMeter | null;
   readonly #module: ModuleRun | null;
+  readonly #fleet: Fleet | undefined;
   readonly #kernel = new Kernel();
   readonly #drivers: Drivers;
   readonly #suite: Suite;
@@ -148,6 +151,8 @@ export class Run {
     const module = options.use === undefined ? undefined : readModule(options.use);
     const scenario = withModule(given, module);
     checkOptions(options, runOptionKeys, module !== undefined);
+    if (scenario.fleet !== undefined && module?.protocol !== undefined)
+      throw new ScenarioError("fleet", "needs Patina's own protocol; choose another scenario");
     this.#seed = readSeed(options.seed ?? scenario.seed ?? undefined);
     this.scenario = scenario;
     this.#options = options;
@@ -183,7 +188,12 @@ export class Run {
         ? null
         : new CatalogRun(this.world, scenario.catalog, rng.fork("catalog"), isChecked);
     const others = [this.#module, this.#meter, catalog].filter((check) => check !== null);
-    this.world.checks = [...this.#suite.checks, ...others];
+    const replaced =
+      scenario.fleet &&
+      runFleet(this.world, this.faults, scenario.fleet.ratePerSec, rng.fork("fleet"));
+    this.#fleet = replaced?.fleet;
+    if (this.#fleet !== undefined) this.#fleet.isChecked = checks?.includes("fleet") ?? true;
+    this.world.checks = [...this.#suite.checks, ...others, ...(replaced?.checks ?? [])];
     this.#guarded(() => this.#begin());
   }
 
@@ -417,7 +427,7 @@ export class Run {
         return;
       case "healing":
         this.#nextPollUs = nowUs + pollUs;
-        if (this.#module?.hasActiveScripts === true) {
+        if (this.#module?.hasActiveScripts === true || this.#fleet?.isOver === false) {
           this.#deadlineUs = nowUs + this.scenario.expect.convergeWithinMs * 1000;
         } else if (this.#settling !== null) {
           if (this.#settling.isOver(this.#deadlineUs)) this.#finish(true);

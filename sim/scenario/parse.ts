@@ -51,6 +51,7 @@ const keys = [
   "seeds",
   "collect",
   "catalog",
+  "fleet",
   "signed",
   "cpu",
   "settings",
@@ -154,6 +155,7 @@ function readScenario(json: unknown, file: string): Scenario {
     ...(o["seeds"] === undefined ? {} : { seeds: readSeeds(o["seeds"], nodes.length) }),
     ...(o["collect"] === undefined ? {} : { collect: readCollect(o["collect"]) }),
     ...(o["catalog"] === undefined ? {} : { catalog: readCatalog(o["catalog"], schema) }),
+    ...(o["fleet"] === undefined ? {} : { fleet: readFleet(o["fleet"], schema, nodes.length) }),
     ...(o["signed"] === undefined ? {} : { signed: readBoolean(o["signed"], "signed") }),
     ...(o["cpu"] === undefined ? {} : { cpu: readCpu(o["cpu"]) }),
     ...(settings === undefined ? {} : { settings }),
@@ -255,6 +257,18 @@ function readCpu(json: unknown): NonNullable<Scenario["cpu"]> {
     nodesPerMachine: readInteger(o["nodesPerMachine"] ?? 1, "cpu.nodesPerMachine", 1, 1000),
     costs: { ...measuredCosts, ...given },
   };
+}
+
+function readFleet(
+  json: unknown,
+  schema: readonly string[],
+  nodes: number,
+): NonNullable<Scenario["fleet"]> {
+  const o = readObject(json, "fleet", ["ratePerSec"]);
+  if (nodes < 2) throw new ScenarioError("nodes", "a fleet needs at least 2");
+  if (!defaultSchema.every((table) => schema.includes(table)))
+    throw new ScenarioError("schema", "lacks the table that a fleet writes; leave the key out");
+  return { ratePerSec: readNumber(o["ratePerSec"] ?? 8, "fleet.ratePerSec", 0.001, 1000) };
 }
 
 function readCatalog(json: unknown, schema: readonly string[]): NonNullable<Scenario["catalog"]> {

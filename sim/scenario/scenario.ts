@@ -51,6 +51,8 @@ export interface Scenario {
   readonly collect?: CollectSpec;
   /** Runs the service catalogue on every node. Its tables are the schema. */
   readonly catalog?: CatalogSpec;
+  /** Replaces every host again and again, while clients write at this rate, take locks and use a sequence. */
+  readonly fleet?: { readonly ratePerSec: number };
   /** Whether members behave as with signed versions, where one of them may lie. False if absent. */
   readonly signed?: boolean;
   /** Gives the nodes finite processors. If absent, work takes microseconds and nodes do not compete. */

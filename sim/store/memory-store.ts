@@ -556,7 +556,7 @@ export class MemoryStore implements Store {
   }
 
   /**
-   * A copy of the store as a disk image would have it now: all complete versions.
+   * A copy of the store as a disk image would have it now.
    * @param lies falsely mark one live version as overwritten
    */
   copy(wallMs: number, schema: readonly string[], lies = false): MemoryStore {
@@ -568,6 +568,8 @@ export class MemoryStore implements Store {
       none,
       lies ? someLiving(this.#logs.values()) : null,
     );
+    for (const { partials } of this.#logs.values())
+      for (const { chunks } of partials.values()) store.receive(wallMs, [...chunks.values()], []);
     store.#clock = new HybridClock(this.#clock.save(), this.#options.driftMs);
     return store;
   }

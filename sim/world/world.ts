@@ -95,6 +95,7 @@ export class SimWorld implements World, NetworkPort, CheckContext {
   readonly agreement: Agreement;
   /** Null if snapshots arrive in one step. */
   readonly transfers: Transfers | null;
+  services: World["transfers"] = null;
   readonly violations: Violation[] = [];
   readonly writes = { acked: 0, failed: 0 };
   /** Transactions that succeeded without making a version. They are not among `writes`. */
@@ -592,6 +593,7 @@ export class SimWorld implements World, NetworkPort, CheckContext {
   }
 
   #rebuild(node: SimNode, { of: peer, disk: snapshot, heads }: Image): void {
+    for (const check of this.checks) check.adopting?.(node, peer);
     for (const check of this.checks) check.dying?.(node, "lost", true);
     this.#boots[node.n] = -1;
     node.adopt(snapshot);
@@ -606,7 +608,7 @@ export class SimWorld implements World, NetworkPort, CheckContext {
     this.trace.write({ t, k: "restart", n: node.n, actor: node.actor });
     // The rebuild is a repair, whose time counts towards convergence.
     const { disturbedUs } = this;
-    this.begin(node, [peer.address], []);
+    this.begin(node, this.scenario.fleet === undefined ? [peer.address] : node.seeds, []);
     this.disturbedUs = disturbedUs;
   }
 

@@ -11,7 +11,7 @@ const floors: Readonly<Record<string, readonly string[]>> = {
   sim: [
     "labs shrink random-schema picture",
     "run",
-    "module catalog",
+    "module catalog fleet",
     "workloads",
     "history",
     "protocol faults",

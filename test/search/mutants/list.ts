@@ -3,6 +3,7 @@ import { bookMutants, gossipMutants, storeMutants, syncMutants } from "./list-da
 import { agreementMutants } from "./list-agreement.ts";
 import { catalogMutants } from "./list-catalog.ts";
 import { collectMutants } from "./list-collect.ts";
+import { fleetMutants } from "./list-fleet.ts";
 import { mergeMutants } from "./list-merge.ts";
 import { regionMutants } from "./list-regions.ts";
 import { swimMutants } from "./list-swim.ts";
@@ -20,6 +21,7 @@ export const mutants: readonly Mutant[] = [
   ...schemaMutants,
   ...tableMutants,
   ...collectMutants,
+  ...fleetMutants,
   ...bookMutants,
   ...syncMutants,
   ...gossipMutants,

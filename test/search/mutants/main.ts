@@ -64,6 +64,7 @@ const checkNames: Readonly<Record<BuiltInCheck, true>> = {
   snapshots: true,
   catalog: true,
   pacing: true,
+  fleet: true,
 };
 
 function readArguments() {

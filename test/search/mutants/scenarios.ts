@@ -255,6 +255,7 @@ const builtIns = [
 ];
 
 export const scenarioNames: readonly string[] = [
+  "replaced-nodes",
   ...Object.keys(json),
   randomSchemas.name,
   "agreement",

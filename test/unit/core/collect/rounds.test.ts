@@ -374,6 +374,16 @@ describe("who missed a round", () => {
     expect(cluster.node(0).replica.giveSnapshot()).toBe(true);
   });
 
+  test("CT11: gives snapshots itself once the members that are ahead are gone", () => {
+    const { cluster } = late();
+    cluster.join(2, 0);
+    cluster.run(3500);
+    for (const n of [0, 1]) cluster.node(n).down = true;
+    cluster.run(120_000);
+    const { replica } = cluster.node(2);
+    expect([replica.outdated, replica.giveSnapshot()]).toEqual([true, true]);
+  });
+
   test("CT05, CT10: if a member may lie, two must confirm the claim", () => {
     const { cluster, asked } = late({ config: doubts });
     cluster.loses = ({ from, to }) => Math.min(from, to) === 1 && Math.max(from, to) === 2;

@@ -44,7 +44,7 @@ describe("built-in scenarios", () => {
   const changing = builtIns
     .map((builtIn) => ({ name: builtIn.name, scenario: buildScenario(builtIn) }))
     // A node that stays down ends behind.
-    .filter(({ scenario }) => !scenario.faults.some(({ stays }) => stays))
+    .filter(({ scenario }) => !scenario.fleet && !scenario.faults.some(({ stays }) => stays))
     .filter(({ scenario }) =>
       /"(alter|canary|move|forgetAfterMs)"|patina: regional/.test(JSON.stringify(scenario)),
     );

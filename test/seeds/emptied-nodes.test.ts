@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { runScenario } from "../../sim/run/run.ts";
 import { type BuiltIn, buildScenario, findBuiltIn } from "../../sim/built-in/built-in.ts";
 
-const scenario = buildScenario(findBuiltIn("replaced-nodes") as BuiltIn);
+const scenario = buildScenario(findBuiltIn("emptied-nodes") as BuiltIn);
 
 test("CT14: seed sweep/93: a node that waits for a snapshot does not overrule the only members that can send one", () => {
   expect(runScenario(scenario, { seed: "sweep/93" })).toMatchObject({ ok: true, violations: [] });

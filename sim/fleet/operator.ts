@@ -1,0 +1,249 @@
+/** Replaces the hosts of a fleet, oldest first, in all the ways that autoscalers, accidents and operators do. */
+import { type Rng, shuffle } from "../../core/base/rng.ts";
+import type { Faults } from "../faults/faults.ts";
+import type { SimNode } from "../host/node.ts";
+import { pick } from "../kernel/rng.ts";
+import type { Image } from "../world/world.ts";
+import { type Fleet, isReady, type Script } from "./fleet.ts";
+import type { Locks } from "./locks.ts";
+import type { Numbers } from "./numbers.ts";
+import { strangersKey, type WriteHistory } from "./write-history.ts";
+import type { Writers } from "./writers.ts";
+
+export interface FleetParts {
+  readonly history: WriteHistory;
+  readonly writers: Writers;
+  readonly locks: Locks;
+  readonly numbers: Numbers;
+}
+
+/** What Kubernetes allows between SIGTERM and SIGKILL. */
+const graceMs = 30_000;
+
+export class Operator {
+  readonly #fleet: Fleet;
+  readonly #faults: Faults;
+  readonly #parts: FleetParts;
+  readonly #rng: Rng;
+  /** The hosts that were thrown away, and whether to forget them even if they are listed as left. */
+  readonly #gone = new Map<SimNode, boolean>();
+  /** Hosts only start empty and get SIGTERM. Such a fleet must get by without an operator. */
+  readonly #isGentle: boolean;
+  #backup: Image | null = null;
+  /** The hosts that are being removed. */
+  #leaving: readonly SimNode[] = [];
+
+  constructor(fleet: Fleet, faults: Faults, parts: FleetParts, rng: Rng) {
+    this.#fleet = fleet;
+    this.#faults = faults;
+    this.#parts = parts;
+    this.#rng = rng;
+    this.#isGentle = rng.below(8) === 0;
+  }
+
+  get #isDue(): boolean {
+    return this.#fleet.nowMs < this.#fleet.world.scenario.durationMs;
+  }
+
+  #isUnlucky(oneIn: number): boolean {
+    return !this.#isGentle && this.#rng.below(oneIn) === 0;
+  }
+
+  *replacements(): Script {
+    const [fleet, rng] = [this.#fleet, this.#rng];
+    for (yield 1000; this.#isDue; yield rng.below(2000)) {
+      if (!this.#faults.joinerReady) continue;
+      const ready = fleet.running.filter(isReady);
+      if (ready.length > 0 && rng.below(3) === 0)
+        this.#backup = fleet.world.imageOf(pick(rng, ready));
+      if (this.#isUnlucky(30) && this.#backup !== null) yield* this.#reseed(this.#backup);
+      else if (this.#isUnlucky(12)) yield* this.#split();
+      else if (this.#isUnlucky(11) && [...fleet.hosts].every(hasRows)) yield* this.#stranger();
+      else yield* this.#replace();
+    }
+  }
+
+  /** Partitions and restarts, some long enough for the others to purge without the absent hosts. */
+  *accidents(): Script {
+    const [fleet, rng] = [this.#fleet, this.#rng];
+    for (yield rng.below(8000); this.#isDue && !this.#isGentle; yield rng.below(8000)) {
+      const hosts = this.#some(fleet.running.filter((host) => !this.#leaving.includes(host)));
+      const [node] = hosts;
+      if (node === undefined) continue;
+      const disk = pick(rng, ["kept", "torn", null, null] as const);
+      const id =
+        disk === null
+          ? this.#cut(hosts)
+          : this.#faults.inject({ kind: "crash", atMs: fleet.nowMs, node: node.n, disk });
+      yield rng.below(pick(rng, [1000, 7000]));
+      this.#faults.lift(id ?? 0);
+    }
+  }
+
+  *#replace(): Script {
+    const [fleet, rng] = [this.#fleet, this.#rng];
+    const old = [...fleet.hosts].slice(0, 1 + rng.below(fleet.hosts.size - 1));
+    const added = old.map(() => this.#add(this.#isUnlucky(5) ? this.#backup : null));
+    if (this.#isUnlucky(4)) this.#cut(added, rng.below(3000));
+    yield rng.below(500);
+    yield* fleet.until(() => this.#parts.locks.survives(old), 2000);
+    // Even an autoscaler keeps one host that is ready.
+    const stays = (host: SimNode) => !old.includes(host) && isReady(host);
+    if (
+      !(yield* fleet.until(
+        () => old.every(({ live }) => live) && fleet.running.some(stays),
+        graceMs,
+      ))
+    )
+      return;
+    this.#leaving = old;
+    for (const host of old)
+      fleet.run(this.#isUnlucky(3) ? this.#crash(host) : this.#terminate(host));
+    yield* fleet.until(() => old.every((host) => !fleet.hosts.has(host)), 2 * graceMs);
+  }
+
+  #add(backup: Image | null): SimNode {
+    const node = this.#start();
+    if (backup !== null) this.#fleet.world.rebuildFrom(node, backup);
+    this.#parts.history.added(node, backup !== null);
+    this.#fleet.hosts.add(node);
+    return node;
+  }
+
+  #start(): SimNode {
+    const { world, nowMs: atMs } = this.#fleet;
+    const [name, region] = [`n${world.nodes.length}`, world.nodes[0]?.region ?? ""];
+    this.#faults.inject({ kind: "join", atMs, name, region, bootstrap: null, address: null });
+    return world.nodes.at(-1) as SimNode;
+  }
+
+  /** SIGTERM. Only a host that says what it could not hand over may take writes with it. */
+  *#terminate(node: SimNode): Script {
+    const fleet = this.#fleet;
+    if (this.#isUnlucky(3)) this.#cut([node], this.#rng.below(1000));
+    this.#parts.writers.write(node);
+    yield 1;
+    let abandoned: number | undefined;
+    const { waits } = node;
+    if (waits === null) return this.#destroy([node]);
+    waits.handOver((count) => (abandoned = count));
+    if (!(yield* fleet.until(() => abandoned !== undefined || node.waits !== waits, graceMs)))
+      fleet.report(`${node.name} does not stop within ${graceMs} ms of SIGTERM`);
+    if (node.waits === waits) yield* this.#parts.numbers.resign(node);
+    // The host was rebuilt meanwhile.
+    if (node.waits !== waits) return yield* this.#terminate(node);
+    fleet.hosts.delete(node);
+    this.#faults.inject({ kind: "leave", atMs: fleet.nowMs, node: node.n });
+    if (abandoned !== 0) this.#parts.history.lost(node);
+    // As `patina leave` does. After a mere SIGTERM, the host counts as a member for a long time.
+    this.#gone.set(node, this.#rng.below(8) > 0);
+  }
+
+  /** The host is lost, possibly while it sends a transaction. */
+  *#crash(node: SimNode): Script {
+    this.#parts.writers.write(node, this.#rng.below(3) === 0);
+    yield this.#rng.below(20);
+    this.#cut([node], 100);
+    this.#destroy([node]);
+  }
+
+  #destroy(hosts: readonly SimNode[]): void {
+    for (const node of hosts) {
+      this.#faults.inject({
+        kind: "crash",
+        atMs: this.#fleet.nowMs,
+        node: node.n,
+        disk: "lost",
+        stays: true,
+      });
+      this.#fleet.hosts.delete(node);
+      this.#parts.history.lost(node);
+      this.#gone.set(node, true);
+    }
+  }
+
+  /** Runs `patina members forget` for the hosts that are gone. */
+  *tidying(): Script {
+    for (; !this.#isGentle; yield 500) {
+      const { running } = this.#fleet;
+      for (const [node, orLeft] of this.#gone) {
+        const states = orLeft ? ["down", "left"] : ["down"];
+        forget(running, [node], this.#isDue ? states : ["down", "left", "unlisted"]);
+      }
+    }
+  }
+
+  /** Each side of a partition is told that the other is gone, so that both purge. */
+  *#split(): Script {
+    const fleet = this.#fleet;
+    const one = this.#some([...fleet.hosts]);
+    const other = [...fleet.hosts].filter((host) => !one.includes(host));
+    this.#parts.numbers.given = null;
+    this.#cut(one, 5000);
+    for (let i = 0; i < 10; i++) {
+      forget(one, other);
+      forget(other, one);
+      yield 500;
+    }
+  }
+
+  /** A node that has been a cluster of its own is restarted with this fleet's seeds. */
+  *#stranger(): Script {
+    const [fleet, faults] = [this.#fleet, this.#faults];
+    faults.bootstrap = new Set();
+    const node = this.#start();
+    faults.bootstrap = fleet.hosts;
+    yield* fleet.until(() => isReady(node), graceMs);
+    node.submit({ type: "ops", ops: [["insert", "kv", { k: strangersKey }]], planned: true });
+    yield 10;
+    faults.lift(
+      faults.inject({ kind: "crash", atMs: fleet.nowMs, node: node.n, disk: "kept" }) ?? 0,
+    );
+    yield 1000;
+    this.#destroy([node]);
+  }
+
+  /** All hosts go back to a backup: one is restored, and the others start empty. */
+  *#reseed(backup: Image): Script {
+    const { hosts } = this.#fleet;
+    yield* this.#fleet.until(() => [...hosts].every(({ live }) => live), graceMs);
+    const old = [...hosts];
+    hosts.clear();
+    this.#add(backup);
+    this.#destroy(old);
+    this.#parts.numbers.given?.clear();
+    while (hosts.size < old.length) this.#add(null);
+  }
+
+  /** Up to half of the hosts. */
+  #some(hosts: SimNode[]): SimNode[] {
+    shuffle(hosts, this.#rng);
+    return hosts.slice(0, 1 + this.#rng.below(Math.max(1, hosts.length >> 1)));
+  }
+
+  #cut(hosts: readonly SimNode[], forMs?: number): number | null {
+    const { world, nowMs: atMs } = this.#fleet;
+    if (!this.#isDue) return null;
+    const groups = [world.nodes.filter((node) => !hosts.includes(node)), hosts].map((side) =>
+      side.map(({ n }) => n),
+    );
+    const untilMs = forMs === undefined ? null : atMs + forMs;
+    return this.#faults.inject({ kind: "partition", atMs, groups, oneway: false, untilMs });
+  }
+}
+
+/** An empty node may join any cluster. */
+function hasRows({ summary }: SimNode): boolean {
+  return summary.rows > 0;
+}
+
+function forget(at: readonly SimNode[], gone: readonly SimNode[], states = ["down"]): void {
+  for (const { address } of gone) {
+    const told = at.find(
+      ({ replica }) =>
+        replica?.retired.has(address) === false &&
+        states.includes(replica.membership.stateOf(address) ?? "unlisted"),
+    );
+    told?.signal({ type: "retire", address });
+  }
+}

@@ -1,0 +1,148 @@
+/**
+ * Judges the final rows by the clients' history: an acknowledged write is everywhere in the end, or lost to a write
+ * that was concurrent or later, or listed as left out, or its only copy crashed. It knows nothing of stamps, causal
+ * lengths or rounds; only what clients have read, and which hosts have the version that a write was answered with.
+ */
+import type { Store, VersionRange } from "../../core/node/store.ts";
+import type { CarriedOver } from "../../core/node/write-unseen.ts";
+import { VersionSet } from "../../core/sync/version-set.ts";
+import type { Check } from "../host/check.ts";
+import type { SimNode } from "../host/node.ts";
+import type { DiskFate } from "../scenario/scenario.ts";
+import type { Fleet } from "./fleet.ts";
+
+/** A row that only nodes of other clusters write. */
+export const strangersKey = "stranger";
+
+export interface Request {
+  /** Also the value that it writes. */
+  readonly id: number;
+  readonly key: string;
+  /** An update sets the first column only. */
+  readonly kind: "upsert" | "update" | "delete";
+  /** The row's values just before, in the same transaction. */
+  readonly read: readonly number[];
+}
+
+interface Write extends Request {
+  readonly text: string;
+  /** The writes of the same row that happened before it. */
+  readonly past: ReadonlySet<Write>;
+  /** A host has the write if it holds one of these: its version, or all that a host held once it was rebuilt. */
+  readonly carriers: (readonly VersionRange[])[];
+  isExcused: boolean;
+}
+
+export class WriteHistory implements Check {
+  readonly #fleet: Fleet;
+  readonly #writes: Write[] = [];
+  /** What each host held when it last went down. */
+  readonly #disks = new Map<SimNode, VersionSet>();
+  /** The writes that all hosts had before this one was added. No write of its own is concurrent with them. */
+  readonly #settled = new Map<SimNode, Set<Write>>();
+
+  constructor(fleet: Fleet) {
+    this.#fleet = fleet;
+  }
+
+  acknowledged(node: SimNode, request: Request, version: VersionRange): void {
+    const { id, key, kind, read } = request;
+    const [held, settled] = [this.#heldBy(node), this.#settled.get(node)];
+    const seen = this.#writes.filter(
+      (one) =>
+        one.key === key &&
+        (read.includes(one.id) || (!one.isExcused && (has(held, one) || settled?.has(one)))),
+    );
+    const past = new Set(seen.flatMap((one) => [one, ...one.past]));
+    const text = `${kind} ${id} at ${node.name} (${Math.round(this.#fleet.nowMs)} ms)`;
+    this.#writes.push({ ...request, text, past, carriers: [[version]], isExcused: false });
+  }
+
+  /** Call before the host is among the fleet's. */
+  added(node: SimNode, isRestored: boolean): void {
+    if (isRestored) {
+      // A backup is a whole database, however old. If its host is cut off it serves, and others may start from it.
+      const held = this.#heldBy(node);
+      for (const settled of this.#settled.values())
+        for (const one of settled) if (!has(held, one)) settled.delete(one);
+      return;
+    }
+    const disks = [...this.#fleet.hosts].map((host) => {
+      const [held, settled] = [this.#heldBy(host), this.#settled.get(host)];
+      return (one: Write) => has(held, one) || settled?.has(one);
+    });
+    this.#settled.set(node, new Set(this.#writes.filter((one) => disks.every((on) => on(one)))));
+  }
+
+  /** Excuses the writes of which this host had the only copy. */
+  lost(node: SimNode, before = this.#heldBy(node)): void {
+    const disks = [...this.#fleet.hosts].map((host) => this.#heldBy(host));
+    for (const one of this.#writes)
+      one.isExcused ||= has(before, one) && !disks.some((held) => has(held, one));
+  }
+
+  dying(node: SimNode, _fate: DiskFate | "left", isRebuild = false): void {
+    if (isRebuild) this.#disks.delete(node);
+    else this.#disks.set(node, this.#heldBy(node));
+  }
+
+  booted(node: SimNode): void {
+    if (this.#disks.has(node)) this.lost(node, this.#disks.get(node));
+  }
+
+  rebuilding(_node: SimNode, former: Store, snapshot: Store): (carried: CarriedOver) => void {
+    const [ours, theirs] = [heldIn(former), heldIn(snapshot)];
+    return ({ leftOut }) => {
+      const listed = new Set(leftOut.map(({ key }) => key.get("k")));
+      const carrier = heldIn(snapshot).ranges();
+      for (const one of this.#writes.filter((write) => has(ours, write) && !has(theirs, write))) {
+        one.isExcused ||= listed.has(one.key);
+        one.carriers.push(carrier);
+      }
+    };
+  }
+
+  atEnd(): void {
+    for (const { store, name } of this.#fleet.running) {
+      const rows = rowsOf(store as Store);
+      if (rows.has(strangersKey)) this.#fleet.report(`${name} has a row of another cluster`);
+      for (const [key, writes] of Map.groupBy(this.#writes, (one) => one.key)) {
+        const row = rows.get(key);
+        const lost = writes.findLast((one) => !one.isExcused && !explains(writes, one, row));
+        if (lost === undefined) continue;
+        const all = writes.map(({ text }) => text).join(", ");
+        this.#fleet.report(
+          `${lost.text} is lost: ${name} has ${row?.join(", ") ?? "no row"} for ${key}, after ${all}`,
+        );
+      }
+    }
+  }
+
+  #heldBy(node: SimNode): VersionSet {
+    return node.store === null ? (this.#disks.get(node) ?? new VersionSet()) : heldIn(node.store);
+  }
+}
+
+/** Whether the row shows this write, or others that did not happen before it. */
+function explains(writes: readonly Write[], write: Write, row?: readonly number[]): boolean {
+  const rivals = writes.filter((one) => !write.past.has(one));
+  if (row === undefined) return rivals.some(({ kind }) => kind === "delete");
+  const values = write.kind === "update" ? row.slice(0, 1) : row;
+  // An update may outlive an insert whose only copy crashed, and then leaves the other column empty.
+  const mayBeEmpty = rivals.some(({ kind }) => kind === "update");
+  return values.every((value) =>
+    value === 0 ? mayBeEmpty : rivals.some(({ id }) => id === value),
+  );
+}
+
+function rowsOf(store: Store): Map<unknown, number[]> {
+  return new Map(Array.from(store.rows("kv"), ([key, ...values]) => [key, values.map(Number)]));
+}
+
+function heldIn(store: Store): VersionSet {
+  return VersionSet.heldIn(store.holdings());
+}
+
+function has(held: VersionSet, { carriers }: Write): boolean {
+  return carriers.some((ranges) => ranges.every((range) => held.hasAll(range)));
+}

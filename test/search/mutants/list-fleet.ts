@@ -1,0 +1,47 @@
+/** Faults that show only when hosts come and go. No test is named, since the scenario itself must catch them. */
+import type { Mutant } from "./mutant.ts";
+
+const hunters = { sim: [{ scenario: "replaced-nodes", seeds: 200 }], tests: [] };
+
+export const fleetMutants: readonly Mutant[] = [
+  {
+    name: "fleet-empty-node-is-complete",
+    file: "core/life/life-cycle.ts",
+    find: "options.isComplete ? null : new Arrival(nowMs, replica)",
+    replace: "null",
+    fault: "new hosts vouch for each other, and take writes that lose to older deletes",
+    ...hunters,
+  },
+  {
+    name: "fleet-stops-without-hand-over",
+    file: "core/life/departure.ts",
+    find: "const rest = this.#unconfirmedIn(group);",
+    replace: "const rest = this.#unconfirmedIn(group).without(group.holdings.held());",
+    fault: "a host that gets SIGTERM reports success, and takes its last writes with it",
+    ...hunters,
+  },
+  {
+    name: "fleet-purged-deletes-are-dropped",
+    file: "core/node/write-unseen.ts",
+    find: "if (hasPurgedApart) {",
+    replace: "if (false) {",
+    fault: "deleted rows return after both sides of a partition have purged",
+    ...hunters,
+  },
+  {
+    name: "fleet-half-sent-version-is-awaited",
+    file: "core/collect/tally.ts",
+    find: "if (!lacked.isEmpty)",
+    replace: "if (false)",
+    fault: "a transaction that a lost host has sent in part stops purging for ever",
+    ...hunters,
+  },
+  {
+    name: "fleet-admits-strangers",
+    file: "core/lineage/greeting.ts",
+    find: 'if (one.history === "none") return true;',
+    replace: "if (one.marks.length >= 0) return true;",
+    fault: "a node of another cluster brings its rows",
+    ...hunters,
+  },
+];
