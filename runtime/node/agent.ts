@@ -329,6 +329,7 @@ function netOptions(
       profile,
       broadcast,
       batchMs: gossip.batchMs,
+      maxMtu: gossip.maxMtu,
       transport,
     },
     sign: gossip.sign,

@@ -77,6 +77,7 @@ export function statusReport(net: NetStatus, main: MainStatus): NodeStatus {
       stateHash: net.hash,
       rows: net.rows,
     },
+    stalledPeers: transport?.stalledPeers ?? [],
     counters: {
       ...net.counters,
       rebuilds_total: rebuilds,
@@ -104,6 +105,7 @@ function transportCounters(stats: TransportStats): Record<string, number> {
   return {
     transport_connections: stats.connections,
     transport_tcp_connections: stats.connectionsOverTcp,
+    transport_stalled_peers: stats.stalledPeers?.length ?? 0,
     transport_queued_bytes: stats.queuedBytes,
     transport_handshakes_total: stats.handshakes,
     transport_handshakes_refused_total: stats.handshakesRefused,

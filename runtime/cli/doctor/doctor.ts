@@ -20,6 +20,7 @@ import {
   checkClock,
   checkCluster,
   checkLoad,
+  checkPaths,
   checkReady,
   checkSchemas,
   checkSequences,
@@ -76,6 +77,7 @@ async function* findingsOf(loaded: LoadedConfig, deep: boolean): AsyncGenerator<
   yield* await checkClock(config);
   yield* await checkCluster(config);
   yield* await checkLoad(config);
+  yield* await checkPaths(config);
   yield* checkSchemaFiles(config);
   yield* await checkSchemas(config);
   yield* await checkSequences(config);

@@ -16,7 +16,7 @@ const waitMs = 3000;
 /** The last entry is the wording of release 0.2.0, which the node may still be running. */
 const transient = [...Object.values(transientStates), "the node catches up"];
 
-interface Health extends Pick<Status, "sequences"> {
+interface Health extends Pick<Status, "sequences" | "stalled_peers"> {
   readonly ready?: boolean;
   readonly why?: string;
   readonly clock_off_seconds?: number;
@@ -72,6 +72,14 @@ export async function checkCluster(config: NodeConfig): Promise<Finding[]> {
 export async function checkLoad(config: NodeConfig): Promise<Finding[]> {
   const { shedding } = await askNode(config, "/livez");
   return shedding === true ? [finding("load", "warning", sheddingMessage)] : [];
+}
+
+export async function checkPaths(config: NodeConfig): Promise<Finding[]> {
+  const { stalled_peers: peers = [] } = await askNode(config, "/v1/status");
+  const advice = "check its load, and that the path to it carries UDP payloads of 1,200 bytes";
+  return peers.map((peer) =>
+    finding("peers", "problem", `${peer} answers pings but takes no data: ${advice}`),
+  );
 }
 
 /** Returns no findings if no node is running, or its schema has no sequence. */

@@ -48,6 +48,8 @@ export interface Status {
     /** Seconds that each version is held back. If absent, versions are held until released. */
     readonly after?: number;
   }[];
+  /** The addresses of the peers that answer pings, but take no data. Absent on older nodes. */
+  readonly stalled_peers?: readonly string[];
   /** Absent on older nodes. */
   readonly sequences?: readonly {
     readonly name: string;

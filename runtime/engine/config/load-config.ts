@@ -249,6 +249,7 @@ function assemble(values: ReadonlyMap<string, unknown>): NodeConfig {
       profile: get("gossip.profile"),
       broadcast: get("gossip.broadcast"),
       batchMs: get("gossip.batch_ms"),
+      maxMtu: get("gossip.max_mtu"),
       transport: get("gossip.transport"),
       plaintext: get("gossip.plaintext"),
       tls,

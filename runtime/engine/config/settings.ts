@@ -262,6 +262,11 @@ export const settings: Readonly<Record<string, Setting>> = {
     about:
       "under load, versions are forwarded and stored together at this interval; 0: never; default: 15",
   },
+  "gossip.max_mtu": {
+    form: "number",
+    schema: whole(1200, 65_535),
+    about: "the largest UDP payload that QUIC sends, in bytes; default: found for each path",
+  },
   "gossip.transport": {
     form: "text",
     schema: choice("auto", "quic", "tcp"),

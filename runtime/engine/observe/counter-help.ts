@@ -95,6 +95,7 @@ export const counterHelp: Readonly<Record<string, string>> = {
   swim_unknown_tags_total: "Tags that only newer releases know, ignored.",
   transport_connections: "Connections to peers.",
   transport_tcp_connections: "Connections to peers that use TCP.",
+  transport_stalled_peers: "Peers that answer pings, but have taken no data for 10 seconds.",
   transport_queued_bytes: "Bytes that wait to be sent to peers.",
   transport_handshakes_total: "Handshakes that were completed.",
   transport_handshakes_refused_total:

@@ -47,6 +47,7 @@ export interface NetOptions {
     readonly profile: "lan" | "wan" | "fast";
     readonly broadcast: "tree" | "flood";
     readonly batchMs?: number | undefined;
+    readonly maxMtu?: number | undefined;
     readonly transport: "auto" | "quic" | "tcp";
   };
   readonly tls: TransportTls | null;

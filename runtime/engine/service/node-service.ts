@@ -329,6 +329,8 @@ export interface PeerLag {
 
 /** A node's identity, readiness, replication lag and database statistics. */
 export interface NodeStatus {
+  /** The addresses of the peers that answer pings, but take no data. */
+  readonly stalledPeers?: readonly string[];
   readonly version: string;
   readonly name: string;
   readonly actorId: string;

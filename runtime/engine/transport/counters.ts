@@ -75,11 +75,13 @@ export function transportStats(
 ): TransportStats {
   let connections = 0;
   let connectionsOverTcp = 0;
+  const stalledPeers: string[] = [];
   let queuedBytes = 0;
-  for (const { outbox, session } of peers) {
+  for (const { address, outbox, session } of peers) {
     queuedBytes += outbox.bytes;
     if (session === null) continue;
     connections++;
+    if (session.isStalled) stalledPeers.push(address);
     if (session.pipe.kind !== "quic") connectionsOverTcp++;
     queuedBytes += session.pipe.bufferedBytes;
   }
@@ -94,6 +96,7 @@ export function transportStats(
     kind,
     connections,
     connectionsOverTcp,
+    stalledPeers,
     bytesSent,
     bytesReceived,
     queuedBytes,

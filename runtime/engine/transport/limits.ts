@@ -47,6 +47,9 @@ export const silenceMs = 6000;
 /** TCP's acknowledgements are invisible to us, so the peer is pinged after this much silence. */
 export const pingAfterMs = 2000;
 
+/** A peer that answers, but has taken no data for this long, is reported. */
+export const stalledMs = 10_000;
+
 /** A connection that carried nothing for this long is ended. Dialling again costs 5 ms. */
 export const idleMs = 300_000;
 
@@ -84,6 +87,9 @@ export const maxEarlyDatagrams = 16;
  * versions, and several with the smallest.
  */
 export const turnBytes = 128 * 1024;
+
+/** A datagram of up to this size is sent on every path: the protocol's 1,200 bytes, and the headers around them. */
+export const promisedDatagramBytes = 1232;
 
 /** The most bytes written to a connection at a time. */
 export const writeBytes = 64 * 1024;

@@ -451,6 +451,10 @@ export class NodeTransport implements Transport, CarrierOwner, DialOwner, Arbitr
   #checkSession(session: Session, now: number, slackMs: number): void {
     session.poll(now, slackMs, this.pace);
     if (!session.usable) return;
+    // A QUIC handshake cannot pass either, so the next dial falls back to TCP.
+    if (session.pipe.isBlocked === true && this.#carriers.length > 1) {
+      session.abort(closeCodes.broken, "the path loses UDP packets that carry data");
+    }
     if (now - session.lastUsedMs > idleMs || Date.now() > session.validUntilMs) session.end();
   }
 

@@ -26,6 +26,8 @@ export interface Pipe {
   readonly certificate: X509Certificate | null;
   /** The largest datagram that can currently be sent. */
   readonly maxDatagramBytes: number;
+  /** Whether the path has been losing the packets with data for `stalledMs`, where the carrier can see that. */
+  readonly isBlocked?: boolean;
   /** The round-trip time; null until it is measured, or if the carrier does not measure it. */
   readonly rttMs: number | null;
   /** When something was last received that must have come from the peer, by `performance.now()`. */

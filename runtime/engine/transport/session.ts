@@ -16,7 +16,9 @@ import {
   maxControlBytes,
   maxEndingMs,
   pingAfterMs,
+  promisedDatagramBytes,
   silenceMs,
+  stalledMs,
   writeBytes,
 } from "./limits.ts";
 import type { SendQueue } from "./send-queue.ts";
@@ -89,6 +91,8 @@ export class Session implements PipeEvents {
   #endingSinceMs = 0;
   /** When bytes were last read or written. */
   #lastProgressMs = 0;
+  /** Since when each lane has had data that the pipe does not take. */
+  readonly #fullSinceMs = new Map<number, number>();
   readonly #keepalive = new Keepalive();
 
   constructor(owner: SessionOwner, dialledAs: Address | null) {
@@ -121,6 +125,12 @@ export class Session implements PipeEvents {
   /** Whether the carrier's round-trip estimate is persistently far too high (see `keepalive.ts`). */
   get late(): boolean {
     return this.#keepalive.late;
+  }
+
+  /** Whether the peer takes no data. It still answers, or the session would have been closed. */
+  get isStalled(): boolean {
+    const fullMs = performance.now() - Math.min(...this.#fullSinceMs.values());
+    return this.usable && (this.pipe.isBlocked === true || fullMs > stalledMs);
   }
 
   // Calls from the owner
@@ -175,7 +185,13 @@ export class Session implements PipeEvents {
     if (this.state !== "ready") return false;
     this.#noteSent();
     this.lastUsedMs = performance.now();
-    return this.pipe.datagram(bytes);
+    if (bytes.length <= this.pipe.maxDatagramBytes || bytes.length > promisedDatagramBytes)
+      return this.pipe.datagram(bytes);
+    // The protocol's largest datagrams do not fit the packets of a narrow path, so they take their lane.
+    this.pipe.wake();
+    return (
+      this.#outbox?.push(channels[(bytes[0] as number) - 1] as Channel, bytes.subarray(1)) ?? false
+    );
   }
 
   /** Sends a ping. Its round-trip time is reported to the owner. */
@@ -405,9 +421,12 @@ export class Session implements PipeEvents {
   #write(lane: number, queue: FrameQueue, most = writeBytes): boolean {
     if (queue.empty) return false;
     const room = Math.min(this.pipe.capacity(lane), most, writeBytes);
-    if (room <= 0) return false;
-    const bytes = queue.fill(scratch.subarray(0, room) as Buffer);
-    if (bytes === 0) return false;
+    const bytes = room > 0 ? queue.fill(scratch.subarray(0, room) as Buffer) : 0;
+    if (bytes === 0) {
+      if (!this.#fullSinceMs.has(lane)) this.#fullSinceMs.set(lane, performance.now());
+      return false;
+    }
+    this.#fullSinceMs.delete(lane);
     this.#noteSent();
     if (lane !== controlLane) this.lastUsedMs = performance.now();
     this.pipe.write(lane, scratch.subarray(0, bytes));

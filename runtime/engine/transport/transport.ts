@@ -71,6 +71,8 @@ export interface TransportStats {
   readonly connections: number;
   /** How many connections use TCP. With kind `auto`, these go to peers that UDP does not reach. */
   readonly connectionsOverTcp: number;
+  /** The addresses of the peers that answer, but take no data. */
+  readonly stalledPeers?: readonly string[];
   readonly handshakes: number;
   readonly handshakesRefused: number;
   readonly bytesSent: number;
@@ -124,7 +126,7 @@ export interface TransportOptions {
   /** The certificates; null for plaintext. */
   readonly tls: TransportTls | null;
   /** QUIC packets are never longer, whatever the path seems to carry. */
-  readonly maxPacketBytes?: number;
+  readonly maxPacketBytes?: number | undefined;
   /** Whether plaintext is allowed beyond loopback. */
   readonly plaintextAnywhere?: boolean;
   /** Without TLS the only kind is plaintext. */

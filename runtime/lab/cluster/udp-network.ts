@@ -9,14 +9,17 @@ import { createRng } from "../../../sim/kernel/rng.ts";
 import { type BadNetwork, fair, type Weather } from "./bad-network.ts";
 
 const host = "127.0.0.1";
+const socketOptions = { type: "udp4", recvBufferSize: 4 << 20, sendBufferSize: 4 << 20 } as const;
 
 /** A slow link drops the packets that would wait longer than this. */
 const queueMs = 200;
 
+type WeatherByLink = (from: number, to: number) => Weather;
+
 interface Door {
   readonly socket: Socket;
   readonly port: number;
-  /** Sockets that forward to the node on behalf of each other node, by that node's number. */
+  /** Sockets that forward to the node on behalf of each other node, by the port that it sends from. */
   readonly ways: Map<number, Socket>;
 }
 
@@ -26,14 +29,20 @@ export class UdpNetwork implements BadNetwork {
   /** Packets that were dropped. */
   dropped = 0;
   carriedBytes = 0;
+  /** Longer packets are dropped. */
+  maxPacketBytes = Infinity;
   readonly #doors: readonly Door[];
   readonly #random: () => number;
   #ports: readonly number[] = [];
+  /** The node that sends from each port. */
+  #senders = new Map<number, number>();
   /** The group of each node; empty: all in one. */
   #groups = new Map<number, number>();
-  #weather = fair;
+  #weather: Weather | WeatherByLink = fair;
   /** When each slow link will have sent its queue. */
   readonly #freeAtMs = new Map<string, number>();
+  /** The packets on each link with a fixed delay. Timers of different lengths may fire out of order. */
+  readonly #inFlight = new Map<string, (() => void)[]>();
   #closed = false;
 
   private constructor(doors: readonly Door[], seed: string) {
@@ -42,8 +51,9 @@ export class UdpNetwork implements BadNetwork {
     this.#random = () => rng.unit();
     doors.forEach(({ socket }, to) => {
       socket.on("message", (packet, { port }) => {
-        const from = this.#ports.indexOf(port);
-        if (from >= 0) this.#pass(from, to, packet.length, () => this.#towards(from, to, packet));
+        const from = this.#senders.get(port);
+        if (from !== undefined)
+          this.#pass(from, to, packet.length, () => this.#towards(port, to, packet));
       });
     });
   }
@@ -66,15 +76,17 @@ export class UdpNetwork implements BadNetwork {
     return [];
   }
 
-  connect(gossip: readonly string[]): void {
-    this.#ports = gossip.map((address) => Number(address.split(":")[1]));
+  /** @param dialling a second address of each node, for a program that dials from another port */
+  connect(gossip: readonly string[], dialling: readonly string[] = []): void {
+    this.#ports = [...gossip, ...dialling].map((address) => Number(address.split(":")[1]));
+    this.#senders = new Map(this.#ports.map((port, i) => [port, i % gossip.length]));
   }
 
   cut(groups: readonly (readonly number[])[]): void {
     this.#groups = new Map(groups.flatMap((group, i) => group.map((node) => [node, i])));
   }
 
-  weather(weather: Weather): void {
+  weather(weather: Weather | WeatherByLink): void {
     this.#weather = weather;
   }
 
@@ -93,11 +105,17 @@ export class UdpNetwork implements BadNetwork {
 
   /** Drops, forwards or delays each packet independently. */
   #pass(from: number, to: number, bytes: number, send: () => void): void {
-    const { loss, delayMs, bytesPerSec = Infinity } = this.#weather;
+    const weather = typeof this.#weather === "function" ? this.#weather(from, to) : this.#weather;
+    const { loss, delayMs, bytesPerSec = Infinity } = weather;
     const apart = this.#groups.get(from) !== this.#groups.get(to);
     const [link, nowMs] = [`${from} ${to}`, performance.now()];
     const queuedMs = Math.max(0, (this.#freeAtMs.get(link) ?? 0) - nowMs);
-    if (apart || queuedMs > queueMs || (loss > 0 && this.#random() < loss)) {
+    if (
+      apart ||
+      bytes > this.maxPacketBytes ||
+      queuedMs > queueMs ||
+      (loss > 0 && this.#random() < loss)
+    ) {
       this.dropped++;
       return;
     }
@@ -105,27 +123,32 @@ export class UdpNetwork implements BadNetwork {
     const [least, most] = delayMs;
     const sentMs = queuedMs + (1000 * bytes) / bytesPerSec;
     this.#freeAtMs.set(link, nowMs + sentMs);
-    if (most + sentMs === 0) send();
-    else setTimeout(() => this.#closed || send(), sentMs + least + (most - least) * this.#random());
+    const inFlight = least === most ? (this.#inFlight.get(link) ?? []) : [];
+    this.#inFlight.set(link, inFlight);
+    inFlight.push(send);
+    const arrive = (): unknown => this.#closed || inFlight.shift()?.();
+    // A timer takes at least a millisecond.
+    if (most + sentMs < 0.5) arrive();
+    else setTimeout(arrive, sentMs + least + (most - least) * this.#random());
   }
 
-  #towards(from: number, to: number, packet: Buffer): void {
+  #towards(fromPort: number, to: number, packet: Buffer): void {
     const port = this.#ports[to] as number;
-    void this.#way(from, to).then((way) => {
+    void this.#way(fromPort, to).then((way) => {
       if (!this.#closed) way.send(packet, port, host);
     });
   }
 
-  async #way(from: number, to: number): Promise<Socket> {
+  async #way(fromPort: number, to: number): Promise<Socket> {
     const { ways, socket } = this.#door(to);
-    const known = ways.get(from);
+    const known = ways.get(fromPort);
     if (known !== undefined) return known;
-    const way = createSocket("udp4");
-    ways.set(from, way);
+    const way = createSocket(socketOptions);
+    ways.set(fromPort, way);
     // Replies go back to the sender, from the port by which it knows the node.
     way.on("message", (packet) => {
-      this.#pass(to, from, packet.length, () =>
-        socket.send(packet, this.#ports[from] as number, host),
+      this.#pass(to, this.#senders.get(fromPort) as number, packet.length, () =>
+        socket.send(packet, fromPort, host),
       );
     });
     await bind(way);
@@ -140,7 +163,7 @@ export class UdpNetwork implements BadNetwork {
 }
 
 async function bound(): Promise<Socket> {
-  const socket = createSocket({ type: "udp4", recvBufferSize: 4 << 20, sendBufferSize: 4 << 20 });
+  const socket = createSocket(socketOptions);
   await bind(socket);
   return socket;
 }

@@ -318,6 +318,7 @@ export class NetNode {
         tls,
         plaintextAnywhere,
         kind: gossip.transport,
+        maxPacketBytes: gossip.maxMtu,
         events: this.#transportEvents(),
         withoutQuic: (why) =>
           this.#reports.log("warn", "QUIC is not available; using only TLS over TCP", { why }),

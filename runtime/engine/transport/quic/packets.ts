@@ -6,7 +6,7 @@ export const connectionIdBytes = 8;
 /** QUIC's minimum size for an Initial packet. A smaller one could be used for an amplification attack. */
 export const minInitialBytes = 1200;
 
-/** Packets of this size fit through all but the narrowest tunnels. A connection starts with this size. */
+/** Packets of this size fit through most tunnels. A connection tries it unless a larger one is known to pass. */
 export const basePacketBytes = 1350;
 
 /** UDP payload sizes for Ethernet (1,500 bytes) and jumbo frames (9,000), less the IPv6 and UDP headers. */

@@ -1,17 +1,18 @@
 /**
- * The packet size of one connection: the size agreed in the handshake, or the base size if those packets get lost (a
- * black hole, RFC 8899, section 4.3). The larger size is retried with growing delays, because the peer may only have
- * been stalled.
+ * The packet size of one direction of a connection (RFC 8899). It is QUIC's minimum until a probe of the size agreed in
+ * the handshake has been answered, and again whenever the losses suggest a black hole. So data never tests a size.
  */
-import { basePacketBytes } from "./packets.ts";
+import { stalledMs } from "../limits.ts";
+import { minInitialBytes } from "./packets.ts";
 
 /**
  * Consecutive timeouts, with nothing received, before the packet size is suspected. quiche doubles its wait each time.
  */
 const suspiciousTimeouts = 3;
-/** This many lost packets suggest a black hole, if they are at least half of the bytes sent. */
+/** Congestion loses a far smaller share of the bytes. A black hole loses all but pings and acknowledgements. */
+const suspiciousShare = 1 / 3;
 const suspiciousLosses = 3;
-const firstRetryMs = 5000;
+const firstRetryMs = 1000;
 const lastRetryMs = 600_000;
 
 export interface PathCounts {
@@ -21,55 +22,75 @@ export interface PathCounts {
 }
 
 export class PathLength {
-  packetBytes = basePacketBytes;
-  #agreed = basePacketBytes;
+  packetBytes = minInitialBytes;
+  /** Whether data has been getting lost for `stalledMs`, although the packets cannot be shorter. */
+  isBlocked = false;
+  #agreed = minInitialBytes;
   #timeouts = 0;
   #retryMs = firstRetryMs;
-  #retryAtMs = Number.POSITIVE_INFINITY;
+  #probeAtMs = 0;
+  /** The counts before the current run of heavy losses, and at the last poll. */
   #before: PathCounts = { sentBytes: 0, lost: 0, lostBytes: 0 };
-
-  /** Whether a retry of the larger size is pending. */
-  get waits(): boolean {
-    return this.#retryAtMs < Number.POSITIVE_INFINITY;
-  }
+  #last = this.#before;
+  #losingSinceMs: number | null = null;
+  #lastLossMs = 0;
 
   begin(agreed: number): void {
     this.#agreed = agreed;
-    this.packetBytes = agreed;
+  }
+
+  /** @returns the size of the probe to send now; null if none is due. */
+  takeProbe(nowMs: number): number | null {
+    if (this.packetBytes >= this.#agreed || nowMs < this.#probeAtMs) return null;
+    this.#probeAtMs = nowMs + this.#retryMs;
+    this.#retryMs = Math.min(this.#retryMs * 2, lastRetryMs);
+    return this.#agreed;
+  }
+
+  probeArrived(): void {
+    this.packetBytes = this.#agreed;
+    this.#retryMs = firstRetryMs;
+    this.#forgetLosses();
   }
 
   heard(): void {
     this.#timeouts = 0;
   }
 
-  /** Records a timeout. @returns whether to fall back to the base packet size. */
+  /** Records a timeout. @returns whether to shrink. */
   timedOut(): boolean {
-    this.#timeouts++;
-    return this.#timeouts >= suspiciousTimeouts && this.packetBytes > basePacketBytes;
+    return ++this.#timeouts >= suspiciousTimeouts;
   }
 
-  /** Falls back to the base size. @returns whether the size changed. */
-  shrink(nowMs: number): boolean {
-    if (this.packetBytes <= basePacketBytes) return false;
-    this.packetBytes = basePacketBytes;
-    this.#retryAtMs = nowMs + this.#retryMs;
-    this.#retryMs = Math.min(this.#retryMs * 2, lastRetryMs);
+  /** Falls back to the minimum. @returns whether the size changed. */
+  shrink(): boolean {
+    if (this.packetBytes === minInitialBytes) return false;
+    this.packetBytes = minInitialBytes;
+    this.#forgetLosses();
     return true;
   }
 
-  /** Checks the losses since the last call, and retries the larger size when due. @returns whether the size changed. */
-  poll(counts: PathCounts, nowMs: number): boolean {
-    const before = this.#before;
+  /** Checks the losses. @returns whether to shrink. */
+  poll({ sentBytes, lost, lostBytes }: PathCounts, nowMs: number): boolean {
+    if (lost > this.#last.lost) this.#lastLossMs = nowMs;
     // Copy the fields: the caller's object may hold more, which would be kept alive.
-    this.#before = { sentBytes: counts.sentBytes, lost: counts.lost, lostBytes: counts.lostBytes };
-    const lost = counts.lost - before.lost;
-    const lostBytes = counts.lostBytes - before.lostBytes;
-    const sentBytes = counts.sentBytes - before.sentBytes;
-    const long = lostBytes > lost * basePacketBytes;
-    if (lost >= suspiciousLosses && long && lostBytes * 2 >= sentBytes) return this.shrink(nowMs);
-    if (nowMs < this.#retryAtMs) return false;
-    this.#retryAtMs = Number.POSITIVE_INFINITY;
-    this.packetBytes = this.#agreed;
-    return true;
+    this.#last = { sentBytes, lost, lostBytes };
+    const bytes = lostBytes - this.#before.lostBytes;
+    const isHeavy = bytes > suspiciousShare * (sentBytes - this.#before.sentBytes);
+    if (!isHeavy || nowMs - this.#lastLossMs > stalledMs / 2) {
+      this.#forgetLosses();
+      return false;
+    }
+    this.#losingSinceMs ??= nowMs;
+    const isSuspicious =
+      lost - this.#before.lost >= suspiciousLosses && bytes > 2 * minInitialBytes;
+    this.isBlocked = isSuspicious && nowMs - this.#losingSinceMs >= stalledMs;
+    return isSuspicious;
+  }
+
+  #forgetLosses(): void {
+    this.#before = this.#last;
+    this.#losingSinceMs = null;
+    this.isBlocked = false;
   }
 }

@@ -1,7 +1,7 @@
 /**
  * Path MTU discovery. Before the first connection to a host, probes of several sizes are sent, and the host confirms
  * each one that arrives with a short answer (compare RFC 8899). Probes are not QUIC packets, and only their length
- * matters. If the path shrinks later, the connection itself notices (`quic-pipe.ts`).
+ * matters. Each end of a connection then confirms the size for its own direction (`path-length.ts`).
  *
  *     probe   1 byte 0x01, "patina" , 8 bytes nonce, padding
  *     answer  1 byte 0x02, "patina" , 8 bytes nonce, 2 bytes the probe's length
@@ -19,6 +19,8 @@ const answerBytes = headBytes + 2;
 
 /** How long to wait for answers. Paths that allow large packets are short, so a longer wait is not worth it. */
 const waitMs = 50;
+/** Nothing waits for a confirmation, so it may take the longest round trip. */
+const confirmMs = 3000;
 const rememberedMs = 600_000;
 /** A shorter cache time if no probe was answered: the peer may not have been running. */
 const forgottenMs = 30_000;
@@ -105,6 +107,15 @@ export class PathProbes {
     const timer = setTimeout(() => setImmediate(expired), waitMs);
     this.#open.set(key, measurement);
     for (const size of sizes) this.#send(encodeProbe(nonce, size), ip, port);
+  }
+
+  /** Calls `arrived` if a packet of this size reaches the peer. */
+  confirm(ip: string, port: number, bytes: number, arrived: () => void): void {
+    const nonce = randomBytes(nonceBytes);
+    const key = nonce.toString("hex");
+    this.#open.set(key, { target: ip, largest: bytes, found: 0, done: arrived });
+    setTimeout(() => this.#open.delete(key), confirmMs).unref();
+    this.#send(encodeProbe(nonce, bytes), ip, port);
   }
 
   learn(ip: string, bytes: number, nowMs: number, forMs = rememberedMs): void {

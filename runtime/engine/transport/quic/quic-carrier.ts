@@ -215,6 +215,10 @@ export class QuicCarrier implements RotatingCarrier, QuicPipeOwner {
     for (const pipe of this.#byRemote.get(remote) ?? []) this.#guard(pipe, () => pipe.shrink());
   }
 
+  probe({ ip, port }: QuicPipe, bytes: number, arrived: () => void): void {
+    this.#probes.confirm(ip, port, bytes, arrived);
+  }
+
   resetTokenOf(connectionId: Uint8Array): Uint8Array {
     return this.#resets.tokenOf(connectionId);
   }

@@ -14,7 +14,7 @@ import { laneCount } from "../pipe.ts";
 import type { CloseCode, Pipe, PipeEvents } from "../pipe.ts";
 import { AckDelay } from "./ack-delay.ts";
 import { dueMs } from "./deadlines.ts";
-import { datagramOverheadBytes, minInitialBytes } from "./packets.ts";
+import { datagramOverheadBytes } from "./packets.ts";
 import { LaneReader, type LaneSink } from "./lane-reader.ts";
 import { UnaccountedBytes } from "./unaccounted-bytes.ts";
 import { PathLength } from "./path-length.ts";
@@ -37,6 +37,8 @@ export interface QuicPipeOwner {
   /** A buffer for the next packet. Fill it, then call `sendPacket` with the length. */
   packetBuffer(bytes: number): Buffer;
   sendPacket(pipe: QuicPipe, bytes: number): void;
+  /** Sends a probe of this size, and calls `arrived` if the peer confirms it. */
+  probe(pipe: QuicPipe, bytes: number, arrived: () => void): void;
   resetTokenOf(connectionId: Uint8Array): Uint8Array;
 }
 
@@ -107,6 +109,10 @@ export class QuicPipe implements Pipe {
   /** The longest packet that is sent. */
   get packetBytes(): number {
     return this.#path.packetBytes;
+  }
+
+  get isBlocked(): boolean {
+    return this.#path.isBlocked;
   }
 
   get resetToken(): Uint8Array {
@@ -289,17 +295,22 @@ export class QuicPipe implements Pipe {
     this.#finish(null, why);
   }
 
-  /** Called every second. @returns whether the length of packets has changed. */
-  checkPath(): boolean {
+  /** Called every second. */
+  checkPath(): void {
     const connection = this.#connection;
-    if (connection === null || !this.opened) return false;
-    if (!this.#active && !this.#path.waits) return false;
+    if (connection === null || !this.opened || !(this.#active || this.isBlocked)) return;
     this.#active = false;
     this.#checkStreams(connection);
     const stats = connection.pathStats()[0];
-    if (stats === undefined) return false;
+    if (stats === undefined) return;
     if (stats.rtt > lateRttMs && this.#lossProbesLeft > 0) this.#sendLossProbes(connection);
-    return this.#path.poll(stats, performance.now());
+    if (this.#path.poll(stats, performance.now())) this.shrink();
+    this.#probe();
+  }
+
+  #probe(): void {
+    const bytes = this.#path.takeProbe(performance.now());
+    if (bytes !== null) this.#owner.probe(this, bytes, () => this.#path.probeArrived());
   }
 
   /**
@@ -325,9 +336,9 @@ export class QuicPipe implements Pipe {
     }
   }
 
-  /** Falls back to the base size, because packets are too large for the path. */
+  /** Falls back to the minimum size, because packets are too large for the path. */
   shrink(): void {
-    if (!this.#path.shrink(performance.now())) return;
+    if (!this.#path.shrink()) return;
     const most = this.maxDatagramBytes;
     try {
       this.#connection?.dgramPurgeOutgoing((bytes) => bytes.length > most);
@@ -344,6 +355,7 @@ export class QuicPipe implements Pipe {
     this.#path.begin(connection.maxSendUdpPayloadSize());
     this.#owner.established(this);
     if (this.over) return;
+    this.#probe();
     for (const stream of this.#outStreams) {
       // Shared lanes are opened by the side that dialled.
       const shared = (stream & 2) === 0;
@@ -378,7 +390,7 @@ export class QuicPipe implements Pipe {
     this.#active = true;
     this.#ack.sent();
     for (let bytes = 0; bytes < maxBurstBytes; ) {
-      const buffer = this.#owner.packetBuffer(Math.max(this.packetBytes, minInitialBytes));
+      const buffer = this.#owner.packetBuffer(this.packetBytes);
       let sent: ReturnType<QuicheConnection["send"]>;
       try {
         sent = connection.send(buffer);

@@ -22,6 +22,7 @@ export function statusBody(status: NodeStatus): Required<Status> {
     schema,
     schema_differences: status.schemaDifferences ?? [],
     schema_trouble: status.schemaTrouble ?? [],
+    stalled_peers: status.stalledPeers ?? [],
     sequences: status.sequences ?? [],
     canaries: status.canaries ?? [],
     catalog: status.catalog ?? null,

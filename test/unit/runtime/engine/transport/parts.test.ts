@@ -285,29 +285,40 @@ test("each address may start a burst of handshakes, then a fixed number per seco
 });
 
 describe("the length of packets", () => {
-  const quiet = { sentBytes: 0, lost: 0, lostBytes: 0 };
-
-  test("goes to the base after timeouts in silence, and back after a while, later each time", () => {
+  function confirmed(): PathLength {
     const path = new PathLength();
     path.begin(9000);
+    expect([path.packetBytes, path.takeProbe(0)]).toEqual([1200, 9000]);
+    path.probeArrived();
+    expect([path.packetBytes, path.takeProbe(5000)]).toEqual([9000, null]);
+    return path;
+  }
+
+  test("is the minimum after timeouts in silence, and stays so while ever rarer probes get lost", () => {
+    const path = confirmed();
     expect([path.timedOut(), path.timedOut(), path.timedOut()]).toEqual([false, false, true]);
-    path.shrink(0);
-    expect(path.packetBytes).toBe(1350);
-    expect(path.poll(quiet, 4999)).toBe(false);
-    expect(path.poll(quiet, 5000)).toBe(true);
-    expect(path.packetBytes).toBe(9000);
-    path.shrink(5000);
-    expect(path.poll(quiet, 14_999)).toBe(false);
-    expect(path.poll(quiet, 15_000)).toBe(true);
+    path.shrink();
+    const seconds = [5, 6, 7, 8, 9, 10, 11, 12];
+    expect(seconds.filter((s) => path.takeProbe(s * 1000) !== null)).toEqual([5, 6, 8, 12]);
+    expect(path.packetBytes).toBe(1200);
   });
 
-  test("stays when short packets are lost, or few of the long ones", () => {
-    const path = new PathLength();
-    path.begin(9000);
-    expect(path.poll({ sentBytes: 10_000, lost: 5, lostBytes: 6000 }, 1)).toBe(false);
+  test("stays when pings are lost, or few of the long packets", () => {
+    const path = confirmed();
+    expect(path.poll({ sentBytes: 1000, lost: 5, lostBytes: 600 }, 1)).toBe(false);
     expect(path.poll({ sentBytes: 910_000, lost: 9, lostBytes: 42_000 }, 2)).toBe(false);
     expect(path.poll({ sentBytes: 960_000, lost: 13, lostBytes: 78_000 }, 3)).toBe(true);
-    expect(path.packetBytes).toBe(1350);
+  });
+
+  test("shrinks when one packet is lost every second, and the path counts as blocked while that goes on", () => {
+    const path = confirmed();
+    const states = Array.from({ length: 30 }, (_, s) => {
+      const lost = Math.min(s, 20);
+      const counts = { sentBytes: 100 * s + 1200 * lost, lost, lostBytes: 1200 * lost };
+      if (path.poll(counts, 1000 * s)) path.shrink();
+      return path.isBlocked ? "blocked" : path.packetBytes;
+    });
+    expect([2, 3, 13, 14, 29].map((s) => states[s])).toEqual([9000, 1200, 1200, "blocked", 1200]);
   });
 });
 

@@ -96,10 +96,15 @@ describe("probes", () => {
 });
 
 describe("a path that does not carry long packets", () => {
-  test.each(["from the start", "later on"])("is noticed, and messages pass: %s", async (when) => {
+  test.each(
+    ["from the start", "later on"].flatMap((when) =>
+      ["node", "back", "none"].map((wide) => [when, wide]),
+    ),
+  )("is noticed, and messages pass: %s, wide direction: %s", async (when, wide) => {
     const [a, b] = [await nodes.node(), await nodes.node()];
     const proxy = await udpProxy(b.address);
-    const narrow = (bytes: number): boolean => bytes <= 1400;
+    const narrow = (bytes: number, towards: string): boolean =>
+      bytes <= 1280 - 48 || towards === wide;
     if (when === "from the start") proxy.passes = narrow;
     a.transport.send(proxy.address, "gossip", true, numbered(0));
     await until("they are connected", () => b.heard.length === 1);
@@ -111,8 +116,8 @@ describe("a path that does not carry long packets", () => {
     await until("all came", () => b.heard.length === 6 && a.heard.length === 5);
     expect(a.heard.map(({ bytes }) => numberOf(bytes))).toEqual([1, 2, 3, 4, 5]);
     expect(a.unreachable.concat(b.unreachable)).toEqual([]);
-    await until("it is told", () => (a.datagramBytes.at(-1) ?? 0) < 1400);
-    expect(a.datagramBytes.at(-1)).toBeGreaterThanOrEqual(1200);
+    a.transport.send(b.address, "swim", false, numbered(6, 1200));
+    await until("the longest datagram came", () => b.heard.length === 7);
     proxy.close();
   });
 });
