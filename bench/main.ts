@@ -30,6 +30,7 @@ const benches: Readonly<Record<string, () => Promise<Bench>>> = {
   swim: () => import("./sim/swim.ts"),
   testing: () => import("./sim/testing.ts"),
   ui: () => import("./sim/ui.ts"),
+  world: () => import("./world/main.ts"),
 };
 
 const [name = "", ...args] = process.argv.slice(2);

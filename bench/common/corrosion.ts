@@ -15,6 +15,16 @@ export interface CorrosionNode {
   readonly stop: () => Promise<unknown>;
 }
 
+/** How Corrosion broadcasts. */
+export type CorrosionMode = "default" | "plumtree";
+
+interface CorrosionOptions {
+  /** Default: `CORROSION_BROADCAST` of the environment, or else Corrosion's own default. */
+  readonly mode?: string | undefined;
+  /** Further lines of the section `gossip`. */
+  readonly settings?: string;
+}
+
 const startMs = 30_000;
 
 /**
@@ -26,6 +36,7 @@ export async function startCorrosion(
   dir: string,
   seeds: readonly string[] = [],
   gossip?: string,
+  { mode = process.env["CORROSION_BROADCAST"], settings = "" }: CorrosionOptions = {},
 ): Promise<CorrosionNode> {
   const [postgresPort = 0, apiPort, gossipPort] = await freePorts(3);
   gossip ??= `127.0.0.1:${gossipPort}`;
@@ -35,6 +46,8 @@ export async function startCorrosion(
     '[db]\npath = "./state.db"\nschema_paths = ["./schema"]',
     `[api]\naddr = "127.0.0.1:${apiPort}"\npg.addr = "127.0.0.1:${postgresPort}"`,
     `[gossip]\naddr = "${gossip}"\nplaintext = true\nbootstrap = ${JSON.stringify(seeds)}`,
+    settings,
+    mode === "plumtree" ? "[gossip.broadcast.plumtree]" : "",
     '[admin]\npath = "./admin.sock"',
   ];
   writeFileSync(join(dir, "config.toml"), config.join("\n"));

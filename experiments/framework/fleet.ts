@@ -98,14 +98,13 @@ export class Fleet {
   }
 
   #committed(node: SimNode, chunks: readonly Chunk[]): void {
-    for (const { actor, version, payload, index } of chunks) {
-      assert(index === 0, "a row is one chunk");
-      const { nowUs: committedUs } = this.run;
-      const bytes = payload.length;
-      const write = { node: node.n, committedUs, appliedUs: [], byGossip: 0, bytes, lastHop: 0 };
-      this.writes.push(write);
-      this.#byVersion.set(`${actor}/${version}`, write);
-    }
+    const [first] = chunks;
+    if (first === undefined) return;
+    const { nowUs: committedUs } = this.run;
+    const bytes = chunks.reduce((sum, { payload }) => sum + payload.length, 0);
+    const write = { node: node.n, committedUs, appliedUs: [], byGossip: 0, bytes, lastHop: 0 };
+    this.writes.push(write);
+    this.#byVersion.set(`${first.actor}/${first.version}`, write);
   }
 
   /**

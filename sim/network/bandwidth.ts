@@ -19,6 +19,8 @@ const sliceUs = 1000;
 const retryUs = 10_000;
 
 export interface BandwidthPort {
+  /** The round trip of a link, if its connection has a slow start. */
+  slowStartUs?(from: number, to: number): number | undefined;
   /** Drops a queued message if it can never arrive. Returns whether it did. */
   discards(packet: Packet, stalledUs: number): boolean;
   /** Whether a queued message cannot be sent for now. */
@@ -49,6 +51,32 @@ class Bottleneck {
   }
 }
 
+/** Slow start (RFC 9002, section 7.3.1): a round trip carries one window, which doubles whenever it was filled. */
+class CongestionWindow {
+  readonly bytesPerSec = Infinity;
+  readonly #roundTripUs: number;
+  #bytes = 10 * packetBytes;
+  #usedBytes = 0;
+  #roundFromUs = -Infinity;
+
+  constructor(roundTripUs: number) {
+    this.#roundTripUs = roundTripUs;
+  }
+
+  reserve(fromUs: number, bytes: number, reliable: boolean): number {
+    if (!reliable) return fromUs;
+    if (fromUs >= this.#roundFromUs + this.#roundTripUs)
+      [this.#roundFromUs, this.#usedBytes] = [fromUs, 0];
+    for (this.#usedBytes += bytes; this.#usedBytes > this.#bytes; this.#bytes *= 2) {
+      this.#usedBytes -= this.#bytes;
+      this.#roundFromUs += this.#roundTripUs;
+    }
+    return Math.max(fromUs, this.#roundFromUs);
+  }
+}
+
+type Path = readonly (Bottleneck | CongestionWindow)[];
+
 interface Queued {
   readonly packet: Packet;
   readonly departUs: number;
@@ -59,7 +87,7 @@ interface Queued {
 class SendQueue {
   readonly #kernel: Kernel;
   readonly #port: BandwidthPort;
-  readonly #path: readonly Bottleneck[];
+  readonly #path: Path;
   readonly #sliceBytes: number;
   readonly #backlog = new LaneBacklog();
   /** The message with which the last slice of a stream began. */
@@ -71,7 +99,7 @@ class SendQueue {
   /** When the next step is due, with the fraction of a microsecond that the kernel rounds up; null while idle. */
   #dueUs: number | null = null;
 
-  constructor(kernel: Kernel, port: BandwidthPort, path: readonly Bottleneck[]) {
+  constructor(kernel: Kernel, port: BandwidthPort, path: Path) {
     this.#kernel = kernel;
     this.#port = port;
     this.#path = path;
@@ -155,7 +183,7 @@ export class Bandwidth {
   readonly #port: BandwidthPort;
   readonly #linkBytesPerSec: number;
   readonly #nodes = new Map<number, { out: Bottleneck; in: Bottleneck }>();
-  readonly #links = new Map<number, { path: Bottleneck[]; queues: SendQueue[] }>();
+  readonly #links = new Map<number, { path: Path; queues: SendQueue[] }>();
 
   /** @param linkBytesPerSec of each directed link; 0 is unlimited */
   constructor(kernel: Kernel, linkBytesPerSec: number, port: BandwidthPort) {
@@ -180,7 +208,9 @@ export class Bandwidth {
     let link = this.#links.get(pairOf(from, to));
     if (link === undefined) {
       const own = this.#linkBytesPerSec > 0 ? new Bottleneck(this.#linkBytesPerSec) : undefined;
-      const path = [this.#nodes.get(from)?.out, own, this.#nodes.get(to)?.in];
+      const roundTripUs = this.#port.slowStartUs?.(from, to);
+      const window = roundTripUs === undefined ? undefined : new CongestionWindow(roundTripUs);
+      const path = [this.#nodes.get(from)?.out, own, window, this.#nodes.get(to)?.in];
       link = { path: path.filter((one) => one !== undefined), queues: [] };
       this.#links.set(pairOf(from, to), link);
     }

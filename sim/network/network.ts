@@ -82,6 +82,8 @@ export class Network {
     this.#port = port;
     this.#quic = config.quic === true ? this.#quicConnections() : null;
     this.bandwidth = new Bandwidth(kernel, config.bytesPerSec, {
+      slowStartUs: (a, b) =>
+        config.quic === true ? this.#typicalUs(a, b) + this.#typicalUs(b, a) : undefined,
       discards: (packet, stalledUs) => this.#discards(packet, stalledUs),
       stalls: (packet) => port.isStalled?.(packet.from) === true || this.cutFor(packet) !== null,
       left: (packet) => this.#travel(packet, kernel.nowUs),
