@@ -4,7 +4,7 @@
  * follows a pause never waits.
  *
  * If every node kept its own time, a version would wait at every hop. Instead versions climb quickly to the root of the
- * tree (`trunk.ts`), and only the root waits a whole interval. Every other node forwards and stores what it holds when
+ * region's tree, and only the root waits a whole interval. Every other node forwards and stores what it holds when
  * its parent's batch arrives. Its own timer is the fallback, so a wrong or dead parent only causes delay.
  */
 import type { Address } from "../base/ids.ts";
@@ -83,12 +83,14 @@ class Batch {
 export class Batching {
   readonly #batchMs: number;
   readonly #peers: Peers;
-  /** Pushes to the parent, and copies that go ahead of the tree. */
+  /** Pushes to the parent, and to other regions. */
   readonly #up: Batch;
   /** All other pushes. Received versions are stored when these leave. */
   readonly #down: Batch;
   #perSec = 0;
   #countedMs = 0;
+  /** This node's share of the last few dozen versions. */
+  #ownShare = 0;
   #busy = 0;
   #busyUntilMs = 0;
   #hurryUntilMs = -Infinity;
@@ -121,8 +123,13 @@ export class Batching {
   delayMs({ monoMs }: Now): number {
     const intervalMs = this.#intervalMs(monoMs);
     if (intervalMs === 0) return 0;
-    // While parents are unknown a hop takes half an interval on average, and the longest paths have 3 log2 n hops.
+    // Enough for a flood, where a hop takes half an interval on average, and a path has up to 3 log2 n hops.
     return 1.5 * intervalMs * (32 - Math.clz32(this.#peers.aliveAddresses().length + 1));
+  }
+
+  /** Whether other nodes should batch this node's versions. If it writes most of them, its own batches are enough. */
+  isShared({ monoMs }: Now): boolean {
+    return this.#ownShare < 3 / 4 && this.#intervalMs(monoMs) > 0;
   }
 
   /** About how many versions are on their way in that time. */
@@ -139,7 +146,7 @@ export class Batching {
     const { parent: from, atMs } = message;
     const up = this.#up;
     const down = this.#down;
-    if (message.index === 0) this.#count(atMs);
+    if (message.index === 0) this.#count(atMs, from === null);
     const intervalMs = this.#intervalFor(message);
     if (intervalMs > 0 || up.timer.armed || down.timer.armed) this.#hold(parent, first, out);
     if (intervalMs === 0) {
@@ -181,11 +188,14 @@ export class Batching {
 
   /** Moves the pushes in `out`, from index `first` on, into their batches. */
   #hold(parent: Address | null, first: number, out: Effect[]): void {
+    const climbs = (to: Address): boolean =>
+      parent !== null &&
+      (to === parent || this.#peers.regionOf(to) !== this.#peers.regionOf(parent));
     let kept = first;
     for (let i = first; i < out.length; i++) {
       const effect = out[i] as Effect;
       if (effect.type !== "send" || effect.kind !== "push") out[kept++] = effect;
-      else (effect.to === parent || !effect.reliable ? this.#up : this.#down).pushes.push(effect);
+      else (climbs(effect.to) ? this.#up : this.#down).pushes.push(effect);
     }
     out.length = kept;
   }
@@ -195,7 +205,8 @@ export class Batching {
     this.#down.release(monoMs, out);
   }
 
-  #count(monoMs: number): void {
+  #count(monoMs: number, isOwn: boolean): void {
+    this.#ownShare += (Number(isOwn) - this.#ownShare) / 16;
     this.#perSec = this.#rate(monoMs) + 1000 / rateWindowMs;
     this.#countedMs = monoMs;
   }
@@ -219,7 +230,6 @@ export class Batching {
   #intervalFor({ parent: from, atMs, untimed }: Recent): number {
     if (atMs < this.#hurryUntilMs) return 0;
     if (from === null) return Math.max(this.#intervalMs(atMs), this.#busyIntervalMs(atMs));
-    // A message that shapes the tree must not be delayed on its way.
     return untimed ? this.#intervalMs(atMs) : 0;
   }
 }

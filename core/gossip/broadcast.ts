@@ -119,7 +119,7 @@ export class Broadcast {
       const isAhead = alone && this.#spreading.goesAhead(now, chunk.actor, push.length);
       const isBatched =
         !isAhead &&
-        this.#batching.delayMs(now) > 0 &&
+        this.#batching.isShared(now) &&
         this.#spreading.shapes?.(now, chunk.actor) !== true;
       if (isAhead || isBatched) markUntimed(push);
       this.#spread(now, chunk, push, 0, null, out);
@@ -209,7 +209,7 @@ export class Broadcast {
   }
 
   nearestFirst(peers: readonly Address[]): Address[] {
-    return this.#overlay.nearestFirst(peers);
+    return this.#overlay.nearestFirst(peers, this.#spreading.pushesTo?.());
   }
 
   stats(): BroadcastStats {
@@ -232,7 +232,7 @@ export class Broadcast {
     const { chunk, unknownField } = push;
     if (unknownField) notify({ type: "unknown", from, what: "field" }, out);
     const hops = bytes[hopsAt] as number;
-    // A copy sent ahead of the tree still counts as one hop.
+    // A spare copy still counts as one hop.
     const next = hops === expressHops ? 2 : hops + 1;
     this.#spread(now, chunk, push.relayed(next), hops, from, out);
     this.#intake.take(now, chunk, from, out);
@@ -264,7 +264,8 @@ export class Broadcast {
     this.#overlay.expire(now.monoMs);
     const before = out.length;
     this.#spreading.spread(now, message, out);
-    this.#batching.add(message, this.#spreading.parent ?? null, before, out);
+    const towardsRoot = message.untimed ? (this.#spreading.parent ?? null) : null;
+    this.#batching.add(message, towardsRoot, before, out);
     if (this.#batching.isHolding) this.#batched++;
   }
 

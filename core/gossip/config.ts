@@ -4,7 +4,7 @@ import type { Spreading, SpreadingParts } from "./spreading.ts";
 export interface GossipConfig {
   /** For simulations: creates a custom replacement for flood or tree. */
   readonly spreading?: (parts: SpreadingParts) => Spreading;
-  /** `flood`: two rounds of pushes to a few members. `tree`: Plumtree. Nodes in different modes work together. */
+  /** `flood`: two rounds of pushes to a few members. `tree`: computed routes. Nodes in different modes work together. */
   readonly mode: "flood" | "tree";
   /** Rate limit for pushes and announcements. A burst may be one second's worth. */
   readonly bytesPerSec: number;
@@ -18,24 +18,24 @@ export interface GossipConfig {
   readonly rings: number;
   /** Tree: rings over the members of one's own region, when there are several regions. */
   readonly regionRings: number;
-  /** Tree: additional neighbours, chosen for the shortest round trips. */
+  /** @deprecated Has no effect. */
   readonly nearLinks: number;
   /**
-   * Tree: announcements to lazy neighbours are batched for this long, ±50 %, so that only one end of a link announces.
+   * Tree: announcements to neighbours are batched for this long, ±50 %, so that only one end of a link announces.
    */
   readonly ihaveDelayMs: number;
   /** Tree: minimum wait for an announced message before asking for it; longer if messages usually take longer. */
   readonly graftDelayMs: number;
   /** Tree: the wait before asking the next node that announced it. */
   readonly graftRetryMs: number;
-  /** Tree: a lazy link that would bring messages this much earlier takes the place of the eager one. */
+  /** @deprecated Has no effect. */
   readonly shortcutMs: number;
-  /** Tree: the minimum time between two link replacements under `shortcutMs`. */
+  /** @deprecated Has no effect. */
   readonly shortcutIntervalMs: number;
-  /** Tree: maximum members of each other region to which an author sends a copy ahead of the tree. */
+  /** Tree: 0 turns off the spare copy that each other region gets. */
   readonly expressPerRegion: number;
   /**
-   * Tree: copies are sent ahead of the tree if the measured round trip to some region is at least this long; 0: always.
+   * Tree: spare copies are sent if the measured round trip to some region is at least this long; 0: always.
    */
   readonly expressRttMs: number;
   /** Limits on the messages kept to answer grafts: count, bytes and age. */
@@ -52,15 +52,15 @@ export const lanGossip: GossipConfig = {
   repeatFanout: 2,
   rings: 3,
   regionRings: 2,
-  nearLinks: 2,
-  ihaveDelayMs: 100,
+  nearLinks: 0,
+  // An announcement costs a packet and its acknowledgement, and unbatched they would outnumber the pushes.
+  ihaveDelayMs: 500,
   graftDelayMs: 50,
   graftRetryMs: 100,
   shortcutMs: 5,
   shortcutIntervalMs: 500,
-  // A single copy is occasionally lost, and each commit goes to many regions.
   expressPerRegion: 2,
-  // The tree reaches nearer regions soon enough.
+  // A retransmission reaches nearer regions soon enough.
   expressRttMs: 20,
   recentMessages: 4096,
   recentBytes: 8 * 1024 * 1024,
@@ -72,12 +72,6 @@ const wanGossip: GossipConfig = {
   ...lanGossip,
   bytesPerSec: 16 * 1024 * 1024,
   repeatDelayMs: 300,
-  // The regional rings give enough short links, and those do not change as round trips are measured.
-  nearLinks: 0,
-  ihaveDelayMs: 200,
-  // At 1 % loss most links look slow for a moment now and then. A tree that keeps switching to the fastest links is
-  // always being repaired somewhere, which costs more than its detours.
-  shortcutMs: 1000,
   expressRttMs: 0,
   // A retransmission over the longest paths takes about 300 ms, and delays the messages behind it as long.
   graftDelayMs: 400,

@@ -108,7 +108,6 @@ export class Flood implements Spreading {
     }
   }
 
-  /** Flooding never sends copies ahead: it is already as fast as the network. */
   goesAhead(): boolean {
     return false;
   }

@@ -1,6 +1,6 @@
 /**
  * The rate-limited send queue of the broadcast plane. Below the rate messages are sent at once; above it they wait in
- * order. Overflow policy: drop the oldest waiting push that is not this node's own, then the oldest of all. Sync
+ * order, bulk last. Overflow policy: drop the oldest waiting push that is not this node's own, then the oldest of all. Sync
  * repairs the loss.
  */
 import { assert } from "../base/assert.ts";
@@ -9,6 +9,7 @@ import type { Effect, Now } from "../node/event.ts";
 import { notify } from "../node/notify.ts";
 import type { IdSource } from "../node/ids.ts";
 import { TimerSlot } from "../node/timer-slot.ts";
+import { isBulk } from "../wire/gossip-messages.ts";
 import { maxDatagramBytes } from "../wire/limits.ts";
 
 export type GossipKind = "push" | "ihave" | "graft" | "prune";
@@ -23,6 +24,7 @@ interface Waiting {
   readonly kind: GossipKind;
   readonly bytes: Uint8Array;
   readonly own: boolean;
+  readonly bulk: boolean;
 }
 
 export class Outbox {
@@ -58,11 +60,13 @@ export class Outbox {
     own: boolean,
     out: Effect[],
   ): void {
+    const bulk = kind === "push" && isBulk(bytes);
     if (this.size === 0 && this.#spend(now, bytes.length)) {
-      out.push({ type: "send", to, plane: "gossip", reliable: true, kind, bytes });
+      out.push({ type: "send", to, plane: "gossip", reliable: true, kind, bytes, bulk });
       return;
     }
-    this.#waiting.push({ to, kind, bytes, own });
+    const at = this.#waiting.findLastIndex((other) => bulk || !other.bulk) + 1;
+    this.#waiting.splice(Math.max(at, this.#head), 0, { to, kind, bytes, own, bulk });
     this.#bytes += bytes.length;
     this.#trim(out);
     if (!this.#timer.armed) this.#timer.arm(now.monoMs, drainMs, out);
@@ -82,8 +86,8 @@ export class Outbox {
       if (!this.#spend(now, next.bytes.length)) break;
       this.#head++;
       this.#bytes -= next.bytes.length;
-      const { to, kind, bytes } = next;
-      out.push({ type: "send", to, plane: "gossip", reliable: true, kind, bytes });
+      const { to, kind, bytes, bulk } = next;
+      out.push({ type: "send", to, plane: "gossip", reliable: true, kind, bytes, bulk });
     }
     if (this.size > 0) this.#timer.arm(now.monoMs, drainMs, out);
     this.#compact();

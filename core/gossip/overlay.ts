@@ -1,16 +1,15 @@
 /**
- * Chooses the neighbours with which a node exchanges broadcasts. Every node computes the same rings over the members
+ * Chooses the neighbours with which a node exchanges announcements. Every node computes the same rings over the members
  * (each ordered by a hash of the address) and takes its two neighbours in each. The union of a few random rings is an
  * expander (Law and Siu, INFOCOM 2003) and is connected as long as one ring is. Both ends agree on a link without
  * messages, and a membership change affects only the adjacent nodes. With several regions, some rings cover only the
- * node's own region, so most links are short and a few are long. The peers with the shortest known round trips are
- * added.
+ * node's own region, so most links are short and a few are long.
  */
 import { assert } from "../base/assert.ts";
+import { mix32 } from "../base/hash.ts";
 import type { Address } from "../base/ids.ts";
 import type { GossipConfig } from "./config.ts";
 import type { RecentMessages } from "./recent.ts";
-import { placeOf, type Region, regionsOf, takesOver } from "./regions.ts";
 
 /** The members, as the overlay needs them. */
 export interface Peers {
@@ -23,17 +22,17 @@ export interface Neighbour {
   readonly address: Address;
   /** This neighbour's bit in `Recent.told`. */
   readonly bit: number;
-  /** Whether this neighbour gets pushes. Otherwise it gets only announcements. */
+  /** Whether this neighbour is pushed the messages that have no route (GO18), or only told of them. */
   eager: boolean;
   /** Whether this node chose the link, rather than only the other end. */
   chosen: boolean;
-  /** Whether the link is in the set that is enough to reach every member. */
+  /** @deprecated Not used. */
   backbone: boolean;
-  /** How much earlier the reference source's messages would have come over this link, smoothed. */
+  /** @deprecated Not used. */
   gainMs: number;
 }
 
-/** The most neighbours, since each needs one bit of a mask. Overflow policy: a further peer is sent a prune. */
+/** The most neighbours, since each needs one bit of a mask. Overflow policy: a further peer is not added. */
 export const maxNeighbours = 30;
 /** The most unreachable peers suspended at a time. Overflow policy: further peers are not suspended. */
 const maxSuspended = 1024;
@@ -43,6 +42,8 @@ const suspendedMs = 10_000;
 const maxRtts = 256;
 
 export class Overlay {
+  /** How often a member's state has changed. */
+  changes = 0;
   readonly #self: Address;
   readonly #config: GossipConfig;
   readonly #peers: Peers;
@@ -57,10 +58,6 @@ export class Overlay {
   #dirty = true;
   /** The rings as they were chosen last; empty while all members are neighbours. */
   #spans: Span[] = [];
-  /** The longest round trip among the near links. Infinity while there are fewer than `nearLinks`. */
-  #nearWorstMs = Infinity;
-  /** The members by region, when there are several regions; else empty. */
-  #regions: ReadonlyMap<string, Region> = new Map();
 
   constructor(self: Address, config: GossipConfig, peers: Peers, recent: RecentMessages) {
     this.#self = self;
@@ -112,6 +109,7 @@ export class Overlay {
    * @param there whether the member is alive or suspect
    */
   memberChanged(about: Address, there: boolean): void {
+    this.changes++;
     const known = this.#byAddress.get(about);
     if (there) {
       if (known?.chosen !== true && this.#isBeside(about)) this.#dirty = true;
@@ -119,8 +117,6 @@ export class Overlay {
     }
     this.#rtts.delete(about);
     this.#suspended.delete(about);
-    // If a gateway is gone, another member of its region takes over.
-    for (const { gateway } of this.#regions.values()) if (gateway === about) this.#dirty = true;
     if (known === undefined) return;
     this.#remove(known);
     this.#dirty = true;
@@ -133,6 +129,10 @@ export class Overlay {
     const known = this.#byAddress.get(peer);
     if (known !== undefined) this.#remove(known);
     this.#dirty = true;
+  }
+
+  isSuspended(peer: Address): boolean {
+    return this.#suspended.has(peer);
   }
 
   /** Ends the suspension of `peer`. */
@@ -148,12 +148,9 @@ export class Overlay {
 
   rtt(peer: Address, rttMs: number): void {
     const before = this.#rtts.get(peer);
-    // Smoothed as TCP does (RFC 6298, section 2): one slow answer does not move a link.
+    // Smoothed as TCP does (RFC 6298, section 2).
     const smoothed = before === undefined ? rttMs : before + (rttMs - before) / 8;
     this.#rtts.set(peer, smoothed);
-    // A link is replaced only for a clearly shorter round trip.
-    const nearer = smoothed * 1.25 < this.#nearWorstMs;
-    if (nearer && this.#byAddress.get(peer)?.chosen !== true) this.#dirty = true;
     if (this.#rtts.size <= maxRtts) return;
     let longest = peer;
     for (const [address, ms] of this.#rtts) {
@@ -171,10 +168,9 @@ export class Overlay {
    * Sorts peers by how soon they can confirm a version of this node: those of its region first, then those that it
    * pushes to, then its other neighbours, to which connections are open. Round trips decide the rest.
    */
-  nearestFirst(peers: readonly Address[]): Address[] {
+  nearestFirst(peers: readonly Address[], pushedTo: readonly Address[] = []): Address[] {
     const ranked = peers.map((peer) => {
-      const neighbour = this.find(peer);
-      const link = neighbour === undefined ? 2 : neighbour.eager ? 0 : 1;
+      const link = pushedTo.includes(peer) ? 0 : this.find(peer) === undefined ? 2 : 1;
       const place = this.#suspended.has(peer) ? 2 : this.isNear(peer) ? 0 : 1;
       return { peer, place, link, ms: this.#rtts.get(peer) ?? Number.MAX_VALUE };
     });
@@ -201,11 +197,9 @@ export class Overlay {
     if (this.#dirty || spans.length === 0) return true;
     const region = this.#peers.regionOf(about);
     const foreign = region !== this.#peers.regionOf(this.#self);
-    // The first member of a region becomes its gateway, as does one that sorts before the current gateway.
-    const known = this.#regions.get(region);
-    if (known === undefined ? foreign : takesOver(known, about)) return true;
+    if (foreign && spans[0]?.over !== "region") return true;
     for (const { over, salt, place, afterBy, beforeBy } of spans) {
-      if (over === "gateways" || (over === "region" && foreign)) continue;
+      if (over === "region" && foreign) continue;
       const other = placeOf(about, salt);
       if ((other - place) >>> 0 <= afterBy || (place - other) >>> 0 <= beforeBy) return true;
     }
@@ -215,82 +209,30 @@ export class Overlay {
   #choose(): void {
     this.#dirty = false;
     this.#spans = [];
-    this.#regions = new Map();
-    const chosen = new Set<Address>();
-    const backbone = this.#addRings(chosen);
-    this.#addNear(chosen);
+    const chosen = this.#ringNeighbours();
     for (const neighbour of this.#list) {
-      neighbour.chosen = chosen.has(neighbour.address);
-      if (neighbour.chosen || !neighbour.backbone) continue;
-      neighbour.backbone = false;
-      neighbour.eager = false;
+      if (chosen.has(neighbour.address)) neighbour.chosen = true;
+      else if (neighbour.chosen) this.#remove(neighbour);
     }
-    for (const neighbour of this.#list) this.dropIfIdle(neighbour);
-    let place = 0;
-    for (const address of chosen) {
-      const onBackbone = place++ < backbone;
-      const known = this.#byAddress.get(address) ?? this.#add(address, false, true);
-      if (known === undefined || known.backbone === onBackbone) continue;
-      // A new backbone link is eager until a duplicate proves it redundant. Other links are extras, and near ones
-      // change as round trips are measured, so each must show its gain first.
-      known.backbone = onBackbone;
-      known.eager = onBackbone;
-    }
+    for (const address of chosen) if (!this.#byAddress.has(address)) this.#add(address, true, true);
   }
 
-  /** Adds the neighbours in each ring, in ring order. Returns how many of them, from the first, are backbone. */
-  #addRings(chosen: Set<Address>): number {
+  /** The neighbours in each ring, in ring order. */
+  #ringNeighbours(): Set<Address> {
     const known = this.#peers.aliveAddresses();
     const others = known.filter((a) => a !== this.#self && !this.#suspended.has(a));
-    const { rings } = this.#config;
-    if (others.length <= 2 * rings) {
-      for (const address of others) chosen.add(address);
-      return chosen.size;
-    }
-    const regions = regionsOf([...others, this.#self], (a) => this.#peers.regionOf(a));
-    if (regions.size === 1) {
-      for (let ring = 0; ring < rings; ring++) this.#addRing("all", ring, others, chosen);
-      return chosen.size;
-    }
-    this.#regions = regions;
-    return this.#addRegionalRings(others, chosen);
-  }
-
-  /**
-   * Adds rings over this node's region and, if it is the gateway, over all gateways. So each region is its own tree,
-   * which a message enters at one point. The rings over all members carry announcements.
-   */
-  #addRegionalRings(others: readonly Address[], chosen: Set<Address>): number {
     const { rings, regionRings } = this.#config;
-    const own = this.#regions.get(this.#peers.regionOf(this.#self));
-    assert(own !== undefined, "this node is in its region");
-    for (let ring = 0; ring < regionRings; ring++) {
-      this.#addRing("region", ring, own.members, chosen);
-    }
-    if (own.gateway === this.#self) {
-      const gateways = Array.from(this.#regions.values(), ({ gateway }) => gateway);
-      for (let ring = 0; ring < rings; ring++) this.#addRing("gateways", ring, gateways, chosen);
-    }
-    const backbone = chosen.size;
-    for (let ring = 0; ring < rings - 1; ring++) this.#addRing("all", ring, others, chosen);
-    return backbone;
-  }
-
-  #addRing(over: Span["over"], ring: number, members: readonly Address[], chosen: Set<Address>) {
-    if (members.length > 1 || over === "all") {
-      this.#spans.push(addRing(over, ring, members, this.#self, chosen));
-    }
-  }
-  #addNear(chosen: Set<Address>): void {
-    const byRtt = [...this.#rtts].sort((a, b) => a[1] - b[1] || (a[0] < b[0] ? -1 : 1));
-    let left = this.#config.nearLinks;
-    this.#nearWorstMs = Infinity;
-    for (const [address, ms] of byRtt) {
-      if (left === 0) return;
-      if (chosen.has(address) || this.#suspended.has(address)) continue;
-      chosen.add(address);
-      if (--left === 0) this.#nearWorstMs = ms;
-    }
+    if (others.length <= 2 * rings) return new Set(others);
+    const chosen = new Set<Address>();
+    const add = (over: Span["over"], count: number, members: readonly Address[]): void => {
+      for (let ring = 0; ring < count; ring++)
+        this.#spans.push(addRing(over, ring, members, this.#self, chosen));
+    };
+    const near = others.filter((address) => this.isNear(address));
+    const hasRegions = near.length < others.length;
+    if (hasRegions) add("region", regionRings, near);
+    add("all", hasRegions ? Math.max(1, rings - 1) : rings, others);
+    return chosen;
   }
 
   #add(address: Address, eager: boolean, chosen: boolean): Neighbour | undefined {
@@ -315,7 +257,7 @@ export class Overlay {
 
 /** A ring and the distances to this node's two neighbours on it. A closer member replaces a neighbour. */
 interface Span {
-  readonly over: "all" | "region" | "gateways";
+  readonly over: "all" | "region";
   readonly salt: number;
   /** This node's position on the ring. */
   readonly place: number;
@@ -323,7 +265,7 @@ interface Span {
   readonly beforeBy: number;
 }
 
-const salts = { all: 0, region: 0x1000, gateways: 0x2000 } as const;
+const salts = { all: 0, region: 0x1000 } as const;
 
 /** Adds the members before and after `self` in the order of a ring. */
 function addRing(
@@ -357,4 +299,12 @@ function addRing(
   if (after !== null) chosen.add(after);
   if (before !== null) chosen.add(before);
   return { over, salt, place: own, afterBy, beforeBy };
+}
+
+/** A member's place on the ring with this salt, as an unsigned 32-bit number. */
+function placeOf(address: Address, salt: number): number {
+  let hash = Math.imul(salt + 1, 0x9e3779b1);
+  for (let i = 0; i < address.length; i++)
+    hash = Math.imul(hash ^ address.charCodeAt(i), 0x01000193);
+  return mix32(hash) >>> 0;
 }

@@ -14,11 +14,11 @@ export interface Recent {
   readonly count: number;
   /** The push, with the hop count for the next receiver. */
   readonly bytes: Uint8Array;
-  /** Hops travelled so far; 0 for this node's own messages and for copies sent ahead of the tree. */
+  /** Hops travelled so far; 0 for this node's own messages and for spare copies. */
   readonly hops: number;
   /** The peer it first came from; null for this node's own messages. */
   readonly parent: Address | null;
-  /** Whether copies of it were sent ahead of the tree, or may wait in batches. The others shape the tree. */
+  /** Whether it may wait in batches on its way. */
   readonly untimed: boolean;
   /** A bit mask of the neighbours that have the message or were sent an announcement. */
   told: number;

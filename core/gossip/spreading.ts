@@ -18,9 +18,9 @@ export interface Spreading {
   unknown?(now: Now, from: Address, bytes: Uint8Array, out: Effect[]): boolean;
   /** Forwards a message that is new to this node. */
   spread(now: Now, message: Recent, out: Effect[]): void;
-  /** Whether to send this node's own push of size `bytes` ahead to other regions. Called once, before `spread`. */
+  /** Whether to flag this node's own push of size `bytes` as `untimed` at any rate. Called once, before `spread`. */
   goesAhead(now: Now, actor: ActorId, bytes: number): boolean;
-  /** Whether this node's own push must travel without waiting in batches, to measure the links. Default: never. */
+  /** Whether this node's own push must travel without waiting in batches. Default: never. */
   shapes?(now: Now, actor: ActorId): boolean;
   /** `from` pushed a message this node already has. `known` is undefined if it came long ago or by sync. */
   duplicate(now: Now, known: Recent | undefined, from: Address, out: Effect[]): void;
@@ -32,6 +32,8 @@ export interface Spreading {
   gone(now: Now, peer: Address, out: Effect[]): void;
   /** Called when a message to `peer` was lost in transit. */
   unreachable(now: Now, peer: Address, out: Effect[]): void;
+  /** The members that get this node's own versions from itself. */
+  pushesTo?(): readonly Address[];
   /** The neighbour towards the root of the tree, if there is one. */
   readonly parent?: Address | null;
   /** The number of announced messages still awaited. */

@@ -1,9 +1,9 @@
 /**
- * Plumtree (Leitão, Pereira, Rodrigues, SRDS 2007): messages are pushed along eager links and announced along lazy
- * ones. A duplicate makes its link lazy on both sides, so the eager links become a spanning tree of the fastest links.
- * A message that was announced but does not arrive makes a link eager again, which repairs the tree.
+ * Pushes messages along computed trees (`routes.ts`). What those miss, because a node has died or two nodes know
+ * different members, is repaired as in Plumtree (Leitão, Pereira, Rodrigues, SRDS 2007): messages are announced to the
+ * neighbours in the overlay, and one that was announced but does not arrive is requested.
  */
-import type { ActorId, Address } from "../base/ids.ts";
+import type { Address } from "../base/ids.ts";
 import type { Rng } from "../base/rng.ts";
 import type { Effect, Now } from "../node/event.ts";
 import { notify } from "../node/notify.ts";
@@ -13,26 +13,21 @@ import {
   type ChunkRef,
   encodeGraft,
   encodeIhave,
-  encodePrune,
-  expressHops,
+  isBulk,
+  isRouted,
+  markRouted,
   maxRefs,
 } from "../wire/gossip-messages.ts";
-import { FarCopies } from "./far-copies.ts";
 import { MissingMessages } from "./missing.ts";
-import type { Neighbour, Overlay } from "./overlay.ts";
+import type { Overlay } from "./overlay.ts";
 import { GraftDelay } from "./graft-delay.ts";
 import type { Recent } from "./recent.ts";
 import type { Spreading, SpreadingParts } from "./spreading.ts";
-import { Trunk } from "./trunk.ts";
+import { Routes } from "./routes.ts";
+import { SpareCopies } from "./spare-copies.ts";
 
 /** The most messages waiting to be announced. Overflow policy: they are announced at once. */
 const maxAnnounced = maxRefs;
-
-/**
- * While versions wait in batches, the order in which their copies arrive is chance, and pruning by it would never
- * settle. So the reference source sends one message this often that waits nowhere.
- */
-const shapeEveryMs = 1000;
 
 /** Scratch space of `#flush`: the messages announced to the previous neighbour. Emptied before it returns. */
 const toldLast: Recent[] = [];
@@ -42,20 +37,19 @@ export class Tree implements Spreading {
   readonly #missing = new MissingMessages();
   readonly #ihaveTimer: TimerSlot;
   readonly #graftTimer: TimerSlot;
-  readonly #trunk = new Trunk();
+  readonly #routes: Routes;
   readonly #graftDelay: GraftDelay;
-  readonly #express: FarCopies;
+  readonly #spares: SpareCopies;
   readonly #rng: Rng;
   readonly #announce: Recent[] = [];
-  #shortcutFromMs = 0;
-  #shapeFromMs = 0;
 
   constructor(parts: SpreadingParts) {
     this.#parts = parts;
     this.#ihaveTimer = new TimerSlot(parts.ids);
     this.#graftTimer = new TimerSlot(parts.ids);
     this.#rng = parts.rng.fork("tree");
-    this.#express = new FarCopies(parts, this.#trunk);
+    this.#routes = new Routes(parts.self, parts.peers, parts.overlay);
+    this.#spares = new SpareCopies(parts);
     this.#graftDelay = new GraftDelay(parts.config.graftDelayMs);
   }
 
@@ -64,27 +58,30 @@ export class Tree implements Spreading {
   }
 
   get parent(): Address | null {
-    return this.#trunk.parent;
+    return this.#routes.parent;
+  }
+
+  pushesTo(): Address[] {
+    return [
+      ...this.#routes.members(null, "batched"),
+      ...this.#routes.regions(null, false).map(([gateway]) => gateway),
+    ];
   }
 
   spread(now: Now, message: Recent, out: Effect[]): void {
     const { overlay, outbox, config } = this.#parts;
+    const { parent: from, bytes } = message;
     this.#learn(now, message);
-    if (message.untimed) this.#trunk.heard(now.monoMs, message.actor);
-    else this.#trunk.fresh(now.monoMs, message.actor, message.parent);
-    if (message.parent !== null) this.#from(now, message, message.parent);
-    else if (message.untimed) this.#express.send(now, message, out);
-    let lazy = false;
-    for (const neighbour of overlay.neighbours()) {
-      if ((message.told & neighbour.bit) !== 0) continue;
-      if (!neighbour.eager) {
-        lazy = true;
-        continue;
-      }
-      message.told |= neighbour.bit;
-      outbox.send(now, neighbour.address, "push", message.bytes, message.parent === null, out);
+    if (from === null) markRouted(bytes);
+    else message.told |= overlay.find(from)?.bit ?? 0;
+    for (const to of this.#recipients(now, message, out)) {
+      if (to === from) continue;
+      message.told |= overlay.find(to)?.bit ?? 0;
+      outbox.send(now, to, "push", bytes, from === null, out);
     }
-    if (!lazy) return;
+    // Bulk is often seconds behind its announcement, and would be sent twice. Anti-entropy repairs it.
+    if (isBulk(bytes) || overlay.neighbours().every(({ bit }) => (message.told & bit) !== 0))
+      return;
     this.#announce.push(message);
     if (this.#announce.length >= maxAnnounced) this.#flush(now, out);
     else if (!this.#ihaveTimer.armed) {
@@ -93,32 +90,35 @@ export class Tree implements Spreading {
     }
   }
 
-  duplicate(now: Now, known: Recent | undefined, from: Address, out: Effect[]): void {
-    const neighbour = this.#parts.overlay.find(from);
-    if (known !== undefined && neighbour !== undefined) known.told |= neighbour.bit;
-    // A message that arrived by sync first says nothing about the tree.
+  #recipients(
+    now: Now,
+    { parent: from, bytes, untimed, grafted }: Recent,
+    out: Effect[],
+  ): Address[] {
+    const { overlay } = this.#parts;
+    // An author that floods, or runs an older release, relies on its neighbours to push to theirs.
+    if (!isRouted(bytes))
+      return overlay.neighbours().flatMap(({ address, eager }) => (eager ? [address] : []));
+    const kind = isBulk(bytes) ? "bulk" : untimed ? "batched" : "small";
+    // If this node had to ask for the message, those around it probably lack it too.
+    if (from !== null && overlay.isNear(from))
+      return this.#routes.members(from === grafted ? null : from, kind);
+    const entries = this.#routes.regions(from, kind === "bulk");
+    if (kind !== "bulk") this.#spares.add(now, bytes, entries, out);
+    return [...entries.map(([gateway]) => gateway), ...this.#routes.members(null, kind)];
+  }
+
+  duplicate(now: Now, known: Recent | undefined, from: Address): void {
     if (known === undefined) return;
-    const hasty = known.grafted;
-    if (hasty !== null && from !== known.parent) {
-      // The graft was premature and the message came both ways: undo the change to the tree.
-      known.grafted = null;
-      this.#graftDelay.observe(now.monoMs - known.announcedMs);
-      if (!this.#trunk.isParent(hasty)) this.#cut(now, hasty, out);
-      return;
-    }
-    if (known.untimed) return;
-    const redundant = this.#trunk.duplicate(known.actor, known.parent, from);
-    if (redundant !== null) this.#cut(now, redundant, out);
+    known.told |= this.#parts.overlay.find(from)?.bit ?? 0;
+    if (known.grafted === null || from === known.parent) return;
+    // The graft was premature, and the message came both ways.
+    known.grafted = null;
+    this.#graftDelay.observe(now.monoMs - known.announcedMs);
   }
 
-  goesAhead(now: Now, actor: ActorId, bytes: number): boolean {
-    return this.#express.takes(now, actor, bytes);
-  }
-
-  shapes(now: Now, actor: ActorId): boolean {
-    if (!this.#trunk.isReference(actor) || now.monoMs < this.#shapeFromMs) return false;
-    this.#shapeFromMs = now.monoMs + shapeEveryMs;
-    return true;
+  goesAhead(): boolean {
+    return false;
   }
 
   ihave(now: Now, from: Address, have: readonly Announcement[], out: Effect[]): void {
@@ -130,7 +130,6 @@ export class Tree implements Spreading {
       const known = recent.find(ref.actor, ref.version, ref.index);
       if (known !== undefined) {
         if (neighbour !== undefined) known.told |= neighbour.bit;
-        this.#shorten(now, known, ref.ageMs, neighbour, out);
         continue;
       }
       if (intake.verdict(ref.actor, ref.version, ref.index, ref.count) !== "new") continue;
@@ -155,68 +154,35 @@ export class Tree implements Spreading {
       if (neighbour !== undefined) message.told |= neighbour.bit;
       outbox.send(now, from, "push", message.bytes, message.parent === null, out);
     }
-    if (neighbour === undefined) outbox.send(now, from, "prune", encodePrune(), false, out);
   }
 
-  prune(now: Now, from: Address, out: Effect[]): void {
+  prune(_now: Now, from: Address): void {
     const neighbour = this.#parts.overlay.find(from);
     if (neighbour === undefined) return;
-    // This link leads to the reference source, so pruning it would cut this node off. Tell the peer to keep it.
-    if (neighbour.eager && this.#trunk.isParent(from)) {
-      this.#parts.outbox.send(now, from, "graft", encodeGraft([]), false, out);
-    } else {
-      this.#makeLazy(neighbour);
-    }
+    neighbour.eager = false;
+    this.#parts.overlay.dropIfIdle(neighbour);
   }
 
   timer(now: Now, token: number, out: Effect[]): void {
     if (this.#ihaveTimer.take(token)) this.#flush(now, out);
     else if (this.#graftTimer.take(token)) this.#graftDue(now, out);
+    else this.#spares.timer(now, token, out);
   }
 
   gone(now: Now, peer: Address, out: Effect[]): void {
-    this.#trunk.drop(peer);
     this.#missing.forgetSource(peer);
     this.#armGraft(now, out);
   }
 
-  unreachable(_now: Now, peer: Address): void {
-    this.#trunk.drop(peer);
-  }
+  unreachable(): void {}
 
-  /**
-   * Records that `parent` has the message. Its link becomes eager, unless this copy came ahead of the tree, or may have
-   * waited in a batch since before the link was cut.
-   */
-  #from(now: Now, message: Recent, parent: Address): void {
-    const { overlay, batching } = this.#parts;
-    const isChance = message.hops === expressHops || (message.untimed && batching.delayMs(now) > 0);
-    const neighbour = isChance ? overlay.find(parent) : overlay.accept(parent);
-    if (neighbour === undefined) return;
-    message.told |= neighbour.bit;
-    if (!isChance) neighbour.eager = true;
-  }
-
-  /** Makes the link lazy on both sides. */
-  #cut(now: Now, peer: Address, out: Effect[]): void {
-    const neighbour = this.#parts.overlay.find(peer);
-    if (neighbour !== undefined) this.#makeLazy(neighbour);
-    this.#parts.outbox.send(now, peer, "prune", encodePrune(), false, out);
-  }
-
-  #makeLazy(neighbour: Neighbour): void {
-    neighbour.eager = false;
-    this.#parts.overlay.dropIfIdle(neighbour);
-  }
-
-  /** Announces to each lazy neighbour the messages that were not pushed or announced to it yet. */
+  /** Announces to each neighbour the messages that were not pushed or announced to it yet. */
   #flush(now: Now, out: Effect[]): void {
     const { overlay, outbox } = this.#parts;
     const messages = this.#announce;
     let last = 0;
     let lastBytes: Uint8Array | null = null;
     for (const neighbour of overlay.neighbours()) {
-      if (neighbour.eager) continue;
       const { bit } = neighbour;
       let count = 0;
       let same = true;
@@ -264,8 +230,6 @@ export class Tree implements Spreading {
       else if (refs.length < maxRefs) refs.push(missing.ref);
     }
     for (const [source, refs] of bySource) {
-      const neighbour = overlay.accept(source);
-      if (neighbour !== undefined) neighbour.eager = true;
       outbox.send(now, source, "graft", encodeGraft(refs), false, out);
     }
     this.#armGraft(now, out);
@@ -287,33 +251,6 @@ export class Tree implements Spreading {
     }
   }
 
-  /**
-   * A push over the lazy link `neighbour` would have arrived `ageMs` before this announcement. If that is consistently
-   * earlier than the actual push, the neighbour becomes the parent. Only messages of the reference source count. A node
-   * that has one earlier did not get it from here, so the tree stays connected.
-   */
-  #shorten(
-    now: Now,
-    known: Recent,
-    ageMs: number,
-    neighbour: Neighbour | undefined,
-    out: Effect[],
-  ): void {
-    const { outbox, config } = this.#parts;
-    if (neighbour === undefined || neighbour.eager || known.parent === null || known.untimed)
-      return;
-    if (!this.#trunk.isReference(known.actor) || !this.#trunk.isParent(known.parent)) return;
-    const gainMs = known.atMs - (now.monoMs - ageMs);
-    neighbour.gainMs += (gainMs - neighbour.gainMs) / 4;
-    if (neighbour.gainMs < config.shortcutMs || now.monoMs < this.#shortcutFromMs) return;
-    this.#shortcutFromMs = now.monoMs + config.shortcutIntervalMs;
-    neighbour.gainMs = 0;
-    neighbour.eager = true;
-    this.#trunk.follow(neighbour.address);
-    // The old link is cut when its next duplicate shows that the new one works.
-    outbox.send(now, neighbour.address, "graft", encodeGraft([]), false, out);
-  }
-
   #armGraft(now: Now, out: Effect[]): void {
     if (this.#missing.size === 0) return;
     const due = this.#missing.nextDueMs();
@@ -321,7 +258,7 @@ export class Tree implements Spreading {
   }
 }
 
-/** Takes the first source in this node's region, to keep the region's tree connected, or else the first source. */
+/** Takes the first source in this node's region, or else the first source. */
 function takeNearest(sources: Address[], overlay: Overlay): Address | undefined {
   const near = sources.findIndex((source) => overlay.isNear(source));
   return near > 0 ? sources.splice(near, 1)[0] : sources.shift();

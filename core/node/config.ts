@@ -50,6 +50,8 @@ export function completeConfig({ swim, gossip, sync, collect }: GivenConfig): Re
   };
 }
 
+const weekMs = 7 * 24 * 3_600_000;
+
 /**
  * Returns the settings of a profile. `lan`: round trips of milliseconds. `wan`: up to some 300 ms. `fast`: a LAN that
  * finds crashes sooner.
@@ -59,7 +61,7 @@ export function profileConfig(profile: Profile): ReplicaConfig {
     swim: swimProfiles[profile],
     gossip: gossipProfiles[profile],
     sync: syncProfiles[profile],
-    collect: { forgetAfterMs: 24 * 3_600_000, witnesses: 1 },
+    collect: { forgetAfterMs: weekMs, forgetStoppedAfterMs: weekMs, witnesses: 1 },
   };
 }
 

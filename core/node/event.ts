@@ -108,6 +108,8 @@ export type Effect =
        * reported.
        */
       readonly reliable: boolean;
+      /** If true, later messages without this mark may overtake this one while it waits to be sent. */
+      readonly bulk?: boolean;
       readonly kind: MessageKind;
       readonly bytes: Uint8Array;
     }

@@ -12,6 +12,11 @@ import type { Sync } from "../sync/sync.ts";
 import type { Effect, Now } from "./event.ts";
 import type { Chunk } from "./store.ts";
 
+/** Each pushed chunk keeps anti-entropy off its version for this long. Below 128 kB/s, another peer may be faster. */
+const chunkCreditMs = 250;
+/** The credit of the first chunk, and the most that adds up: enough for the pauses of a slow start across an ocean. */
+const maxCreditMs = 2000;
+
 export class PushIntake implements Intake {
   /** The sender of the latest push, and so the peer to ask about a gap. */
   lastPusher: Address | null = null;
@@ -31,10 +36,15 @@ export class PushIntake implements Intake {
     return this.#ledger.verdict(actor, version, index, count);
   }
 
-  take(_now: Now, chunk: Chunk, from: Address): void {
+  take({ monoMs }: Now, chunk: Chunk, from: Address): void {
     this.lastPusher = from;
     this.#inbox.take(chunk, "gossip");
     this.#taken = true;
+    const part =
+      chunk.count > 1 ? this.#ledger.get(chunk.actor)?.partial(chunk.version) : undefined;
+    if (part === undefined) return;
+    const earnedMs = Math.max(part.pushedUntilMs ?? Infinity, monoMs) + chunkCreditMs;
+    part.pushedUntilMs = Math.min(earnedMs, monoMs + maxCreditMs);
   }
 
   missed(now: Now, peer: Address, out: Effect[]): void {

@@ -23,6 +23,8 @@ export interface PartialVersion {
   readonly pending: IntervalSet;
   /** Chunk indexes requested from a peer. */
   readonly asked: IntervalSet;
+  /** Until this monotonic time, broadcast is expected to bring the other chunks. */
+  pushedUntilMs?: number;
   readonly seed: Lanes;
   readonly hash: Lanes;
 }

@@ -111,7 +111,9 @@ export class Inbox {
     // Usually there is only one chunk, and an array literal takes a third of the memory that `push` would allocate.
     if (via === "sync") this.#sync.push(kept);
     else if (this.#gossip.length === 0) this.#gossip = [kept];
-    else this.#gossip.push(kept);
+    else if (kept.count > 1) this.#gossip.push(kept);
+    // A whole version goes ahead of the parts of large ones (GO22).
+    else this.#gossip.splice(this.#gossip.findLastIndex(({ count }) => count === 1) + 1, 0, kept);
     return true;
   }
 

@@ -300,8 +300,8 @@ export class Pulls {
     const { sliceVersions, requestsPerPeer } = this.#config;
     const share = Math.ceil(pull.offeredVersions / (this.#pulls.length * requestsPerPeer));
     const limit = Math.max(sliceVersions, Math.min(pull.slice, share));
-    const wants = chooseWants(this.#ledger, pull.offered, limit);
-    if (wants.length === 0) wants.push(...choosePartWants(this.#ledger, pull.parts));
+    const wants = chooseWants(this.#ledger, pull.offered, limit, now.monoMs);
+    if (wants.length === 0) wants.push(...choosePartWants(this.#ledger, pull.parts, now.monoMs));
     if (wants.length === 0) return false;
     for (const { ledger, from, to } of wants) {
       notify({ type: "need", actor: ledger.actor, from, to }, out);

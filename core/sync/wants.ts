@@ -39,7 +39,12 @@ const maxChunksPerWant = 16;
  * Chooses at most `limit` versions out of `offered`, takes them out of it and marks them as asked.
  * What turns out to be held is taken out too.
  */
-export function chooseWants(books: Ledger, offered: Ranges, limit: number): AskedWant[] {
+export function chooseWants(
+  books: Ledger,
+  offered: Ranges,
+  limit: number,
+  monoMs: number,
+): AskedWant[] {
   const wants: AskedWant[] = [];
   const perActor = Math.max(minPerActor, Math.ceil(limit / Math.max(1, offered.size)));
   let left = limit;
@@ -54,7 +59,7 @@ export function chooseWants(books: Ledger, offered: Ranges, limit: number): Aske
       for (let k = wanting.length - 1; k >= 0 && quota > 0; k--) {
         const [first, to] = wanting[k] as Interval;
         const from = Math.max(first, to - quota + 1);
-        const taken = takeRange(books, ledger, from, to, wants);
+        const taken = takeRange(books, ledger, from, to, wants, monoMs);
         for (const [a, b] of taken) set.remove(a, b);
         quota -= to - from + 1;
         left -= to - from + 1;
@@ -67,13 +72,14 @@ export function chooseWants(books: Ledger, offered: Ranges, limit: number): Aske
   return wants;
 }
 
-/** Requests `from`..`to`; of versions held in part, only the missing chunks. Returns the ranges now fully requested. */
+/** Requests `from`..`to`; of versions held in part, only the missing chunks. Returns the ranges now on their way. */
 function takeRange(
   books: Ledger,
   ledger: ActorLedger,
   from: number,
   to: number,
   wants: AskedWant[],
+  monoMs: number,
 ): Interval[] {
   const parts = [...ledger.partialsWithin(from, to)].sort((a, b) => a.version - b.version);
   const whole: Interval[] = [];
@@ -82,6 +88,10 @@ function takeRange(
   for (const part of parts) {
     if (part.version > next) whole.push([next, part.version - 1]);
     next = part.version + 1;
+    if (isBeingPushed(part, monoMs)) {
+      done.push([part.version, part.version]);
+      continue;
+    }
     const chunks = firstChunks(ledger.wantingChunks(part));
     if (chunks.length === 0) continue;
     books.askChunks(ledger, part.version, chunks, true);
@@ -97,13 +107,14 @@ function takeRange(
 }
 
 /** Chooses chunks to request of versions that the peer holds in part. Removes offers with nothing left to request. */
-export function choosePartWants(books: Ledger, offers: PartOffer[]): AskedWant[] {
+export function choosePartWants(books: Ledger, offers: PartOffer[], monoMs: number): AskedWant[] {
   const wants: AskedWant[] = [];
   const kept: PartOffer[] = [];
   for (const offer of offers) {
     const { ledger, version, count } = offer;
     const known = ledger.partial(version);
     if (ledger.held.has(version) || (known !== undefined && known.count !== count)) continue;
+    if (known !== undefined && isBeingPushed(known, monoMs)) continue;
     if (ledger.isAsked(version) || wants.length >= maxPartWants) {
       kept.push(offer);
       continue;
@@ -119,6 +130,10 @@ export function choosePartWants(books: Ledger, offers: PartOffer[]): AskedWant[]
   offers.length = 0;
   for (const offer of kept) offers.push(offer);
   return wants;
+}
+
+function isBeingPushed({ pushedUntilMs = -Infinity }: PartialVersion, monoMs: number): boolean {
+  return monoMs < pushedUntilMs;
 }
 
 function offeredChunks(

@@ -8,7 +8,7 @@ import { Slab } from "../base/slab.ts";
 import type { Chunk } from "../node/store.ts";
 import { readChunk, readSeal, writeChunk } from "./chunk.ts";
 import { beginMessage, type DecoderTable, decoderTable, envelopeBytes } from "./envelope.ts";
-import { maxChunksPerVersion, maxFrameBytes } from "./limits.ts";
+import { maxChunksPerVersion, maxFrameBytes, targetChunkBytes } from "./limits.ts";
 import { Reader } from "./reader.ts";
 import { cachedId } from "./short-text.ts";
 import { WireError } from "./wire-error.ts";
@@ -36,7 +36,7 @@ export type GossipMessage =
   /** Makes the link lazy, so that it carries only announcements. */
   | { readonly type: "prune" };
 
-/** The hop count of a copy that its author sends directly, ahead of the tree. */
+/** The hop count of a spare copy. */
 export const expressHops = 0;
 
 /** Higher hop counts are clamped to this. */
@@ -50,11 +50,10 @@ export const maxRefs = 1024;
 
 /** Flag of a push: a seal follows the chunk. */
 const sealed = 1;
-/**
- * Flag on every copy of a push: its time of arrival says nothing about the links, because some copies were sent ahead
- * of the tree, or because it may wait in batches. So a duplicate does not prove a link redundant.
- */
+/** Flag of a push: it may wait in batches on its way. */
 const untimed = 2;
+/** Flag of a push: its author sent it along the computed routes. Older releases keep the flag, and ignore it. */
+const routed = 4;
 
 /** The offset of the hop count in a push. */
 export const hopsAt = envelopeBytes;
@@ -86,6 +85,27 @@ export function copyPush(push: Uint8Array, hops: number): Uint8Array {
 /** Call before the push is sent. */
 export function markUntimed(push: Uint8Array): void {
   push[flagsAt] = (push[flagsAt] as number) | untimed;
+}
+
+/** Call before the push is sent. */
+export function markRouted(push: Uint8Array): void {
+  push[flagsAt] = (push[flagsAt] as number) | routed;
+}
+
+export function isRouted(push: Uint8Array): boolean {
+  return ((push[flagsAt] as number) & routed) !== 0;
+}
+
+/** A spare copy counts only when the first is late, so it waits in no batch. */
+export function spareCopy(push: Uint8Array): Uint8Array {
+  const copy = copyPush(push, expressHops);
+  copy[flagsAt] = (copy[flagsAt] as number) & ~untimed;
+  return copy;
+}
+
+/** Whether a push belongs to a large version, whose time depends on bandwidth more than on distance. */
+export function isBulk(push: Uint8Array): boolean {
+  return push.length > targetChunkBytes || (peekPush(push)?.count ?? 1) > 1;
 }
 
 export function isUntimed(push: Uint8Array): boolean {

@@ -120,8 +120,6 @@ export function simulatedCore(
     durationMs: 3_600_000,
     network: { latencyMs },
     cpu: { cores: 1, nodesPerMachine: nodes },
-    // As real nodes have them (`real-profile.ts`).
-    settings: { gossip: { ihaveDelayMs: 500, shortcutMs: 50, nearLinks: 0 } },
   };
   const fleet = new Fleet(scenario, seed);
   const usedUs = (): number =>

@@ -12,6 +12,7 @@ import { NoLostWrite } from "./no-lost-write.ts";
 import { replicaConfig } from "../host/replica-config.ts";
 import { Pacing } from "./pacing.ts";
 import { Rebuilds } from "./rebuilds.ts";
+import { RegionDetours } from "./region-detours.ts";
 import type { Scenario } from "../scenario/scenario.ts";
 import { Snapshots } from "./snapshots.ts";
 import { VersionReuse } from "./version-reuse.ts";
@@ -41,6 +42,10 @@ export function createSuite(
       ? {}
       : { "false-deaths": () => new FalseDeaths(context, falseDeaths) }),
     pacing: () => new Pacing(context, replicaConfig(scenario).swim.periodMs),
+    // A module may bring a dissemination of its own.
+    ...(scenario.broadcast === "tree" && context.hasClients !== true
+      ? { "region-detours": () => new RegionDetours(context) }
+      : {}),
     bounds: () => new Bounds(context),
     bookkeeping: () => new Bookkeeping(context),
     "whole-versions": () => new WholeVersions(context),

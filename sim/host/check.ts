@@ -33,6 +33,7 @@ export const builtInChecks = [
   "catalog",
   "pacing",
   "fleet",
+  "region-detours",
 ] as const;
 
 export type BuiltInCheck = (typeof builtInChecks)[number];

@@ -36,6 +36,6 @@ export function replicaConfig({
       ...(spreading && { spreading }),
     },
     sync: { ...config.sync, ...settings?.sync, exchangesRows: !signed },
-    collect: { forgetAfterMs, witnesses: signed ? 2 : 1 },
+    collect: { forgetAfterMs, forgetStoppedAfterMs: forgetAfterMs, witnesses: signed ? 2 : 1 },
   };
 }

@@ -58,7 +58,16 @@ export class Sender {
     const plane = planeIndex[effect.plane];
     const { n } = this.#node;
     const departUs = this.#node.departure(to, readyUs);
-    this.#world.network.send(n, to, plane, effect.reliable, effect.kind, effect.bytes, departUs);
+    this.#world.network.send(
+      n,
+      to,
+      plane,
+      effect.reliable,
+      effect.kind,
+      effect.bytes,
+      departUs,
+      effect.bulk,
+    );
   }
 
   #hold(effect: SendEffect): void {

@@ -110,13 +110,27 @@ class SendQueue {
   add(packet: Packet, departUs: number): boolean {
     this.#firstKept();
     if (this.#bytes > (packet.reliable ? maxStreamBytes : maxDatagramBytes)) return false;
-    const queued = { packet, departUs, unsentBytes: packet.bytes.length, next: null };
-    if (this.#last === null) this.#first = queued;
-    else this.#last.next = queued;
-    this.#last = queued;
+    const before =
+      this.#last?.packet.bulk === true && !packet.bulk ? this.#beforeBulk() : this.#last;
+    const queued = {
+      packet,
+      departUs,
+      unsentBytes: packet.bytes.length,
+      next: before?.next ?? null,
+    };
+    if (before === null) this.#first = queued;
+    else before.next = queued;
+    if (before === this.#last) this.#last = queued;
     this.#bytes += packet.bytes.length;
     if (this.#dueUs === null) this.#stepAt(departUs);
     return true;
+  }
+
+  /** The message that the waiting bulk follows. */
+  #beforeBulk(): Queued {
+    let at = this.#first as Queued;
+    while (at.next !== null && !(at.next.packet.bulk && at.next.unsentBytes > 0)) at = at.next;
+    return at;
   }
 
   #stepAt(us: number): void {

@@ -121,6 +121,7 @@ export class Network {
     kind: string,
     bytes: Uint8Array,
     departUs: number,
+    bulk = false,
   ): void {
     assert(from !== to, "a node does not send to itself");
     const now = this.#kernel.nowUs;
@@ -138,6 +139,7 @@ export class Network {
       fromBoot,
       this.#port.bootOf(to),
     );
+    packet.bulk = bulk;
     this.#port.sent(packet);
     if (this.#quic?.takes(packet) === true) return;
     this.#transmit(packet, departUs > now ? departUs : now);

@@ -30,6 +30,8 @@ export class Packet {
   generation = 0;
   /** How long it waited for bandwidth, which is no part of a connection's round-trip time. */
   queuedUs = 0;
+  /** Whether other messages overtake it while it waits for bandwidth. */
+  bulk = false;
   /** Whether the sender had to retransmit it. */
   retransmitted = false;
   /** Whether bits were flipped in transit. */

@@ -81,6 +81,8 @@ export class FrameQueue {
   #head = 0;
   /** Bytes of the first message's frame written so far, including the header. */
   #offset = 0;
+  /** How many of the last messages are bulk, including some that may have left. */
+  #bulk = 0;
   /** Queued bytes, including headers. */
   bytes = 0;
   /** Frames whose last byte was handed out, since `restart`. */
@@ -101,8 +103,12 @@ export class FrameQueue {
     return (this.#messages[this.#head] as Uint8Array).length + frameHeaderBytes - this.#offset;
   }
 
-  push(message: Uint8Array): void {
-    this.#messages.push(message);
+  /** A message that is not bulk goes ahead of the bulk that has not begun to leave. */
+  push(message: Uint8Array, isBulk = false): void {
+    const { length } = this.#messages;
+    this.#bulk = Math.min(this.#bulk, length - this.#head - Number(this.begun)) + Number(isBulk);
+    if (isBulk || this.#bulk === 0) this.#messages.push(message);
+    else this.#messages.splice(length - this.#bulk, 0, message);
     this.bytes += message.length + frameHeaderBytes;
   }
 

@@ -112,7 +112,7 @@ export class NodeTransport implements Transport, CarrierOwner, DialOwner, Arbitr
 
   // The port
 
-  send(to: Address, channel: Channel, reliable: boolean, bytes: Uint8Array): void {
+  send(to: Address, channel: Channel, reliable: boolean, bytes: Uint8Array, bulk = false): void {
     assert(bytes.length > 0 && bytes.length <= maxFrameBytes, "a message fits a frame");
     const peer = this.peers.of(to);
     if (!reliable) {
@@ -123,7 +123,7 @@ export class NodeTransport implements Transport, CarrierOwner, DialOwner, Arbitr
       this.#reportUnreachable(peer, [channel], "this node is stopping");
       return;
     }
-    if (!peer.outbox.push(channel, bytes)) {
+    if (!peer.outbox.push(channel, bytes, bulk)) {
       if (peer.overflowing.has(channel)) return;
       peer.overflowing.add(channel);
       this.#reportUnreachable(peer, [channel], "the send queue for this peer is full");

@@ -26,10 +26,10 @@ export class SendQueue {
   }
 
   /** @returns false if the queue is full. */
-  push(channel: Channel, bytes: Uint8Array): boolean {
+  push(channel: Channel, bytes: Uint8Array, isBulk = false): boolean {
     const waiting = this.bytes;
     if (waiting > 0 && waiting + bytes.length > maxQueuedBytes) return false;
-    this.queue(channel).push(bytes);
+    this.queue(channel).push(bytes, isBulk);
     return true;
   }
 

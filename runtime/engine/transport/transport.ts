@@ -93,8 +93,9 @@ export interface Transport {
    * Sends to the advertised address `to`, and dials if there is no connection. A `reliable` message arrives whole and
    * in order within its channel, or `unreachable` fires. Any other is one datagram that may be lost. Never throws on
    * network errors. If the peer's queue is full, the message is dropped and `unreachable` fires.
+   * @param bulk whether later messages that are not bulk may overtake this one
    */
-  send(to: Address, channel: Channel, reliable: boolean, bytes: Uint8Array): void;
+  send(to: Address, channel: Channel, reliable: boolean, bytes: Uint8Array, bulk?: boolean): void;
   /** Bytes queued for this peer. Producers use it for back-pressure. */
   queuedBytes(to: Address): number;
   /** Uses these certificates for new connections. Existing connections continue. */

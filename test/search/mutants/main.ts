@@ -65,6 +65,7 @@ const checkNames: Readonly<Record<BuiltInCheck, true>> = {
   catalog: true,
   pacing: true,
   fleet: true,
+  "region-detours": true,
 };
 
 function readArguments() {

@@ -404,7 +404,7 @@ export class NetNode {
       doubt,
       opened,
       config: realProfile(this.#options.gossip, this.#options.db, this.#signing !== null),
-      send: (to, plane, reliable, bytes) => transport.send(to, plane, reliable, bytes),
+      send: (to, plane, reliable, bytes, bulk) => transport.send(to, plane, reliable, bytes, bulk),
       store: (request, done) =>
         this.#parts.store?.protocol(request, (response) => {
           if (!this.#stopping && request.type === "receive") {

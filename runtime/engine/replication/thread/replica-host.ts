@@ -45,7 +45,7 @@ export interface ReplicaHostOptions {
   readonly opened: Opened;
   readonly config: ReplicaConfig;
   readonly doubt: AuthorDoubt;
-  send(to: Address, plane: Plane, reliable: boolean, bytes: Uint8Array): void;
+  send(to: Address, plane: Plane, reliable: boolean, bytes: Uint8Array, bulk?: boolean): void;
   store(request: StoreRequest, done: (response: StoreResponse) => void): void;
   notice(notice: Notice): void;
   /** Called when the node may start writing. @param fresh if set, it must switch to a fresh author first */
@@ -300,10 +300,10 @@ export class ReplicaHost {
     }
   }
 
-  #send({ to, plane, reliable, kind: msg, bytes }: Extract<Effect, { type: "send" }>): void {
+  #send({ to, plane, reliable, kind: msg, bytes, bulk }: Extract<Effect, { type: "send" }>): void {
     if (this.tracing) this.#options.trace({ k: "send", to, plane, msg, bytes: bytes.length });
     noteBuffers(bytes.length);
-    this.#options.send(to, plane, reliable, bytes);
+    this.#options.send(to, plane, reliable, bytes, bulk);
   }
 
   #stored(id: number, request: StoreRequest, response: StoreResponse): void {

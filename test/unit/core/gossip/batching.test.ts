@@ -22,11 +22,12 @@ function watched(nodes: number, gossip = {}, ofFirst = {}) {
   });
   cluster.run(1000);
   cluster.loses = ({ effect }) => effect.plane === "sync";
-  const seen = { transactions: 0, delays: [] as number[] };
+  const seen = { transactions: 0, atLast: 0, delays: [] as number[] };
   const committedMs = new Map<string, number>();
-  cluster.watch = (_, effect) => {
+  cluster.watch = ({ n }, effect) => {
     if (effect.type !== "store" || effect.request.type !== "receive") return;
     seen.transactions++;
+    if (n === nodes - 1) seen.atLast++;
     for (const { actor, version } of effect.request.chunks) {
       seen.delays.push(cluster.nowMs - (committedMs.get(`${actor}/${version}`) as number));
     }
@@ -43,7 +44,7 @@ function watched(nodes: number, gossip = {}, ofFirst = {}) {
       write(i % writers);
     }
   };
-  const reset = (): void => void Object.assign(seen, { transactions: 0, delays: [] });
+  const reset = (): void => void Object.assign(seen, { transactions: 0, atLast: 0, delays: [] });
   return { cluster, seen, write, load, reset };
 }
 
@@ -113,22 +114,21 @@ describe("under load", () => {
   );
 
   test("GO28: a version waits about one interval on its whole path through a deep tree", () => {
-    const { cluster, load, seen, reset } = watched(16, { rings: 1 });
-    load(125, 3000, 16);
+    const { cluster, load, seen, reset } = watched(36);
+    load(125, 1500, 36);
     reset();
-    load(125, 1000, 16);
+    load(125, 1000, 36);
     cluster.run(1000);
-    // A ring has paths of up to 15 hops, and of about 6 on average.
     const meanMs = seen.delays.reduce((sum, ms) => sum + ms) / seen.delays.length;
-    expect(meanMs).toBeLessThan(batchMs + 6 * delayMs);
+    expect(meanMs).toBeLessThan(batchMs);
   });
 
   test("GO28: a node keeps its budget below a parent that batches far less", () => {
     const { load, seen, reset } = watched(2, {}, { batchMs: 4 });
-    load(250, 2000);
+    load(500, 2000, 2);
     reset();
-    load(250, 1000);
-    expect(seen.transactions).toBeLessThanOrEqual(2.1 * (1000 / batchMs));
+    load(500, 1000, 2);
+    expect(seen.atLast).toBeLessThanOrEqual(2.1 * (1000 / batchMs));
   });
 
   test("GO26: versions that wait in batches of the longest interval are not grafted", () => {
@@ -161,25 +161,16 @@ describe("under load", () => {
     expect(cluster.sentOf("push", since).length).toBeGreaterThanOrEqual(4);
   });
 
-  test("GO27: one version of the reference source a second travels without waiting, to shape the tree", () => {
-    const { cluster, load } = watched(8);
-    load(400, 1500, 8);
+  test.each([
+    [1, false],
+    [4, true],
+  ])("GO27: with %i authors, pushes are flagged to wait: %s", (writers, flagged) => {
+    const { cluster, load } = watched(4);
+    load(400, 1000, writers);
     const since = cluster.sent.length;
-    load(400, 3000, 8);
-    const shaping = messages(cluster.sent.slice(since), "push").filter(
-      ({ bytes }) => !isUntimed(bytes),
-    );
-    const versions = Map.groupBy(
-      shaping,
-      ({ message: { chunk } }) => `${chunk.actor}/${chunk.version}`,
-    );
-    expect(versions.size).toBe(3);
-    for (const pushes of versions.values()) {
-      const times = cluster.sent.flatMap(({ atMs, effect }) =>
-        pushes.some(({ bytes }) => bytes === effect.bytes) ? [atMs] : [],
-      );
-      expect(Math.max(...times) - Math.min(...times)).toBeLessThan(7 * delayMs);
-    }
+    load(400, 200, writers);
+    const flags = messages(cluster.sent.slice(since), "push").map(({ bytes }) => isUntimed(bytes));
+    expect(new Set(flags)).toEqual(new Set([flagged]));
   });
 
   test("GO27: an unflagged push waits at no other node, however high the rate", () => {

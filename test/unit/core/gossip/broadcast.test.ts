@@ -212,7 +212,7 @@ describe("tree", () => {
     return cluster;
   };
 
-  test("GO08: once duplicates have cut the cycles, each node gets each message once", () => {
+  test("GO08: each node gets each message once", () => {
     const cluster = calm(30);
     const since = cluster.sent.length;
     for (let i = 0; i < 40; i++) {
@@ -225,21 +225,37 @@ describe("tree", () => {
     expect(copies).toBeLessThan(1.1);
   });
 
-  test("GO08: a link pruned by one end is pruned at the other, unless it is the trunk", () => {
+  test("GO18: a push without a route goes to all neighbours, except between a prune and a graft", () => {
     const cluster = calm(4);
-    const eager = (n: number): number => cluster.node(n).replica.stats().broadcast.eager;
-    const links = [0, 1, 2, 3].reduce((sum, n) => sum + eager(n), 0);
-    expect(links).toBe(2 * 3);
-    const parent = messages(cluster.sent, "push").findLast(({ to }) => to === 3)?.from ?? -1;
-    const since = cluster.sent.length;
-    const from = identityOf(parent).address;
-    cluster.handle(3, { type: "message", from, plane: "gossip", bytes: encodePrune() });
-    expect(messages(cluster.sent.slice(since), "graft").map(({ to }) => to)).toEqual([parent]);
-    expect(eager(3)).toBeGreaterThanOrEqual(1);
+    const tell = (n: number, bytes: Uint8Array): number[] => {
+      const since = cluster.sent.length;
+      cluster.handle(0, { type: "message", from: identityOf(n).address, plane: "gossip", bytes });
+      return cluster.sentOf("push", since).map(({ to }) => to);
+    };
+    expect(tell(1, push(1))).toEqual([2, 3]);
+    tell(2, encodePrune());
+    expect(tell(1, push(2))).toEqual([3]);
+    tell(2, encodeGraft([]));
+    expect(tell(1, push(3))).toEqual([2, 3]);
   });
 
-  test("GO07: lazy neighbours get batched announcements, without messages that they already know", () => {
+  test("GO22: a small version is stored before the waiting parts of a large one", () => {
+    const cluster = calm(2);
+    const batches: number[][] = [];
+    cluster.watch = ({ n }, effect) => {
+      if (n === 0 && effect.type === "store" && effect.request.type === "receive")
+        batches.push(effect.request.chunks.map(({ version }) => version));
+    };
+    const parts = [0, 1, 2, 3].map((index) => push(1, 9, index, new Uint8Array(600_000)));
+    for (const bytes of [...parts, push(2)])
+      cluster.handle(0, { type: "message", from: identityOf(1).address, plane: "gossip", bytes });
+    cluster.run(1);
+    expect(batches).toEqual([[1], [1, 2], [1], [1]]);
+  });
+
+  test("GO07: neighbours get batched announcements, without messages that they already know", () => {
     const cluster = calm(5);
+    cluster.run(1000);
     const since = cluster.sent.length;
     for (let i = 0; i < 6; i++) cluster.put(0, `b${i}`);
     cluster.run(1000);
@@ -251,7 +267,7 @@ describe("tree", () => {
     expect(new Set(pairs).size).toBeLessThanOrEqual(6);
   });
 
-  test("GO09, GO10: an announced message that does not arrive is requested, and the link becomes eager", () => {
+  test("GO09, GO10: an announced message that does not arrive is requested", () => {
     const cluster = calm(5);
     const lost = messages(cluster.sent, "push").findLast(({ from }) => from === 0)?.to ?? -1;
     cluster.loses = ({ to, effect }) =>
@@ -314,34 +330,6 @@ describe("tree", () => {
     cluster.handle(0, { type: "message", from, plane: "gossip", bytes: encodeGraft(refs) });
     const answer = messages(cluster.sent.slice(since), "push");
     expect(answer.map(({ to, message }) => [to, message.chunk.version])).toEqual([[2, 5]]);
-  });
-
-  test("GO11: a lazy link that would bring the reference's messages sooner takes the parent's place", () => {
-    const cluster = calm(5);
-    const late = 4;
-    const parent = messages(cluster.sent, "push").findLast(({ to }) => to === late)?.from ?? -1;
-    const other = [1, 2, 3].find((n) => n !== parent) as number;
-    const since = cluster.sent.length;
-    for (let i = 0; i < 8; i++) {
-      cluster.put(0, `s${i}`);
-      cluster.run(40);
-      const { atMs } = cluster.sent.findLast(
-        ({ to, effect }) => to === late && effect.kind === "push",
-      ) as Sent;
-      // The other had it 30 ms before it came here.
-      const version = 11 + i;
-      const ref = { actor: actorOf(0), version, index: 0, count: 1, atMs: atMs - 25 };
-      cluster.handle(late, {
-        type: "message",
-        from: identityOf(other).address,
-        plane: "gossip",
-        bytes: encodeIhave(cluster.nowMs, [ref]),
-      });
-    }
-    const sent = cluster.sent.slice(since).filter(({ from }) => from === late);
-    expect(messages(sent, "graft").some(({ to }) => to === other)).toBe(true);
-    expect(messages(sent, "prune").some(({ to }) => to === parent)).toBe(true);
-    expect(cluster.agrees).toBe(true);
   });
 
   test("GO12: when an inner node dies, the tree closes around it", () => {

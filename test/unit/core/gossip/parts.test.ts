@@ -10,8 +10,6 @@ import { maxOutboxMessages, Outbox } from "../../../../core/gossip/outbox.ts";
 import { maxNeighbours, Overlay } from "../../../../core/gossip/overlay.ts";
 import { GraftDelay } from "../../../../core/gossip/graft-delay.ts";
 import { type Recent, RecentMessages } from "../../../../core/gossip/recent.ts";
-import { gatewaySalt, leastBy } from "../../../../core/gossip/regions.ts";
-import { Trunk } from "../../../../core/gossip/trunk.ts";
 
 const alice = actorId("a1".repeat(16));
 const bob = actorId("b2".repeat(16));
@@ -89,67 +87,6 @@ describe("the overlay", () => {
     expect(reached(links, members[0] as Address)).toBe(members.length);
   });
 
-  test("GO20: of each region one member has eager links to other regions, and so all are connected", () => {
-    const members = names(120);
-    const region = (a: Address): string => `r${members.indexOf(a) % 4}`;
-    const all = overlays(members, region);
-    const eager = new Map(
-      Array.from(all, ([self, overlay]) => {
-        const links = overlay.neighbours().filter((n) => n.eager);
-        return [self, new Set(links.map((n) => n.address))];
-      }),
-    );
-    const gateways = members.filter((a) =>
-      [...(eager.get(a) ?? [])].some((other) => region(other) !== region(a)),
-    );
-    expect(gateways.map(region).toSorted()).toEqual(["r0", "r1", "r2", "r3"]);
-    expect(reached(eager, members[0] as Address)).toBe(members.length);
-    for (const [self, others] of eager) {
-      for (const other of others) expect(eager.get(other)?.has(self)).toBe(true);
-    }
-    // A region is connected by itself.
-    const inside = new Map(
-      Array.from(eager, ([self, others]) => [
-        self,
-        new Set([...others].filter((other) => region(other) === region(self))),
-      ]),
-    );
-    expect(reached(inside, members[0] as Address)).toBe(30);
-    // Lazy links over all members are there to announce.
-    const lazy =
-      all
-        .get(members[0] as Address)
-        ?.neighbours()
-        .filter((n) => !n.eager) ?? [];
-    expect(lazy.some((n) => region(n.address) !== "r0")).toBe(true);
-  });
-
-  test.each([40, 60, 90, 150])(
-    "GO20: when the gateway of %i members leaves, its successor takes its links until it returns",
-    (count) => {
-      const members = names(count);
-      const region = (a: Address): string => `r${members.indexOf(a) % 3}`;
-      for (const name of ["r0", "r1", "r2"]) {
-        const inside = members.filter((a) => region(a) === name);
-        const [gateway, heir] = leastBy(inside, gatewaySalt, 2) as [Address, Address];
-        let alive: readonly Address[] = members;
-        const peers = { aliveAddresses: () => alive.filter((a) => a !== heir), regionOf: region };
-        const overlay = new Overlay(heir, lanGossip, peers, new RecentMessages(lanGossip));
-        const reaches = (): boolean =>
-          overlay.neighbours().some((n) => n.eager && region(n.address) !== name);
-        expect(reaches()).toBe(false);
-        for (let i = 0; i < 2; i++) {
-          alive = members.filter((a) => a !== gateway);
-          overlay.memberChanged(gateway, false);
-          expect(reaches()).toBe(true);
-          alive = members;
-          overlay.memberChanged(gateway, true);
-          expect(reaches()).toBe(false);
-        }
-      }
-    },
-  );
-
   test("GO12: a departed member is replaced by its ring neighbours, and no other link changes", () => {
     const members = names(100);
     const before = linksOf(overlays(members));
@@ -183,31 +120,10 @@ describe("the overlay", () => {
     expect(overlay.find(first)).toBeDefined();
   });
 
-  test("GO12: the shortest round trips add neighbours", () => {
-    const members = names(100);
-    const self = members[0] as Address;
-    const overlay = overlays(members).get(self) as Overlay;
-    const ring = new Set(overlay.neighbours().map((n) => n.address));
-    const others = members.filter((a) => a !== self && !ring.has(a));
-    const [near, nearer, far] = others as [Address, Address, Address];
-    overlay.rtt(far, 200);
-    overlay.rtt(near, 3);
-    overlay.rtt(nearer, 1);
-    const now = new Set(overlay.neighbours().map((n) => n.address));
-    expect([near, nearer, far].map((a) => now.has(a))).toEqual([true, true, false]);
-  });
-
   test("GO12: after any joins and departures, the neighbours match the current members", () => {
-    const names60 = names(60);
-    const region = (a: Address): string => `r${names60.indexOf(a) % 3}`;
-    // Those who would be gateway of the first region come first, and are there or not more often.
-    const first = leastBy(
-      names60.filter((a) => region(a) === "r0"),
-      gatewaySalt,
-      4,
-    );
-    const all = [...first, ...names60.filter((a) => !first.includes(a))];
-    const member = fc.oneof(fc.integer({ min: 0, max: 3 }), fc.integer({ min: 0, max: 59 }));
+    const all = names(60);
+    const region = (a: Address): string => `r${all.indexOf(a) % 3}`;
+    const member = fc.integer({ min: 0, max: 59 });
     const changed = fc.array(fc.record({ member, there: fc.boolean() }), { maxLength: 40 });
     fc.assert(
       fc.property(
@@ -334,6 +250,17 @@ describe("the outbox", () => {
     expect(sent).toEqual(["p10", "p11", "p12", "p13", "p14"]);
   });
 
+  test("GO22: a small message leaves before the bulk that waits", () => {
+    const outbox = new Outbox(40_000, new IdSource(machines.gossip));
+    const out: Effect[] = [];
+    for (const size of [40_000, 40_001, 1, 2])
+      outbox.send(now(0), address("p"), "push", new Uint8Array(size), false, out);
+    outbox.timer(now(10), out.find((effect) => effect.type === "timer")?.token ?? 0, out);
+    expect(out.flatMap((effect) => (effect.type === "send" ? effect.bytes.length : []))).toEqual([
+      40_000, 1, 2, 40_001,
+    ]);
+  });
+
   test("GO13: on overflow, the oldest messages of other nodes are dropped first, and this is reported", () => {
     const outbox = new Outbox(1, new IdSource(machines.gossip));
     const out: Effect[] = [];
@@ -385,45 +312,5 @@ describe("announced versions that have not arrived", () => {
     expect(patience.delayMs).toBe(50);
     patience.observe(1e9);
     expect(patience.delayMs).toBe(2000);
-  });
-});
-
-describe("the trunk", () => {
-  const [p, q, r] = [address("p"), address("q"), address("r")];
-
-  test("GO08: a duplicate of the reference cuts the link that is not the parent's, whichever was first", () => {
-    const trunk = new Trunk();
-    trunk.fresh(0, alice, p);
-    expect(trunk.duplicate(alice, p, q)).toBe(q);
-    trunk.fresh(1, alice, r);
-    expect(trunk.duplicate(alice, r, p)).toBe(r);
-    expect(trunk.isParent(p)).toBe(true);
-    expect(trunk.duplicate(alice, p, p)).toBeNull();
-  });
-
-  test("GO08: other sources cut nothing; of two the one with the smaller hash becomes the reference", () => {
-    const [one, two] = [new Trunk(), new Trunk()];
-    one.fresh(0, alice, p);
-    one.fresh(1, bob, q);
-    two.fresh(0, bob, q);
-    two.fresh(1, alice, p);
-    const reference = one.isReference(alice) ? alice : bob;
-    expect(two.isReference(reference)).toBe(true);
-    const other = reference === alice ? bob : alice;
-    expect(one.duplicate(other, p, r)).toBeNull();
-    expect(one.duplicate(reference, reference === alice ? p : q, r)).toBe(r);
-  });
-
-  test("GO08: a silent reference source is replaced, and so is a parent that delivers nothing", () => {
-    const trunk = new Trunk();
-    trunk.fresh(0, alice, p);
-    trunk.fresh(10_000, bob, q);
-    expect(trunk.isReference(bob)).toBe(true);
-    for (let i = 0; i < 4; i++) trunk.fresh(10_001 + i, bob, r);
-    expect(trunk.isParent(r)).toBe(true);
-    trunk.drop(r);
-    expect(trunk.isParent(r)).toBe(false);
-    trunk.fresh(10_010, bob, p);
-    expect(trunk.isParent(p)).toBe(true);
   });
 });

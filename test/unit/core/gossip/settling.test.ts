@@ -1,11 +1,11 @@
-/** The tree of a whole simulated cluster: what it costs once it has settled, while round trips are measured. */
+/** The tree of a whole simulated cluster: what it costs. */
 import { expect, test } from "vitest";
 import { measureBroadcast } from "../../../../sim/labs/gossip.ts";
 
 test.each(["a", "b"])(
-  "GO19: a hundred nodes that write in turn soon get each message once, seed %s",
+  "GO08: a hundred nodes that write in turn get each message once, seed %s",
   (seed) => {
-    const { copies, copiesSettled, delivered } = measureBroadcast({
+    const { copies, delivered } = measureBroadcast({
       seed,
       nodes: 100,
       mode: "tree",
@@ -17,12 +17,11 @@ test.each(["a", "b"])(
       valueBytes: 100,
     });
     expect(delivered).toBe(1);
-    expect(copies).toBeLessThan(1.5);
-    expect(copiesSettled).toBeLessThan(1.1);
+    expect(copies).toBeLessThan(1.01);
   },
 );
 
-test("GO26: versions that wait in batches are not grafted, so the tree stays a tree", () => {
+test("GO26: versions that wait in batches are not grafted", () => {
   const { lastMs, copiesSettled, byBroadcast } = measureBroadcast({
     seed: "a",
     nodes: 40,

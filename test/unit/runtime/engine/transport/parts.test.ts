@@ -284,6 +284,23 @@ test("each address may start a burst of handshakes, then a fixed number per seco
   expect(admitted("10.0.0.1", 1000)).toBe(handshakesPerSecond);
 });
 
+test("GO22: a message overtakes the queued bulk, but not a frame that has begun to leave", () => {
+  const queue = new FrameQueue();
+  const reader = new FrameReader(100);
+  const arrived: unknown[] = [];
+  const carry = (bytes: number): void => {
+    const buffer = Buffer.alloc(bytes);
+    reader.push(buffer.subarray(0, queue.fill(buffer)), ([n]) => arrived.push(n));
+  };
+  for (const n of [1, 2, 3]) queue.push(new Uint8Array(10).fill(n), true);
+  carry(20);
+  for (const n of [4, 5, 6]) queue.push(Uint8Array.of(n), n === 5);
+  carry(100);
+  for (const n of [7, 8]) queue.push(Uint8Array.of(n));
+  carry(100);
+  expect(arrived).toEqual([1, 2, 4, 6, 3, 5, 7, 8]);
+});
+
 describe("the length of packets", () => {
   function confirmed(): PathLength {
     const path = new PathLength();

@@ -1,0 +1,145 @@
+/**
+ * Decides whom a push goes to. The regions, in order of name, form a complete tree, and so do the members of each
+ * region, in order of address. All nodes that know the same members compute the same trees, so there is nothing to learn
+ * and nothing to repair. The trees of small messages are so wide that in most clusters they have one level: an author
+ * sends to one member of each other region, and that one sends to the rest of its region.
+ */
+import type { Address } from "../base/ids.ts";
+import type { Overlay, Peers } from "./overlay.ts";
+
+/** The children of a place in each tree. A node sends at most twice as many copies in that tree. */
+export const fanouts = { regions: 48, members: 16, bulk: 2 } as const;
+
+/** The member at which a message enters a region, and the one that gets the spare copy: another, if there is one. */
+export type Entry = readonly [gateway: Address, deputy: Address];
+
+interface Layout {
+  /** The value of `Overlay.changes` for which this was computed. */
+  readonly changes: number;
+  readonly names: readonly string[];
+  /** The members of each region of `names`. */
+  readonly regions: readonly (readonly Address[])[];
+  /** The members of this node's region, itself included. */
+  readonly near: readonly Address[];
+}
+
+export class Routes {
+  readonly #self: Address;
+  readonly #peers: Peers;
+  readonly #overlay: Overlay;
+  #alive: readonly Address[] = [];
+  #known: Layout | null = null;
+
+  constructor(self: Address, peers: Peers, overlay: Overlay) {
+    this.#self = self;
+    this.#peers = peers;
+    this.#overlay = overlay;
+  }
+
+  /** This node's parent in its region's tree; null at the root. */
+  get parent(): Address | null {
+    const { near } = this.#layout();
+    return near[parentOf(search(near, this.#self), fanouts.members)] ?? null;
+  }
+
+  /**
+   * The members of this region that get a message from this node. Bulk takes the members in reverse order, so that it
+   * loads other nodes and links than small messages do.
+   * @param from the member that sent it; null if the message enters the region here
+   */
+  members(from: Address | null, kind: "small" | "batched" | "bulk"): Address[] {
+    const { near } = this.#layout();
+    const turned = (place: number): number =>
+      kind === "bulk" && place >= 0 ? near.length - 1 - place : place;
+    const fanout = kind === "bulk" ? fanouts.bulk : fanouts.members;
+    const sender = from === null ? null : turned(search(near, from));
+    const places = onward(
+      near.length,
+      fanout,
+      turned(search(near, this.#self)),
+      sender,
+      kind !== "batched",
+    );
+    return places.map((place) => near[turned(place)] as Address);
+  }
+
+  /**
+   * The other regions that get a message which enters this one here.
+   * @param from the member of another region that sent it; null at its author
+   */
+  regions(from: Address | null, isBulk: boolean): Entry[] {
+    const { names, regions } = this.#layout();
+    const placeOf = (member: Address): number => search(names, this.#peers.regionOf(member));
+    const sender = from === null ? null : placeOf(from);
+    // Without the sender's place, the message might be sent back to where it came from.
+    if (sender === -1) return [];
+    const fanout = isBulk ? fanouts.bulk : fanouts.regions;
+    return onward(names.length, fanout, placeOf(this.#self), sender, true).map((place) => {
+      const members = regions[place] as readonly Address[];
+      const order = isBulk ? members.toReversed() : members;
+      const isReached = (member: Address): boolean => !this.#overlay.isSuspended(member);
+      const gateway = order.find(isReached) ?? (order[0] as Address);
+      return [gateway, order.find((one) => one !== gateway && isReached(one)) ?? gateway];
+    });
+  }
+
+  #layout(): Layout {
+    const alive = this.#peers.aliveAddresses();
+    const { changes } = this.#overlay;
+    if (alive === this.#alive && this.#known?.changes === changes) return this.#known;
+    const all = [...alive.filter((member) => member !== this.#self), this.#self].sort();
+    const byName = Map.groupBy(all, (member) => this.#peers.regionOf(member));
+    const membersOf = (name: string): Address[] => byName.get(name) as Address[];
+    const names = [...byName.keys()].sort();
+    this.#alive = alive;
+    this.#known = {
+      changes,
+      names,
+      regions: names.map(membersOf),
+      near: membersOf(this.#peers.regionOf(this.#self)),
+    };
+    return this.#known;
+  }
+}
+
+/**
+ * The places of a complete tree to which `self` forwards a message, so that each gets it once wherever it starts.
+ * @param from the sender's place: null if the message starts here, −1 if unknown
+ * @param toSiblings whether a child sends to its siblings itself, which saves the hop through their parent
+ */
+function onward(
+  size: number,
+  fanout: number,
+  self: number,
+  from: number | null,
+  toSiblings: boolean,
+): number[] {
+  const places: number[] = [];
+  const addChildren = (parent: number): void => {
+    const end = Math.min(size, (parent + 1) * fanout + 1);
+    for (let child = parent * fanout + 1; child < end; child++)
+      if (child !== self && child !== from) places.push(child);
+  };
+  const isFromChild = from !== null && parentOf(from, fanout) === self;
+  if (self > 0 && (from === null || isFromChild)) {
+    places.push(parentOf(self, fanout));
+    if (toSiblings) addChildren(parentOf(self, fanout));
+  }
+  if (!(isFromChild && toSiblings)) addChildren(self);
+  return places;
+}
+
+function parentOf(place: number, fanout: number): number {
+  return Math.floor((place - 1) / fanout);
+}
+
+/** The index of `wanted` in a sorted list, or −1. */
+function search(sorted: readonly string[], wanted: string): number {
+  let low = 0;
+  for (let high = sorted.length; low < high; ) {
+    const middle = (low + high) >>> 1;
+    if ((sorted[middle] as string) < wanted) low = middle + 1;
+    else high = middle;
+  }
+  return sorted[low] === wanted ? low : -1;
+}
