@@ -26,7 +26,7 @@ export interface Neighbour {
   eager: boolean;
   /** Whether this node chose the link, rather than only the other end. */
   chosen: boolean;
-  /** @deprecated Not used. */
+  /** Whether the link is in the set that is enough to reach every member. */
   backbone: boolean;
   /** @deprecated Not used. */
   gainMs: number;
@@ -215,6 +215,10 @@ export class Overlay {
       else if (neighbour.chosen) this.#remove(neighbour);
     }
     for (const address of chosen) if (!this.#byAddress.has(address)) this.#add(address, true, true);
+    // The successors in two rings, so that each member hears from two others.
+    const successors = [this.#spans[0]?.after, this.#spans.at(-1)?.after];
+    for (const neighbour of this.#list)
+      neighbour.backbone = this.#spans.length === 0 || successors.includes(neighbour.address);
   }
 
   /** The neighbours in each ring, in ring order. */
@@ -261,6 +265,7 @@ interface Span {
   readonly salt: number;
   /** This node's position on the ring. */
   readonly place: number;
+  readonly after: Address | null;
   readonly afterBy: number;
   readonly beforeBy: number;
 }
@@ -298,7 +303,7 @@ function addRing(
   }
   if (after !== null) chosen.add(after);
   if (before !== null) chosen.add(before);
-  return { over, salt, place: own, afterBy, beforeBy };
+  return { over, salt, place: own, after, afterBy, beforeBy };
 }
 
 /** A member's place on the ring with this salt, as an unsigned 32-bit number. */

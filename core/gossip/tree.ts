@@ -29,6 +29,12 @@ import { SpareCopies } from "./spare-copies.ts";
 /** The most messages waiting to be announced. Overflow policy: they are announced at once. */
 const maxAnnounced = maxRefs;
 
+/**
+ * While nothing is missed, announcements to all neighbours would cost nearly as many packets as the pushes. So only the
+ * backbone gets them, except for this long after a sign of trouble.
+ */
+const alertMs = 5000;
+
 /** Scratch space of `#flush`: the messages announced to the previous neighbour. Emptied before it returns. */
 const toldLast: Recent[] = [];
 
@@ -42,6 +48,7 @@ export class Tree implements Spreading {
   readonly #spares: SpareCopies;
   readonly #rng: Rng;
   readonly #announce: Recent[] = [];
+  #alertUntilMs = 0;
 
   constructor(parts: SpreadingParts) {
     this.#parts = parts;
@@ -145,6 +152,7 @@ export class Tree implements Spreading {
 
   graft(now: Now, from: Address, refs: readonly ChunkRef[], out: Effect[]): void {
     const { overlay, outbox, recent } = this.#parts;
+    this.#alert(now);
     const neighbour = overlay.accept(from);
     if (neighbour !== undefined) neighbour.eager = true;
     for (const { actor, version, index } of refs) {
@@ -174,7 +182,13 @@ export class Tree implements Spreading {
     this.#armGraft(now, out);
   }
 
-  unreachable(): void {}
+  unreachable(now: Now): void {
+    this.#alert(now);
+  }
+
+  #alert({ monoMs }: Now): void {
+    this.#alertUntilMs = monoMs + alertMs;
+  }
 
   /** Announces to each neighbour the messages that were not pushed or announced to it yet. */
   #flush(now: Now, out: Effect[]): void {
@@ -183,6 +197,7 @@ export class Tree implements Spreading {
     let last = 0;
     let lastBytes: Uint8Array | null = null;
     for (const neighbour of overlay.neighbours()) {
+      if (!neighbour.backbone && now.monoMs >= this.#alertUntilMs) continue;
       const { bit } = neighbour;
       let count = 0;
       let same = true;
@@ -223,6 +238,7 @@ export class Tree implements Spreading {
         if (peer !== undefined) intake.missed(now, peer.address, out);
         continue;
       }
+      this.#alert(now);
       missing.asked = source;
       missing.dueMs = now.monoMs + Math.max(config.graftRetryMs, this.#graftDelay.delayMs);
       const refs = bySource.get(source);

@@ -17,6 +17,8 @@ export class RegionDetours implements Check {
   }
 
   committed({ replica }: SimNode, [chunk]: readonly Chunk[]): void {
+    // A module may bring a dissemination of its own.
+    if (this.#context.hasClients === true) return;
     if (replica === null || chunk === undefined || this.#authors.has(chunk.actor)) return;
     this.#authors.set(chunk.actor, {
       region: replica.membership.identity.region,

@@ -42,8 +42,7 @@ export function createSuite(
       ? {}
       : { "false-deaths": () => new FalseDeaths(context, falseDeaths) }),
     pacing: () => new Pacing(context, replicaConfig(scenario).swim.periodMs),
-    // A module may bring a dissemination of its own.
-    ...(scenario.broadcast === "tree" && context.hasClients !== true
+    ...(scenario.broadcast === "tree"
       ? { "region-detours": () => new RegionDetours(context) }
       : {}),
     bounds: () => new Bounds(context),

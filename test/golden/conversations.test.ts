@@ -28,11 +28,11 @@ describe("conversations", () => {
     const cluster = new Cluster({ nodes: 4 });
     cluster.run(500);
     const transcript = new Transcript(cluster);
-    transcript.note("the first commit floods the links, and its duplicates cut the cycles");
+    transcript.note("the author sends to all others");
     cluster.put(0, "a");
     cluster.run(400);
-    transcript.note("the second follows the tree");
-    cluster.put(0, "b");
+    transcript.note("so does another author, and both are announced");
+    cluster.put(2, "b");
     cluster.run(400);
     transcript.states();
     await expectTranscript(transcript, "commit-and-broadcast");
@@ -45,8 +45,9 @@ describe("conversations", () => {
     cluster.loses = ({ to, effect }) => to === 3 && effect.kind === "push";
     cluster.put(0, "a");
     cluster.run(20);
-    cluster.heal();
-    cluster.run(400);
+    transcript.note("so are the digests");
+    cluster.loses = ({ effect }) => effect.plane === "sync";
+    cluster.run(1000);
     transcript.states();
     await expectTranscript(transcript, "graft");
   });

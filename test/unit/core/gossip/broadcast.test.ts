@@ -267,6 +267,26 @@ describe("tree", () => {
     expect(new Set(pairs).size).toBeLessThanOrEqual(6);
   });
 
+  test("GO07: a node announces to two neighbours, and to all for a while after a graft", () => {
+    const cluster = calm(30);
+    const told = (): number => {
+      cluster.run(2000);
+      const since = cluster.sent.length;
+      cluster.put(0, "a");
+      cluster.run(1000);
+      return cluster.sentOf("ihave", since).filter(({ from }) => from === 7).length;
+    };
+    expect(told()).toBeLessThanOrEqual(2);
+    cluster.handle(7, {
+      type: "message",
+      from: identityOf(0).address,
+      plane: "gossip",
+      bytes: encodeGraft([]),
+    });
+    expect(told()).toBeGreaterThan(2);
+    expect(told()).toBeLessThanOrEqual(2);
+  });
+
   test("GO09, GO10: an announced message that does not arrive is requested", () => {
     const cluster = calm(5);
     const lost = messages(cluster.sent, "push").findLast(({ from }) => from === 0)?.to ?? -1;
