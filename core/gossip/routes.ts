@@ -16,6 +16,8 @@ export type Entry = readonly [gateway: Address, deputy: Address];
 interface Layout {
   /** The value of `Overlay.changes` for which this was computed. */
   readonly changes: number;
+  /** This node's region. Its own move is not among those changes. */
+  readonly own: string;
   readonly names: readonly string[];
   /** The members of each region of `names`. */
   readonly regions: readonly (readonly Address[])[];
@@ -86,7 +88,8 @@ export class Routes {
   #layout(): Layout {
     const alive = this.#peers.aliveAddresses();
     const { changes } = this.#overlay;
-    if (alive === this.#alive && this.#known?.changes === changes) return this.#known;
+    const own = this.#peers.regionOf(this.#self);
+    if (alive === this.#alive && this.#known?.own === own && this.#known.changes === changes) return this.#known;
     const all = [...alive.filter((member) => member !== this.#self), this.#self].sort();
     const byName = Map.groupBy(all, (member) => this.#peers.regionOf(member));
     const membersOf = (name: string): Address[] => byName.get(name) as Address[];
@@ -94,9 +97,10 @@ export class Routes {
     this.#alive = alive;
     this.#known = {
       changes,
+      own,
       names,
       regions: names.map(membersOf),
-      near: membersOf(this.#peers.regionOf(this.#self)),
+      near: membersOf(own),
     };
     return this.#known;
   }
