@@ -89,7 +89,8 @@ export class Routes {
     const alive = this.#peers.aliveAddresses();
     const { changes } = this.#overlay;
     const own = this.#peers.regionOf(this.#self);
-    if (alive === this.#alive && this.#known?.own === own && this.#known.changes === changes) return this.#known;
+    if (alive === this.#alive && this.#known?.own === own && this.#known.changes === changes)
+      return this.#known;
     const all = [...alive.filter((member) => member !== this.#self), this.#self].sort();
     const byName = Map.groupBy(all, (member) => this.#peers.regionOf(member));
     const membersOf = (name: string): Address[] => byName.get(name) as Address[];

@@ -18,11 +18,18 @@ test(
     const cluster = await plannedCluster({ nodes: 4, schema: kvSchema });
     const older = { program: join(released as string, "runtime/cli/main.ts") };
     cluster.argsOf = (i) => ["--set", `gossip.region=r${i % 2}`];
-    await Promise.all([0, 1, 2, 3].map((i) => cluster.start(i, [], i < 2 ? older : cluster.launch)));
+    await Promise.all(
+      [0, 1, 2, 3].map((i) => cluster.start(i, [], i < 2 ? older : cluster.launch)),
+    );
     await expect.poll(() => cluster.isReady(), { timeout: 60_000 }).toBe(true);
     for (const node of cluster.nodes) {
       for (const bytes of [10, 1500, 50_000]) {
-        await node.transact([["INSERT INTO kv (k, v) VALUES (?, hex(randomblob(?)))", [`${node.name}/${bytes}`, bytes]]]);
+        await node.transact([
+          [
+            "INSERT INTO kv (k, v) VALUES (?, hex(randomblob(?)))",
+            [`${node.name}/${bytes}`, bytes],
+          ],
+        ]);
       }
     }
     await cluster.agree();

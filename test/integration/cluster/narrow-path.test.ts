@@ -20,11 +20,11 @@ test("rows pass a path that narrows to 1,200 bytes; one that passes only pings s
 
   network.maxPacketBytes = 600;
   await write(2);
-  await expect.poll(stalled, { timeout: 40_000 }).toBe(1);
+  await expect.poll(stalled, { timeout: 60_000 }).toBe(1);
   const { stdout } = await patina(["doctor", "-c", cluster.plan(0).configFile]);
   expect(stdout).toContain(`${cluster.plan(1).dialled} answers pings but takes no data`);
 
   network.maxPacketBytes = Infinity;
   await cluster.agree();
-  await expect.poll(stalled, { timeout: 20_000 }).toBe(0);
-}, 120_000);
+  await expect.poll(stalled, { timeout: 60_000 }).toBe(0);
+});

@@ -54,11 +54,21 @@ test("GO20: a node that has moved sends to its former region, and not to itself"
   const [self, other] = [address("a"), address("b")];
   const alive = [other];
   let own = "x";
-  const peers = { aliveAddresses: () => alive, regionOf: (one: Address) => (one === self ? own : "x") };
-  const routes = new Routes(self, peers, new Overlay(self, lanGossip, peers, new RecentMessages(lanGossip)));
+  const peers = {
+    aliveAddresses: () => alive,
+    regionOf: (one: Address) => (one === self ? own : "x"),
+  };
+  const routes = new Routes(
+    self,
+    peers,
+    new Overlay(self, lanGossip, peers, new RecentMessages(lanGossip)),
+  );
   expect(routes.members(null, "small")).toEqual([other]);
   own = "y";
-  expect([routes.members(null, "small"), routes.regions(null, false)]).toEqual([[], [[other, other]]]);
+  expect([routes.members(null, "small"), routes.regions(null, false)]).toEqual([
+    [],
+    [[other, other]],
+  ]);
 });
 
 describe("three regions of three members", () => {
