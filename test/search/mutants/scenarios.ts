@@ -250,12 +250,11 @@ const json: Readonly<Record<string, object>> = {
 
 const builtIns = [
   ...regionScenarios,
-  ...nemesisScenarios.filter(({ name }) => name === "catalog"),
+  ...nemesisScenarios.filter(({ name }) => name === "catalog" || name === "replaced-nodes"),
   ...fleetScenarios.filter(({ name }) => name === "restart-storm"),
 ];
 
 export const scenarioNames: readonly string[] = [
-  "replaced-nodes",
   ...Object.keys(json),
   randomSchemas.name,
   "agreement",
