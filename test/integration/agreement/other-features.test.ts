@@ -154,3 +154,31 @@ test("init names a node of 0.3.0, which carries the mirror, and whose writes to 
     .toEqual([["/patina/agreement"], ["/patina/agreement/checkpoint"], ["locks/a"]]);
   await expect.poll(() => cluster.node(0).metric("patina_agreement_mirror_repairs_total")).toBe(2);
 });
+
+test("AG19: a voter of 0.4.0 follows and leads, and a mirror that it wrote is recovered only on request", async ({
+  skip,
+}) => {
+  const release = unpackRelease("fa794c8d");
+  if (release === null) return skip("this clone lacks the release's commit");
+  onTestFinished(() => rmSync(release, { recursive: true }));
+  const group = await withConsulApi(await plannedCluster({ nodes: 2 }));
+  const { cluster, order } = group;
+  const { put, get, acquire, mirror, run } = clientsOf(group);
+  await Promise.all([
+    cluster.start(0),
+    cluster.start(1, [], { program: join(release, "runtime/cli/main.ts") }),
+  ]);
+  await expect.poll(() => cluster.isReady()).toBe(true);
+  await order({ order: "init", voters: ["n0"], prefixes: ["locks/"] });
+  expect(await acquire(1, "locks/a")).toBe(true);
+  await order({ order: "replace", old: "n0", new: "n1" }, 1);
+  await order({ order: "add_prefix", prefix: "more/" });
+  expect(await acquire(0, "locks/a")).toBe(false);
+  await put(0, "more/a", "1");
+  await expect.poll(() => mirror(0)).toEqual({ "locks/a": "held", "more/a": "1" });
+  await cluster.stop(1);
+  const recover = ["agreement", "recover", "n0", "--old-voters-are-gone"];
+  expect((await run(0, ...recover)).stderr).toContain("does not match its checkpoint");
+  expect((await run(0, ...recover, "--keys-from", "mirror")).status).toBe(0);
+  expect((await get(0, "more/a")).value).toBe("1");
+});
