@@ -71,6 +71,20 @@ export class Ranges {
     this.isUnsaved = true;
   }
 
+  /**
+   * Takes over the votes of the database that a rebuild replaces. Unlike a backup's they are current, and newcomers
+   * that became witnesses while they fetched a snapshot may be most of the witnesses.
+   */
+  inherit(former: Ranges): void {
+    this.grant(former.granted.ranges());
+    this.enrol(former.roster);
+    this.term = former.term;
+    this.electors = former.electors;
+    this.witnesses = former.witnesses;
+    this.pending = former.pending;
+    this.isUnsaved = true;
+  }
+
   toSave(): SavedRanges {
     return {
       author: this.author,

@@ -82,6 +82,9 @@ export class Joiner {
     if (!this.#joining) return;
     const { config, timingRng, writer, roster } = this.#context;
     const chosen = [...this.#some(this.#seeds), ...this.#some(this.#known)];
+    // A seed that has left never answers. The members that brought that news are of its cluster.
+    if (roster.peers > 0 && chosen.some((seed) => this.#hasLeft(seed)))
+      chosen.push(this.#context.directory.addressOf(roster.peerAt(timingRng.below(roster.peers))));
     beginMessage(writer, "join");
     this.#context.force(roster.selfSlot, true);
     this.#context.writeUpdates(now, 1);
@@ -174,6 +177,12 @@ export class Joiner {
     const { directory, roster } = this.#context;
     const slot = directory.slotOf(seed);
     return roster.entryAt(slot) < 0 || roster.stateAt(slot) === "left";
+  }
+
+  #hasLeft(seed: Address): boolean {
+    const { directory, roster } = this.#context;
+    const slot = directory.slotOf(seed);
+    return roster.entryAt(slot) >= 0 && roster.stateAt(slot) === "left";
   }
 
   #forgetMet(now: Now): void {

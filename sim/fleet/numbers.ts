@@ -24,6 +24,7 @@ export class Numbers implements Check {
   readonly #rng: Rng;
   /** Every change is synced, so these stand for the disks too. */
   readonly #ranges = new Map<SimNode, Ranges>();
+  readonly #replaced = new Map<SimNode, Ranges>();
   readonly #allocators = new Map<SimNode, Allocator>();
   /** The hosts that are stopping, and whether they have resigned. */
   readonly #leavers = new Map<SimNode, boolean>();
@@ -46,9 +47,14 @@ export class Numbers implements Check {
   }
 
   adopting(node: SimNode, source: SimNode): void {
-    const [own, theirs] = [this.#rangesOf(node), this.#rangesOf(source)];
-    own.grant(theirs.granted.ranges());
-    own.enrol(theirs.roster);
+    this.#replaced.set(node, this.#rangesOf(node));
+    this.#ranges.set(node, this.#rangesOf(source));
+  }
+
+  booted(node: SimNode): void {
+    const former = this.#replaced.get(node);
+    if (former !== undefined) this.#rangesOf(node).inherit(former);
+    this.#replaced.delete(node);
   }
 
   *script(): Script {

@@ -104,8 +104,7 @@ export class NumberPool {
 
   /** Keeps the votes and the roster of the file that this one replaces. */
   inherit({ ranges: former }: NumberPool): void {
-    this.ranges.grant(former.granted.ranges());
-    this.ranges.enrol(former.roster);
+    this.ranges.inherit(former);
     this.save();
   }
 }

@@ -335,6 +335,18 @@ describe("a round of collection", () => {
     expect(whys(cluster)).toEqual(["n1 refused: it has tombstone collection disabled"]);
   });
 
+  test("CT03: a node whose only seed has left joins through the members that find it, and leads a round", () => {
+    const cluster = withTombstone({ nodes: 3 });
+    cluster.handle(1, { type: "leave" });
+    cluster.run(3000);
+    cluster.node(1).down = true;
+    cluster.restart(0);
+    cluster.run(2 * forgetAfterMs);
+    cluster.handle(0, { type: "collect" });
+    cluster.run(1000);
+    expect(whys(cluster)).toEqual([null]);
+  });
+
   test("CT09: a damaged order is refused", () => {
     const cluster = withTombstone({ nodes: 2 });
     cluster.handle(0, { type: "collect" });

@@ -1,0 +1,12 @@
+import { expect, test } from "vitest";
+import { buildScenario, type BuiltIn, findBuiltIn } from "../../sim/built-in/built-in.ts";
+import { runScenario } from "../../sim/run/run.ts";
+
+test.each([
+  ["SQ08: newcomers that became witnesses stay so when they are rebuilt", "336", 3],
+  ["CT16: a delete holds after both sides have purged", "mutant-7", 3],
+  ["CT17: a transaction that a lost host has sent in part does not stop purging", "mutant-8", 3],
+])("%s (seed %s)", (_title, seed, nodes) => {
+  const scenario = buildScenario(findBuiltIn("replaced-nodes") as BuiltIn, nodes);
+  expect(runScenario(scenario, { seed })).toMatchObject({ ok: true, violations: [] });
+});
