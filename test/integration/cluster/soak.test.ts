@@ -4,6 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { deep } from "../../depth.ts";
+import { replaceHosts } from "../../search/hosts/replace-hosts.ts";
 import { runSoak } from "../../search/soak/soak.ts";
 
 test("no acknowledged write is lost, and all agree, through kills, pauses and restarts", async () => {
@@ -20,4 +21,11 @@ test("no acknowledged write is lost, and all agree, through kills, pauses and re
   expect(result.acknowledged).toBeGreaterThan(0);
   expect(result.agreed.answered).toBeGreaterThan(0);
   expect(Object.values(result.faults).reduce((sum, n) => sum + n, 0)).toBeGreaterThan(0);
+});
+
+test("no acknowledged write is lost while a host is replaced", async () => {
+  const dir = mkdtempSync(join(tmpdir(), "patina-soak-"));
+  const result = await replaceHosts({ seed: "a", ms: 0, dir, tell: () => {} });
+  expect(result.wrong).toBeNull();
+  expect(Math.min(result.replaced, result.acknowledged, result.locks)).toBeGreaterThan(0);
 });

@@ -30,7 +30,8 @@ export const arrivals = {
       "DELETE FROM item",
       "INSERT INTO orders (v) VALUES (0)",
     ];
-    await fleet.request("/v1/transactions", writes.slice(0, draw.between(1, 3)), i);
+    for (const sql of writes.slice(0, draw.between(1, 3)))
+      await fleet.request("/v1/transactions", [sql], i);
     if (draw.chance(50)) await fleet.request("/v1/agreement", { ...init, voters: [`n${i}`] }, i);
     await fleet.cluster.stop(i);
     fleet.hosts.push(i);
