@@ -18,7 +18,7 @@ export class Succession {
   /** The term in which another node last asked for a renewal. */
   #askedInTerm = -1;
   #members = "";
-  #failures = 0;
+  #backOff = 1;
   #renewMs = Infinity;
   #leaveMs = Infinity;
 
@@ -53,7 +53,7 @@ export class Succession {
     const witnesses = new Set(ranges.witnesses);
     const leads = leader === view.self;
     const members = `${ranges.term} ${view.up.length} ${away.length} ${leader}`;
-    if (members !== this.#members) [this.#members, this.#failures] = [members, 0];
+    if (members !== this.#members) [this.#members, this.#backOff] = [members, 1];
     const isStale =
       ranges.pending.length > 0 ||
       [view.self, ...view.up].some((one) => !witnesses.has(one)) ||
@@ -65,15 +65,12 @@ export class Succession {
     }
     if (nowMs >= this.#renewMs) {
       this.#renewMs = Infinity;
-      this.#failures++;
+      this.#backOff *= 2;
       if (leads) this.#claimant.begin(nowMs, null);
       else this.#peers.send(leader, { kind: "renew" });
     }
     const firstMs = perMemberMs * (view.up.length + 1) + (leads ? 0 : answerMs);
-    this.#renewMs = Math.min(
-      this.#renewMs,
-      nowMs + Math.min(firstMs * 2 ** this.#failures, slowMs),
-    );
+    this.#renewMs = Math.min(this.#renewMs, nowMs + Math.min(firstMs * this.#backOff, slowMs));
   }
 
   /** Resigns if the node is stopping, once its successors are witnesses or the time is over. */
