@@ -34,14 +34,25 @@ export function mayBeReceipt({ actor }: Pick<VersionRange, "actor">): boolean {
   return actor.startsWith(prefix);
 }
 
+/** Gives versions and their receipts the same name, under as much of the author's id as a receipt has. */
+export function originalOf(range: VersionRange): VersionRange {
+  const { actor: id, from, to } = range;
+  const [head, before] = mayBeReceipt(range)
+    ? [id.slice(0, firstAt), Number.parseInt(id.slice(firstAt, markAt), 16) - 1]
+    : [headOf(id), 0];
+  return { actor: (head + id.slice(markAt)) as ActorId, from: before + from, to: before + to };
+}
+
 /** The versions that the store holds, and those of these authors for which it holds a receipt. */
 export function knownTo(store: Store, authors: readonly { readonly actor: ActorId }[]): VersionSet {
   const held = VersionSet.heldIn(store.holdings()).ranges();
   const byId = new Map(authors.map(({ actor }) => [headOf(actor) + actor.slice(markAt), actor]));
-  const received = held.filter(mayBeReceipt).flatMap(({ actor: id, from, to }) => {
-    const actor = byId.get(id.slice(0, firstAt) + id.slice(markAt));
-    const before = Number.parseInt(id.slice(firstAt, markAt), 16) - 1;
-    return actor === undefined ? [] : { actor, from: before + from, to: before + to };
-  });
+  const received = held
+    .filter(mayBeReceipt)
+    .map(originalOf)
+    .flatMap((range) => {
+      const actor = byId.get(range.actor);
+      return actor === undefined ? [] : { ...range, actor };
+    });
   return VersionSet.of([...held, ...received]);
 }

@@ -8,6 +8,7 @@ import type { ActorId } from "../base/ids.ts";
 import { fingerprintOf, lifeOf } from "../crdt/fingerprint.ts";
 import { VersionSet } from "../sync/version-set.ts";
 import type { RowChange } from "../wire/changes.ts";
+import { originalOf } from "./receipts.ts";
 import type { Arrival, OwnInserts, Store } from "./store.ts";
 
 /**
@@ -19,6 +20,8 @@ export type Birth = "inserted" | "received" | "doubtful" | "known" | "unrecorded
 
 export class RowBirths {
   readonly #inserts: OwnInserts;
+  /** What the other side knows. An earlier rebuild may have written some of it again, under another author. */
+  readonly #originals: VersionSet;
   readonly #unrecorded: VersionSet;
   /**
    * By row fingerprint, the last position in the arrival log of a version that the snapshot's side lacks. The next
@@ -39,6 +42,7 @@ export class RowBirths {
   constructor(from: Store, held: VersionSet, known: VersionSet) {
     this.#inserts = from.ownInserts(held.without(known).ranges());
     this.#unrecorded = VersionSet.of(this.#inserts.unrecorded);
+    this.#originals = VersionSet.of(known.ranges().map(originalOf));
     const lacked = known.without(held).ranges();
     const firstLacked = new Map(lacked.toReversed().map((gap) => [gap.actor, gap.from]));
     let at = 0;
@@ -53,7 +57,12 @@ export class RowBirths {
 
   #read(arrival: Arrival, at: number, known: VersionSet): void {
     const { actor, from, rows } = arrival;
-    if (rows.length === 0 && VersionSet.of([arrival]).common(known).ranges().length > 0)
+    if (
+      rows.length === 0 &&
+      VersionSet.of([originalOf(arrival)])
+        .common(this.#originals)
+        .ranges().length > 0
+    )
       this.#doubtedUpTo = at;
     const positions = known.has(actor, from) ? this.#knownAt : this.#unseenAt;
     for (const row of rows) positions.set(row, at);

@@ -132,10 +132,11 @@ export class UnseenRows {
   #birthOf(writes: readonly Write[], ours: StoredRow | null): "new" | "deleted" | "maybe deleted" {
     const { change } = writes[0] as Write;
     const birth = this.#births.of(change);
-    if (birth === "inserted") return "new";
     const isSameLife = ours?.causalLength === change.causalLength;
     const isSeen = isSameLife && stampsOf(ours).some((one) => !this.#stamps.has(stampName(one)));
     if (birth === "known" || isSeen) return "deleted";
+    // Only now: the other side may have had the row from an update that overtook the insert.
+    if (birth === "inserted") return "new";
     if (birth === "doubtful") return "maybe deleted";
     // Without the version number, it is unknown whether the other side had it.
     if (

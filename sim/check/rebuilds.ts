@@ -36,6 +36,7 @@ export class Rebuilds implements Check {
   readonly #listed = new Map<string, number>();
   /** Writes that had lost an ordinary merge on a node that was then rebuilt. Its receipts settle them for all nodes. */
   readonly #superseded = new Set<Write>();
+  readonly #purged = new Set<Write>();
 
   constructor(context: CheckContext) {
     this.#context = context;
@@ -63,7 +64,15 @@ export class Rebuilds implements Check {
   rebuilding(node: SimNode, former: Store, snapshot: Store): (carried: CarriedOver) => void {
     const [ours, theirs] = [statesOf(former), statesOf(snapshot)];
     const [weHeld, theyHeld] = [heldBy(former), heldBy(snapshot)];
+    // A delete that the node has purged has lost to whatever it inserted afterwards.
+    const stable = VersionSet.of(former.collection.stable);
     for (const [name, { causalLength }] of ours) {
+      for (const write of this.#writesOf(name))
+        if (
+          write.change.causalLength % 2 === 0 &&
+          stable.has(write.version.actor, write.version.version)
+        )
+          this.#purged.add(write);
       for (const write of this.#writesOf(name))
         if (write.change.causalLength < causalLength && weHeld(write.version))
           this.#superseded.add(write);
@@ -103,7 +112,8 @@ export class Rebuilds implements Check {
       const { causalLength, key } = state;
       const length = now.get(name)?.causalLength ?? 0;
       for (const write of this.#sourcesOf(name, state)) {
-        if (length > causalLength && this.#superseded.has(write)) continue;
+        if (this.#purged.has(write) || (length > causalLength && this.#superseded.has(write)))
+          continue;
         const { version, change, inserts } = write;
         // A delete needs no tombstone if the insert can no longer arrive, or was left out.
         const isOver =

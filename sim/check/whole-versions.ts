@@ -81,8 +81,10 @@ export class WholeVersions implements Check {
     const isHeld = (v: VersionRecord): boolean => held.has(v.actor, v.version);
     const model = new Map(modelRows(store.tables, this.#context.history.rows, isHeld));
     const stored = new Map(storedRows(store.tables, (table) => store.rows(table)));
-    for (const { name, purged } of history.rows)
-      if (!purged.every(isHeld)) for (const rows of [model, stored]) rows.delete(name);
+    const eras = history.erasUpTo(agreed?.round ?? era);
+    for (const { name, purgedIn } of history.rows)
+      if (!purgedIn.every((one) => eras.has(one)))
+        for (const rows of [model, stored]) rows.delete(name);
     const difference = firstDifference(model, stored);
     if (difference !== null) {
       this.#context.report("whole-versions", node.n, difference);

@@ -40,14 +40,15 @@ export interface WrittenRow {
   readonly writes: Write[];
   /** The version with the latest stamp that wrote the row; null before the first write. */
   latest: VersionRecord | null;
-  /** The deletes that were purged. `writes` is incomplete for a node of another side, which lacks one of them. */
-  readonly purged: VersionRecord[];
+  /** The eras that have purged the row. `writes` is incomplete for a side that has not had them all. */
+  readonly purgedIn: number[];
 }
 
 export class History {
   /** The last tombstone collection round that started an era. */
   era = 0;
   readonly #eras = new Set([0]);
+  readonly #eraBefore = new Map<number, number>();
   /** The last round that started an era in each region, by region mark. */
   readonly regionEras = new Map<string, number>();
   /** All versions, in commit order. */
@@ -84,19 +85,20 @@ export class History {
    * have no bearing on a later insert.
    * @param held the versions of the node that keeps this collection
    */
-  collected({ era, stable, region }: Collection, held: () => VersionSet): void {
+  collected({ era, stable, region, agreed }: Collection, held: () => VersionSet): void {
+    if (agreed !== null) this.#eraBefore.set(agreed.round, era);
     if (!this.#eras.has(era)) {
       this.#eras.add(era);
       this.era = Math.max(this.era, era);
-      this.#forget(stable, held());
+      this.#forget(era, stable, held());
     }
     if (region === undefined || region.era <= (this.regionEras.get(region.mark) ?? 0)) return;
     this.regionEras.set(region.mark, region.era);
-    this.#forget(region.stable, held());
+    this.#forget(region.era, region.stable, held());
   }
 
   /** Only writes in `known` go: other regions have rows with the same keys, and so may nodes that began empty. */
-  #forget(stable: readonly VersionRange[], known: VersionSet): void {
+  #forget(era: number, stable: readonly VersionRange[], known: VersionSet): void {
     const versions = VersionSet.of(stable);
     for (const row of this.#rows.values()) {
       let life = 0;
@@ -105,9 +107,7 @@ export class History {
         life = Math.max(life, change.causalLength);
       }
       if (life === 0 || life % 2 === 1) continue;
-      for (const { version, row: change } of row.writes)
-        if (change.causalLength === life && versions.has(version.actor, version.version))
-          row.purged.push(version);
+      row.purgedIn.push(era);
       const later = row.writes.filter(
         ({ version, row: change }) =>
           change.causalLength > life || !known.has(version.actor, version.version),
@@ -116,6 +116,13 @@ export class History {
       row.latest = null;
       for (const { version, row: change } of later) addWrite(row, version, change);
     }
+  }
+
+  /** This round and the eras that led to it. */
+  erasUpTo(round: number): Set<number> {
+    const eras = new Set([round]);
+    for (const era of eras) eras.add(this.#eraBefore.get(era) ?? 0);
+    return eras;
   }
 
   get(actor: ActorId, version: number): VersionRecord | undefined {
@@ -131,7 +138,7 @@ export class History {
     const name = rowName(row.table, row.key);
     let found = this.#rows.get(name);
     if (found === undefined) {
-      found = { name, table: row.table, writes: [], latest: null, purged: [] };
+      found = { name, table: row.table, writes: [], latest: null, purgedIn: [] };
       this.#rows.set(name, found);
     }
     return found;

@@ -199,6 +199,29 @@ describe.each(["memory", "sqlite"] as const)("a %s store", (kind) => {
     expect(keysOf(snapshot)).not.toContain("grant");
   });
 
+  test("CT06: an insert does not bring back a row that the others had from its update, and deleted", () => {
+    const { behind, snapshot } = parted();
+    write(behind, 2000, ["insert", "kv", { k: "grant", v: "reader", n: 0 }]);
+    const update = behind.commit(2001, [["update", "kv", { k: "grant" }, { v: "admin" }]]);
+    snapshot.receive(2002, update.type === "committed" ? update.chunks : [], []);
+    write(snapshot, 3000, ["delete", "kv", { k: "grant" }]);
+    purge(snapshot, 1, true);
+    expect(keysOf(again(behind, snapshot))).not.toContain("grant");
+  });
+
+  test("CT12: a row that an earlier rebuild wrote again does not return to a side that had the original", () => {
+    const { behind, snapshot } = parted();
+    const third = stores[kind](actorId("e".repeat(32)));
+    sync(behind, third);
+    write(behind, 2000, ["insert", "kv", { k: "grant", v: "admin", n: 0 }]);
+    sync(behind, snapshot);
+    write(snapshot, 3000, ["delete", "kv", { k: "grant" }]);
+    purge(snapshot, 1, true);
+    writeUnseen(behind, third, 4000);
+    expect(keysOf(third)).toContain("grant");
+    expect(keysOf(again(third, snapshot))).not.toContain("grant");
+  });
+
   test("CT06: where nothing is unseen nothing is written", () => {
     const { behind, snapshot } = parted();
     snapshot.renew(fresh);
