@@ -50,8 +50,6 @@ export type Row = Readonly<{
 }>;
 
 const perSecond = 200;
-/** Commits by one writer that shape the tree before anything is measured. */
-const settling = { commits: 100, everyMs: 100 };
 const afterMs = 8000;
 
 export function measure(cell: Cell): Row {
@@ -68,12 +66,7 @@ export function measure(cell: Cell): Row {
     seed,
   );
   let atMs = 1000;
-  for (let i = 0; i < settling.commits; i++, atMs += settling.everyMs) {
-    fleet.runUntil(atMs);
-    fleet.write(0);
-  }
-  fleet.runUntil(atMs + 2000);
-  atMs = fleet.nowMs;
+  fleet.runUntil(atMs);
   const before = fleet.mark();
   const rng = createRng(seed).fork("writers");
   for (let i = 0; i < commits; i++, atMs += 1000 / perSecond) {
@@ -81,15 +74,15 @@ export function measure(cell: Cell): Row {
     fleet.write(rng.below(writers), undefined, characters);
   }
   fleet.runUntil(atMs + afterMs);
-  return figures(fleet, settling.commits, before);
+  return figures(fleet, before);
 }
 
 function regionOf(node: number): string {
   return regionNames[node % regionNames.length] as string;
 }
 
-function figures(fleet: Fleet, skip: number, before: ReturnType<Fleet["mark"]>): Row {
-  const writes = fleet.writes.slice(skip);
+function figures(fleet: Fleet, before: ReturnType<Fleet["mark"]>): Row {
+  const { writes } = fleet;
   const others = fleet.nodes.length - 1;
   const after = fleet.mark();
   const bounds = boundsMs(fleet.nodes.length);

@@ -58,7 +58,7 @@ function cells(size: Size, seed: string): Cell[] {
     { ...full, characters: 2000 },
     { ...full, mode: "flood", commits: 200 },
   ];
-  return withSeeds(all, seed, (cell) => (cell === full ? 6 : 3));
+  return withSeeds(all, seed, () => 1);
 }
 
 function summarise(rows: readonly (Cell & Row)[]): Summary {
@@ -122,9 +122,9 @@ function claims(summary: Summary, size: Size): Claim[] {
     {
       text:
         `Batches wake a node ${tree.wakeUps.median.toFixed(2)} times per commit instead of ` +
-        `${single.wakeUps.median.toFixed(2)}. Without them the last node has a commit after ` +
+        `${single.wakeUps.median.toFixed(2)} (predicted: 0.5). Without them the last node has a commit after ` +
         `${ms(single.allP50)} (median) and ${ms(single.allP99)} (99th percentile).`,
-      holds: tree.wakeUps.most < single.wakeUps.least / 2,
+      holds: tree.wakeUps.most <= 0.5,
     },
     {
       text:
@@ -154,9 +154,9 @@ function claims(summary: Summary, size: Size): Claim[] {
     {
       text:
         "When one node makes all commits, half of them reach all nodes within " +
-        `${ms(one.allP50)} and 99 % within ${ms(one.allP99)}; rows too long for a datagram, ` +
-        `which travel only along the tree, take ${ms(long.allP50)} and ${ms(long.allP99)}.`,
-      holds: one.allP50.median < long.allP50.median,
+        `${ms(one.allP50)} and 99 % within ${ms(one.allP99)}; rows too long for a datagram ` +
+        `take ${ms(long.allP50)} and ${ms(long.allP99)} (predicted medians: 1.6 times the direct path).`,
+      holds: [one, long].every(({ allP50, boundP50 }) => allP50.median <= 1.6 * boundP50.median),
     },
   ];
 }

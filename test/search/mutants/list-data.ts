@@ -427,7 +427,7 @@ export const gossipMutants: readonly Mutant[] = [
     find: "this.#routes.regions(from, ",
     replace: "this.#routes.regions(null, ",
     fault: "every gateway sends to all regions, the author's included",
-    sim: [{ scenario: "regions", seeds: 5 }],
+    sim: [{ scenario: "region-nemesis", seeds: 3 }],
     tests: gossipTests,
   },
   {

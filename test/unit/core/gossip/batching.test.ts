@@ -128,6 +128,8 @@ describe("under load", () => {
     load(500, 2000, 2);
     reset();
     load(500, 1000, 2);
+    // It follows the parent twice in an interval; its own time would allow one batch.
+    expect(seen.atLast).toBeGreaterThan(1.8 * (1000 / batchMs));
     expect(seen.atLast).toBeLessThanOrEqual(2.1 * (1000 / batchMs));
   });
 

@@ -239,6 +239,22 @@ describe("tree", () => {
     expect(tell(1, push(3))).toEqual([2, 3]);
   });
 
+  test("GO11: the rest of a large version is not announced, and is requested only after its pushes have paused", () => {
+    const cluster = new Cluster({ nodes: 3, chunkBytes: 100 });
+    cluster.run(1000);
+    cluster.loses = (sent) =>
+      sent.to === 2 && messages([sent], "push").some(({ message }) => message.chunk.index > 0);
+    cluster.commit(
+      0,
+      ...["a", "b", "c"].map((k) => ["insert", "kv", { k, v: "x".repeat(80) }] as const),
+    );
+    cluster.run(1900);
+    expect(cluster.sentOf("syncSummary").length).toBeGreaterThan(0);
+    expect([...cluster.sentOf("ihave"), ...cluster.sentOf("syncRequest")]).toEqual([]);
+    cluster.run(5000);
+    expect(cluster.agrees).toBe(true);
+  });
+
   test("GO22: a small version is stored before the waiting parts of a large one", () => {
     const cluster = calm(2);
     const batches: number[][] = [];
