@@ -7,6 +7,8 @@ const everyMs = 1000;
 const pauseMs = 20;
 /** Upkeep runs this often even without writes: the store may have timed work of its own. */
 const idleMs = 60_000;
+/** The same while tombstones wait: a round that began before all members had the deletes purges none of them. */
+const idleWithTombstonesMs = 10_000;
 
 export interface StoreUpkeepOptions {
   store(): StoreClient | null;
@@ -22,7 +24,7 @@ export class StoreUpkeep {
   readonly #options: StoreUpkeepOptions;
   #timer: NodeJS.Timeout | null = null;
   #left: "now" | "later" | "no" = "later";
-  #askedMs = 0;
+  #dueMs = 0;
   #stopped = false;
 
   constructor(options: StoreUpkeepOptions) {
@@ -51,12 +53,14 @@ export class StoreUpkeep {
     const store = this.#options.store();
     const dirty = store?.takeDirty() === true;
     const nowMs = performance.now();
-    if (dirty || this.#left !== "no" || nowMs - this.#askedMs >= idleMs) {
-      this.#askedMs = nowMs;
+    if (dirty || this.#left !== "no" || nowMs >= this.#dueMs) {
+      this.#dueMs = nowMs + idleMs;
       const answer = await store?.call({ type: "upkeep", dirty }, "upkeep");
       this.#left = answer?.type === "upkeep" ? answer.more : "no";
-      if (answer?.type === "upkeep" && answer.forgettable !== null)
+      if (answer?.type === "upkeep" && answer.forgettable !== null) {
+        this.#dueMs = nowMs + idleWithTombstonesMs;
         this.#options.forgettable(answer.forgettable === "regional");
+      }
       if (answer?.type === "upkeep") for (const what of answer.damage) this.#options.damaged(what);
     }
     this.#schedule(this.#left === "now" ? pauseMs : everyMs);

@@ -1,0 +1,19 @@
+import { expect, onTestFinished, test, vi } from "vitest";
+import { StoreUpkeep } from "../../../../../../runtime/engine/replication/thread/store-upkeep.ts";
+import type { StoreClient } from "../../../../../../runtime/engine/writer/client/store-client.ts";
+
+test("an idle node keeps asking for a round while tombstones remain", async () => {
+  vi.useFakeTimers();
+  onTestFinished(() => void vi.useRealTimers());
+  const answer = { type: "upkeep", more: "no", forgettable: "shared", damage: [] };
+  const store = { takeDirty: () => false, call: () => Promise.resolve(answer) };
+  let asked = 0;
+  new StoreUpkeep({
+    store: () => store as unknown as StoreClient,
+    onRound: () => {},
+    forgettable: () => asked++,
+    damaged: () => {},
+  }).start();
+  await vi.advanceTimersByTimeAsync(25_000);
+  expect(asked).toBe(3);
+});
