@@ -84,7 +84,7 @@ export const sequenceMutants: readonly Mutant[] = [
     find: "ranges.witnesses = ranges.electors = [];",
     replace: "",
     fault: "nodes that have resigned return as a majority of their own",
-    ...byReplacing,
+    ...byScript,
   },
   {
     name: "sequence-no-renewal",

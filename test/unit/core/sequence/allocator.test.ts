@@ -122,7 +122,9 @@ test("SQ03: newcomers do not make a majority", () => {
 test("SQ03: a voter that missed the outcome makes no majority with those it left out", () => {
   const cluster = new Cluster("abcde");
   cluster.deaf = "c";
-  expect(cluster.claims("abc")).toBe(true);
+  // Time for one renewal. A second would tell c of the first.
+  cluster.run("abc", {}, 400);
+  expect(cluster.ranges("a").witnesses).toEqual(list("abc"));
   expect(cluster.claims("cde")).toBe(false);
   expect(cluster.claims("ab")).toBe(true);
 });
@@ -138,6 +140,20 @@ test("SQ03: a fleet that replaces all its nodes one by one can still claim", () 
   const cluster = new Cluster("abc");
   for (const side of ["bcd", "cde", "def"]) cluster.run(side, {}, 70_000);
   expect(cluster.claims("def")).toBe(true);
+});
+
+test("SQ09: a majority that has resigned blocks nothing, and cannot claim if it returns elsewhere", () => {
+  const cluster = new Cluster("abc");
+  const a = cluster.nodes.get("a") as Allocator;
+  for (const name of list("bc")) {
+    const node = cluster.nodes.get(name) as Allocator;
+    const { view, ranges, rng } = node.peers;
+    const { sends } = node.step(0, { view: { ...view, isLeaving: true }, heard: [] }, []);
+    a.step(0, { view: a.peers.view, heard: sends.map(([, message]) => [name, message]) }, []);
+    cluster.nodes.set(name, new Allocator(new Ranges(author, ranges.toSave()), rng, view));
+  }
+  expect(cluster.claims("bc")).toBe(false);
+  expect(cluster.claims("ad")).toBe(true);
 });
 
 test("SQ04: a newcomer borrows while a member is down, also in a small window", () => {
