@@ -80,6 +80,7 @@ async function episode(fleet: Fleet, draw: Draw, tell: HostsPlan["tell"]): Promi
     await fleet.check();
   }
   if (fleet.backups.length === 0 || draw.chance(15)) await fleet.backUp(draw.one(fleet.hosts));
+  const before = [...fleet.hosts];
   const arrival = draw.one(["empty", "empty", "empty", "restored", "stranger"] as const);
   const departure = draw.one(["stopped", "left", "crashed"] as const);
   tell(
@@ -93,4 +94,8 @@ async function episode(fleet: Fleet, draw: Draw, tell: HostsPlan["tell"]): Promi
     await fleet.appoint();
   });
   await fleet.check();
+  // A stopped host delays purges for a minute, so there would hardly be any.
+  if (departure === "stopped" && draw.chance(70))
+    for (const i of before.filter((one) => !fleet.hosts.includes(one)))
+      await fleet.request("/v1/members/forget", { name: `n${i}` });
 }
