@@ -88,7 +88,7 @@ export class Fleet {
   /** Ends a host, and throws its disk away. */
   async remove(i: number, how: "SIGTERM" | "SIGKILL" | "leave"): Promise<void> {
     const node = this.cluster.node(i);
-    await this.until(() => this.#readLeftOut(i));
+    await this.until(() => this.#readRecords(i));
     if (how === "SIGKILL") this.clients.history.excused.add(node.name);
     // SIGCONT does nothing, but makes the exit an expected one.
     const stopped = this.cluster.stop(i, how === "leave" ? "SIGCONT" : how);
@@ -124,14 +124,13 @@ export class Fleet {
     await this.until(async () => {
       let rows: Rows = new Map();
       const states = new Set<string>();
-      for (const i of this.hosts) await this.#readLeftOut(i);
+      for (const i of this.hosts) await this.#readRecords(i);
       for (const i of this.hosts) {
         const shown = await cluster.node(i).rows(allRows);
         rows = new Map(shown as [number, number][]);
         const violation = clients.history.violation(rows);
         if (violation !== null) return `n${i}: ${violation}`;
         states.add(String(shown));
-        this.purges.set(i, (await cluster.node(i).metric("patina_collections_total")) || 0);
       }
       if (states.size > 1) return "the hosts show different rows";
       clients.history.begin(rows);
@@ -139,7 +138,9 @@ export class Fleet {
     });
   }
 
-  async #readLeftOut(i: number): Promise<null> {
+  /** Notes what would be lost with the host: its count of purges, and the writes that it left out. */
+  async #readRecords(i: number): Promise<null> {
+    this.purges.set(i, (await this.cluster.node(i).metric("patina_collections_total")) || 0);
     const sql = `SELECT id, "key" ->> 'k' FROM patina_left_out WHERE "table" = 'item'`;
     for (const [id, key] of (await this.cluster.node(i).rows(sql)) as [number, number][]) {
       if (!this.#leftOut.has(`${i} ${id}`)) this.clients.history.excused.add(key);

@@ -157,7 +157,7 @@ export class Application {
     const ask = (change?: string) =>
       this.#fleet.post(node, "/v1/schema/undo", { allow_destructive: true, change });
     const answer = await ask();
-    const named = /already undone.*--change (\w+)/.exec(answer.text)?.[1];
+    const named = /already undone.*--change ([\w/]+)/.exec(answer.text)?.[1];
     return isNext && named !== undefined ? await ask(named) : answer;
   }
 
