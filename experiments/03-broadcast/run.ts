@@ -156,7 +156,7 @@ function claims(summary: Summary, size: Size): Claim[] {
       text:
         `A 100-byte message reaches the last of 100 nodes after ${ms(tree.lastP50)} along the ` +
         `tree and ${ms(flood.lastP50)} by flooding, which takes ` +
-        `${flood.copies.median.toFixed(1)} copies: flooding is faster, the tree is cheaper.`,
+        `${flood.copies.median.toFixed(1)} copies (predicted: flooding is faster, the tree is cheaper).`,
       holds:
         (flood.lastP50?.median ?? Infinity) < (tree.lastP50?.median ?? 0) &&
         tree.copies.median < flood.copies.median,
