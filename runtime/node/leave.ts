@@ -15,7 +15,8 @@ export async function prepareToLeave(
   net: NetThread,
   force: boolean,
 ): Promise<string[]> {
-  const done: string[] = [];
+  // First, because the new list of voters is a write.
+  const done = await giveUpVote(node, force);
   const reopen = gate.close();
   for (let ms = 0; node.isWriting() && ms < drainMs; ms += 10) await sleep(10);
   const { unconfirmed } = await net.call("handOver");
@@ -29,4 +30,19 @@ export async function prepareToLeave(
   }
   done.push(unconfirmed > 0 ? kept : "other members hold all of this node's versions");
   return [...done, "the node stops, and the cluster forgets it"];
+}
+
+/** Also at a node without a vote, which must not be given that of another node that leaves. */
+async function giveUpVote(node: LocalNode, force: boolean): Promise<string[]> {
+  if (node.agreement.group === null || node.agreement.catalog === null) return [];
+  try {
+    const { addr } = await node.status();
+    return [...(await node.orderAgreement({ order: "retire", old: addr })).notes];
+  } catch (error) {
+    if (!(error instanceof ServiceError)) throw error;
+    const why = `could not give up the node's vote: ${error.message}`;
+    if (force) return [why];
+    const hint = "the node stays; see patina agreement status, or use --force";
+    throw new ServiceError("refused", why, { hint });
+  }
 }

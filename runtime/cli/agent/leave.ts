@@ -1,6 +1,9 @@
 /** `patina leave`, through the API of the running node. */
+import { setTimeout as sleep } from "node:timers/promises";
+import { runningPid } from "../../node/pid-file.ts";
+import { runningConfigOf } from "../common/config-source.ts";
 import { type ExitCode, exitCodes } from "../common/exit-codes.ts";
-import { type NodeFlags, withNode } from "../common/find-node.ts";
+import { isAddressGiven, type NodeFlags, withNode } from "../common/find-node.ts";
 import type { Terminal } from "../common/terminal.ts";
 
 export interface LeaveFlags extends NodeFlags {
@@ -10,7 +13,11 @@ export interface LeaveFlags extends NodeFlags {
 
 /** @throws CliError */
 export async function leaveCommand(flags: LeaveFlags, terminal: Terminal): Promise<ExitCode> {
+  const path = isAddressGiven(flags) ? null : runningConfigOf(flags).config.db.path;
+  const pid = path === null ? null : runningPid(path);
   const changes = await withNode(flags, (client) => client.leave(flags), 0);
+  // The node tells its peers while it stops, and the caller may end the machine next.
+  if (path !== null && pid !== null) while (runningPid(path) === pid) await sleep(100);
   if (flags.json === true) terminal.print(JSON.stringify({ changes }));
   else for (const change of changes) terminal.print(change);
   return exitCodes.ok;
