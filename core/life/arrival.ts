@@ -116,8 +116,9 @@ export class Arrival {
     if (seeds.place === "unknown") return waitedMs >= withoutNamesMs;
     const empty = seeds.others.flatMap((seed) => reports.get(seed) ?? []);
     if (seeds.place === "unlisted" && !empty.some(({ listsAsker }) => listsAsker)) return false;
-    if (absent.every(isClosed)) return waitedMs >= firstAfterMs;
-    const present = seeds.others.filter((seed) => !absent.includes(seed));
+    const unheard = absent.filter((one) => !reports.has(one));
+    if (unheard.every(isClosed)) return waitedMs >= firstAfterMs;
+    const present = seeds.others.filter((seed) => !unheard.includes(seed));
     const areMost = 2 * (present.length + 1) > seeds.others.length + 1;
     return (seeds.place === "first" || areMost) && waitedMs >= withoutSilentMs;
   }
