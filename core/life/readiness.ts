@@ -42,7 +42,7 @@ export type Unreached =
   | { readonly kind: "refused" | "otherCluster"; readonly why: string };
 
 export function catchingUp(missing: number, total: number): string {
-  return `${transientStates.catchingUp}: it has ${total - missing} of ${total} versions; ${missing} are missing`;
+  return `${transientStates.catchingUp}: it has fetched ${total - missing} of ${total} versions; ${missing} are missing`;
 }
 
 export class Readiness {

@@ -10,7 +10,7 @@ export interface SavedRanges {
   readonly used: readonly Interval[];
   readonly roster: readonly Address[];
   readonly witnesses: readonly Address[];
-  /** Release 0.4.0 stored none of these. */
+  /** Release fa794c8d stored none of these. */
   readonly term?: number;
   readonly electors?: readonly Address[];
   readonly pending?: readonly Address[];

@@ -97,7 +97,7 @@ export function readRangeMessage(r: Reader): RangeMessage | null {
   const fields = Object.entries<keyof Types>(fieldsOf[kind]);
   let isOlder = false;
   const values = fields.map(([name, type]) => {
-    // The messages of release 0.4.0 end before the term.
+    // The messages of release fa794c8d end before the term.
     isOlder ||= name === "term" && r.remaining === 0;
     return [name, isOlder ? (type === "number" ? 0 : []) : codecs[type].read(r)];
   });

@@ -88,7 +88,7 @@ const needsRebuild = "the node must be rebuilt from a peer's snapshot";
 const abandonedMessage =
   "could not hand over acknowledged writes: they may exist only in this database; keep it, and start the node again when it can reach a peer";
 const unconfirmedMessage =
-  "no running member has confirmed that it holds this node's versions: keep this database until one does";
+  "no member that keeps running has confirmed this node's versions: keep this database, or those of the stopped and unreachable members";
 /** How long a stop waits for transactions that are already queued. */
 const drainGraceMs = 1000;
 

@@ -101,7 +101,7 @@ export async function agentCommand(flags: AgentFlags, terminal: Terminal): Promi
   manager.stopping();
   watchdog.stop();
   if (code !== exitCodes.ok) return await end(code);
-  log.log.info({ signal: ending.signal }, "stopping");
+  log.log.info(ending.hasLeft ? { why: "patina leave" } : { signal: ending.signal }, "stopping");
   const bound = setTimeout(() => {
     log.log.error({}, "graceful shutdown timed out; exiting now");
     process.exit(exitCodes.failure);

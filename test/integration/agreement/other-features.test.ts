@@ -155,7 +155,7 @@ test("init names a node of 0.3.0, which carries the mirror, and whose writes to 
   await expect.poll(() => cluster.node(0).metric("patina_agreement_mirror_repairs_total")).toBe(2);
 });
 
-test("AG19: a voter of 0.4.0 follows and leads, and a mirror that it wrote is recovered only on request", async ({
+test("AG19: a voter of fa794c8d follows and leads, and a mirror that it wrote is recovered only on request", async ({
   skip,
 }) => {
   const release = unpackRelease("fa794c8d");

@@ -62,7 +62,7 @@ describe("among others", () => {
     const readiness = new Readiness(0);
     expect(readiness.look(0, { ...joined, told: 1 }, 0)).toMatch(/1 of 3 peers have reported/);
     expect(readiness.look(10, { ...joined, missing: 30, total: 40 }, 0)).toMatch(
-      /has 10 of 40 versions; 30 are missing/,
+      /has fetched 10 of 40 versions; 30 are missing/,
     );
     expect(readiness.look(20, { ...joined, total: 40 }, 0)).toBeNull();
     // From then on it serves, whatever comes: others are cut off, or hold more.

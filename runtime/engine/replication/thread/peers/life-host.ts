@@ -77,8 +77,9 @@ export class LifeHost {
           why,
         }),
     });
-    const known = this.#known.addresses.filter((address) => address !== self);
     const { absent, retired } = this.#known;
+    const gone = new Set(retired.map(({ address }) => address));
+    const known = this.#known.addresses.filter((address) => address !== self && !gone.has(address));
     this.life = new LifeCycle(this.#beganMs, {
       replica: host.replica,
       former: this.#known.members,

@@ -5,7 +5,7 @@ import { clusterIdsIn, isStrangerReason } from "../../../transport/control.ts";
 import type { Cause } from "../../../transport/transport.ts";
 
 export const strangerRemedy =
-  "check gossip.bootstrap. To move a node to the other cluster, stop it and move its database and its voter-* files away; to merge the rows of both clusters, set gossip.merge_with";
+  "check gossip.bootstrap. On the node that was given the wrong seeds, and on no other: correct them, or stop it and move its database and its voter-* files away, so that it joins empty; to merge the rows of both clusters, set gossip.merge_with";
 
 export function unreachedOf(why: string, cause: Cause): Unreached {
   if (cause === "closed") return { kind: "closed" };
