@@ -75,6 +75,8 @@ export const cannotRun: Readonly<Record<string, string>> = {
   'docs/live-queries.md: curl -sN "http://127.0.0.1:8080/v1/subscriptions/$ID?from=3"': goesOn,
   'docs/live-queries.md: const query = new URLSearchParams({ query: "SELECT name FROM services WHERE port > ?", params: "[8000]" });':
     "it is for a page in a browser; test/e2e/follow.test.ts has its like",
+  "docs/membership.md: patina leave -c node.toml":
+    "it needs a peer, and ends the node; test/integration/cluster/life-cycle.test.ts runs it",
   "docs/membership.md: patina members forget edge-7   # its name or gossip address":
     "it needs a dead member; test/integration/cluster/operator-limits.test.ts has one",
   "docs/operations.md: npm ci && npm pack                         # in a clone: patina-VERSION.tgz":
