@@ -99,7 +99,13 @@ export class CountingStatement {
     if (!readsItself(probe.assignment)) {
       if (isStartValue(held, value, plan.rules.defaults[i] ?? null)) return true;
       // A program may count by reading the value and storing another. Some drivers write that into the text.
-      return probe.select !== null && probe.parameters.length === 0 && (step > 1n || step < -1n);
+      const copiesColumn = plan.rules.dataColumns.some(({ name }) =>
+        readsItself({ column: foldCase(name), value: tokens }),
+      );
+      return (
+        (step > 1n || step < -1n) &&
+        (this.#movesWindow(column) || (probe.select !== null && copiesColumn))
+      );
     }
     // Each node's first count is one of its own, however it was computed.
     if (held === 0 && value === 1) return false;
@@ -119,6 +125,17 @@ export class CountingStatement {
     const branch = new RegExp(`(THEN|ELSE)[\\s(]+${value}[\\s)]+(WHEN|ELSE|END)`, "i");
     const text = this.#sql.slice(tokens[0]?.at, tokens.at(-1)?.end);
     return step < 0n && !readsItself({ column, value: before }) && branch.test(text);
+  }
+
+  /** Whether it sets another column only if that differs, as in `SET win = :win WHERE win < :win`. */
+  #movesWindow(counter: string): boolean {
+    const where = this.#tokens.findLastIndex((token) => isWord(token, "WHERE"));
+    return this.#tokens.some((token, i) => {
+      if (where < 0 || i < where || token.kind !== "name") return false;
+      const name = foldCase(token.name);
+      const isSet = name !== counter && this.#assignments.some(({ column }) => column === name);
+      return isSet && /^\s*[<!]/.test(this.#sql.slice(token.end, token.end + 16));
+    });
   }
 
   #probesOf(plan: TablePlan): readonly (Probe | null)[] {

@@ -53,7 +53,7 @@ test.each<[string, number, Parameters?]>([
   [set("n = ?"), 0, [0]],
   [set("n = ?"), 1, [1]],
   [`${set("n = 0")}; ${set("n = max(n, 0) + 1")}`, 3],
-  [set("n = 100"), 100],
+  [set("n = 100, win = 2 WHERE win < 2"), 100],
   [set("n = cap"), 50],
   [set("n = max(0, n - 30)"), 0],
   [bucket, 49, { now: 9 }],
@@ -61,6 +61,7 @@ test.each<[string, number, Parameters?]>([
   [bucket, 17, { now: 1 }],
   [set("n = ?"), 35, [25]],
   [set("n = 21"), 23],
+  [set("n = 25, win = 2"), 35],
   [set("n = (SELECT 22)"), 26],
   [set("n = n - 20"), -40],
   [set("n = n - CASE WHEN win THEN 20 ELSE 0 END"), -40],
@@ -80,7 +81,7 @@ test.each([
   [upsert.replace("?", "$1"), 3],
   [set("n = least(cap, n + ($1 - win) * 10) - 1, win = $1"), 29],
   [set("n = greatest(0, n - 15 * $1)"), 0],
-  [set("n = 100, win = $1"), 100],
+  [set("n = 100, win = $1 WHERE win < $1"), 100],
   [set("n = n - 10 * $1"), -40],
 ])("CR30: in PostgreSQL's dialect, %s gives %i", async (text, expected) => {
   const translator = await Translator.load(() => ({
@@ -117,7 +118,7 @@ test("CR30: a counter ends at its last reset plus the increments that this had n
       store.transact((nowMs += 1000), (transaction) => {
         if (kind !== "add") {
           [start, cleared] = [(i + 1) * 2 ** 30, seen[at] ?? 0];
-          transaction.run(set(`n = ${start}`));
+          transaction.run(set(`n = ${start}, win = ${i + 2} WHERE win < ${i + 2}`));
         }
         if (kind === "reset") return;
         transaction.run(set("n = n + ?"), [2 ** i]);

@@ -24,7 +24,7 @@ const mistakes: readonly (readonly [sql: string, ...parameters: Value[]])[] = [
   // Types, ranges, counters
   ["UPDATE hits SET n = n * 1.1 WHERE page = 'home'"],
   ["UPDATE hits SET n = 'x' WHERE page = 'home'"],
-  ["UPDATE hits SET n = (SELECT 5) WHERE page = 'far'"],
+  ["UPDATE hits SET n = 5 WHERE page = 'far'"],
   ["UPDATE hits SET n = n + 1 WHERE page = 'full'"],
   ["INSERT INTO hits VALUES ('new', 2.5)"],
   ["INSERT INTO hits VALUES ('new', ?)", ""],
@@ -127,7 +127,7 @@ describe("a client's mistake", () => {
   test("in a counter or a text comes with what to write instead", () => {
     for (const sql of [
       "UPDATE hits SET n = n * 1.1 WHERE page = 'home'",
-      "UPDATE hits SET n = (SELECT 5) WHERE page = 'far'",
+      "UPDATE hits SET n = 5 WHERE page = 'far'",
       "UPDATE names SET v = CAST(x'66FC72' AS TEXT)",
     ]) {
       const [result] = run([[sql, []]]);
