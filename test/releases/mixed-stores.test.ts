@@ -14,7 +14,9 @@ afterAll(() => {
 const open = storeMaker();
 
 function openReleased(): SqliteStore {
-  const released = createRequire(import.meta.url)(`${dir}/runtime/store/sqlite-store.ts`) as {
+  const released = createRequire(import.meta.url)(
+    `${dir}/runtime/engine/store/sqlite-store.ts`,
+  ) as {
     SqliteStore: typeof SqliteStore;
   };
   const store = new released.SqliteStore({

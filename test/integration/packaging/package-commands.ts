@@ -57,6 +57,7 @@ export function triedCommands(at: Place, api: string): Readonly<Record<string, T
     "sync-state": { args: node, says: "1" },
     subs: { args: node, says: "" },
     reload: { args: node, says: "nothing has changed" },
+    leave: { args: node, says: "the node stays" },
     "schema plan": { args: [at("more.sql"), ...node], says: "to apply" },
     "schema apply": { args: [at("more.sql"), ...node], says: "added: 1 table (more)" },
     "schema adopt": { args: node, says: "no rows are waiting" },

@@ -214,7 +214,12 @@ describe("control", () => {
   test.each(all)("$type comes out as it went in, and with more at its end", (control) => {
     const encoded = encodeControl(control);
     expect(decodeControl(encoded)).toEqual(control);
-    expect(decodeControl(Buffer.concat([encoded, Buffer.from("more")]))).toEqual(control);
+    // What a later release adds to an introduction follows the greeting.
+    const greeting = { marks: [], history: "none", role: "joiner", expects: "nothing" } as const;
+    const whole = "who" in control ? { ...control, who: { ...control.who, greeting } } : control;
+    expect(decodeControl(Buffer.concat([encodeControl(whole), Buffer.from("more")]))).toEqual(
+      whole,
+    );
   });
 
   test("random or truncated bytes are not a control frame", () => {
