@@ -115,12 +115,15 @@ export class LocalCluster {
     await Promise.all(this.plans.map((_, i) => this.stop(i, signal)));
   }
 
-  /** Waits until each running node sees all of them alive. @throws WaitTimeout */
+  /** Waits until each running node has joined, and sees all of them alive. @throws WaitTimeout */
   async meet(timeoutMs?: number): Promise<void> {
     const { nodes } = this;
     for (const node of nodes) {
-      const seesAll = async () => (await node.status()).members.alive >= nodes.length;
-      await until(`${node.name} to find all other nodes`, seesAll, { timeoutMs });
+      const seesAll = async () => {
+        const { members, phase } = await node.status();
+        return members.alive >= nodes.length && phase !== "joining";
+      };
+      await until(`${node.name} to join all other nodes`, seesAll, { timeoutMs });
     }
   }
 

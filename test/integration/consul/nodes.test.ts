@@ -15,6 +15,7 @@ test("a watcher on another node sees a registration, and then its node's departu
   await Promise.all(
     [a, b].map(({ address }, i) => cluster.start(i, ["--set", `catalog.http_addr=${address}`])),
   );
+  await cluster.meet();
   const passing = "health/service/web?passing";
   const registered = b.get(`${passing}&index=${(await b.get(passing)).index}`);
   await a.put("agent/service/register", { Name: "web" });
