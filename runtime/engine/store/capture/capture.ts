@@ -292,7 +292,7 @@ export class Capture {
   #installResets(plan: TablePlan): void {
     const options = { varargs: true, deterministic: false, safeIntegers: true };
     this.#db.function(functionName(plan, "update", "may_reset"), options, () =>
-      Number(this.on && this.frames.countingIn(plan)?.counting.mayReset(plan) === true),
+      Number(this.on && this.frames.countingIn(plan)?.upsert.mayReset(plan) === true),
     );
     for (const row of ["old", "excluded"] as const) {
       this.#db.function(functionName(plan, "update", row), options, (...args: unknown[]) => {
@@ -310,7 +310,7 @@ export class Capture {
     if (plan.rules.policies[i] !== "counter") return stream;
     if (by?.old !== undefined) {
       const bound = { ...by };
-      return { ...stream, resets: (_, value) => by.counting.resets(plan, i, value, bound) };
+      return { ...stream, resets: (_, value) => by.upsert.resets(plan, i, value, bound) };
     }
     if (this.operatesOn !== plan.schema.name || this.frames.inTrigger) return stream;
     return {

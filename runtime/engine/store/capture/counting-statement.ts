@@ -23,7 +23,8 @@ import type { TablePlan } from "../tables/table-plan.ts";
 
 /** A statement with its parameters. In a trigger, these are its `triggerValues`. */
 export interface BoundStatement {
-  readonly counting: CountingStatement;
+  /** Or an UPDATE. The name is part of a released type. */
+  readonly upsert: CountingStatement;
   readonly parameters: readonly Value[] | Readonly<Record<string, Value>>;
   /** The row that it is about to update, and the last that it tried to insert: keys, then data columns. */
   old?: readonly Value[];

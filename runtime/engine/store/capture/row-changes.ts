@@ -332,7 +332,7 @@ function applyChange(
     row.values = values;
     if (plan.rules.hasCounters)
       row.initial =
-        by?.counting.initialValues(plan, row.key, values, by.parameters) ?? values.slice();
+        by?.upsert.initialValues(plan, row.key, values, by.parameters) ?? values.slice();
   } else {
     remove(row, values);
   }

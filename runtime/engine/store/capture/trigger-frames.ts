@@ -76,7 +76,7 @@ export class TriggerFrames {
       counting = new CountingStatement(db, sql, tokens, assignmentsIn(tokens));
       this.#statements.set(sql, counting);
     }
-    return { counting, parameters: values.map(fromSqlExact) };
+    return { upsert: counting, parameters: values.map(fromSqlExact) };
   }
 
   #fires(trigger: string, deletesFrom: unknown): boolean {

@@ -344,7 +344,10 @@ export class OpenTransaction implements LocalTransaction {
   }
 
   #announce({ changes, aside, counting, wholeIn }: Prepared, parameters: Parameters): void {
-    this.#capture.frames.begin(changes, counting === null ? null : { counting, parameters });
+    this.#capture.frames.begin(
+      changes,
+      counting === null ? null : { upsert: counting, parameters },
+    );
     this.#capture.expectWholeRows(wholeIn);
     this.#capture.keysAside.begin(changes, aside?.insert ?? undefined);
   }
