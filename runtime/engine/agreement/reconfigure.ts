@@ -133,10 +133,7 @@ async function addPrefix(
 ): Promise<Group> {
   const { state } = fleet.catalog;
   await fleet.inspectAll(force);
-  await until(
-    "the leader to publish the group",
-    () => !isNewerGroup(group, parseGroup(state.groupText)),
-  );
+  await published(fleet, group);
   const before = state.groupText;
   const claim = withClaim(before, prefix);
   // A prefix in use is not disturbed, unless an interrupted order has left its claim.
@@ -155,8 +152,16 @@ async function addPrefix(
   }
 }
 
-async function removePrefix(fleet: Fleet, group: Group, prefix: string): Promise<Group> {
-  if (!group.prefixes.includes(prefix)) throw refusal(`no such prefix: ${prefix}`);
+function published(fleet: Fleet, group: Group): Promise<void> {
+  const isShown = () => !isNewerGroup(group, parseGroup(fleet.catalog.state.groupText));
+  return until("the leader to publish the group", isShown);
+}
+
+async function removePrefix(fleet: Fleet, before: Group, prefix: string): Promise<Group> {
+  if (!before.prefixes.includes(prefix)) throw refusal(`no such prefix: ${prefix}`);
+  // A change of nothing is published with all earlier keys, so none of them is still on its way to the mirror.
+  const group = await configure(fleet, before);
+  await published(fleet, group);
   const next = { ...group, prefixes: group.prefixes.filter((one) => one !== prefix) };
   // Rows that the mirror has yet to delete would stay as plain keys.
   if (!isAgreed(next, prefix))
