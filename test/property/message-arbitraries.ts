@@ -546,6 +546,9 @@ export const kindCases: Readonly<Record<MessageKind, KindCase>> = {
         actors: someHeld,
         region: fc.option(fc.record({ mark: anyMark, era: anyRound, actors: someHeld })),
         beganMs: anyRound,
+        parts: someVersions.map((all) =>
+          all.map(({ actor, to }) => ({ actor, version: to, lacks: [[0, 1] as const] })),
+        ),
       }),
       fc.record({ type: fc.constantFrom("agreed", "begun", "wish"), round: anyRound }),
       fc.record({ type: typed("refused"), round: anyRound, why: name }),
