@@ -1,6 +1,6 @@
 /**
  * Decides when a database that began empty is complete: it holds what a complete peer reported (RD06), or there is no
- * cluster yet, and this node is one that may found it (RD07).
+ * cluster yet, and this node is one that may found it (RD07). A restored database is treated alike (RD12).
  */
 import type { Address } from "../base/ids.ts";
 import type { Replica } from "../node/replica.ts";
@@ -36,12 +36,16 @@ const reportsToFound = 8;
 const negligibleShare = 0.01;
 
 export class Arrival {
+  /** The database was restored, and no complete peer has reported yet. */
+  hasOnlyBackup: boolean;
   readonly #replica: Replica;
   readonly #beganMs: number;
+  readonly #isRestored: boolean;
   #peers = 0;
   #peersChangedMs: number;
 
-  constructor(nowMs: number, replica: Replica) {
+  constructor(nowMs: number, replica: Replica, isRestored = false) {
+    this.hasOnlyBackup = this.#isRestored = isRestored;
     this.#replica = replica;
     this.#beganMs = this.#peersChangedMs = nowMs;
   }
@@ -53,21 +57,23 @@ export class Arrival {
     this.#peers = membership.aliveCount;
     const known = ledger.heldVersions + facts.missing;
     const complete = this.#completeIn(peerHoldings);
+    if (complete.length > 0) this.hasOnlyBackup = false;
     // A peer that founded a cluster while it was cut off is complete too, but lacks most of what others hold.
     const isStuck = facts.idleMs >= othersHaveMs && facts.absent.length === 0;
     const best = Math.max(0, ...complete.map(({ held }) => held.count));
     const sources = complete.filter(({ held }) => 2 * held.count >= (isStuck ? best : known));
     if (sources.length > 0)
       return whyShortOf(peerHoldings, sources, facts) ?? this.#whyRegionIncomplete(nowMs, facts);
-    if (this.#isNobodyElseLeft(nowMs, facts) || (known === 0 && this.#mayFound(nowMs, facts)))
+    const isFetching = facts.missing > 0 && facts.idleMs < othersHaveMs;
+    const isFirst = known === 0 || (this.hasOnlyBackup && !isFetching);
+    if (this.#isNobodyElseLeft(nowMs, facts) || (isFirst && this.#mayFound(nowMs, facts)))
       return null;
-    if (facts.missing > 0 && facts.idleMs < othersHaveMs) return catchingUp(facts.missing, known);
+    if (isFetching) return catchingUp(facts.missing, known);
     const waits = `${transientStates.joining}: no node with the cluster's data has answered`;
     if (facts.absent.length === 0) return waits;
-    const remedy =
-      known === 0
-        ? "to found a new cluster here, put this node's address first in gossip.bootstrap"
-        : "if they are lost, run patina members forget for each";
+    const remedy = isFirst
+      ? `to ${known === 0 ? "found a new cluster here" : "serve the backup without them"}, put this node's address first in gossip.bootstrap`
+      : "if they are lost, run patina members forget for each";
     return `${waits} (waiting for ${some(facts.absent)}); ${remedy}`;
   }
 
@@ -89,7 +95,7 @@ export class Arrival {
     const self = membership.identity;
     const unheard = membership.members().flatMap(({ address, region, state }) => {
       if (region !== self.region || address === self.address) return [];
-      const isAwaited = state === "alive" ? isEarly : state !== "left";
+      const isAwaited = state === "alive" ? isEarly : state !== "left" && !this.#isRestored;
       return isAwaited && !holdings.reports.has(address) ? address : [];
     });
     if (unheard.length === 0) return null;
@@ -115,12 +121,12 @@ export class Arrival {
     if (reports.size < Math.min(membership.aliveCount, reportsToFound)) return false;
     if (seeds.place === "unknown") return waitedMs >= withoutNamesMs;
     const empty = seeds.others.flatMap((seed) => reports.get(seed) ?? []);
-    if (seeds.place === "unlisted" && !empty.some(({ listsAsker }) => listsAsker)) return false;
+    const isSeed = seeds.place !== "unlisted" || empty.some(({ listsAsker }) => listsAsker);
     const unheard = absent.filter((one) => !reports.has(one));
-    if (unheard.every(isClosed)) return waitedMs >= firstAfterMs;
+    if (unheard.every(isClosed)) return (isSeed || this.#isRestored) && waitedMs >= firstAfterMs;
     const present = seeds.others.filter((seed) => !unheard.includes(seed));
     const areMost = 2 * (present.length + 1) > seeds.others.length + 1;
-    return (seeds.place === "first" || areMost) && waitedMs >= withoutSilentMs;
+    return isSeed && (seeds.place === "first" || areMost) && waitedMs >= withoutSilentMs;
   }
 }
 

@@ -31,6 +31,8 @@ export interface LifeState {
 export interface LifeOptions extends JoinWatchOptions {
   /** False for an empty database, and else as it was last stored. */
   readonly isComplete: boolean;
+  /** Whether an incomplete database comes from a backup. */
+  readonly isRestored?: boolean;
   /** `sharedVersions` at the end of the node's last run. */
   readonly sharedVersions: number;
   readonly rng: Rng;
@@ -79,7 +81,7 @@ export class LifeCycle {
     this.#inquiry = new Inquiry(replica, options.rng);
     this.#progressMs = nowMs;
     this.join = new JoinWatch(nowMs, options);
-    this.#arrival = options.isComplete ? null : new Arrival(nowMs, replica);
+    this.#arrival = options.isComplete ? null : new Arrival(nowMs, replica, options.isRestored);
     const held = VersionSet.of(this.#holdings().flatMap((one) => one.held().ranges()));
     this.#sharedBefore = held.count === options.sharedVersions ? held : new VersionSet();
     replica.reportCondition((asker) => this.#conditionFor(asker));
@@ -88,6 +90,11 @@ export class LifeCycle {
   /** Whether the database has held all of the cluster's data at some time. */
   get isComplete(): boolean {
     return this.#arrival === null;
+  }
+
+  /** Whether a backup is all that the node knows of its cluster, whose members may all be others by now. */
+  get hasOnlyBackup(): boolean {
+    return this.#arrival?.hasOnlyBackup === true && !this.#replica.outdated;
   }
 
   /** How the hand-over has ended; null until then. */

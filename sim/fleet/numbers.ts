@@ -104,7 +104,8 @@ export class Numbers implements Check {
       this.#rangesOf(node),
       { ...viewOf(node), isLeaving: this.#leavers.has(node) },
     ];
-    view.hasJoined &&= this.#handshakes.isInCluster(node);
+    view.hasJoined &&=
+      this.#handshakes.isInCluster(node) && node.waits?.life.hasOnlyBackup !== true;
     const allocator = this.#allocators.get(node) ?? new Allocator(ranges, this.#rng, view);
     this.#allocators.set(node, allocator);
     const from = this.#positions.get(node) ?? 1;

@@ -55,7 +55,7 @@ export class Operator {
       if (!this.#faults.joinerReady) continue;
       const ready = fleet.running.filter(isReady);
       if (ready.length > 0 && rng.below(3) === 0)
-        this.#backup = fleet.world.imageOf(pick(rng, ready));
+        this.#backup = { ...fleet.world.imageOf(pick(rng, ready)), isBackup: true };
       if (this.#isUnlucky(30) && this.#backup !== null) yield* this.#reseed(this.#backup);
       else if (this.#isUnlucky(12)) yield* this.#split();
       else if (this.#isUnlucky(11) && [...fleet.hosts].every(hasRows)) yield* this.#stranger();
@@ -105,7 +105,7 @@ export class Operator {
   #add(backup: Image | null): SimNode {
     const node = this.#start();
     if (backup !== null) this.#fleet.world.rebuildFrom(node, backup);
-    this.#parts.history.added(node, backup !== null);
+    this.#parts.history.added(node);
     this.#fleet.hosts.add(node);
     return node;
   }
@@ -167,8 +167,7 @@ export class Operator {
     for (; !this.#isGentle; yield 500) {
       const { running } = this.#fleet;
       for (const [node, orLeft] of this.#gone) {
-        const states = orLeft ? ["down", "left"] : ["down"];
-        forget(running, [node], this.#isDue ? states : ["down", "left", "unlisted"]);
+        forget(running, [node], orLeft || !this.#isDue ? ["down", "left", "unlisted"] : ["down"]);
       }
     }
   }
@@ -209,7 +208,7 @@ export class Operator {
     yield* this.#fleet.until(() => [...hosts].every(({ live }) => live), graceMs);
     const old = [...hosts];
     hosts.clear();
-    this.#add(backup);
+    this.#add({ ...backup, isBackup: false });
     this.#destroy(old);
     this.#parts.numbers.given?.clear();
     while (hosts.size < old.length) this.#add(null);

@@ -59,14 +59,9 @@ export class WriteHistory implements Check {
   }
 
   /** Call before the host is among the fleet's. */
-  added(node: SimNode, isRestored: boolean): void {
-    if (isRestored) {
-      // A backup is a whole database, however old. If its host is cut off it serves, and others may start from it.
-      const held = this.#heldBy(node);
-      for (const settled of this.#settled.values())
-        for (const one of settled) if (!has(held, one)) settled.delete(one);
-      return;
-    }
+  added(node: SimNode): void {
+    // After a reseed, the first host is the cluster.
+    if (this.#fleet.hosts.size === 0) return;
     const disks = [...this.#fleet.hosts].map((host) => {
       const [held, settled] = [this.#heldBy(host), this.#settled.get(host)];
       return (one: Write) => has(held, one) || settled?.has(one);

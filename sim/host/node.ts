@@ -60,6 +60,7 @@ export class SimNode extends Host {
   beganMs = 0;
   /** Whether the database has held all of the cluster's data; stands for the mark saved in it. */
   isComplete = true;
+  isRestored = false;
   summary: StoreSummary = emptySummary;
   /** Members that the node knew when it went down; stands for the list saved on its disk. */
   #remembered: readonly Address[] = [];

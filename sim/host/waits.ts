@@ -46,6 +46,7 @@ export class NodeWaits {
       former: node.formerMembers,
       downRetentionMs,
       isComplete: node.isComplete,
+      isRestored: node.isRestored,
       sharedVersions: 0,
       rng: rng.fork("life"),
       isReseeded: false,
@@ -133,6 +134,7 @@ export class NodeWaits {
     const nowMs = (this.#steppedMs = this.#nowMs);
     for (const event of life.step(nowMs)) this.#soon(0, () => this.#node.signal(event));
     this.#node.isComplete = life.isComplete;
+    this.#node.isRestored &&= !life.isComplete;
     const [done, result] = [this.#handedOver, life.handedOver];
     if (done !== null && result !== null) {
       this.#handedOver = null;

@@ -77,6 +77,8 @@ export interface NodeStep {
 
 /** A copy of a node's disk. */
 export interface Image {
+  /** It is installed by `patina restore`, and may be old. */
+  readonly isBackup?: boolean;
   readonly of: SimNode;
   readonly disk: GivenDisk;
   readonly schema: readonly string[];
@@ -592,13 +594,14 @@ export class SimWorld implements World, NetworkPort, CheckContext {
     return node.schema === schema || node.schema === this.#schema;
   }
 
-  #rebuild(node: SimNode, { of: peer, disk: snapshot, heads }: Image): void {
+  #rebuild(node: SimNode, { of: peer, disk: snapshot, heads, isBackup = false }: Image): void {
     for (const check of this.checks) check.adopting?.(node, peer);
     for (const check of this.checks) check.dying?.(node, "lost", true);
     this.#boots[node.n] = -1;
     node.adopt(snapshot);
     node.beganMs = peer.beganMs;
-    node.isComplete = peer.isComplete;
+    node.isComplete = peer.isComplete && !isBackup;
+    node.isRestored = isBackup;
     node.statePending = false;
     this.agreement.gone(node);
     const t = this.kernel.nowUs;

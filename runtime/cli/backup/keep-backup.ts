@@ -21,7 +21,7 @@ import { isAddress } from "../../engine/config/backup-place.ts";
 import { copyOwner } from "../../engine/store/copies/backup-access.ts";
 import { removeLeftovers, temporaryOf } from "../../engine/store/copies/backup-leftovers.ts";
 import { runningPid } from "../../node/pid-file.ts";
-import { readIsComplete } from "../../engine/store/database/complete.ts";
+import { readIsComplete, readIsRestored } from "../../engine/store/database/complete.ts";
 import { reseedIdOf } from "../../engine/store/database/reseed-id.ts";
 
 /** @throws CliError */
@@ -105,7 +105,7 @@ function createFolder(path: string, database: string): void {
 function nodeIn(path: string): string {
   const db = openReader(path);
   try {
-    if (!readIsComplete(db)) {
+    if (!readIsComplete(db) && !readIsRestored(db)) {
       const why = `no backup was made, because ${path} has not received all of the cluster's data; back up a node that is ready`;
       throw new CliError(exitCodes.failure, why);
     }

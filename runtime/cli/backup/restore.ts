@@ -15,6 +15,7 @@ import { formatBytes } from "../common/format.ts";
 import type { Terminal } from "../common/terminal.ts";
 import Database from "better-sqlite3";
 import { newLineage } from "../../../core/lineage/lineage.ts";
+import { markRestored } from "../../engine/store/database/complete.ts";
 import { writeLineage } from "../../engine/store/database/lineage-table.ts";
 
 export interface RestoreFlags extends ConfigFlags, SourceFlags, ClusterFlags {
@@ -35,7 +36,7 @@ export async function restoreCommand(
   const accept = acceptOwnCluster(loaded, flags, terminal);
   const { bytes, contents } = await bringBackup(source, path, accept, terminal);
   const { remarks } = schemaOutlook(path, config);
-  if (flags.otherCluster === true) leaveCluster(path);
+  markForJoining(path, flags.otherCluster === true);
   giveToNode(path);
   if (flags.json === true)
     terminal.print(JSON.stringify({ path, bytes, ...backupContentsJson(contents) }));
@@ -52,11 +53,12 @@ export async function restoreCommand(
   return exitCodes.ok;
 }
 
-/** Lets the database join whichever cluster its seeds lead to. */
-function leaveCluster(path: string): void {
+/** @param isForAnyCluster lets the database join whichever cluster its seeds lead to */
+function markForJoining(path: string, isForAnyCluster: boolean): void {
   const db = new Database(path, { fileMustExist: true });
   try {
-    writeLineage(db, newLineage);
+    markRestored(db);
+    if (isForAnyCluster) writeLineage(db, newLineage);
   } finally {
     db.close();
   }

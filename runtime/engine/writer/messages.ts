@@ -231,6 +231,7 @@ export type StoreAnswer =
       /** When the database was last empty; 0 if that was not recorded. */
       readonly beganMs: number;
       readonly isComplete: boolean;
+      readonly isRestored: boolean;
       readonly schema: StoredSchema;
       /** Set if the file was upgraded from an older release. */
       readonly upgraded: UpgradeCopy | null;

@@ -164,7 +164,7 @@ test("SQ01, SQ03, SQ04: a restored backup, a copied file and a newcomer beside a
   network.cut([[0], [1], [2]]);
   await Promise.all([0, 1, 2].map((i) => cluster.start(i)));
   for (const refusal of await Promise.all([1, 2].map((i) => writes.attempt(i, "item", 1))))
-    expect(refusal).toContain("has not joined its cluster");
+    expect(refusal).toContain("has not joined");
   network.heal();
   await allWriteApart(0, 1, 2);
 

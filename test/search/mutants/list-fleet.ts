@@ -7,9 +7,18 @@ export const fleetMutants: readonly Mutant[] = [
   {
     name: "fleet-empty-node-is-complete",
     file: "core/life/life-cycle.ts",
-    find: "options.isComplete ? null : new Arrival(nowMs, replica)",
+    find: "options.isComplete ? null : new Arrival(nowMs, replica, options.isRestored)",
     replace: "null",
     fault: "new hosts vouch for each other, and take writes that lose to older deletes",
+    ...hunters,
+  },
+  {
+    name: "fleet-backup-is-complete",
+    file: "core/life/life-cycle.ts",
+    find: "options.isComplete ? null",
+    replace: "options.isComplete || options.isRestored ? null",
+    fault:
+      "a restored host that is cut off takes writes, which lose to deletes that its backup lacks",
     ...hunters,
   },
   {

@@ -185,6 +185,7 @@ export class NetNode {
       admission: this.#admission,
       lineage: opened.lineage,
       isComplete: opened.isComplete,
+      isRestored: opened.isRestored,
       saveComplete: async (isComplete) =>
         (await this.#parts.store?.call({ type: "saveComplete", isComplete }))?.type === "done",
       expiresMs: () => this.#expiresMs,

@@ -8,7 +8,7 @@ import { writeAgain } from "../../../../core/node/write-again.ts";
 import { assert } from "../../../../core/base/assert.ts";
 import { machineMs } from "../../../base/process/clock.ts";
 import { limitDeadBuffers } from "../../../base/process/dead-buffers.ts";
-import { readIsComplete, writeIsComplete } from "../../store/database/complete.ts";
+import { readIsComplete, readIsRestored, writeIsComplete } from "../../store/database/complete.ts";
 import { readBeganMs, writeBeganMs } from "../../store/database/began.ts";
 import { storedSchema } from "../../store/file/stored-statements.ts";
 import { SchemaRefusedError } from "../../store/schema/schema-refusal.ts";
@@ -326,6 +326,7 @@ export class StoreServer {
       summary: store.summary(),
       collection: store.collection,
       isComplete: readIsComplete(store.engine.db),
+      isRestored: readIsRestored(store.engine.db),
       beganMs: readBeganMs(store.engine.db),
       schema: node.schema(),
       upgraded,

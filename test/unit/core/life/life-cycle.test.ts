@@ -18,7 +18,7 @@ class Fleet extends Cluster {
     if (running > 0) this.write(0, 10).pass(3000);
   }
 
-  attach(n: number, isComplete: boolean, sharedVersions = 0) {
+  attach(n: number, isComplete: boolean, sharedVersions = 0, isRestored = false) {
     const life = new LifeCycle(this.nowMs, {
       replica: this.node(n).replica,
       former: [],
@@ -26,6 +26,7 @@ class Fleet extends Cluster {
       isReseeded: false,
       activity: () => 0,
       isComplete,
+      isRestored,
       sharedVersions,
       rng: createRng(`life/${n}`),
     });
@@ -97,6 +98,24 @@ describe("arrival", () => {
     expect(fleet.pass(120_000)[1]).toBe("joining");
     fleet.handle(1, { type: "retire", address: at(0) });
     expect(fleet.pass(6000)[1]).toMatch(/ready$/);
+  });
+
+  test.each([
+    ["waits for silent seeds", "unlisted", "silent", "joining"],
+    ["serves its backup if it is the first seed", "first", "silent", "joining ready"],
+    ["serves its backup if nobody listens at its seeds", "unlisted", "closed", "joining ready"],
+  ] as const)("RD12: a restored node %s", (_title, place, kind, phases) => {
+    const fleet = new Fleet(2);
+    fleet.cut([0], [1]);
+    fleet.write(0, 1).pass(60_000);
+    const life = fleet.attach(1, false, 0, true);
+    fleet.node(1).replica.peerHoldings.forgetReports();
+    life.seeds = { others: [at(0)], place };
+    life.join.readiness.unreached(at(0), { kind });
+    expect(fleet.pass(30_000)[1]).toBe(phases);
+    expect(life.hasOnlyBackup).toBe(phases === "joining");
+    fleet.heal();
+    expect(fleet.pass(120_000)[1]).toMatch(/ready$/);
   });
 
   test("RD06: a peer of an older release counts as complete", () => {

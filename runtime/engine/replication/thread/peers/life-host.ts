@@ -20,6 +20,7 @@ export interface LifeHostOptions {
   readonly net: NetOptions;
   readonly self: Address;
   readonly isComplete: boolean;
+  readonly isRestored: boolean;
   /** Resolves with whether the mark is stored. */
   readonly saveComplete: (isComplete: boolean) => Promise<boolean>;
   /** When the node's certificate expires, in ms since 1970. */
@@ -85,6 +86,7 @@ export class LifeHost {
       former: this.#known.members,
       downRetentionMs: host.config.swim.downRetentionMs,
       isComplete: options.isComplete,
+      isRestored: options.isRestored,
       sharedVersions: this.#known.sharedVersions,
       rng: new SystemRng(),
       isReseeded: net.gossip.reseedId !== null,
@@ -156,7 +158,7 @@ export class LifeHost {
       .filter(({ address }) => address !== self && !retired.has(address));
     const inState = (...states: string[]): Address[] =>
       others.flatMap(({ state, address }) => (states.includes(state) ? address : []));
-    const hasPeers = !membership.joining && membership.size > 1;
+    const hasPeers = !membership.joining && membership.size > 1 && !this.life.hasOnlyBackup;
     // The first view is taken when the schema has a sequence. Members that left before that own no numbers.
     const isLater = performance.now() > this.#settledMs + schemaKnownMs;
     const leftEarlier = (this.#leftEarlier ??= isLater ? inState("left") : []);
