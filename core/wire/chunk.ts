@@ -63,7 +63,11 @@ export function readSeal(r: Reader, chunk: Chunk): Chunk {
 
 /** The maximum size of a chunk on the wire. */
 export function chunkSize({ payload, seal }: Chunk): number {
-  return payload.length + maxChunkHeaderBytes + (seal === undefined ? 0 : seal.length + 1);
+  return (
+    payload.length +
+    maxChunkHeaderBytes +
+    (seal === undefined ? 0 : seal.length + (seal.length < 128 ? 1 : 2))
+  );
 }
 
 /** Copies a payload out of its buffer, unless it fills at least half of the buffer anyway. */

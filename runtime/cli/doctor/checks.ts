@@ -15,6 +15,7 @@ import { checkedTls } from "../../engine/config/tls-files.ts";
 import { parseHostPort } from "../../engine/transport/address.ts";
 import {
   expiryWarningMs,
+  intermediatesIn,
   parseCertificates,
   readCertificate,
   refusalOf,
@@ -222,7 +223,7 @@ function expiry(check: string, file: string, caFile: string | null): Finding {
     const days = Math.floor((expiresMs - Date.now()) / dayMs);
     if (caFile !== null) {
       const authorities = parseCertificates(readFileSync(caFile, "utf8"));
-      const why = refusalOf(parseCertificate(pem), authorities, Date.now());
+      const why = refusalOf(parseCertificate(pem), authorities, Date.now(), intermediatesIn(pem));
       if (why !== null) return finding(check, "problem", `${file}: ${why}`);
     }
     const what = `${file} (${name}) is valid for ${days} more days`;

@@ -7,6 +7,7 @@ import { lastReload, type NotedReload, runningPid } from "../../node/pid-file.ts
 import { addressRefusal } from "../../engine/transport/credentials.ts";
 import {
   CertificateError,
+  intermediatesIn,
   parseCertificate,
   parseCertificates,
   readCertificate,
@@ -235,7 +236,12 @@ function originalsOf(
 /** @throws CertificateError if the node's configured authority does not vouch for the new certificate. */
 function checkAuthority(cert: string, caFile: string): void {
   const text = readTextFile(caFile, "the file is the node's ca_file");
-  const why = refusalOf(parseCertificate(cert), parseCertificates(text), Date.now());
+  const why = refusalOf(
+    parseCertificate(cert),
+    parseCertificates(text),
+    Date.now(),
+    intermediatesIn(cert),
+  );
   if (why !== null) throw new CertificateError(`peers would reject the node: ${why}`);
 }
 

@@ -4,14 +4,14 @@
  */
 import type { KeyObject, X509Certificate } from "node:crypto";
 import type { ActorId } from "../../../core/base/ids.ts";
-import { CertificateError, parseCertificates } from "./certificate-info.ts";
+import { CertificateError, parseCertificates, pathTo } from "./certificate-info.ts";
 import { type Credential, parseCredential, tryParse } from "./credentials.ts";
 
 /**
- * The limit on credentials per node name. A node gets one with each new certificate and each new actor. More are refused, so
- * that one hostile member cannot fill every node's memory with its own actors.
+ * The limit on actors per certificate, so that one hostile member cannot fill every node's memory with its own. Only the
+ * authority makes certificates, so a name may have any number of those.
  */
-export const maxCredentialsPerName = 1024;
+export const maxActorsPerCertificate = 1024;
 
 /** The limit on credentials issued by former authorities, for all names together. */
 const maxFormerCredentials = 32_768;
@@ -55,21 +55,25 @@ class KnownAuthor implements Author {
 
 export class Authors {
   readonly #options: AuthorsOptions;
+  #ca: string;
   #authorities: readonly X509Certificate[];
   readonly #byKey = new Map<string, KnownAuthor>();
-  /** The number of credentials from a current authority, by name. */
-  readonly #names = new Map<string, number>();
+  /** The number of credentials from a current authority, by `certificateOf`. */
+  readonly #actors = new Map<string, number>();
   #former = 0;
 
   constructor(options: AuthorsOptions) {
     this.#options = options;
+    this.#ca = options.ca;
     this.#authorities = parseCertificates(options.ca);
   }
 
   /** Replaces the trusted authorities. Keys from removed ones then prove only history. @throws CertificateError */
   trust(ca: string): void {
+    if (ca === this.#ca) return;
     this.#authorities = parseCertificates(ca);
-    this.#names.clear();
+    this.#ca = ca;
+    this.#actors.clear();
     this.#former = 0;
     for (const author of this.#byKey.values()) {
       author.former = !this.#isIssued(author.credential);
@@ -135,23 +139,27 @@ export class Authors {
     if (former && this.#former >= maxFormerCredentials) {
       return "there are too many credentials of former authorities";
     }
-    if (!former && (this.#names.get(name) ?? 0) >= maxCredentialsPerName) {
-      return `${name} has too many credentials`;
+    if (!former && (this.#actors.get(certificateOf(credential)) ?? 0) >= maxActorsPerCertificate) {
+      return `${name} has too many actors under one certificate; renew it`;
     }
     const author = new KnownAuthor(credential, former);
+    if (!this.#byKey.has(keyId)) this.#count(author);
     this.#byKey.set(keyId, author);
-    this.#count(author);
     return author;
   }
 
-  #count({ former, name }: KnownAuthor): void {
+  #count({ former, credential }: KnownAuthor): void {
+    const id = certificateOf(credential);
     if (former) this.#former++;
-    else this.#names.set(name, (this.#names.get(name) ?? 0) + 1);
+    else this.#actors.set(id, (this.#actors.get(id) ?? 0) + 1);
   }
 
-  #isIssued({ certificate }: Credential): boolean {
-    return this.#authorities.some(
-      (ca) => certificate.checkIssued(ca) && certificate.verify(ca.publicKey),
-    );
+  #isIssued({ certificate, intermediates }: Credential): boolean {
+    return pathTo([certificate, ...intermediates], this.#authorities) !== null;
   }
+}
+
+/** Not the fingerprint, which a holder can change by encoding the signature differently. */
+function certificateOf({ name, certificate }: Credential): string {
+  return `${certificate.serialNumber} ${name}`;
 }

@@ -1,6 +1,7 @@
 /** Reads and verifies certificates, using only `node:crypto`. */
 import { X509Certificate } from "node:crypto";
 import { isIP } from "node:net";
+import type { TLSSocket } from "node:tls";
 
 /** A certificate or key that is not usable; the message says what is wrong with it, and names no file. */
 export class CertificateError extends Error {
@@ -14,11 +15,28 @@ export class CertificateError extends Error {
   }
 }
 
+/**
+ * A certificate with a role names a member at whatever address it has. Without one it is valid only for the hosts
+ * that it lists, so a company's other certificates do not become members'.
+ */
+export type Role = "member" | "issuer";
+const roles: readonly Role[] = ["member", "issuer"];
+
+/** How a role is written in OU. */
+export const unitOf = (role: Role): string => `patina ${role}`;
+
+/** Certificates are backdated, so that they are valid at once even on nodes whose clocks are behind. */
+export const backdatedMs = 3_600_000;
+
+/** The limit on a node's certificate and its intermediates together. */
+export const maxChainLength = 5;
+
 export interface CertificateInfo {
   /** CN: in a node's certificate, the node's name. */
   readonly name: string;
   /** O: the cluster's name. */
   readonly cluster: string;
+  readonly role: Role | null;
   /** IP addresses and DNS names that it covers. */
   readonly hosts: readonly string[];
   /** The start of the validity period, in milliseconds since 1970. */
@@ -50,6 +68,7 @@ export function describeCertificate(certificate: X509Certificate): CertificateIn
   return {
     name: subjectField(certificate, "CN"),
     cluster: subjectField(certificate, "O"),
+    role: roles.find((role) => unitOf(role) === subjectField(certificate, "OU")) ?? null,
     hosts: alternativeNames(certificate),
     notBeforeMs: Date.parse(certificate.validFrom),
     expiresMs: Date.parse(certificate.validTo),
@@ -64,24 +83,55 @@ export function coversHost(certificate: X509Certificate, host: string): boolean 
   return certificate.checkHost(host, { subject: "never" }) !== undefined;
 }
 
+/**
+ * The certificates from the first of `chain` up to one of the authorities; null if there is no such path. Times are
+ * ignored. Constraints on names and path lengths are left to the TLS handshake.
+ * @param chain a certificate, then intermediates in any order
+ */
+export function pathTo(
+  chain: readonly X509Certificate[],
+  authorities: readonly X509Certificate[],
+): readonly X509Certificate[] | null {
+  const [first, ...rest] = chain.slice(0, maxChainLength);
+  if (first === undefined) return null;
+  const hasIssued = (by: X509Certificate): boolean =>
+    first.checkIssued(by) && first.verify(by.publicKey);
+  const authority = authorities.find(hasIssued);
+  if (authority !== undefined) return [first, authority];
+  const next = rest.find((one) => one.ca && hasIssued(one));
+  const above = next && pathTo([next, ...rest.filter((one) => one !== next)], authorities);
+  return above ? [first, ...above] : null;
+}
+
 /** Why the certificate is not valid under these authorities at this time; null if it is. */
 export function refusalOf(
   certificate: X509Certificate,
   authorities: readonly X509Certificate[],
   nowMs: number,
+  intermediates: readonly X509Certificate[] = [],
 ): string | null {
-  const issuer = authorities.find(
-    (authority) => certificate.checkIssued(authority) && certificate.verify(authority.publicKey),
-  );
-  if (issuer === undefined) return "its certificate was not issued by this cluster's authority";
-  for (const [which, one] of [
-    ["its certificate", certificate],
-    ["the authority's certificate", issuer],
-  ] as const) {
+  const path = pathTo([certificate, ...intermediates], authorities);
+  if (path === null) return "its certificate was not issued by this cluster's authority";
+  for (const one of path) {
+    const which = one === certificate ? "its certificate" : "the authority's certificate";
     if (nowMs < Date.parse(one.validFrom)) return `${which} is not valid yet`;
     if (nowMs > Date.parse(one.validTo)) return `${which} has expired`;
   }
   return null;
+}
+
+/** The certificates that follow the first in a PEM text. @throws CertificateError */
+export function intermediatesIn(pem: string): readonly X509Certificate[] {
+  return parseCertificates(pem).slice(1);
+}
+
+/** The peer's certificate and intermediates. Node.js gives them only once for each socket. */
+export function peerChainOf(socket: TLSSocket): X509Certificate[] {
+  const chain: X509Certificate[] = [];
+  let next = socket.getPeerX509Certificate();
+  for (; next !== undefined && chain.length < maxChainLength; next = next.issuerCertificate)
+    chain.push(parseCertificate(next.raw));
+  return chain;
 }
 
 /** All certificates of a PEM text, in order. @throws CertificateError when there is none. */
@@ -95,7 +145,7 @@ export function parseCertificates(pem: string): readonly X509Certificate[] {
  * Node.js parses subjects with its TLS module, which would load a hundred root certificates (2 MiB) into every process
  * that reads a certificate. So simple subjects are parsed here: those with no escapes and one value per line.
  */
-function subjectField(certificate: X509Certificate, field: "CN" | "O"): string {
+function subjectField(certificate: X509Certificate, field: "CN" | "O" | "OU"): string {
   const { subject } = certificate;
   if (!subject.includes("\\") && !subject.includes(" + ")) {
     const line = subject.split("\n").find((one) => one.startsWith(`${field}=`));

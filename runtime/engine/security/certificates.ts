@@ -1,12 +1,12 @@
 /**
- * Makes the certificates of a cluster: one authority, and one certificate per node, all with Ed25519
+ * Makes the certificates of a cluster: one authority, and one certificate per node, with new Ed25519
  * keys (RFC 8410). The cluster's name is in O, a node's name in CN, and the addresses at which a
  * node may be dialled in the subject's alternative names. The key of a node also signs its changes.
  *
  * Reading certificates needs none of this: see `certificate-info.ts`.
  */
 import "reflect-metadata";
-import { randomBytes, webcrypto } from "node:crypto";
+import { KeyObject, randomBytes, webcrypto } from "node:crypto";
 import { isIP } from "node:net";
 import {
   AuthorityKeyIdentifierExtension,
@@ -22,7 +22,8 @@ import {
   X509Certificate,
   X509CertificateGenerator,
 } from "@peculiar/x509";
-import { CertificateError } from "./certificate-info.ts";
+import { type Authority, checkNodeName, maxNameLength, openAuthority } from "./authority.ts";
+import { backdatedMs, CertificateError, type Role, unitOf } from "./certificate-info.ts";
 
 /** PEM texts; the key as PKCS #8. */
 export interface KeyAndCertificate {
@@ -34,12 +35,7 @@ const caDays = 3652;
 const nodeDays = 365;
 
 const dayMs = 86_400_000;
-/** Backdated, so that a new certificate is valid at once even on nodes whose clocks are behind. */
-const backdatedMs = 3_600_000;
-/** The limit for names sent between nodes. RFC 5280 would allow one more (ub-common-name). */
-const maxNameLength = 63;
 const ed25519 = { name: "Ed25519" } as const;
-const nodeNamePattern = /^[A-Za-z0-9][A-Za-z0-9._-]*$/;
 const hostPattern =
   /^(?=.{1,253}$)(?:[a-z0-9_](?:[a-z0-9_-]{0,61}[a-z0-9])?\.)*[a-z0-9_](?:[a-z0-9_-]{0,61}[a-z0-9])?$/i;
 const controlPattern = /\p{Cc}/u;
@@ -88,39 +84,71 @@ export async function makeNodeCertificate(options: {
   readonly days?: number;
 }): Promise<KeyAndCertificate> {
   const { authority, name, hosts, nowMs } = options;
-  if (!nodeNamePattern.test(name) || name.length > maxNameLength) {
-    throw new CertificateError(
-      `a node's name must have 1 to ${maxNameLength} letters, digits, ".", "_" and "-" and begin with a letter or digit, not ${JSON.stringify(name)}`,
-    );
-  }
+  checkNodeName(name);
   if (hosts.length === 0)
     throw new CertificateError("a node's certificate needs at least one address");
-  const { issuer, signingKey } = await openAuthority(authority);
   const keys = await newKeys();
+  const cert = await issueCertificate(openAuthority(authority.cert, authority.key), {
+    name,
+    hosts,
+    publicKey: KeyObject.from(keys.publicKey as webcrypto.CryptoKey),
+    nowMs,
+    lifetimeMs: (options.days ?? nodeDays) * dayMs,
+  });
+  return { cert, key: await privatePem(keys) };
+}
+
+export interface Subject {
+  readonly name: string;
+  /** Default: the authority's. */
+  readonly cluster?: string;
+  readonly role?: Role;
+  readonly hosts: readonly string[];
+  readonly publicKey: KeyObject;
+  readonly nowMs: number;
+  readonly lifetimeMs: number;
+}
+
+/** @returns the certificate, followed by the authority's intermediates @throws CertificateError */
+export async function issueCertificate(authority: Authority, subject: Subject): Promise<string> {
+  const { name, cluster, role, hosts, nowMs } = subject;
+  const issuer = new X509Certificate(authority.certificate.toString());
+  const publicKey = new Uint8Array(subject.publicKey.export({ type: "spki", format: "der" }));
+  const signingAlgorithm = { ...issuer.publicKey.algorithm, hash: "SHA-256" };
+  const issuerKeyId = issuer.getExtension(SubjectKeyIdentifierExtension)?.keyId;
   const certificate = await X509CertificateGenerator.create(
     {
       serialNumber: serial(),
-      subject: new Name([{ O: issuer.subjectName.getField("O").slice(0, 1) }, { CN: [name] }]),
+      subject: new Name([
+        { O: cluster === undefined ? issuer.subjectName.getField("O").slice(0, 1) : [cluster] },
+        ...(role === undefined ? [] : [{ OU: [unitOf(role)] }]),
+        { CN: [name] },
+      ]),
       issuer: issuer.subjectName,
       notBefore: new Date(nowMs - backdatedMs),
-      notAfter: new Date(
-        Math.min(nowMs + (options.days ?? nodeDays) * dayMs, issuer.notAfter.getTime()),
-      ),
-      publicKey: keys.publicKey,
-      signingKey,
-      signingAlgorithm: ed25519,
+      notAfter: new Date(Math.min(nowMs + subject.lifetimeMs, issuer.notAfter.getTime())),
+      publicKey,
+      signingKey: authority.key.toCryptoKey(signingAlgorithm, false, ["sign"]) as CryptoKey,
+      signingAlgorithm,
       extensions: [
         new BasicConstraintsExtension(false, undefined, true),
         new KeyUsagesExtension(KeyUsageFlags.digitalSignature, true),
         new ExtendedKeyUsageExtension([ExtendedKeyUsage.serverAuth, ExtendedKeyUsage.clientAuth]),
-        new SubjectAlternativeNameExtension(hosts.map(alternativeName)),
-        await SubjectKeyIdentifierExtension.create(keys.publicKey, false, webcryptoApi),
-        await AuthorityKeyIdentifierExtension.create(issuer, false, webcryptoApi),
+        ...(hosts.length > 0
+          ? [new SubjectAlternativeNameExtension(hosts.map(alternativeName))]
+          : []),
+        await SubjectKeyIdentifierExtension.create(publicKey, false, webcryptoApi),
+        ...(issuerKeyId === undefined ? [] : [new AuthorityKeyIdentifierExtension(issuerKeyId)]),
       ],
     },
     webcryptoApi,
   );
-  return { cert: `${certificate.toString("pem")}\n`, key: await privatePem(keys) };
+  return `${certificate.toString("pem")}\n${authority.path.slice(0, -1).join("")}`;
+}
+
+/** A new key with a self-signed certificate, by which a joining host proves in TLS that it holds the key. */
+export function makeApplicant(nowMs: number): Promise<KeyAndCertificate> {
+  return makeAuthority({ cluster: "none yet", nowMs });
 }
 
 /** The library expects the browser's WebCrypto types. Those of Node.js match in everything that it uses. */
@@ -135,31 +163,6 @@ function alternativeName(host: string): { readonly type: "ip" | "dns"; readonly 
     );
   }
   return { type: "dns", value: host };
-}
-
-async function openAuthority(
-  authority: KeyAndCertificate,
-): Promise<{ readonly issuer: X509Certificate; readonly signingKey: CryptoKey }> {
-  let issuer: X509Certificate;
-  let signingKey: CryptoKey;
-  try {
-    issuer = new X509Certificate(authority.cert);
-  } catch {
-    throw new CertificateError("the authority's certificate is not a PEM certificate");
-  }
-  try {
-    const der = PemConverter.decodeFirst(authority.key);
-    signingKey = await webcryptoApi.subtle.importKey("pkcs8", der, ed25519, false, ["sign"]);
-  } catch {
-    throw new CertificateError("the authority's key is not an Ed25519 key in PKCS #8 PEM");
-  }
-  const probe = randomBytes(16);
-  const signature = await webcryptoApi.subtle.sign(ed25519, signingKey, probe);
-  const publicKey = await issuer.publicKey.export(ed25519, ["verify"], webcryptoApi);
-  if (!(await webcryptoApi.subtle.verify(ed25519, publicKey, signature, probe))) {
-    throw new CertificateError("the authority's key does not belong to its certificate");
-  }
-  return { issuer, signingKey };
 }
 
 async function newKeys(): Promise<KeyPair> {

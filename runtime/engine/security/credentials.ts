@@ -3,12 +3,17 @@
  * its key, and an actor id is a hash of the cluster id, the node's name and a salt. So an actor belongs to one name
  * forever, and a new key for that name is one more credential.
  *
- * Bytes of a credential: format (1), salt (16), the certificate (DER).
+ * Bytes of a credential: format (1), salt (16), the certificate and its intermediates (DER).
  */
 import { createHash, createPrivateKey, type KeyObject, type X509Certificate } from "node:crypto";
 import { type ActorId, actorId } from "../../../core/base/ids.ts";
-import { CertificateError, describeCertificate, parseCertificate } from "./certificate-info.ts";
-import { keyIdOf } from "./signing.ts";
+import {
+  CertificateError,
+  describeCertificate,
+  maxChainLength,
+  parseCertificate,
+} from "./certificate-info.ts";
+import { keyIdOf, signatureBytesOf } from "./signing.ts";
 
 const format = 1;
 export const saltBytes = 16;
@@ -20,6 +25,7 @@ export interface Credential {
   readonly bytes: Uint8Array;
   readonly salt: Uint8Array;
   readonly certificate: X509Certificate;
+  readonly intermediates: readonly X509Certificate[];
   /** The node's name in the certificate. */
   readonly name: string;
   /** The cluster's name in the certificate. */
@@ -48,12 +54,13 @@ export function makeCredential(
   clusterId: number,
   certificate: X509Certificate,
   salt: Uint8Array,
+  intermediates: readonly X509Certificate[] = [],
 ): Credential {
-  const bytes = new Uint8Array(certificateAt + certificate.raw.length);
-  bytes[0] = format;
-  bytes.set(salt, 1);
-  bytes.set(certificate.raw, certificateAt);
-  return complete(clusterId, bytes, certificate);
+  const chain = [certificate, ...intermediates].map(({ raw }) => raw);
+  const bytes = new Uint8Array(Buffer.concat([Uint8Array.of(format), salt, ...chain]));
+  if (bytes.length > maxCredentialBytes || chain.length > maxChainLength)
+    throw new CertificateError("its chain of certificates is too long");
+  return complete(clusterId, bytes, certificate, intermediates);
 }
 
 /** Parses a credential without verifying it. @throws CertificateError */
@@ -61,22 +68,33 @@ export function parseCredential(clusterId: number, bytes: Uint8Array): Credentia
   if (bytes.length <= certificateAt || bytes.length > maxCredentialBytes || bytes[0] !== format) {
     throw new CertificateError("malformed credential");
   }
-  return complete(clusterId, bytes, parseCertificate(bytes.subarray(certificateAt)));
+  const chain: X509Certificate[] = [];
+  for (let at = certificateAt; at < bytes.length && chain.length < maxChainLength; ) {
+    const next = parseCertificate(bytes.subarray(at));
+    chain.push(next);
+    at += next.raw.length;
+  }
+  return complete(clusterId, bytes, chain[0] as X509Certificate, chain.slice(1));
 }
 
-function complete(clusterId: number, bytes: Uint8Array, certificate: X509Certificate): Credential {
+function complete(
+  clusterId: number,
+  bytes: Uint8Array,
+  certificate: X509Certificate,
+  intermediates: readonly X509Certificate[],
+): Credential {
   const { name, cluster } = describeCertificate(certificate);
   if (name === "") throw new CertificateError("its certificate names no node");
   const { publicKey } = certificate;
-  if (publicKey.asymmetricKeyType !== "ed25519") {
+  if (signatureBytesOf(publicKey) === undefined) {
     throw new CertificateError(
-      `its certificate has a key of type ${publicKey.asymmetricKeyType}; versions are signed with Ed25519`,
+      `its certificate has a key of type ${publicKey.asymmetricKeyType}; versions are signed with Ed25519, or ECDSA on P-256 or P-384`,
     );
   }
   const salt = bytes.subarray(1, certificateAt);
   const actor = actorOf(clusterId, name, salt);
   const keyId = keyIdOf(publicKey, actor).toString("hex");
-  return { bytes, salt, certificate, name, cluster, actor, keyId, publicKey };
+  return { bytes, salt, certificate, intermediates, name, cluster, actor, keyId, publicKey };
 }
 
 /** The private key that belongs to a certificate. @throws CertificateError */
@@ -102,28 +120,29 @@ export type Ownership =
   /** No credential proves who owns the actor: it wrote without signatures, if at all. */
   | { readonly type: "unproven" };
 
-/** @param stored the credentials of the database; damaged ones prove nothing. */
+/** @param stored the credentials of the database */
 export function ownershipOf(
   clusterId: number,
   actor: ActorId,
   certificate: X509Certificate,
   stored: readonly Uint8Array[],
+  intermediates: readonly X509Certificate[] = [],
 ): Ownership {
   const { name } = describeCertificate(certificate);
-  let other: string | null = null;
-  let salt: Uint8Array | null = null;
+  // The salt alone proves the name, so a renewal parses none of the earlier certificates.
+  const salt = stored
+    .map((bytes) => bytes.subarray(1, certificateAt))
+    .find((one) => one.length === saltBytes && actorOf(clusterId, name, one) === actor);
+  if (salt !== undefined) {
+    const credential = makeCredential(clusterId, certificate, salt, intermediates);
+    const fresh = !stored.some((bytes) => Buffer.compare(bytes, credential.bytes) === 0);
+    return { type: "owned", credential, fresh };
+  }
   for (const bytes of stored) {
     const known = tryParse(clusterId, bytes);
-    if (known?.actor !== actor) continue;
-    if (known.name !== name) other = known.name;
-    else if (known.certificate.raw.equals(certificate.raw)) {
-      return { type: "owned", credential: known, fresh: false };
-    } else salt = known.salt;
+    if (known?.actor === actor) return { type: "renamed", name: known.name };
   }
-  if (salt !== null) {
-    return { type: "owned", credential: makeCredential(clusterId, certificate, salt), fresh: true };
-  }
-  return other === null ? { type: "unproven" } : { type: "renamed", name: other };
+  return { type: "unproven" };
 }
 
 export function tryParse(clusterId: number, bytes: Uint8Array): Credential | null {

@@ -14,7 +14,10 @@ import {
   longChunkDigest,
   parseSeal,
   type Seal,
+  signatureBytesOf,
+  signatureInput,
   signedBytes,
+  verifyBytes,
   sliceBytes,
 } from "./signing.ts";
 
@@ -188,7 +191,7 @@ export class SealCheck {
     }
     this.#inlineCheckMs = nowMs;
     const { digest, author, seal } = first;
-    return [verify(null, signedBytes(digest), author.publicKey, seal.signature)];
+    return [verifyBytes(author.publicKey, signedBytes(digest), seal.signature)];
   }
 
   /** A proven chunk proves the previous chunk that it links to, and so on. */
@@ -219,8 +222,14 @@ function chunkBefore(byMark: ReadonlyMap<string, Entry>, entry: Entry): Entry | 
 
 function verifyOnThreadPool({ digest, author, seal }: Entry): Promise<boolean> {
   return new Promise((resolve) => {
-    verify(null, signedBytes(digest), author.publicKey, seal.signature, (error, ok) => {
-      resolve(error === null && ok);
-    });
+    if (seal.signature.length !== signatureBytesOf(author.publicKey)) resolve(false);
+    else
+      verify(
+        ...signatureInput(author.publicKey, signedBytes(digest)),
+        seal.signature,
+        (error, ok) => {
+          resolve(error === null && ok);
+        },
+      );
   });
 }

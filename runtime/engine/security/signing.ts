@@ -1,12 +1,12 @@
 /**
- * A seal is an author's Ed25519 signature (RFC 8032) of one chunk. It covers the cluster, author, version, position,
+ * A seal is an author's Ed25519 or ECDSA signature of one chunk. It covers the cluster, author, version, position,
  * stamp and payload. A seal also links to the author's previous chunk, by a hash of that chunk's content and seal. So
  * when many chunks of one author arrive together, checking the last signature proves them all (`seal-check.ts`). Each
  * can still be checked on its own.
  *
- * Bytes of a seal: format (1), id of the key (8), link to the previous chunk or zeros (24), signature (64).
+ * Bytes of a seal: format (1), id of the key (8), link to the previous chunk or zeros (24), signature (64; P-384: 96).
  */
-import { createHash, hash, type KeyObject, sign } from "node:crypto";
+import { createHash, hash, type KeyObject, sign, verify } from "node:crypto";
 import type { ActorId } from "../../../core/base/ids.ts";
 import type { Chunk } from "../../../core/node/store.ts";
 
@@ -14,11 +14,39 @@ const format = 1;
 const keyIdBytes = 8;
 const linkBytes = 24;
 const signatureBytes = 64;
+const longSignatureBytes = 96;
 const keyIdAt = 1;
 const linkAt = keyIdAt + keyIdBytes;
 const signatureAt = linkAt + linkBytes;
 
 export const sealBytes = signatureAt + signatureBytes;
+const longSealBytes = signatureAt + longSignatureBytes;
+
+/** Undefined for a key that cannot seal. */
+export function signatureBytesOf(key: KeyObject): number | undefined {
+  const curve = key.asymmetricKeyDetails?.namedCurve;
+  if (key.asymmetricKeyType === "ed25519" || curve === "prime256v1") return signatureBytes;
+  return curve === "secp384r1" ? longSignatureBytes : undefined;
+}
+
+/** The first arguments of `sign` and `verify`. IEEE P1363 gives ECDSA's signatures a fixed length. */
+export function signatureInput(key: KeyObject, bytes: Uint8Array) {
+  const digest = key.asymmetricKeyType === "ed25519" ? null : "sha256";
+  return [digest, bytes, { key, dsaEncoding: "ieee-p1363" }] as const;
+}
+
+export function signBytes(key: KeyObject, bytes: Uint8Array): Buffer {
+  return sign(...signatureInput(key, bytes));
+}
+
+export function verifyBytes(key: KeyObject, bytes: Uint8Array, signature: Uint8Array): boolean {
+  try {
+    return verify(...signatureInput(key, bytes), signature);
+  } catch {
+    // An ECDSA signature of the wrong length.
+    return false;
+  }
+}
 
 /** Domain separation: nothing else that this key signs begins with this prefix. */
 const signedPrefix = Buffer.from("patina seal\0", "latin1");
@@ -45,7 +73,8 @@ export interface Seal {
 
 /** Null if the bytes are not a seal in a known format. */
 export function parseSeal(bytes: Uint8Array): Seal | null {
-  if (bytes.length !== sealBytes || bytes[0] !== format) return null;
+  if ((bytes.length !== sealBytes && bytes.length !== longSealBytes) || bytes[0] !== format)
+    return null;
   const seal = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
   return {
     keyId: seal.toString("hex", keyIdAt, linkAt),
@@ -100,12 +129,15 @@ export function chunkMark(digest: Uint8Array, seal: Uint8Array): string {
   return markBytes(digest, seal).toString("latin1");
 }
 
-const markScratch = Buffer.alloc(digestBytes + sealBytes);
+const markScratch = Buffer.alloc(digestBytes + longSealBytes);
 
 function markBytes(digest: Uint8Array, seal: Uint8Array): Buffer {
   markScratch.set(digest, 0);
   markScratch.set(seal, digestBytes);
-  return hash("sha256", markScratch, "buffer").subarray(0, linkBytes);
+  return hash("sha256", markScratch.subarray(0, digestBytes + seal.length), "buffer").subarray(
+    0,
+    linkBytes,
+  );
 }
 
 /** The bytes that are signed. */
@@ -133,7 +165,6 @@ export class Signer {
   #link: Buffer = noLink;
 
   /**
-   * @param keys Ed25519 keys
    * @param author the actor that the credential names, also used for writes to regional tables. If omitted, each
    *   chunk's own actor.
    */
@@ -150,11 +181,12 @@ export class Signer {
 
   seal(chunk: Chunk): Uint8Array {
     const digest = chunkDigest(this.#clusterId, this.#link, chunk);
-    const seal = Buffer.alloc(sealBytes);
+    const signature = signBytes(this.#privateKey, signedBytes(digest));
+    const seal = Buffer.alloc(signatureAt + signature.length);
     seal[0] = format;
     seal.set(this.#keyId(this.#author ?? chunk.actor), keyIdAt);
     seal.set(this.#link, linkAt);
-    seal.set(sign(null, signedBytes(digest), this.#privateKey), signatureAt);
+    seal.set(signature, signatureAt);
     this.#link = markBytes(digest, seal);
     return new Uint8Array(seal.buffer, seal.byteOffset, seal.byteLength);
   }

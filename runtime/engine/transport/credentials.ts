@@ -5,6 +5,7 @@ import {
   CertificateError,
   coversHost,
   describeCertificate,
+  intermediatesIn,
   parseCertificate,
   parseCertificates,
   refusalOf,
@@ -34,14 +35,19 @@ export class Credentials {
     if (!this.certificate.checkPrivateKey(key)) {
       throw new CertificateError("the node's key does not belong to its certificate", "key");
     }
-    const refusal = refusalOf(this.certificate, this.authorities, nowMs);
+    const intermediates = named("cert", () => intermediatesIn(tls.cert));
+    const refusal = refusalOf(this.certificate, this.authorities, nowMs, intermediates);
     if (refusal !== null) throw new CertificateError(`no peer would accept this node: ${refusal}`);
     this.cluster = describeCertificate(this.certificate).cluster;
   }
 
   /** Why a peer with this certificate is refused, or null. */
-  refusal(certificate: X509Certificate, nowMs: number): string | null {
-    const refusal = refusalOf(certificate, this.authorities, nowMs);
+  refusal(
+    certificate: X509Certificate,
+    nowMs: number,
+    intermediates?: readonly X509Certificate[],
+  ): string | null {
+    const refusal = refusalOf(certificate, this.authorities, nowMs, intermediates);
     if (refusal !== null) return refusal;
     const { cluster } = describeCertificate(certificate);
     return cluster === this.cluster
@@ -56,7 +62,8 @@ export function addressRefusal(certificate: X509Certificate, address: string): s
   if (parsed === null)
     return `it calls itself ${JSON.stringify(address)}, which is not a host:port`;
   if (coversHost(certificate, withoutZone(parsed.host))) return null;
-  const { name, hosts } = describeCertificate(certificate);
+  const { name, hosts, role } = describeCertificate(certificate);
+  if (role !== null) return null;
   return `it calls itself ${address}, but its certificate (${name}) covers ${hosts.join(", ")} only`;
 }
 

@@ -297,12 +297,12 @@ export class NodeTransport implements Transport, CarrierOwner, DialOwner, Arbitr
 
   opened(session: Session): void {
     this.#counters.handshakes++;
-    const { certificate } = session.pipe;
+    const { certificate, intermediates } = session.pipe;
     if (this.#credentials !== null) {
       const refusal =
         certificate === null
           ? "it has no certificate"
-          : this.#credentials.refusal(certificate, Date.now());
+          : this.#credentials.refusal(certificate, Date.now(), intermediates);
       if (refusal !== null) {
         this.turnedAway(session, refusal);
         if (session.dialled) this.dialRefused(session, refusal, "refusedHere");

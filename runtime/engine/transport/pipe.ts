@@ -24,6 +24,8 @@ export interface Pipe {
   readonly dialled: boolean;
   /** The peer's certificate; the handshake proved that it has the key. Null in plaintext. */
   readonly certificate: X509Certificate | null;
+  /** The further certificates that the peer sent. */
+  readonly intermediates?: readonly X509Certificate[];
   /** The largest datagram that can currently be sent. */
   readonly maxDatagramBytes: number;
   /** Whether the path has been losing the packets with data for `stalledMs`, where the carrier can see that. */

@@ -1,7 +1,11 @@
 /** The key with which a node signs its versions, and the actor derived from it. */
 import { randomBytes } from "node:crypto";
 import type { ActorId } from "../../../core/base/ids.ts";
-import { CertificateError, parseCertificate } from "../security/certificate-info.ts";
+import {
+  CertificateError,
+  intermediatesIn,
+  parseCertificate,
+} from "../security/certificate-info.ts";
 import {
   actorOf,
   type Credential,
@@ -33,6 +37,7 @@ export class FreshActor {
       signing.clusterId,
       parseCertificate(signing.cert),
       randomBytes(saltBytes),
+      intermediatesIn(signing.cert),
     );
     this.actor = actorOf(signing.clusterId, this.credential.name, this.credential.salt);
   }

@@ -1,4 +1,4 @@
-/** Configures quiche: mutual TLS 1.3 with Ed25519, and limits on what a peer can make us buffer. */
+/** Configures quiche: mutual TLS 1.3, and limits on what a peer can make us buffer. */
 import { Buffer } from "node:buffer";
 // The package's main entry point would load a hundred files besides quiche.
 import { quiche } from "@matrixai/quic/native/index.js";
@@ -35,7 +35,7 @@ export function makeConfig(credentials: Credentials): QuicheConfig {
     Buffer.from(ca),
     [Buffer.from(key)],
     [Buffer.from(cert)],
-    "ed25519",
+    "ed25519:ecdsa_secp256r1_sha256:ecdsa_secp384r1_sha384:rsa_pss_rsae_sha256",
   );
   config.setApplicationProtos([protocolName]);
   config.grease(false);

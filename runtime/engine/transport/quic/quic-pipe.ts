@@ -6,7 +6,7 @@ import { Buffer } from "node:buffer";
 import type { X509Certificate } from "node:crypto";
 import { performance } from "node:perf_hooks";
 import { assert } from "../../../../core/base/assert.ts";
-import { parseCertificate } from "../../security/certificate-info.ts";
+import { maxChainLength, parseCertificate } from "../../security/certificate-info.ts";
 import { formatHostPort, unmapped, withoutZone } from "../address.ts";
 import type { Contention } from "../contention.ts";
 import { lateRttMs, writeBytes } from "../limits.ts";
@@ -63,6 +63,7 @@ export class QuicPipe implements Pipe {
   readonly startedMs = performance.now();
   readonly bufferedBytes = 0;
   certificate: X509Certificate | null = null;
+  intermediates: readonly X509Certificate[] = [];
   heardMs = performance.now();
   /** The next deadline, by `performance.now()`. */
   deadlineMs = Number.POSITIVE_INFINITY;
@@ -349,9 +350,10 @@ export class QuicPipe implements Pipe {
   }
 
   #open(connection: QuicheConnection): void {
-    const der = connection.peerCertChain()?.[0];
+    const [der, ...above] = connection.peerCertChain()?.slice(0, maxChainLength) ?? [];
     this.opened = true;
     this.certificate = der === undefined ? null : parseCertificate(der);
+    this.intermediates = above.map(parseCertificate);
     this.#path.begin(connection.maxSendUdpPayloadSize());
     this.#owner.established(this);
     if (this.over) return;

@@ -5,7 +5,7 @@ import type { Socket } from "node:net";
 import { performance } from "node:perf_hooks";
 import { TLSSocket } from "node:tls";
 import { assert } from "../../../../core/base/assert.ts";
-import { parseCertificate } from "../../security/certificate-info.ts";
+import { peerChainOf } from "../../security/certificate-info.ts";
 import { formatHostPort, unmapped } from "../address.ts";
 import { writeBytes } from "../limits.ts";
 import { controlLane } from "../pipe.ts";
@@ -45,6 +45,7 @@ export class TcpPipe implements Pipe, ReadingPipe {
   readonly resetToken = new Uint8Array(0);
   readonly startedMs = performance.now();
   certificate: X509Certificate | null = null;
+  intermediates: readonly X509Certificate[] = [];
   heardMs = performance.now();
   events: PipeEvents | null;
   opened = false;
@@ -117,8 +118,7 @@ export class TcpPipe implements Pipe, ReadingPipe {
     if (this.over) return;
     this.opened = true;
     if (this.#socket instanceof TLSSocket) {
-      const peer = this.#socket.getPeerX509Certificate();
-      this.certificate = peer === undefined ? null : parseCertificate(peer.raw);
+      [this.certificate = null, ...this.intermediates] = peerChainOf(this.#socket);
     }
     this.events?.opened();
   }

@@ -2,7 +2,7 @@
 import type { X509Certificate } from "node:crypto";
 import type { ActorId } from "../../../../core/base/ids.ts";
 import { randomHexId } from "../../../base/process/random.ts";
-import { parseCertificate } from "../../security/certificate-info.ts";
+import { intermediatesIn, parseCertificate } from "../../security/certificate-info.ts";
 import { type Credential, ownershipOf, privateKeyFor } from "../../security/credentials.ts";
 import { Signer } from "../../security/signing.ts";
 import { StoreOpenError } from "../../store/database/open-database.ts";
@@ -32,7 +32,13 @@ export function bindActor(
     useKey(store, signing, certificate, fresh.credential, true);
     return { type: "bound" };
   }
-  const own = ownershipOf(signing.clusterId, store.actor, certificate, store.credentials());
+  const own = ownershipOf(
+    signing.clusterId,
+    store.actor,
+    certificate,
+    store.credentials(),
+    intermediatesIn(signing.cert),
+  );
   switch (own.type) {
     case "owned":
       useKey(store, signing, certificate, own.credential, own.fresh);
@@ -91,7 +97,13 @@ function nothingUnsigned(store: SqliteStore): boolean {
  */
 export function rekey(store: SqliteStore, signing: SigningKey): Uint8Array {
   const certificate = parseCertificate(signing.cert);
-  const own = ownershipOf(signing.clusterId, store.actor, certificate, store.credentials());
+  const own = ownershipOf(
+    signing.clusterId,
+    store.actor,
+    certificate,
+    store.credentials(),
+    intermediatesIn(signing.cert),
+  );
   if (own.type !== "owned") {
     throw new StoreOpenError(
       "the new certificate has a different node name than the one in use; a new name takes effect at the next start",

@@ -4,7 +4,10 @@ import { actorId } from "../../../../../core/base/ids.ts";
 import { markOf, regionalAuthor } from "../../../../../core/node/region.ts";
 import type { Chunk } from "../../../../../core/node/store.ts";
 import { maxSealBytes } from "../../../../../core/wire/limits.ts";
-import { Authors, maxCredentialsPerName } from "../../../../../runtime/engine/security/authors.ts";
+import {
+  Authors,
+  maxActorsPerCertificate,
+} from "../../../../../runtime/engine/security/authors.ts";
 import {
   actorOf,
   makeCredential,
@@ -248,7 +251,7 @@ describe("credentials", () => {
     const ofAuthority = makeCredential(clusterId, ca, new Uint8Array(16));
     expect(known.learn(ofAuthority.bytes)).toMatchObject({ type: "refused" });
     expect(known.learn(Uint8Array.of(1, 2, 3))).toMatchObject({ type: "refused" });
-    for (let i = 0; i < maxCredentialsPerName; i++) {
+    for (let i = 0; i < maxActorsPerCertificate; i++) {
       const salt = Buffer.alloc(16);
       salt.writeUInt32BE(i);
       const many = makeCredential(clusterId, bob.credential.certificate, salt);
