@@ -295,6 +295,9 @@ export class Replica {
         else this.#authorWatch.replaced(now, event.actor, out);
         break;
       case "collect":
+        // Its round could leave behind the nodes that have the data (RD06).
+        if (this.peerHoldings.condition?.(this.membership.identity.address).isIncomplete === true)
+          break;
         if (event.regional === true) this.#collector.collectRegion(now, out);
         else this.#collector.collect(now, out);
         break;

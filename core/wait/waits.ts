@@ -169,6 +169,7 @@ export class Waits {
     }
     const wait = this.#waits.get(id);
     if (wait?.asked?.has(peer) !== true) return;
+    if (message.isLeaving === true && typeof wait.peers === "number") return;
     if (wait.peers !== "decided") {
       this.#count(peer, id, out);
       return;
@@ -253,7 +254,8 @@ export class Waits {
     const own = regional?.ledger.get(actor) === undefined ? replica.actor : regional.author;
     const past = { actor: own, version: replica.booksOf(own)?.head ?? 0 };
     const answer = { kind: "applied", id, past } as const;
-    if (!isForDecision) {
+    const isLeaving = replica.peerHoldings.condition?.(to).isLeaving === true;
+    if (!isForDecision && !isLeaving) {
       out.push({ type: "send", to, message: answer });
       return;
     }
@@ -261,7 +263,11 @@ export class Waits {
       ...audienceOf(replica, actor, "decided"),
       ...this.#join.unmet(nowMs),
     ]);
-    out.push({ type: "send", to, message: { ...answer, members } });
+    out.push({
+      type: "send",
+      to,
+      message: { ...answer, members, ...(isLeaving && { isLeaving }) },
+    });
   }
 
   #count(peer: Address, id: number, out: WaitEffect[]): void {

@@ -38,6 +38,8 @@ export type HostMessage =
       readonly id: number;
       readonly past?: Past;
       readonly members?: number;
+      /** The sender is stopping, so its copy may not last. Sent only with `members`. */
+      readonly isLeaving?: true;
     }
   /** Requests the definitions of the peer's replicated tables. */
   | { readonly kind: "askSchema"; readonly id: number }
@@ -112,6 +114,7 @@ export function encodeHost(message: HostMessage): Uint8Array {
     w.id(message.past.actor);
     w.varint(message.past.version);
     if (message.members !== undefined) w.varint(message.members);
+    if (message.isLeaving === true) w.u8(1);
   } else if (message.kind === "schema") {
     w.varint(message.statements.length);
     for (const statement of message.statements) w.string(statement);
@@ -172,7 +175,8 @@ export function decodeHost(bytes: Uint8Array): HostMessage | null {
       if (r.remaining === 0) return { kind: "applied", id };
       const past = { actor: r.id() as ActorId, version: r.varint() };
       if (r.remaining === 0) return { kind: "applied", id, past };
-      return { kind: "applied", id, past, members: r.varint() };
+      const answer = { kind: "applied", id, past, members: r.varint() } as const;
+      return r.remaining > 0 && r.u8() === 1 ? { ...answer, isLeaving: true } : answer;
     }
     case hostKinds.askSchema: {
       const id = r.varint();

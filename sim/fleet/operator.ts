@@ -126,6 +126,7 @@ export class Operator {
     let abandoned: number | undefined;
     const { waits } = node;
     if (waits === null) return this.#destroy([node]);
+    this.#parts.history.stopping(node);
     waits.handOver((count) => (abandoned = count));
     if (!(yield* fleet.until(() => abandoned !== undefined || node.waits !== waits, graceMs)))
       fleet.report(`${node.name} does not stop within ${graceMs} ms of SIGTERM`);

@@ -41,6 +41,9 @@ export class WriteHistory implements Check {
   /** The writes that all hosts had before this one was added. No write of its own is concurrent with them. */
   readonly #settled = new Map<SimNode, Set<Write>>();
 
+  /** What each host held when it got SIGTERM. It acknowledges no copy that arrives later (WT02). */
+  readonly #owed = new Map<SimNode, VersionSet>();
+
   constructor(fleet: Fleet) {
     this.#fleet = fleet;
   }
@@ -69,9 +72,13 @@ export class WriteHistory implements Check {
     this.#settled.set(node, new Set(this.#writes.filter((one) => disks.every((on) => on(one)))));
   }
 
+  stopping(node: SimNode): void {
+    this.#owed.set(node, this.#heldBy(node));
+  }
+
   /** Excuses the writes of which this host had the only copy. */
   lost(node: SimNode, before = this.#heldBy(node)): void {
-    const disks = [...this.#fleet.hosts].map((host) => this.#heldBy(host));
+    const disks = [...this.#fleet.hosts].map((host) => this.#owed.get(host) ?? this.#heldBy(host));
     for (const one of this.#writes)
       one.isExcused ||= has(before, one) && !disks.some((held) => has(held, one));
   }
@@ -82,6 +89,7 @@ export class WriteHistory implements Check {
   }
 
   booted(node: SimNode): void {
+    this.#owed.delete(node);
     if (this.#disks.has(node)) this.lost(node, this.#disks.get(node));
   }
 

@@ -11,6 +11,7 @@ import {
   type WaitResult,
   Waits,
 } from "../../../../core/wait/waits.ts";
+import { decodeHost, encodeHost } from "../../../../core/wire/host-messages.ts";
 import { createRng } from "../../../../sim/kernel/rng.ts";
 import { actorOf, Cluster, identityOf } from "../node/cluster.ts";
 
@@ -98,6 +99,20 @@ function written(absent: readonly number[] = []) {
   cluster.put(0, "k");
   return { cluster, a, b, c };
 }
+
+test("WT02: a peer that has begun to stop counts for wait=all, but not for wait=N (seed sweep/4541)", () => {
+  const { cluster, a, b, c } = written();
+  cluster.run(100);
+  const condition = { isLeaving: true, isIncomplete: false, awaits: false, listsAsker: false };
+  cluster.node(1).replica.reportCondition(() => condition);
+  a.begin(1);
+  a.begin("all");
+  a.tell(b);
+  b.tell(a, (message) => decodeHost(encodeHost(message)) as WaitMessage);
+  expect(a.results).toEqual([]);
+  a.ask(c);
+  expect(a.results.map(({ applied }) => applied)).toEqual([1, 2]);
+});
 
 describe("a wait for a version", () => {
   test("WT01: is met once the version is applied, and ends once", () => {
