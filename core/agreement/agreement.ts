@@ -33,6 +33,7 @@ import {
 } from "./state.ts";
 import { type RoleName, Voter } from "./voter.ts";
 import { asReceived } from "./wire.ts";
+import { Locator } from "./locator.ts";
 
 export interface AgreementOptions {
   readonly address: Address;
@@ -42,6 +43,8 @@ export interface AgreementOptions {
   readonly nowMs: number;
   /** The voter's file, synced since it was opened; null if there is none, or it is a copy. */
   readonly stored: Stored | null;
+  /** The other members that are alive. A voter that has moved looks for the others among them. */
+  readonly members?: (() => readonly Address[]) | undefined;
   readonly voidIndex?: VoterStatus["voidIndex"];
 }
 
@@ -50,6 +53,7 @@ export class Agreement {
   readonly #storage: VoterStorage;
   readonly #voter: Voter;
   readonly #forwarder: Forwarder;
+  readonly #locator: Locator;
   /** Messages from this node to itself. */
   readonly #own: AgreementMessage[] = [];
   #published: Group | null = null;
@@ -58,7 +62,15 @@ export class Agreement {
   #mirror: VoterStatus["mirror"];
   readonly #voidIndex: VoterStatus["voidIndex"];
 
-  constructor({ address, config, rng, nowMs, stored, voidIndex }: AgreementOptions) {
+  constructor({
+    address,
+    config,
+    rng,
+    nowMs,
+    stored,
+    voidIndex,
+    members = () => [],
+  }: AgreementOptions) {
     this.#voidIndex = voidIndex;
     const send = (to: Address, message: AgreementMessage): void => {
       const isReliable = message.kind === "request" || message.kind === "reply";
@@ -67,13 +79,15 @@ export class Agreement {
     };
     const drop = (from: Address, why: string): void =>
       void this.#context.out.push({ type: "dropped", from, why });
-    this.#context = { address, config, rng, nowMs, out: [], send, drop };
+    const addressOf: Context["addressOf"] = (voter) => this.#locator.addressOf(voter);
+    this.#context = { address, config, rng, nowMs, out: [], addressOf, send, drop };
     const freshId = [rng.uint32(), rng.uint32()]
       .map((n) => n.toString(16).padStart(8, "0"))
       .join("");
     this.#storage = new VoterStorage(this.#context, stored, freshId);
     this.#voter = new Voter(this.#context, this.#storage);
     this.#forwarder = new Forwarder(this.#context);
+    this.#locator = new Locator(this.#context, this.#storage.hardState.id, members);
   }
 
   /** The newest group that this node knows. */
@@ -107,7 +121,7 @@ export class Agreement {
 
   /** Whether the machine needs ticks. */
   get isActive(): boolean {
-    return this.#forwarder.waiting > 0 || this.#isVoter;
+    return this.#forwarder.waiting > 0 || this.#isVoter || this.#locator.hasMoved;
   }
 
   get #isVoter(): boolean {
@@ -119,10 +133,18 @@ export class Agreement {
     );
   }
 
+  /** Until a voter has heard a leader, the others may list it at an address that its own file does not show. */
+  get #mayBeSought(): boolean {
+    return (
+      this.#locator.hasMoved || (this.role === "preCandidate" && !this.#forwarder.hasHeardLeader)
+    );
+  }
+
   /** @param nowMs a monotonic clock, read after the event happened */
   handle(event: AgreementEvent, nowMs: number, out: AgreementEffect[]): void {
     this.#context.nowMs = nowMs;
     this.#context.out = out;
+    this.#locator.see(this.group);
     this.#handle(event);
     const { address } = this.#context;
     do {
@@ -131,6 +153,7 @@ export class Agreement {
       const { hardState } = this.#storage;
       if (this.#voter.leader !== null)
         this.#forwarder.heard(address, hardState.group, hardState.term);
+      this.#locator.see(this.group);
       this.#voter.advance();
       if (this.group !== null) this.#forwarder.flush(this.group);
     } while (this.#own.length > 0);
@@ -139,7 +162,8 @@ export class Agreement {
   #handle(event: AgreementEvent): void {
     switch (event.type) {
       case "tick":
-        if (this.#isVoter) this.#voter.tick();
+        if (this.#isVoter && !this.#locator.isMuted) this.#voter.tick();
+        if (this.#mayBeSought) this.#locator.announce();
         return this.#forwarder.tick(this.group);
       case "message":
         return this.#receive(event.from, event.message);
@@ -176,9 +200,14 @@ export class Agreement {
     if (message.kind === "request") this.#serve(from, message.id, message.command);
     else if (message.kind === "reply") this.#forwarder.replied(from, message.id, message.result);
     else if (message.kind === "who") {
+      if (message.voter !== undefined) this.#locator.receive(from, message.voter);
       if (this.#voter.leader !== null) this.#context.send(from, { kind: "leader", group, term });
     } else if (message.group >= (this.#published?.id ?? 0)) {
-      if (message.kind !== "leader") this.#voter.receive(from, message);
+      if (message.kind !== "leader") {
+        if (!this.#locator.admits(message.from, from))
+          return this.#context.drop(from, "this voter also runs at another address");
+        if (!this.#locator.isMuted) this.#voter.receive(from, message);
+      }
       if (message.kind === "leader" || message.kind === "append")
         this.#forwarder.heard(from, message.group, message.term);
     }

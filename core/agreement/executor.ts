@@ -24,7 +24,6 @@ import {
   type Session,
   type State,
   sum,
-  type VoterName,
 } from "./state.ts";
 
 /** Forgetting a deletion raises the index of every list, which only wakes their readers once. */
@@ -100,8 +99,8 @@ export class Executor {
     this.#keep();
   }
 
-  setVoters(voters: readonly VoterName[]): void {
-    this.#changeGroup({ voters });
+  setVoters(change: Partial<Pick<Group, "voters" | "wanted">>): void {
+    this.#changeGroup(change);
     this.#keep();
   }
 

@@ -40,6 +40,10 @@ export class Forwarder {
     this.#lastId = context.rng.uint32() * 2 ** 20 + context.rng.below(2 ** 20);
   }
 
+  get hasHeardLeader(): boolean {
+    return this.#leader.address !== "";
+  }
+
   get waiting(): number {
     return this.#requests.size;
   }
@@ -121,7 +125,7 @@ export class Forwarder {
     const { nowMs, config } = this.#context;
     if (nowMs - this.#askedAtMs < config.heartbeatMs || this.#knowsLeader(group)) return;
     this.#askedAtMs = nowMs;
-    for (const to of new Set([...group.voters, ...group.wanted].map(({ address }) => address)))
+    for (const to of new Set([...group.voters, ...group.wanted].map(this.#context.addressOf)))
       this.#context.send(to, { kind: "who" });
   }
 

@@ -27,6 +27,7 @@ import {
   noPosition,
   type VoterName,
 } from "./state.ts";
+import { relocated } from "./locator.ts";
 
 interface Request {
   readonly from: Address;
@@ -184,7 +185,9 @@ export class Leader {
       this.#isUpkeepDue = false;
       executor.expire();
       const voters = this.#nextVoters();
-      if (voters !== null) executor.setVoters(voters);
+      if (voters !== null) executor.setVoters({ voters });
+      const moved = relocated(this.#group, this.#context.addressOf);
+      if (moved !== null) executor.setVoters(moved);
     }
     const results = new Map<Request, Result>();
     for (const request of this.#queue) {

@@ -3,7 +3,7 @@ import type { Address } from "../base/ids.ts";
 import type { Rng } from "../base/rng.ts";
 import type { Command, Result } from "./commands.ts";
 import type { AgreementConfig } from "./config.ts";
-import type { Change, Group, GroupPosition, Position } from "./state.ts";
+import type { Change, Group, GroupPosition, Position, VoterName } from "./state.ts";
 
 /** The difference that one round made. `base` is Raft's prevLogTerm and prevLogIndex. */
 export interface LogEntry {
@@ -44,10 +44,16 @@ export type VoterMessage = VoterBody & {
   readonly to: string;
 };
 
+/** A voter asks whether its id is in use, says where it is, or answers that it has that id itself. */
+export interface Announcement {
+  readonly id: string;
+  readonly is: "asking" | "here" | "taken";
+}
+
 export type AgreementMessage =
   | VoterMessage
-  /** Only a leader answers `who`. */
-  | { readonly kind: "who" }
+  /** Only a leader answers `who`. An announcement travels with it, where older releases ignore it. */
+  | { readonly kind: "who"; readonly voter?: Announcement | undefined }
   | { readonly kind: "leader"; readonly group: number; readonly term: number }
   | { readonly kind: "request"; readonly id: number; readonly command: Command }
   | { readonly kind: "reply"; readonly id: number; readonly result: Result };
@@ -61,7 +67,7 @@ export interface HardState {
   readonly vote: string;
 }
 
-/** A voter's file, or a write to it. It is valid at one address only. */
+/** A voter's file, or a write to it. */
 export interface Stored {
   readonly hardState: HardState;
   readonly position: Position;
@@ -108,6 +114,8 @@ export type AgreementEffect =
       readonly changes: readonly Change[];
     }
   | { readonly type: "deposed" }
+  /** The voter runs at another address too. The host must set the file aside, and start anew without it. */
+  | { readonly type: "copy"; readonly of: Address }
   /** A peer's message broke the protocol, and is to be counted. */
   | { readonly type: "dropped"; readonly from: Address; readonly why: string };
 
@@ -118,6 +126,7 @@ export interface Context {
   readonly rng: Rng;
   nowMs: number;
   out: AgreementEffect[];
-  send(to: Address, message: AgreementMessage): void;
+  readonly addressOf: (voter: VoterName) => Address;
+  readonly send: (to: Address, message: AgreementMessage) => void;
   drop(from: Address, why: string): void;
 }

@@ -78,7 +78,7 @@ export class VoterStorage {
     const { id, group, term } = this.hardState;
     if (body.kind === "voteGranted")
       assert(this.hasSyncedVote(to.id), "a vote is synced before it is sent");
-    this.#context.send(to.address, { ...body, group, term, from: id, to: to.id });
+    this.#context.send(this.#context.addressOf(to), { ...body, group, term, from: id, to: to.id });
   }
 
   setHardState(change: Partial<Omit<HardState, "id">>): void {

@@ -20,7 +20,7 @@ import {
   type VoterStatus,
 } from "./commands.ts";
 import { limits } from "./config.ts";
-import type { AgreementMessage } from "./messages.ts";
+import type { AgreementMessage, Announcement } from "./messages.ts";
 import type { Change, Entry, Group, Session, Position, VoterName } from "./state.ts";
 
 /** The channel's version, and the kind. */
@@ -265,7 +265,7 @@ const message = union<AgreementMessage, "kind">("kind", {
   },
   snapshot: { ...envelope, round: whole, position, at: whole, total: whole, rows: list(change) },
   ack: { ...envelope, round: whole, position, received: whole },
-  who: {},
+  who: { voter: trailing(record<Announcement>({ id, is: oneOf(["asking", "here", "taken"]) })) },
   leader: { group: whole, term: whole },
   request: { id: whole, command },
   reply: { id: whole, result },

@@ -31,6 +31,7 @@ import { Leader } from "./leader.ts";
 import { LeftBehind, leftOutMs } from "./left-behind.ts";
 import { latestOf, Seniority } from "./seniority.ts";
 import { SnapshotRequest } from "./snapshot-request.ts";
+import type { Start } from "./electorate.ts";
 
 /** How long members of this node's region have to offer a snapshot before those of other regions are asked. */
 const neighboursHaveMs = 200;
@@ -151,16 +152,12 @@ export class Collector {
     return this.#follower.waits;
   }
 
-  start(
-    now: Now,
-    seeds: readonly Address[],
-    known: readonly Address[],
-    absent: readonly AbsentMember[],
-  ): void {
+  start(now: Now, start: Start): void {
+    const { known = [] } = start;
     this.#startedMs = now.monoMs;
     if (known.length > 0 || this.collection.members.length > 1) this.#seniority.met(0);
     if (this.#options.members.aliveCount > 0) this.#seniority.met(now.wallMs);
-    this.#leader.start(now, seeds, known, absent);
+    this.#leader.start(now, start);
   }
 
   absentMembers(now: Now): AbsentMember[] {

@@ -4,11 +4,15 @@
  * one that failed: it can be started again where the others cannot see it.
  */
 import { type Address, compareIds } from "../base/ids.ts";
-import type { AbsentMember, MemberNotice, Now } from "../node/event.ts";
+import type { AbsentMember, Event, MemberNotice, Now } from "../node/event.ts";
 import type { Collection, Participant, RegionRound } from "../node/collection.ts";
 import { markOf, type RegionMark } from "../node/region.ts";
 import type { Member } from "../swim/roster.ts";
 import type { CollectorOptions } from "./context.ts";
+import type { Identity } from "../swim/identity.ts";
+import { isDisplaced, type MemberKey, placeholderOf, Whereabouts } from "../swim/whereabouts.ts";
+
+export type Start = Extract<Event, { type: "start" }>;
 
 export type Participants =
   | { readonly ok: true; readonly members: readonly Participant[] }
@@ -35,6 +39,8 @@ export class Electorate {
   /** The seed addresses. Their nodes may be up but unreachable from this node. */
   #seeds: readonly Address[] = [];
   #known: readonly Address[] = [];
+  /** The members of the last run, at the addresses of which there is no news yet. */
+  readonly #former = new Map<Address, MemberKey>();
   #startedMs = 0;
   /** Other members that this node has ever known. At most `#witnesses` are recorded. */
   readonly #met = new Set<Address>();
@@ -57,25 +63,29 @@ export class Electorate {
   }
 
   /**
-   * Call when the node starts.
-   * @param seeds the seed addresses, which may be aliases of members
-   * @param known the members that this node knew before it was stopped
-   * @param absent what `absentMembers` returned then. The time in between does not count: a node that was off for weeks
-   * must not conclude that all other members are gone.
+   * Call when the node starts. Seeds may be aliases of members. The time since the node was stopped does not count: one
+   * that was off for weeks must not conclude that all other members are gone.
    */
   started(
     now: Now,
-    seeds: readonly Address[],
-    known: readonly Address[],
-    absent: readonly AbsentMember[],
+    self: Identity,
+    era: number,
+    { seeds, known = [], absent = [], former = [] }: Start,
   ): void {
     for (const { address, awayMs, ...absence } of absent)
       this.#absent.set(address, { ...absence, sinceMs: now.monoMs - awayMs });
+    for (const { address, nodeId, name } of former) {
+      const absence = this.#absent.get(address);
+      if (absence === undefined) this.#former.set(address, { nodeId, name });
+      else if (absence.nodeId === null) this.#absent.set(address, { ...absence, nodeId, name });
+    }
     this.#startedMs = now.monoMs;
-    this.#seeds = seeds;
-    this.#known = known;
-    this.#maxOthers = Math.max(this.#maxOthers, known.length);
-    for (const address of known) this.#meet(address);
+    this.#keepDisplaced(self.address, self, era);
+    this.#absent.delete(self.address);
+    this.#seeds = seeds.filter((address) => address !== self.address);
+    this.#known = known.filter((address) => address !== self.address);
+    this.#maxOthers = Math.max(this.#maxOthers, this.#known.length);
+    for (const address of this.#known) this.#meet(address);
   }
 
   /** Call when the state of another member changes. @param aliveCount how many others are alive after the change */
@@ -86,11 +96,13 @@ export class Electorate {
     aliveCount: number,
   ): void {
     this.#meet(address);
+    this.#keepDisplaced(address, { nodeId, name }, era);
     this.#maxOthers = Math.max(this.#maxOthers, aliveCount + (state === "alive" ? 0 : 1));
     if (state === "alive" || state === "suspect") {
       this.#absent.delete(address);
       return;
     }
+    if (this.#absent.get(address)?.hasMoved === true) this.#absent.delete(address);
     const absence = this.#absent.get(address) ?? { sinceMs: now.monoMs, region, era };
     this.#absent.set(address, { ...absence, state, nodeId, name });
     // Bounds the map if nodes keep joining and leaving under new addresses.
@@ -102,6 +114,7 @@ export class Electorate {
 
   /** @param members all that membership lists, this node included */
   participants(now: Now, members: readonly Member[], collection: Collection): Participants {
+    this.#noteMoves(members, collection.era);
     const suspect = members.find(({ state }) => state === "suspect");
     if (suspect !== undefined) return { ok: false, why: `${suspect.address} is suspect` };
     const present = members
@@ -131,6 +144,7 @@ export class Electorate {
       const isDown = absence.state === "down";
       const waitMs = isDown ? this.#forgetAfterMs : this.#forgetStoppedAfterMs;
       if (now.monoMs - absence.sinceMs >= waitMs || this.#retired.has(address)) continue;
+      if (absence.hasMoved === true) continue;
       // The absent member may be back under another address.
       const isIt = (one: Participant): boolean =>
         one.address === address || one.nodeId === absence.nodeId;
@@ -152,15 +166,11 @@ export class Electorate {
    * @param members all members that membership lists
    */
   absentMembers(now: Now, members: readonly Member[], era: number): AbsentMember[] {
-    const unmet = {
-      state: "down",
-      sinceMs: this.#startedMs,
-      region: "",
-      nodeId: null,
-      era,
-    } as const;
+    this.#noteMoves(members, era);
     const all = [
-      ...this.#unmetKnown(members).map((address) => [address, unmet] as const),
+      ...this.#unmetKnown(members).map(
+        (address) => [address, this.#sinceStart(address, era)] as const,
+      ),
       ...this.#absent,
     ];
     return all
@@ -189,7 +199,41 @@ export class Electorate {
 
   /** Whether any member of a region's last round may still come back and count. */
   isRemembered(now: Now, { members }: RegionRound): boolean {
-    return members.some(({ address }) => this.#mayVote(now, address));
+    return members.some((one) => this.#mayVote(now, this.#absentAt(one) ?? one.address));
+  }
+
+  /** The absence of a member of the last run that has not been seen in this one. */
+  #sinceStart(address: Address, era: number): Absence {
+    const key = this.#former.get(address) ?? { nodeId: null };
+    return { state: "down", sinceMs: this.#startedMs, region: "", era, ...key };
+  }
+
+  /** SW38, also for a member that membership has dropped, or has not heard of in this run. */
+  #keepDisplaced(address: Address, holder: MemberKey, era: number): void {
+    if (!this.#absent.has(address) && !this.#former.has(address)) return;
+    const absence = this.#absent.get(address) ?? this.#sinceStart(address, era);
+    this.#former.delete(address);
+    if (!isDisplaced(absence, holder)) return;
+    this.#absent.delete(address);
+    this.#absent.set(placeholderOf(address, absence.name), absence);
+  }
+
+  #noteMoves(members: readonly Member[], era: number): void {
+    const whereabouts = new Whereabouts(members);
+    for (const address of [...this.#former.keys(), ...this.#absent.keys()]) {
+      const absence = this.#absent.get(address) ?? this.#sinceStart(address, era);
+      const to = whereabouts.of(address, absence);
+      if (to === address || !whereabouts.holders.has(to)) continue;
+      this.#former.delete(address);
+      this.#absent.set(address, { ...absence, state: "left", hasMoved: true });
+    }
+  }
+
+  /** The address under which a member of an earlier round is recorded as absent. */
+  #absentAt({ address, nodeId }: Participant): Address | undefined {
+    const isIt = (one?: Absence): boolean => one?.nodeId === nodeId && one.hasMoved !== true;
+    if (isIt(this.#absent.get(address))) return address;
+    return this.#absent.entries().find(([, one]) => isIt(one))?.[0];
   }
 
   #meet(other: Address): void {
@@ -231,15 +275,16 @@ export class Electorate {
     const addresses = new Set(present.map(({ address }) => address));
     const nodes = new Set(present.map(({ nodeId }) => nodeId));
     // A member may have a new address or a new disk.
-    const isHere = ({ address, nodeId }: Participant): boolean =>
-      addresses.has(address) || nodes.has(nodeId);
+    const isHere = (one: Participant): boolean =>
+      nodes.has(one.nodeId) || (addresses.has(one.address) && this.#absentAt(one) === undefined);
+    const counts = (one: Participant): boolean =>
+      !isHere(one) && this.#mayVote(now, this.#absentAt(one) ?? one.address);
     const electors = members.length > 0 ? members : present;
     const here = electors.filter(isHere).map(({ address }) => address);
-    const away =
+    const votes =
       members.length > 0
-        ? members.filter((one) => !isHere(one)).map(({ address }) => address)
-        : missed();
-    const votes = away.filter((address) => this.#mayVote(now, address));
+        ? members.filter(counts).map(({ address }) => address)
+        : missed().filter((address) => this.#mayVote(now, address));
     if (here.length !== votes.length) return here.length > votes.length;
     const [first] = [...here, ...votes].toSorted(compareIds);
     return first === undefined || here.includes(first);
@@ -252,7 +297,9 @@ export class Electorate {
   #missedBeforeFirstRound(members: readonly Participant[]): Address[] {
     const present = new Set(members.map(({ address }) => address));
     const latestFirst = new Set([...[...this.#absent.keys()].toReversed(), ...this.#known]);
-    const missed = [...latestFirst].filter((address) => !present.has(address));
+    const missed = [...latestFirst].filter(
+      (address) => !present.has(address) && this.#absent.get(address)?.hasMoved !== true,
+    );
     // A member that was alive when this node stopped, and has not been seen since, may be up but unreachable.
     const isDown = (address: Address): boolean => this.#absent.get(address)?.state !== "left";
     const down = missed.filter(isDown);

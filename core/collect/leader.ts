@@ -8,8 +8,9 @@ import { markOf } from "../node/region.ts";
 import { TimerSlot } from "../node/timer-slot.ts";
 import type { CollectAnswer, CollectOrder, RegionOrder } from "../wire/collect-messages.ts";
 import { type CollectorOptions, type KeptCollection, leaderOf } from "./context.ts";
-import { Electorate } from "./electorate.ts";
+import { Electorate, type Start } from "./electorate.ts";
 import { type RegionTally, Round } from "./round.ts";
+import type { Identity } from "../swim/identity.ts";
 
 /** A round that takes longer than this is abandoned. */
 const roundMs = 20_000;
@@ -49,19 +50,13 @@ export class Leader {
     return this.#electorate.hasAbsentees;
   }
 
-  start(
-    now: Now,
-    seeds: readonly Address[],
-    known: readonly Address[],
-    absent: readonly AbsentMember[],
-  ): void {
-    const { self } = this.#options;
-    const others = (of: readonly Address[]): Address[] => of.filter((address) => address !== self);
+  start(now: Now, start: Start): void {
+    const { self, members } = this.#options;
     this.#electorate.started(
       now,
-      others(seeds),
-      others(known),
-      absent.filter(({ address }) => address !== self),
+      members.identityOf(self) as Identity,
+      this.#kept.value.era,
+      start,
     );
   }
 

@@ -11,6 +11,7 @@ import { TimerSlot } from "../node/timer-slot.ts";
 import type { Membership } from "../swim/membership.ts";
 import { maxRetired } from "../wire/collect-messages.ts";
 import { sendCollect } from "./context.ts";
+import { isPlaceholder, lastAddressOf, placeholderOf } from "../swim/whereabouts.ts";
 
 /** The list goes to this many members in each round. The pause between rounds doubles while there is no news. */
 const fanout = 2;
@@ -56,7 +57,14 @@ export class RetiredMembers {
     const atMs = Math.max(0, Math.floor(now.wallMs));
     // An epoch is the time of a start, so this covers a member that is not listed any more.
     const { epoch = atMs, incarnation = 0 } = member ?? {};
-    this.learn(now, [{ address, epoch, incarnation, atMs }], out);
+    const addresses = [address];
+    // The member must stay forgotten when another takes its address.
+    if (member && !isPlaceholder(address)) addresses.push(placeholderOf(address, member.name));
+    this.learn(
+      now,
+      addresses.map((one) => ({ address: one, epoch, incarnation, atMs })),
+      out,
+    );
   }
 
   learn(now: Now, heard: readonly RetiredMember[], out: Effect[]): void {
@@ -75,7 +83,7 @@ export class RetiredMembers {
 
   memberChanged(now: Now, { about, state, incarnation }: MemberNotice, out: Effect[]): void {
     const known = this.#retired.get(about);
-    if (known !== undefined && this.#isVoid(now, known)) this.#retired.delete(about);
+    if (known !== undefined && this.#isVoid(now, known)) this.#dropVoid(now);
     if (this.#retired.size === 0) return;
     this.isUnsettled ||= state === "down";
     // A few members tell one that has just started. Refutations must cause no work, or they would feed a storm.
@@ -92,13 +100,17 @@ export class RetiredMembers {
 
   timer(now: Now, token: number, out: Effect[]): void {
     if (!this.#timer.take(token)) return;
-    for (const one of this.list()) if (this.#isVoid(now, one)) this.#retired.delete(one.address);
+    this.#dropVoid(now);
     if (this.#retired.size === 0) return;
     const alive = [...this.#members.aliveAddresses()];
     for (let i = 0; i < fanout && alive.length > 0; i++)
       this.#tell(alive.splice(this.#rng.below(alive.length), 1)[0] as Address, out);
     this.#timer.arm(now.monoMs, this.#pauseMs, out);
     this.#pauseMs = Math.min(2 * this.#pauseMs, pauseMs.most);
+  }
+
+  #dropVoid(now: Now): void {
+    for (const one of this.list()) if (this.#isVoid(now, one)) this.#retired.delete(one.address);
   }
 
   #tell(to: Address, out: Effect[]): void {
@@ -108,7 +120,9 @@ export class RetiredMembers {
   /** Whether the entry has expired, or a node has shown itself at that address since. */
   #isVoid(now: Now, one: RetiredMember): boolean {
     if (Math.abs(now.wallMs - one.atMs) > keptMs) return true;
-    const member = this.#members.memberOf(one.address);
+    const holder = this.#members.memberOf(lastAddressOf(one.address));
+    const isOwn = holder && placeholderOf(holder.address, holder.name) === one.address;
+    const member = this.#members.memberOf(one.address) ?? (isOwn ? holder : undefined);
     if (member === undefined) return false;
     return isLater(member, one) || (member.state === "alive" && member.epoch !== one.epoch);
   }

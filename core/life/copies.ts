@@ -4,6 +4,7 @@ import type { Replica } from "../node/replica.ts";
 import type { Member } from "../swim/roster.ts";
 import type { PeerHoldings } from "../sync/peer-holdings.ts";
 import type { VersionSet } from "../sync/version-set.ts";
+import { withoutFormerAddresses } from "../swim/whereabouts.ts";
 
 /** The nodes that replicate the same tables as this one. */
 export interface Group {
@@ -15,9 +16,9 @@ export interface Group {
 
 export function groupsOf({ membership, retired, regional, peerHoldings, actor }: Replica): Group[] {
   const self = membership.identity;
-  const members = membership
-    .members()
-    .filter(({ address }) => address !== self.address && !retired.has(address));
+  const members = withoutFormerAddresses(membership.members()).filter(
+    ({ address }) => address !== self.address && !retired.has(address),
+  );
   const all = { holdings: peerHoldings, author: actor, members };
   if (regional === null) return [all];
   const near = members.filter(({ region }) => region === self.region);

@@ -5,10 +5,12 @@
 import type { Address, NodeId } from "../base/ids.ts";
 import type { Replica } from "../node/replica.ts";
 import type { Membership } from "../swim/membership.ts";
+import { Whereabouts } from "../swim/whereabouts.ts";
 
 export interface FormerMember {
   readonly address: Address;
   readonly nodeId: NodeId;
+  readonly name?: string | undefined;
   /** The epoch of the node's last run; 0 if its member list may have been incomplete. */
   readonly epoch: number;
 }
@@ -34,12 +36,10 @@ export class FormerMembers {
   unmet(nowMs: number): readonly FormerMember[] {
     if (this.#unmet.length === 0) return this.#unmet;
     if (nowMs >= this.#untilMs || this.#hasWitness()) return (this.#unmet = []);
-    const members = this.#membership.members();
-    const listed = new Set<string>(members.flatMap(({ address, nodeId }) => [address, nodeId]));
-    this.#unmet = this.#unmet.filter(
-      (one) =>
-        !listed.has(one.address) && !listed.has(one.nodeId) && !this.#retired.has(one.address),
-    );
+    const whereabouts = new Whereabouts(this.#membership.members());
+    this.#unmet = this.#unmet
+      .map((one) => ({ ...one, address: whereabouts.of(one.address, one) }))
+      .filter(({ address }) => !whereabouts.holders.has(address) && !this.#retired.has(address));
     return this.#unmet;
   }
 
@@ -54,8 +54,9 @@ export class FormerMembers {
     const step = Math.ceil(all.length / maxSaved);
     return all
       .filter((_, i) => i % step === 0)
-      .map(({ address, nodeId, epoch }) => ({
+      .map(({ address, name, nodeId, epoch }) => ({
         address,
+        name,
         nodeId,
         epoch: unmet.length > 0 ? 0 : epoch,
       }));

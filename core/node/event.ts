@@ -40,6 +40,8 @@ export type Event =
       readonly known?: readonly Address[];
       /** What `Replica.absentMembers` returned before the node was stopped. */
       readonly absent?: readonly AbsentMember[];
+      /** Who was at which address when the node was stopped. */
+      readonly former?: readonly Pick<AbsentMember, "address" | "nodeId" | "name">[];
       readonly retired?: readonly RetiredMember[];
     }
   /** The seeds' addresses have changed. This list replaces the earlier one. */
@@ -217,6 +219,8 @@ export interface AbsentMember {
   readonly state: "down" | "left";
   readonly region: string;
   readonly name?: string | undefined;
+  /** Whether the member has been seen at another address since. */
+  readonly hasMoved?: boolean | undefined;
   /** This node's era when the member departed. */
   readonly era: number;
   /** How long this node has been running without the member. */

@@ -252,7 +252,7 @@ export class Replica {
         this.#all.broadcast.start(now, out);
         this.#all.sync.start(now, out);
         this.#region?.start(now, out);
-        this.#collector.start(now, event.seeds, event.known ?? [], event.absent ?? []);
+        this.#collector.start(now, event);
         this.retired.learn(now, event.retired ?? [], out);
         this.#authorWatch.start(now, event.seeds.length + (event.known?.length ?? 0) === 0, out);
         this.#passOnMembers(now, before, out);

@@ -82,7 +82,11 @@ export class Allocator {
     if (this.#succession.hasLeft) return { sends: [], delayMs: null, hasLeft: true };
     this.#nowMs = nowMs;
     if (this.#search === null && view.up.length > this.peers.view.up.length) this.#restart();
-    this.peers.see(view);
+    const moves = this.peers.see(view);
+    if (moves.size > 0) {
+      this.#voter.moved(moves);
+      this.#claimant.beginAnew();
+    }
     for (const [from, message] of heard) this.#receive(from, message);
     for (const [max, want] of this.#lacking) if (this.#isMet(want)) this.#lacking.delete(max);
     const wants = this.isAlone ? [] : [...this.#lacking.values(), ...this.low(windows)];

@@ -39,6 +39,11 @@ export class Claimant {
     this.#propose(true, []);
   }
 
+  /** Call when nodes have moved, so that none votes at two addresses. */
+  beginAnew(): void {
+    if (this.#claim !== null) this.#propose(true, []);
+  }
+
   #propose(isPoll: boolean, ranges: RangeMessage<"claim">["ranges"]): void {
     const id = this.#peers.newId();
     const { term, granted } = this.#peers.ranges;
@@ -85,7 +90,7 @@ export class Claimant {
       this.#nextMs = nowMs + answerMs + voters.length * 5;
       return false;
     }
-    if (absent.length > 0 && !this.#outnumbers(voters, absent)) return this.#giveUp(nowMs);
+    if (!this.#outnumbers(voters, absent)) return this.#giveUp(nowMs);
     if (this.#claim.isPoll) {
       const range = this.#need && ranges.free(this.#need, voters.length);
       this.#propose(false, range === null ? [] : [range]);
@@ -103,12 +108,17 @@ export class Claimant {
   /** Whether the absent cannot win a claim of their own (SQ03). */
   #outnumbers(voters: readonly Address[], absent: readonly Address[]): boolean {
     const votes = voters.flatMap((one) => this.#votes.get(one) ?? []);
+    const isVacant = (one: Address): boolean =>
+      votes.some((vote) => vote.vacated.includes(one)) &&
+      votes.every((vote) => vote.excused.includes(one));
+    const missing = absent.filter((one) => !isVacant(one));
+    if (missing.length === 0) return true;
     const witnesses = votes.filter((vote) => vote.isWitness).length;
     // If most witnesses have lost their disks, they may have made others that no voter knows of.
     const isComplete = votes.every((vote) => vote.witnesses <= 2 * witnesses);
     const isExcused = (one: Address): boolean =>
       isComplete && votes.every((vote) => vote.excused.includes(one));
-    return witnesses > absent.filter((one) => !isExcused(one)).length;
+    return witnesses > missing.filter((one) => !isExcused(one)).length;
   }
 
   #giveUp(nowMs: number): false {

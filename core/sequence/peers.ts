@@ -3,14 +3,18 @@ import type { Address } from "../base/ids.ts";
 import type { Rng } from "../base/rng.ts";
 import type { RangeMessage } from "../wire/range-messages.ts";
 import type { Ranges } from "./ranges.ts";
+import type { Listed } from "../swim/whereabouts.ts";
+import { followMoves } from "./moves.ts";
 
-/** What membership knows. The lists are disjoint, and lack `self`. */
+/** What membership knows. The lists of addresses are disjoint, and lack `self`. */
 export interface MemberView {
   readonly self: Address;
   /** How many other nodes it was told to join through. */
   readonly seeds: number;
   /** Whether a seed has answered, or the node has none. The first view that says so must list the members it met. */
   readonly hasJoined: boolean;
+  /** All entries of the member list, this node's too. Without them, a node that moves counts as another one. */
+  readonly members?: readonly Listed[];
   readonly up: readonly Address[];
   readonly down: readonly Address[];
   readonly left: readonly Address[];
@@ -41,12 +45,15 @@ export class Peers {
     this.view = view;
   }
 
-  see(view: MemberView): void {
+  /** @returns the nodes that have moved, as `followMoves` does */
+  see(view: MemberView): ReadonlyMap<Address, Address> {
     this.view = view;
     // A witness has voted with all that matter. To a newcomer, one that left may be the only owner of numbers.
     const left = this.ranges.witnesses.length > 0 ? [] : view.left;
     this.enrol([...view.up, ...view.down, ...left]);
+    const moves = followMoves(this.ranges, view.self, view.members ?? []);
     this.ranges.strike([view.self, ...view.forgotten]);
+    return moves;
   }
 
   enrol(addresses: readonly Address[]): void {

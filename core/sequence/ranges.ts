@@ -2,6 +2,7 @@
 import { assert } from "../base/assert.ts";
 import type { ActorId, Address } from "../base/ids.ts";
 import { type Interval, IntervalSet } from "../base/interval-set.ts";
+import type { MemberKey } from "../swim/whereabouts.ts";
 
 export interface SavedRanges {
   readonly author: ActorId;
@@ -14,6 +15,7 @@ export interface SavedRanges {
   readonly term?: number;
   readonly electors?: readonly Address[];
   readonly pending?: readonly Address[];
+  readonly holders?: readonly (readonly [Address, MemberKey | null])[];
 }
 
 /** `count` consecutive numbers are wanted somewhere in `from`..`max`. */
@@ -47,6 +49,8 @@ export class Ranges {
   witnesses: readonly Address[];
   /** The voters of the claims granted since, which may have been won. */
   pending: readonly Address[];
+  /** Which node each of these addresses stands for, if that is known; null if it has moved away. */
+  holders: ReadonlyMap<Address, MemberKey | null>;
   /** The host clears this when it has stored `toSave()`. */
   isUnsaved = false;
 
@@ -55,6 +59,7 @@ export class Ranges {
     this.author = author;
     this.granted = IntervalSet.of(saved?.granted ?? []);
     this.roster = new Set(saved?.roster);
+    this.holders = new Map(saved?.holders);
     this.spare = IntervalSet.of(own?.spare ?? []);
     this.used = IntervalSet.of(own?.used ?? []);
     this.witnesses = own?.witnesses ?? [];
@@ -78,6 +83,7 @@ export class Ranges {
   inherit(former: Ranges): void {
     this.grant(former.granted.ranges());
     this.enrol(former.roster);
+    this.holders = new Map([...this.holders, ...former.holders]);
     this.term = former.term;
     this.electors = former.electors;
     this.witnesses = former.witnesses;
@@ -96,6 +102,7 @@ export class Ranges {
       term: this.term,
       electors: this.electors,
       pending: this.pending,
+      holders: [...this.holders],
     };
   }
 

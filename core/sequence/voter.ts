@@ -3,6 +3,7 @@ import { hashText } from "../base/hash.ts";
 import type { Address } from "../base/ids.ts";
 import type { RangeMessage } from "../wire/range-messages.ts";
 import type { Peers } from "./peers.ts";
+import { afterMoves } from "./moves.ts";
 
 export class Voter {
   readonly #peers: Peers;
@@ -45,7 +46,12 @@ export class Voter {
     const roster = hash === claim.hash ? [] : voters;
     const granted = ranges.granted.ranges();
     const standing = { term: ranges.term, isWitness, excused, witnesses: witnesses.length };
-    return { kind: "vote", id, hash, isGranted, granted, roster, ...standing };
+    const vacated = absent.filter((one) => ranges.holders.get(one) === null);
+    return { kind: "vote", id, hash, isGranted, granted, roster, vacated, ...standing };
+  }
+
+  moved(moves: ReadonlyMap<Address, Address>): void {
+    this.#last &&= { ...this.#last, voters: afterMoves(this.#last.voters, moves) };
   }
 
   won({ id, hash, term }: RangeMessage<"won">): void {

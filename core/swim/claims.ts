@@ -16,6 +16,7 @@ import { beats } from "./precedence.ts";
 import type { Retention } from "./retention.ts";
 import { minSuspicionMs, suspicionMs } from "./scale.ts";
 import { hearsay } from "./suspicions.ts";
+import { isDisplaced, isSameMember, placeholderOf } from "./whereabouts.ts";
 
 /** This many suspects at once suggest a partition rather than independent failures. */
 const smallestSide = 4;
@@ -348,6 +349,7 @@ export class Claims {
     out: Effect[],
   ): void {
     const { rumors, directory } = this.#context;
+    this.#keepDisplaced(now, slot, entry, out);
     rumors.remove(slot);
     this.#context.pace.forget(slot);
     notify({ type: "forgotten", about: directory.addressOf(slot) }, out);
@@ -360,6 +362,45 @@ export class Claims {
       this.#become(now, slot, entry, state, incarnation, batch.agesSec[index] as number, out);
     }
     this.#tell(slot, batch.bodies[index] !== null);
+  }
+
+  /** If `entry` takes the address from another member, lists that one at a placeholder (SW38). */
+  #keepDisplaced(now: Now, slot: number, entry: number, out: Effect[]): void {
+    const { directory, roster, config } = this.#context;
+    const { state, incarnation, ...held } = roster.memberAt(slot);
+    if (!isDisplaced(held, directory.identityOf(entry)) || roster.known >= config.maxMembers)
+      return;
+    if (this.#laterSlots(roster.entryAt(slot)).length > 0) return;
+    const kept = directory.intern({ ...held, address: placeholderOf(held.address, held.name) });
+    const to = directory.slotOfEntry(kept);
+    if (roster.entryAt(to) !== kept && !this.#heldAbove(kept)) {
+      const ageSec = roster.isPeer(slot) ? 0 : this.#context.clockSec(now) - roster.noteAt(slot);
+      this.#become(now, to, kept, state === "left" ? state : "down", incarnation, ageSec, out);
+      this.#tell(to, true);
+    }
+    directory.release(kept);
+  }
+
+  /** A member that is down at one address and has since started at another has left the first (SW39). */
+  #dismissMoved(now: Now, entries: readonly number[], out: Effect[]): void {
+    const { directory, roster } = this.#context;
+    const isUp = (slot: number): boolean => slot === roster.selfSlot || roster.isPeer(slot);
+    for (const entry of entries) {
+      const slot = directory.slotOfEntry(entry);
+      const isDown = roster.entryAt(slot) === entry && roster.stateAt(slot) === "down";
+      if (isDown && this.#laterSlots(entry).some(isUp)) this.dismiss(now, slot, out);
+    }
+  }
+
+  /** Where this list has later identities of the same member. */
+  #laterSlots(entry: number): number[] {
+    const { directory, roster } = this.#context;
+    const known = directory.identityOf(entry);
+    return directory.entriesOf(known.nodeId).flatMap((other) => {
+      const [identity, slot] = [directory.identityOf(other), directory.slotOfEntry(other)];
+      const isLater = identity.epoch > known.epoch && isSameMember(known, identity);
+      return isLater && roster.entryAt(slot) === other ? slot : [];
+    });
   }
 
   #become(
@@ -407,6 +448,8 @@ export class Claims {
       },
       out,
     );
+    const entries = directory.entriesOf(nodeId);
+    if (entries.length > 1) this.#dismissMoved(now, entries, out);
   }
 
   #tell(slot: number, full: boolean): void {

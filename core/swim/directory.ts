@@ -6,7 +6,7 @@
  */
 import { assert } from "../base/assert.ts";
 import { hashText, mix32 } from "../base/hash.ts";
-import { type Address, compareIds } from "../base/ids.ts";
+import { type Address, compareIds, type NodeId } from "../base/ids.ts";
 import { Writer } from "../wire/writer.ts";
 import { AliveViews } from "./alive-views.ts";
 import type { SeededList } from "./roster.ts";
@@ -31,6 +31,7 @@ export class Directory {
   #references = new Uint32Array(initialCapacity);
   readonly #freeEntries: number[] = [];
   #entries = 0;
+  readonly #byNode = new Map<NodeId, readonly number[]>();
 
   // These arrays are indexed by slot.
   readonly #addresses: (Address | undefined)[] = [];
@@ -114,6 +115,11 @@ export class Directory {
     const identity = this.#identities[entry];
     assert(identity !== undefined, "an entry in use has an identity");
     return identity;
+  }
+
+  /** The entries with this node id, at any address. */
+  entriesOf(node: NodeId): readonly number[] {
+    return this.#byNode.get(node) ?? [];
   }
 
   /** The encoded identity (`writeIdentity`). */
@@ -225,6 +231,7 @@ export class Directory {
     if (entry >= this.#tagLo.length) this.#growEntries();
     const slot = this.#slotFor(identity.address);
     this.#identities[entry] = identity;
+    this.#byNode.set(identity.nodeId, [...this.entriesOf(identity.nodeId), entry]);
     this.#bodies[entry] = body;
     this.#tagLo[entry] = tag.lo;
     this.#tagHi[entry] = tag.hi;
@@ -256,6 +263,10 @@ export class Directory {
   #drop(entry: number): void {
     const slot = this.#slots[entry] as number;
     this.#drops++;
+    const { nodeId } = this.identityOf(entry);
+    const others = this.entriesOf(nodeId).filter((other) => other !== entry);
+    if (others.length > 0) this.#byNode.set(nodeId, others);
+    else this.#byNode.delete(nodeId);
     this.#identities[entry] = undefined;
     this.#bodies[entry] = undefined;
     this.#freeEntries.push(entry);

@@ -16,7 +16,7 @@ export interface Identity {
   /** A safe integer below `epochCeiling`. It increases with every start and renewal of the node. */
   readonly epoch: number;
   readonly actor: ActorId;
-  /** The node's name, for display; at most 63 bytes of UTF-8. */
+  /** The node's name; at most 63 bytes of UTF-8. */
   readonly name: string;
   readonly region: string;
 }

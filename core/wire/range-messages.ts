@@ -33,6 +33,8 @@ const fieldsOf = {
     excused: "addresses",
     /** How many witnesses it expects among the voters. */
     witnesses: "number",
+    /** The absent whose nodes are in the roster under another address. */
+    vacated: "addresses",
   },
   won: { id: "number", hash: "number", term: "number" },
   /** Asks the leader to renew the witnesses. */

@@ -48,9 +48,13 @@ export class MemberList {
     return [...this.#members.keys()].filter((addr) => addr !== own && this.isHere(addr));
   }
 
-  /** All members, sorted by address. */
+  /** All members, sorted by address. An entry that has left is omitted once its name has started at another address. */
   all(): MemberInfo[] {
-    return this.#sorted();
+    const byName = Map.groupBy(this.#members.values(), ({ name }) => name);
+    return this.#sorted().filter(
+      ({ name, state, epoch }) =>
+        state !== "left" || !byName.get(name)?.some((other) => other.epoch > epoch),
+    );
   }
 
   node(addr: Address): LiveNode | null {

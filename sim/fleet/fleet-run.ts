@@ -11,6 +11,7 @@ import { Numbers } from "./numbers.ts";
 import { type FleetParts, Operator } from "./operator.ts";
 import { WriteHistory } from "./write-history.ts";
 import { Writers } from "./writers.ts";
+import { Names } from "./names.ts";
 
 /** Starts the operator and the clients. The run must pass its events to `checks`, and go on until the fleet `isOver`. */
 export function runFleet(
@@ -52,7 +53,7 @@ export function runFleet(
     fleet.isOver = true;
   }
   fleet.run(main());
-  return { fleet, checks: [...Object.values(parts), handshakes] };
+  return { fleet, checks: [...Object.values(parts), handshakes, new Names(fleet)] };
 }
 
 /** When the faults are over, nothing may go on waiting for a host that is gone. */
@@ -63,6 +64,10 @@ function* demandProgress(fleet: Fleet, { locks, numbers }: FleetParts): Script {
   const demands: Record<string, (host: SimNode) => boolean> = {
     "is not ready": isReady,
     "does not purge deleted rows": ({ replica }) => collect == null || (replica?.era ?? 0) > era,
+    "lists a running host as down": ({ replica }) =>
+      !replica?.membership
+        .members()
+        .some(({ name, state }) => state === "down" && hosts.some((one) => one.name === name)),
     "gives no sequence number": (host) => numbers.served.has(host),
     "grants no lock": () => locks.token !== token && locks.token > 0,
   };

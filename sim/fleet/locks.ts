@@ -40,7 +40,7 @@ export class Locks implements Check {
   /** Whether a majority of the voters remains without these hosts, however a change of voters ends. */
   survives(without: readonly SimNode[]): boolean {
     const staying = [...this.#fleet.hosts].filter((host) => !without.includes(host));
-    const stays = ({ address }: VoterName) => staying.some((host) => host.address === address);
+    const stays = ({ id }: VoterName) => staying.some((host) => this.#idOf(host) === id);
     const groups = [...this.#machines.values()].map(({ status }) => status.group);
     return [this.#group, ...groups].every(
       (group) =>
@@ -68,10 +68,13 @@ export class Locks implements Check {
         this.#generation++;
       }
       const hosts = [...this.#fleet.hosts].slice(-3);
-      const addresses = (of: readonly { address: string }[] = []) =>
-        of.map((one) => one.address).join();
-      if (addresses(hosts) !== addresses(this.#group?.wanted)) yield* this.#appoint(hosts);
+      const wanted = this.#group?.wanted.map(({ id }) => id).join();
+      if (hosts.map((host) => this.#idOf(host)).join() !== wanted) yield* this.#appoint(hosts);
     }
+  }
+
+  #idOf(host: SimNode): string | undefined {
+    return this.#files.get(host)?.hardState.id;
   }
 
   *#appoint(hosts: readonly SimNode[]): Script {
@@ -119,13 +122,16 @@ export class Locks implements Check {
   #handle(node: SimNode, event: AgreementEvent): void {
     const [{ address }, { nowMs }, generation] = [node, this.#fleet, this.#generation];
     const stored = this.#files.get(node) ?? null;
+    const members = () => node.replica?.membership.aliveAddresses() ?? [];
     const machine =
-      this.#machines.get(node) ?? new Agreement({ address, config, rng: this.#rng, nowMs, stored });
+      this.#machines.get(node) ??
+      new Agreement({ address, config, rng: this.#rng, nowMs, stored, members });
     this.#machines.set(node, machine);
     const out: AgreementEffect[] = [];
     machine.handle(event, nowMs, out);
     for (const effect of out) {
       if (effect.type === "answer") this.#answers.set(effect.id, effect.result);
+      else if (effect.type === "copy") this.#fleet.report(`${node.name} takes itself for a copy`);
       else if (effect.type === "send") {
         this.#fleet.send(node, effect.to, "agreement", (peer) => {
           if (generation === this.#generation)

@@ -115,22 +115,22 @@ export class Numbers implements Check {
     this.#dueMs.set(node, this.#fleet.nowMs + (delayMs ?? Infinity));
     if (hasLeft) this.#leavers.set(node, true);
     for (const [to, message] of sends)
-      this.#fleet.send(node, to, "ranges", (peer) => this.#step(peer, [[node.address, message]]));
+      this.#fleet.send(node, to, "ranges", (peer) => this.#step(peer, [[view.self, message]]));
     return allocator;
   }
 }
 
 function viewOf({ address: self, replica, seeds }: SimNode): MemberView {
   const { membership, retired } = replica as Replica;
-  const others = membership
-    .members()
-    .filter(({ address }) => address !== self && !retired.has(address));
+  const members = membership.members();
+  const others = members.filter(({ address }) => address !== self && !retired.has(address));
   const inState = (...states: string[]) =>
     others.flatMap(({ state, address }) => (states.includes(state) ? address : []));
   return {
     self,
     seeds: seeds.length,
     hasJoined: seeds.length === 0 || (!membership.joining && membership.size > 1),
+    members,
     up: inState("alive", "suspect"),
     down: inState("down"),
     left: inState("left"),

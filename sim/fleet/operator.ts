@@ -9,6 +9,8 @@ import type { Locks } from "./locks.ts";
 import type { Numbers } from "./numbers.ts";
 import { strangersKey, type WriteHistory } from "./write-history.ts";
 import type { Writers } from "./writers.ts";
+import { type Address, address } from "../../core/base/ids.ts";
+import { placeholderOf } from "../../core/swim/whereabouts.ts";
 
 export interface FleetParts {
   readonly history: WriteHistory;
@@ -29,6 +31,8 @@ export class Operator {
   readonly #gone = new Map<SimNode, boolean>();
   /** Hosts only start empty and get SIGTERM. Such a fleet must get by without an operator. */
   readonly #isGentle: boolean;
+  /** The addresses from which each host has moved. */
+  readonly #movedFrom = new Map<SimNode, Address[]>();
   #backup: Image | null = null;
   /** The hosts that are being removed. */
   #leaving: readonly SimNode[] = [];
@@ -59,6 +63,7 @@ export class Operator {
       if (this.#isUnlucky(30) && this.#backup !== null) yield* this.#reseed(this.#backup);
       else if (this.#isUnlucky(12)) yield* this.#split();
       else if (this.#isUnlucky(11) && [...fleet.hosts].every(hasRows)) yield* this.#stranger();
+      else if (rng.below(4) === 0) yield* this.#move();
       else yield* this.#replace();
     }
   }
@@ -83,6 +88,12 @@ export class Operator {
   *#replace(): Script {
     const [fleet, rng] = [this.#fleet, this.#rng];
     const old = [...fleet.hosts].slice(0, 1 + rng.below(fleet.hosts.size - 1));
+    const gone = [...this.#gone.keys()].at(-1)?.address;
+    const isInUse = fleet.world.nodes.some(
+      (one) => one.address === gone && (one.up || fleet.hosts.has(one)),
+    );
+    if (gone !== undefined && !isInUse && rng.below(3) === 0)
+      fleet.world.reusedAddresses.push(gone);
     const added = old.map(() => this.#add(this.#isUnlucky(5) ? this.#backup : null));
     if (this.#isUnlucky(4)) this.#cut(added, rng.below(3000));
     yield rng.below(500);
@@ -100,6 +111,31 @@ export class Operator {
     for (const host of old)
       fleet.run(this.#isUnlucky(3) ? this.#crash(host) : this.#terminate(host));
     yield* fleet.until(() => old.every((host) => !fleet.hosts.has(host)), 2 * graceMs);
+  }
+
+  /** Some or all hosts restart at once, at new addresses or each other's. A new host may take one first. */
+  *#move(): Script {
+    const [fleet, rng] = [this.#fleet, this.#rng];
+    const hosts = rng.below(3) === 0 ? fleet.running : this.#some(fleet.running);
+    const crashes = hosts.map(({ n }) =>
+      this.#faults.inject({ kind: "crash", atMs: fleet.nowMs, node: n, disk: "kept", stays: true }),
+    );
+    const free = hosts.flatMap((host) => [host.address, address(`${host.name}.${host.boot}`)]);
+    shuffle(free, rng);
+    // The simulated network would deliver their last packets as coming from the new addresses.
+    yield 500;
+    for (const host of hosts) {
+      this.#movedFrom.set(host, [...(this.#movedFrom.get(host) ?? []), host.address]);
+      fleet.world.readdress(host, free.pop() as Address);
+    }
+    if (this.#faults.joinerReady && fleet.running.some(isReady) && rng.below(2) === 0) {
+      fleet.world.reusedAddresses.push(...free.slice(0, 1));
+      this.#add(null);
+    }
+    for (const id of crashes) {
+      yield rng.below(1000);
+      this.#faults.lift(id ?? 0);
+    }
   }
 
   #add(backup: Image | null): SimNode {
@@ -168,7 +204,30 @@ export class Operator {
     for (; !this.#isGentle; yield 500) {
       const { running } = this.#fleet;
       for (const [node, orLeft] of this.#gone) {
-        forget(running, [node], orLeft || !this.#isDue ? ["down", "left", "unlisted"] : ["down"]);
+        this.#forget(
+          running,
+          [node],
+          orLeft || !this.#isDue ? ["down", "left", "unlisted"] : ["down"],
+        );
+      }
+    }
+  }
+
+  /** By name, or by an address that a node says it waits for. */
+  #forget(at: readonly SimNode[], gone: readonly SimNode[], states = ["down"]): void {
+    for (const node of gone) {
+      const addresses = [node.address, ...(this.#movedFrom.get(node) ?? [])];
+      for (const one of addresses.flatMap((its) => [its, placeholderOf(its, node.name)])) {
+        const isReused = [...this.#fleet.hosts].some(
+          (host) => host !== node && host.address === one,
+        );
+        const told = at.find(({ replica }) => {
+          const { state = "unlisted", name = node.name } = replica?.membership.memberOf(one) ?? {};
+          return (
+            replica?.retired.has(one) === false && name === node.name && states.includes(state)
+          );
+        });
+        if (!isReused) told?.signal({ type: "retire", address: one });
       }
     }
   }
@@ -181,8 +240,8 @@ export class Operator {
     this.#parts.numbers.given = null;
     this.#cut(one, 5000);
     for (let i = 0; i < 10; i++) {
-      forget(one, other);
-      forget(other, one);
+      this.#forget(one, other);
+      this.#forget(other, one);
       yield 500;
     }
   }
@@ -235,15 +294,4 @@ export class Operator {
 /** An empty node may join any cluster. */
 function hasRows({ summary }: SimNode): boolean {
   return summary.rows > 0;
-}
-
-function forget(at: readonly SimNode[], gone: readonly SimNode[], states = ["down"]): void {
-  for (const { address } of gone) {
-    const told = at.find(
-      ({ replica }) =>
-        replica?.retired.has(address) === false &&
-        states.includes(replica.membership.stateOf(address) ?? "unlisted"),
-    );
-    told?.signal({ type: "retire", address });
-  }
 }

@@ -42,7 +42,7 @@ export class SimNode extends Host {
   readonly name: string;
   /** The configured region. `identity.region` is the region whose regional tables the node holds now. */
   region: string;
-  readonly address: Address;
+  address: Address;
   readonly disk: GivenDisk;
   leaving = false;
   /** Whether the disk may be a copy of another node's. Survives restarts until the doubt is resolved. */
@@ -192,7 +192,10 @@ export class SimNode extends Host {
       const { membership } = this.#replicaRunning();
       this.act((at, out) => membership.seedMembers(at, known, out));
     }
-    this.handle({ type: "start", seeds, known: this.#remembered }, cost.timerUs);
+    this.handle(
+      { type: "start", seeds, known: this.#remembered, former: this.formerMembers },
+      cost.timerUs,
+    );
     this.loop.drain();
   }
 

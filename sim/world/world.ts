@@ -137,6 +137,10 @@ export class SimWorld implements World, NetworkPort, CheckContext {
   readonly #addresses: Address[] = [];
   /** The nodes at each address that more than one node uses. */
   readonly #sharers = new Map<Address, SimNode[]>();
+  /** The last node that has moved to each address. */
+  readonly #movedTo = new Map<Address, number>();
+  /** Addresses for the next nodes that are added, in place of new ones. */
+  readonly reusedAddresses: Address[] = [];
   readonly #sharedRng: Rng;
   readonly #leavers: SimNode[] = [];
 
@@ -244,6 +248,8 @@ export class SimWorld implements World, NetworkPort, CheckContext {
     if (twin !== null) this.#share(node);
     this.#addresses.push(node.address);
     this.#boots.push(-1);
+    const reused = this.reusedAddresses.pop();
+    if (reused !== undefined) this.readdress(node, reused);
     return node;
   }
 
@@ -317,6 +323,13 @@ export class SimWorld implements World, NetworkPort, CheckContext {
     this.disturbed();
   }
 
+  /** Gives a node that is down another address, which no running node has. */
+  readdress(node: SimNode, at: Address): void {
+    assert(!node.up, "only a node that is down changes its address");
+    node.address = this.#addresses[node.n] = at;
+    this.#movedTo.set(at, node.n);
+  }
+
   leave(node: SimNode): void {
     node.leave();
     this.agreement.gone(node);
@@ -372,7 +385,7 @@ export class SimWorld implements World, NetworkPort, CheckContext {
   // Called by the nodes (`World`).
 
   numberOf(at: Address): number {
-    const n = numberIn(at);
+    const n = (this.#movedTo.size > 0 ? this.#movedTo.get(at) : undefined) ?? numberIn(at);
     return this.#addresses[n] === at ? n : -1;
   }
 

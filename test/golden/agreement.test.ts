@@ -33,7 +33,8 @@ async function expectTranscript(name: string, cluster: Cluster, act: () => void)
     if (effect.type === "answer") return `answers ${outcome(effect.result)}`;
     if (effect.type === "committed") return `commits ${at(effect.stamp)}`;
     if (effect.type === "dropped") return `drops a message: ${effect.why}`;
-if (effect.type === "deposed") return "steps down";
+if (effect.type === "copy") return "is a copy";
+ if (effect.type === "deposed") return "steps down";
     const { term, vote } = effect.hardState;
     const chosen = vote === "" ? "none" : `n${nodes.findIndex(({ status }) => status.id === vote)}`;
     return `writes term=${term} vote=${chosen} at=${at(effect.position)}`;

@@ -26,6 +26,7 @@ export type HostOutput = Answer | GroupNews | MirrorEvent;
 export interface HostOptions extends Owner {
   readonly address: Address;
   readonly path: string;
+  readonly members?: () => readonly Address[];
   send(to: Address, isReliable: boolean, bytes: Uint8Array): void;
   report(output: HostOutput): void;
   log(level: "info" | "warn" | "error", message: string, fields: object): void;
@@ -72,14 +73,17 @@ export class AgreementHost {
   }
 
   /** Starts from the file. If that fails, it is tried again later. */
-  async open(): Promise<void> {
+  async open(whyVoid?: string): Promise<void> {
     const { path, address, clusterId } = this.#options;
     await this.#writing;
     const file = new VoterFile(path, { address, clusterId });
     try {
       const message =
         "the voter's file was set aside, so this node has no vote: see patina agreement status";
-      const stored = await file.open((why, to) => this.#options.log("error", message, { why, to }));
+      const stored = await file.open(
+        (why, to) => this.#options.log("error", message, { why, to }),
+        whyVoid,
+      );
       this.#restart(file, stored);
     } catch (error) {
       await file.close();
@@ -153,6 +157,8 @@ export class AgreementHost {
       this.#writing ??= this.#write(this.#file);
     } else if (effect.type === "answer") this.#answer(effect.id, effect.result);
     else if (effect.type === "dropped") this.#drop(effect.from, effect.why);
+    else if (effect.type === "copy")
+      void this.open(`it is a copy of the voter's file at ${effect.of}`);
     else {
       if (effect.type === "deposed")
         this.#options.log("info", "this node has stopped leading the voters", {});
@@ -210,8 +216,9 @@ export class AgreementHost {
   }
 
   #newMachine(stored: Stored | null): Agreement {
-    const { address } = this.#options;
+    const { address, members } = this.#options;
     return new Agreement({
+      members,
       address,
       config,
       rng: new SystemRng(),

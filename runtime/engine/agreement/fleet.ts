@@ -18,6 +18,7 @@ import {
   type PeersWanted,
   ServiceError,
 } from "../service/node-service.ts";
+import { isPlaceholder, lastAddressOf } from "../../../core/swim/whereabouts.ts";
 
 const stepMs = 30_000;
 
@@ -65,6 +66,14 @@ export class Fleet {
     return this.node.members().find(({ addr }) => addr === address)?.name ?? address;
   }
 
+  /** The name of the member that had this address before its present holder, if it is still listed. */
+  displacedFrom(address: string): string | undefined {
+    const last = lastAddressOf(address);
+    return this.node
+      .members()
+      .find(({ addr }) => isPlaceholder(addr) && lastAddressOf(addr) === last)?.name;
+  }
+
   async ask(command: Command, to?: Address): Promise<VoterStatus> {
     const result = await this.node.agreement.ask(command, { to });
     if (result.is === "status") return result.status;
@@ -81,7 +90,7 @@ export class Fleet {
     const found = new Map<string, VoterStatus>();
     const one = async (to: string) =>
       found.set(to, await this.ask({ op: "inspect" }, to as Address));
-    await Promise.allSettled([...new Set(addresses)].map(one));
+    await Promise.allSettled([...new Set(addresses)].filter((to) => !isPlaceholder(to)).map(one));
     return found;
   }
 

@@ -11,6 +11,7 @@ import { Fleet, type FleetNode, refusal, until } from "./fleet.ts";
 import { init } from "./founding.ts";
 import { reconfigure } from "./reconfigure.ts";
 import { recover } from "./recover.ts";
+import { isPlaceholder } from "../../../core/swim/whereabouts.ts";
 
 /** @param order null only asks for the status @throws ServiceError */
 export async function carryOut(
@@ -54,12 +55,11 @@ async function statusOf(fleet: Fleet, notes: string[]): Promise<AgreementStatus>
     const id = found.get(voter.address)?.id;
     return id === undefined ? "unreachable" : id === voter.id ? "waiting" : "lost";
   };
-  const voters = all.map((voter) => ({
-    name: fleet.nameOf(voter.address),
-    addr: voter.address,
-    id: voter.id,
-    state: stateOf(voter),
-  }));
+  const voters = all.map((voter) => {
+    const [{ id, address: addr }, state] = [voter, stateOf(voter)];
+    const name = state === "lost" || isPlaceholder(addr) ? fleet.displacedFrom(addr) : undefined;
+    return { name: name ?? fleet.nameOf(addr), addr, id, state: name ? "unreachable" : state };
+  });
   if (group.id === 0)
     notes.push(
       "init is unfinished: run it again with these voters and prefixes, or use patina agreement recover",

@@ -20,7 +20,8 @@ export async function reconfigure(
   order: Exclude<AgreementOrder, { order: "init" | "recover" }>,
 ): Promise<string[]> {
   if (order.order === "retire") return await retire(fleet, order.old);
-  let group = (await fleet.ask({ op: "status" })).group as Group;
+  const status = await fleet.ask({ op: "status" });
+  let group = status.group as Group;
   if (order.order === "voters") {
     if (order.voters.length === 1 && group.voters.length > 1)
       throw refusal("one voter would survive no failure", "name all three or five voters");
@@ -28,7 +29,12 @@ export async function reconfigure(
   } else if (order.order === "replace") {
     const { wanted } = group;
     const [fresh] = (await fleet.enlist([order.new])) as [VoterName];
-    const old = findVoter(fleet, wanted, order.old);
+    const old =
+      findVoter(fleet, wanted, order.old) ??
+      wanted.find(
+        ({ id, address }) =>
+          !status.healthy.includes(id) && fleet.displacedFrom(address) === order.old,
+      );
     if (old === undefined && !hasVoter(wanted, fresh.id))
       throw refusal(`no such voter: ${order.old}`, "see patina agreement status");
     if (old !== undefined && wanted.some((one) => one !== old && one.address === fresh.address))

@@ -36,6 +36,7 @@ const head = Buffer.from(magic + String.fromCharCode(version));
 const slackBytes = 4 * 2 ** 20;
 
 export interface Owner {
+  /** Only older releases compare it. */
   readonly address: string;
   /** The reseed id, if there is one. */
   readonly clusterId: number;
@@ -65,13 +66,18 @@ export class VoterFile {
 
   /**
    * @param setAside called if the file must not be used, after it was renamed
+   * @param whyVoid a reason not to use the file, whatever it holds
    * @returns null if there is no usable file
    */
-  async open(setAside: (why: string, path: string) => void): Promise<Stored | null> {
+  async open(
+    setAside: (why: string, path: string) => void,
+    whyVoid?: string,
+  ): Promise<Stored | null> {
     for (const [, index = 0] of await this.#siblings("void"))
       if (Number.isSafeInteger(index)) this.voidIndex = Math.max(this.voidIndex, index);
     if (fileIdentity(this.#path) === "") return null;
-    const found = await this.#read(await readFile(this.#path));
+    const content = await this.#read(await readFile(this.#path));
+    const found = whyVoid ?? content;
     if (typeof found === "string") {
       const aside = `${this.#path}.void-${Date.now()}-${this.voidIndex}`;
       await rename(this.#path, aside);
@@ -151,7 +157,6 @@ export class VoterFile {
       )
     )
       return "it is damaged, or was set back";
-    if (owner.address !== this.#owner.address) return `it belongs to address ${owner.address}`;
     if (owner.clusterId !== this.#owner.clusterId)
       return "it belongs to another cluster, or predates a reseed";
     if (isCopy(owner.identity, await identityOf(this.#path))) return "it is a copy";

@@ -44,6 +44,7 @@ import type {
   TransportStats,
   TransportTls,
 } from "./transport.ts";
+import { isPlaceholder } from "../../../core/swim/whereabouts.ts";
 
 /** A carrier whose certificates can be replaced. */
 export interface RotatingCarrier extends Carrier {
@@ -114,6 +115,7 @@ export class NodeTransport implements Transport, CarrierOwner, DialOwner, Arbitr
 
   send(to: Address, channel: Channel, reliable: boolean, bytes: Uint8Array, bulk = false): void {
     assert(bytes.length > 0 && bytes.length <= maxFrameBytes, "a message fits a frame");
+    if (isPlaceholder(to)) return;
     const peer = this.peers.of(to);
     if (!reliable) {
       this.#sendDatagram(peer, channel, bytes);

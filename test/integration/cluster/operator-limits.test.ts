@@ -24,7 +24,7 @@ test("CT15: once a lost member is forgotten, wait=decided is met on every node, 
   await cluster.node(1).end("SIGTERM");
   expect(JSON.parse(readFileSync(`${cluster.plans[1]?.dbPath}-peers`, "utf8"))).toMatchObject({
     absent: [],
-    retired: [{ address: cluster.plans[2]?.gossip }],
+    retired: ["", "/n2"].map((end) => ({ address: cluster.plan(2).gossip + end })),
   });
   await cluster.start(1);
   await expect.poll(decide, slowly).toMatchObject({ peers: { wanted: 1, applied: 1 } });

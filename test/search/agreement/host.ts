@@ -194,6 +194,7 @@ export class Host {
       else if (effect.type === "answer") this.#answer(effect.id, effect.result);
       else if (effect.type === "deposed") this.#isLeader = false;
       else if (effect.type === "dropped") witness.broken ??= `a message is dropped: ${effect.why}`;
+      else if (effect.type === "copy") witness.broken ??= "a voter takes itself for a copy";
       else
         witness.committed(
           this.#file?.hardState.group ?? 0,

@@ -61,9 +61,9 @@ export const agreementMutants: readonly Mutant[] = [
   },
   {
     name: "agreement-two-changes-at-once",
-    find: "if (voters !== null) executor.setVoters(voters);",
+    find: "if (voters !== null) executor.setVoters({ voters });",
     replace:
-      "if (voters !== null) executor.setVoters(voters);\nconst more = this.#nextVoters();\nif (more !== null) executor.setVoters(more);",
+      "if (voters !== null) executor.setVoters({ voters });\nconst more = this.#nextVoters();\nif (more !== null) executor.setVoters({ voters: more });",
     fault: "one round changes two voters",
     ...within("leader"),
   },

@@ -5,6 +5,30 @@ const hunters = { sim: [{ scenario: "replaced-nodes", seeds: 200 }], tests: [] }
 
 export const fleetMutants: readonly Mutant[] = [
   {
+    name: "fleet-reused-address-fuses-members",
+    file: "core/swim/claims.ts",
+    find: "this.#keepDisplaced(now, slot, entry, out);",
+    replace: "",
+    fault: "a host that is down disappears when another takes its address",
+    ...hunters,
+  },
+  {
+    name: "fleet-moved-voters-are-not-found",
+    file: "core/agreement/agreement.ts",
+    find: "if (this.#mayBeSought) this.#locator.announce();",
+    replace: "",
+    fault: "no lock is granted after most voters have moved",
+    ...hunters,
+  },
+  {
+    name: "fleet-witnesses-are-addresses",
+    file: "core/sequence/peers.ts",
+    find: "view.members ?? []",
+    replace: "[]",
+    fault: "sequences wait for the addresses from which hosts have moved",
+    ...hunters,
+  },
+  {
     name: "fleet-empty-node-is-complete",
     file: "core/life/life-cycle.ts",
     find: "options.isComplete ? null : new Arrival(nowMs, replica, options.isRestored)",

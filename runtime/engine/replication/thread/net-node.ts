@@ -164,6 +164,7 @@ export class NetNode {
     this.#requests.agreement = new LazyHost({
       address,
       clusterId: gossip.reseedId ?? gossip.clusterId,
+      members: () => this.#parts.host?.replica.membership.aliveAddresses() ?? [],
       path: voterFileOf(this.#options.db.path),
       send: (to, isReliable, bytes) => transport.send(to, "host", isReliable, bytes),
       report: (output) => {

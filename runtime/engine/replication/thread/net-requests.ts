@@ -34,6 +34,7 @@ import type { CellOrigin } from "../../store/merge/row-origins.ts";
 import { handlingOf, type OperatorCommand } from "../../service/operator-command.ts";
 import { assert } from "../../../../core/base/assert.ts";
 import type { Admission } from "./peers/admission.ts";
+import { withoutFormerAddresses } from "../../../../core/swim/whereabouts.ts";
 
 /** The components of a node. Each is null until it has started. */
 export interface NodeParts {
@@ -240,9 +241,10 @@ export class NetRequests {
   async forgetMember(wanted: string): Promise<readonly string[] | null> {
     const { host, reports } = this.#parts;
     if (host === null) return [];
-    const named = [...host.replica.membership.members(), ...host.absentMembers()].filter(
-      ({ name, address }) => name === wanted || address === wanted,
-    );
+    const named = [
+      ...withoutFormerAddresses(host.replica.membership.members()),
+      ...host.absentMembers().filter(({ hasMoved }) => hasMoved !== true),
+    ].filter(({ name, address }) => name === wanted || address === wanted);
     const absent = new Set(
       named.flatMap(({ state, address }) => (isReachable(state) ? [] : address)),
     );

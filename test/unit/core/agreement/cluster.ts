@@ -32,6 +32,7 @@ export function outcome(result: Result | undefined): string | undefined {
 export class Cluster {
   nowMs = 0;
   readonly answers = new Map<number, Result>();
+  readonly files = new Map<number, Stored>();
   readonly cutOff = new Set<number>();
   /** The nodes whose syncs never end. */
   readonly hung = new Set<number>();
@@ -67,6 +68,7 @@ export class Cluster {
       rng,
       nowMs: this.nowMs,
       stored,
+      members: () => this.#nodes.map((_, i) => String(i) as Address),
     });
   }
 
@@ -141,9 +143,14 @@ export class Cluster {
     this.observe?.(out, n, event);
     for (const effect of out) {
       if (effect.type === "answer") this.answers.set(effect.id, effect.result);
+      if (effect.type === "store") {
+        const before = effect.isWhole ? [] : (this.files.get(n)?.changes ?? []);
+        this.files.set(n, { ...effect, changes: [...before, ...effect.changes] });
+      }
       if (effect.type === "store" && !this.hung.has(n)) this.post(n, { type: "stored" });
       if (effect.type !== "send" || this.cutOff.has(n) !== this.cutOff.has(Number(effect.to)))
         continue;
+      if (!(effect.to in this.#nodes)) continue;
       const message = decodeAgreement(encodeAgreement(effect.message)) as AgreementMessage;
       this.post(Number(effect.to), { type: "message", from: String(n) as Address, message });
     }

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { actorId, address } from "../../../../core/base/ids.ts";
+import { actorId, address, nodeId } from "../../../../core/base/ids.ts";
 import type { Interval } from "../../../../core/base/interval-set.ts";
 import { Allocator, type AllocatorInput } from "../../../../core/sequence/allocator.ts";
 import type { MemberView } from "../../../../core/sequence/peers.ts";
@@ -232,4 +232,43 @@ test("SQ04: a borrower that is restored again and again finds small numbers abov
     expect(key).toBeGreaterThanOrEqual(from);
     from = key + 1;
   }
+});
+
+/** The member list of the nodes `names`, which are at the addresses `places`. */
+function membersAt(names: string, places: string): Pick<MemberView, "members"> {
+  const members = list(places).map((at, i) => {
+    const name = names.charAt(i);
+    return {
+      address: at,
+      name,
+      nodeId: nodeId(name.repeat(32)),
+      epoch: 1,
+      state: "alive" as const,
+    };
+  });
+  return { members };
+}
+
+/** The nodes a, b and c have claimed numbers, and restart at these addresses. */
+function movedTo(places: string, as = author): Cluster {
+  const cluster = new Cluster();
+  cluster.run("abc", membersAt("abc", "abc"));
+  const before = [...cluster.nodes.values()];
+  cluster.nodes.clear();
+  for (const [i, { peers }] of before.entries()) {
+    const ranges = new Ranges(as, peers.ranges.toSave());
+    cluster.nodes.set(places.charAt(i), new Allocator(ranges, peers.rng, peers.view));
+  }
+  return cluster;
+}
+
+test.each(["xyz", "bac", "bcx"])("SQ10: claims go on when all nodes restart at %s", (places) => {
+  for (const as of [author, actorId("b".repeat(32))])
+    expect(movedTo(places, as).claims(places, membersAt("abc", places))).toBe(true);
+});
+
+test("SQ10: witnesses that have moved count, and newcomers at their addresses do not", () => {
+  const cluster = movedTo("ayz");
+  expect(cluster.claims("abc", membersAt("ade", "abc"))).toBe(false);
+  expect(cluster.claims("yz", membersAt("bc", "yz"))).toBe(true);
 });

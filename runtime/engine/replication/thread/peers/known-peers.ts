@@ -31,13 +31,19 @@ const absentMembers = v.array(
     state: v.picklist(["down", "left"]),
     region: v.string(),
     name: v.optional(v.string()),
+    hasMoved: v.optional(v.boolean()),
     era: v.number(),
     awayMs: v.pipe(v.number(), v.minValue(0)),
   }),
 );
 
 const formerMembers = v.array(
-  v.object({ address: v.string(), nodeId: v.string(), epoch: v.number() }),
+  v.object({
+    address: v.string(),
+    name: v.optional(v.string()),
+    nodeId: v.string(),
+    epoch: v.number(),
+  }),
 );
 
 const count = v.pipe(v.number(), v.safeInteger(), v.minValue(0));

@@ -78,7 +78,7 @@ export class LifeHost {
           why,
         }),
     });
-    const { absent, retired } = this.#known;
+    const { absent, retired, members: former } = this.#known;
     const gone = new Set(retired.map(({ address }) => address));
     const known = this.#known.addresses.filter((address) => address !== self && !gone.has(address));
     this.life = new LifeCycle(this.#beganMs, {
@@ -109,7 +109,9 @@ export class LifeHost {
         this.#seeds = this.#watch.isEmpty ? [] : [...new Set([...names, ...seeds])];
         this.life.join.seeds = [...new Set([...seeds, ...known])];
         host.handle(
-          begun ? { type: "seeds", seeds } : { type: "start", seeds, known, absent, retired },
+          begun
+            ? { type: "seeds", seeds }
+            : { type: "start", seeds, known, absent, former, retired },
         );
         if (begun) reports.log("info", "the seeds have changed", { seeds });
         begun = true;
@@ -153,9 +155,8 @@ export class LifeHost {
   view(): MemberView {
     const { self, host, net, admission } = this.#options;
     const { membership, retired } = host.replica;
-    const others = membership
-      .members()
-      .filter(({ address }) => address !== self && !retired.has(address));
+    const members = membership.members();
+    const others = members.filter(({ address }) => address !== self && !retired.has(address));
     const inState = (...states: string[]): Address[] =>
       others.flatMap(({ state, address }) => (states.includes(state) ? address : []));
     const hasPeers = !membership.joining && membership.size > 1 && !this.life.hasOnlyBackup;
@@ -166,6 +167,7 @@ export class LifeHost {
       self,
       seeds: this.#watch.isEmpty ? 0 : net.gossip.bootstrap.filter((seed) => seed !== self).length,
       hasJoined: this.#watch.isEmpty || (hasPeers && admission.lineage?.isInCluster === true),
+      members,
       up: inState("alive", "suspect"),
       down: [...inState("down"), ...this.life.unmet(performance.now())],
       left: inState("left").filter((address) => !leftEarlier.includes(address)),

@@ -99,14 +99,14 @@ test("an earlier copy of the folder that is written over it sets the file aside"
   expect(await reopen(path)).toBe("it is damaged, or was set back");
 });
 
-test("a copy, another address and another cluster id set the file aside", async () => {
+test("a copy and another cluster id set the file aside, but another address does not", async () => {
   const { path, file, after } = await written();
   await file.close();
   rmSync(path);
   writeFileSync(path, after);
   expect(await reopen(path)).toBe("it is a copy");
   const moved = { ...owner, address: address("127.0.0.1:2") };
-  expect(await reopen((await written()).path, moved)).toContain("address 127.0.0.1:1");
+  expect(await reopen((await written()).path, moved)).toMatchObject({ position: { index: 3 } });
   expect(await reopen((await written()).path, { ...owner, clusterId: 7 })).toContain("reseed");
 });
 

@@ -1,0 +1,70 @@
+/**
+ * Follows a member from one address to another (SW38, SW39). Lists and messages refer to members by address, as all
+ * releases do. So a member whose address another has taken gets a placeholder, at which nothing listens.
+ */
+import type { Address, NodeId } from "../base/ids.ts";
+import { utf8Length } from "../base/utf8.ts";
+import { maxAddressBytes } from "../wire/limits.ts";
+import type { Member } from "./roster.ts";
+
+/** What a member keeps when it moves. The files of earlier releases may lack either part. */
+export interface MemberKey {
+  readonly name?: string | undefined;
+  readonly nodeId: NodeId | null;
+}
+
+export type Listed = Pick<Member, "address" | "name" | "nodeId" | "epoch" | "state">;
+
+/** Neither part is enough: nodes on one machine share its name by default, and clones share a node id. */
+export function isSameMember(known: MemberKey, other: MemberKey): boolean {
+  return known.nodeId === other.nodeId && (known.name ?? other.name) === other.name;
+}
+
+/** Whether the new holder of an address is another member, and not the known one with a new disk or name. */
+export function isDisplaced(known: MemberKey, holder: MemberKey): boolean {
+  return known.nodeId !== holder.nodeId && (known.name ?? holder.name) !== holder.name;
+}
+
+export function placeholderOf(address: Address, name = ""): Address {
+  const whole = `${address}/${name}`;
+  return (utf8Length(whole) <= maxAddressBytes ? whole : `/${name}`) as Address;
+}
+
+export function isPlaceholder(address: string): boolean {
+  return address.includes("/");
+}
+
+/** The address from which a placeholder was made; any other address is returned as it is. */
+export function lastAddressOf(address: string): Address {
+  return address.split("/", 1)[0] as Address;
+}
+
+export class Whereabouts {
+  readonly holders: ReadonlyMap<Address, Listed>;
+  readonly #byNode: ReadonlyMap<NodeId | null, Listed[]>;
+
+  constructor(members: readonly Listed[]) {
+    this.holders = new Map(members.map((one) => [one.address, one]));
+    this.#byNode = Map.groupBy(members, (one) => one.nodeId);
+  }
+
+  /** The present address or placeholder of the member that was known at `address`. */
+  of(address: Address, known: MemberKey): Address {
+    const holder = this.holders.get(address);
+    const entries = this.#byNode.get(known.nodeId)?.filter((one) => isSameMember(known, one)) ?? [];
+    // Until it has left, it may be running beside a copy of itself.
+    if (entries.some((one) => one === holder && one.state !== "left")) return address;
+    const [latest] = entries.sort((a, b) => b.epoch - a.epoch);
+    if (latest !== undefined) return latest.address;
+    return holder && isDisplaced(known, holder) ? placeholderOf(address, known.name) : address;
+  }
+}
+
+/** The list without the entries that members have left behind at their former addresses. */
+export function withoutFormerAddresses<T extends Listed>(members: readonly T[]): readonly T[] {
+  if (members.every(({ state }) => state !== "left")) return members;
+  const whereabouts = new Whereabouts(members);
+  return members.filter(
+    (one) => one.state !== "left" || whereabouts.of(one.address, one) === one.address,
+  );
+}

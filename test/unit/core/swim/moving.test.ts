@@ -1,0 +1,88 @@
+import { expect, test } from "vitest";
+import { address } from "../../../../core/base/ids.ts";
+import type { CollectorOptions } from "../../../../core/collect/context.ts";
+import { Electorate } from "../../../../core/collect/electorate.ts";
+import { RetiredMembers } from "../../../../core/collect/retired.ts";
+import { FormerMembers } from "../../../../core/life/former-members.ts";
+import { nothingCollected } from "../../../../core/node/collection.ts";
+import { IdSource, machines } from "../../../../core/node/ids.ts";
+import type { Replica } from "../../../../core/node/replica.ts";
+import type { Identity } from "../../../../core/swim/identity.ts";
+import { withoutFormerAddresses } from "../../../../core/swim/whereabouts.ts";
+import { createRng } from "../../../../sim/kernel/rng.ts";
+import { identity, record, Solo } from "./solo.ts";
+
+const [a, b, c] = [identity("a"), identity("b"), identity("c")];
+const now = { monoMs: 0, wallMs: 1e12 };
+const at = (one: Identity, to: string): Identity => ({ ...one, address: address(to), epoch: 2 });
+const starts = (solo: Solo, ...all: Identity[]): Solo =>
+  solo.hear(b, ...all.map((one) => record(one, "alive", 0, { full: true })));
+const listed = ({ membership }: Solo): string[] =>
+  withoutFormerAddresses(membership.members())
+    .filter(({ name }) => name !== "self")
+    .map((one) => `${one.name} ${one.state} at ${one.address}`);
+const retiredOf = ({ membership }: Solo) =>
+  new RetiredMembers(membership, createRng("retired"), new IdSource(machines.replica));
+
+test("SW38: a member whose address is reused is down until it returns", () => {
+  const solo = starts(new Solo().among(a), at(c, "a"));
+  expect(listed(solo)).toEqual(["c alive at a", "a down at a/a"]);
+  expect(listed(starts(solo, at(a, "x")))).toEqual(["c alive at a", "a alive at x"]);
+});
+
+test("SW38: a new disk under the same name and address replaces the member", () => {
+  expect(listed(starts(new Solo().among(a), { ...at(c, "a"), name: "a" }))).toEqual([
+    "a alive at a",
+  ]);
+});
+
+test("SW38: a forgotten member stays forgotten when its address is reused", () => {
+  const solo = new Solo().among(a, b).bury(b, a);
+  const retired = retiredOf(solo);
+  retired.retire(now, a.address, []);
+  starts(solo, at(c, "a"));
+  retired.settle(now, []);
+  expect(listed(solo)).toContain("a left at a/a");
+});
+
+test("SW39: two members swap addresses", () => {
+  const solo = starts(new Solo().among(a, b), at(a, "b"), at(b, "a"));
+  expect(listed(solo)).toEqual(["b alive at a", "a alive at b"]);
+});
+
+test("SW39: a clone under another name does not stand for its original", () => {
+  const solo = starts(new Solo().among(a, b), { ...at(a, "x"), name: "clone" }).bury(b, a);
+  expect(listed(solo)).toContain("a down at a");
+});
+
+/** A node that knew a and b restarts, and then finds these. */
+function afterRestart(...found: Identity[]) {
+  const solo = starts(new Solo().start(), ...found);
+  const [{ membership, self }, retired, former] = [solo, retiredOf(solo), [a, b]];
+  const options = { forgetAfterMs: 1000, witnesses: 1, retired };
+  const electorate = new Electorate(options as unknown as CollectorOptions);
+  const known = former.map((one) => one.address);
+  electorate.started(now, self, 0, { type: "start", seeds: [], known, former });
+  for (const { address: about, ...one } of found) {
+    const notice = { type: "member", about, state: "alive", incarnation: 0, ...one } as const;
+    electorate.memberChanged(now, notice, { ...one, era: 0 }, found.length);
+  }
+  const round = { ...nothingCollected, members: [self, a, b] };
+  return {
+    unmet: new FormerMembers({ membership, retired } as Replica, former, 1000).unmet(0),
+    purgeAt: (monoMs: number) =>
+      electorate.participants({ ...now, monoMs }, membership.members(), round),
+  };
+}
+
+test("SW39: after all have restarted elsewhere, nothing waits for their former addresses", () => {
+  const { unmet, purgeAt } = afterRestart(at(a, "x"), at(b, "a"));
+  expect([unmet, purgeAt(0).ok]).toEqual([[], true]);
+});
+
+test("SW38: after a restart, strangers at known addresses end no wait and make no majority", () => {
+  const { unmet, purgeAt } = afterRestart(at(c, "a"), at(identity("d"), "b"));
+  expect(unmet).toMatchObject([{ address: "a/a" }, { address: "b/b" }]);
+  expect(purgeAt(0)).toMatchObject({ why: "a/a is down" });
+  expect(purgeAt(2000)).toMatchObject({ why: "most members are gone" });
+});
