@@ -42,6 +42,9 @@ export class Locks implements Check {
     const staying = [...this.#fleet.hosts].filter((host) => !without.includes(host));
     const stays = ({ id }: VoterName) => staying.some((host) => this.#idOf(host) === id);
     const groups = [...this.#machines.values()].map(({ status }) => status.group);
+    // An `init` fails if its founder goes before another voter has the group.
+    const hasState = (host: SimNode) => (this.#files.get(host)?.changes.length ?? 0) > 0;
+    if (this.#group?.version === 1 && this.token === 0 && !staying.some(hasState)) return false;
     return [this.#group, ...groups].every(
       (group) =>
         group === null ||
