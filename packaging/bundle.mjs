@@ -23,16 +23,42 @@ const ascii = {
   },
 };
 
+/**
+ * What every node loads is bundled apart. Code that is shared with all other programs is split into hundreds of files,
+ * which makes a start a sixth slower.
+ */
+const apart = [
+  "runtime/cli/agent/agent.ts",
+  "runtime/engine/replication/thread/net-worker.ts",
+  "runtime/engine/writer/process/main.ts",
+  // The agent and the command line must have the same class CliError.
+  "runtime/cli/common/exit-codes.ts",
+].map((path) => join(root, path));
+
 export async function bundle(folder) {
+  const named = new Set();
+  const inputOf = (path) => [bundledName(path).replace(/\.js$/, ""), path];
+  for (const path of apart) await build(folder, [inputOf(path)], (script) => named.add(script));
   const entries = Object.values(exports).flatMap((entry) =>
     [entry.default ?? [], entry.browser ?? []].flat(),
   );
-  const input = ["runtime/cli/main", ...entries.map((file) => nameOf(file))];
+  const input = new Map([
+    ...["runtime/cli/main", ...entries.map(nameOf)].map((name) => [name, join(root, `${name}.ts`)]),
+    ...[...named].map(inputOf),
+  ]);
+  await build(folder, input, (id, context) => {
+    if (!input.has(inputOf(id)[0])) context.emitFile({ type: "chunk", id, fileName: bundledName(id) });
+  });
+  writeFileSync(join(folder, "package.json"), `${JSON.stringify({ version, type: "module" })}\n`);
+}
+
+async function build(folder, input, addScript) {
   const built = await rolldown({
-    input: Object.fromEntries(input.map((name) => [name, join(root, `${name}.ts`)])),
+    input: Object.fromEntries(input),
     platform: "node",
-    external: (id) => !/^[./]/.test(id) && !input.includes(id),
-    plugins: [scripts(), ascii],
+    external: (id) => !/^[./]/.test(id),
+    makeAbsoluteExternalsRelative: false,
+    plugins: [scripts(addScript), ascii],
     checks: { moduleLevelDirective: false },
   });
   await built.write({
@@ -46,7 +72,6 @@ export async function bundle(folder) {
     comments: { legal: true, annotation: false, jsdoc: false },
   });
   await built.close();
-  writeFileSync(join(folder, "package.json"), `${JSON.stringify({ version, type: "module" })}\n`);
 }
 
 /** "./dist/packaging/exports/main.js" was "packaging/exports/main.ts". */
@@ -55,15 +80,20 @@ function nameOf(file) {
 }
 
 /** Scripts of workers and child processes are named by URL: each is a program of its own. */
-function scripts() {
+function scripts(addScript) {
+  const urlOf = (path) => `../../${bundledName(path)}`;
   return {
     name: "scripts",
+    resolveId(id, importer) {
+      const path = importer && resolve(dirname(importer), id);
+      return apart.includes(path) ? { id: urlOf(path), external: true } : null;
+    },
     transform(code, id) {
       if (!scriptUrl.test(code)) return null;
       return code.replace(scriptUrl, (_, path) => {
         const script = resolve(dirname(id), path);
-        const file = this.emitFile({ type: "chunk", id: script, fileName: bundledName(script) });
-        return `new URL(import.meta.ROLLUP_FILE_URL_${file})`;
+        if (!apart.includes(script)) addScript(script, this);
+        return `new URL("${urlOf(script)}", import.meta.url)`;
       });
     },
   };

@@ -5,6 +5,9 @@ import { enableCompileCache } from "node:module";
 // Type stripping and compilation take longer than a short run, so cache them per version of the code.
 enableCompileCache();
 
+// This replaces the process, so whatever was loaded before is loaded twice.
+if (process.argv[2] === "agent") (await import("../base/process/v8-options.ts")).limitMemory();
+
 // A reader that closes the pipe (`| head`) has read enough. Drop further output without an error.
 for (const stream of [process.stdout, process.stderr]) {
   stream.on("error", (error: NodeJS.ErrnoException) => {

@@ -15,9 +15,5 @@ export const add: AddCommand = (program) => {
       "patina agent -c node.toml",
       "PATINA__LOG__LEVEL=debug patina agent -c node.toml --set gossip.addr=127.0.0.1:8788",
     )
-    .loads(async () => {
-      // First, because it replaces the process: whatever was loaded before is loaded twice.
-      (await import("../../base/process/v8-options.ts")).limitMemory();
-      return (await import("./agent.ts")).agentCommand;
-    });
+    .loads(async () => (await import("./agent.ts")).agentCommand);
 };
