@@ -65,6 +65,14 @@ export class Routes {
     return places.map((place) => near[turned(place)] as Address);
   }
 
+  /** Whether small messages come from `member` by their route: it is this node's parent, sibling or child. */
+  isAdjacent(member: Address): boolean {
+    const { near } = this.#layout();
+    const [own, other] = [search(near, this.#self), search(near, member)];
+    const [ownParent, otherParent] = [parentOf(own, fanouts.members), parentOf(other, fanouts.members)];
+    return other === ownParent || otherParent === ownParent || otherParent === own;
+  }
+
   /**
    * The other regions that get a message which enters this one here.
    * @param from the member of another region that sent it; null at its author

@@ -19,7 +19,7 @@ import {
   maxRefs,
 } from "../wire/gossip-messages.ts";
 import { MissingMessages } from "./missing.ts";
-import type { Overlay } from "./overlay.ts";
+import type { Neighbour, Overlay } from "./overlay.ts";
 import { GraftDelay } from "./graft-delay.ts";
 import type { Recent } from "./recent.ts";
 import type { Spreading, SpreadingParts } from "./spreading.ts";
@@ -49,6 +49,10 @@ export class Tree implements Spreading {
   readonly #rng: Rng;
   readonly #announce: Recent[] = [];
   #alertUntilMs = 0;
+  /** Until when this node's own grafts may bring it pushes off their route. */
+  #askedUntilMs = 0;
+  /** Until when each neighbour that had to ask for a message gets pushes, whatever their route. */
+  readonly #bypassUntilMs = new WeakMap<Neighbour, number>();
 
   constructor(parts: SpreadingParts) {
     this.#parts = parts;
@@ -89,11 +93,24 @@ export class Tree implements Spreading {
     // Bulk is often seconds behind its announcement, and would be sent twice. Anti-entropy repairs it.
     if (isBulk(bytes) || overlay.neighbours().every(({ bit }) => (message.told & bit) !== 0))
       return;
+    // Under load, further copies would make more messages late.
+    if (!message.untimed && now.monoMs < this.#alertUntilMs) this.#bypass(now, message, out);
     this.#announce.push(message);
     if (this.#announce.length >= maxAnnounced) this.#flush(now, out);
     else if (!this.#ihaveTimer.armed) {
       const delayMs = config.ihaveDelayMs * (0.5 + this.#rng.unit());
       this.#ihaveTimer.arm(now.monoMs, delayMs, out);
+    }
+  }
+
+  /** A dead node stays in the routes until it is suspected. Meanwhile those behind it need not ask for every message. */
+  #bypass(now: Now, message: Recent, out: Effect[]): void {
+    const { overlay, outbox } = this.#parts;
+    for (const neighbour of overlay.neighbours()) {
+      const untilMs = this.#bypassUntilMs.get(neighbour) ?? 0;
+      if (now.monoMs >= untilMs || (message.told & neighbour.bit) !== 0) continue;
+      message.told |= neighbour.bit;
+      outbox.send(now, neighbour.address, "push", message.bytes, message.parent === null, out);
     }
   }
 
@@ -107,9 +124,12 @@ export class Tree implements Spreading {
     if (!isRouted(bytes))
       return overlay.neighbours().flatMap(({ address, eager }) => (eager ? [address] : []));
     const kind = isBulk(bytes) ? "bulk" : untimed ? "batched" : "small";
-    // If this node had to ask for the message, those around it probably lack it too.
-    if (from !== null && overlay.isNear(from))
-      return this.#routes.members(from === grafted ? null : from, kind);
+    if (from !== null && overlay.isNear(from)) {
+      // If the message did not come by its route, those around this node probably lack it too.
+      const mayBypass = kind === "small" && now.monoMs < this.#askedUntilMs;
+      const isAstray = from === grafted || (mayBypass && !this.#routes.isAdjacent(from));
+      return this.#routes.members(isAstray ? null : from, kind);
+    }
     const entries = this.#routes.regions(from, kind === "bulk");
     if (kind !== "bulk") this.#spares.add(now, bytes, entries, out);
     return [...entries.map(([gateway]) => gateway), ...this.#routes.members(null, kind)];
@@ -154,7 +174,10 @@ export class Tree implements Spreading {
     const { overlay, outbox, recent } = this.#parts;
     this.#alert(now);
     const neighbour = overlay.accept(from);
-    if (neighbour !== undefined) neighbour.eager = true;
+    if (neighbour !== undefined) {
+      neighbour.eager = true;
+      if (overlay.isNear(from)) this.#bypassUntilMs.set(neighbour, this.#alertUntilMs);
+    }
     for (const { actor, version, index } of refs) {
       // The peer gets evicted messages through sync.
       const message = recent.find(actor, version, index);
@@ -239,6 +262,7 @@ export class Tree implements Spreading {
         continue;
       }
       this.#alert(now);
+      this.#askedUntilMs = this.#alertUntilMs;
       missing.asked = source;
       missing.dueMs = now.monoMs + Math.max(config.graftRetryMs, this.#graftDelay.delayMs);
       const refs = bySource.get(source);

@@ -368,6 +368,26 @@ describe("tree", () => {
     expect(answer.map(({ to, message }) => [to, message.chunk.version])).toEqual([[2, 5]]);
   });
 
+  test("GO10: members behind a dead node get later messages without asking again", () => {
+    const cluster = calm(30);
+    const byAddress = Array.from({ length: 30 }, (_, n) => n).sort((a, b) =>
+      identityOf(a).address < identityOf(b).address ? -1 : 1,
+    );
+    const [root, inner] = byAddress as [number, number];
+    cluster.loses = (sent) => alone(sent) || (sent.to === inner && sent.plane === "gossip");
+    const reached = (key: string, ms: number): number[] => {
+      const since = cluster.sent.length;
+      cluster.put(root, key);
+      cluster.run(ms);
+      return messages(cluster.sent.slice(since), "push").map(({ to }) => to);
+    };
+    reached("asked for", 1500);
+    expect(reached("unasked", 40)).toEqual(expect.arrayContaining(byAddress.slice(2)));
+    cluster.loses = alone;
+    cluster.run(20_000);
+    expect(reached("by its route", 40)).toHaveLength(29);
+  });
+
   test("GO12: when an inner node dies, the tree closes around it", () => {
     const cluster = calm(20);
     const forwards = messages(cluster.sent, "push").slice(-19);
