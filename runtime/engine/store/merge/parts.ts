@@ -6,6 +6,9 @@ import type { ActorLog, PartialVersion } from "../log/actor-table.ts";
 import { loadPayload, storePayload } from "../log/payload.ts";
 import { headOf, withSeal } from "../log/version-log.ts";
 
+/** Parts are soon read again and deleted, so compression pays only where they would take many megabytes. */
+const maxPlainParts = 256;
+
 export function writeParts(engine: Engine, log: ActorLog, chunks: readonly Chunk[]): void {
   const insert = engine.statements.get(
     "INSERT INTO patina_part VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?)",
@@ -14,7 +17,7 @@ export function writeParts(engine: Engine, log: ActorLog, chunks: readonly Chunk
     const { version, index, count, hlc, payload, seal } = chunk;
     const { sum, bytes } = storePayload(
       payload,
-      engine.thresholds.compressFromBytes,
+      count <= maxPlainParts ? Infinity : engine.thresholds.compressFromBytes,
       headOf(log.n, chunk),
     );
     insert.run(log.n, version, index, count, hlc.ms, hlc.counter, sum, bytes, seal ?? null);
