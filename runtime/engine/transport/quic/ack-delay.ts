@@ -23,6 +23,7 @@ export class AckDelay {
   #bytes = 0;
   /** Whether we have data of our own to send. */
   #wrote = false;
+  #messageMs = Number.NEGATIVE_INFINITY;
   /** When the pending acknowledgement is due, by `performance.now()`; Infinity if none is pending. */
   dueMs = Number.POSITIVE_INFINITY;
 
@@ -33,6 +34,15 @@ export class AckDelay {
   received(bytes: number): void {
     this.#packets++;
     this.#bytes += bytes;
+  }
+
+  /**
+   * Records that a message was read. After a pause no second one is likely to share its acknowledgement, and a delay
+   * would only wake this thread once more. That is the usual case where every author has a connection of its own.
+   */
+  readMessage(nowMs: number): void {
+    if (nowMs - this.#messageMs > announcedDelayMs) this.wrote();
+    this.#messageMs = nowMs;
   }
 
   /** Records that there is data to send without delay. */

@@ -259,6 +259,7 @@ export class QuicPipe implements Pipe {
       const ends = connection.isClosed() || connection.isDraining();
       const room = ends ? Number.POSITIVE_INFINITY : most;
       bytes = this.#reader.messages(connection, room);
+      if (bytes > 0) this.#ack.readMessage(this.heardMs);
       if (bytes >= room) this.#owner.dirty(this);
       if (!this.over && !connection.isClosed()) this.events?.writable();
     }

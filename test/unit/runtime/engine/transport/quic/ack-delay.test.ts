@@ -25,6 +25,17 @@ test("a lone short packet is acknowledged a little later, two are at once", () =
   expect(ack.mayWait(true)).toBe(true);
 });
 
+test("a message after a pause is acknowledged at once, and one that follows closely is not", () => {
+  const ack = new AckDelay(new Contention());
+  const waits = [0, 20, 40, 500].map((nowMs) => {
+    ack.sent();
+    ack.received(300);
+    ack.readMessage(nowMs);
+    return ack.mayWait(true);
+  });
+  expect(waits).toEqual([false, true, true, false]);
+});
+
 test("a full packet waits for nothing", () => {
   const ack = new AckDelay(
     new Contention(
