@@ -47,7 +47,8 @@ export async function bundle(folder) {
     ...[...named].map(inputOf),
   ]);
   await build(folder, input, (id, context) => {
-    if (!input.has(inputOf(id)[0])) context.emitFile({ type: "chunk", id, fileName: bundledName(id) });
+    if (!input.has(inputOf(id)[0]))
+      context.emitFile({ type: "chunk", id, fileName: bundledName(id) });
   });
   writeFileSync(join(folder, "package.json"), `${JSON.stringify({ version, type: "module" })}\n`);
 }

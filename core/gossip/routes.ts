@@ -69,7 +69,10 @@ export class Routes {
   isAdjacent(member: Address): boolean {
     const { near } = this.#layout();
     const [own, other] = [search(near, this.#self), search(near, member)];
-    const [ownParent, otherParent] = [parentOf(own, fanouts.members), parentOf(other, fanouts.members)];
+    const [ownParent, otherParent] = [
+      parentOf(own, fanouts.members),
+      parentOf(other, fanouts.members),
+    ];
     return other === ownParent || otherParent === ownParent || otherParent === own;
   }
 

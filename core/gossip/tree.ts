@@ -49,8 +49,6 @@ export class Tree implements Spreading {
   readonly #rng: Rng;
   readonly #announce: Recent[] = [];
   #alertUntilMs = 0;
-  /** Until when this node's own grafts may bring it pushes off their route. */
-  #askedUntilMs = 0;
   /** Until when each neighbour that had to ask for a message gets pushes, whatever their route. */
   readonly #bypassUntilMs = new WeakMap<Neighbour, number>();
 
@@ -126,8 +124,7 @@ export class Tree implements Spreading {
     const kind = isBulk(bytes) ? "bulk" : untimed ? "batched" : "small";
     if (from !== null && overlay.isNear(from)) {
       // If the message did not come by its route, those around this node probably lack it too.
-      const mayBypass = kind === "small" && now.monoMs < this.#askedUntilMs;
-      const isAstray = from === grafted || (mayBypass && !this.#routes.isAdjacent(from));
+      const isAstray = from === grafted || (kind === "small" && !this.#routes.isAdjacent(from));
       return this.#routes.members(isAstray ? null : from, kind);
     }
     const entries = this.#routes.regions(from, kind === "bulk");
@@ -262,7 +259,6 @@ export class Tree implements Spreading {
         continue;
       }
       this.#alert(now);
-      this.#askedUntilMs = this.#alertUntilMs;
       missing.asked = source;
       missing.dueMs = now.monoMs + Math.max(config.graftRetryMs, this.#graftDelay.delayMs);
       const refs = bySource.get(source);

@@ -374,7 +374,7 @@ describe("tree", () => {
       identityOf(a).address < identityOf(b).address ? -1 : 1,
     );
     const [root, inner] = byAddress as [number, number];
-    cluster.loses = (sent) => alone(sent) || (sent.to === inner && sent.plane === "gossip");
+    cluster.loses = (sent) => alone(sent) || (sent.to === inner && sent.effect.plane === "gossip");
     const reached = (key: string, ms: number): number[] => {
       const since = cluster.sent.length;
       cluster.put(root, key);
