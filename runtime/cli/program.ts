@@ -26,6 +26,7 @@ import { add as members } from "./status/members-command.ts";
 import { add as quarantine } from "./quarantine/command.ts";
 import { add as query } from "./query/command.ts";
 import { add as backup } from "./backup/command.ts";
+import { add as joinToken } from "./agent/join-token-command.ts";
 import { add as leave } from "./agent/leave-command.ts";
 import { add as reload } from "./agent/reload-command.ts";
 import { add as record } from "./replay/record-command.ts";
@@ -56,7 +57,7 @@ const groups: Readonly<Record<string, readonly AddCommand[]>> = {
   "Read and write data:": [sql, query, exec, subscribe, importFile, exportRows],
   "Manage the schema:": [schema, canary, types],
   "Discover services:": [services, template, consul, lock],
-  "Run a node:": [agent, config, reload, leave, tls, token, agreement],
+  "Run a node:": [agent, joinToken, config, reload, leave, tls, token, agreement],
   "Inspect a cluster:": [status, members, doctor, syncState, subs],
   "Back up and recover:": [backup, restore, reseed, leftOut, quarantine],
   "Simulate and trace:": [sim, check, experiment, record, replay],

@@ -3,10 +3,12 @@
  * gracefully. The command line handles signals and exit codes.
  */
 import { EventEmitter, on } from "node:events";
-import { readFileSync } from "node:fs";
+import { existsSync, readFileSync, rmSync } from "node:fs";
 import { availableParallelism } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Catalog } from "../engine/catalog/catalog.ts";
+import { externalAddress } from "../engine/joining/own-address.ts";
+import { NodeCertificates } from "./node-certificates.ts";
 import { openCatalog } from "./node-catalog.ts";
 import { type AdminSocket, startAdminSocket } from "../front/admin/admin-socket.ts";
 import { ContinuousBackup } from "../engine/backup/continuous.ts";
@@ -26,6 +28,7 @@ import {
   whyTooLittleMemory,
 } from "../engine/config/memory.ts";
 import { configuredSchema } from "../engine/catalog/schema.ts";
+import { readSchemaFiles, receivedSchemaPath } from "../engine/config/schema-files.ts";
 import { checkedTls } from "../engine/config/tls-files.ts";
 import type { Logger, NodeLog } from "../engine/observe/logger.ts";
 import { NodeMetrics } from "../engine/observe/metrics.ts";
@@ -166,7 +169,9 @@ async function start(options: StartOptions, rebuilds: number): Promise<StartedAg
   const arrivals = new EventEmitter();
   const snapshots = on(arrivals, "snapshot") as AsyncIterable<[PeerSnapshot]>;
   const fronts = new FrontEnds(frontEndKinds(config), config, options.bound);
+  const certificates = new NodeCertificates(options.loaded, reloading, log);
   const { node, started } = await startNode(options, fronts, {
+    joining: certificates,
     rebuilds,
     reload,
     leftBehind: (snapshot) => arrivals.emit("snapshot", snapshot),
@@ -199,6 +204,8 @@ async function start(options: StartOptions, rebuilds: number): Promise<StartedAg
   const checkExpiry = (): void => reportExpiry(reloading.config, fronts, log, metrics);
   reloading.begin(options.loaded, { node, fronts, catalog, rotated: checkExpiry });
   checkExpiry();
+  certificates.start(node, started.address);
+  metrics.watchCounts(() => certificates.counts);
   const backups = backupsOf(config, node, log);
   const guard = guardMemory(config, node, fronts, workers, log);
   metrics.watchCounts(() => ({ ...backups?.counts, ...guard.counts, ...catalog?.checks.counts }));
@@ -215,6 +222,7 @@ async function start(options: StartOptions, rebuilds: number): Promise<StartedAg
     stop: async (comesBack = false) => {
       node.announceStop();
       clearInterval(expiry);
+      certificates.close();
       guard.stop();
       backups?.close();
       admin?.close();
@@ -234,20 +242,22 @@ async function start(options: StartOptions, rebuilds: number): Promise<StartedAg
 async function startNode(
   options: StartOptions,
   fronts: FrontEnds,
-  hooks: Pick<LocalNodeOptions, "rebuilds" | "reload" | "leftBehind">,
+  hooks: Pick<LocalNodeOptions, "rebuilds" | "reload" | "leftBehind" | "joining">,
 ): Promise<{ readonly node: LocalNode; readonly started: Started }> {
   const { config } = options.loaded;
-  const schema = configuredSchema(config);
+  const received = [receivedSchemaPath(config.db.path)].filter((path) => existsSync(path));
+  const schema = [...readSchemaFiles(received), ...configuredSchema(config)];
   const tls = config.gossip.tls === null ? null : checkedTls(config.gossip.tls);
   await fronts.check();
   const reseedId = await reseedIdFor(config);
+  const externalAddr = await externalAddress(config);
   const failure = Promise.withResolvers<never>();
   let failed: (error: AgentError) => void = failure.reject;
   const readers = Math.min(maxReaders, Math.max(4, availableParallelism()));
   const node = new LocalNode({
     ...hooks,
     left: options.left,
-    net: { ...netOptions(config, reseedId), schema, tls },
+    net: { ...netOptions(config, reseedId, externalAddr), schema, tls },
     subscriptions: config.subscriptions,
     log: options.log.log,
     version: options.version,
@@ -258,6 +268,7 @@ async function startNode(
   try {
     const started = await Promise.race([node.start(), failure.promise]);
     failed = options.failed;
+    for (const path of received) rmSync(path);
     return { node, started };
   } catch (error) {
     await node.abandon();
@@ -302,10 +313,10 @@ function guardMemory(
 function netOptions(
   config: NodeConfig,
   reseedId: number | null,
+  externalAddr: string | null,
 ): Omit<LocalNodeOptions["net"], "schema" | "tls"> {
   const { db, gossip, name, memoryBytes } = config;
-  const { addr, externalAddr, bootstrap, clusterId, region, profile, broadcast, transport } =
-    gossip;
+  const { addr, bootstrap, clusterId, region, profile, broadcast, transport } = gossip;
   return {
     db: {
       path: db.path,
@@ -391,7 +402,9 @@ function reportExpiry(
       const { expiresMs } = readCertificate(readFileSync(file));
       metrics.certificateExpires(file, expiresMs / 1000);
       const leftMs = expiresMs - Date.now();
-      if (leftMs > expiryWarningMs) continue;
+      // Renewal has its own warning.
+      const isRenewed = gossip.autoRenew === true && file === gossip.tls?.certFile;
+      if (isRenewed || leftMs > expiryWarningMs) continue;
       const days = Math.floor(leftMs / dayMs);
       log.warn({ file, days }, "a certificate expires soon: renew it with patina tls rotate");
     } catch (error) {

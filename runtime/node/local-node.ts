@@ -5,6 +5,7 @@ import { NodeAgreement } from "../engine/agreement/node-agreement.ts";
 import type { CatalogApi } from "../engine/catalog/catalog-api.ts";
 import { address } from "../../core/base/ids.ts";
 import { ConfigError } from "../engine/config/config-error.ts";
+import { answerCall } from "../base/process/rpc.ts";
 import { machineMs } from "../base/process/clock.ts";
 import type { LiveRoom, ReaderRoom } from "../engine/config/memory.ts";
 import type { NodeConfig } from "../engine/config/node-config.ts";
@@ -28,6 +29,7 @@ import { statusReport } from "./status-report.ts";
 import { DiskHealth } from "./disk-health.ts";
 import { WriteGate } from "./write-gate.ts";
 import type {
+  MainCalls,
   MigrateReply,
   NetFailure,
   NetOptions,
@@ -71,6 +73,8 @@ export interface LocalNodeOptions {
   readonly leftBehind: (snapshot: PeerSnapshot) => void;
   /** Called when `leave` has succeeded, and the node must be stopped. */
   readonly left?: () => void;
+  /** Answers hosts that want a certificate. */
+  readonly joining?: MainCalls;
   /** Called on a fatal failure. */
   readonly failed: (failure: { readonly why: string; readonly code: NetFailure }) => void;
 }
@@ -441,6 +445,11 @@ export class LocalNode implements NodeService, ReleasedService {
     return this.#net.call("rotate", tls);
   }
 
+  /** Whether a member of this name has ever signed a version. */
+  hasSigned(name: string): Promise<boolean> {
+    return this.#net.call("hasSigned", name);
+  }
+
   /** Whether a client is waiting for a write. */
   readonly isWriting = (): boolean => this.#transactions.isAsked;
 
@@ -507,6 +516,10 @@ export class LocalNode implements NodeService, ReleasedService {
         this.#schemas.take(report.schema, report.schemaGrew);
         this.live.restore();
         this.#starting?.(report);
+        break;
+      case "call":
+        if (this.#options.joining !== undefined)
+          answerCall(this.#options.joining, report, (reply) => this.#net.send(reply), String);
         break;
       case "agreement":
         this.agreement.take(report.output);

@@ -29,7 +29,7 @@ export class Reloading {
   #loaded: LoadedConfig | null = null;
   #parts: ReloadedParts | null = null;
   #certificates = "";
-  #running: Promise<readonly string[]> | null = null;
+  #running: Promise<unknown> = Promise.resolve();
 
   constructor(load: () => LoadedConfig, log: NodeLog) {
     this.#load = load;
@@ -64,8 +64,26 @@ export class Reloading {
 
   /** Reloads run one at a time. @returns one line per change @throws ConfigError, in which case nothing is changed */
   run(): Promise<readonly string[]> {
-    const before = this.#running ?? Promise.resolve([]);
-    const next = before.catch(() => []).then(() => this.#reload());
+    return this.#inTurn(() => this.#reload());
+  }
+
+  /** Reloads only the certificates, since the other files may be half edited. @returns why they were refused, or null */
+  certificates(): Promise<string | null> {
+    return this.#inTurn(() => this.#rotate(this.config));
+  }
+
+  async #rotate(config: NodeConfig): Promise<string | null> {
+    const { node, fronts, rotated } = this.#parts as ReloadedParts;
+    const certificates = certificatesOf(config, fronts);
+    const why = await reloadCertificates(config, this.config, node, fronts);
+    // Refused certificates are tried again by the next reload.
+    if (why === null) this.#certificates = certificates;
+    rotated();
+    return why;
+  }
+
+  #inTurn<T>(work: () => Promise<T>): Promise<T> {
+    const next = this.#running.then(work, work);
     this.#running = next;
     return next;
   }
@@ -73,7 +91,7 @@ export class Reloading {
   async #reload(): Promise<readonly string[]> {
     const [parts, before] = [this.#parts, this.#loaded];
     if (parts === null || before === null) return [];
-    const { node, fronts, catalog, rotated } = parts;
+    const { node, fronts, catalog } = parts;
     const loaded = this.#load();
     const { config } = loaded;
     const next = inForce(before, loaded);
@@ -95,11 +113,8 @@ export class Reloading {
     if (catalog !== null && next.config.catalog)
       changes.push(...(await reloadServices(catalog, next.config.catalog)));
     if (certificates !== this.#certificates) {
-      const why = await reloadCertificates(served, before.config, node, fronts);
-      // Refused certificates are tried again by the next reload.
-      if (why === null) this.#certificates = certificates;
+      const why = await this.#rotate(served);
       changes.push(why === null ? "certificates" : `certificates: refused: ${why}`);
-      rotated();
     }
     if (otherTokens) {
       changes.push(`tokens: ${config.api.tokens.length}`);

@@ -16,13 +16,13 @@ import type { LoadedConfig } from "../../engine/config/load-config.ts";
 import { tuneOnceStarted } from "../../base/process/v8-options.ts";
 import { freeWhenIdle } from "../../base/process/idle-gc.ts";
 import { type NodeLog, startLog } from "../../engine/observe/logger.ts";
-import type { ConfigFlags } from "../common/options.ts";
-import { asCliError, configOf, readConfig } from "../common/config-source.ts";
+import { asCliError, readConfig } from "../common/config-source.ts";
 import { CliError, type ExitCode, exitCodes } from "../common/exit-codes.ts";
 import type { Terminal } from "../common/terminal.ts";
 import { programVersion } from "../common/version.ts";
+import { prepare, type StartFlags } from "./prepare.ts";
 
-export interface AgentFlags extends ConfigFlags {
+export interface AgentFlags extends StartFlags {
   readonly untilStdinEnds?: true;
   readonly json?: true;
 }
@@ -41,8 +41,8 @@ const failureCodes: Readonly<Record<NetFailure, ExitCode>> = {
 };
 
 /** @throws CliError for an invalid configuration (exit 3), a refused schema (7) or a port in use (1). */
-export async function agentCommand(flags: AgentFlags, terminal: Terminal): Promise<ExitCode> {
-  const loaded = configOf(flags);
+export async function agentCommand(given: AgentFlags, terminal: Terminal): Promise<ExitCode> {
+  const { flags, loaded, started } = await prepare(given, terminal);
   const { name, log: logging } = loaded.config;
   const log = startLog({ ...logging, name });
   const ending = new Ending();
@@ -85,6 +85,7 @@ export async function agentCommand(flags: AgentFlags, terminal: Terminal): Promi
     const { actorId } = agent.node;
     terminal.print(JSON.stringify({ name, actor_id: actorId, gossip: address, api }));
   }
+  started(address);
   const status = `gossip ${address}, API ${api.join(", ")}`;
   notifyWhenReady(agent, manager, status);
   process.on("SIGHUP", () => {

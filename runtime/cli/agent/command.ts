@@ -1,10 +1,38 @@
 /** `patina agent`. */
+import { Option } from "commander";
 import type { AddCommand } from "../common/patina-command.ts";
 
 export const add: AddCommand = (program) => {
   program
     .command("agent")
     .description("Runs a node until it is stopped by SIGINT or SIGTERM.")
+    .addOption(
+      new Option(
+        "--init",
+        "at the first start, found a cluster and print how to join it",
+      ).conflicts(["join", "token"]),
+    )
+    .option(
+      "--join <ADDRESS,…>",
+      "members to join through, as HOST or HOST:PORT; at later starts, further seeds",
+    )
+    .option("--token <TOKEN>", "join token (default: PATINA_JOIN_TOKEN)")
+    .option(
+      "--token-file <FILE>",
+      "read the join token from this file; with --init, write it there (default: join.token)",
+    )
+    .option(
+      "--name <NAME>",
+      "the member's name (default: the host name, with a suffix if that is taken)",
+    )
+    .option(
+      "--cluster <NAME>",
+      "with --init: the cluster's name in its certificates (default: patina)",
+    )
+    .option(
+      "--dir <DIR>",
+      "create this folder and work in it; paths in -c and --set are relative to it",
+    )
     .option(
       "--until-stdin-ends",
       "stop when standard input is closed; for programs that start nodes",
@@ -12,6 +40,8 @@ export const add: AddCommand = (program) => {
     .configOptions()
     .outputOptions("print one JSON object with the addresses when the node is ready")
     .examples(
+      "patina agent --init",
+      "patina agent --join 10.0.0.1 --token-file join.token",
       "patina agent -c node.toml",
       "PATINA__LOG__LEVEL=debug patina agent -c node.toml --set gossip.addr=127.0.0.1:8788",
     )

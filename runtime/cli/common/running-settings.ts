@@ -11,7 +11,7 @@ import {
   statSync,
 } from "node:fs";
 import { resolve } from "node:path";
-import { type ConfigSources, usualFiles } from "../../engine/config/load-config.ts";
+import { type ConfigSources, usualFilesFor } from "../../engine/config/load-config.ts";
 
 /**
  * Returns the sources of the node running with the same configuration file, or else `own`. This works only on Linux,
@@ -91,7 +91,9 @@ function optionValues(words: readonly string[], ...names: readonly string[]): st
 
 /** The real path of the highest-precedence configuration file; null if there is none. */
 function firstFile(file: string | null, folder: string): string | null {
-  const paths = (file === null ? usualFiles : [file]).map((path) => resolve(folder, path));
+  const paths = (file === null ? usualFilesFor(file, folder) : [file]).map((path) =>
+    resolve(folder, path),
+  );
   const found = paths.find((path) => existsSync(path));
   return found === undefined ? null : realpathSync(found);
 }

@@ -10,7 +10,7 @@ import { gatherConfig, type LoadedConfig } from "../../engine/config/load-config
 import { readDefinitions } from "../../engine/catalog/definitions/files.ts";
 import { configuredSchema } from "../../engine/catalog/schema.ts";
 import { sameHashes, sameNames } from "../../engine/config/cross-checks.ts";
-import { checkedTls } from "../../engine/config/tls-files.ts";
+import { checkedTls, readAuthority } from "../../engine/config/tls-files.ts";
 import { addressRefusal } from "../../engine/transport/credentials.ts";
 import { CertificateError, parseCertificate } from "../../engine/security/certificate-info.ts";
 import { makeCredential, privateKeyFor, saltBytes } from "../../engine/security/credentials.ts";
@@ -170,6 +170,7 @@ function checkCertificates({ config }: LoadedConfig, complaints: ConfigErrors): 
         ? null
         : addressRefusal(certificate, externalAddr ?? addr);
       if (why !== null) throw new CertificateError(`gossip.tls.cert_file: ${tls.certFile}: ${why}`);
+      if (config.issuer) readAuthority(tls, config.issuer.keyFile);
       if (sign) makeCredential(clusterId, certificate, new Uint8Array(saltBytes));
     });
   }

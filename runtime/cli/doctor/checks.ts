@@ -11,7 +11,7 @@ import { randomHexId } from "../../base/process/random.ts";
 import { ConfigError } from "../../engine/config/config-error.ts";
 import type { NodeConfig, TlsFiles } from "../../engine/config/node-config.ts";
 import { type LoadedConfig, usualFiles } from "../../engine/config/load-config.ts";
-import { checkedTls } from "../../engine/config/tls-files.ts";
+import { checkedTls, readAuthority } from "../../engine/config/tls-files.ts";
 import { parseHostPort } from "../../engine/transport/address.ts";
 import {
   expiryWarningMs,
@@ -19,6 +19,7 @@ import {
   parseCertificates,
   readCertificate,
   refusalOf,
+  renewalDueMs,
   parseCertificate,
 } from "../../engine/security/certificate-info.ts";
 import { configuredSchema } from "../../engine/catalog/schema.ts";
@@ -190,7 +191,7 @@ function bindReason(error: Error): string {
   return code === "EACCES" ? "permission denied; choose a port above 1023" : error.message;
 }
 
-export function* checkCertificates({ gossip, api }: NodeConfig): Generator<Finding> {
+export function* checkCertificates({ gossip, api, issuer }: NodeConfig): Generator<Finding> {
   if (gossip.tls === null) {
     yield finding(
       "certificates",
@@ -199,21 +200,38 @@ export function* checkCertificates({ gossip, api }: NodeConfig): Generator<Findi
     );
   } else {
     const { caFile, certFile } = gossip.tls;
-    yield keyFinding(gossip.tls) ?? expiry("certificates", certFile, caFile);
+    yield keyFinding(gossip.tls, issuer?.keyFile) ??
+      (gossip.autoRenew === true ? renewal(certFile) : expiry("certificates", certFile, caFile));
     yield expiry("authority", caFile, null);
   }
-  if (api.tls !== null) yield expiry("api.tls", api.tls.certFile, null);
+  const isRenewed = gossip.autoRenew === true && api.tls?.certFile === gossip.tls?.certFile;
+  if (api.tls !== null && !isRenewed) yield expiry("api.tls", api.tls.certFile, null);
 }
 
 /** A problem that would stop the node from starting, such as the key of another certificate; null if there is none. */
-function keyFinding(files: TlsFiles): Finding | null {
+function keyFinding(files: TlsFiles, issuerKey?: string): Finding | null {
   try {
     checkedTls(files);
+    if (issuerKey !== undefined) readAuthority(files, issuerKey);
     return null;
   } catch (error) {
     if (error instanceof ConfigError) return finding("certificates", "problem", error.message);
     throw error;
   }
+}
+
+/** Warns at 40 % of the lifetime: by default two days after renewal was due, and 18 before the end. */
+function renewal(file: string): Finding {
+  const info = readCertificate(readFileSync(file));
+  const what = `${file} (${info.name}) is valid until ${new Date(info.expiresMs).toISOString()}`;
+  if (info.role !== null && Date.now() < renewalDueMs(info, 0.4))
+    return finding(
+      "certificates",
+      "ok",
+      `${what}, and renews itself${info.role === "issuer" ? "; the node is an issuer" : ""}`,
+    );
+  const remedy = "check that the node runs and reaches an issuer over TCP; its log says why not";
+  return finding("certificates", "warning", `${what}, and its renewal is overdue: ${remedy}`);
 }
 
 function expiry(check: string, file: string, caFile: string | null): Finding {

@@ -32,6 +32,16 @@ export function crossCheck(all: readonly SettingInForce[], complaints: ConfigErr
         "remove one of them",
     );
   }
+  const isIssuer = value("issuer.key_file") !== null;
+  const renews = isIssuer || value("gossip.auto_renew") === true;
+  if (known(...tlsKeys) && renews && !tls) {
+    const key = isIssuer ? "issuer.key_file" : "gossip.auto_renew";
+    complaints.add(`${origin(key)}${key} requires [gossip.tls]`);
+  }
+  if (isIssuer && value("gossip.transport") === "quic")
+    complaints.add(
+      `${origin("gossip.transport")}gossip.transport: an issuer needs TCP; use "auto"`,
+    );
   const workers = value("api.workers");
   if (known("api.workers", "limits.memory") && typeof workers === "number") {
     const tooMany = whyTooManyWorkers(workers, memoryOf(value("limits.memory") as number | "auto"));
@@ -43,7 +53,7 @@ export function crossCheck(all: readonly SettingInForce[], complaints: ConfigErr
   if (!known("gossip.addr", "gossip.external_addr")) return;
   const addr = value("gossip.addr") as string;
   const external = value("gossip.external_addr") as string | null;
-  if (isUnspecified(hostOf(addr)) && external === null) {
+  if (isUnspecified(hostOf(addr)) && external === null && !renews) {
     complaints.add(
       `${origin("gossip.addr")}gossip.addr: peers cannot connect to ${addr}; set ` +
         "gossip.external_addr to an address that they can reach",
@@ -57,7 +67,7 @@ export function crossCheck(all: readonly SettingInForce[], complaints: ConfigErr
   ) {
     complaints.add(
       `${origin("gossip.addr", "gossip.external_addr")}gossip.addr: without certificates a ` +
-        "node can only use loopback; create them with patina tls init and patina tls node, " +
+        "node can only use loopback; start it with --init or --join, or create them with patina tls init and patina tls node, " +
         "and set them under [gossip.tls]",
     );
   }

@@ -10,6 +10,7 @@ import type { Optional } from "../../../core/base/optional.ts";
 import { ownValue } from "../../../core/base/own-value.ts";
 import { nearest } from "../../../core/base/nearest.ts";
 import { isAddress } from "./backup-place.ts";
+import { lifetimeMs } from "./lifetime.ts";
 import { fitClients, memoryOf } from "./memory.ts";
 import { ConfigErrors, ConfigError } from "./config-error.ts";
 import type { NodeConfig, TlsFiles } from "./node-config.ts";
@@ -79,6 +80,12 @@ export function completeConfig(given: GivenConfig): LoadedConfig {
 
 export const usualFiles: readonly string[] = ["patina.toml", "/etc/patina/config.toml"];
 
+/** Without a file of their own, commands find the one that the service wrote when it joined. */
+export function usualFilesFor(file: string | null, cwd: string): readonly string[] {
+  const hasOwn = file !== null || existsSync(join(cwd, "patina.toml"));
+  return hasOwn ? usualFiles : ["/var/lib/patina/patina.toml", ...usualFiles];
+}
+
 /**
  * Reads and checks a node's configuration from files, environment variables and `KEY=VALUE` pairs.
  * @throws ConfigError listing all errors
@@ -144,7 +151,7 @@ interface Layer {
 
 /** The file given with -c must exist; the default files are optional. @param namedOnly skips the default files. */
 function readFiles(sources: ConfigSources, namedOnly: boolean, complaints: ConfigErrors): Layer[] {
-  const { file, cwd, usualFiles: usual = usualFiles } = sources;
+  const { file, cwd, usualFiles: usual = usualFilesFor(file, cwd) } = sources;
   const there = namedOnly ? [] : usual.filter((path) => existsSync(absolute(path, cwd)));
   const layers: Layer[] = [];
   for (const path of file === null ? there : [file, ...there]) {
@@ -225,6 +232,7 @@ function assemble(values: ReadonlyMap<string, unknown>): NodeConfig {
     cert === null
       ? null
       : { caFile: get("gossip.tls.ca_file"), certFile: cert, keyFile: get("gossip.tls.key_file") };
+  const issuerKey = orNull("issuer.key_file");
   const apiCert = orNull("api.tls.cert_file");
   const memoryBytes = memoryOf(get("limits.memory"));
   return {
@@ -254,7 +262,16 @@ function assemble(values: ReadonlyMap<string, unknown>): NodeConfig {
       plaintext: get("gossip.plaintext"),
       tls,
       sign: get("gossip.sign"),
+      autoRenew: issuerKey !== null || get("gossip.auto_renew"),
     },
+    issuer:
+      issuerKey === null
+        ? null
+        : {
+            keyFile: issuerKey,
+            lifetimeMs: lifetimeMs(get("issuer.certificate_lifetime")),
+            renewExpiredMs: lifetimeMs(get("issuer.renew_expired")),
+          },
     api: fitClients(
       {
         addrs: get("api.addr"),

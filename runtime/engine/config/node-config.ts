@@ -36,7 +36,15 @@ export interface NodeConfig {
     readonly tls: TlsFiles | null;
     /** Versions carry their author's signature and are checked before they are applied. */
     readonly sign: boolean;
+    /** Whether an issuer renews the node's certificate. */
+    readonly autoRenew?: boolean;
   };
+  /** Absent or null unless the node admits hosts and renews certificates. */
+  readonly issuer?: {
+    readonly keyFile: string;
+    readonly lifetimeMs: number;
+    readonly renewExpiredMs: number;
+  } | null;
   readonly api: ApiConfig;
   /** The path of the admin socket; null for none. */
   readonly adminPath: string | null;

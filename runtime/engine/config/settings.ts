@@ -5,6 +5,7 @@
 import { isIP } from "node:net";
 import { hostname } from "node:os";
 import * as v from "valibot";
+import { lifetimeForm, lifetimeMs, lifetimePattern } from "./lifetime.ts";
 import { parseNetwork } from "./networks.ts";
 import { isUnspecified } from "../transport/address.ts";
 import { minMemoryBytes } from "./memory.ts";
@@ -158,6 +159,8 @@ const network = v.pipe(
   v.check((text) => parseNetwork(text) !== null, networkForm),
 );
 
+const lifetime = v.pipe(v.string(lifetimeForm), v.regex(lifetimePattern, lifetimeForm));
+
 export const settings: Readonly<Record<string, Setting>> = {
   name: { form: "text", schema: label, initial: hostname(), about: "the node's display name" },
   inherit: {
@@ -285,6 +288,12 @@ export const settings: Readonly<Record<string, Setting>> = {
     initial: true,
     about: "with TLS: changes carry their author's signature and are checked",
   },
+  "gossip.auto_renew": {
+    form: "flag",
+    schema: flag,
+    initial: false,
+    about: "have an issuer renew gossip.tls.cert_file before it expires",
+  },
   "gossip.tls.ca_file": { form: "text", schema: filePath, path: true, about: "the cluster's CA" },
   "gossip.tls.cert_file": {
     form: "text",
@@ -293,6 +302,27 @@ export const settings: Readonly<Record<string, Setting>> = {
     about: "the node's certificate",
   },
   "gossip.tls.key_file": { form: "text", schema: filePath, path: true, about: "the node's key" },
+  "issuer.key_file": {
+    form: "text",
+    schema: filePath,
+    path: true,
+    about: "the key of an authority in gossip.tls.ca_file; makes the node an issuer",
+  },
+  "issuer.certificate_lifetime": {
+    form: "text",
+    schema: v.pipe(
+      lifetime,
+      v.check((text) => !(lifetimeMs(text) < 5000), "must be at least 5s"),
+    ),
+    initial: "30d",
+    about: "how long its certificates are valid; they are renewed after a third of that",
+  },
+  "issuer.renew_expired": {
+    form: "text",
+    schema: lifetime,
+    initial: "90d",
+    about: "how long after its expiry a certificate is still renewed without a token",
+  },
   "api.addr": {
     form: "list",
     schema: oneOrMore(

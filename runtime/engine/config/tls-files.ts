@@ -1,6 +1,7 @@
 /** The certificates that a configuration names. */
 import { readFileSync } from "node:fs";
 import { Credentials } from "../transport/credentials.ts";
+import { type Authority, openAuthority } from "../security/authority.ts";
 import { CertificateError } from "../security/certificate-info.ts";
 import type { TransportTls } from "../transport/transport.ts";
 import { ConfigError } from "./config-error.ts";
@@ -27,6 +28,19 @@ export function checkedTls(files: TlsFiles): TransportTls {
     if (!(error instanceof CertificateError)) throw error;
     const { message, file } = error;
     throw new ConfigError(`gossip.tls.${file}_file: ${files[`${file}File`]}: ${message}`);
+  }
+}
+
+/** An issuer's authority. @throws ConfigError */
+export function readAuthority({ caFile }: TlsFiles, keyFile: string): Authority {
+  try {
+    return openAuthority(
+      readPem("gossip.tls.ca_file", caFile),
+      readPem("issuer.key_file", keyFile),
+    );
+  } catch (error) {
+    if (!(error instanceof CertificateError)) throw error;
+    throw new ConfigError(`issuer.key_file: ${keyFile}: ${error.message} (${caFile})`);
   }
 }
 

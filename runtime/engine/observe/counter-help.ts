@@ -20,6 +20,12 @@ export const counterHelp: Readonly<Record<string, string>> = {
   store_restarts_total: "Restarts of the writer process.",
   schema_differing_peers:
     "Running peers whose replicated tables or UNIQUE indexes differ from this node's.",
+  certificate_renewal_overdue_seconds:
+    "How long the renewal of the node's certificate has been due.",
+  certificate_renewals_total: "Renewals of the node's certificate.",
+  certificate_renewal_failures_total: "Attempts at renewal that failed.",
+  joins_total: "Hosts that this issuer has admitted.",
+  joins_refused_total: "Requests to join or renew that this issuer has refused.",
   backup_timestamp_seconds: "Time of the last successful backup, in seconds since 1970; 0: none.",
   backup_duration_seconds: "Duration of the last backup.",
   backup_failing: "1 if the last attempt at a backup failed.",

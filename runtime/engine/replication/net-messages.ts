@@ -5,12 +5,12 @@
 import type { Address } from "../../../core/base/ids.ts";
 import type { LifeState } from "../../../core/life/life-cycle.ts";
 import type { HostInput, HostOutput } from "../agreement/agreement-host.ts";
-import type { TransportStats, TransportTls } from "../transport/transport.ts";
+import type { TransportStats, TransportTls, Visit } from "../transport/transport.ts";
 import type { SocketKey } from "../../base/process/private-socket.ts";
 import type { LiveEvent } from "../observe/live-trace.ts";
 import type { SchemaSource } from "../../../core/schema/schema-source.ts";
 import type { LiveQuery } from "../../../core/wire/host-messages.ts";
-import type { Call } from "../../base/process/rpc.ts";
+import type { Call, Reply } from "../../base/process/rpc.ts";
 import type { NetRequests } from "./thread/net-requests.ts";
 import type { Mention, StoredSchema, StoreInfo } from "../writer/messages.ts";
 import type { MemberInfo, NodeStatus, SchemaPlan } from "../service/node-service.ts";
@@ -86,6 +86,7 @@ export type NetCalls = Pick<
   | "stay"
   | "check"
   | "rotate"
+  | "hasSigned"
   | "askSchema"
   | "hintSchema"
   | "askLive"
@@ -94,6 +95,7 @@ export type NetCalls = Pick<
 
 export type NetCommand =
   | Call<NetCalls>
+  | Reply<string>
   | { readonly type: "agreement"; readonly input: HostInput }
   | { readonly type: "trace"; readonly wanted: boolean }
   /** The requested snapshot is ready, or `why` says why it failed. */
@@ -137,7 +139,14 @@ export interface PeerSnapshot {
   readonly digest: string;
 }
 
+/** What the network thread asks of the main thread. */
+export interface MainCalls {
+  visited(visit: Visit): Promise<string>;
+  metIssuer(name: string, address: string): void;
+}
+
 export type NetReport =
+  | Call<MainCalls>
   | {
       readonly type: "started";
       readonly actorId: string;

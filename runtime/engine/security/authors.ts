@@ -91,6 +91,11 @@ export class Authors {
     return new Set(former.map(({ actor }) => actor));
   }
 
+  /** Ignores case, as DNS does. */
+  hasName(name: string): boolean {
+    return this.#byKey.values().some((author) => author.name.toLowerCase() === name.toLowerCase());
+  }
+
   find(keyId: string): Author | undefined {
     return this.#byKey.get(keyId);
   }

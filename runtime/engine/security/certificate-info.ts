@@ -50,6 +50,12 @@ export interface CertificateInfo {
 /** Operators are warned about a certificate that expires within this time. */
 export const expiryWarningMs = 30 * 86_400_000;
 
+/** When a share of the lifetime has passed. By default a third, so that issuers may be down for the other two. */
+export function renewalDueMs({ notBeforeMs, expiresMs }: CertificateInfo, share = 1 / 3): number {
+  const issuedMs = notBeforeMs + backdatedMs < expiresMs ? notBeforeMs + backdatedMs : notBeforeMs;
+  return issuedMs + (expiresMs - issuedMs) * share;
+}
+
 /** @throws CertificateError when `text` (PEM or DER) is not a certificate. */
 export function parseCertificate(text: string | Uint8Array): X509Certificate {
   try {

@@ -9,7 +9,7 @@ import { NodeTransport } from "./node-transport.ts";
 import type { RotatingCarrier } from "./node-transport.ts";
 import type { CarrierOwner } from "./pipe.ts";
 import { TcpCarrier } from "./tcp/tcp-carrier.ts";
-import type { Transport, TransportOptions } from "./transport.ts";
+import type { Transport, TransportOptions, Visit } from "./transport.ts";
 
 /** The transport cannot be opened as asked; the message says why and what to do. */
 export class TransportError extends Error {
@@ -178,6 +178,10 @@ class LateOwner implements CarrierOwner {
 
   rejected(from: string, why: string): void {
     this.#owner?.rejected(from, why);
+  }
+
+  visited(visit: Visit): Promise<string> | undefined {
+    return this.#owner?.visited?.(visit);
   }
 
   stray(): void {

@@ -14,6 +14,13 @@ const maxSources = 4096;
 export class HandshakeLimits {
   readonly #buckets = new Map<string, { tokens: number; atMs: number }>();
   readonly #unfinished = new Map<string, number>();
+  readonly #burst: number;
+  readonly #perSecond: number;
+
+  constructor(burst = handshakeBurst, perSecond = handshakesPerSecond) {
+    this.#burst = burst;
+    this.#perSecond = perSecond;
+  }
 
   /** @returns which limit this source has reached, or null if it may start a handshake. */
   refusal(ip: string, nowMs: number): string | null {
@@ -38,11 +45,11 @@ export class HandshakeLimits {
     let bucket = this.#buckets.get(ip);
     if (bucket === undefined) {
       if (this.#buckets.size >= maxSources) this.#buckets.clear();
-      bucket = { tokens: handshakeBurst, atMs: nowMs };
+      bucket = { tokens: this.#burst, atMs: nowMs };
       this.#buckets.set(ip, bucket);
     }
-    const gained = ((nowMs - bucket.atMs) * handshakesPerSecond) / 1000;
-    bucket.tokens = Math.min(handshakeBurst, bucket.tokens + gained);
+    const gained = ((nowMs - bucket.atMs) * this.#perSecond) / 1000;
+    bucket.tokens = Math.min(this.#burst, bucket.tokens + gained);
     bucket.atMs = nowMs;
     if (bucket.tokens < 1) return false;
     bucket.tokens--;

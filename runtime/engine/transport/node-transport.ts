@@ -9,6 +9,7 @@ import type { Address } from "../../../core/base/ids.ts";
 import { maxFrameBytes } from "../../../core/wire/limits.ts";
 import { isLoopback } from "./address.ts";
 import { type Control, type Intent, type Introduction, protocolVersion } from "./control.ts";
+import { describeCertificate } from "../security/certificate-info.ts";
 import type { Credentials } from "./credentials.ts";
 import { connectionLimitRefusal } from "./handshake-limits.ts";
 import { Dial, type DialOwner } from "./dial.ts";
@@ -43,6 +44,7 @@ import type {
   TransportEvents,
   TransportStats,
   TransportTls,
+  Visit,
 } from "./transport.ts";
 import { isPlaceholder } from "../../../core/swim/whereabouts.ts";
 
@@ -292,6 +294,10 @@ export class NodeTransport implements Transport, CarrierOwner, DialOwner, Arbitr
     return this.#events.admit?.(address, greeting ?? null) ?? true;
   }
 
+  visited(visit: Visit): Promise<string> | undefined {
+    return this.#events.visited?.(visit);
+  }
+
   began(session: Session, dial: Dial): void {
     this.#sessions.add(session);
     this.#dials.set(session, dial);
@@ -315,12 +321,19 @@ export class NodeTransport implements Transport, CarrierOwner, DialOwner, Arbitr
     if (session.dialled) session.sayHello(this.#dials.get(session)?.intent ?? "meet");
   }
 
+  #noteIssuer({ pipe: { certificate } }: Session, { address }: Introduction): void {
+    const peer = certificate === null ? null : describeCertificate(certificate);
+    if (peer?.role === "issuer") this.#events.metIssuer?.(peer.name, address);
+  }
+
   hello(session: Session, who: Introduction, intent: Intent): void {
+    this.#noteIssuer(session, who);
     if (this.#closing) session.abort(closeCodes.going, "the node is stopping");
     else this.#arbitration.hello(session, who, intent);
   }
 
   welcome(session: Session, who: Introduction): void {
+    this.#noteIssuer(session, who);
     this.#arbitration.welcome(session, who);
     // This node has entered a cluster since its hello, and the peer must learn that before any data.
     if (session.isProvisional && this.introduction(session).greeting?.marks.length) session.end();

@@ -3,7 +3,7 @@
  * lanes, plus datagrams. The session interprets the bytes.
  */
 import type { X509Certificate } from "node:crypto";
-import type { Cause, Channel } from "./transport.ts";
+import type { Cause, Visit, Channel } from "./transport.ts";
 
 /** The control lane carries the sessions' own protocol. Each other lane carries one channel. */
 export const controlLane = 0;
@@ -102,6 +102,8 @@ export interface Traffic {
 export interface CarrierOwner {
   /** An incoming connection has completed the handshake. Returns the handler for its events, or null to close it. */
   accepted(pipe: Pipe): PipeEvents | null;
+  /** See `TransportEvents.visited`. */
+  visited?(visit: Visit): Promise<string> | undefined;
   /** Reports input that is not a connection, or that failed to become one. */
   rejected(from: string, why: string): void;
   /**

@@ -31,6 +31,10 @@ export interface TransportEvents {
   greeting?(to: Address): Greeting | undefined;
   /** Whether an authenticated peer is of this node's cluster. Default: true. */
   admit?(from: Address, greeting: Greeting | null): boolean;
+  /** Answers a host that wants a certificate. */
+  visited?(visit: Visit): Promise<string>;
+  /** A peer's certificate marks it as an issuer. */
+  metIssuer?(name: string, address: Address): void;
   /** A dial was refused. Unlike `unreachable`, this is also reported when only datagrams were waiting. */
   refused?(to: Address, why: string, cause: Cause): void;
   /** Called with a message. The callee may keep `bytes`. */
@@ -64,6 +68,16 @@ export interface TransportEvents {
    * is given up is work done twice. Default: 1.
    */
   pace?(): number;
+}
+
+/** A request outside any session, from anybody (`tcp/visits.ts`). */
+export interface Visit {
+  readonly ip: string;
+  /** The visitor's certificates, in DER. It has proved that it holds the first one's key. */
+  readonly chain: readonly Uint8Array[];
+  /** False if TLS found a fault in them other than expiry. Expiry can hide other faults, so true proves nothing. */
+  readonly isVerified: boolean;
+  readonly request: string;
 }
 
 export interface TransportStats {

@@ -22,7 +22,7 @@ import { ClockReports } from "./monitoring/clock-reports.ts";
 import { LoadReports } from "./monitoring/load-reports.ts";
 import { SnapshotExchange } from "./snapshots/exchange.ts";
 import { LifeHost } from "./peers/life-host.ts";
-import type { NetCommand, NetFailure, NetOptions, NetReport } from "../net-messages.ts";
+import type { MainCalls, NetCommand, NetFailure, NetOptions, NetReport } from "../net-messages.ts";
 import { NetRequests, type NodeParts } from "./net-requests.ts";
 import { makeSigning, rotateSigning } from "./signatures/net-signing.ts";
 import { logNotice } from "./monitoring/notice-log.ts";
@@ -37,7 +37,7 @@ import { ofPeers, StoreFailures } from "../store-failures.ts";
 import { StoreUpkeep } from "./store-upkeep.ts";
 import { Unreached } from "./peers/unreached.ts";
 import { explainRefusal } from "./peers/other-cluster.ts";
-import { answerCall, type Reply } from "../../../base/process/rpc.ts";
+import { answerCall, Calls, type Reply } from "../../../base/process/rpc.ts";
 import { assert } from "../../../../core/base/assert.ts";
 import { afterDamage } from "../../../base/sqlite/store-error.ts";
 import { Admission } from "./peers/admission.ts";
@@ -112,6 +112,7 @@ export class NetNode {
     this.#reports.rareLog("warn", message, fields),
   );
 
+  readonly #main = new Calls<MainCalls, string>((call) => this.#reports.send(call));
   readonly #clocks: ClockReports;
   readonly #loggedMembers = new Set<string>();
   readonly #load = new LoadReports();
@@ -218,6 +219,9 @@ export class NetNode {
         if (this.#parts.host === null) break;
         this.#parts.host.tracing = command.wanted;
         if (command.wanted) this.#reports.trace(this.#parts.host.state());
+        break;
+      case "reply":
+        this.#main.take(command);
         break;
       case "snapshotMade":
         this.#snapshots.made(command.path, command.why);
@@ -339,6 +343,8 @@ export class NetNode {
     return {
       greeting: (to) => this.#admission.lineage?.greeting(to),
       admit: (from, greeting) => this.#admission.lineage?.admit(from, greeting) ?? false,
+      visited: this.#main.method("visited"),
+      metIssuer: (name, address) => void this.#main.call("metIssuer", name, address),
       message: (from, channel, bytes) => {
         const { sealing } = parts;
         noteBuffers(bytes.length);

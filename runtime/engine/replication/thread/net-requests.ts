@@ -79,6 +79,11 @@ export class NetRequests {
     this.ranges = new RangeRelay(parts);
   }
 
+  /** Whether a member of this name has ever signed a version, as far as this node knows. */
+  hasSigned(name: string): boolean {
+    return this.#parts.sealing?.hasName(name) ?? false;
+  }
+
   start(host: ReplicaHost, join: LifeCycle): void {
     assert(this.#waits === null, "the network thread starts one replica");
     const isQuarantined = this.quarantined.hasAny.bind(this.quarantined);

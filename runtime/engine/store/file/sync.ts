@@ -1,5 +1,5 @@
 /** Makes files and directory entries survive a power loss. */
-import { closeSync, fsyncSync, mkdirSync, openSync } from "node:fs";
+import { closeSync, fsyncSync, mkdirSync, openSync, renameSync, writeFileSync } from "node:fs";
 import { dirname, resolve } from "node:path";
 
 /** Syncs the file's content to disk. */
@@ -12,6 +12,13 @@ export function syncFile(path: string): void {
 export function syncFolder(path: string): void {
   // Windows cannot open folders, and its file systems keep directory changes in order anyway.
   if (process.platform !== "win32") sync(path, "r");
+}
+
+/** Replaces a file whole or not at all. */
+export function replaceFile(path: string, text: string): void {
+  writeFileSync(`${path}.new`, text, { flush: true });
+  renameSync(`${path}.new`, path);
+  syncFolder(dirname(path));
 }
 
 /** Creates the folder and any missing parents, durably. */

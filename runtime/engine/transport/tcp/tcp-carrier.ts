@@ -17,6 +17,7 @@ import type { CarrierOwner, PipeEvents } from "../pipe.ts";
 import { Reading } from "./reading.ts";
 import { causeOf, reasonOf, wentAway } from "./tcp-errors.ts";
 import { TcpPipe } from "./tcp-pipe.ts";
+import { serveVisit, visitProtocol } from "./visits.ts";
 
 /** The protocol's name in the TLS handshake (ALPN). */
 const protocolName = "patina/1";
@@ -48,7 +49,7 @@ export class TcpCarrier implements RotatingCarrier {
       credentials === null
         ? createPlainServer((socket) => this.#guard(socket, () => this.#accept(socket)))
         : createTlsServer(serverOptions(credentials), (socket) =>
-            this.#guard(socket, () => this.#accept(socket)),
+            this.#guard(socket, () => this.#secured(socket)),
           );
     if (credentials !== null) {
       this.#server.on("connection", (socket: Socket) =>
@@ -56,9 +57,8 @@ export class TcpCarrier implements RotatingCarrier {
       );
       this.#server.on("tlsClientError", (error: Error, socket: TLSSocket) =>
         this.#guard(socket, () => {
-          const failure = refusalOf(socket) ?? error;
-          if (wentAway(failure)) return;
-          this.#owner.handshakeRefused(remoteOf(underlyingSocket(socket)), reasonOf(failure));
+          if (wentAway(error)) return;
+          this.#owner.handshakeRefused(remoteOf(underlyingSocket(socket)), reasonOf(error));
         }),
       );
     }
@@ -196,6 +196,19 @@ export class TcpCarrier implements RotatingCarrier {
     if (this.#opening.delete(remote)) this.#handshakeLimits.end(ip);
   }
 
+  #secured(socket: TLSSocket): void {
+    if (socket.alpnProtocol === visitProtocol) {
+      // A visit counts as a handshake until it ends, so their limits on number and time apply.
+      serveVisit(socket, async (visit) => (await this.#owner.visited?.(visit)) ?? "").catch(() =>
+        socket.destroy(),
+      );
+    } else if (socket.authorized) this.#accept(socket);
+    else {
+      this.#owner.handshakeRefused(remoteOf(socket), reasonOf(refusalOf(socket)));
+      socket.destroy();
+    }
+  }
+
   #accept(socket: Socket): void {
     if (this.#credentials === null && !this.#admit(socket)) return;
     this.#endHandshake(remoteOf(socket), socket.remoteAddress ?? "");
@@ -231,21 +244,22 @@ function serverOptions(credentials: Credentials): TlsOptions {
     cert,
     key,
     requestCert: true,
-    rejectUnauthorized: true,
+    // `#secured` rejects them, unless they only visit.
+    rejectUnauthorized: false,
     minVersion: "TLSv1.3",
-    ALPNProtocols: [protocolName],
+    ALPNProtocols: [protocolName, visitProtocol],
     handshakeTimeout: helloTimeoutMs,
   };
 }
 
-/**
- * Why the client's certificate was rejected. The error that Node.js gives the server only says that the connection
- * broke.
- */
-function refusalOf({ authorizationError }: TLSSocket): Error | null {
-  // Typed as an Error, but really an error code.
-  const code: unknown = authorizationError;
-  return typeof code === "string" ? Object.assign(new Error(code), { code }) : null;
+/** Why the client's certificate was rejected. */
+function refusalOf(socket: TLSSocket): Error {
+  // `authorizationError` is typed as an Error, but is an error code.
+  const code =
+    socket.getPeerX509Certificate() === undefined
+      ? "ERR_SSL_PEER_DID_NOT_RETURN_A_CERTIFICATE"
+      : String(socket.authorizationError);
+  return Object.assign(new Error(code), { code });
 }
 
 /** The TCP socket under TLS, which still knows its remote address after closing. Undocumented, so it may be missing. */

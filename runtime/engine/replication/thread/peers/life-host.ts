@@ -37,7 +37,7 @@ const soonForMs = 2000;
 /** A sequence that appears this long after the node caught up is new to the cluster. */
 const schemaKnownMs = 5000;
 const expiredMessage =
-  "the node's certificate has expired, so no peer accepts its writes: renew it with patina tls rotate, then run patina reload";
+  "the node's certificate has expired, so no peer accepts its writes: make an issuer reachable, or renew it with patina tls rotate, then run patina reload";
 const unmetMessage =
   "some members known before the restart have not been seen yet: wait=decided answers 202 until they are";
 

@@ -91,6 +91,10 @@ export class Signing {
     });
   }
 
+  hasName(name: string): boolean {
+    return this.#authors.hasName(name);
+  }
+
   stats(): SigningStats {
     return { ...this.#gate.stats(), ...this.#check.counts, keys: this.#authors.size };
   }

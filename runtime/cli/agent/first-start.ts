@@ -1,0 +1,220 @@
+/**
+ * `--init` and `--join` in a new folder: they write the files of an ordinary node. The configuration comes last, so an
+ * interrupted attempt is simply made again.
+ */
+import { existsSync, readFileSync, rmSync } from "node:fs";
+import { isIP } from "node:net";
+import { dirname, resolve } from "node:path";
+import { stringify } from "smol-toml";
+import { ConfigError } from "../../engine/config/config-error.ts";
+import {
+  type ConfigSources,
+  type LoadedConfig,
+  loadConfig,
+} from "../../engine/config/load-config.ts";
+import { receivedSchemaPath } from "../../engine/config/schema-files.ts";
+import { settings } from "../../engine/config/settings.ts";
+import { askIssuer } from "../../engine/joining/ask-issuer.ts";
+import { equalSettings, sharedSettings, welcomeSchema } from "../../engine/joining/messages.ts";
+import type { JoinToken } from "../../engine/joining/token.ts";
+import { createToken, scramVerifier } from "../../engine/rights/token.ts";
+import { checkNodeName, openAuthority } from "../../engine/security/authority.ts";
+import { parseCertificate, readCertificate } from "../../engine/security/certificate-info.ts";
+import {
+  issueCertificate,
+  type KeyAndCertificate,
+  makeApplicant,
+  makeAuthority,
+} from "../../engine/security/certificates.ts";
+import { makeFolder } from "../../engine/store/file/sync.ts";
+import { parseHostPort } from "../../engine/transport/address.ts";
+import { Credentials } from "../../engine/transport/credentials.ts";
+import { makeEmpty } from "../../node/reseeded.ts";
+import { usageError } from "../common/exit-codes.ts";
+import { ignoreInGit, isInRepository } from "../common/git-ignore.ts";
+import { tokenFileName } from "../common/project-files.ts";
+import type { Terminal } from "../common/terminal.ts";
+import { isOfCatalog, objectsOf } from "../schema/schema-model.ts";
+import { readTextFile, writeFiles } from "../tls/tls-files.ts";
+import { makeJoinToken } from "./join-token.ts";
+
+type Values = Record<string, unknown>;
+
+const configFile = "patina.toml";
+/** The host's key until it has joined. A second attempt with the same key takes no second name or use of the token. */
+const applicantFile = "joining.key";
+const ofMember = {
+  "gossip.auto_renew": true,
+  "gossip.tls.ca_file": "ca.pem",
+  "gossip.tls.cert_file": "node.pem",
+  "gossip.tls.key_file": "node.key",
+};
+const ofIssuer = { ...ofMember, "issuer.key_file": "ca.key" };
+/** Nothing renews the authority. */
+const authorityDays = 36_500;
+const firstTokenMs = 86_400_000;
+
+/** Uses the folder's `ca.pem` and `ca.key` if it has them. @returns the first token */
+export async function foundCluster(
+  sources: ConfigSources,
+  cluster: string,
+  tokenFile: string,
+  terminal: Terminal,
+): Promise<string> {
+  const loaded = planned(sources, ofIssuer);
+  const { name, issuer } = loaded.config;
+  checkNodeName(name);
+  const own = await applicant([loaded.config.db.path], terminal);
+  const nowMs = Date.now();
+  if (!existsSync("ca.pem") && !existsSync("ca.key")) {
+    const made = await makeAuthority({ cluster, nowMs, days: authorityDays });
+    write({ "ca.key": made.key, "ca.pem": made.cert });
+  }
+  const hint = "an authority of your own needs both ca.pem and ca.key";
+  const ca = readTextFile("ca.pem", hint);
+  const cert = await issueCertificate(openAuthority(ca, readTextFile("ca.key", hint)), {
+    name,
+    cluster,
+    role: "issuer",
+    hosts: [],
+    publicKey: parseCertificate(own.cert).publicKey,
+    nowMs,
+    lifetimeMs: issuer?.lifetimeMs ?? 0,
+  });
+  write({ "node.key": own.key, "node.pem": new Credentials({ ...own, ca, cert }, nowMs).tls.cert });
+  const { token } = makeJoinToken(loaded.config, {
+    role: "member",
+    name: null,
+    expiresMs: nowMs + firstTokenMs,
+    maxUses: null,
+  });
+  write({ [tokenFile]: `${token}\n` });
+  finish(loaded, { "gossip.addr": "0.0.0.0:8787" }, { name, ...ofIssuer });
+  return token;
+}
+
+/** @throws JoinError */
+export async function joinCluster(
+  sources: ConfigSources,
+  addresses: readonly string[],
+  { issuer, pin, secret }: JoinToken,
+  terminal: Terminal,
+): Promise<void> {
+  const loaded = planned(sources, ofMember);
+  const { db, gossip } = loaded.config;
+  const own = await applicant([db.path, "ca.pem", "ca.key"], terminal);
+  const given = givenIn(loaded);
+  const request = {
+    type: "join",
+    secret,
+    name: loaded.config.name,
+    isChosen: given.has("name"),
+  } as const;
+  const welcome = await askIssuer({ addresses, pins: [pin], issuer }, own, request, welcomeSchema);
+  const { ca, cert, authorityKey, seeds, reseedId } = welcome;
+  const shared: Values = {};
+  for (const key of sharedSettings) {
+    const [here, value] = [given.get(key), welcome.settings[key]];
+    if (here !== undefined && here.value !== value && equalSettings.includes(key))
+      throw new ConfigError(
+        `${here.origin}: ${key} must be ${JSON.stringify(value)}, as in the cluster; remove the setting`,
+      );
+    if (value !== undefined && (value !== settings[key]?.initial || key === "catalog.enabled"))
+      shared[key] = value;
+  }
+  write({ "ca.pem": ca, "node.key": own.key, "node.pem": cert });
+  if (authorityKey !== undefined) write({ "ca.key": authorityKey });
+  const schema = welcome.schema.filter((sql) => !isOfCatalog(objectsOf([sql])[0]));
+  if (db.schemaPaths.length === 0)
+    write({ [receivedSchemaPath(db.path)]: schema.map((sql) => `${sql}\n;\n`).join("") });
+  if (reseedId !== null) await makeEmpty(db.path, reseedId);
+  const { name, cluster } = readCertificate(cert);
+  const isV6 = isIP(parseHostPort(seeds[0] ?? "")?.host ?? "") === 6;
+  finish(
+    loaded,
+    { ...shared, "gossip.addr": isV6 ? "[::]:8787" : "0.0.0.0:8787" },
+    {
+      name,
+      "gossip.bootstrap": [...new Set([...addresses, ...seeds, ...gossip.bootstrap])],
+      ...(authorityKey === undefined ? ofMember : ofIssuer),
+    },
+  );
+  terminal.talk(`Joined the cluster ${cluster} as ${name}. The node's files are in ${resolve()}.`);
+}
+
+/** Checks the configuration as it will be, before anything is written. */
+function planned(sources: ConfigSources, values: Values): LoadedConfig {
+  const set = Object.entries(values).map(([key, value]) => `${key}=${String(value)}`);
+  const loaded = loadConfig({ ...sources, set: [...sources.set, ...set] });
+  const inherit = givenIn(loaded).get("inherit");
+  if (inherit?.value === false)
+    throw new ConfigError(
+      `${inherit.origin}: remove inherit = false, or the node could not read its ${configFile}`,
+    );
+  if (existsSync(configFile))
+    throw usageError(
+      `${resolve(configFile)} already exists, without certificates: rename it and pass it with -c, or choose another folder with --dir`,
+    );
+  makeFolder(dirname(loaded.config.db.path));
+  return loaded;
+}
+
+/** @param paths further files that must not exist before the first attempt */
+async function applicant(paths: readonly string[], terminal: Terminal): Promise<KeyAndCertificate> {
+  if (!existsSync(applicantFile)) {
+    const there = [...paths, "node.key", "node.pem", tokenFileName].find((path) =>
+      existsSync(path),
+    );
+    if (there !== undefined)
+      throw usageError(
+        `${resolve(there)} already exists: a new node needs a folder of its own; choose one with --dir`,
+      );
+    write({ [applicantFile]: JSON.stringify(await makeApplicant(Date.now())) });
+    if (isInRepository(".")) ignoreInGit(".", ["*.key", "*.token", "*state.db*"], terminal);
+  }
+  return JSON.parse(readFileSync(applicantFile, "utf8")) as KeyAndCertificate;
+}
+
+/**
+ * Writes the configuration. It keeps the values of `--set`, so that other commands and a plain `patina agent` see them.
+ * @param defaults are left out if another source gives the setting
+ */
+function finish(loaded: LoadedConfig, defaults: Values, fixed: Values): void {
+  const { token, hash } = createToken();
+  const admin = { name: "admin", hash, scram: scramVerifier(token), admin: true };
+  const values = new Map<string, unknown>(
+    Object.entries({ "db.path": "state.db", ...defaults, "api.tokens": [admin] }),
+  );
+  const given = givenIn(loaded);
+  for (const { key, value, origin } of given.values()) {
+    if (origin === "--set") values.set(key, value);
+    else values.delete(key);
+  }
+  if (loaded.config.api.open && !given.has("api.tokens")) values.delete("api.tokens");
+  else if (!given.has("api.tokens")) write({ [tokenFileName]: `${token}\n` });
+  const tree: Values = {};
+  for (const [key, value] of [...values, ...Object.entries(fixed)]) {
+    const path = key.split(".");
+    const table = path.slice(0, -1).reduce((above, part) => (above[part] ??= {}) as Values, tree);
+    table[path.at(-1) as string] = value;
+  }
+  write({
+    [configFile]: `# Written at the first start; yours to edit. patina config show lists all settings.\n${stringify(tree)}\n`,
+  });
+  rmSync(applicantFile);
+}
+
+function givenIn(loaded: LoadedConfig) {
+  return new Map(
+    loaded.settings.filter(({ origin }) => origin !== "default").map((one) => [one.key, one]),
+  );
+}
+
+function write(texts: Readonly<Record<string, string>>): void {
+  const files = Object.entries(texts).map(([path, text]) => ({
+    path,
+    text,
+    secret: !/\.(pem|toml)$/.test(path),
+  }));
+  writeFiles(files, true, "");
+}

@@ -1,0 +1,120 @@
+/** `patina join-token`. It works on the issuer's files, so no API token leads to the authority's key. */
+import { lifetimeForm, lifetimeMs, lifetimePattern } from "../../engine/config/lifetime.ts";
+import type { NodeConfig, TlsFiles } from "../../engine/config/node-config.ts";
+import { readAuthority, readTls } from "../../engine/config/tls-files.ts";
+import { Ledger, type TokenRecord, type TokenTerms } from "../../engine/joining/ledger.ts";
+import { externalAddress } from "../../engine/joining/own-address.ts";
+import { formatToken, pinOf } from "../../engine/joining/token.ts";
+import { checkNodeName } from "../../engine/security/authority.ts";
+import { readCertificate } from "../../engine/security/certificate-info.ts";
+import { runningConfigOf } from "../common/config-source.ts";
+import { CliError, type ExitCode, exitCodes, usageError } from "../common/exit-codes.ts";
+import type { ConfigFlags } from "../common/options.ts";
+import type { CommonFlags } from "../common/patina-command.ts";
+import type { Terminal } from "../common/terminal.ts";
+
+type Flags = ConfigFlags & CommonFlags;
+
+interface CreateFlags extends Flags {
+  readonly expires: string;
+  readonly uses?: number;
+  readonly name?: string;
+  readonly issuer?: true;
+}
+
+export async function createCommand(flags: CreateFlags, terminal: Terminal): Promise<ExitCode> {
+  const { expires, name = null, issuer = false } = flags;
+  if (!lifetimePattern.test(expires)) throw usageError(`--expires ${lifetimeForm}`);
+  if (name !== null && (flags.uses ?? 1) > 1)
+    throw usageError("a token with --name admits one host; remove --uses");
+  const { config } = runningConfigOf(flags);
+  const address = (await externalAddress(config)) ?? config.gossip.addr;
+  const made = makeJoinToken(config, {
+    role: issuer ? "issuer" : "member",
+    name,
+    expiresMs: Date.now() + lifetimeMs(expires),
+    maxUses: flags.uses ?? (issuer || name !== null ? 1 : null),
+  });
+  terminal.print(flags.json === true ? JSON.stringify({ ...made, address }) : made.token);
+  const shown = process.stderr.isTTY ? made.token : "TOKEN";
+  terminal.talk(
+    `Valid until ${made.expires}. On the new host, run:\n  patina agent --join ${address} --token ${shown}`,
+  );
+  return exitCodes.ok;
+}
+
+export async function listCommand(flags: Flags, terminal: Terminal): Promise<ExitCode> {
+  const tokens = withLedger(runningConfigOf(flags).config, (ledger) =>
+    ledger.tokens(Date.now()),
+  ).map(describe);
+  const rows = tokens.map(({ id, role, name, uses, max_uses: most, expires }) => [
+    id,
+    role,
+    name ?? "any",
+    most === null ? `${uses}` : `${uses} of ${most}`,
+    expires,
+  ]);
+  const { formatTable } = await import("../common/table.ts");
+  const lines = formatTable([["id", "role", "name", "uses", "expires"], ...rows], []);
+  terminal.print(flags.json === true ? JSON.stringify({ tokens }) : lines.join("\n"));
+  return exitCodes.ok;
+}
+
+export function withdrawCommand(word: string, flags: Flags, terminal: Terminal): ExitCode {
+  const withdrawn = withLedger(runningConfigOf(flags).config, (ledger) => {
+    const id = ledger.token(word.slice(word.lastIndexOf("_") + 1))?.id ?? word;
+    return ledger.withdraw(id) ? id : null;
+  });
+  if (withdrawn === null)
+    throw new CliError(
+      exitCodes.notFound,
+      "no such token: each issuer knows only its own; see patina join-token list",
+    );
+  terminal.print(flags.json === true ? JSON.stringify({ withdrawn }) : `withdrew ${withdrawn}`);
+  return exitCodes.ok;
+}
+
+/** @throws CliError */
+export function makeJoinToken(config: NodeConfig, terms: TokenTerms) {
+  return withLedger(config, (ledger, keyFile) => {
+    if (terms.name !== null) checkNodeName(terms.name);
+    const files = config.gossip.tls as TlsFiles;
+    const { path, certificate } = readAuthority(files, keyFile);
+    const { name, cluster } = readCertificate(readTls(files).cert);
+    const secret = ledger.addToken(terms);
+    const token = formatToken({
+      issuer: name,
+      pin: pinOf(path.at(-1) ?? certificate, cluster),
+      secret,
+    });
+    return { token, ...describe(ledger.token(secret) as TokenRecord) };
+  });
+}
+
+function describe({ id, role, name, uses, maxUses, expiresMs }: TokenRecord) {
+  return { id, role, name, uses, max_uses: maxUses, expires: new Date(expiresMs).toISOString() };
+}
+
+function withLedger<T>(
+  { issuer, db }: NodeConfig,
+  work: (ledger: Ledger, keyFile: string) => T,
+): T {
+  if (!issuer)
+    throw usageError(
+      "this node is not an issuer: run the command on one, such as the first host, in its folder or with -c",
+    );
+  let ledger: Ledger | undefined;
+  try {
+    ledger = new Ledger(db.path);
+    return work(ledger, issuer.keyFile);
+  } catch (error) {
+    const { message } = error as Error;
+    throw usageError(
+      ledger
+        ? message
+        : `cannot open the issuer's tokens: ${message}; run the command as root or as the node's user`,
+    );
+  } finally {
+    ledger?.close();
+  }
+}

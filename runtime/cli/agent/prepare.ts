@@ -1,0 +1,208 @@
+/** What `patina agent` does before the node starts: it founds or joins a cluster, or renews an expired certificate. */
+import { isIP } from "node:net";
+import { dirname, join, resolve } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { ConfigErrors } from "../../engine/config/config-error.ts";
+import { gatherConfig, type LoadedConfig, usualFiles } from "../../engine/config/load-config.ts";
+import type { NodeConfig } from "../../engine/config/node-config.ts";
+import { readTls } from "../../engine/config/tls-files.ts";
+import { Contacts } from "../../engine/joining/contacts.ts";
+import { JoinError } from "../../engine/joining/messages.ts";
+import { renew } from "../../engine/joining/renewal.ts";
+import { type JoinToken, parseToken } from "../../engine/joining/token.ts";
+import { CertificateError, readCertificate } from "../../engine/security/certificate-info.ts";
+import { makeFolder } from "../../engine/store/file/sync.ts";
+import { formatHostPort, parseHostPort } from "../../engine/transport/address.ts";
+import { asCliError, configOf, sourcesOf } from "../common/config-source.ts";
+import { CliError, exitCodes, systemReason, usageError } from "../common/exit-codes.ts";
+import type { ConfigFlags } from "../common/options.ts";
+import type { Terminal } from "../common/terminal.ts";
+import { readTextFile } from "../tls/tls-files.ts";
+
+export interface StartFlags extends ConfigFlags {
+  readonly init?: true;
+  readonly join?: string;
+  readonly token?: string;
+  readonly tokenFile?: string;
+  readonly name?: string;
+  readonly cluster?: string;
+  readonly dir?: string;
+}
+
+interface Prepared<Flags> {
+  /** With `--name` and `--join` as settings. */
+  readonly flags: Flags;
+  readonly loaded: LoadedConfig;
+  /** Call once the node listens. */
+  readonly started: (address: string) => void;
+}
+
+const defaultPort = 8787;
+/** Hosts may start before their issuer does. */
+const joinPatienceMs = 30_000;
+/** A certificate with less time left might expire while the node starts. */
+const startMarginMs = 60_000;
+const retryMs = 2000;
+
+/** @throws CliError */
+export async function prepare<Flags extends StartFlags>(
+  given: Flags,
+  terminal: Terminal,
+): Promise<Prepared<Flags>> {
+  // The first process of a container ignores signals that it does not handle.
+  const stop = (): never => process.exit(exitCodes.ok);
+  process.on("SIGTERM", stop).on("SIGINT", stop);
+  try {
+    return await prepareFolder(given, terminal);
+  } catch (error) {
+    if (error instanceof JoinError)
+      throw new CliError(
+        exitCodes[error.code === "unavailable" ? "unreachable" : "unauthorized"],
+        error.message,
+      );
+    if (error instanceof CertificateError)
+      throw new CliError(exitCodes.configuration, error.message);
+    const { path } = error as NodeJS.ErrnoException;
+    throw path === undefined
+      ? asCliError(error)
+      : usageError(`cannot use ${path}: ${systemReason(error)}`);
+  } finally {
+    process.off("SIGTERM", stop).off("SIGINT", stop);
+  }
+}
+
+async function prepareFolder<Flags extends StartFlags>(
+  given: Flags,
+  terminal: Terminal,
+): Promise<Prepared<Flags>> {
+  const seeds = given.join?.split(",").map(seedOf) ?? [];
+  const token = tokenSource(given);
+  const tokenFile = resolve(given.tokenFile ?? join(given.dir ?? ".", "join.token"));
+  if (given.dir !== undefined) {
+    makeFolder(given.dir);
+    process.chdir(given.dir);
+  }
+  const set = [...(given.set ?? []), ...(given.name === undefined ? [] : [`name=${given.name}`])];
+  const flags = { ...given, set };
+  let firstToken: string | null = null;
+  if (given.init === true || seeds.length > 0) {
+    const sources = { ...sourcesOf(flags), usualFiles };
+    if (gatherConfig(sources, new ConfigErrors()).config.gossip.tls === null) {
+      const { foundCluster, joinCluster } = await import("./first-start.ts");
+      if (given.init === true)
+        firstToken = await foundCluster(sources, given.cluster ?? "patina", tokenFile, terminal);
+      else
+        await repeat(joinPatienceMs, terminal, () =>
+          joinCluster(sources, seeds, token(), terminal),
+        );
+    }
+    if (seeds.length > 0)
+      set.push(
+        `gossip.bootstrap=${[...new Set([...seeds, ...configOf(flags).config.gossip.bootstrap])].join()}`,
+      );
+  }
+  const loaded = configOf(flags);
+  const { config } = loaded;
+  await checkCertificate(config, given, token, terminal);
+  return {
+    flags,
+    loaded,
+    started: (address) => {
+      if (firstToken === null) return;
+      // Anything but a terminal is likely to be a log.
+      const shown = process.stderr.isTTY ? firstToken : "TOKEN";
+      terminal.talk(
+        `Founded a cluster. To add a host, run there:\n\n  patina agent --join ${address} --token ${shown}\n\n` +
+          `The token is in ${tokenFile}, and is valid for a day; patina join-token create makes others.`,
+      );
+    },
+  };
+}
+
+async function checkCertificate(
+  config: NodeConfig,
+  flags: StartFlags,
+  token: () => JoinToken,
+  terminal: Terminal,
+): Promise<void> {
+  const { tls, autoRenew } = config.gossip;
+  if (tls === null || autoRenew !== true) return;
+  const { name, expiresMs, role } = readCertificate(readTls(tls).cert);
+  if (name !== (flags.name ?? name))
+    throw usageError(
+      `${dirname(tls.certFile)} belongs to the member ${name}; choose another folder with --dir`,
+    );
+  // Peers learn of a new issuer from its first handshakes.
+  const isPromoted = Boolean(config.issuer) && role !== "issuer";
+  if (!isPromoted && expiresMs - Date.now() > startMarginMs) return;
+  const { addresses } = new Contacts(config.db.path);
+  await repeat(Infinity, terminal, async () => {
+    try {
+      await renew(config, addresses);
+    } catch (error) {
+      if (expiresMs - Date.now() > 5 * retryMs) return;
+      if (!(error instanceof JoinError) || error.code === "refused") throw error;
+      if (error.code === "unavailable") {
+        const hint = "if the members have moved, name one with --join";
+        throw new JoinError(
+          error.code,
+          `the certificate must be renewed first: ${error.message}; ${hint}`,
+        );
+      }
+      if (flags.join === undefined) throw error;
+      terminal.talk("The certificate expired too long ago to be renewed without a token.");
+      await renew(config, addresses, token());
+    }
+  });
+}
+
+/** Repeats an attempt while no issuer is available, and reports each new reason. */
+async function repeat(
+  patienceMs: number,
+  terminal: Terminal,
+  attempt: () => Promise<void>,
+): Promise<void> {
+  const untilMs = performance.now() + patienceMs;
+  for (let said = ""; ; await sleep(retryMs * (0.5 + Math.random()))) {
+    try {
+      return await attempt();
+    } catch (error) {
+      if (
+        !(error instanceof JoinError) ||
+        error.code !== "unavailable" ||
+        performance.now() > untilMs
+      )
+        throw error;
+      if (error.message !== said) terminal.talk(`Waiting: ${error.message}`);
+      said = error.message;
+    }
+  }
+}
+
+/** The token is read only when it is needed, so a member starts although its token is gone. */
+function tokenSource({ token, tokenFile, join: seeds, init }: StartFlags): () => JoinToken {
+  if ((token ?? tokenFile) !== undefined && seeds === undefined && init !== true)
+    throw usageError("a token needs --join ADDRESS");
+  if (tokenFile?.startsWith("patina_join_"))
+    throw usageError("--token-file takes a file; use --token");
+  const [file, inherited] = [tokenFile && resolve(tokenFile), process.env["PATINA_JOIN_TOKEN"]];
+  // Programs of health checks inherit the environment.
+  delete process.env["PATINA_JOIN_TOKEN"];
+  let text = token;
+  return () => {
+    text ??= file ? readTextFile(file, "--token-file") : inherited;
+    if (text) return parseToken(text);
+    throw usageError(
+      "--join needs a token from patina join-token create: give --token, --token-file or PATINA_JOIN_TOKEN",
+    );
+  };
+}
+
+function seedOf(text: string): string {
+  const bare = isIP(text) === 6 ? formatHostPort(text, defaultPort) : `${text}:${defaultPort}`;
+  const seed = [text, bare].find((one) => parseHostPort(one) !== null);
+  // The text is not shown, since it may be a misplaced token.
+  if (seed === undefined || text.startsWith("patina_"))
+    throw usageError("--join takes HOST or HOST:PORT, such as 10.0.0.1:8787");
+  return seed;
+}

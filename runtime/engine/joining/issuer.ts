@@ -1,0 +1,205 @@
+/** Decides who gets a certificate, and under which name. The key is always the one that the visitor proved in TLS. */
+import { hash, type X509Certificate } from "node:crypto";
+import { type Authority, checkNodeName, maxNameLength } from "../security/authority.ts";
+import {
+  describeCertificate,
+  parseCertificate,
+  pathTo,
+  readCertificate,
+  renewalDueMs,
+} from "../security/certificate-info.ts";
+import { issueCertificate, type Subject } from "../security/certificates.ts";
+import { HandshakeLimits } from "../transport/handshake-limits.ts";
+import type { Visit } from "../transport/transport.ts";
+import type { Ledger, TokenRecord } from "./ledger.ts";
+import { JoinError, type Request } from "./messages.ts";
+
+/** What the node knows of a name; the first that applies. */
+export type Standing = "revoked" | "living" | "issuer" | "used" | "unused";
+
+export interface IssuerOptions {
+  readonly ledger: Ledger;
+  readonly cluster: string;
+  readonly lifetimeMs: number;
+  readonly renewExpiredMs: number;
+  readonly authority: () => Authority;
+  readonly standing: (name: string) => Promise<Standing>;
+  /** Since 1970. */
+  readonly nowMs: () => number;
+}
+
+export interface Issued {
+  readonly cert: string;
+  /** The id of the token that was used. */
+  readonly token: string | null;
+}
+
+type Join = Extract<Request, { type: "join" }>;
+type Visitor = Omit<Visit, "request">;
+
+/** Requests of one source address. Hosts behind one NAT get through by repeating theirs. */
+const attemptBurst = 30;
+const attemptsPerSecond = 5;
+/** More could not be answered before their visits time out. */
+const maxWaiting = 128;
+
+const remedy = "make a new one with patina join-token create";
+const refused = (why: string): JoinError => new JoinError("refused", why);
+
+export class Issuer {
+  readonly #options: IssuerOptions;
+  readonly #attempts = new HandshakeLimits(attemptBurst, attemptsPerSecond);
+  #last: Promise<unknown> = Promise.resolve();
+  #waiting = 0;
+
+  constructor(options: IssuerOptions) {
+    this.#options = options;
+  }
+
+  /** Requests take turns, so that no two get one name or a token's last use. @throws JoinError, CertificateError */
+  async answer(
+    visitor: Visitor,
+    request: Exclude<Request, { type: "directions" }>,
+  ): Promise<Issued> {
+    if (
+      this.#waiting >= maxWaiting ||
+      this.#attempts.refusal(visitor.ip, performance.now()) !== null
+    )
+      throw new JoinError("unavailable", "too many attempts; try again later");
+    const [own, ...above] = visitor.chain.map(parseCertificate);
+    if (own === undefined) throw refused("no certificate was presented");
+    this.#waiting++;
+    const issued = this.#last.then(() =>
+      request.type === "join"
+        ? this.#join(own, request)
+        : this.#renew(own, above, visitor.isVerified, request.secret),
+    );
+    this.#last = issued.catch(() => {}).then(() => this.#waiting--);
+    return await issued;
+  }
+
+  async #join(own: X509Certificate, request: Join): Promise<Issued> {
+    const token = this.#token(request.secret);
+    const earlier = this.#options.ledger.holder("key", keyHashOf(own));
+    // A host that missed the answer asks again, which is no further use.
+    const isRepeated =
+      earlier?.token === token.id && (!request.isChosen || request.name === earlier.name);
+    if (isRepeated) await this.#checkNotRevoked(earlier.name);
+    else checkUses(token);
+    const name = isRepeated ? earlier.name : await this.#nameFor(own, request, token);
+    return await this.#issue(own, { name, role: token.role, hosts: [] }, token.id, !isRepeated);
+  }
+
+  /** A name carries rights: it signs for its earlier versions, and may be a voter's. So only an operator reassigns one. */
+  async #nameFor(own: X509Certificate, request: Join, token: TokenRecord): Promise<string> {
+    const name = request.isChosen ? request.name : (token.name ?? request.name);
+    checkNodeName(name);
+    checkName(token, name);
+    const standing = await this.#options.standing(name);
+    const holder = this.#options.ledger.holder("name", name);
+    if (standing === "unused" && (holder === undefined || holder.key === keyHashOf(own)))
+      return name;
+    if (token.name === null && !request.isChosen) {
+      const other = `${name.slice(0, maxNameLength - 7)}-${keyHashOf(own).slice(0, 6)}`;
+      return await this.#nameFor(own, { ...request, name: other, isChosen: true }, token);
+    }
+    await this.#checkNotRevoked(name);
+    if (standing === "living")
+      throw refused(`the name ${name} belongs to a running member; choose another with --name`);
+    const isIssuer =
+      standing === "issuer" ||
+      (holder !== undefined && readCertificate(holder.cert).role === "issuer");
+    if (token.name !== null && (!isIssuer || token.role === "issuer")) return name;
+    throw refused(
+      `the name ${name} is taken; choose another with --name, or replace that host with a token from patina join-token create --name ${name}${isIssuer ? " --issuer" : ""}`,
+    );
+  }
+
+  async #renew(
+    own: X509Certificate,
+    above: readonly X509Certificate[],
+    isVerified: boolean,
+    secret?: string,
+  ): Promise<Issued> {
+    const { authority, renewExpiredMs, nowMs } = this.#options;
+    const { name, cluster, role, hosts, expiresMs } = describeCertificate(own);
+    const isOfNode =
+      !own.ca && cluster === this.#options.cluster && (role !== null || hosts.length > 0);
+    // Other authorities in `ca_file` do not count: they may be on their way out because their key has leaked.
+    if (!isVerified || !isOfNode || pathTo([own, ...above], authority().path) === null)
+      throw refused("the certificate is not a member's, from this issuer's authority");
+    await this.#checkNotRevoked(name);
+    // The hosts of a certificate made by hand are kept, since older releases and API clients check them.
+    const subject = { name, role: "member", hosts } as const;
+    if (nowMs() <= expiresMs + (role === null ? 0 : renewExpiredMs))
+      return await this.#issue(own, subject, null, false);
+    if (secret === undefined) {
+      const how =
+        "keep the folder, and start the node once with --join and a token from patina join-token create";
+      throw new JoinError("lapsed", `the certificate expired too long ago to be renewed; ${how}`);
+    }
+    const token = this.#token(secret);
+    checkUses(token);
+    checkName(token, name);
+    return await this.#issue(own, subject, token.id, true);
+  }
+
+  async #checkNotRevoked(name: string): Promise<void> {
+    if ((await this.#options.standing(name)) === "revoked")
+      throw refused(
+        `the member ${name} was revoked; join under another name, from an empty folder`,
+      );
+  }
+
+  #token(secret: string): TokenRecord {
+    const token = this.#options.ledger.token(secret);
+    if (token === undefined) throw refused(`wrong token: its issuer does not know it; ${remedy}`);
+    if (token.withdrawn === 1) throw refused(`the token was withdrawn; ${remedy}`);
+    if (this.#options.nowMs() > token.expiresMs)
+      throw refused(`the token expired at ${new Date(token.expiresMs).toISOString()}; ${remedy}`);
+    return token;
+  }
+
+  async #issue(
+    own: X509Certificate,
+    subject: Pick<Subject, "name" | "role" | "hosts">,
+    token: string | null,
+    usesToken: boolean,
+  ): Promise<Issued> {
+    const { ledger, authority, cluster, lifetimeMs, renewExpiredMs } = this.#options;
+    const [nowMs, key, { name }] = [this.#options.nowMs(), keyHashOf(own), subject];
+    const last = ledger.holder("name", name);
+    if (last?.key === key && !usesToken) {
+      // Each certificate lets its holder fill some of every node's memory (`authors.ts`), so none is made early.
+      const info = readCertificate(last.cert);
+      if (info.role === subject.role && info.notBeforeMs < nowMs && nowMs < renewalDueMs(info))
+        return { cert: last.cert, token };
+    }
+    const cert = await issueCertificate(authority(), {
+      ...subject,
+      cluster,
+      publicKey: own.publicKey,
+      nowMs,
+      lifetimeMs,
+    });
+    ledger.record(
+      { name, key, cert, token, keptUntilMs: nowMs + lifetimeMs + renewExpiredMs },
+      usesToken,
+      nowMs,
+    );
+    return { cert, token };
+  }
+}
+
+function checkUses({ uses, maxUses }: TokenRecord): void {
+  if (maxUses !== null && uses >= maxUses) throw refused(`the token is used up; ${remedy}`);
+}
+
+function checkName(token: TokenRecord, name: string): void {
+  if (token.name !== null && token.name !== name)
+    throw refused(`the token is only for the name ${token.name}`);
+}
+
+function keyHashOf({ publicKey }: X509Certificate): string {
+  return hash("sha256", publicKey.export({ type: "spki", format: "der" }));
+}

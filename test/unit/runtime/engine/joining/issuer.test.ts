@@ -1,0 +1,153 @@
+import { join } from "node:path";
+import { expect, onTestFinished, test } from "vitest";
+import { Issuer, type Standing } from "../../../../../runtime/engine/joining/issuer.ts";
+import { Ledger, type TokenTerms } from "../../../../../runtime/engine/joining/ledger.ts";
+import { openAuthority } from "../../../../../runtime/engine/security/authority.ts";
+import { Authors } from "../../../../../runtime/engine/security/authors.ts";
+import {
+  parseCertificate,
+  readCertificate,
+} from "../../../../../runtime/engine/security/certificate-info.ts";
+import {
+  makeApplicant,
+  makeAuthority,
+  makeNodeCertificate,
+} from "../../../../../runtime/engine/security/certificates.ts";
+import { makeCredential } from "../../../../../runtime/engine/security/credentials.ts";
+import { testFolder } from "../../../../support/folders.ts";
+
+const dayMs = 86_400_000;
+const nowMs = Date.UTC(2030, 0);
+const authority = await makeAuthority({ cluster: "c", nowMs });
+
+function setUp(standings: Record<string, Standing> = {}) {
+  const ledger = new Ledger(join(testFolder(), "state.db"));
+  onTestFinished(() => ledger.close());
+  const clock = { days: 0 };
+  const issuer = new Issuer({
+    ledger,
+    cluster: "c",
+    lifetimeMs: 30 * dayMs,
+    renewExpiredMs: 90 * dayMs,
+    authority: () => openAuthority(authority.cert, authority.key),
+    standing: (name) => Promise.resolve(standings[name] ?? "unused"),
+    nowMs: () => nowMs + clock.days * dayMs,
+  });
+  const visitor = (cert: string) => ({
+    ip: "127.0.0.1",
+    chain: [parseCertificate(cert).raw],
+    isVerified: true,
+  });
+  return {
+    ledger,
+    clock,
+    token: (terms: Partial<TokenTerms> = {}) =>
+      ledger.addToken({
+        role: "member",
+        name: null,
+        maxUses: null,
+        expiresMs: nowMs + (clock.days + 1) * dayMs,
+        ...terms,
+      }),
+    enter: async (secret: string, name: string, own?: string) =>
+      (
+        await issuer.answer(visitor(own ?? (await makeApplicant(nowMs)).cert), {
+          type: "join",
+          secret,
+          name,
+          isChosen: true,
+        })
+      ).cert,
+    renew: async (cert: string, secret?: string) =>
+      (await issuer.answer(visitor(cert), { type: "renew", secret })).cert,
+  };
+}
+
+test("wrong, withdrawn and expired tokens each get their own message", async () => {
+  const { token, enter, ledger, clock } = setUp();
+  const [withdrawn, expired] = [token(), token()];
+  ledger.withdraw(ledger.token(withdrawn)?.id ?? "");
+  await expect(enter("0", "a")).rejects.toThrow("wrong token");
+  await expect(enter(withdrawn, "a")).rejects.toThrow("withdrawn");
+  clock.days = 2;
+  await expect(enter(expired, "a")).rejects.toThrow("expired at 2030-01-02");
+});
+
+test.each([
+  { names: ["a", "b", "c", "d"], admitted: 2 },
+  { names: ["a", "A", "a"], admitted: 1 },
+])(
+  "of hosts $names that ask at once, a token for two admits $admitted",
+  async ({ names, admitted }) => {
+    const { token, enter } = setUp();
+    const secret = token({ maxUses: 2 });
+    const answers = await Promise.allSettled(names.map((name) => enter(secret, name)));
+    expect(answers.filter(({ status }) => status === "fulfilled")).toHaveLength(admitted);
+  },
+);
+
+test("a host that missed the answer may ask again, but not for another name", async () => {
+  const { token, enter } = setUp();
+  const [secret, { cert }] = [token({ maxUses: 1 }), await makeApplicant(nowMs)];
+  expect(await enter(secret, "a", cert)).toBe(await enter(secret, "a", cert));
+  await expect(enter(secret, "b", cert)).rejects.toThrow("used up");
+});
+
+test.each<[Standing, Partial<TokenTerms>, string]>([
+  ["living", { name: "a", role: "issuer" }, "running member"],
+  ["revoked", { name: "a" }, "revoked"],
+  ["used", {}, "is taken"],
+  ["used", { name: "a" }, "BEGIN CERTIFICATE"],
+  ["issuer", { name: "a" }, "--issuer"],
+  ["issuer", { name: "a", role: "issuer" }, "BEGIN CERTIFICATE"],
+  ["unused", { name: "b" }, "only for the name b"],
+])("a name that is %s, with a token %j: %s", async (standing, terms, outcome) => {
+  const { token, enter } = setUp({ a: standing });
+  expect(await enter(token(terms), "a").catch(String)).toContain(outcome);
+});
+
+test("a certificate is renewed from a third of its lifetime until 90 days after it, and later with a token", async () => {
+  const { token, enter, renew, clock } = setUp();
+  const cert = await enter(token(), "a");
+  clock.days = 9;
+  expect(await renew(cert)).toBe(cert);
+  clock.days = 119;
+  expect(readCertificate(await renew(cert)).expiresMs).toBe(nowMs + 149 * dayMs);
+  clock.days = 121;
+  await expect(renew(cert)).rejects.toMatchObject({ code: "lapsed" });
+  expect(readCertificate(await renew(cert, token({ role: "issuer" })))).toMatchObject({
+    name: "a",
+    role: "member",
+  });
+});
+
+test("no renewal for a revoked member, another authority's, or one made by hand that was left to expire", async () => {
+  const { renew, clock } = setUp({ gone: "revoked" });
+  const made = async (name: string, by = authority) =>
+    (await makeNodeCertificate({ authority: by, name, hosts: ["h"], nowMs })).cert;
+  await expect(renew(await made("gone"))).rejects.toThrow("revoked");
+  await expect(
+    renew(await made("a", await makeAuthority({ cluster: "c", nowMs }))),
+  ).rejects.toThrow("not a member's");
+  clock.days = 366;
+  await expect(renew(await made("a"))).rejects.toMatchObject({ code: "lapsed" });
+});
+
+test("attempts from one address are limited", async () => {
+  const { enter } = setUp();
+  const answers = await Promise.all(
+    Array.from({ length: 100 }, () => enter("0", "a", authority.cert).catch(String)),
+  );
+  expect(answers.join()).toContain("too many attempts");
+});
+
+test("a name that has had 1,024 credentials gets more with its next certificate", async () => {
+  const { token, enter, renew, clock } = setUp();
+  const authors = new Authors({ clusterId: 0, cluster: "c", ca: authority.cert });
+  const credential = (cert: string, n: number) =>
+    makeCredential(0, parseCertificate(cert), Buffer.from(`${n}`.padStart(16))).bytes;
+  const first = await enter(token(), "a");
+  authors.load(Array.from({ length: 1024 }, (_, n) => credential(first, n)));
+  clock.days = 11;
+  expect(authors.learn(credential(await renew(first), 1024)).type).toBe("learnt");
+});
