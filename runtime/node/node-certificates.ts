@@ -115,7 +115,7 @@ export class NodeCertificates implements MainCalls {
       ca: readTls(this.#files).ca,
       authorityKey:
         role === "issuer"
-          ? this.#authority().key.export({ type: "pkcs8", format: "pem" }).toString()
+          ? this.#authority().key.export({ type: "pkcs8", format: "pem" })
           : undefined,
       seeds: [this.#address, ...this.#currentContacts().addresses.slice(0, seedCount)],
       schema: [...node.schema().statements],

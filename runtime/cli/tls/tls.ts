@@ -223,7 +223,7 @@ function configuredNode(
   return { ca, cert, key, db: db.path, advertised, copied: credentialsFolder.test(cert) };
 }
 
-/** The originals next to the configuration, where `packaging/patina.service` loads them from; null if missing. */
+/** The originals next to the configuration, where the systemd unit of earlier releases loads them from; null if missing. */
 function originalsOf(
   copies: { readonly cert: string; readonly key: string },
   config: string,

@@ -48,6 +48,7 @@ printf 'id,name\\n2,Bob\\n' | gzip > more.csv.gz`,
   "docs/locks.md": `
 patina agent --set name=a --set db.path=a.db --set catalog.enabled=true --set api.addr=127.0.0.1:8080 --set gossip.addr=127.0.0.1:8787 &
 until patina agreement init a --prefix locks/; do kill -0 $!; sleep 1; done`,
+  "docs/operations.md": "patina schema show > schema.sql",
   "docs/promises.md": "patina exec 'INSERT INTO seat VALUES (7, NULL)'",
   "docs/schema-changes.md": "patina schema show > schema.sql",
 };
@@ -81,7 +82,9 @@ export const cannotRun: Readonly<Record<string, string>> = {
     "it needs a dead member; test/integration/cluster/operator-limits.test.ts has one",
   "docs/operations.md: npm ci && npm pack                         # in a clone: patina-VERSION.tgz":
     "it installs the package, as test/integration/packaging/package.test.ts does",
-  "docs/operations.md: patina doctor                                      # is everything in place?":
+  "docs/operations.md: patina agent --dir /var/lib/patina --init                           # on the first host":
+    "it takes several hosts; test/integration/cluster/join-tokens.test.ts has its like",
+  'docs/operations.md: cp "$(npm root -g)/patina/packaging/patina.service" /etc/systemd/system/':
     service,
   "docs/operations.md: patina canary start services      # on any node, for what is written from now on":
     "it takes several nodes; test/integration/cluster/canary.test.ts has its like",

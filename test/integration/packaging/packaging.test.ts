@@ -1,11 +1,16 @@
 /** What comes in `packaging/`: the image, the cluster of containers, the unit of systemd. */
 import { execFileSync, spawnSync } from "node:child_process";
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
-import { basename, join } from "node:path";
+import { dirname, join } from "node:path";
 import { validate } from "dockerfile-utils";
 import { describe, expect, test } from "vitest";
-import { parse } from "yaml";
-import { type LoadedConfig, loadConfig } from "../../../runtime/engine/config/load-config.ts";
+import { parse, parseAllDocuments } from "yaml";
+import { buildProgram } from "../../../runtime/cli/program.ts";
+import {
+  type LoadedConfig,
+  loadConfig,
+  usualFilesFor,
+} from "../../../runtime/engine/config/load-config.ts";
 import { testFolder } from "../../support/folders.ts";
 import { needs } from "../../support/needs.ts";
 
@@ -47,9 +52,15 @@ describe("the Dockerfile", () => {
   });
 });
 
+/** The options of a command line of `patina agent`, all of which it must know. */
+function agentOptions([name, ...words]: readonly string[]): Record<string, unknown> {
+  const command = buildProgram(() => {}).commands.find((one) => one.name() === name);
+  expect(command?.parseOptions(words)).toEqual({ operands: [], unknown: [] });
+  return command?.opts() ?? {};
+}
+
 interface Service {
   readonly hostname?: string;
-  readonly environment?: Readonly<Record<string, string>>;
   readonly command: readonly string[];
   readonly volumes: readonly string[];
   readonly depends_on?: Readonly<Record<string, unknown>>;
@@ -61,30 +72,15 @@ describe("the compose file", () => {
     services: Record<string, Service>;
     volumes: Record<string, unknown>;
   };
-  const { certificates, ...nodes } = compose.services;
-  const script = certificates?.command[0] ?? "";
+  const { n1: first, ...others } = compose.services;
 
-  test("has five nodes, whose settings a node takes", () => {
-    const names = ["n1", "n2", "n3", "n4", "n5"];
-    expect(Object.keys(nodes)).toEqual(names);
-    for (const [name, { environment = {}, hostname, command }] of Object.entries(nodes)) {
-      const { config } = configOf(environment);
-      expect([config.name, hostname, config.gossip.externalAddr]).toEqual([
-        name,
-        name,
-        `${name}:8787`,
-      ]);
-      expect(config.gossip.tls).toEqual({
-        caFile: "/certificates/ca.pem",
-        certFile: `/certificates/${name}.pem`,
-        keyFile: `/certificates/${name}.key`,
-      });
-      expect(command).toEqual(["agent"]);
-      for (const seed of config.gossip.bootstrap) expect(names).toContain(seed.split(":")[0]);
-      // The certificate that is made for it covers what peers dial.
-      expect(script).toContain(`${names.join(" ")}; do`);
+  test("four nodes join the first, with the token that it writes", () => {
+    const { init, tokenFile } = agentOptions(first?.command ?? []);
+    expect([init, Object.keys(others).length]).toEqual([true, 4]);
+    for (const { command, volumes } of Object.values(others)) {
+      expect(agentOptions(command)).toEqual({ join: "n1", tokenFile });
+      expect(volumes).toContain(`token:${dirname(String(tokenFile))}:ro`);
     }
-    expect(script).toContain("--name $$name --address $$name");
   });
 
   test("names only volumes, files and services that there are", () => {
@@ -96,18 +92,26 @@ describe("the compose file", () => {
       }
       for (const service of Object.keys(after)) expect(compose.services[service]).toBeDefined();
     }
-    const [first] = Object.values(nodes);
-    const { db } = configOf(first?.environment ?? {}).config;
-    const targets = first?.volumes.map((volume) => volume.split(":")[1]);
-    expect(targets).toEqual(expect.arrayContaining([...db.schemaPaths]));
-    const { context = "", dockerfile = "" } = certificates?.build ?? {};
+    const { context = "", dockerfile = "" } = first?.build ?? {};
     expect(readFileSync(join(folder, context, dockerfile), "utf8")).toBe(file("Dockerfile"));
   });
+});
 
-  test("the lines that make the certificates are a shell's", () => {
-    const text = script.replaceAll("$$", "$");
-    execFileSync("sh", ["-n"], { input: text });
-  });
+test("in Kubernetes the first pod founds the cluster, and only once", () => {
+  const pods = parseAllDocuments(file("kubernetes.yaml")).at(-1);
+  const script = pods?.getIn(["spec", "template", "spec", "containers", 0, "command", 2]);
+  const cwd = testFolder();
+  writeFileSync(join(cwd, "patina"), '#!/bin/sh\necho "$@"', { mode: 0o755 });
+  const env = { PATH: cwd, HOSTNAME: "patina-0" };
+  const start = () =>
+    agentOptions(
+      execFileSync("/bin/sh", ["-ec", String(script)], { cwd, env, encoding: "utf8" })
+        .trim()
+        .split(" "),
+    );
+  expect(start()).toMatchObject({ init: true });
+  writeFileSync(join(cwd, "patina.toml"), "");
+  expect(start()).toMatchObject({ join: "patina-peers" });
 });
 
 describe("the unit", () => {
@@ -119,38 +123,21 @@ describe("the unit", () => {
       ["verify", join(folder, "patina.service")],
       { encoding: "utf8" },
     );
-    // The one line that systemd before 260 passes over.
-    const said = (stdout + stderr).split("\n").filter((line) => !line.includes("RefreshOnReload"));
-    expect(said.join("\n")).toBe("");
+    expect(stdout + stderr).toBe("");
   });
 
-  test("lets a node ask for the machine's addresses, and gives it new certificates", () => {
+  test("lets a node ask for the machine's addresses", () => {
     expect(unit).toMatch(/^RestrictAddressFamilies=.*\bAF_NETLINK\b/m);
-    expect(unit).toMatch(/^RefreshOnReload=credentials$/m);
   });
 
-  test("uses the same files as a shell that reads the documented configuration", () => {
-    const page = readFileSync(join(folder, "../docs/operations.md"), "utf8");
-    const place = testFolder();
-    const path = join(place, "config.toml");
-    writeFileSync(path, /```toml\n([\s\S]+?)```/.exec(page)?.[1] ?? "");
-    const { config } = loadConfig({ file: path, set: [], env: {}, cwd: place, usualFiles: [] });
-    expect(unit).toContain(`Environment=PATINA__DB__PATH=${config.db.path}\n`);
-    const { caFile, certFile, keyFile } = config.gossip.tls ?? {};
-    for (const file of [caFile, certFile, keyFile]) {
-      const name = basename(file ?? "none");
-      expect(unit).toContain(`LoadCredential=${name}:/etc/patina/${name}\n`);
-    }
+  test("keeps the node's files where commands look for them", () => {
+    const dir = /^WorkingDirectory=(.*)$/m.exec(unit)?.[1];
+    expect(usualFilesFor(null, "/nowhere")[0]).toBe(`${dir}/patina.toml`);
   });
 
-  test("sets what a node knows, and starts it as the documentation says", () => {
-    const set = [...unit.matchAll(/^Environment=(PATINA__\w+)=(.*)$/gm)].map(
-      ([, name = "", value = ""]) => [name, value.replace("%d", "/run/credentials")] as const,
-    );
-    const { config } = configOf(Object.fromEntries(set));
-    expect(config.db.path).toBe("/var/lib/patina/state.db");
-    expect(config.gossip.tls?.keyFile).toBe("/run/credentials/node.key");
-    expect(unit).toMatch(/^ExecStart=.*patina agent -c \/etc\/patina\/config\.toml$/m);
+  test("starts a node as the documentation says", () => {
+    expect(file("../docs/operations.md")).toContain(/^EnvironmentFile=-(.*)$/m.exec(unit)?.[1]);
+    expect(unit).toMatch(/^ExecStart=.*patina agent \$PATINA_ARGS$/m);
     expect(unit).toMatch(/^Type=notify$/m);
     // A later line adds to what the first lets through.
     const filters = [...unit.matchAll(/^SystemCallFilter=(.*)$/gm)].map(([, names]) => names);
