@@ -68,3 +68,11 @@ export function withoutFormerAddresses<T extends Listed>(members: readonly T[]):
     (one) => one.state !== "left" || whereabouts.of(one.address, one) === one.address,
   );
 }
+
+/** What users see: an entry that has left is omitted once its name has started again, even with a new disk. */
+export function shownMembers<T extends Omit<Listed, "address" | "nodeId">>(all: readonly T[]): T[] {
+  const byName = Map.groupBy(all, ({ name }) => name);
+  return all.filter(
+    ({ name, state, epoch }) => state !== "left" || !byName.get(name)?.some((other) => other.epoch > epoch),
+  );
+}

@@ -2,6 +2,7 @@
 import type { Address } from "../../core/base/ids.ts";
 import type { LiveEvent, LiveNode } from "../engine/observe/live-trace.ts";
 import type { MemberInfo } from "../engine/service/node-service.ts";
+import { shownMembers } from "../../core/swim/whereabouts.ts";
 
 const newMs = 30_000;
 
@@ -48,13 +49,9 @@ export class MemberList {
     return [...this.#members.keys()].filter((addr) => addr !== own && this.isHere(addr));
   }
 
-  /** All members, sorted by address. An entry that has left is omitted once its name has started at another address. */
+  /** All members, sorted by address. */
   all(): MemberInfo[] {
-    const byName = Map.groupBy(this.#members.values(), ({ name }) => name);
-    return this.#sorted().filter(
-      ({ name, state, epoch }) =>
-        state !== "left" || !byName.get(name)?.some((other) => other.epoch > epoch),
-    );
+    return shownMembers(this.#sorted());
   }
 
   node(addr: Address): LiveNode | null {

@@ -34,7 +34,7 @@ import type { CellOrigin } from "../../store/merge/row-origins.ts";
 import { handlingOf, type OperatorCommand } from "../../service/operator-command.ts";
 import { assert } from "../../../../core/base/assert.ts";
 import type { Admission } from "./peers/admission.ts";
-import { withoutFormerAddresses } from "../../../../core/swim/whereabouts.ts";
+import { isPlaceholder, placeholderOf, withoutFormerAddresses } from "../../../../core/swim/whereabouts.ts";
 
 /** The components of a node. Each is null until it has started. */
 export interface NodeParts {
@@ -264,6 +264,10 @@ export class NetRequests {
       reports.log("info", "an operator has declared a member gone for good", { address });
       host.handle({ type: "retire", address });
     }
+    // The replica does this itself only for the members that it still lists.
+    for (const { address, name } of named)
+      if (absent.has(address) && name !== undefined && !isPlaceholder(address) && !host.replica.membership.memberOf(address))
+        host.handle({ type: "retire", address: placeholderOf(address, name) });
     return absent.size === 0 && named.length > 0 ? null : [...absent];
   }
 

@@ -12,6 +12,7 @@ import { compileFilter, type Fields } from "../filter/compile-filter.ts";
 import { jsonReply, jsonWithin, Refusal, type Reply, textReply } from "../reply.ts";
 import type { Call, CallRoute } from "../route.ts";
 import { agentServiceJson, checkFields, checkJson, serviceFields } from "../shapes.ts";
+import { lastAddressOf, shownMembers } from "../../../../core/swim/whereabouts.ts";
 
 /** Clients choose features by Consul's version. This one brought filters on `catalog/services`. */
 const version = "1.14.0";
@@ -146,7 +147,8 @@ const routes: readonly Omit<CallRoute, "method">[] = [
       const isOurs = ["", "_all"].includes(parameters.get("segment") ?? "");
       const all = isOurs && may(principal, "read", "catalog_nodes") ? catalog.state.members : [];
       const matches = compileFilter(parameters.get("filter") ?? "", memberFields);
-      return json([...all.values()].map((member) => memberJson(catalog, member)).filter(matches));
+      const shown = shownMembers([...all.values()]).map((member) => memberJson(catalog, { ...member, addr: lastAddressOf(member.addr) }));
+return json(shown.filter(matches));
     },
   },
   {
