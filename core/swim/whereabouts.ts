@@ -73,6 +73,7 @@ export function withoutFormerAddresses<T extends Listed>(members: readonly T[]):
 export function shownMembers<T extends Omit<Listed, "address" | "nodeId">>(all: readonly T[]): T[] {
   const byName = Map.groupBy(all, ({ name }) => name);
   return all.filter(
-    ({ name, state, epoch }) => state !== "left" || !byName.get(name)?.some((other) => other.epoch > epoch),
+    ({ name, state, epoch }) =>
+      state !== "left" || !byName.get(name)?.some((other) => other.epoch > epoch),
   );
 }

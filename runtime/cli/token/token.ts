@@ -18,10 +18,16 @@ import { keepOwner, linkTarget, ownerWarning } from "../common/replaced-file.ts"
 import { formatTable } from "../common/table.ts";
 import type { Terminal } from "../common/terminal.ts";
 import { withoutToken } from "./token-block.ts";
+import { keyForm, keyPattern } from "../../engine/config/settings.ts";
+
+const keyRights = ["read_keys", "write_keys", "locks"] as const;
 
 export interface TokenCreateFlags {
   readonly read?: string;
   readonly write?: string;
+  readonly readKeys?: string;
+  readonly writeKeys?: string;
+  readonly locks?: string;
   readonly admin?: true;
   readonly json?: true;
 }
@@ -38,45 +44,46 @@ export function tokenCreateCommand(
   terminal: Terminal,
 ): ExitCode {
   if (name === "") throw usageError("the token name must not be empty");
-  const read = tablesOf(flags.read);
-  const write = tablesOf(flags.write);
+  const read = listOf(flags.read);
+  const write = listOf(flags.write);
   const admin = flags.admin === true;
+  const keys = keyRightsOf(flags);
   const { token, hash } = createToken();
   const scram = scramVerifier(token);
   if (flags.json === true) {
-    terminal.print(JSON.stringify({ name, token, hash, scram, read, write, admin }));
+    terminal.print(JSON.stringify({ name, token, hash, scram, read, write, admin, ...keys }));
   } else terminal.print(token);
   terminal.talk("# for the node's configuration; the token itself is not shown again");
-  for (const line of tomlLines({ name, hash, scram, read, write, admin })) terminal.complain(line);
-  if (!admin && read.length === 0 && write.length === 0) {
+  for (const line of tomlLines({ name, hash, scram, read, write, admin, ...keys }))
+    terminal.complain(line);
+  if (!admin && [...read, ...write, ...Object.keys(keys)].length === 0) {
     terminal.talk("# this token has no access to any table: use --read, --write or --admin");
   }
   return exitCodes.ok;
 }
 
-function tablesOf(list: string | undefined): string[] {
+function listOf(list: string | undefined): string[] {
   return (list ?? "")
     .split(",")
     .map((name) => name.trim())
     .filter((name) => name !== "");
 }
 
-function tomlLines({
-  name,
-  hash,
-  scram,
-  read,
-  write,
-  admin,
-}: TokenConfig & { readonly scram: string }): string[] {
+/** Only those that were given, since older releases refuse these settings. @throws CliError */
+function keyRightsOf(flags: TokenCreateFlags): Record<string, string[]> {
+  const given = { read_keys: flags.readKeys, write_keys: flags.writeKeys, locks: flags.locks };
+  const lists = keyRights.map((right) => [right, listOf(given[right])] as const);
+  const invalid = lists.flatMap(([, names]) => names).find((name) => !keyPattern.test(name));
+  if (invalid !== undefined) throw usageError(`invalid prefix or lock "${invalid}": it ${keyForm}`);
+  return Object.fromEntries(lists.filter(([, names]) => names.length > 0));
+}
+
+function tomlLines(token: TokenConfig): string[] {
+  const text = (value: unknown): string =>
+    Array.isArray(value) ? `[${value.map(text).join(", ")}]` : JSON.stringify(value);
   return [
     "[[api.tokens]]",
-    `name = ${JSON.stringify(name)}`,
-    `hash = "${hash}"`,
-    `scram = "${scram}"`,
-    `read = [${read.map((table) => JSON.stringify(table)).join(", ")}]`,
-    `write = [${write.map((table) => JSON.stringify(table)).join(", ")}]`,
-    `admin = ${admin}`,
+    ...Object.entries(token).map(([key, value]) => `${key} = ${text(value)}`),
   ];
 }
 
@@ -92,14 +99,17 @@ export function tokenListCommand(flags: TokenFlags, terminal: Terminal): ExitCod
     terminal.talk("no tokens: the API is open to anyone who can reach it");
     return exitCodes.ok;
   }
-  const rows = tokens.map(({ name, read, write, admin }) => [
+  const used = keyRights.filter((right) => tokens.some((token) => token[right]));
+  const rows = tokens.map(({ name, read, write, admin, ...keys }) => [
     name,
     read.join(",") || "-",
     write.join(",") || "-",
     admin ? "yes" : "no",
+    ...used.map((right) => keys[right]?.join(",") || "-"),
   ]);
-  const table = [["NAME", "READ", "WRITE", "ADMIN"], ...rows];
-  for (const line of formatTable(table, ["left", "left", "left", "left"])) terminal.print(line);
+  const head = ["NAME", "READ", "WRITE", "ADMIN", ...used.map((right) => right.toUpperCase())];
+  const sides = head.map(() => "left" as const);
+  for (const line of formatTable([head, ...rows], sides)) terminal.print(line);
   return exitCodes.ok;
 }
 

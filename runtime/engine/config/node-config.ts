@@ -162,6 +162,11 @@ export interface TokenConfig {
   readonly read: readonly string[];
   readonly write: readonly string[];
   readonly admin: boolean;
+  /** The prefixes of the keys that it may read and write through Consul's API; "*" means all. */
+  readonly read_keys?: readonly string[];
+  readonly write_keys?: readonly string[];
+  /** The locks that it may take. A final "*" stands for any ending. */
+  readonly locks?: readonly string[];
   /** The most bytes of changes in one transaction, and per second. Default: no limit. */
   readonly max_write?: number;
   readonly write_rate?: number;

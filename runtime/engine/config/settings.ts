@@ -101,6 +101,15 @@ function sizes(least: number, form: string) {
 const writeForm = 'must be a positive size, such as "100kB" or "10MB"';
 const writeSize = v.optional(v.union(sizes(1, writeForm), writeForm));
 
+export const keyPattern = /^(?:[^/*][^*]*\*?|\*)$/;
+export const keyForm = 'must not be empty or begin with a slash, and may have "*" only at its end';
+const keyNames = v.optional(
+  v.array(
+    v.pipe(v.string("must be a string"), v.regex(keyPattern, keyForm)),
+    "must be a list of strings",
+  ),
+);
+
 const token = v.strictObject({
   name: v.pipe(v.string("must be a string"), v.minLength(1, "must not be empty")),
   hash: v.pipe(v.string(hashForm), v.regex(/^sha256:[0-9a-f]{64}$/, hashForm)),
@@ -108,6 +117,9 @@ const token = v.strictObject({
   read: v.optional(names, []),
   write: v.optional(names, []),
   admin: v.optional(flag, false),
+  read_keys: keyNames,
+  write_keys: keyNames,
+  locks: keyNames,
   max_write: writeSize,
   write_rate: writeSize,
 });

@@ -3,6 +3,7 @@ import { timingSafeEqual } from "node:crypto";
 import { foldCase } from "../../../core/schema/parse-schema.ts";
 import type { TokenConfig } from "../config/node-config.ts";
 import { hashToken } from "./token.ts";
+import { type KeyPrefixes, keyPrefixesOf } from "./key-prefixes.ts";
 
 /** Names of tables, folded to lower case; "*" is every table except internal ones. */
 export type TableSet = ReadonlySet<string>;
@@ -14,6 +15,7 @@ export interface Principal {
   readonly write: TableSet;
   /** Whether the token may do everything, including access to internal tables. */
   readonly admin: boolean;
+  readonly keys?: KeyPrefixes | undefined;
   readonly limit?: WriteLimit | undefined;
 }
 
@@ -66,7 +68,11 @@ export class Authenticator {
       Array.from(
         Map.groupBy(tokens, ({ hash }) => hash),
         ([hash, same]) => {
-          const principal = { ...same.map(principalOf).reduce(commonRights), limit: limitOf(same) };
+          const principal = {
+            ...same.map(principalOf).reduce(commonRights),
+            keys: keyPrefixesOf(same),
+            limit: limitOf(same),
+          };
           return [hash, { hash: Buffer.from(hash), principal }] as const;
         },
       ),

@@ -1,7 +1,7 @@
 /** Answers the reads that can block, and holds them until their answer changes. */
+import { isDeepStrictEqual } from "node:util";
 import type { CatalogState } from "../../engine/catalog/state/catalog-state.ts";
-import { may, requireRead } from "../../engine/catalog/rights.ts";
-import type { Principal } from "../../engine/rights/authenticator.ts";
+import { may } from "../../engine/catalog/rights.ts";
 import type { ClientService } from "../../engine/service/client-service.ts";
 import type { Query } from "./answers/watched-answer.ts";
 import { Answers, type Kept, type Waiter } from "./answers/answer-cache.ts";
@@ -24,8 +24,14 @@ interface Request {
   forward(): boolean;
 }
 
+/** What a request's token may see. Requests share an answer only if this is equal. */
+interface Rights {
+  readonly canRead: boolean;
+  readonly scope: readonly string[] | undefined;
+}
+
 interface Held extends Request {
-  readonly couldRead: boolean;
+  readonly rights: Rights;
   release(): void;
 }
 
@@ -44,23 +50,21 @@ export class Queries {
   /** @throws Refusal or ServiceError */
   answer(request: Request, blocking = blockingOf(request.asked.parameters)): void {
     const { exchange, route, asked } = request;
-    const principal = exchange.principal();
-    const canRead = mayRead(principal, route);
-    if (!canRead && route.isRefused?.(asked) === true) requireRead(principal, ...route.reads);
+    const rights = rightsOf(request);
     const { name, parameters } = asked;
     const values = route.parameters?.map((parameter) => parameters.getAll(parameter));
-    const key = JSON.stringify([route.path, name, canRead, parameters.has("pretty"), values]);
-    const kept = this.answers.find(key, () => queryOf(request, canRead));
+    const key = JSON.stringify([route.path, name, rights, parameters.has("pretty"), values]);
+    const kept = this.answers.find(key, () => queryOf(request, rights));
     const { answer } = kept;
     if (answer.isCurrent && answer.index > blocking.index) exchange.send(this.answers.reply(kept));
-    else this.#hold(request, canRead, kept, blocking);
+    else this.#hold(request, rights, kept, blocking);
   }
 
   /** Call when the tokens have changed. Ends the held requests whose token is gone or has other rights now. */
   review(): void {
     for (const held of Array.from(this.#held)) {
       try {
-        if (mayRead(held.exchange.principal(), held.route) === held.couldRead) continue;
+        if (isDeepStrictEqual(rightsOf(held), held.rights)) continue;
         held.release();
         if (!held.forward()) this.answer(held, { index: 0, waitMs: 0 });
       } catch (error) {
@@ -78,7 +82,7 @@ export class Queries {
     }
   }
 
-  #hold(request: Request, couldRead: boolean, kept: Kept, { index, waitMs }: Blocking): void {
+  #hold(request: Request, rights: Rights, kept: Kept, { index, waitMs }: Blocking): void {
     const { exchange } = request;
     // Other requests wait only until a large answer is built.
     const blocks = index >= kept.answer.index;
@@ -92,7 +96,7 @@ export class Queries {
       if (blocks) exchange.restartClock();
       return true;
     };
-    const held: Held = { ...request, couldRead, release };
+    const held: Held = { ...request, rights, release };
     const waiter: Waiter = {
       arrivedAt: this.#state.index,
       above: Math.min(index, kept.answer.index),
@@ -107,12 +111,15 @@ export class Queries {
   }
 }
 
-function mayRead(principal: Principal, { reads }: QueryRoute): boolean {
-  return reads.every((table) => may(principal, "read", table));
+/** @throws ServiceError */
+function rightsOf({ exchange, route, asked }: Request): Rights {
+  const principal = exchange.principal();
+  const canRead = route.reads.every((table) => may(principal, "read", table));
+  return { canRead, scope: route.scope?.(principal, asked) };
 }
 
-function queryOf({ route, asked }: Request, canRead: boolean): Query {
-  const query = route.query(asked);
+function queryOf({ route, asked }: Request, { canRead, scope }: Rights): Query {
+  const query = route.query(asked, scope);
   const isPretty = asked.parameters.has("pretty");
   const reply: Query["reply"] = (items) =>
     isPretty ? indented(query.reply(items)) : query.reply(items);

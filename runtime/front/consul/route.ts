@@ -54,10 +54,10 @@ interface Path {
 export interface QueryRoute extends Path {
   /** A token that may not read all of these gets the answer without any item. */
   readonly reads: readonly CatalogTable[];
-  /** Refuses such a token instead, where an empty answer would mislead. */
-  readonly isRefused?: (asked: Asked) => boolean;
+  /** The prefixes of the keys that this token's answer may have. @throws ServiceError */
+  readonly scope?: (principal: Principal, asked: Asked) => readonly string[];
   /** @throws Refusal */
-  query(asked: Asked): Query;
+  query(asked: Asked, scope?: readonly string[]): Query;
 }
 
 export interface CallRoute extends Path {

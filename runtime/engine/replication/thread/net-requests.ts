@@ -34,7 +34,11 @@ import type { CellOrigin } from "../../store/merge/row-origins.ts";
 import { handlingOf, type OperatorCommand } from "../../service/operator-command.ts";
 import { assert } from "../../../../core/base/assert.ts";
 import type { Admission } from "./peers/admission.ts";
-import { isPlaceholder, placeholderOf, withoutFormerAddresses } from "../../../../core/swim/whereabouts.ts";
+import {
+  isPlaceholder,
+  placeholderOf,
+  withoutFormerAddresses,
+} from "../../../../core/swim/whereabouts.ts";
 
 /** The components of a node. Each is null until it has started. */
 export interface NodeParts {
@@ -266,7 +270,12 @@ export class NetRequests {
     }
     // The replica does this itself only for the members that it still lists.
     for (const { address, name } of named)
-      if (absent.has(address) && name !== undefined && !isPlaceholder(address) && !host.replica.membership.memberOf(address))
+      if (
+        absent.has(address) &&
+        name !== undefined &&
+        !isPlaceholder(address) &&
+        !host.replica.membership.memberOf(address)
+      )
         host.handle({ type: "retire", address: placeholderOf(address, name) });
     return absent.size === 0 && named.length > 0 ? null : [...absent];
   }

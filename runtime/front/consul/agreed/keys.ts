@@ -1,7 +1,7 @@
 /** `kv/` under an agreed prefix, and over a prefix that spans agreed and ordinary keys. */
 import type { Operation } from "../../../../core/agreement/commands.ts";
 import { compareText } from "../../../../core/crdt/value-order.ts";
-import { requireWrite } from "../../../engine/catalog/rights.ts";
+import { readable, requireKeyRight } from "../../../engine/catalog/key-rights.ts";
 import { keysWithPrefix, removeKeys } from "../../../engine/catalog/statements.ts";
 import {
   folded,
@@ -15,7 +15,7 @@ import {
 import { jsonReply, Refusal, type Reply, succeeded, textReply, withIndex } from "../reply.ts";
 import type { AgreedCall, AgreedHandler, Asked } from "../route.ts";
 import { groupOf, isAgreedKey } from "./leader-calls.ts";
-import { invalidSession, sessionId } from "./sessions.ts";
+import { invalidSession, requireSession, sessionId } from "./sessions.ts";
 
 /** The agreed prefixes that a recursive request covers. */
 function spanned(asked: Asked): readonly string[] {
@@ -57,7 +57,8 @@ async function readAcross(call: AgreedCall): Promise<Reply> {
   return withIndex(shown(call, all), index);
 }
 
-function shown(asked: Asked, entries: readonly ShownKey[]): Reply {
+function shown(asked: AgreedCall, all: readonly ShownKey[]): Reply {
+  const entries = readable(asked.exchange.principal(), all);
   if (asked.parameters.has("keys")) {
     const keys = [...new Set(entries.map(({ key }) => folded(asked, key)))];
     return keyList(asked, jsonOfAll(asked, keys, JSON.stringify));
@@ -94,8 +95,9 @@ function operationOf(call: AgreedCall, verb: "set" | "delete"): Operation {
 }
 
 async function write(call: AgreedCall, verb: "set" | "delete"): Promise<Reply> {
-  requireWrite(call.principal, "catalog_keys");
+  requireKeyRight(call.principal, "write", call.name);
   const operation = operationOf(call, verb);
+  if (operation.session) await requireSession(call, operation.session);
   const result = await call.leader.ask({ op: "txn", operations: [operation] });
   if (result.is === "keys") return succeeded;
   if (result.failed[0]?.reason === "noSession")
@@ -107,7 +109,7 @@ async function write(call: AgreedCall, verb: "set" | "delete"): Promise<Reply> {
 async function deleteAcross(call: AgreedCall): Promise<Reply> {
   modeOf(call);
   await call.caughtUp();
-  requireWrite(call.exchange.principal(), "catalog_keys");
+  requireKeyRight(call.exchange.principal(), "write", call.name);
   const operations = spanned(call).map((key) => ({ verb: "delete-tree", key }) as const);
   await call.leader.ask({ op: "txn", operations });
   await call.catalog.write([removeKeys(call.name)]).catch((error: Error) => {

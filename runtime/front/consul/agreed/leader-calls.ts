@@ -17,6 +17,7 @@ import type { ClientService } from "../../../engine/service/client-service.ts";
 import { abandoned, type Exchange } from "../exchange.ts";
 import { blockingOf, spread } from "../parameters.ts";
 import { Refusal } from "../reply.ts";
+import { isLimited, requireKeyRight, requireListing } from "../../../engine/catalog/key-rights.ts";
 
 type Of<Is> = Extract<Result, { is: Is }>;
 type Found<C> = C extends { op: "get" | "list" } ? Of<"keys"> : Of<"sessions">;
@@ -55,7 +56,16 @@ function refusalOf({ code, why }: Failure): Refusal {
   return new Refusal(statuses[code] ?? 500, why);
 }
 
+/** An empty list instead would say that nobody holds a lock. The caller filters the answer. @throws ServiceError */
+function requireRight(exchange: Exchange, read: Read): void {
+  const principal = exchange.principal();
+  if (read.op === "get") requireKeyRight(principal, "read", read.key);
+  else if (read.op === "list") requireListing(principal, read.key);
+  else if (!isLimited(principal)) requireRead(principal, "catalog_keys");
+}
+
 interface Held {
+  readonly read: Read;
   readonly exchange: Exchange;
   /** The prefix of the ordinary keys that it waits for too. */
   readonly prefix: string | undefined;
@@ -121,22 +131,21 @@ export class LeaderCalls {
    * @throws Refusal or ServiceError
    */
   async read<C extends Read>(exchange: Exchange, read: C, prefix?: string): Promise<Found<C>> {
-    // An empty list instead would say that nobody holds a lock.
-    requireRead(exchange.principal(), "catalog_keys");
+    requireRight(exchange, read);
     const { index, waitMs } = blockingOf(exchange.parameters);
     const added = (): number => (prefix === undefined ? 0 : this.#ordinaryIndex);
     const after = Number.isSafeInteger(index) ? index - added() : 0;
     const changed = after > 0 && (await this.#hold(exchange, prefix, { ...read, after }, waitMs));
     const found = changed || (await this.ask<Read>(read));
-    requireRead(exchange.principal(), "catalog_keys");
+    requireRight(exchange, read);
     return { ...found, index: found.index + added() } as Found<C>;
   }
 
   /** Call when the tokens have changed. */
   review(): void {
-    for (const { exchange, ended } of this.#held) {
+    for (const { exchange, read, ended } of this.#held) {
       try {
-        requireRead(exchange.principal(), "catalog_keys");
+        requireRight(exchange, read);
       } catch (error) {
         ended.abort(error);
       }
@@ -159,7 +168,7 @@ export class LeaderCalls {
   async #hold(exchange: Exchange, prefix: string | undefined, read: Read, waitMs: number) {
     this.#service.streams.enter();
     const ended = new AbortController();
-    const held = { exchange, prefix, ended };
+    const held = { exchange, read, prefix, ended };
     this.#held.add(held);
     const timer = setTimeout(() => ended.abort(woken), spread(waitMs));
     exchange.onAbandoned(() => ended.abort(abandoned));

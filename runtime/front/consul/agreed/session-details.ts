@@ -11,7 +11,7 @@ export interface Details {
   readonly Checks?: readonly string[];
 }
 
-/** The sessions of Patina's own locks have none stored. */
+/** The sessions of Patina's own locks may have none stored. */
 export function detailsOf({ details, ttlMs }: Session): Details {
   if (details !== "") return JSON.parse(details) as Details;
   return { Name: "", TTL: `${ttlMs / 1000}s`, NodeChecks: [], ServiceChecks: null };

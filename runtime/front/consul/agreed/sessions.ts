@@ -1,10 +1,16 @@
-/** Sessions. They serve only to hold keys, so they need the rights to `catalog_keys`. */
+/** Sessions. They serve only to hold keys, so their rights follow from those to keys. */
 import { randomUUID } from "node:crypto";
 import { limits } from "../../../../core/agreement/config.ts";
 import type { Session } from "../../../../core/agreement/state.ts";
 import { compareText } from "../../../../core/crdt/value-order.ts";
 import { Fields, parseDuration } from "../../../engine/catalog/definitions/fields.ts";
-import { requireWrite } from "../../../engine/catalog/rights.ts";
+import {
+  foreignSession,
+  mayUseSession,
+  ownedBy,
+  requireLock,
+  requireOwnSession,
+} from "../../../engine/catalog/key-rights.ts";
 import { jsonOf } from "../body.ts";
 import { jsonOfAll } from "../key-shapes.ts";
 import { jsonReply, Refusal, type Reply, succeeded, withIndex } from "../reply.ts";
@@ -60,7 +66,7 @@ function lockDelayMsOf(fields: Fields): number {
 /** Consul refuses a session that is well formed with 500. */
 async function create(call: AgreedCall): Promise<Reply> {
   const { catalog, principal, body, leader, keeper } = call;
-  requireWrite(principal, "catalog_keys");
+  requireLock(principal, null);
   if (body.length > 2 * limits.sessionBytes)
     throw new Refusal(413, `a session's names may have at most ${limits.sessionBytes} bytes`);
   const fields = new Fields(body.length === 0 ? {} : (jsonOf(body) ?? {}), "session");
@@ -86,7 +92,7 @@ async function create(call: AgreedCall): Promise<Reply> {
     ttlMs: isRenewedByNode(details) ? innerTtlMs : Math.ceil(ttlMs),
     lockDelayMs: lockDelayMsOf(fields),
     deletesKeys: behavior === "delete",
-    details: JSON.stringify(details),
+    details: ownedBy(principal, details),
   };
   for (const created of (await leader.ask({ op: "create", session })).sessions)
     keeper.keep(created);
@@ -100,14 +106,24 @@ function sessionJson(session: Session): string {
     LockDelay: session.lockDelayMs * 1e6,
     Behavior: session.deletesKeys ? "delete" : "release",
     ...detailsOf(session),
+    Owner: undefined,
     CreateIndex: session.createIndex,
     ModifyIndex: session.createIndex,
   });
 }
 
-async function change({ principal, leader, name }: AgreedCall, op: "renew" | "destroy") {
-  requireWrite(principal, "catalog_keys");
-  const [session] = (await leader.ask({ op, id: sessionId(name) })).sessions;
+/** @throws ServiceError unless the token may use this session */
+export function requireSession({ principal, leader }: AgreedCall, id: string): Promise<void> {
+  return requireOwnSession(
+    principal,
+    async () => (await leader.ask({ op: "sessions", id })).sessions,
+  );
+}
+
+async function change(call: AgreedCall, op: "renew" | "destroy") {
+  const { leader, name } = call;
+  await requireSession(call, sessionId(name));
+  const [session] = (await leader.ask({ op, id: name })).sessions;
   if (op === "destroy") return succeeded;
   if (session === undefined) throw new Refusal(404, `Session id '${name}' not found`);
   return jsonReply(`[${sessionJson(session)}]`);
@@ -117,7 +133,11 @@ async function list(call: AgreedCall, only: { id?: string; node?: string } = {})
   if (Buffer.byteLength(call.name) > limits.keyBytes)
     throw new Refusal(400, "the name is too long");
   const { index, sessions } = await call.leader.read(call.exchange, { op: "sessions", ...only });
-  const sorted = sessions.toSorted((a, b) => compareText(a.id, b.id));
+  const principal = call.exchange.principal();
+  const own = sessions.filter((session) => mayUseSession(principal, "read", session));
+  // An empty answer would say that the session has ended.
+  if (only.id !== undefined && own.length < sessions.length) throw foreignSession(principal);
+  const sorted = own.toSorted((a, b) => compareText(a.id, b.id));
   return withIndex(jsonReply(`[${jsonOfAll(call, sorted, sessionJson).join(",")}]`), index);
 }
 

@@ -7,13 +7,19 @@ import {
 } from "../../../../core/agreement/commands.ts";
 import { limits } from "../../../../core/agreement/config.ts";
 import { Fields } from "../../../engine/catalog/definitions/fields.ts";
-import { may, requireRead, requireWrite } from "../../../engine/catalog/rights.ts";
+import { readable, requireKeyRight, requireListing } from "../../../engine/catalog/key-rights.ts";
 import { jsonOf } from "../body.ts";
 import { jsonOfAll, keyJson, slashTooMany, uint64, withSingleSlashes } from "../key-shapes.ts";
 import { jsonReply, Refusal, type Reply, withIndex } from "../reply.ts";
 import type { AgreedCall } from "../route.ts";
 import { indexOf } from "./keys.ts";
-import { groupRoute, invalidSession, refuseNamespaces, sessionId } from "./sessions.ts";
+import {
+  groupRoute,
+  invalidSession,
+  refuseNamespaces,
+  requireSession,
+  sessionId,
+} from "./sessions.ts";
 
 const explanations: Readonly<Record<Exclude<Reason, "noSession">, string>> = {
   missing: "the key doesn't exist",
@@ -62,8 +68,12 @@ async function transact(call: AgreedCall): Promise<Reply> {
   if (given.length > limits.operations)
     throw new Refusal(413, `too many operations: a transaction may have ${limits.operations}`);
   const operations = given.map(operationOf);
-  for (const { verb } of operations)
-    (isReadVerb(verb) ? requireRead : requireWrite)(principal, "catalog_keys");
+  for (const { verb, key } of operations)
+    if (verb === "get-tree") requireListing(principal, key);
+    else requireKeyRight(principal, isReadVerb(verb) ? "read" : "write", key);
+  const locking = operations.filter(({ verb }) => verb === "lock" || verb === "unlock");
+  for (const id of new Set(locking.map(({ session }) => session)))
+    if (id) await requireSession(call, id);
   if (operations.length === 0) return jsonReply('{"Results":[],"Errors":null}');
   const result = await leader.ask({ op: "txn", operations });
   if (result.is === "conflict") {
@@ -73,7 +83,7 @@ async function transact(call: AgreedCall): Promise<Reply> {
     }));
     return jsonReply(JSON.stringify({ Results: null, Errors }), 409);
   }
-  const entries = may(principal, "read", "catalog_keys") ? result.entries : [];
+  const entries = readable(principal, result.entries);
   // After a write, a refusal would mislead. The leader has limited the answer.
   const isRead = operations.every(({ verb }) => isReadVerb(verb));
   const within = isRead ? call : { ...call, maxJsonLength: Infinity };

@@ -147,8 +147,10 @@ const routes: readonly Omit<CallRoute, "method">[] = [
       const isOurs = ["", "_all"].includes(parameters.get("segment") ?? "");
       const all = isOurs && may(principal, "read", "catalog_nodes") ? catalog.state.members : [];
       const matches = compileFilter(parameters.get("filter") ?? "", memberFields);
-      const shown = shownMembers([...all.values()]).map((member) => memberJson(catalog, { ...member, addr: lastAddressOf(member.addr) }));
-return json(shown.filter(matches));
+      const shown = shownMembers([...all.values()]).map((member) =>
+        memberJson(catalog, { ...member, addr: lastAddressOf(member.addr) }),
+      );
+      return json(shown.filter(matches));
     },
   },
   {

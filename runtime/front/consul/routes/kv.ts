@@ -1,5 +1,6 @@
 /** The key-value store. `agreed/keys.ts` answers for the keys under agreed prefixes. */
-import { requireWrite } from "../../../engine/catalog/rights.ts";
+import { prefixesOf, requireKeyRight } from "../../../engine/catalog/key-rights.ts";
+import { covers } from "../../../engine/rights/key-prefixes.ts";
 import {
   keysWithPrefix,
   putKey,
@@ -72,10 +73,11 @@ function oneKey(asked: Asked): Query {
   };
 }
 
-function underPrefix(asked: Asked): Query {
+function underPrefix(asked: Asked, scope: readonly string[] = []): Query {
   const { state, reader } = asked.catalog;
   const prefix = asked.name;
   const onlyKeys = asked.parameters.has("keys");
+  const visible = (key: string) => (covers(scope, key) ? state.keys.get(key) : undefined);
   return {
     topics: [`prefix:${prefix}`],
     // The table has the keys in order. Where it is ahead of the state, the change is still to come.
@@ -83,9 +85,9 @@ function underPrefix(asked: Asked): Query {
       reader
         .snapshot(() => reader.all<{ key: string }>(keysWithPrefix, prefix, prefix))
         .map(({ key }) => [key, ""]),
-    changedAt: ([key]) => state.keys.get(key)?.modifyIndex,
+    changedAt: ([key]) => visible(key)?.modifyIndex,
     items: ([key]) => {
-      const record = state.keys.get(key);
+      const record = visible(key);
       if (record === undefined) return [];
       if (!onlyKeys) return [entry(asked, record)];
       const order = folded(asked, key);
@@ -105,11 +107,15 @@ export const kvRoutes: readonly Route[] = [
     method: "GET",
     path: "kv/",
     parameters: ["recurse", "keys", "separator", "raw"],
-    reads: ["catalog_keys"],
-    isRefused: isOneKey,
+    reads: [],
+    scope: (principal, asked) => {
+      if (!isOneKey(asked)) return prefixesOf(principal, "read");
+      requireKeyRight(principal, "read", asked.name);
+      return [];
+    },
     resolve: cleanKey,
     agreed: agreedRead,
-    query: (asked) => (isOneKey(asked) ? oneKey(asked) : underPrefix(asked)),
+    query: (asked, scope) => (isOneKey(asked) ? oneKey(asked) : underPrefix(asked, scope)),
   },
   {
     method: "PUT",
@@ -120,7 +126,7 @@ export const kvRoutes: readonly Route[] = [
     call: async (call) => {
       const { catalog, principal, name: key, parameters, body: value } = call;
       refuseConditions(call);
-      requireWrite(principal, "catalog_keys");
+      requireKeyRight(principal, "write", key);
       requireKey(key);
       if (Buffer.byteLength(key) > maxKeyBytes)
         throw new Refusal(400, `the key is longer than ${maxKeyBytes} bytes`);
@@ -142,7 +148,7 @@ export const kvRoutes: readonly Route[] = [
     call: async (call) => {
       const { catalog, principal, name, parameters } = call;
       refuseConditions(call);
-      requireWrite(principal, "catalog_keys");
+      requireKeyRight(principal, "write", name);
       if (!parameters.has("recurse")) requireKey(name);
       await catalog.write([parameters.has("recurse") ? removeKeys(name) : removeKey(name)]);
       return succeeded;

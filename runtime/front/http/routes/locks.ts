@@ -10,14 +10,20 @@ import {
   type Result,
 } from "../../../../core/agreement/commands.ts";
 import { type LockAction, type LockState, lockTtl } from "../../../client/wire/locks.ts";
-import { may, requireWrite } from "../../../engine/catalog/rights.ts";
+import {
+  ownedBy,
+  prefixesOf,
+  requireLock,
+  requireOwnSession,
+} from "../../../engine/catalog/key-rights.ts";
+import type { Principal } from "../../../engine/rights/authenticator.ts";
+import { covers, lockPrefix as prefix } from "../../../engine/rights/key-prefixes.ts";
 import { ServiceError } from "../../../engine/service/node-service.ts";
 import type { ApiContext } from "../api-context.ts";
 import { type ApiError, HttpError } from "../api-error.ts";
 import { jsonBody } from "../body/json-body.ts";
 import { callerOf } from "../exchange.ts";
 
-const prefix = "locks/";
 /** The end of a lock delay changes no key, so no read can block for it. */
 const delayRetryMs = 250;
 /** Enough for a host's name and a process id. */
@@ -49,9 +55,11 @@ export async function locks(
   reply: FastifyReply,
 ): Promise<object> {
   const { node, permissions } = service;
+  const body = action === "open" ? jsonBody(request, openBody) : jsonBody(request, lockBody);
+  const principal = () => permissions.principalOf(callerOf(request));
   const over = new AbortController();
   const ask: Ask = async (command, until) => {
-    requireWrite(permissions.principalOf(callerOf(request)), "catalog_keys");
+    requireLock(principal(), "name" in body ? body.name : null);
     const signal = until === undefined ? over.signal : AbortSignal.any([over.signal, until]);
     const result = await (node.agreement?.ask(command, { signal }).catch((error: unknown) => {
       if (!until?.aborted) throw error;
@@ -60,7 +68,6 @@ export async function locks(
     if (result?.is === "failure") throw errorOf(result);
     return result;
   };
-  const body = action === "open" ? jsonBody(request, openBody) : jsonBody(request, lockBody);
   const limit = "wait" in body && body.wait > 0 ? service.streams : service.running;
   const stream = { queuedBytes: 0, end: (why: ApiError) => over.abort(why) };
   reply.raw.once("close", () =>
@@ -70,13 +77,17 @@ export async function locks(
   live.add(stream);
   try {
     if ("name" in body) {
+      await requireOwnSession(principal(), async () => {
+        const found = await ask({ op: "sessions", id: body.session });
+        return found?.is === "sessions" ? found.sessions : [];
+      });
       if (action === "release") return await release(ask, body);
       const answer = await hold(ask, action, body);
-      const mayRead = () => may(permissions.principalOf(callerOf(request)), "read", "catalog_keys");
+      const mayRead = () => covers(prefixesOf(principal(), "read"), prefix + body.name);
       return "holder" in answer && !mayRead() ? { state: answer.state } : answer;
     }
     const self = node.members().find(({ actorId }) => actorId === node.actorId);
-    return await open(ask, self?.name ?? "", Math.ceil(500 * body.ttl));
+    return await open(ask, principal(), self?.name ?? "", Math.ceil(500 * body.ttl));
   } finally {
     live.delete(stream);
     limit.leave();
@@ -87,14 +98,16 @@ export async function locks(
  * A session lasts for twice its `ttlMs`, which is the lock's TTL. The second TTL is a lock delay, so that the holder has
  * time to stop also if somebody destroys the session.
  */
-async function open(ask: Ask, node: string, ttlMs: number): Promise<object> {
+async function open(ask: Ask, owner: Principal, node: string, ttlMs: number): Promise<object> {
+  // Consul's API, also that of older releases, expects these beside the owner.
+  const details = { Name: "", TTL: `${ttlMs / 1000}s`, NodeChecks: [], ServiceChecks: null };
   const session = {
     id: randomUUID(),
     node,
     ttlMs,
     lockDelayMs: 2 * ttlMs,
     deletesKeys: true,
-    details: "",
+    details: owner.name === null ? "" : ownedBy(owner, details),
   };
   await ask({ op: "create", session });
   return { session: session.id };
