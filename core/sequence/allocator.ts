@@ -82,11 +82,7 @@ export class Allocator {
     if (this.#succession.hasLeft) return { sends: [], delayMs: null, hasLeft: true };
     this.#nowMs = nowMs;
     if (this.#search === null && view.up.length > this.peers.view.up.length) this.#restart();
-    const moves = this.peers.see(view);
-    if (moves.size > 0) {
-      this.#voter.moved(moves);
-      this.#claimant.beginAnew();
-    }
+    if (this.peers.see(view).size > 0) this.#claimant.beginAnew();
     for (const [from, message] of heard) this.#receive(from, message);
     for (const [max, want] of this.#lacking) if (this.#isMet(want)) this.#lacking.delete(max);
     const wants = this.isAlone ? [] : [...this.#lacking.values(), ...this.low(windows)];
@@ -185,6 +181,7 @@ export class Allocator {
     if ("term" in message) ranges.learnTerm(message.term);
     switch (message.kind) {
       case "renew":
+        if (this.#voter.lastWon !== null) peers.send(from, this.#voter.lastWon);
         return this.#succession.asked();
       case "resign":
         return this.#succession.resigned(from, message);

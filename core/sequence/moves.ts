@@ -38,12 +38,13 @@ export function followMoves(
   const reused = [...electors, ...pending].filter((one) => moves.has(one) && holders.get(one));
   ranges.electors = afterMoves(electors, moves);
   ranges.witnesses = afterMoves(witnesses, moves);
+  ranges.openVote &&= { ...ranges.openVote, voters: afterMoves(ranges.openVote.voters, moves) };
   ranges.pending = [...new Set([...afterMoves(pending, moves), ...reused])];
   ranges.isUnsaved = true;
   return moves;
 }
 
-export function afterMoves(
+function afterMoves(
   addresses: readonly Address[],
   moves: ReadonlyMap<Address, Address>,
 ): Address[] {

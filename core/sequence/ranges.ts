@@ -4,6 +4,14 @@ import type { ActorId, Address } from "../base/ids.ts";
 import { type Interval, IntervalSet } from "../base/interval-set.ts";
 import type { MemberKey } from "../swim/whereabouts.ts";
 
+/** A vote for a claim whose outcome the node has not heard. */
+export interface OpenVote {
+  readonly id: number;
+  readonly hash: number;
+  readonly voters: readonly Address[];
+  readonly absent: readonly Address[];
+}
+
 export interface SavedRanges {
   readonly author: ActorId;
   readonly granted: readonly Interval[];
@@ -15,6 +23,7 @@ export interface SavedRanges {
   readonly term?: number;
   readonly electors?: readonly Address[];
   readonly pending?: readonly Address[];
+  readonly openVote?: OpenVote | null;
   readonly holders?: readonly (readonly [Address, MemberKey | null])[];
 }
 
@@ -51,6 +60,7 @@ export class Ranges {
   pending: readonly Address[];
   /** Which node each of these addresses stands for, if that is known; null if it has moved away. */
   holders: ReadonlyMap<Address, MemberKey | null>;
+  openVote: OpenVote | null;
   /** The host clears this when it has stored `toSave()`. */
   isUnsaved = false;
 
@@ -64,6 +74,7 @@ export class Ranges {
     this.used = IntervalSet.of(own?.used ?? []);
     this.witnesses = own?.witnesses ?? [];
     this.term = own?.term ?? 0;
+    this.openVote = own?.openVote ?? null;
     this.electors = own?.electors ?? [];
     this.pending = own?.pending ?? own?.roster ?? [];
   }
@@ -88,6 +99,7 @@ export class Ranges {
     this.electors = former.electors;
     this.witnesses = former.witnesses;
     this.pending = former.pending;
+    this.openVote = former.openVote;
     this.isUnsaved = true;
   }
 
@@ -102,6 +114,7 @@ export class Ranges {
       term: this.term,
       electors: this.electors,
       pending: this.pending,
+      openVote: this.openVote,
       holders: [...this.holders],
     };
   }

@@ -1,11 +1,14 @@
 /** Keeps the witnesses among the running nodes while hosts are replaced (SQ08, SQ09). Claims alone are too rare for that. */
 import type { Address } from "../base/ids.ts";
+import { shuffle } from "../base/rng.ts";
 import type { RangeMessage } from "../wire/range-messages.ts";
 import type { Claimant } from "./claimant.ts";
 import { answerMs, type Peers, slowMs } from "./peers.ts";
 
 /** A renewal costs every node a synced write, so a larger fleet gathers more changes into one. */
 const perMemberMs = 50;
+/** How many voters are asked at a time whether a claim was won. */
+const maxAsked = 8;
 /** How long a node that is stopping waits for newcomers to become witnesses. */
 export const handOverMs = 2000;
 
@@ -44,6 +47,7 @@ export class Succession {
     ranges.pending = [...new Set([...ranges.pending, ...inherited])].filter(isOther);
     ranges.electors = ranges.electors.filter(isOther);
     ranges.witnesses = ranges.witnesses.filter(isOther);
+    ranges.openVote &&= { ...ranges.openVote, voters: ranges.openVote.voters.filter(isOther) };
     ranges.isUnsaved = true;
     this.#resigned = [...this.#resigned.filter(isOther), from];
   }
@@ -67,7 +71,11 @@ export class Succession {
       this.#renewMs = Infinity;
       this.#backOff *= 2;
       if (leads) this.#claimant.begin(nowMs, null);
-      else this.#peers.send(leader, { kind: "renew" });
+      // If most voters of a claim miss that it was won, as in a restart, too few witnesses remain for the next.
+      const voters = this.#peers.lenders.filter((one) => ranges.openVote?.voters.includes(one));
+      shuffle(voters, this.#peers.rng);
+      for (const to of new Set([leader, ...voters.slice(0, maxAsked)]))
+        if (to !== view.self) this.#peers.send(to, { kind: "renew" });
     }
     const firstMs = perMemberMs * (view.up.length + 1) + (leads ? 0 : answerMs);
     this.#renewMs = Math.min(this.#renewMs, nowMs + Math.min(firstMs * this.#backOff, slowMs));
@@ -88,6 +96,7 @@ export class Succession {
     // The last witness stays one, for its next start. Term 0 is that of earlier releases, which ignore a resignation.
     if (term === 0 || (heirs.length === 0 && ranges.witnesses.length > 0)) return;
     ranges.witnesses = ranges.electors = [];
+    ranges.openVote = null;
     ranges.isUnsaved = true;
     const resign = { kind: "resign", term, pending, granted: granted.ranges() } as const;
     for (const to of lenders) this.#peers.send(to, resign);

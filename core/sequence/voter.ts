@@ -3,11 +3,11 @@ import { hashText } from "../base/hash.ts";
 import type { Address } from "../base/ids.ts";
 import type { RangeMessage } from "../wire/range-messages.ts";
 import type { Peers } from "./peers.ts";
-import { afterMoves } from "./moves.ts";
 
 export class Voter {
   readonly #peers: Peers;
-  #last: (RangeMessage<"claim"> & { readonly voters: readonly Address[] }) | null = null;
+  /** Repeated to voters that have missed it. */
+  lastWon: RangeMessage<"won"> | null = null;
 
   constructor(peers: Peers) {
     this.#peers = peers;
@@ -33,10 +33,10 @@ export class Voter {
     const isFree = !claim.ranges.some((range) => ranges.granted.hasAny(...range));
     const isGranted =
       hash === claim.hash &&
-      (isFree || id === this.#last?.id) &&
+      (isFree || id === ranges.openVote?.id) &&
       (!isWitness || witnesses.length > absent.length - excused.length);
     if (isGranted && !claim.isPoll) {
-      this.#last = { ...claim, voters };
+      ranges.openVote = { id, hash, voters, absent };
       ranges.grant(claim.ranges);
       // The claim may be won without this node hearing of it.
       ranges.witnesses = witnesses;
@@ -50,20 +50,18 @@ export class Voter {
     return { kind: "vote", id, hash, isGranted, granted, roster, vacated, ...standing };
   }
 
-  moved(moves: ReadonlyMap<Address, Address>): void {
-    this.#last &&= { ...this.#last, voters: afterMoves(this.#last.voters, moves) };
-  }
-
-  won({ id, hash, term }: RangeMessage<"won">): void {
-    if (id !== this.#last?.id || hash !== this.#last.hash) return;
+  won(message: RangeMessage<"won">): void {
+    const { id, hash, term } = message;
     const { ranges } = this.#peers;
-    if (term > 0 && term < ranges.term) return;
+    const vote = ranges.openVote;
+    if (id !== vote?.id || hash !== vote.hash || (term > 0 && term < ranges.term)) return;
     ranges.learnTerm(term);
-    ranges.witnesses = ranges.electors = this.#last.voters;
+    ranges.witnesses = ranges.electors = vote.voters;
     // An earlier release begins no new term, so a resignation must name these voters.
-    ranges.pending = term === 0 ? this.#last.voters : [];
-    ranges.strike(this.#last.absent);
+    if (term === 0) ranges.pending = vote.voters;
+    ranges.strike(vote.absent);
+    ranges.openVote = null;
     ranges.isUnsaved = true;
-    this.#last = null;
+    this.lastWon = message;
   }
 }

@@ -272,3 +272,16 @@ test("SQ10: witnesses that have moved count, and newcomers at their addresses do
   expect(cluster.claims("abc", membersAt("ade", "abc"))).toBe(false);
   expect(cluster.claims("yz", membersAt("bc", "yz"))).toBe(true);
 });
+
+test("SQ08: voters that restart before they hear of a won claim become witnesses (seed sweep/7363)", () => {
+  const cluster = new Cluster("vwx");
+  cluster.deaf = "yz";
+  cluster.run("vwxyz");
+  for (const name of "yz") {
+    const { ranges, view } = (cluster.nodes.get(name) as Allocator).peers;
+    const stored = new Ranges(author, ranges.toSave());
+    cluster.nodes.set(name, new Allocator(stored, createRng(`${name}/2`), view));
+  }
+  cluster.deaf = "";
+  expect(cluster.claims("xyz")).toBe(true);
+});
