@@ -8,8 +8,7 @@ import type { Faults } from "../faults/faults.ts";
 import type { SimNode } from "../host/node.ts";
 import { KeyValueService } from "../protocol/key-value-service.ts";
 import { Topologies } from "../protocol/topology.ts";
-import { OwnNode } from "../protocol/node.ts";
-import type { ProtocolRun } from "../protocol/process.ts";
+import { OwnNode, type SimulatedRun } from "../protocol/node.ts";
 import { Settling } from "./settling.ts";
 import type { RunResult } from "../measure/result.ts";
 import { ScenarioError, show } from "../scenario/json-reader.ts";
@@ -112,7 +111,7 @@ export class ModuleRun implements Check {
       const kv = new KeyValueService(world, rng.fork("kv"));
       const topologies = new Topologies(world.scenario.nodes.length, rng.fork("topology"));
       const ghost = (): unknown => seen.state;
-      const run: ProtocolRun = { world, code, kv, topologies, ghost, make: protocol, handled };
+      const run: SimulatedRun = { world, code, kv, topologies, ghost, make: protocol, handled };
       world.makeNode = (...parts) => new OwnNode(run, parts);
     }
     if (dissemination === undefined) return;

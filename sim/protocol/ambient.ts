@@ -3,17 +3,18 @@
  * thread, and so is this. `runtime/lab/run` has the other side; in a browser there is none.
  */
 import type { Rng } from "../../core/base/rng.ts";
-import { epochWallMs, type WallClock } from "../host/wall-clock.ts";
+import { epochWallMs } from "../host/wall-clock.ts";
 import type { Kernel } from "../kernel/kernel.ts";
+import type { ClockPort } from "./port.ts";
 
 /** The time and the random numbers of one process, or of one of a module's other functions. */
 export class Sources {
   readonly #kernel: Kernel;
   readonly #rng: Rng;
-  readonly #clock: WallClock | undefined;
+  readonly #clock: ClockPort | undefined;
   readonly #streams = new Map<string, Rng>();
 
-  constructor(kernel: Kernel, rng: Rng, clock?: WallClock) {
+  constructor(kernel: Kernel, rng: Rng, clock?: ClockPort) {
     this.#kernel = kernel;
     this.#rng = rng;
     this.#clock = clock;

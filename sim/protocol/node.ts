@@ -5,21 +5,24 @@ import type { Rng } from "../../core/base/rng.ts";
 import { checkpointUs, timerUs } from "../host/costs.ts";
 import { type NodeParts, SimNode } from "../host/node.ts";
 import type { DiskFate } from "../scenario/scenario.ts";
+import type { SimWorld } from "../world/world.ts";
 import { KeyValueDisk } from "./disk.ts";
 import { Outbox } from "./outbox.ts";
 import { type OwnRequest, Process, type ProtocolRun } from "./process.ts";
 
+export type SimulatedRun = ProtocolRun & { readonly world: SimWorld };
+
 export class OwnNode extends SimNode {
   readonly ownDisk = new KeyValueDisk();
   outbox = new Outbox(this);
-  readonly #run: ProtocolRun;
+  readonly #run: SimulatedRun;
   readonly #rng: Rng;
   readonly #syncRng: Rng;
   /** Set if a sync has completed while the process was paused. */
   #isSyncDone = false;
   #process: Process | null = null;
 
-  constructor(run: ProtocolRun, parts: NodeParts) {
+  constructor(run: SimulatedRun, parts: NodeParts) {
     super(...parts);
     const [, , , , , , , rng] = parts;
     this.#run = run;
@@ -62,7 +65,6 @@ export class OwnNode extends SimNode {
     if (this.#isSyncDone) this.#endSync();
   }
 
-  /** Blocks the process until its writes are safe. @param isLate whether the handler has sent something before */
   sync(isLate: boolean): void {
     const { world } = this.#run;
     const syncMs = (isLate ? world.scenario.lateSyncMs : undefined) ?? world.scenario.syncMs;

@@ -17,13 +17,12 @@ import {
   show,
 } from "../scenario/json-reader.ts";
 import { readNodeNumber } from "../scenario/parse-workload.ts";
-import type { SimWorld } from "../world/world.ts";
 import type { Protocol, ProtocolMessage, FullProtocolNode } from "./api.ts";
 import { exactJson, parseExact, readableJson, wireLength } from "../scenario/json-values.ts";
 import { Sources } from "./ambient.ts";
 import { missing, readHandlers } from "./handlers.ts";
 import type { KeyValueService } from "./key-value-service.ts";
-import type { OwnNode } from "./node.ts";
+import type { ClusterPort, MachinePort } from "./port.ts";
 import { PeerCalls, replyTo } from "./peer-calls.ts";
 import { Unserved } from "./replies.ts";
 import { StateChanges } from "./state-changes.ts";
@@ -33,9 +32,9 @@ import { Turns } from "./turns.ts";
 
 /** What the processes of a run have in common. */
 export interface ProtocolRun {
-  readonly world: SimWorld;
+  readonly world: ClusterPort;
   readonly code: UserCode;
-  readonly kv: KeyValueService;
+  readonly kv: Pick<KeyValueService, "clientOf">;
   readonly topologies: Topologies;
   ghost(): unknown;
   make(node: FullProtocolNode): Protocol;
@@ -58,7 +57,7 @@ export class Process implements Program {
   state: unknown;
   started = false;
   readonly #run: ProtocolRun;
-  readonly #node: OwnNode;
+  readonly #node: MachinePort;
   readonly #rng: Rng;
   readonly #sources: Sources;
   readonly #turns: Turns;
@@ -75,7 +74,7 @@ export class Process implements Program {
   /** Whether a message or a reply of the latest handler has left. */
   #hasSent = false;
 
-  constructor(run: ProtocolRun, node: OwnNode, rng: Rng) {
+  constructor(run: ProtocolRun, node: MachinePort, rng: Rng) {
     this.#run = run;
     this.#node = node;
     this.#rng = rng;

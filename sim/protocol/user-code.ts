@@ -1,17 +1,17 @@
 /** Runs a module's functions. What they throw is the module's fault, never the protocol's, and ends the run. */
 import type { Rng } from "../../core/base/rng.ts";
-import type { SimWorld } from "../world/world.ts";
+import type { ClusterPort } from "./port.ts";
 import { ambient, Sources } from "./ambient.ts";
 
 export class UserCode {
   /** The name of the function that is running, such as `clients.buyer`; null between them. */
   running: string | null = null;
   failed = false;
-  readonly #world: SimWorld;
+  readonly #world: ClusterPort;
   readonly #rng: Rng;
   readonly #sources = new Map<string, Sources>();
 
-  constructor(world: SimWorld, rng: Rng) {
+  constructor(world: ClusterPort, rng: Rng) {
     this.#rng = rng;
     this.#world = world;
   }
