@@ -140,6 +140,20 @@ export function transportSecurityContract(kind: "quic" | "tcp"): void {
     expect(a.transport.stats().connections).toBe(before.connections);
   });
 
+  test("new authorities close the connections that they would refuse, and no others", async () => {
+    const trust = authority.cert + foreign.cert;
+    const renewed = await certificates({ authority: foreign, trust });
+    const [a, stays] = [await nodes.node({ tls: renewed }), await nodes.node({ tls: renewed })];
+    const lost = await nodes.node({ tls: await certificates({ trust }) });
+    for (const peer of [stays, lost]) peer.transport.send(a.address, "gossip", true, numbered(0));
+    await until("both are connected", () => a.heard.length === 2);
+    a.transport.rotate({ ...renewed, ca: foreign.cert });
+    expect(a.transport.stats().connections).toBe(1);
+    for (const peer of [stays, lost]) peer.transport.send(a.address, "gossip", true, numbered(1));
+    await until("one is told", () => lost.unreachable.length > 0 && a.heard.length > 2);
+    expect(a.heard.slice(2).map(({ from }) => from)).toEqual([stays.address]);
+  });
+
   test("garbage on its port does not affect its peers, and is reported at a limited rate", async () => {
     const [a, b] = [await nodes.node(), await nodes.node()];
     a.transport.send(b.address, "gossip", true, numbered(0));

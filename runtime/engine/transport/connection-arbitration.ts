@@ -32,6 +32,8 @@ export interface ArbitrationOwner {
   readonly self: Introduction;
   /** See `TransportEvents.admit`. */
   admit(who: Introduction): boolean;
+  /** See `TransportEvents.refuses`. */
+  refuses(session: Session): string | null;
   /** Counts and reports a rejected session. */
   turnedAway(session: Session, why: string): void;
   /** The session is ready to carry messages. */
@@ -258,7 +260,9 @@ export class ConnectionArbitration {
     }
     const { certificate } = session.pipe;
     const unproven = certificate === null ? null : addressRefusal(certificate, who.address);
-    return unproven ?? (this.#owner.admit(who) ? null : strangerReason);
+    return (
+      unproven ?? this.#owner.refuses(session) ?? (this.#owner.admit(who) ? null : strangerReason)
+    );
   }
 
   #refuse(

@@ -148,6 +148,12 @@ export class NodeTransport implements Transport, CarrierOwner, DialOwner, Arbitr
     const credentials = this.#options.parse(tls);
     this.#credentials = credentials;
     for (const carrier of this.#carriers) carrier.rotate(credentials);
+    this.closeRefused();
+  }
+
+  closeRefused(): void {
+    for (const session of this.#sessions)
+      if (session.pipe.certificate !== null) this.#closeIfRefused(session);
   }
 
   greetAgain(): void {
@@ -305,25 +311,35 @@ export class NodeTransport implements Transport, CarrierOwner, DialOwner, Arbitr
 
   opened(session: Session): void {
     this.#counters.handshakes++;
-    const { certificate, intermediates } = session.pipe;
-    if (this.#credentials !== null) {
-      const refusal =
-        certificate === null
-          ? "it has no certificate"
-          : this.#credentials.refusal(certificate, Date.now(), intermediates);
-      if (refusal !== null) {
-        this.turnedAway(session, refusal);
-        if (session.dialled) this.dialRefused(session, refusal, "refusedHere");
-        session.abort(closeCodes.refused, refusal);
-        return;
-      }
-    }
+    // A peer that dials is refused by name only after its hello, since the answer to that tells it why.
+    if (this.#closeIfRefused(session, session.dialled)) return;
     if (session.dialled) session.sayHello(this.#dials.get(session)?.intent ?? "meet");
   }
 
   #noteIssuer({ pipe: { certificate } }: Session, { address }: Introduction): void {
     const peer = certificate === null ? null : describeCertificate(certificate);
     if (peer?.role === "issuer") this.#events.metIssuer?.(peer.name, address);
+  }
+
+  refuses({ pipe: { certificate } }: Session): string | null {
+    return certificate === null ? null : (this.#events.refuses?.(certificate) ?? null);
+  }
+
+  #closeIfRefused(session: Session, byName = true): boolean {
+    if (this.#credentials === null) return false;
+    const { certificate, intermediates } = session.pipe;
+    // A certificate that expires during a session ends it gracefully (`#checkSession`).
+    const atMs = session.peer === null ? Date.now() : Math.min(Date.now(), session.validUntilMs);
+    const refusal =
+      certificate === null
+        ? "it has no certificate"
+        : (this.#credentials.refusal(certificate, atMs, intermediates) ??
+          (byName ? this.refuses(session) : null));
+    if (refusal === null) return false;
+    this.turnedAway(session, refusal);
+    if (session.dialled) this.dialRefused(session, refusal, "refusedHere");
+    session.abort(closeCodes.refused, refusal);
+    return true;
   }
 
   hello(session: Session, who: Introduction, intent: Intent): void {

@@ -8,6 +8,7 @@
 import type { Address } from "../../../core/base/ids.ts";
 import type { Plane } from "../../../core/node/event.ts";
 import type { Greeting } from "../../../core/lineage/greeting.ts";
+import type { X509Certificate } from "node:crypto";
 
 /** What a message is for: one of the protocol's three planes, or host-to-host traffic outside the protocol. */
 export type Channel = Plane | "host";
@@ -35,6 +36,8 @@ export interface TransportEvents {
   visited?(visit: Visit): Promise<string>;
   /** A peer's certificate marks it as an issuer. */
   metIssuer?(name: string, address: Address): void;
+  /** Why the holder of a valid certificate is refused nevertheless; null if it is not. */
+  refuses?(certificate: X509Certificate): string | null;
   /** A dial was refused. Unlike `unreachable`, this is also reported when only datagrams were waiting. */
   refused?(to: Address, why: string, cause: Cause): void;
   /** Called with a message. The callee may keep `bytes`. */
@@ -112,8 +115,10 @@ export interface Transport {
   send(to: Address, channel: Channel, reliable: boolean, bytes: Uint8Array, bulk?: boolean): void;
   /** Bytes queued for this peer. Producers use it for back-pressure. */
   queuedBytes(to: Address): number;
-  /** Uses these certificates for new connections. Existing connections continue. */
+  /** Uses these certificates for new connections, and calls `closeRefused`. */
   rotate(tls: TransportTls): void;
+  /** Closes at once every connection whose peer's certificate would now be refused. */
+  closeRefused?(): void;
   /** Gracefully closes the connections to peers that were in no cluster, so that the next message needs a handshake. */
   greetAgain?(): void;
   stats(): TransportStats;
