@@ -28,6 +28,7 @@ export const exceptions: Readonly<Record<string, Suite>> = {
   "releases/exports": "long",
   "unit/core/agreement/limits": "long",
   "unit/core/gossip/settling": "long",
+  "unit/core/revoke/revocations": "long",
   "unit/core/swim/pitfalls-dissemination": "long",
   "unit/runtime/cli/backup/chosen-backup": "long",
   "unit/runtime/cli/backup/restored-schema": "long",

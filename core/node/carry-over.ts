@@ -16,6 +16,7 @@ import { knownTo } from "./receipts.ts";
 import { markOf, type RegionMark } from "./region.ts";
 import type { Chunk, Store } from "./store.ts";
 import { type CarriedOver, type UnseenOptions, writeUnseen } from "./write-unseen.ts";
+import type { VoidVersions } from "../revoke/void-versions.ts";
 
 const nothing: CarriedOver = { versions: [], leftOut: [] };
 
@@ -23,23 +24,31 @@ const nothing: CarriedOver = { versions: [], leftOut: [] };
  * @param from the store that was left behind
  * @param into a snapshot of another node's store, under an author that has written nothing yet
  * @param seal signs a chunk, where versions are signed
+ * @param voided versions of revoked members, which are left behind
  */
 export function carryOver(
   from: Store,
   into: Store,
   wallMs: number,
   seal: (chunk: Chunk) => Chunk = (chunk) => chunk,
+  voided?: VoidVersions,
 ): CarriedOver {
   const mark = markOf(from.region);
   const regional = regionalVersions(from);
   const own = settled(from.collection, into.collection, mark);
+  const isBehind = isAhead(into.collection, own, mark);
+  const isRegionTainted = (voided?.among(regional).count ?? 0) > 0;
   const takesRegion =
-    into.region === from.region && (regional.length === 0 || isAhead(into.collection, own, mark));
+    into.region === from.region && (regional.length === 0 || isBehind || isRegionTainted);
   if (!takesRegion) into.enterRegion(from.region);
   const held = VersionSet.heldIn(into.holdings());
-  const carry = (versions: VersionSet, asTheyAre: boolean, how: UnseenOptions = {}) => {
-    if (!asTheyAre) return writeUnseen(from, into, wallMs, { ...how, versions, seal });
-    copyVersions(from, into, wallMs, versions.without(held).ranges());
+  const carry = (all: VersionSet, asTheyAre: boolean, how: UnseenOptions = {}) => {
+    const taint = voided?.among(all.ranges()) ?? new VersionSet();
+    const versions = all.without(taint);
+    const revoked = new Set(taint.ranges().map(({ actor }) => actor));
+    if (!asTheyAre) return writeUnseen(from, into, wallMs, { ...how, versions, seal, revoked });
+    // A marker may rest on a void version, while another member has the content.
+    copyVersions(from, into, wallMs, versions.without(held).ranges(), revoked.size === 0);
     return nothing;
   };
   const ofRegion = VersionSet.of(regional);
@@ -53,8 +62,10 @@ export function carryOver(
   // The region now consists of new nodes. They never had this node's rows, so they cannot have deleted any.
   const known = knownTo(into, regional);
   const isUnrelated = own.region === undefined && ofRegion.common(known).ranges().length === 0;
+  const isLevel =
+    isRegionTainted && ownEra(from.collection, mark) === ownEra(into.collection, mark);
   // Old versions must not arrive during a round: some members would merge them before its era begins, some after.
-  const asTheyAre = isUnrelated && ownAgreed(into.collection, mark) === 0;
+  const asTheyAre = (isUnrelated || isLevel) && ownAgreed(into.collection, mark) === 0;
   const { versions, leftOut } = carry(ofRegion, asTheyAre, { author: into.regionalActor });
   return { versions: [...shared.versions, ...versions], leftOut: [...shared.leftOut, ...leftOut] };
 }

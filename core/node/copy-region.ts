@@ -60,6 +60,7 @@ export function copyVersions(
   into: Store,
   wallMs: number,
   versions: readonly VersionRange[],
+  withMarkers = true,
 ): void {
   const overwritten: VersionRange[] = [];
   for (let wants: readonly Want[] = versions; wants.length > 0; ) {
@@ -69,7 +70,7 @@ export function copyVersions(
     wants = served.rest;
   }
   // Markers come last, since they count as held only together with the versions that have overwritten them.
-  if (overwritten.length > 0) into.receive(wallMs, [], overwritten);
+  if (withMarkers && overwritten.length > 0) into.receive(wallMs, [], overwritten);
 }
 
 /** Copies rows that arrived by repair, and so belong to no version. */

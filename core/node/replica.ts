@@ -68,6 +68,12 @@ export interface ReplicaStats {
   readonly sync: SyncStats;
 }
 
+/** Keeps the data of revoked members out (`core/revoke`). */
+interface Guard {
+  admits(nowMs: number, from: Address): boolean;
+  readonly voided: Ledger["voided"];
+}
+
 const noSchema = "0000000000000000";
 
 /**
@@ -107,6 +113,7 @@ export class Replica {
   /** How many regional groups this replica has had. */
   #regions = 0;
   #started = false;
+  #guard: Guard | null = null;
 
   constructor(options: ReplicaOptions) {
     const { actor, summary, rng, directory, chunks, doubt = "none" } = options;
@@ -181,6 +188,13 @@ export class Replica {
   reportCondition(condition: (asker: Address) => Condition): void {
     this.peerHoldings.condition = condition;
     if (this.#region !== null) this.#region.peerHoldings.condition = condition;
+  }
+
+  /** From now on the node takes only the messages and versions that pass this guard. */
+  guard(guard: Guard): void {
+    this.#guard = guard;
+    this.ledger.voided = guard.voided;
+    if (this.#region !== null) this.#region.ledger.voided = guard.voided;
   }
 
   /** Whether any versions are held but not applied yet. */
@@ -346,7 +360,10 @@ export class Replica {
     out: Effect[],
   ): void {
     const before = out.length;
+    // The guard sees pings too, so that revocations spread in an idle cluster.
+    const isAdmitted = this.#guard?.admits(now.monoMs, from) ?? true;
     if (plane !== "swim") {
+      if (!isAdmitted) return;
       if (plane === "sync" && isCollect(bytes)) {
         this.#collector.message(now, from, bytes, out);
         return;
@@ -452,6 +469,7 @@ export class Replica {
     });
     this.#region = region;
     region.peerHoldings.condition = this.peerHoldings.condition;
+    region.ledger.voided = this.ledger.voided;
     this.ledger.without = region.mark;
     return region;
   }

@@ -42,6 +42,8 @@ export interface Sides {
   readonly known: VersionSet;
   /** Whether that store has had a round without the snapshot's side. */
   readonly hasPurgedApart: boolean;
+  /** The authors of void versions that it has applied. */
+  readonly revoked: ReadonlySet<string>;
 }
 
 export class UnseenRows {
@@ -52,6 +54,7 @@ export class UnseenRows {
   /** The two sides have no version in common, so the snapshot's side has deleted none of these rows. */
   readonly #isUnrelated: boolean;
   readonly #hasPurgedApart: boolean;
+  readonly #revoked: ReadonlySet<string>;
   /** Whether the snapshot lacks versions of other nodes, which may return with them. */
   readonly #wasInCompany: boolean;
   readonly #knownAuthors: ReadonlySet<string>;
@@ -64,7 +67,7 @@ export class UnseenRows {
     from: Store,
     into: Store,
     unseen: readonly UnseenVersion[],
-    { held, known, hasPurgedApart }: Sides,
+    { held, known, hasPurgedApart, revoked }: Sides,
   ) {
     this.#from = from;
     this.#into = into;
@@ -72,6 +75,7 @@ export class UnseenRows {
     this.#waiting = VersionSet.of(from.waitingVersions());
     this.#isUnrelated = held.common(known).ranges().length === 0;
     this.#hasPurgedApart = hasPurgedApart;
+    this.#revoked = revoked;
     this.#wasInCompany = held
       .without(known)
       .ranges()
@@ -93,13 +97,16 @@ export class UnseenRows {
     const judged = this.#judged.get(name);
     if (judged !== undefined) return judged;
     const [now, before] = [tableOf(this.#into, table), tableOf(this.#from, table)];
-    const [ours, theirs] = [readRow(this.#from, table, key), readRow(this.#into, table, key)];
+    const [stored, theirs] = [readRow(this.#from, table, key), readRow(this.#into, table, key)];
+    const isTainted =
+      stored !== null && stampsOf(stored).some(({ actor }) => this.#revoked.has(actor));
+    const ours = isTainted ? null : stored;
     const all = this.#writes.get(name) ?? [];
     let causalLength = ours?.causalLength ?? 0;
     for (const { version, change } of all) {
       // The store has no state for this row if the version is still quarantined or the tombstone was forgotten.
       const isApart = before === undefined || this.#waiting.has(version.actor, version.version);
-      if (isApart || (ours === null && change.causalLength % 2 === 0))
+      if (isApart || isTainted || (ours === null && change.causalLength % 2 === 0))
         causalLength = Math.max(causalLength, change.causalLength);
     }
     const writes = all.filter(({ change }) => change.causalLength === causalLength);

@@ -41,6 +41,8 @@ export interface UnseenOptions {
   readonly author?: ActorId;
   /** Signs a chunk, where versions are signed. */
   readonly seal?: (chunk: Chunk) => Chunk;
+  /** The authors of void versions that `from` has applied. */
+  readonly revoked?: ReadonlySet<ActorId>;
 }
 
 /** @param from the store that was left behind. @param into a snapshot of another node's store */
@@ -54,13 +56,14 @@ export function writeUnseen(
     versions: held = VersionSet.heldIn(from.holdings()),
     author: actor = into.actor,
     seal = (chunk) => chunk,
+    revoked = new Set<ActorId>(),
   } = options;
   const known = knownTo(into, from.holdings());
   const missing = held.without(known);
   const unseen = readUnseen(from, into, missing.ranges());
   const hasPurgedApart =
     missing.common(VersionSet.of(allStable(from.collection))).ranges().length > 0;
-  const rows = new UnseenRows(from, into, unseen, { held, known, hasPurgedApart });
+  const rows = new UnseenRows(from, into, unseen, { held, known, hasPurgedApart, revoked });
   const sorting = new Sorting(into, rows);
   const rebuildAt = unseen.findIndex((version) => version.rows.some(recreatesTables));
   const again: CarriedOver["versions"][number][] = [];
@@ -87,7 +90,10 @@ export function writeUnseen(
     write(hlc, kept);
   }
   if (hasPurgedApart) {
-    const { proven, suspected } = findPurgedDeletes(from, into, held);
+    const found = findPurgedDeletes(from, into, held);
+    // A purged delete has no author any more, and may be a revoked member's.
+    const { proven, suspected } =
+      revoked.size === 0 ? found : { proven: [], suspected: [...found.proven, ...found.suspected] };
     // The time of these deletes went with their tombstones.
     const now = { actor, hlc: { ms: Math.floor(wallMs), counter: 0 } };
     for (let at = 0; at < proven.length; at += deletesPerVersion)

@@ -13,6 +13,7 @@ import type { Chunk, StoreSummary, VersionOutcome, VersionRange } from "../node/
 import type { ChunkPool } from "./chunk-pool.ts";
 import type { SyncConfig } from "./config.ts";
 import type { Ledger } from "./ledger.ts";
+import { VersionSet } from "./version-set.ts";
 
 /** Limits on the waiting chunks, from broadcast and sync together. */
 export const maxInboxBytes = 16 * 1024 * 1024;
@@ -129,7 +130,9 @@ export class Inbox {
 
   /** Hands markers to the store with its next call. The caller guarantees the preconditions of `Store.receive`. */
   release(overwritten: readonly VersionRange[]): void {
-    for (const range of overwritten) {
+    const voided = this.#ledger.voided?.among(overwritten);
+    const valid = voided ? VersionSet.of(overwritten).without(voided).ranges() : overwritten;
+    for (const range of valid) {
       const ledger = this.#ledger.get(range.actor);
       assert(ledger !== undefined, "a marker's actor is in the ledger");
       ledger.setPending(range.from, range.to, true);

@@ -12,6 +12,7 @@ import { isOfRegion, type RegionMark } from "../node/region.ts";
 import type { ActorHoldings } from "../node/store.ts";
 import { ActorLedger, maxVersion, type Verdict } from "./actor-ledger.ts";
 import { addRange } from "./set-hash.ts";
+import type { VoidVersions } from "../revoke/void-versions.ts";
 
 /** Authors are spread over 2^6 buckets by their ids. */
 export const bucketBits = 6;
@@ -32,6 +33,8 @@ export const maxPartials = 4096;
 const historyLength = 256;
 
 export class Ledger {
+  /** Versions that are never taken. Absent unless a member is revoked. */
+  voided?: Pick<VoidVersions, "has" | "among"> | undefined;
   readonly #actors = new Map<ActorId, ActorLedger>();
   #sorted: ActorLedger[] | null = [];
   readonly #total: Lanes = { hi: 0, lo: 0 };
@@ -122,6 +125,7 @@ export class Ledger {
   }
 
   verdict(actor: ActorId, version: number, index: number, count: number): Verdict {
+    if (this.voided?.has(actor, version) === true) return "known";
     const ledger = this.#actors.get(actor);
     return ledger === undefined ? "new" : ledger.verdict(version, index, count);
   }

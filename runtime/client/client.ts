@@ -48,6 +48,7 @@ export type {
   TableList,
   ValueOrigin,
 } from "./wire/node-status.ts";
+import type { RevokeAnswer, RevokeRequest } from "./wire/revocation.ts";
 export type { Parameter } from "./parameter-text.ts";
 export { type ErrorCode, PatinaError } from "./patina-error.ts";
 export { type AskedRows, QueryRows } from "./query-rows.ts";
@@ -409,6 +410,11 @@ export class PatinaClient {
   async forgetMember(name: string): Promise<readonly string[]> {
     return ((await this.#order("/v1/members/forget", { name })) as { forgotten: string[] })
       .forgotten;
+  }
+
+  /** Takes one step of `patina members revoke`, which also makes the signatures. */
+  async revokeMember(request: RevokeRequest): Promise<RevokeAnswer> {
+    return (await this.#order("/v1/members/revoke", request)) as RevokeAnswer;
   }
 
   /**

@@ -55,6 +55,7 @@ import {
 import type { NodeService as ReleasedService } from "./released-service.ts";
 import { transientStates } from "../../core/life/readiness.ts";
 import type { HandedOver } from "../../core/life/departure.ts";
+import type { RevokeAnswer, RevokeRequest } from "../client/wire/revocation.ts";
 
 export interface LocalNodeOptions {
   readonly net: Omit<NetOptions, "clientSocket">;
@@ -311,6 +312,16 @@ export class LocalNode implements NodeService, ReleasedService {
     if (addresses !== null) return addresses;
     const hint = "stop it, or wait until patina members shows it as down";
     throw new ServiceError("refused", `member ${name} is not down`, { hint });
+  }
+
+  isRevoked(name: string): Promise<boolean> {
+    return this.#net.call("isRevoked", name);
+  }
+
+  async revokeMember(request: RevokeRequest): Promise<RevokeAnswer> {
+    const answer = await this.#net.call("revokeMember", request);
+    if (typeof answer === "string") throw new ServiceError("refused", answer);
+    return answer;
   }
 
   leave(force: boolean): Promise<readonly string[]> {

@@ -148,7 +148,7 @@ export class NodeCertificates implements MainCalls {
   }
 
   async #standing(node: LocalNode, name: string): Promise<Standing> {
-    if (await isRevoked(node, name)) return "revoked";
+    if (await node.isRevoked(name)) return "revoked";
     const members = node
       .members()
       .filter((member) => member.name.toLowerCase() === name.toLowerCase());
@@ -164,8 +164,4 @@ export class NodeCertificates implements MainCalls {
     );
     return this.#contacts;
   }
-}
-
-function isRevoked(_node: LocalNode, _name: string): Promise<boolean> {
-  return Promise.resolve(false);
 }

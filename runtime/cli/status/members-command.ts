@@ -1,6 +1,7 @@
 /** `patina members`. */
 import { type AddCommand, type CommonFlags, terminalFor } from "../common/patina-command.ts";
 import type { MembersFlags } from "./status.ts";
+import type { RevokeFlags } from "./revoke.ts";
 
 export const add: AddCommand = (program) => {
   const members = program
@@ -24,5 +25,23 @@ export const add: AddCommand = (program) => {
       const options = forget.optsWithGlobals<MembersFlags & CommonFlags>();
       const { forgetCommand } = await import("./status.ts");
       return await forgetCommand(name, options, await terminalFor(options));
+    });
+
+  const revoke = members
+    .command("revoke")
+    .description("Shuts a host out for good: its connections, renewals, votes and later writes.")
+    .argument("<name>", "the name in its certificate")
+    .option("--dir <DIR>", "folder with ca.pem and ca.key; not needed on an issuer")
+    .option("--signer-key <FILE>", "sign with this key instead")
+    .option("--signer-cert <FILE>", "its certificate and any intermediates")
+    .option("--keep-writes", "keep the later writes that this node has applied")
+    .option("--force", "go on despite an unknown name, another region, a backlog or older nodes")
+    .nodeOptions()
+    .outputOptions()
+    .examples("patina members revoke edge-7")
+    .runs(async (name: string) => {
+      const options = revoke.optsWithGlobals<RevokeFlags & CommonFlags>();
+      const { revokeCommand } = await import("./revoke.ts");
+      return await revokeCommand(name, options, await terminalFor(options));
     });
 };

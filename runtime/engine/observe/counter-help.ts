@@ -59,6 +59,8 @@ export const counterHelp: Readonly<Record<string, string>> = {
   sequence_reserve: "The fewest numbers that any sequence has left on this node.",
   sequence_reserve_low: "1 while this node asks other nodes for sequence numbers.",
   other_cluster_refused: "1 if a node with another history was refused in the last five minutes.",
+  revoked_members: "Names that are revoked.",
+  void_versions: "Versions held here that a member wrote after it was revoked.",
   sequence_voters_away: "Nodes that vote on new sequence numbers, and are not up.",
   db_scrub_damage: "Damaged or missing versions found by the last check of the log.",
   db_scrub_timestamp_seconds:

@@ -82,6 +82,8 @@ export type NetCalls = Pick<
   | "operate"
   | "origins"
   | "forgetMember"
+  | "revokeMember"
+  | "isRevoked"
   | "handOver"
   | "stay"
   | "check"

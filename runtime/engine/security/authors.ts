@@ -6,6 +6,7 @@ import type { KeyObject, X509Certificate } from "node:crypto";
 import type { ActorId } from "../../../core/base/ids.ts";
 import { CertificateError, parseCertificates, pathTo } from "./certificate-info.ts";
 import { type Credential, parseCredential, tryParse } from "./credentials.ts";
+import { nodePrefixOf } from "../../../core/node/region.ts";
 
 /**
  * The limit on actors per certificate, so that one hostile member cannot fill every node's memory with its own. Only the
@@ -61,6 +62,8 @@ export class Authors {
   /** The number of credentials from a current authority, by `certificateOf`. */
   readonly #actors = new Map<string, number>();
   #former = 0;
+  /** By the digits that both authors of a node share. */
+  readonly #owners = new Map<string, string>();
 
   constructor(options: AuthorsOptions) {
     this.#options = options;
@@ -98,6 +101,11 @@ export class Authors {
 
   find(keyId: string): Author | undefined {
     return this.#byKey.get(keyId);
+  }
+
+  /** The name of the node that writes as this author, regional or not. */
+  nameOf(actor: ActorId): string | undefined {
+    return this.#owners.get(nodePrefixOf(actor));
   }
 
   /** A key's credential, for peers that ask; undefined if it is not known here. */
@@ -150,6 +158,7 @@ export class Authors {
     const author = new KnownAuthor(credential, former);
     if (!this.#byKey.has(keyId)) this.#count(author);
     this.#byKey.set(keyId, author);
+    this.#owners.set(nodePrefixOf(author.actor), name);
     return author;
   }
 

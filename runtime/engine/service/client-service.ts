@@ -61,6 +61,7 @@ import type { CellOrigin } from "../store/merge/row-origins.ts";
 import { LockHolders } from "./lock-holders.ts";
 import { type TransactionLimits, transactionLimits } from "./transaction-log.ts";
 import { TimeSlice } from "../../base/process/time-slice.ts";
+import type { RevokeAnswer, RevokeRequest } from "../../client/wire/revocation.ts";
 
 /** Default timeouts, in ms. */
 export const usualMs = {
@@ -575,6 +576,14 @@ export class ClientService {
     throw new ServiceError("not_found", `no such member: ${name}`, {
       hint: "give its name or its gossip address",
     });
+  }
+
+  /** See `NodeService.revokeMember`. */
+  async revokeMember(caller: Caller, request: RevokeRequest): Promise<RevokeAnswer> {
+    this.permissions.access(caller, "admin");
+    const answer = await this.node.revokeMember?.(request);
+    if (answer === undefined) throw new ServiceError("refused", "this node cannot revoke members");
+    return answer;
   }
 
   /** See `NodeService.leave`. */

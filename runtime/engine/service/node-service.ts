@@ -16,6 +16,7 @@ import type { LiveQueries } from "./live.ts";
 import type { ReleasedErrorCode } from "./released-codes.ts";
 import type { OperatorCommand } from "./operator-command.ts";
 import type { CurrentValues } from "../../base/sqlite/current-values.ts";
+import type { RevokeAnswer, RevokeRequest } from "../../client/wire/revocation.ts";
 
 /** Bound parameters: by position for plain `?`, or by name with the prefix that SQLite shows (`:a`, `@a`, `$a`, `?1`). */
 export type Parameters = readonly Value[] | Readonly<Record<string, Value>>;
@@ -533,6 +534,8 @@ export interface NodeService {
   origins?(table: string, key: readonly Value[]): Promise<readonly CellOrigin[] | null>;
   /** Tells the cluster that an absent member is gone for good. @returns its addresses @throws ServiceError */
   forgetMember?(nameOrAddress: string): Promise<readonly string[]>;
+  /** Takes one step of revoking a member. @throws ServiceError */
+  revokeMember?(request: RevokeRequest): Promise<RevokeAnswer>;
   /**
    * Gives up the node's vote, hands its versions over, and then stops it and has it forgotten.
    * @param force whether to leave even if a step fails @returns one line per step @throws ServiceError

@@ -451,8 +451,9 @@ export class SqliteStore implements Store {
     return { changed, summary: this.summary() };
   }
 
-  checkpoint(): void {
-    this.#work.guard(() => this.#engine.checkpoint());
+  /** @param upTo versions later in the log keep their content, even if they are overwritten */
+  checkpoint(upTo = Infinity): void {
+    this.#work.guard(() => this.#engine.checkpoint(upTo));
   }
 
   /** Writes buffered clocks and versions to their tables. The store does so by itself when there are many. */

@@ -24,6 +24,7 @@ import type { OperatorCommand } from "../service/operator-command.ts";
 import type { PlainResult, PlainStatement } from "../service/result.ts";
 import type { History } from "../../../core/lineage/greeting.ts";
 import type { SavedLineage } from "../../../core/lineage/lineage.ts";
+import type { Revocation } from "../../../core/wire/revocation-messages.ts";
 
 /** The exit code with which the writer process asks for a successor. */
 export const restartExitCode = 75;
@@ -86,6 +87,7 @@ export type StoreCommand =
   | { readonly type: "admit"; readonly clientSocket: SocketKey }
   | { readonly type: "protocol"; readonly request: StoreRequest }
   | (AllocatorInput & { readonly type: "ranges" })
+  | { readonly type: "saveRevocation"; readonly revocation: Revocation }
   | { readonly type: "saveLineage"; readonly lineage: SavedLineage }
   | { readonly type: "saveEpoch"; readonly epoch: number }
   /** Confirms that no other node uses this author, and records the address at which peers reach this node. */
@@ -119,7 +121,7 @@ export type StoreCommand =
    * for regional tables.
    */
   | { readonly type: "serveOwn"; readonly after: number; readonly regional: number }
-  | { readonly type: "upkeep"; readonly dirty: boolean }
+  | { readonly type: "upkeep"; readonly dirty: boolean; readonly isCutOff?: boolean | undefined }
   | { readonly type: "info" }
   | { readonly type: "check" }
   | { readonly type: "close" };
@@ -222,6 +224,7 @@ export type StoreAnswer =
       readonly node: NodeId;
       readonly epoch: number;
       readonly lineage: SavedLineage | null;
+      readonly revocations: readonly Revocation[];
       readonly history: History;
       /** Why the node continues under a fresh actor or node id; null if it does not. */
       readonly renewal: { readonly why: string; readonly what: "actor" | "node" } | null;

@@ -166,6 +166,7 @@ export class RemoteNode implements NodeService {
   readonly planSchema = this.#calls.method("planSchema");
   readonly origins = this.#calls.method("origins");
   readonly forgetMember = this.#calls.method("forgetMember");
+  readonly revokeMember = this.#calls.method("revokeMember");
   readonly leave = this.#calls.method("leave");
   readonly operate = this.#calls.method("operate");
   readonly changeCatalog = this.#calls.method("changeCatalog");

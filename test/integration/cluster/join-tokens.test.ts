@@ -105,6 +105,15 @@ test("after a year it needs a token, and keeps its name", async () => {
   await expect.poll(() => b.metric("certificate_renewal_overdue_seconds"), patience).toBe(0);
 });
 
+test("an issuer revokes a host, which then gets no new certificate", async () => {
+  const { name } = readCertificate(b.read("node.pem"));
+  expect((await b.run("members", "revoke", "c")).stderr).toContain("takes the authority's key");
+  expect(await c.run("members", "revoke", name)).toMatchObject({ status: 0 });
+  await b.stop();
+  await age(b, 45);
+  expect((await b.run("agent", "--join", c.gossip)).stderr).toContain("revoked");
+});
+
 test("no log holds a token", () => {
   expect(a.log + b.log + c.log).not.toMatch(new RegExp(`patina_join_|${token.slice(-32)}`));
 });

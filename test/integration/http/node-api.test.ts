@@ -415,6 +415,7 @@ describe("health", () => {
         ...["open", "acquire", "renew", "release"].map((action) => `/v1/locks/${action}`),
         "/v1/members",
         "/v1/members/forget",
+        "/v1/members/revoke",
         "/v1/leave",
         "/v1/openapi.json",
         "/v1/parameters",

@@ -78,6 +78,8 @@ export const cannotRun: Readonly<Record<string, string>> = {
     "it is for a page in a browser; test/e2e/follow.test.ts has its like",
   "docs/membership.md: patina leave -c node.toml":
     "it needs a peer, and ends the node; test/integration/cluster/life-cycle.test.ts runs it",
+  "docs/security.md: patina members revoke edge-7   # on an issuer; elsewhere add --dir, the folder with ca.key":
+    "it needs a second member; test/integration/cli/revoke.test.ts runs it",
   "docs/membership.md: patina members forget edge-7   # its name or gossip address":
     "it needs a dead member; test/integration/cluster/operator-limits.test.ts has one",
   "docs/operations.md: npm ci && npm pack                         # in a clone: patina-VERSION.tgz":

@@ -73,6 +73,7 @@ export function triedCommands(at: Place, api: string): Readonly<Record<string, T
     restore: { args: [at("copy.db"), "--set", `db.path=${at("new.db")}`], says: "new ids" },
     reseed: { args: [at("copy.db"), "--set", `db.path=${at("seeded.db")}`], says: "reseed id is" },
     quarantine: { args: [...node, "--json"], says: '"failed":0' },
+    "members revoke": { args: ["edge-7", ...node], says: "takes the authority's key" },
     "members forget": { args: ["edge-7", ...node], says: "no such member" },
     "left-out list": { args: [...node, "--json"], says: "[]" },
     "left-out apply": { args: ["7", ...node], says: "7" },

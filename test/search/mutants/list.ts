@@ -13,6 +13,7 @@ import { tableMutants } from "./list-tables.ts";
 import { snapshotMutants, waitMutants } from "./list-waits.ts";
 import { clockMutants, wireMutants } from "./list-wire-clock.ts";
 import type { Mutant } from "./mutant.ts";
+import { revokeMutants } from "./list-revoke.ts";
 
 export const mutants: readonly Mutant[] = [
   ...mergeMutants,
@@ -22,6 +23,7 @@ export const mutants: readonly Mutant[] = [
   ...tableMutants,
   ...collectMutants,
   ...fleetMutants,
+  ...revokeMutants,
   ...bookMutants,
   ...syncMutants,
   ...gossipMutants,

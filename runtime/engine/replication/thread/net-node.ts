@@ -41,6 +41,7 @@ import { answerCall, Calls, type Reply } from "../../../base/process/rpc.ts";
 import { assert } from "../../../../core/base/assert.ts";
 import { afterDamage } from "../../../base/sqlite/store-error.ts";
 import { Admission } from "./peers/admission.ts";
+import { RevocationHost } from "./peers/revocation-host.ts";
 
 export type OpenTransport = (options: TransportOptions) => Promise<Transport>;
 
@@ -126,6 +127,7 @@ export class NetNode {
   readonly #snapshots: SnapshotExchange;
   readonly #upkeep = new StoreUpkeep({
     store: () => this.#parts.store,
+    isCutOff: () => this.#parts.revocations?.isCutOff,
     onRound: () => this.#tick(),
     forgettable: (regional) => this.#collect(regional),
     damaged: (what) => this.#reports.log("error", damageMessage, { what }),
@@ -158,6 +160,17 @@ export class NetNode {
     if (movesTo !== null) this.#reports.log("warn", movingMessage, { from: region, to: movesTo });
     const doubt = doubtOf(opened, address);
     this.#parts.host = this.#makeHost(identity, opened, doubt, transport);
+    if (this.#signing !== null) {
+      this.#parts.revocations = new RevocationHost({
+        parts: this.#parts,
+        host: this.#parts.host,
+        clusterId: gossip.clusterId,
+        stored: opened.revocations,
+        tls: () => this.#tls as TransportTls,
+        needsSnapshot: (need) => this.#snapshots.needs(need),
+      });
+      transport.closeRefused?.();
+    }
     if (doubt === "none") this.#admitWrites(null);
     this.#parts.host.replica.schemaChanged(schema.hash, opened.quarantined.length > 0);
     this.#requests.quarantined.replace(opened.quarantined);
@@ -342,9 +355,13 @@ export class NetNode {
     const parts = this.#parts;
     return {
       greeting: (to) => this.#admission.lineage?.greeting(to),
-      admit: (from, greeting) => this.#admission.lineage?.admit(from, greeting) ?? false,
       visited: this.#main.method("visited"),
       metIssuer: (name, address) => void this.#main.call("metIssuer", name, address),
+      admit: (from, greeting) => {
+        parts.revocations?.met(from, greeting === null);
+        return this.#admission.lineage?.admit(from, greeting) ?? false;
+      },
+      refuses: (certificate) => parts.revocations?.refuses(certificate) ?? null,
       message: (from, channel, bytes) => {
         const { sealing } = parts;
         noteBuffers(bytes.length);
@@ -610,6 +627,7 @@ export class NetNode {
     const { host } = this.#parts;
     if (host !== null) this.#clocks.poll(performance.now(), host.clocks);
     this.#load.poll(host?.replica.membership.pace ?? 1, this.#reports);
+    this.#parts.revocations?.tick();
     this.#snapshots.tick();
     if (this.#freshRtts.size === 0) return;
     this.#reports.send({ type: "rtts", list: [...this.#freshRtts] });

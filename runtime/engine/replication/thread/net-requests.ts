@@ -39,6 +39,8 @@ import {
   placeholderOf,
   withoutFormerAddresses,
 } from "../../../../core/swim/whereabouts.ts";
+import type { RevocationHost } from "./peers/revocation-host.ts";
+import type { RevokeAnswer, RevokeRequest } from "../../../client/wire/revocation.ts";
 
 /** The components of a node. Each is null until it has started. */
 export interface NodeParts {
@@ -49,6 +51,8 @@ export interface NodeParts {
   lifeHost: LifeHost | null;
   /** Null if versions are not signed. */
   sealing: Signing | null;
+  /** Absent if versions are not signed. */
+  revocations?: RevocationHost;
 }
 
 const storeInfoKeptMs = 1000;
@@ -138,6 +142,7 @@ export class NetRequests {
   hostMessage(from: Address, bytes: Uint8Array): void {
     let message: ReturnType<typeof decodeHost>;
     try {
+      if (this.#parts.revocations?.heard(from, bytes) === true) return;
       message = decodeHost(bytes);
     } catch (error) {
       if (!(error instanceof WireError)) throw error;
@@ -191,6 +196,7 @@ export class NetRequests {
       loopDelay: this.loopDelay.recent(performance.now()),
       counters: {
         ...sealCounters(this.#parts.sealing),
+        ...this.#parts.revocations?.counters,
         ...this.agreement?.loaded?.counters,
         other_cluster_refused: Number(this.admission?.hasMetStranger === true),
         rejected_at_the_door_total: this.rejectedDoors,
@@ -278,6 +284,16 @@ export class NetRequests {
       )
         host.handle({ type: "retire", address: placeholderOf(address, name) });
     return absent.size === 0 && named.length > 0 ? null : [...absent];
+  }
+
+  isRevoked(name: string): boolean {
+    return this.#parts.revocations?.has(name) === true;
+  }
+
+  /** @returns the answer, or why the request is refused */
+  async revokeMember(request: RevokeRequest): Promise<RevokeAnswer | string> {
+    const answer = await this.#parts.revocations?.step(request);
+    return answer ?? "members can be revoked only in a cluster with gossip.tls and gossip.sign";
   }
 
   async operate(command: OperatorCommand): Promise<MigrateReply> {

@@ -12,6 +12,8 @@ const idleWithTombstonesMs = 10_000;
 
 export interface StoreUpkeepOptions {
   store(): StoreClient | null;
+  /** See `core/revoke/retention.ts`. Undefined if no member can be revoked. */
+  isCutOff?(): boolean | undefined;
   /** Called on every upkeep round, whether or not the store has work. */
   readonly onRound: () => void;
   /** Called when there are enough tombstones to be worth a round of collection. */
@@ -55,7 +57,8 @@ export class StoreUpkeep {
     const nowMs = performance.now();
     if (dirty || this.#left !== "no" || nowMs >= this.#dueMs) {
       this.#dueMs = nowMs + idleMs;
-      const answer = await store?.call({ type: "upkeep", dirty }, "upkeep");
+      const isCutOff = this.#options.isCutOff?.();
+      const answer = await store?.call({ type: "upkeep", dirty, isCutOff }, "upkeep");
       this.#left = answer?.type === "upkeep" ? answer.more : "no";
       if (answer?.type === "upkeep" && answer.forgettable !== null) {
         this.#dueMs = nowMs + idleWithTombstonesMs;

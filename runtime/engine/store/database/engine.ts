@@ -471,14 +471,14 @@ export class Engine {
   }
 
   /** Makes everything so far safe against power loss, and drops version content that is no longer needed. */
-  checkpoint(): void {
+  checkpoint(upTo = Infinity): void {
     const usual = this.db.pragma("synchronous", { simple: true }) as number;
     // A commit with this setting waits until the whole write-ahead log is on the disk.
     if (usual === 1) this.db.pragma("synchronous = FULL");
     try {
       this.inTransaction(() => {
         this.fold();
-        this.log.shrink();
+        this.log.shrink(upTo);
       });
     } finally {
       if (usual === 1) this.db.pragma("synchronous = NORMAL");

@@ -31,6 +31,7 @@
  * - `patina_inserted`: which rows this node's own versions inserted (`insert-log.ts`).
  * - `patina_arrived`: which received version brought each row (`arrival-log.ts`).
  * - `patina_began`: when the database was last empty (`began.ts`).
+ * - `patina_revoked`: the revoked members (`revocation-table.ts`).
  * - `patina_lineage`: the marks by which the node recognizes its cluster (`lineage-table.ts`).
  * - `patina_complete`: whether it has held all of the cluster's data (`complete.ts`).
  * - `patina_ranges`: the numbers that sequences may give on this node (`number-pool.ts`).

@@ -288,10 +288,10 @@ export class VersionLog {
     return withSeal({ actor, version, index, count, hlc, payload }, seal);
   }
 
-  /** Drops the content of versions that no state refers to any more. @returns how many. */
-  shrink(): number {
+  /** Drops the content of versions that no state refers to any more, up to this log row. @returns how many. */
+  shrink(upTo = Infinity): number {
     assert(this.#tailSize === 0, "the log is folded before it shrinks");
-    const dead = this.#live.dead();
+    const dead = this.#live.dead().filter((id) => id <= upTo);
     if (dead.length === 0) return 0;
     const packed = this.#packs.remove(dead);
     const inPacks = new Set(packed.map(({ id }) => id));

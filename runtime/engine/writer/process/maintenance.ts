@@ -8,6 +8,7 @@ import type { SqliteStore } from "../../store/sqlite-store.ts";
 import type { OutcomeTable } from "./outcome-table.ts";
 import { WalUpkeep } from "./wal-upkeep.ts";
 import { thresholds } from "../../../base/process/thresholds.ts";
+import { Retention } from "../../../../core/revoke/retention.ts";
 
 /** Interval of checkpoints, which make everything safe against power loss and drop content that is no longer needed. */
 const saveEveryMs = 15_000;
@@ -41,6 +42,7 @@ export class Maintenance {
   readonly #scrub: Scrub;
   readonly #scrubTimes: ScrubTimes | null;
   #scrubDueMs: number;
+  readonly #retention = new Retention();
   #unsaved = false;
   #savedMs = machineMs();
   #forgotMs = 0;
@@ -88,17 +90,19 @@ export class Maintenance {
   /**
    * Runs one slice of upkeep, a few milliseconds long.
    * @param dirty whether anything was written since the last slice
+   * @param isCutOff whether a member is out of reach; absent if no member can be revoked
    * @returns when another slice would find work
    */
-  run(wallMs: number, dirty: boolean): "now" | "later" | "no" {
+  run(wallMs: number, dirty: boolean, isCutOff?: boolean): "now" | "later" | "no" {
     const nowMs = machineMs();
     this.#unsaved ||= dirty;
     const { lateError } = this.#store.engine;
     this.#store.engine.lateError = null;
     if (lateError !== null) throw lateError;
+    if (isCutOff !== undefined) this.#retain(nowMs, isCutOff);
     if (this.#unsaved && nowMs - this.#savedMs >= saveEveryMs) {
       this.#savedMs = nowMs;
-      this.#store.checkpoint();
+      this.#store.checkpoint(isCutOff === undefined ? Infinity : this.#retention.after);
       this.#unsaved = false;
       return "now";
     }
@@ -131,6 +135,15 @@ export class Maintenance {
     if (this.#scrubIfDue(wallMs, nowMs)) return "later";
     const waits = this.#outcomes.answers > 0 || this.#store.engine.held.size > 0;
     return this.#unsaved || waits || schemaChanges.isUnfinished ? "later" : "no";
+  }
+
+  #retain(atMs: number, isCutOff: boolean): void {
+    const { db, lastId: versions } = this.#store.engine;
+    const read = (name: string) => db.pragma(name, { simple: true }) as number;
+    const bytes = (read("page_count") - freePagesOf(db)) * read("page_size");
+    const { after } = this.#retention;
+    this.#retention.note({ atMs, versions, bytes }, isCutOff);
+    this.#unsaved ||= this.#retention.after > after;
   }
 
   /** @returns whether there was work to do. A full disk is not treated as an error. */

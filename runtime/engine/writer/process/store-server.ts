@@ -42,6 +42,7 @@ import { classOfCode } from "../../../base/sqlite/error-class.ts";
 import { addedLabel } from "../../store/schema/change-summary.ts";
 import type { History } from "../../../../core/lineage/greeting.ts";
 import { historyOf, readLineage, writeLineage } from "../../store/database/lineage-table.ts";
+import { readRevocations, writeRevocation } from "../../store/database/revocation-table.ts";
 
 /** The result of a group: the answer for the clients, and the versions for the node. */
 export interface GroupDone {
@@ -194,6 +195,9 @@ export class StoreServer {
       case "saveLineage":
         writeLineage(store.engine.db, command.lineage);
         return { type: "done" };
+      case "saveRevocation":
+        writeRevocation(store.engine.db, command.revocation);
+        return { type: "done" };
       case "saveEpoch":
         store.saveEpoch(command.epoch);
         return { type: "done" };
@@ -247,7 +251,7 @@ export class StoreServer {
         this.#followMode();
         return {
           type: "upkeep",
-          more: maintenance.run(Date.now(), command.dirty),
+          more: maintenance.run(Date.now(), command.dirty, command.isCutOff),
           forgettable: maintenance.forgettable,
           damage: maintenance.takeDamage(),
         };
@@ -320,6 +324,7 @@ export class StoreServer {
       node: store.nodeId,
       epoch: store.epoch,
       lineage: readLineage(store.engine.db),
+      revocations: readRevocations(store.engine.db),
       history: historyOf(store.engine),
       renewal: renewal === null ? null : { ...renewal, why: why ?? renewal.why },
       holdings,

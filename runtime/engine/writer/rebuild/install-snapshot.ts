@@ -21,6 +21,7 @@ import { databaseSuffixes, finishInstall, nextOf, removeDatabase } from "./datab
 import { removeDownloadNote } from "./download-note.ts";
 import { hasRegionalTables, takeRegionBackup, waitingRegionOf } from "./region-backup.ts";
 import type { Proof } from "./verify-snapshot.ts";
+import { carryRevocations, dropVoidAuthors } from "./carry-revocations.ts";
 
 export interface Installed {
   /** The number of versions carried over, which only this node had. */
@@ -86,7 +87,8 @@ export function installSnapshot(
   const from = openStoreFile(path, region === undefined ? {} : { region });
   const held = from.holdings().length > 0;
   if (signing !== null) takeFreshActor(into, signing);
-  const { versions, leftOut } = carryOver(from, into, Date.now(), (chunk) => into.sealed(chunk));
+  const voided = signing === null ? undefined : carryRevocations(from, into, signing.clusterId);
+  const { versions, leftOut } = carryOver(from, into, Date.now(), into.sealed.bind(into), voided);
   keepLeftOut(into.engine.db, from.engine.db, leftOut);
   const backup = waitingRegionOf(path);
   const isDue = existsSync(backup) && hasRegionalTables(into);
@@ -95,6 +97,7 @@ export function installSnapshot(
   into.engine.numbers.inherit(from.engine.numbers);
   from.close();
   carryLocal(path, into.engine.db);
+  if (signing !== null && voided) dropVoidAuthors(into, voided, signing.clusterId);
   into.close();
   const aside = held
     ? `${path}.left-behind-${new Date().toISOString().replace(/[^0-9T]/g, "")}`

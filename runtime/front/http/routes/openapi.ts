@@ -549,6 +549,26 @@ export const schemas = {
       ...failed,
     },
   }),
+  membersRevoke: described({
+    summary: "Takes one step of patina members revoke",
+    body: {
+      type: "object",
+      required: ["name"],
+      properties: {
+        name: text,
+        force: { type: "boolean" },
+        keep_writes: { type: "boolean" },
+        signed: { type: "object", properties: { statement: text, proof: text } },
+      },
+    },
+    response: {
+      200: json("The statement to sign next, or null", {
+        type: "object",
+        additionalProperties: true,
+      }),
+      ...failed,
+    },
+  }),
   leave: described({
     summary: "Takes this node out of the cluster for good, and stops it",
     body: { type: "object", properties: { force: { type: "boolean" } } },

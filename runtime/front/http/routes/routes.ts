@@ -187,6 +187,13 @@ const canaryBody = v.object({
 
 const forgetBody = v.object({ name: v.pipe(v.string(), v.minLength(1), v.maxLength(255)) });
 
+const revokeBody = v.object({
+  name: v.pipe(v.string(), v.minLength(1), v.maxLength(64)),
+  force: v.optional(v.boolean()),
+  keep_writes: v.optional(v.boolean()),
+  signed: v.optional(v.object({ statement: v.string(), proof: v.string() })),
+});
+
 const leaveBody = v.object({ force: v.optional(v.boolean(), false) });
 
 const backupBody = v.object({ path: v.pipe(v.string(), v.minLength(1)) });
@@ -251,6 +258,9 @@ function addAdminRoutes(app: FastifyInstance, ctx: ApiContext): void {
     ),
   });
   post(app, "/v1/members/forget", schemas.membersForget, forget, "admin");
+  const revoke: Handler = (request) =>
+    ctx.service.revokeMember(callerOf(request), jsonBody(request, revokeBody));
+  post(app, "/v1/members/revoke", schemas.membersRevoke, revoke, "admin");
   const leave: Handler = async (request) => ({
     changes: await ctx.service.leave(callerOf(request), jsonBody(request, leaveBody).force),
   });

@@ -2,7 +2,7 @@
  * Everything that a host needs for signed versions: the gate, the known keys, and the exchange of credentials. Takes
  * the transport's messages on the channels gossip, sync and host, and passes on those that the replica may see.
  */
-import type { Address } from "../../../../../core/base/ids.ts";
+import type { ActorId, Address } from "../../../../../core/base/ids.ts";
 import type { Peer } from "../../../transport/transport.ts";
 import { Authors, type AuthorsOptions } from "../../../security/authors.ts";
 import {
@@ -93,6 +93,10 @@ export class Signing {
 
   hasName(name: string): boolean {
     return this.#authors.hasName(name);
+  }
+
+  nameOf(author: ActorId): string | undefined {
+    return this.#authors.nameOf(author);
   }
 
   stats(): SigningStats {

@@ -1,0 +1,243 @@
+/**
+ * A node's list of revoked hosts: spreads it, keeps void versions out, and finds out whether the node has applied some
+ * and must be rebuilt. It runs beside the replica. See `DESIGN.md`, and rules RV01 to RV08.
+ */
+import { assert } from "../base/assert.ts";
+import { hashText } from "../base/hash.ts";
+import type { Address } from "../base/ids.ts";
+import { hexOfLanes } from "../crdt/state-hash.ts";
+import { isUp } from "../life/copies.ts";
+import { isOfRegion, markOf } from "../node/region.ts";
+import type { Replica } from "../node/replica.ts";
+import type { VersionRange } from "../node/store.ts";
+import type { Member } from "../swim/roster.ts";
+import { VersionSet } from "../sync/version-set.ts";
+import {
+  encodeStatement,
+  type Revocation,
+  type RevocationMessage,
+  type Statement,
+} from "../wire/revocation-messages.ts";
+import { type NameOf, VoidVersions } from "./void-versions.ts";
+
+const askEveryMs = 500;
+/** Up to this many members, each is asked before it sends data. Among more, few ever send any to this node. */
+const maxAskedEarly = 256;
+/** Those of a former authority are invalid too, so a list is read on. It has the newest first. */
+const maxInvalidProofs = 16;
+/** How long a proposed cut is enforced while the operator signs it. */
+const proposalMs = 10_000;
+
+export interface RevocationHost {
+  readonly replica: Replica;
+  readonly nameOf: NameOf;
+  /** Whether it was signed by someone who may revoke. */
+  isProven(revocation: Revocation): boolean;
+  send(to: Address, message: RevocationMessage): void;
+  /** The host must store it, and close that name's connections. */
+  learnt(revocation: Revocation): void;
+  /** The member's messages were dropped until now. */
+  admitted(member: Address): void;
+  /** The host must fetch a snapshot from one of these peers. */
+  rebuild(peers: readonly Address[], era: number): void;
+  retire(member: Address): void;
+}
+
+export type Answer = Extract<RevocationMessage, { kind: "answer" }>;
+
+interface Peer {
+  /** After a restart it may have another database. */
+  readonly epoch: number;
+  askedMs: number;
+  /** Its last answer about this node's present list. */
+  answer: Answer | null;
+}
+
+export class Revocations {
+  readonly host: RevocationHost;
+  /** The void versions that this node holds. */
+  taint = new VersionSet();
+  readonly #list = new Map<string, Revocation>();
+  /** Bounded by the members: `tick` drops all others. */
+  readonly #peers = new Map<Address, Peer>();
+  #digest = "";
+  #hasCuts = false;
+  #proposal: { readonly cut: Statement; readonly untilMs: number } | null = null;
+
+  /** @param stored were proven when they were learnt */
+  constructor(host: RevocationHost, stored: readonly Revocation[]) {
+    this.host = host;
+    for (const one of stored) this.#list.set(one.name, one);
+    if (stored.length > 0) this.#changed();
+  }
+
+  get(name: string): Revocation | undefined {
+    return this.#list.get(name);
+  }
+
+  /** Newest first. */
+  list(): Revocation[] {
+    return [...this.#list.values()].sort((a, b) => b.atMs - a.atMs || (a.name < b.name ? -1 : 1));
+  }
+
+  /** The other members that are not revoked. */
+  others(): Member[] {
+    const { membership } = this.host.replica;
+    const self = membership.identity.address;
+    return membership.members().filter((one) => one.address !== self && !this.#isRevoked(one));
+  }
+
+  /** The versions that the node holds. @param orComing also those that it holds in part, or is storing */
+  held(orComing: boolean): VersionRange[] {
+    const { ledger, regional } = this.host.replica;
+    return [...ledger.actors(), ...(regional?.ledger.actors() ?? [])].flatMap((one) => {
+      const ranges = [...one.held.ranges(), ...(orComing ? one.coming() : [])];
+      return ranges.map(([from, to]) => ({ actor: one.actor, from, to }));
+    });
+  }
+
+  voidUnder(statements: Iterable<Statement>): VoidVersions {
+    const { nameOf, replica } = this.host;
+    return new VoidVersions(statements, nameOf, () => replica.membership.identity.region);
+  }
+
+  /** Enforces a cut before it is signed, so that this node stays clean. */
+  propose(nowMs: number, cut: Statement): void {
+    assert(this.#list.has(cut.name), "a host's connections are closed before its cut is chosen");
+    this.#proposal = { cut, untilMs: nowMs + proposalMs };
+    this.#enforce();
+  }
+
+  learn(heard: readonly Revocation[]): void {
+    let [invalid, isNews] = [0, false];
+    for (const one of heard) {
+      if (invalid === maxInvalidProofs) break;
+      if (!supersedes(one, this.#list.get(one.name))) continue;
+      if (this.host.isProven(one)) {
+        isNews = true;
+        this.#list.set(one.name, one);
+        if (one.generation > 0 && this.#proposal?.cut.name === one.name) this.#proposal = null;
+        this.host.learnt(one);
+      } else invalid++;
+    }
+    if (isNews) this.#changed();
+  }
+
+  answerOf(member: Address): Answer | null {
+    return this.#peerAt(member).answer;
+  }
+
+  /** @param about a name whose versions the answer should list */
+  ask(to: Address, about = ""): void {
+    this.host.send(to, { kind: "ask", digest: this.#digest, about, revocations: [] });
+  }
+
+  heard(nowMs: number, from: Address, message: RevocationMessage): void {
+    const { digest, about } = message;
+    if (message.kind === "ask") {
+      this.learn(message.revocations);
+      const own = this.taint.count === 0 ? "clean" : "tainted";
+      const verdict = digest === this.#digest || message.revocations.length > 0 ? own : "differs";
+      const { nameOf, replica } = this.host;
+      const held = about === "" ? [] : this.held(false).filter((v) => nameOf(v.actor) === about);
+      this.host.send(from, { kind: "answer", digest, about, verdict, era: replica.era, held });
+      if (this.#list.size > 0 && verdict !== "differs") this.#admits(nowMs, from);
+    } else if (digest === this.#digest && this.#list.size > 0) {
+      if (message.verdict === "differs")
+        return this.host.send(from, { kind: "ask", digest, about, revocations: this.list() });
+      const wasClean = this.#isClean(from);
+      this.#peerAt(from).answer = message;
+      if (!wasClean && this.#isClean(from)) this.host.admitted(from);
+    }
+  }
+
+  /** Call about once a second. */
+  tick(nowMs: number): void {
+    if (this.#list.size === 0) return;
+    if (nowMs >= (this.#proposal?.untilMs ?? Infinity)) {
+      this.#proposal = null;
+      this.#enforce();
+    }
+    const { membership, retired } = this.host.replica;
+    for (const address of this.#peers.keys())
+      if (membership.identityOf(address) === undefined) this.#peers.delete(address);
+    const others = this.others();
+    const up = others.filter(isUp);
+    if (up.length <= maxAskedEarly) for (const { address } of up) this.#admits(nowMs, address);
+    if (this.taint.count > 0) return this.#seekSnapshot(up);
+    // A member that has not heard still counts the revoked host, so both sides of a partition could have a majority.
+    if (others.some(({ state }) => state === "suspect" || state === "down")) return;
+    for (const one of membership.members())
+      if (one.state === "down" && this.#isRevoked(one) && !retired.has(one.address))
+        this.host.retire(one.address);
+  }
+
+  #seekSnapshot(up: readonly Member[]): void {
+    const { region } = this.host.replica.membership.identity;
+    const isRegional = this.taint.ranges().some(({ actor }) => isOfRegion(actor, markOf(region)));
+    const sources = up
+      .filter((one) => this.#isClean(one.address) && (!isRegional || one.region === region))
+      .map(({ address }) => address);
+    if (sources.length === 0) return;
+    // A snapshot of a later era than was reported is refused, so the report must stay fresh.
+    this.ask(sources[0] as Address);
+    this.host.rebuild(sources, Math.max(...sources.map((one) => this.answerOf(one)?.era ?? 0)));
+  }
+
+  /** Whether the member's data is accepted. Asks a member that is not known to be clean. */
+  #admits(nowMs: number, from: Address): boolean {
+    if (this.#isClean(from)) return this.taint.count === 0;
+    const peer = this.#peerAt(from);
+    if (nowMs - peer.askedMs >= askEveryMs) {
+      peer.askedMs = nowMs;
+      this.ask(from);
+    }
+    return !this.#hasCuts;
+  }
+
+  #isClean(member: Address): boolean {
+    return this.answerOf(member)?.verdict === "clean";
+  }
+
+  #isRevoked({ actor, name }: Member): boolean {
+    return this.#list.has(this.host.nameOf(actor) ?? name);
+  }
+
+  #peerAt(address: Address): Peer {
+    const epoch = this.host.replica.membership.identityOf(address)?.epoch ?? 0;
+    const known = this.#peers.get(address);
+    if (known?.epoch === epoch) return known;
+    const peer = { epoch, askedMs: -Infinity, answer: null };
+    this.#peers.set(address, peer);
+    return peer;
+  }
+
+  #changed(): void {
+    const { hi, lo } = hashText(this.list().map(textOf).join("\n"));
+    this.#digest = hexOfLanes(hi, lo);
+    this.#peers.clear();
+    const voided = this.voidUnder(this.#list.values());
+    this.#hasCuts = !voided.isEmpty;
+    this.taint = voided.among(this.held(true));
+    this.#enforce();
+  }
+
+  #enforce(): void {
+    const proposed = this.#proposal === null ? [] : [this.#proposal.cut];
+    this.host.replica.guard({
+      admits: (nowMs, from) => this.#admits(nowMs, from),
+      voided: this.voidUnder([...this.#list.values(), ...proposed]),
+    });
+  }
+}
+
+function textOf(statement: Statement): string {
+  return encodeStatement(statement).join();
+}
+
+/** Of two cuts the earlier holds. Their intersection would not do: no node might be clean under it. */
+function supersedes(one: Statement, known: Statement | undefined): boolean {
+  if (known === undefined) return true;
+  if (one.generation !== known.generation) return one.generation > known.generation;
+  return one.atMs === known.atMs ? textOf(one) < textOf(known) : one.atMs < known.atMs;
+}

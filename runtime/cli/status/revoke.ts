@@ -1,0 +1,78 @@
+/** `patina members revoke NAME`: signs the statements that a node proposes. The key never leaves this process. */
+import { createPrivateKey, type KeyObject, type X509Certificate } from "node:crypto";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { decodeStatement } from "../../../core/wire/revocation-messages.ts";
+import { parseCertificates } from "../../engine/security/certificate-info.ts";
+import { maxChain, prove, signedText } from "../../engine/security/revocation-proof.ts";
+import { CliError, type ExitCode, exitCodes } from "../common/exit-codes.ts";
+import { type NodeFlags, withNode } from "../common/find-node.ts";
+import type { Terminal } from "../common/terminal.ts";
+import { runningConfigOf } from "../common/config-source.ts";
+
+export interface RevokeFlags extends NodeFlags {
+  readonly dir?: string;
+  readonly signerKey?: string;
+  readonly signerCert?: string;
+  readonly force?: true;
+  readonly keepWrites?: true;
+  readonly json?: true;
+}
+
+/** Two are usual. A cut is proposed again if its signature came too late. */
+const maxSignatures = 4;
+const hint = "run the command on an issuer, or give --dir, or --signer-key and --signer-cert";
+
+/** @throws CliError */
+export async function revokeCommand(
+  name: string,
+  flags: RevokeFlags,
+  terminal: Terminal,
+): Promise<ExitCode> {
+  const { key, chain } = readSigner(flags);
+  const request = { name, force: flags.force, keep_writes: flags.keepWrites };
+  const { unreached } = await withNode(flags, async (client) => {
+    let answer = await client.revokeMember(request);
+    for (let count = 0; answer.statement !== null; count++) {
+      const { statement, cluster } = answer;
+      const bytes = Buffer.from(statement, "base64");
+      // The node may be the stolen one.
+      if (decodeStatement(bytes).name !== name || count === maxSignatures)
+        throw new CliError(
+          exitCodes.failure,
+          `the node does not revoke ${name}; ask another member`,
+        );
+      const proof = Buffer.from(prove(signedText(cluster, bytes), key, chain)).toString("base64");
+      answer = await client.revokeMember({ ...request, signed: { statement, proof } });
+    }
+    return answer;
+  });
+  terminal.print(flags.json ? JSON.stringify({ revoked: name, unreached }) : `revoked ${name}`);
+  if (unreached.length > 0)
+    terminal.talk(`not confirmed by ${unreached.join(", ")}; each learns of it when it reconnects`);
+  return exitCodes.ok;
+}
+
+function readSigner(flags: RevokeFlags): { key: KeyObject; chain: readonly X509Certificate[] } {
+  const [keyFile, certFile] = signerFiles(flags);
+  if (keyFile === undefined || certFile === undefined)
+    throw new CliError(exitCodes.usage, `revoking a member takes the authority's key; ${hint}`);
+  try {
+    const key = createPrivateKey(readFileSync(keyFile));
+    const all = parseCertificates(readFileSync(certFile, "utf8"));
+    const at = all.findIndex((one) => one.checkPrivateKey(key));
+    if (at < 0) throw new Error("the key belongs to none of the certificates");
+    return { key, chain: [...all.slice(at), ...all.slice(0, at)].slice(0, maxChain) };
+  } catch (error) {
+    const why = `cannot sign with ${keyFile} and ${certFile}: ${(error as Error).message}`;
+    throw new CliError(exitCodes.failure, why);
+  }
+}
+
+function signerFiles(flags: RevokeFlags): (string | undefined)[] {
+  const { dir, signerKey, signerCert } = flags;
+  if (dir !== undefined) return [join(dir, "ca.key"), join(dir, "ca.pem")];
+  if (signerKey !== undefined || signerCert !== undefined) return [signerKey, signerCert];
+  const { issuer, gossip } = runningConfigOf(flags).config;
+  return [issuer?.keyFile, gossip.tls?.caFile];
+}

@@ -1,0 +1,40 @@
+/** A rebuilt node keeps its revocations, and none of the versions that they void. */
+import { nodePrefixOf } from "../../../../core/node/region.ts";
+import { VoidVersions } from "../../../../core/revoke/void-versions.ts";
+import { tryParse } from "../../security/credentials.ts";
+import { readRevocations, writeRevocation } from "../../store/database/revocation-table.ts";
+import type { SqliteStore } from "../../store/sqlite-store.ts";
+import { VersionSet } from "../../../../core/sync/version-set.ts";
+
+export function carryRevocations(
+  from: SqliteStore,
+  into: SqliteStore,
+  clusterId: number,
+): VoidVersions | undefined {
+  const revocations = readRevocations(from.engine.db);
+  if (revocations.length === 0) return undefined;
+  for (const one of revocations) writeRevocation(into.engine.db, one);
+  const credentials = from.credentials().flatMap((bytes) => tryParse(clusterId, bytes) ?? []);
+  const names = new Map(credentials.map(({ actor, name }) => [nodePrefixOf(actor), name]));
+  return new VoidVersions(
+    revocations,
+    (author) => names.get(nodePrefixOf(author)),
+    () => from.region,
+  );
+}
+
+/**
+ * A clean member may hold markers of a void author without knowing whose they are. They change no row, but with that
+ * author's credential this node would find itself tainted after every rebuild.
+ */
+export function dropVoidAuthors(store: SqliteStore, voided: VoidVersions, clusterId: number): void {
+  const drop = store.engine.db.prepare("DELETE FROM patina_credential WHERE credential = ?");
+  const taint = voided.among(VersionSet.heldIn(store.holdings()).ranges()).ranges();
+  for (const author of new Set(taint.map(({ actor }) => nodePrefixOf(actor)))) {
+    const own = store.holdings().filter(({ actor }) => nodePrefixOf(actor) === author);
+    const wants = own.map(({ actor, head }) => ({ actor, from: 1, to: head }));
+    if (store.serve(wants, 1).chunks.length > 0) continue;
+    for (const bytes of store.credentials())
+      if (tryParse(clusterId, bytes)?.actor.startsWith(author)) drop.run(bytes);
+  }
+}
