@@ -11,6 +11,7 @@ import type { Address } from "../base/ids.ts";
 import type { Rng } from "../base/rng.ts";
 import type { Event } from "../node/event.ts";
 import type { Replica } from "../node/replica.ts";
+import { Whereabouts } from "../swim/whereabouts.ts";
 import type { Condition, PeerHoldings } from "../sync/peer-holdings.ts";
 import { VersionSet } from "../sync/version-set.ts";
 import { Arrival, type Seeds } from "./arrival.ts";
@@ -236,7 +237,13 @@ export class LifeCycle {
   #absent(nowMs: number): Address[] {
     const { membership, retired } = this.#replica;
     const alive = new Set(membership.aliveAddresses());
-    const all = [...this.seeds.others, ...this.join.unmet(nowMs), ...addressesOf(this.#members())];
+    const whereabouts = new Whereabouts(membership.members());
+    // A seed that has moved is awaited as a member, at its new address.
+    const seeds = this.seeds.others.filter((seed) => {
+      const member = membership.memberOf(seed);
+      return member === undefined || whereabouts.of(seed, member) === seed;
+    });
+    const all = [...seeds, ...this.join.unmet(nowMs), ...addressesOf(this.#members())];
     return [...new Set(all)].filter((one) => !alive.has(one) && !retired.has(one));
   }
 

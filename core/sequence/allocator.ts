@@ -181,7 +181,7 @@ export class Allocator {
     if ("term" in message) ranges.learnTerm(message.term);
     switch (message.kind) {
       case "renew":
-        if (this.#voter.lastWon !== null) peers.send(from, this.#voter.lastWon);
+        if (ranges.lastWon !== null) peers.send(from, ranges.lastWon);
         return this.#succession.asked();
       case "resign":
         return this.#succession.resigned(from, message);

@@ -3,6 +3,7 @@ import { assert } from "../base/assert.ts";
 import type { ActorId, Address } from "../base/ids.ts";
 import { type Interval, IntervalSet } from "../base/interval-set.ts";
 import type { MemberKey } from "../swim/whereabouts.ts";
+import type { RangeMessage } from "../wire/range-messages.ts";
 
 /** A vote for a claim whose outcome the node has not heard. */
 export interface OpenVote {
@@ -24,6 +25,7 @@ export interface SavedRanges {
   readonly electors?: readonly Address[];
   readonly pending?: readonly Address[];
   readonly openVote?: OpenVote | null;
+  readonly lastWon?: RangeMessage<"won"> | null;
   readonly holders?: readonly (readonly [Address, MemberKey | null])[];
 }
 
@@ -61,6 +63,8 @@ export class Ranges {
   /** Which node each of these addresses stands for, if that is known; null if it has moved away. */
   holders: ReadonlyMap<Address, MemberKey | null>;
   openVote: OpenVote | null;
+  /** Repeated to voters that have missed it. */
+  lastWon: RangeMessage<"won"> | null;
   /** The host clears this when it has stored `toSave()`. */
   isUnsaved = false;
 
@@ -75,6 +79,7 @@ export class Ranges {
     this.witnesses = own?.witnesses ?? [];
     this.term = own?.term ?? 0;
     this.openVote = own?.openVote ?? null;
+    this.lastWon = own?.lastWon ?? null;
     this.electors = own?.electors ?? [];
     this.pending = own?.pending ?? own?.roster ?? [];
   }
@@ -100,6 +105,7 @@ export class Ranges {
     this.witnesses = former.witnesses;
     this.pending = former.pending;
     this.openVote = former.openVote;
+    this.lastWon = former.lastWon;
     this.isUnsaved = true;
   }
 
@@ -115,6 +121,7 @@ export class Ranges {
       electors: this.electors,
       pending: this.pending,
       openVote: this.openVote,
+      lastWon: this.lastWon,
       holders: [...this.holders],
     };
   }

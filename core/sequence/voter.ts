@@ -6,8 +6,6 @@ import type { Peers } from "./peers.ts";
 
 export class Voter {
   readonly #peers: Peers;
-  /** Repeated to voters that have missed it. */
-  lastWon: RangeMessage<"won"> | null = null;
 
   constructor(peers: Peers) {
     this.#peers = peers;
@@ -62,6 +60,6 @@ export class Voter {
     ranges.strike(vote.absent);
     ranges.openVote = null;
     ranges.isUnsaved = true;
-    this.lastWon = message;
+    ranges.lastWon = message;
   }
 }

@@ -277,7 +277,7 @@ test("SQ08: voters that restart before they hear of a won claim become witnesses
   const cluster = new Cluster("vwx");
   cluster.deaf = "yz";
   cluster.run("vwxyz");
-  for (const name of "yz") {
+  for (const name of "xyz") {
     const { ranges, view } = (cluster.nodes.get(name) as Allocator).peers;
     const stored = new Ranges(author, ranges.toSave());
     cluster.nodes.set(name, new Allocator(stored, createRng(`${name}/2`), view));
