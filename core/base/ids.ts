@@ -37,6 +37,16 @@ export function nodeId(text: string): NodeId {
   return text as NodeId;
 }
 
+/** The half of a node id that outlasts rebuilds, by which a member is recognized at another address. */
+export function stemOf(id: NodeId | null): string | undefined {
+  return id?.slice(16);
+}
+
+/** The id of a node whose database is replaced by a snapshot. It differs, since the new file has made no promises. */
+export function rebuiltNodeId(former: NodeId, fresh: NodeId): NodeId {
+  return `${fresh.slice(0, 16)}${stemOf(former)}` as NodeId;
+}
+
 /** The order of actors everywhere: by code unit of the hex digits, which equals byte order. */
 export function compareIds(a: string, b: string): -1 | 0 | 1 {
   return a < b ? -1 : a > b ? 1 : 0;

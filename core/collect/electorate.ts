@@ -3,7 +3,7 @@
  * majority, so during a long partition, at most one side forgets tombstones. A member that was shut down counts like
  * one that failed: it can be started again where the others cannot see it.
  */
-import { type Address, compareIds } from "../base/ids.ts";
+import { type Address, compareIds, stemOf } from "../base/ids.ts";
 import type { AbsentMember, Event, MemberNotice, Now } from "../node/event.ts";
 import type { Collection, Participant, RegionRound } from "../node/collection.ts";
 import { markOf, type RegionMark } from "../node/region.ts";
@@ -231,7 +231,8 @@ export class Electorate {
 
   /** The address under which a member of an earlier round is recorded as absent. */
   #absentAt({ address, nodeId }: Participant): Address | undefined {
-    const isIt = (one?: Absence): boolean => one?.nodeId === nodeId && one.hasMoved !== true;
+    const isIt = (one?: Absence): boolean =>
+      one !== undefined && stemOf(one.nodeId) === stemOf(nodeId) && one.hasMoved !== true;
     if (isIt(this.#absent.get(address))) return address;
     return this.#absent.entries().find(([, one]) => isIt(one))?.[0];
   }
@@ -273,10 +274,11 @@ export class Electorate {
     missed: () => Address[],
   ): boolean {
     const addresses = new Set(present.map(({ address }) => address));
-    const nodes = new Set(present.map(({ nodeId }) => nodeId));
+    const nodes = new Set(present.map(({ nodeId }) => stemOf(nodeId)));
     // A member may have a new address or a new disk.
     const isHere = (one: Participant): boolean =>
-      nodes.has(one.nodeId) || (addresses.has(one.address) && this.#absentAt(one) === undefined);
+      nodes.has(stemOf(one.nodeId)) ||
+      (addresses.has(one.address) && this.#absentAt(one) === undefined);
     const counts = (one: Participant): boolean =>
       !isHere(one) && this.#mayVote(now, this.#absentAt(one) ?? one.address);
     const electors = members.length > 0 ? members : present;

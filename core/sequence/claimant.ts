@@ -108,11 +108,9 @@ export class Claimant {
   /** Whether the absent cannot win a claim of their own (SQ03). */
   #outnumbers(voters: readonly Address[], absent: readonly Address[]): boolean {
     const votes = voters.flatMap((one) => this.#votes.get(one) ?? []);
-    // Release fa794c8d excuses nobody, and reports neither of these. Its witnesses count the absent themselves.
-    const informed = votes.filter((vote) => vote.term > 0 || vote.witnesses > 0);
     const isVacant = (one: Address): boolean =>
       votes.some((vote) => vote.vacated.includes(one)) &&
-      informed.every((vote) => vote.excused.includes(one));
+      votes.every((vote) => vote.excused.includes(one));
     const missing = absent.filter((one) => !isVacant(one));
     if (missing.length === 0) return true;
     const witnesses = votes.filter((vote) => vote.isWitness).length;

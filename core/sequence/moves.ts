@@ -1,6 +1,14 @@
 /** Keeps a node's place in the roster and among the witnesses when its address changes (SQ10). */
 import type { Address } from "../base/ids.ts";
-import { isSameMember, type Listed, type MemberKey, Whereabouts } from "../swim/whereabouts.ts";
+import {
+  isPlaceholder,
+  isSameMember,
+  lastAddressOf,
+  type Listed,
+  type MemberKey,
+  placeholderOf,
+  Whereabouts,
+} from "../swim/whereabouts.ts";
 import type { Ranges } from "./ranges.ts";
 
 /**
@@ -21,7 +29,7 @@ export function followMoves(
     const listed = whereabouts.holders.get(address);
     const isHeld = listed !== undefined && whereabouts.of(address, listed) === address;
     const holder = isHeld ? { name: listed.name, nodeId: listed.nodeId } : undefined;
-    const known = before.has(address) ? before.get(address) : listed;
+    const known = before.has(address) ? before.get(address) : (listed ?? namedIn(address, members));
     if (known === undefined) continue;
     const to = known === null ? address : whereabouts.of(address, known);
     const stays = known === null || to === address || haveBothVoted(ranges, address, to);
@@ -49,6 +57,12 @@ function afterMoves(
   moves: ReadonlyMap<Address, Address>,
 ): Address[] {
   return [...new Set(addresses.map((one) => moves.get(one) ?? one))];
+}
+
+/** A placeholder that came with another node's roster tells only the name. */
+function namedIn(address: Address, members: readonly Listed[]): Listed | undefined {
+  if (!isPlaceholder(address)) return undefined;
+  return members.find(({ name }) => placeholderOf(lastAddressOf(address), name) === address);
 }
 
 /** A node and its copy that have voted side by side are two witnesses. */

@@ -6,7 +6,7 @@
  */
 import { assert } from "../base/assert.ts";
 import { hashText, mix32 } from "../base/hash.ts";
-import { type Address, compareIds, type NodeId } from "../base/ids.ts";
+import { type Address, compareIds, type NodeId, stemOf } from "../base/ids.ts";
 import { Writer } from "../wire/writer.ts";
 import { AliveViews } from "./alive-views.ts";
 import type { SeededList } from "./roster.ts";
@@ -31,7 +31,7 @@ export class Directory {
   #references = new Uint32Array(initialCapacity);
   readonly #freeEntries: number[] = [];
   #entries = 0;
-  readonly #byNode = new Map<NodeId, readonly number[]>();
+  readonly #byNode = new Map<string | undefined, readonly number[]>();
 
   // These arrays are indexed by slot.
   readonly #addresses: (Address | undefined)[] = [];
@@ -117,9 +117,9 @@ export class Directory {
     return identity;
   }
 
-  /** The entries with this node id, at any address. */
+  /** The entries of this node, at any address and across rebuilds. */
   entriesOf(node: NodeId): readonly number[] {
-    return this.#byNode.get(node) ?? [];
+    return this.#byNode.get(stemOf(node)) ?? [];
   }
 
   /** The encoded identity (`writeIdentity`). */
@@ -231,7 +231,7 @@ export class Directory {
     if (entry >= this.#tagLo.length) this.#growEntries();
     const slot = this.#slotFor(identity.address);
     this.#identities[entry] = identity;
-    this.#byNode.set(identity.nodeId, [...this.entriesOf(identity.nodeId), entry]);
+    this.#byNode.set(stemOf(identity.nodeId), [...this.entriesOf(identity.nodeId), entry]);
     this.#bodies[entry] = body;
     this.#tagLo[entry] = tag.lo;
     this.#tagHi[entry] = tag.hi;
@@ -265,8 +265,8 @@ export class Directory {
     this.#drops++;
     const { nodeId } = this.identityOf(entry);
     const others = this.entriesOf(nodeId).filter((other) => other !== entry);
-    if (others.length > 0) this.#byNode.set(nodeId, others);
-    else this.#byNode.delete(nodeId);
+    if (others.length > 0) this.#byNode.set(stemOf(nodeId), others);
+    else this.#byNode.delete(stemOf(nodeId));
     this.#identities[entry] = undefined;
     this.#bodies[entry] = undefined;
     this.#freeEntries.push(entry);

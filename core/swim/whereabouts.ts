@@ -2,7 +2,7 @@
  * Follows a member from one address to another (SW38, SW39). Lists and messages refer to members by address, as all
  * releases do. So a member whose address another has taken gets a placeholder, at which nothing listens.
  */
-import type { Address, NodeId } from "../base/ids.ts";
+import { type Address, type NodeId, stemOf } from "../base/ids.ts";
 import { utf8Length } from "../base/utf8.ts";
 import { maxAddressBytes } from "../wire/limits.ts";
 import type { Member } from "./roster.ts";
@@ -17,7 +17,7 @@ export type Listed = Pick<Member, "address" | "name" | "nodeId" | "epoch" | "sta
 
 /** Neither part is enough: nodes on one machine share its name by default, and clones share a node id. */
 export function isSameMember(known: MemberKey, other: MemberKey): boolean {
-  return known.nodeId === other.nodeId && (known.name ?? other.name) === other.name;
+  return stemOf(known.nodeId) === stemOf(other.nodeId) && (known.name ?? other.name) === other.name;
 }
 
 /** Whether the new holder of an address is another member, and not the known one with a new disk or name. */
@@ -41,17 +41,18 @@ export function lastAddressOf(address: string): Address {
 
 export class Whereabouts {
   readonly holders: ReadonlyMap<Address, Listed>;
-  readonly #byNode: ReadonlyMap<NodeId | null, Listed[]>;
+  readonly #byNode: ReadonlyMap<string | undefined, Listed[]>;
 
   constructor(members: readonly Listed[]) {
     this.holders = new Map(members.map((one) => [one.address, one]));
-    this.#byNode = Map.groupBy(members, (one) => one.nodeId);
+    this.#byNode = Map.groupBy(members, (one) => stemOf(one.nodeId));
   }
 
   /** The present address or placeholder of the member that was known at `address`. */
   of(address: Address, known: MemberKey): Address {
     const holder = this.holders.get(address);
-    const entries = this.#byNode.get(known.nodeId)?.filter((one) => isSameMember(known, one)) ?? [];
+    const entries =
+      this.#byNode.get(stemOf(known.nodeId))?.filter((one) => isSameMember(known, one)) ?? [];
     // Until it has left, it may be running beside a copy of itself.
     if (entries.some((one) => one === holder && one.state !== "left")) return address;
     const [latest] = entries.sort((a, b) => b.epoch - a.epoch);

@@ -127,6 +127,8 @@ export class Operator {
     for (const host of hosts) {
       this.#movedFrom.set(host, [...(this.#movedFrom.get(host) ?? []), host.address]);
       fleet.world.readdress(host, free.pop() as Address);
+      // On another machine, it cannot tell itself from an image.
+      if (this.#isUnlucky(4)) host.doubt = "moved";
     }
     if (this.#faults.joinerReady && fleet.running.some(isReady) && rng.below(2) === 0) {
       fleet.world.reusedAddresses.push(...free.slice(0, 1));

@@ -1,6 +1,6 @@
 /** A host that runs Patina's replica, with its store and disk. */
 import { assert } from "../../core/base/assert.ts";
-import type { ActorId, Address, NodeId } from "../../core/base/ids.ts";
+import { type ActorId, type Address, type NodeId, rebuiltNodeId } from "../../core/base/ids.ts";
 import type { Rng } from "../../core/base/rng.ts";
 import { emptySummary } from "../../core/crdt/state-summary.ts";
 import type { AuthorDoubt } from "../../core/node/author-watch.ts";
@@ -79,6 +79,8 @@ export class SimNode extends Host {
   readonly #rng: Rng;
   /** Transactions held until it is known whether the node may write as its author. Null once it may write. */
   #held: Task[] | null = null;
+  /** Whether the next boot opens a snapshot. */
+  #isRebuilt = false;
   #freshAuthors = 0;
   #checkpointScheduled = false;
 
@@ -128,16 +130,18 @@ export class SimNode extends Host {
   boots(profile: ReplicaProfile, shared: SharedByReplicas, canCopy = true): void {
     assert(this.replica === null, "only a node that is down can boot");
     const wallMs = this.clock.read(this.#kernel.nowUs);
+    const freshId = randomHexId(this.#rng.fork(`id/${this.boot}`)) as NodeId;
     const opened = this.disk.open({
       schema: this.schema,
       freshActor: randomHexId(this.#rng.fork(`actor/${this.boot}`)) as ActorId,
-      freshNodeId: randomHexId(this.#rng.fork(`id/${this.boot}`)) as NodeId,
+      freshNodeId: this.#isRebuilt ? rebuiltNodeId(this.nodeId, freshId) : freshId,
       wallMs,
       region: this.region,
       name: this.name,
     });
     const store = completeStore(opened.store, this.region);
     this.boot++;
+    this.#isRebuilt = false;
     this.store = store;
     this.actor = store.actor;
     this.nodeId = opened.nodeId;
@@ -215,6 +219,7 @@ export class SimNode extends Host {
     this.disk.crash("kept");
     if (this.disk.adopt === undefined) missing("adopt");
     this.disk.adopt(image);
+    this.#isRebuilt = true;
   }
 
   /** Shuts the process down cleanly after it has left the cluster. */

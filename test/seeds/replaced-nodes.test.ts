@@ -5,6 +5,7 @@ import { runScenario } from "../../sim/run/run.ts";
 test.each([
   ["SQ08: newcomers that became witnesses stay so when they are rebuilt", "336", 3],
   ["RD06: restored and empty hosts that are cut off do not purge", "sweep/4941", 3],
+  ["SW39: a host that is rebuilt and moves is not left listed as down", "292", 4],
   ["CT16: a delete holds after both sides have purged", "mutant-7", 3],
   ["CT17: a transaction that a lost host has sent in part does not stop purging", "mutant-8", 3],
 ])("%s (seed %s)", (_title, seed, nodes) => {

@@ -22,6 +22,8 @@ import { removeDownloadNote } from "./download-note.ts";
 import { hasRegionalTables, takeRegionBackup, waitingRegionOf } from "./region-backup.ts";
 import type { Proof } from "./verify-snapshot.ts";
 import { carryRevocations, dropVoidAuthors } from "./carry-revocations.ts";
+import { type ActorId, rebuiltNodeId } from "../../../../core/base/ids.ts";
+import { randomHexId } from "../../../base/process/random.ts";
 
 export interface Installed {
   /** The number of versions carried over, which only this node had. */
@@ -86,6 +88,7 @@ export function installSnapshot(
   const into = openStoreFile(next);
   const from = openStoreFile(path, region === undefined ? {} : { region });
   const held = from.holdings().length > 0;
+  into.engine.renew(randomHexId() as ActorId, rebuiltNodeId(from.nodeId, into.nodeId));
   if (signing !== null) takeFreshActor(into, signing);
   const voided = signing === null ? undefined : carryRevocations(from, into, signing.clusterId);
   const { versions, leftOut } = carryOver(from, into, Date.now(), into.sealed.bind(into), voided);

@@ -285,3 +285,9 @@ test("SQ08: voters that restart before they hear of a won claim become witnesses
   cluster.deaf = "";
   expect(cluster.claims("xyz")).toBe(true);
 });
+
+test("SQ10: a placeholder that is known only from another roster is recognized by its name", () => {
+  const cluster = movedTo("xyz", actorId("b".repeat(32)));
+  cluster.ranges("x").enrol(list(["q/b"]));
+  expect(cluster.claims("xyz", membersAt("abc", "xyz"))).toBe(true);
+});

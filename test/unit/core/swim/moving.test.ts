@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { address } from "../../../../core/base/ids.ts";
+import { address, nodeId, rebuiltNodeId } from "../../../../core/base/ids.ts";
 import type { CollectorOptions } from "../../../../core/collect/context.ts";
 import { Electorate } from "../../../../core/collect/electorate.ts";
 import { RetiredMembers } from "../../../../core/collect/retired.ts";
@@ -48,6 +48,14 @@ test("SW38: a forgotten member stays forgotten when its address is reused", () =
 test("SW39: two members swap addresses", () => {
   const solo = starts(new Solo().among(a, b), at(a, "b"), at(b, "a"));
   expect(listed(solo)).toEqual(["b alive at a", "a alive at b"]);
+});
+
+test("SW39: a member that was rebuilt and has moved is recognized", () => {
+  const rebuilt = { ...at(a, "x"), nodeId: rebuiltNodeId(a.nodeId, nodeId("f".repeat(32))) };
+  expect(listed(starts(new Solo().among(a, b).bury(b, a), rebuilt))).toEqual([
+    "b alive at b",
+    "a alive at x",
+  ]);
 });
 
 test("SW39: a clone under another name does not stand for its original", () => {

@@ -7,6 +7,8 @@ import { openStoreFile } from "../../../../../../runtime/engine/store/open-file.
 import type { SqliteStore } from "../../../../../../runtime/engine/store/sqlite-store.ts";
 import { installSnapshot } from "../../../../../../runtime/engine/writer/rebuild/install-snapshot.ts";
 import { testFolder } from "../../../../../support/folders.ts";
+import { assert } from "../../../../../../core/base/assert.ts";
+import { stemOf } from "../../../../../../core/base/ids.ts";
 
 /** One clock for all, so that a later write has the later stamp. */
 let nowMs = Date.now();
@@ -90,9 +92,13 @@ export class FileNode {
   rebuildFrom(giver: FileNode): void {
     const snapshot = `${this.path}.snapshot`;
     giver.store.file.backupTo(snapshot);
+    const { nodeId } = this.store;
     this.store.close();
     installSnapshot(this.path, snapshot, null);
     this.store = this.#open();
+    const isRecognized =
+      this.store.nodeId !== nodeId && stemOf(this.store.nodeId) === stemOf(nodeId);
+    assert(isRecognized, "a rebuild changes the node id, but not its stem (SW39)");
   }
 
   returnTo(centre: FileNode): void {
