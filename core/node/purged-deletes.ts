@@ -6,6 +6,7 @@ import { schemaTable } from "../schema/schema-rows.ts";
 import { VersionSet } from "../sync/version-set.ts";
 import type { RowChange } from "../wire/changes.ts";
 import { decodeRowCells } from "../wire/row-state.ts";
+import { knownTo } from "./receipts.ts";
 import { isOfRegion, markOf } from "./region.ts";
 import { RowBirths } from "./row-births.ts";
 import type { Store } from "./store.ts";
@@ -28,8 +29,11 @@ export interface PurgedDeletes {
 /** @param held the shared versions of `from`, or those of its region */
 export function findPurgedDeletes(from: Store, into: Store, held: VersionSet): PurgedDeletes {
   const theirs = VersionSet.heldIn(into.holdings());
-  const authors = new Set(held.ranges().map(({ actor }) => actor));
-  const isRegional = [...authors].some((actor) => isOfRegion(actor, markOf(from.region)));
+  // An earlier rebuild has left only receipts for some versions.
+  const known = knownTo(from, into.holdings());
+  const receipted = known.without(VersionSet.heldIn(from.holdings()));
+  const authors = new Set([...held.ranges(), ...receipted.ranges()].map(({ actor }) => actor));
+  const isRegional = held.ranges().some(({ actor }) => isOfRegion(actor, markOf(from.region)));
   const numbers = strippedIn(into);
   for (const { chunks } of servedBy(
     into,
@@ -48,8 +52,10 @@ export function findPurgedDeletes(from: Store, into: Store, held: VersionSet): P
     if (causalLength % 2 === 0 || readRow(from, table, key) !== null) continue;
     const change = { table, key, causalLength: causalLength + 1, cells: [] };
     const stamps = stampsOf(decodeRowCells(cells)).filter(({ actor }) => authors.has(actor));
-    if (stamps.some((stamp) => held.has(stamp.actor, numbers.get(stampName(stamp)) ?? 0))) {
-      (isApplied ? found.proven : found.suspected).push(change);
+    const isWrittenBy = (versions: VersionSet): boolean =>
+      stamps.some((stamp) => versions.has(stamp.actor, numbers.get(stampName(stamp)) ?? 0));
+    if (isWrittenBy(known)) {
+      (isApplied && isWrittenBy(held) ? found.proven : found.suspected).push(change);
       continue;
     }
     const birth = theirBirths.of(change);

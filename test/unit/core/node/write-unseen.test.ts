@@ -2,6 +2,7 @@ import { describe, expect, test } from "vitest";
 import { type ActorId, actorId } from "../../../../core/base/ids.ts";
 import type { Op, Store } from "../../../../core/node/store.ts";
 import { carryOver } from "../../../../core/node/carry-over.ts";
+import { receiptFor } from "../../../../core/node/receipts.ts";
 import { writeUnseen } from "../../../../core/node/write-unseen.ts";
 import { SqliteStore } from "../../../../runtime/engine/store/sqlite-store.ts";
 import { MemoryStore } from "../../../../sim/store/memory-store.ts";
@@ -185,6 +186,18 @@ describe.each(["memory", "sqlite"] as const)("a %s store", (kind) => {
       { action: "delete", key: new Map([["k", "both"]]) },
     ]);
     expect(keysOf(snapshot)).toContain("both");
+  });
+
+  test("CT16: a purged delete is listed if only a receipt remains of the insert (seed sweep/6648)", () => {
+    const backup = stores[kind](actorId("d".repeat(32)));
+    write(backup, 1000, ["insert", "kv", { k: "grant", v: "admin", n: 0 }]);
+    const behind = stores[kind](actorId("e".repeat(32)));
+    behind.receive(2000, [], [receiptFor({ actor: backup.actor, from: 1, to: 1 })]);
+    purge(behind, 1, true);
+    backup.renew(fresh);
+    expect(writeUnseen(behind, backup, 9000).leftOut).toMatchObject([
+      { action: "delete", key: new Map([["k", "grant"]]) },
+    ]);
   });
 
   test("CT06: a tombstone is kept although a purge has dropped the record of the row's arrival", () => {
