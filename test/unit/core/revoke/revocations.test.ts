@@ -133,13 +133,14 @@ test("RV04: a side that has purged the host's deletes does not make the others s
   world.apart = [a];
   a.revoke(thief);
   wipe(thief);
+  b.write(put("own"));
   world.run(60_000);
   b.handle({ type: "collect" });
   world.run(10_000);
   expect(c.replica.era).toBeGreaterThan(0);
   world.apart = [];
   world.run(120_000);
-  for (const host of [a, b, c]) expect(host.keys()).toEqual(["early"]);
+  for (const host of [a, b, c]) expect(host.keys()).toEqual(["early", "own"]);
 });
 
 test("RV05: a marker that rests on a void version is not carried over", () => {
