@@ -3,7 +3,7 @@
  * gracefully. The command line handles signals and exit codes.
  */
 import { EventEmitter, on } from "node:events";
-import { existsSync, readFileSync, rmSync } from "node:fs";
+import { readFileSync } from "node:fs";
 import { availableParallelism } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Catalog } from "../engine/catalog/catalog.ts";
@@ -28,7 +28,8 @@ import {
   whyTooLittleMemory,
 } from "../engine/config/memory.ts";
 import { configuredSchema } from "../engine/catalog/schema.ts";
-import { readSchemaFiles, receivedSchemaPath } from "../engine/config/schema-files.ts";
+import { receivedSchema } from "./received-schema.ts";
+import { Contacts } from "../engine/joining/contacts.ts";
 import { checkedTls } from "../engine/config/tls-files.ts";
 import type { Logger, NodeLog } from "../engine/observe/logger.ts";
 import { NodeMetrics } from "../engine/observe/metrics.ts";
@@ -245,12 +246,13 @@ async function startNode(
   hooks: Pick<LocalNodeOptions, "rebuilds" | "reload" | "leftBehind" | "joining">,
 ): Promise<{ readonly node: LocalNode; readonly started: Started }> {
   const { config } = options.loaded;
-  const received = [receivedSchemaPath(config.db.path)].filter((path) => existsSync(path));
-  const schema = [...readSchemaFiles(received), ...configuredSchema(config)];
+  const schema = [...receivedSchema(config), ...configuredSchema(config)];
   const tls = config.gossip.tls === null ? null : checkedTls(config.gossip.tls);
   await fronts.check();
   const reseedId = await reseedIdFor(config);
-  const externalAddr = await externalAddress(config);
+  const externalAddr = await externalAddress(config).catch(({ message }: Error) => {
+    throw new AgentError("listen", message);
+  });
   const failure = Promise.withResolvers<never>();
   let failed: (error: AgentError) => void = failure.reject;
   const readers = Math.min(maxReaders, Math.max(4, availableParallelism()));
@@ -268,7 +270,6 @@ async function startNode(
   try {
     const started = await Promise.race([node.start(), failure.promise]);
     failed = options.failed;
-    for (const path of received) rmSync(path);
     return { node, started };
   } catch (error) {
     await node.abandon();
@@ -317,6 +318,11 @@ function netOptions(
 ): Omit<LocalNodeOptions["net"], "schema" | "tls"> {
   const { db, gossip, name, memoryBytes } = config;
   const { addr, bootstrap, clusterId, region, profile, broadcast, transport } = gossip;
+  // The founder has no seeds. If it loses its database, it must not found a second cluster.
+  const seeds =
+    gossip.autoRenew === true && bootstrap.length === 0
+      ? new Contacts(db.path).addresses
+      : bootstrap;
   return {
     db: {
       path: db.path,
@@ -332,7 +338,7 @@ function netOptions(
     gossip: {
       addr,
       externalAddr,
-      bootstrap: [...new Set([...bootstrap, ...(gossip.mergeWith ?? [])])],
+      bootstrap: [...new Set([...seeds, ...(gossip.mergeWith ?? [])])],
       mergeWith: gossip.mergeWith,
       clusterId,
       reseedId,

@@ -53,6 +53,9 @@ export class NodeCertificates implements MainCalls {
     this.#node = node;
     this.#address = address;
     if (this.#reloading.config.gossip.autoRenew !== true) return;
+    node.onMember(() => {
+      if (this.#contacts.isAlone) this.#currentContacts();
+    });
     this.#renewal = new Renewal({
       config: () => this.#reloading.config,
       contacts: () => this.#currentContacts().addresses,

@@ -12,7 +12,7 @@ import {
   type LoadedConfig,
   loadConfig,
 } from "../../engine/config/load-config.ts";
-import { receivedSchemaPath } from "../../engine/config/schema-files.ts";
+import { pathOf } from "../../engine/joining/files.ts";
 import { settings } from "../../engine/config/settings.ts";
 import { askIssuer } from "../../engine/joining/ask-issuer.ts";
 import { equalSettings, sharedSettings, welcomeSchema } from "../../engine/joining/messages.ts";
@@ -125,8 +125,8 @@ export async function joinCluster(
   write({ "ca.pem": ca, "node.key": own.key, "node.pem": cert });
   if (authorityKey !== undefined) write({ "ca.key": authorityKey });
   const schema = welcome.schema.filter((sql) => !isOfCatalog(objectsOf([sql])[0]));
-  if (db.schemaPaths.length === 0)
-    write({ [receivedSchemaPath(db.path)]: schema.map((sql) => `${sql}\n;\n`).join("") });
+
+  write({ [pathOf("schema", db.path)]: schema.map((sql) => `${sql}\n;\n`).join("") });
   if (reseedId !== null) await makeEmpty(db.path, reseedId);
   const { name, cluster } = readCertificate(cert);
   const isV6 = isIP(parseHostPort(seeds[0] ?? "")?.host ?? "") === 6;

@@ -28,7 +28,7 @@ export async function createCommand(flags: CreateFlags, terminal: Terminal): Pro
   if (name !== null && (flags.uses ?? 1) > 1)
     throw usageError("a token with --name admits one host; remove --uses");
   const { config } = runningConfigOf(flags);
-  const address = (await externalAddress(config)) ?? config.gossip.addr;
+  const address = (await externalAddress(config).catch(() => "ADDRESS")) ?? config.gossip.addr;
   const made = makeJoinToken(config, {
     role: issuer ? "issuer" : "member",
     name,

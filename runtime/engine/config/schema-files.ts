@@ -30,11 +30,6 @@ export function readSchemaFiles(
   });
 }
 
-/** The schema that a joining host received. It is removed once the database has it, so it cannot become outdated. */
-export function receivedSchemaPath(dbPath: string): string {
-  return `${dbPath}-schema.sql`;
-}
-
 function source(path: string): SchemaSource {
   try {
     return { name: basename(path), text: readText(path) };

@@ -6,6 +6,7 @@ import { readFileSync } from "node:fs";
 import * as v from "valibot";
 import type { MemberInfo } from "../service/node-service.ts";
 import { replaceFile } from "../store/file/sync.ts";
+import { pathOf } from "./files.ts";
 
 const fileSchema = v.object({
   issuers: v.array(v.tuple([v.string(), v.string()])),
@@ -24,7 +25,7 @@ export class Contacts {
   #saved = "";
 
   constructor(dbPath: string) {
-    this.#path = `${dbPath}-issuers`;
+    this.#path = pathOf("contacts", dbPath);
     try {
       const { issuers, others } = v.parse(fileSchema, JSON.parse(readFileSync(this.#path, "utf8")));
       [this.#issuers, this.#others] = [new Map(issuers), others];
@@ -39,6 +40,10 @@ export class Contacts {
 
   get addresses(): string[] {
     return [...this.issuers, ...this.#others];
+  }
+
+  get isAlone(): boolean {
+    return this.#others.length === 0;
   }
 
   isIssuer(name: string): boolean {

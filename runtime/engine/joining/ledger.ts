@@ -4,9 +4,10 @@
  */
 import { hash, randomBytes } from "node:crypto";
 import { chownSync, existsSync, statSync, writeFileSync } from "node:fs";
-import { basename, dirname, join } from "node:path";
+import { dirname } from "node:path";
 import Database from "better-sqlite3";
 import type { Role } from "../security/certificate-info.ts";
+import { pathOf } from "./files.ts";
 import { secretBytes } from "./token.ts";
 
 export interface TokenTerms {
@@ -51,9 +52,8 @@ const expiredKeptMs = 365 * 86_400_000;
 export class Ledger {
   readonly #db: Database.Database;
 
-  /** @param dbPath the node's database. The ledger's name differs, so that it stays when `state.db*` is moved away. */
   constructor(dbPath: string) {
-    const path = join(dirname(dbPath), `issuer-${basename(dbPath)}`);
+    const path = pathOf("issuer", dbPath);
     if (!existsSync(path)) {
       writeFileSync(path, "", { flag: "a", mode: 0o600 });
       // Root may make the first token for a node that runs as another user.

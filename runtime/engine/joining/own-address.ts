@@ -10,7 +10,7 @@ import { Contacts } from "./contacts.ts";
 const lookupMs = 3000;
 const routesFile = "/proc/net/route";
 
-/** `gossip.external_addr`, or its replacement; null if `gossip.addr` will do. */
+/** `gossip.external_addr`, or its replacement; null if `gossip.addr` will do. @throws Error if the network is down */
 export async function externalAddress({ gossip, db }: NodeConfig): Promise<string | null> {
   const listen = parseHostPort(gossip.addr);
   if (
@@ -24,6 +24,11 @@ export async function externalAddress({ gossip, db }: NodeConfig): Promise<strin
   const peers = [...gossip.bootstrap, ...new Contacts(db.path).addresses];
   const sources = await Promise.all(peers.map((peer) => sourceFor(peer, isV6)));
   const host = sources.find((ip) => ip !== null && !isLoopback(ip)) ?? mainAddress(isV6);
+  // A member that told its cluster to dial loopback would stay unreachable when the network comes up.
+  if (isLoopback(host) && sources.length > 0 && sources.every((ip) => ip === null))
+    throw new Error(
+      "this machine has no address that peers could dial: start its network, or set gossip.external_addr",
+    );
   return formatHostPort(host, listen.port);
 }
 

@@ -1,5 +1,5 @@
 /** One cluster, from `--init` on. Each test builds on those before it. */
-import { existsSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { existsSync, globSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test, vi } from "vitest";
 import { openAuthority } from "../../../runtime/engine/security/authority.ts";
@@ -103,6 +103,16 @@ test("after a year it needs a token, and keeps its name", async () => {
   await b.start(["--join", c.gossip, "--token", (await c.run("join-token", "create")).stdout]);
   expect(readCertificate(b.read("node.pem")).name).toBe(name);
   await expect.poll(() => b.metric("certificate_renewal_overdue_seconds"), patience).toBe(0);
+});
+
+test("the founder and a member that lose their databases are ready only with the cluster's rows", async () => {
+  await b.stop();
+  for (const host of [a, b]) {
+    for (const file of globSync(join(host.dir, "state.db*"))) rmSync(file, { recursive: true });
+  }
+  await Promise.all([a.start(["--init"]), b.start(["--join", c.gossip])]);
+  for (const host of [a, b])
+    expect(await (await host.ask("/v1/queries", "SELECT k FROM kv")).text()).toContain("unsent");
 });
 
 test("an issuer revokes a host, which then gets no new certificate", async () => {
