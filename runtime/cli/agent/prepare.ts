@@ -143,7 +143,7 @@ async function checkCertificate(
       if (expiresMs - Date.now() > 5 * retryMs) return;
       if (!(error instanceof JoinError) || error.code === "refused") throw error;
       if (error.code === "unavailable") {
-        const hint = "if the members have moved, name one with --join";
+        const hint = "if the members have moved, name an issuer with --join";
         throw new JoinError(
           error.code,
           `the certificate must be renewed first: ${error.message}; ${hint}`,

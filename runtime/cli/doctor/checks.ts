@@ -96,8 +96,8 @@ export function* checkDatabase(config: NodeConfig, deep: boolean): Generator<Fin
     const what =
       size === null
         ? "does not exist yet; it is created at the first start"
-        : "empty; it is initialized at the first start";
-    yield finding("database", "ok", `${path} is ${what}`);
+        : "is empty; it is initialized at the first start";
+    yield finding("database", "ok", `${path} ${what}`);
     return;
   }
   const pid = runningPid(path);
