@@ -57,7 +57,7 @@ export const sequenceMutants: readonly Mutant[] = [
   {
     name: "sequence-grants-twice",
     file: "core/sequence/voter.ts",
-    find: "(isFree || id === this.#last?.id)",
+    find: "(isFree || id === ranges.openVote?.id)",
     replace: "true",
     fault: "a voter grants a range to two claims",
     ...byScript,
