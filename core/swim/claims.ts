@@ -27,6 +27,8 @@ const maxSpared = 3;
 const expireTogetherMs = 5;
 
 export class Claims {
+  /** The suspicion timeout of a custom detector, if it has one. */
+  ownTimeout: ((now: Now, slot: number, confirmations: number) => number | undefined) | null = null;
   readonly #context: Context;
   readonly #own: Refutation;
   readonly #retention: Retention;
@@ -111,7 +113,8 @@ export class Claims {
     const { suspicions, config, pace } = this.#context;
     const slots: number[] = [];
     const share = suspicions.size >= smallestSide ? 4 : 2;
-    const ripeMs = config.lastWordMs === 0 ? -Infinity : now.monoMs - this.#minMs() / share;
+    const waitsForEach = config.lastWordMs === 0 || this.ownTimeout !== null;
+    const ripeMs = waitsForEach ? -Infinity : now.monoMs - this.#minMs() / share;
     for (let i = 0; i < suspicions.size; i++) {
       const slot = suspicions.slotAt(i);
       const isDue = suspicions.deadlineAt(i) <= now.monoMs + 0.001;
@@ -482,7 +485,9 @@ export class Claims {
     // A small cluster may have too few other members to confirm.
     const wanted = Math.min(config.suspicionConfirmations, Math.max(0, size - 2));
     const confirmed = suspicions.confirmations(index, wanted);
-    const timeout = suspicionMs(min, min * config.suspicionMaxFactor, confirmed, wanted);
+    const timeout =
+      this.ownTimeout?.(now, slot, confirmed) ??
+      suspicionMs(min, min * config.suspicionMaxFactor, confirmed, wanted);
     const deadlineMs = suspicions.startedAt(index) + timeout - config.lastWordMs;
     suspicions.setDeadline(index, Math.max(now.monoMs, deadlineMs));
     this.#armSuspicionBy(now, suspicions.deadlineAt(index), 0, out);

@@ -2,6 +2,7 @@
  * The settings of membership and its three profiles. All members of a cluster must use the same profile: with different
  * periods they would judge each other by different timeouts.
  */
+import type { DetectorSetup } from "./detector.ts";
 
 export interface SwimConfig {
   readonly profile: "lan" | "wan" | "fast";
@@ -63,6 +64,8 @@ export interface SwimConfig {
   readonly joinReplyBytesPerSec: number;
   /** How long a leaving node keeps announcing that it leaves. */
   readonly leaveLingerMs: number;
+  /** Replaces the probe cycle. */
+  readonly detector?: DetectorSetup;
 }
 
 const hourMs = 3_600_000;

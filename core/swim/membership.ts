@@ -30,6 +30,7 @@ import { Gossiper } from "./gossiper.ts";
 import type { Identity } from "./identity.ts";
 import { Joiner } from "./joiner.ts";
 import { Refutation } from "./refutation.ts";
+import { OwnDetector } from "./own-detector.ts";
 import { Prober } from "./prober.ts";
 import { maxRelays, Relays } from "./relay.ts";
 import { Retention } from "./retention.ts";
@@ -69,6 +70,7 @@ export class Membership {
   readonly #own: Refutation;
   readonly #claims: Claims;
   readonly #prober: Prober;
+  readonly #detector: OwnDetector | undefined;
   readonly #relays: Relays;
   readonly #gossiper: Gossiper;
   readonly #joiner: Joiner;
@@ -91,6 +93,8 @@ export class Membership {
     this.#retention = new Retention(context);
     this.#claims = new Claims(context, this.#own, this.#retention);
     this.#prober = new Prober(context, this.#claims);
+    this.#detector =
+      config.detector && new OwnDetector(config.detector, context, this.#claims, this.#prober);
     this.#relays = new Relays(context, this.#prober);
     this.#gossiper = new Gossiper(context);
     this.#joiner = new Joiner(context, this.#claims, this.#prober);
@@ -116,6 +120,7 @@ export class Membership {
     context.rumors.add(context.roster.selfSlot, true);
     // A random offset, so that nodes started together do not probe at the same moment.
     context.arm(timerPeriod, now, context.timingRng.unit() * context.config.periodMs, out);
+    this.#detector?.start(now, out);
     this.#joiner.start(now, seeds, known, out);
     this.#settle(now, out);
   }
@@ -150,9 +155,14 @@ export class Membership {
           notify({ type: "unknown", from, what: "field" }, out);
         }
         this.#messages.handle(now, from, decoded.message, out);
+        this.#detector?.heard(now, from, decoded.message.kind, out);
         this.#settle(now, out, context.directory.slotOf(from));
         return;
       case "unknownKind":
+        if (this.#detector?.takes(now, from, bytes, out)) {
+          this.#settle(now, out);
+          return;
+        }
         context.counters.unknownKinds++;
         notify({ type: "unknown", from, what: "kind" }, out);
         return;
@@ -337,10 +347,12 @@ export class Membership {
         this.#setPace(now, out);
         this.#retention.sweep(now, out);
         this.#own.renewIfDue(now, out);
-        this.#prober.tick(now, out);
+        if (this.#detector?.isOn) this.#detector.period(now, out);
+        else this.#prober.tick(now, out);
         return;
       case timerProbe:
-        this.#prober.timeout(now, out);
+        if (this.#detector?.isOn) this.#detector.tick(now, out);
+        else this.#prober.timeout(now, out);
         return;
       case timerGossip:
         this.#gossiper.tick(now, out);

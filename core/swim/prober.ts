@@ -43,14 +43,19 @@ export class Prober {
    * then sent in between, so that lists are still compared every period, unless the node sheds work.
    */
   tick(now: Now, out: Effect[]): void {
-    const { roster, config, probeRng, pace } = this.#context;
     if (this.#longer === 0) {
       this.#period(now, out);
       return;
     }
     this.#longer--;
+    this.skip(now, true, out);
+  }
+
+  /** Lets a period pass without a probe. */
+  skip(now: Now, pings: boolean, out: Effect[]): void {
+    const { roster, config, probeRng, pace } = this.#context;
     this.#context.arm(timerPeriod, now, config.periodMs, out);
-    if (roster.peers > 0 && !pace.sheds)
+    if (pings && roster.peers > 0 && !pace.sheds)
       this.pingOnce(now, roster.peerAt(probeRng.below(roster.peers)), out);
   }
 

@@ -34,3 +34,6 @@ export const messageKinds = {
 } as const;
 
 export type MessageKind = keyof typeof messageKinds;
+
+/** The kind on the wire of all messages of a user's module. No release gives it another meaning. */
+export const moduleKind = 255;

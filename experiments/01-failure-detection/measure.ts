@@ -6,12 +6,14 @@ import { lanProfile, type SwimConfig } from "../../core/swim/config.ts";
 import { rounded } from "../../runtime/lab/plot/statistics.ts";
 import { deaf, lossy } from "../../sim/labs/swim/figures.ts";
 import { lanLatencyMs, SwimLab } from "../../sim/labs/swim/lab.ts";
+import phiAccrual from "../examples/phi-accrual.ts";
 
 /**
  * `patina`: the LAN profile. `swim`, `lifeguard`: the same code with the numbers of the Lifeguard
- * paper's evaluation (α = 5; β = 1 and 6), without and with Lifeguard's parts.
+ * paper's evaluation (α = 5; β = 1 and 6), without and with Lifeguard's parts. `phi`: `patina` with
+ * the φ accrual detector in place of SWIM's probes.
  */
-export type Setup = "patina" | "swim" | "lifeguard";
+export type Setup = "patina" | "swim" | "lifeguard" | "phi";
 
 /**
  * `crash`: one member crashes. `deaf`: for two minutes one sends but receives nothing. `loss`: for a
@@ -53,6 +55,7 @@ const configs: Readonly<Record<Setup, SwimConfig>> = {
     localHealthMax: 0,
   },
   lifeguard: { ...lanProfile, suspicionFactor: 5, suspicionMaxFactor: 6 },
+  phi: { ...lanProfile, detector: { make: phiAccrual.detector, params: phiAccrual.params } },
 };
 
 const warmUpMs = 3000;

@@ -3,15 +3,17 @@ import type { Point, Series } from "../../runtime/lab/plot/figure.ts";
 import { colours } from "../../runtime/lab/plot/palette.ts";
 import type { Estimate } from "../../runtime/lab/plot/statistics.ts";
 import { swimMessagesPerPeriod, swimPeriodsToDetection } from "./published.ts";
-import { type Line, patinaLines, type Summary } from "./summary.ts";
+import { type Line, linesOf, type Summary } from "./summary.ts";
 
 const x = { label: "members", scale: "log", ticks: [16, 64, 256, 1000, 4000, 10_000] } as const;
+const phiLook = { dashed: true, shape: "cross" } as const;
 
 export function plot(summary: Summary): string {
-  const lines = patinaLines(summary);
+  const lines = linesOf(summary, "patina");
+  const phi = linesOf(summary, "phi");
   const nodes = lines.map((line) => line.nodes);
-  const estimated = (of: (line: Line) => Estimate): Point[] =>
-    lines.map((line) => {
+  const estimated = (of: (line: Line) => Estimate, some = lines): Point[] =>
+    some.map((line) => {
       const { median, low, high, outliers } = of(line);
       return { x: line.nodes, y: median, low, high, outliers };
     });
@@ -52,6 +54,16 @@ export function plot(summary: Summary): string {
             "all members declare it down",
             estimated((line) => line.allDownSec),
           ),
+          patina(
+            "φ accrual: first suspicion",
+            estimated((line) => line.suspectedSec, phi),
+            { colour: colours.third, ...phiLook },
+          ),
+          patina(
+            "φ accrual: all declare it down",
+            estimated((line) => line.allDownSec, phi),
+            phiLook,
+          ),
         ],
       },
       {
@@ -69,12 +81,17 @@ export function plot(summary: Summary): string {
       {
         title: "Idle traffic",
         x,
-        y: { label: "bytes per second per member", scale: "linear", domain: [0, 50] },
+        y: { label: "bytes per second per member", scale: "linear", domain: [0, 120] },
         series: [
           patina(
             "Patina's bytes",
             lines.map((line) => ({ x: line.nodes, y: line.bytesPerSec })),
             { colour: colours.sixth, shape: "square" },
+          ),
+          patina(
+            "φ accrual's bytes",
+            phi.map((line) => ({ x: line.nodes, y: line.bytesPerSec })),
+            { colour: colours.sixth, ...phiLook },
           ),
         ],
       },

@@ -9,7 +9,7 @@ import {
   swimMessagesPerPeriod,
   swimPeriodsToDetection,
 } from "./published.ts";
-import { type Line, lineFor, patinaLines, summarise, type Summary, troubleFor } from "./summary.ts";
+import { type Line, lineFor, linesOf, summarise, type Summary, troubleFor } from "./summary.ts";
 import { fixed, tables } from "./tables.ts";
 
 /** Seeds by size: small clusters are cheap, and their times differ more from run to run. */
@@ -27,6 +27,8 @@ const fullSeeds: Readonly<Record<number, number>> = {
   10_000: 4,
 };
 const quickSeeds: Readonly<Record<number, number>> = { 16: 12, 64: 8, 128: 8, 256: 3 };
+const phiSeeds = 10;
+const mostPhiNodes = 1000;
 const troubleSeeds = 6;
 const troubleNodes = 1000;
 
@@ -47,6 +49,11 @@ function cells(size: Size, seed: string): Cell[] {
   return [
     ...withSeeds(parameters, seed, ({ nodes }) => seeds[nodes] as number),
     ...(size === "full" ? withSeeds(troubles, seed, () => troubleSeeds) : []),
+    ...withSeeds(
+      sizes.filter((nodes) => nodes <= mostPhiNodes).map((nodes) => crash("phi", nodes)),
+      seed,
+      () => (size === "full" ? phiSeeds : 1),
+    ),
   ];
 }
 
@@ -56,7 +63,7 @@ function near(measured: number, published: number, by = 0.1): boolean {
 }
 
 function claims(summary: Summary, size: Size): Claim[] {
-  const lines = patinaLines(summary);
+  const lines = linesOf(summary, "patina");
   const messages = lines.map((line) => line.messagesPerPeriod);
   const falseDowns = summary.lines.reduce((sum, line) => sum + line.falseDowns, 0);
   const always: Claim[] = [

@@ -73,8 +73,8 @@ function lineOf(rows: readonly (Cell & CrashRow)[]): Line {
   };
 }
 
-export function patinaLines({ lines }: Summary): Line[] {
-  return lines.filter(({ setup }) => setup === "patina").toSorted((a, b) => a.nodes - b.nodes);
+export function linesOf({ lines }: Summary, wanted: Setup): Line[] {
+  return lines.filter(({ setup }) => setup === wanted).toSorted((a, b) => a.nodes - b.nodes);
 }
 
 export function lineFor({ lines }: Summary, setup: Setup, nodes: number): Line | undefined {

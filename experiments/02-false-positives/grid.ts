@@ -1,6 +1,7 @@
 /** What is run: which parts are on, at which points of the Lifeguard paper's grid, how often. */
 import { lanProfile, type SwimConfig } from "../../core/swim/config.ts";
 import { type Anomaly, type Io, lifeguardGrid } from "../../sim/labs/swim/lifeguard.ts";
+import phiAccrual from "../examples/phi-accrual.ts";
 import { seedOf, type Size } from "../framework/experiment.ts";
 
 export type Cell = Readonly<{
@@ -33,7 +34,8 @@ const buddy = { tellAccused: true };
 
 /**
  * SWIM with each selection of Lifeguard's three parts; SWIM with Patina's rule that treats a
- * reported death as a suspicion; and Patina with its defaults, including α = 4.
+ * reported death as a suspicion; Patina with its defaults, including α = 4; and SWIM with the φ
+ * accrual detector in place of its probes.
  */
 export const configs: Readonly<Record<string, SwimConfig>> = {
   SWIM: swim,
@@ -46,6 +48,7 @@ export const configs: Readonly<Record<string, SwimConfig>> = {
   Lifeguard: { ...swim, ...health, ...suspicion, ...buddy },
   "SWIM, deaths weighed": { ...swim, weighDeaths: true, noticeStalls: true },
   Patina: lanProfile,
+  "φ accrual": { ...swim, detector: { make: phiAccrual.detector, params: phiAccrual.params } },
 };
 
 /** The set-ups with published sums, which get enough seeds for a 95 % interval. */

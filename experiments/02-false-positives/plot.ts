@@ -12,6 +12,7 @@ const looks = [
   ["buddy", colours.fourth, "cross"],
   ["Lifeguard", colours.patina, "circle"],
   ["Patina", colours.sixth, "star"],
+  ["φ accrual", colours.reference, "circle"],
 ] as const;
 
 const foot = 0.5;

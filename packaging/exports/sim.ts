@@ -20,3 +20,4 @@ export type { StudyCell, StudyEstimate } from "../../runtime/lab/study/summary.t
 export { type SqliteStores, sqliteStores } from "../../runtime/lab/disk/sqlite-disk.ts";
 export { swarmScenario } from "../../sim/built-in/swarm.ts";
 export { allowAwait } from "../../runtime/lab/run/allow-await.ts";
+export type { Detector, DetectorNode } from "../../core/swim/detector.ts";

@@ -1,6 +1,7 @@
 /** How the replicas of a scenario are tuned. */
 import type { GossipConfig } from "../../core/gossip/config.ts";
 import { profileConfig, type ReplicaConfig } from "../../core/node/config.ts";
+import type { SwimConfig } from "../../core/swim/config.ts";
 import type { Directory } from "../../core/swim/directory.ts";
 import type { ChunkPool } from "../../core/sync/chunk-pool.ts";
 import type { Scenario } from "../scenario/scenario.ts";
@@ -15,7 +16,8 @@ export type ReplicaProfile = Pick<
   Scenario,
   "profile" | "broadcast" | "collect" | "signed" | "settings"
 > &
-  Pick<GossipConfig, "spreading">;
+  Pick<GossipConfig, "spreading"> &
+  Pick<SwimConfig, "detector">;
 
 export function replicaConfig({
   profile,
@@ -24,11 +26,13 @@ export function replicaConfig({
   signed = false,
   settings,
   spreading,
+  detector,
 }: ReplicaProfile): ReplicaConfig {
   const config = profileConfig(profile);
   const { forgetAfterMs } = collect ?? config.collect;
+  const swim = settings?.swim === undefined ? config.swim : { ...config.swim, ...settings.swim };
   return {
-    swim: settings?.swim === undefined ? config.swim : { ...config.swim, ...settings.swim },
+    swim: detector === undefined ? swim : { ...swim, detector },
     gossip: {
       ...config.gossip,
       ...settings?.gossip,

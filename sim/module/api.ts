@@ -2,6 +2,7 @@
  * The types of what a module provides to a run, and of its view of the run. `docs/simulator/modules.md` is
  * the reference.
  */
+import type { Detector, DetectorNode } from "../../core/swim/detector.ts";
 import type { Plane } from "../../core/node/event.ts";
 import type { TraceEvent } from "../../core/trace/trace-event.ts";
 import type { MessageKind } from "../../core/wire/kinds.ts";
@@ -59,6 +60,8 @@ export interface SimModule<Params = Any, State = Any, Local = Any> {
   observe?(this: void, event: TraceEvent, sim: Sim<Params, State, Local>): void;
   /** Replaces the broadcast tree, unless it returns null. Called whenever a node starts. */
   readonly dissemination?: (node: Gossiper<Params>) => Dissemination | null;
+  /** Replaces SWIM's probes, unless it returns null. Called whenever a node starts. */
+  readonly detector?: (node: DetectorNode<Params>) => Detector | null;
   /** Replaces all of Patina on the nodes. Called whenever a node starts. */
   // A method, so that a function of a `FullProtocolNode` fits too.
   protocol?(this: void, node: ProtocolNode<Any, Params>): Protocol<Any, Local>;

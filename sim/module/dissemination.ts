@@ -11,16 +11,13 @@ import { Tree } from "../../core/gossip/tree.ts";
 import type { Effect, Now } from "../../core/node/event.ts";
 import { envelopeBytes, wireVersion } from "../../core/wire/envelope.ts";
 import type { ChunkRef } from "../../core/wire/gossip-messages.ts";
-import { type MessageKind, messageKinds } from "../../core/wire/kinds.ts";
+import { type MessageKind, messageKinds, moduleKind } from "../../core/wire/kinds.ts";
 import { readNumber, readString, ScenarioError, show } from "../scenario/json-reader.ts";
 import { readNodeNumber } from "../scenario/parse-workload.ts";
 import type { SimWorld } from "../world/world.ts";
 import type { Dissemination, Gossiper, Update } from "./api.ts";
 import { randomOf } from "../protocol/random.ts";
 import type { UserCode } from "../protocol/user-code.ts";
-
-/** The kind on the wire of all of a module's messages; no release has given it a meaning. */
-const ownKind = 255;
 
 export class OwnSpreading implements Spreading {
   readonly missing = 0;
@@ -75,7 +72,7 @@ export class OwnSpreading implements Spreading {
   }
 
   unknown(now: Now, from: Address, bytes: Uint8Array, out: Effect[]): boolean {
-    const message = bytes[1] === ownKind ? parseMessage(bytes) : null;
+    const message = bytes[1] === moduleKind ? parseMessage(bytes) : null;
     if (message === null) return false;
     this.#run("dissemination.message", now, out, () => {
       if (this.#own?.message === undefined) {
@@ -154,7 +151,7 @@ export class OwnSpreading implements Spreading {
           );
         }
         const text = encodeUtf8(`..${JSON.stringify([kind, data])}`);
-        text.set([wireVersion, ownKind]);
+        text.set([wireVersion, moduleKind]);
         const message = { to: addressOf(to, "send"), kind: kind as MessageKind, bytes: text };
         turn("send").out.push({ type: "send", plane: "gossip", reliable: true, ...message });
       },

@@ -114,6 +114,11 @@ export class ModuleRun implements Check {
       const run: SimulatedRun = { world, code, kv, topologies, ghost, make: protocol, handled };
       world.makeNode = (...parts) => new OwnNode(run, parts);
     }
+    world.detector = module.detector && {
+      make: module.detector,
+      params: world.scenario.params,
+      attempt: (name, work) => code.attempt(name, work),
+    };
     if (dissemination === undefined) return;
     world.spreading = (parts) => new OwnSpreading(parts, world, code, dissemination);
   }

@@ -27,7 +27,7 @@ const namedFunctions = [
   "sometimes",
   "metrics",
 ] as const;
-const singleFunctions = ["state", "observe", "dissemination", "protocol"] as const;
+const singleFunctions = ["state", "observe", "dissemination", "detector", "protocol"] as const;
 export const moduleKeys = [
   "schema",
   "setup",

@@ -57,7 +57,7 @@ export function checkOwnModule(module: Readonly<Record<string, unknown>>): void 
       `must be a function that makes the handlers, as in ${form}`,
     );
   }
-  for (const key of ["schema", "setup", "settings", "dissemination"]) {
+  for (const key of ["schema", "setup", "settings", "dissemination", "detector"]) {
     if (module[key] !== undefined) throw new ScenarioError(key, notForOwn);
   }
 }

@@ -475,7 +475,9 @@ export class Run {
     const mark = this.#mark as TrafficMark;
     const after = markTraffic(this.#kernel.nowUs, this.world.traffic);
     const live = this.world.nodes.filter((node) => node.live).length;
-    const isOwn = Boolean(this.scenario.settings ?? this.world.spreading ?? this.world.sides);
+    const isOwn = Boolean(
+      this.scenario.settings ?? this.world.spreading ?? this.world.detector ?? this.world.sides,
+    );
     const why = whyNotIdle(mark, after, live, isOwn ? anyLevel : idleLevels[this.scenario.profile]);
     this.#mark = after;
     if (why === null && isCalm(this.world)) {

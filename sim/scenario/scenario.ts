@@ -98,7 +98,7 @@ export interface PlannedCall {
 
 /** Protocol settings that override those of a scenario's profile. */
 export interface Settings {
-  readonly swim?: Partial<Omit<SwimConfig, "profile">>;
+  readonly swim?: Partial<Omit<SwimConfig, "profile" | "detector">>;
   readonly gossip?: Partial<Omit<GossipConfig, "mode" | "spreading">>;
   readonly sync?: Partial<Omit<SyncConfig, "exchangesRows">>;
 }

@@ -103,8 +103,9 @@ export class SimWorld implements World, NetworkPort, CheckContext {
   /** Transactions that succeeded without making a version. They are not among `writes`. */
   unchanged = 0;
   readonly errors = new SqlErrors();
-  /** A module's dissemination; set before the first boot. */
+  /** A module's dissemination and failure detector; set before the first boot. */
   spreading: ReplicaProfile["spreading"];
+  detector: ReplicaProfile["detector"];
   /** Replaced, before the first node is added, if a module has its own protocol. */
   makeNode = (...parts: NodeParts): SimNode => new SimNode(...parts);
   /** The random transactions that ran; null unless the run is recorded. */
@@ -282,9 +283,9 @@ export class SimWorld implements World, NetworkPort, CheckContext {
   /** Opens a node's disk and gives it an identity; `begin` must follow. */
   boot(node: SimNode): void {
     try {
-      const { scenario, spreading } = this;
+      const { scenario, spreading, detector } = this;
       node.boots(
-        spreading === undefined ? scenario : { ...scenario, spreading },
+        (spreading ?? detector) === undefined ? scenario : { ...scenario, spreading, detector },
         this.#shared,
         this.#stores.copy !== undefined,
       );
