@@ -42,6 +42,9 @@ export class OwnDetector {
       if (made === null) return;
       if (typeof made?.tick !== "function")
         throw new Error("must return an object with a function tick(), or null");
+      for (const name of ["tick", "heard", "message", "suspicionMs"] as const)
+        if (made[name]?.constructor.name === "AsyncFunction")
+          throw new Error(`${name} must not be async`);
       this.#tickMs = checkedMs(made.tickMs ?? context.config.periodMs, 1, "tickMs");
       this.#detector = made;
       if (made.suspicionMs !== undefined) this.#claims.ownTimeout = this.#suspicionMs.bind(this);
@@ -87,7 +90,7 @@ export class OwnDetector {
   }
 
   /** Actions wait until the handler returns, so that it sees one member list and is never re-entered. */
-  #handle(name: string, now: Now, out: Effect[], work: () => unknown): void {
+  #handle(name: string, now: Now, out: Effect[], work: () => void): void {
     this.#actions = [];
     const actions = this.#actions;
     this.#attempt(name, now, work);
@@ -95,15 +98,10 @@ export class OwnDetector {
     if (this.isOn) for (const action of actions) action(now, out);
   }
 
-  #attempt(name: string, now: Now, work: () => unknown): void {
+  #attempt(name: string, now: Now, work: () => void): void {
     let hasReturned = false;
     const run = (): void => {
-      const result = work();
-      if (result instanceof Promise) {
-        // Its rejection must not end the node.
-        result.catch(() => {});
-        throw new Error("must not be async");
-      }
+      work();
       hasReturned = true;
     };
     this.#nowMs = now.monoMs;

@@ -30,6 +30,7 @@ const swim: SwimConfig = {
 const { suspicionConfirmations, localHealthMax } = lanProfile;
 const health = { localHealthMax };
 const suspicion = { suspicionMaxFactor: 6, suspicionConfirmations };
+const phi = "φ accrual";
 const buddy = { tellAccused: true };
 
 /**
@@ -48,7 +49,7 @@ export const configs: Readonly<Record<string, SwimConfig>> = {
   Lifeguard: { ...swim, ...health, ...suspicion, ...buddy },
   "SWIM, deaths weighed": { ...swim, weighDeaths: true, noticeStalls: true },
   Patina: lanProfile,
-  "φ accrual": { ...swim, detector: { make: phiAccrual.detector, params: phiAccrual.params } },
+  [phi]: { ...swim, detector: { make: phiAccrual.detector, params: phiAccrual.params } },
 };
 
 /** The set-ups with published sums, which get enough seeds for a 95 % interval. */
@@ -76,7 +77,7 @@ const quickPoints = longPoints.filter(
 );
 
 export function cells(size: Size, seed: string): Cell[] {
-  const all = Object.keys(configs);
+  const all = Object.keys(configs).filter((parts) => parts !== phi);
   const others = all.filter((parts) => !published.includes(parts));
   if (size === "quick") {
     const few = ["SWIM", "suspicion", "Lifeguard", "Patina"];
@@ -88,6 +89,7 @@ export function cells(size: Size, seed: string): Cell[] {
     ...of("stalls", others, longPoints, seed, 3),
     ...of("stallsLate", ["SWIM"], longPoints, seed, 3),
     ...of("stalls", ["SWIM"], shortPoints, seed, 1),
+    ...of("stalls", [phi], longPoints, seed, 1),
   ];
 }
 

@@ -34,6 +34,7 @@ import { add as replay } from "./replay/command.ts";
 import { add as reseed } from "./backup/reseed-command.ts";
 import { add as restore } from "./backup/restore-command.ts";
 import { type AddCommand, type Done, PatinaCommand } from "./common/patina-command.ts";
+import { add as run } from "./run/command.ts";
 import { add as schema } from "./schema/command.ts";
 import { add as services } from "./services/command.ts";
 import { add as sim } from "./sim/command.ts";
@@ -60,7 +61,7 @@ const groups: Readonly<Record<string, readonly AddCommand[]>> = {
   "Run a node:": [agent, joinToken, config, reload, leave, tls, token, agreement],
   "Inspect a cluster:": [status, members, doctor, syncState, subs],
   "Back up and recover:": [backup, restore, reseed, leftOut, quarantine],
-  "Simulate and trace:": [sim, check, experiment, record, replay],
+  "Simulate and trace:": [sim, run, check, experiment, record, replay],
   "Other commands:": [jsonSchema, completion],
 };
 

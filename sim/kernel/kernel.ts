@@ -103,6 +103,15 @@ export class Kernel {
     return true;
   }
 
+  /** Moves the events that are due before `us` to that time, in order. For a host that follows a real clock, and is late. */
+  postpone(us: number): void {
+    const { nowUs, taken } = this;
+    const due: [number, number, number, number, unknown][] = [];
+    while (this.take(us)) due.push([this.kind, this.a, this.b, this.c, this.ref]);
+    [this.nowUs, this.taken] = [nowUs, taken];
+    for (const event of due) this.schedule(us, ...event);
+  }
+
   /** Sets the clock forward when nothing is due before `us`. */
   advance(us: number): void {
     assert(this.nextUs >= us, "no event is passed over");

@@ -1,7 +1,7 @@
 /** Begins the faults that a module asks for. */
 import type { Rng } from "../../core/base/rng.ts";
 import type { Faults } from "../faults/faults.ts";
-import { checkOwnFault, checkPatinasFault } from "../protocol/fit.ts";
+import { checkPatinasFault } from "../protocol/fit.ts";
 import { OwnNode } from "../protocol/node.ts";
 import { readNumber } from "../scenario/json-reader.ts";
 import { maxDurationMs } from "../scenario/parse.ts";
@@ -14,7 +14,8 @@ import { type Seen, SimView, withNodeNumbers } from "./views.ts";
 /** @throws ScenarioError */
 export function readInjected(given: FaultInput, { scenario, nodes, kernel }: SimWorld): Fault {
   const fault = readFaultNow(withNodeNumbers(given), kernel.nowUs / 1000, scenario, nodes.length);
-  (nodes[0] instanceof OwnNode ? checkOwnFault : checkPatinasFault)(fault, "fault");
+  if (nodes[0] instanceof OwnNode) nodes[0].checkFault(fault, "fault");
+  else checkPatinasFault(fault, "fault");
   return fault;
 }
 

@@ -8,7 +8,7 @@ import type { Faults } from "../faults/faults.ts";
 import type { SimNode } from "../host/node.ts";
 import { KeyValueService } from "../protocol/key-value-service.ts";
 import { Topologies } from "../protocol/topology.ts";
-import { OwnNode, type SimulatedRun } from "../protocol/node.ts";
+import { type MakeOwnNode, OwnNode, type SimulatedRun } from "../protocol/node.ts";
 import { Settling } from "./settling.ts";
 import type { RunResult } from "../measure/result.ts";
 import { ScenarioError, show } from "../scenario/json-reader.ts";
@@ -46,7 +46,13 @@ export class ModuleRun implements Check {
   readonly #metrics: Record<string, number | null> = {};
   #isStarted = false;
 
-  constructor(module: SimModule, world: SimWorld, faults: Faults, rng: Rng) {
+  constructor(
+    module: SimModule,
+    world: SimWorld,
+    faults: Faults,
+    rng: Rng,
+    makeNode?: MakeOwnNode,
+  ) {
     const { clients: counts = {}, off = [] } = world.scenario;
     const code = new UserCode(world, rng.fork("libraries"));
     const seen: Seen = {
@@ -112,7 +118,7 @@ export class ModuleRun implements Check {
       const topologies = new Topologies(world.scenario.nodes.length, rng.fork("topology"));
       const ghost = (): unknown => seen.state;
       const run: SimulatedRun = { world, code, kv, topologies, ghost, make: protocol, handled };
-      world.makeNode = (...parts) => new OwnNode(run, parts);
+      world.makeNode = (...parts) => makeNode?.(run, parts) ?? new OwnNode(run, parts);
     }
     world.detector = module.detector && {
       make: module.detector,

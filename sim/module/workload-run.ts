@@ -167,7 +167,7 @@ export class WorkloadRun {
   *#finish(): Waits {
     const { timeoutMs = usualTimeoutMs, leaseMs = 0 } = this.#options;
     do yield* this.#cluster.sleep(10);
-    while (this.#ended.length < this.made.length);
+    while (this.#ended.length < this.made.length || this.#world.awaited.size > 0);
     const isAtRisk = ({ node, start, outcome }: Operation): boolean =>
       this.#workload.isLocal === true &&
       outcome === "ok" &&

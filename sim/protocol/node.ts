@@ -4,13 +4,16 @@ import type { Address } from "../../core/base/ids.ts";
 import type { Rng } from "../../core/base/rng.ts";
 import { checkpointUs, timerUs } from "../host/costs.ts";
 import { type NodeParts, SimNode } from "../host/node.ts";
-import type { DiskFate } from "../scenario/scenario.ts";
+import type { DiskFate, Fault } from "../scenario/scenario.ts";
 import type { SimWorld } from "../world/world.ts";
 import { KeyValueDisk } from "./disk.ts";
+import { checkOwnFault } from "./fit.ts";
 import { Outbox } from "./outbox.ts";
 import { type OwnRequest, Process, type ProtocolRun } from "./process.ts";
 
 export type SimulatedRun = ProtocolRun & { readonly world: SimWorld };
+
+export type MakeOwnNode = (run: SimulatedRun, parts: NodeParts) => OwnNode;
 
 export class OwnNode extends SimNode {
   readonly ownDisk = new KeyValueDisk();
@@ -38,6 +41,11 @@ export class OwnNode extends SimNode {
   /** The state that the protocol exposes; undefined while the node is down. */
   get state(): unknown {
     return this.#process?.state;
+  }
+
+  /** @throws ScenarioError for a fault that such a node cannot have */
+  checkFault(fault: Fault, path: string): void {
+    checkOwnFault(fault, path);
   }
 
   override boots(): void {

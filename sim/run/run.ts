@@ -35,6 +35,7 @@ import { readModule, withModule } from "../module/read-module.ts";
 import { firstSqlEntry } from "./needs-sql.ts";
 import type { Packet } from "../network/packet.ts";
 import { ambient } from "../protocol/ambient.ts";
+import type { MakeOwnNode } from "../protocol/node.ts";
 import { Partitions } from "../faults/partitions.ts";
 import type { Settling } from "../module/settling.ts";
 import {
@@ -147,7 +148,7 @@ export class Run {
   #nextPollUs = 0;
 
   /** @throws ScenarioError if scenario, module and options do not fit together */
-  constructor(given: Scenario, options: RunOptions) {
+  constructor(given: Scenario, options: RunOptions, makeNode?: MakeOwnNode) {
     const module = options.use === undefined ? undefined : readModule(options.use);
     const scenario = withModule(given, module);
     checkOptions(options, runOptionKeys, module !== undefined);
@@ -177,7 +178,7 @@ export class Run {
     this.#module =
       module === undefined
         ? null
-        : new ModuleRun(module, this.world, this.faults, rng.fork("module"));
+        : new ModuleRun(module, this.world, this.faults, rng.fork("module"), makeNode);
     const whole = options.measure === true ? { fromMs: 0, toMs: scenario.durationMs } : undefined;
     const span = scenario.window ?? whole;
     this.#meter = span === undefined ? null : new WindowMeter(this.world, span);
@@ -427,7 +428,11 @@ export class Run {
         return;
       case "healing":
         this.#nextPollUs = nowUs + pollUs;
-        if (this.#module?.hasActiveScripts === true || this.#fleet?.isOver === false) {
+        if (
+          this.#module?.hasActiveScripts === true ||
+          this.world.awaited.size > 0 ||
+          this.#fleet?.isOver === false
+        ) {
           this.#deadlineUs = nowUs + this.scenario.expect.convergeWithinMs * 1000;
         } else if (this.#settling !== null) {
           if (this.#settling.isOver(this.#deadlineUs)) this.#finish(true);

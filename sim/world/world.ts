@@ -119,6 +119,8 @@ export class SimWorld implements World, NetworkPort, CheckContext {
   stepped: ((step: NodeStep) => void) | null = null;
   /** Whether a handler threw, which ends the run. */
   broken = false;
+  /** The real nodes for which the final checks wait. */
+  readonly awaited = new Set<number>();
   rotted = false;
   hostile = false;
   hasClients = false;

@@ -25,12 +25,12 @@ const floors: Readonly<Record<string, readonly string[]>> = {
   "runtime/cli": [
     ".",
     "project backup demo doctor services",
-    "shell config check",
+    "shell config check run",
     "agent import export",
     "agreement completion consul experiment left-out lock quarantine query replay schema sim status template tls token",
     "common",
   ],
-  "runtime/lab": ["study", "run", "cluster disk plot"],
+  "runtime/lab": ["study real", "run", "cluster disk plot"],
   "runtime/front": ["workers", "admin consul dns http postgres", "common"],
   "runtime/engine": [
     "joining replication",

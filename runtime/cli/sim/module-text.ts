@@ -91,8 +91,7 @@ function summaryLines(summaries: NonNullable<ModuleTotals["metrics"]>): string[]
 
 function workloadFacts({ name, availability, messagesPerOp, stable, ops }: WorkloadReport): Fact[] {
   const share = availability === null ? "none" : `${Math.floor(availability * 1000) / 10} %`;
-  const cost =
-    messagesPerOp === null ? "" : `, ${messagesPerOp.toFixed(1)} messages per successful call`;
+  const cost = !messagesPerOp ? "" : `, ${messagesPerOp.toFixed(1)} messages per successful call`;
   const lines = Object.entries(ops).map(([op, counts]) => {
     const { made, ok, redirected } = counts;
     const ends = { ok, ...(redirected > 0 && { redirected }), failed: made - ok - redirected };

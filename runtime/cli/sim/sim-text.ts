@@ -14,34 +14,39 @@ import type { Paint } from "../common/terminal.ts";
 const maxListed = 10;
 
 /** One run: the verdict, then what happened. */
-export function runText(result: TaskResult, files: readonly string[], paint: Paint): string[] {
+export function runText(
+  result: TaskResult,
+  files: readonly string[],
+  paint: Paint,
+  omitted: readonly string[] = [],
+): string[] {
   const lines = [verdict(result, paint)];
   const { writes } = result;
   const lost = `${formatCount(writes.lost)} lost`;
+  const all: (readonly [string, string])[] = [
+    ["time", `${formatDuration(result.virtualMs)} virtual in ${formatDuration(result.wallMs)}`],
+    [
+      "writes",
+      `${ackedText(writes)}, ${formatCount(writes.failed)} failed, ${lost}` +
+        (writes.lostWithDisk === 0
+          ? ""
+          : `, ${formatCount(writes.lostWithDisk)} lost with the only disk that held them`),
+    ],
+    ...runFacts(result, paint),
+    ["messages", trafficText(result)],
+    ...droppedFacts(result),
+    ...windowFacts(result),
+    ["faults", faultsText(result.faults)],
+    ["state hash", hashText(result)],
+    ["trace hash", result.traceHash],
+    ...files.map((file) => ["written", file] as const),
+  ];
+  const shown = all.filter(([name]) => !omitted.includes(name));
   lines.push(
-    ...facts(
-      [
-        ["time", `${formatDuration(result.virtualMs)} virtual in ${formatDuration(result.wallMs)}`],
-        [
-          "writes",
-          `${ackedText(writes)}, ${formatCount(writes.failed)} failed, ${lost}` +
-            (writes.lostWithDisk === 0
-              ? ""
-              : `, ${formatCount(writes.lostWithDisk)} lost with the only disk that held them`),
-        ],
-        ...runFacts(result, paint),
-        ["messages", trafficText(result)],
-        ...droppedFacts(result),
-        ...windowFacts(result),
-        ["faults", faultsText(result.faults)],
-        ["state hash", hashText(result)],
-        ["trace hash", result.traceHash],
-        ...files.map((file) => ["written", file] as const),
-      ],
-      result,
-    ),
+    ...facts(shown, result),
+    ...doublecheckLines(result, paint),
+    ...violationLines(result, paint),
   );
-  lines.push(...doublecheckLines(result, paint), ...violationLines(result, paint));
   return lines;
 }
 

@@ -84,6 +84,7 @@ function wrap(owner: object, path: string, remedy: string, answer?: Answer): voi
   const value = new Proxy(Reflect.get(owner, name) as () => unknown, {
     apply(target, self, args: unknown[]) {
       const real: unknown = Reflect.apply(target, self, args);
+      if (ambient.isReal) return real;
       // The forms that take a callback return nothing.
       if (ambient.sources !== null && answer !== undefined && real !== undefined) {
         return answer(ambient.sources, real, ...args);

@@ -58,6 +58,8 @@ const service =
 const proxies = "it runs for ever; test/integration/cli/templates.test.ts does the same";
 const dumps = "it needs PostgreSQL; test/integration/postgres/import.test.ts does the same";
 const voters = "it takes several nodes; test/integration/agreement/operators.test.ts has its like";
+const real =
+  "it takes real time or several hosts; test/integration/sim/real-run.test.ts has its like";
 const goesOn = "it goes on until Ctrl-C; test/integration/http/subscriptions.test.ts has its like";
 
 /** By page and first line. Their `patina` commands are still held against the program. */
@@ -92,6 +94,8 @@ export const cannotRun: Readonly<Record<string, string>> = {
     "it takes several nodes; test/integration/cluster/canary.test.ts has its like",
   "docs/operations.md: patina backup list                                 # what there is; on any machine: patina backup list s3://backups/payments":
     "it asks a store of one's own; test/integration/node/continuous-backup.test.ts has its like",
+  "docs/simulator/real-nodes.md: patina run --use raft.ts --nodes 5 --trace real.ndjson": real,
+  "docs/simulator/real-nodes.md: patina tls init --dir certs --cluster lab": real,
   "docs/operations.md: systemctl stop patina": service,
   "docs/operations.md: patina reseed --join 3141592653 s3://backups/payments --at '2026-12-24 03:00'":
     "it asks a store of one's own; test/integration/cluster/reseed.test.ts has its like",

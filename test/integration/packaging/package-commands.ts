@@ -9,6 +9,9 @@ export interface Tried {
   readonly says: string;
 }
 
+export const idsModule = `import { defineModule } from "patina/sim";
+export default defineModule({ workload: "unique-ids", protocol: () => ({ request: async () => crypto.randomUUID() }) });`;
+
 /** By the command's name. `agent` runs meanwhile, and `demo` has a test of its own. */
 export function triedCommands(at: Place, api: string): Readonly<Record<string, Tried>> {
   const node = ["-c", at("n0.toml")];
@@ -88,6 +91,14 @@ export function triedCommands(at: Place, api: string): Readonly<Record<string, T
     "token list": { args: ["-c", at("tokens.toml")], says: "old" },
     "token revoke": { args: ["old", "-c", at("tokens.toml")], says: "revoked old" },
     sim: { args: ["split-heal", "--seed", "1", "--trace", at("run.ndjson")], says: "split-heal" },
+    run: {
+      args: [
+        'json:{"nodes":2,"durationMs":300,"expect":{"allow":["failed-calls"]}}',
+        "--use",
+        at("ids.ts"),
+      ],
+      says: "✓",
+    },
     "sim merge": { args: [at("sweep.json")], says: "acknowledged" },
     replay: { args: [at("run.ndjson"), "--out", at("run.html"), "--json"], says: "run.html" },
     check: { args: [at("run.ndjson"), "--model", "register"], says: "line 1: an event needs" },

@@ -20,7 +20,7 @@ import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { buildProgram } from "../../../runtime/cli/program.ts";
 import { writeCluster } from "../../../runtime/lab/cluster/cluster-files.ts";
 import { kvSchema } from "../../support/node-process.ts";
-import { triedCommands } from "./package-commands.ts";
+import { idsModule, triedCommands } from "./package-commands.ts";
 
 const root = join(import.meta.dirname, "../../..");
 const run = promisify(execFile);
@@ -131,6 +131,7 @@ describe("the package", () => {
       "--json",
     );
     writeFileSync(at("sweep.json"), sweep);
+    writeFileSync(at("ids.ts"), idsModule);
     const tried = triedCommands(at, plan?.api ?? "");
     for (const [name, { args: words, says }] of Object.entries(tried)) {
       const said = await node(program, ...name.split(" "), ...words).catch(saidBy);

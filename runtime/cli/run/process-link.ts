@@ -1,0 +1,142 @@
+/** The nodes of a run as processes on this machine. */
+import { type ChildProcess, spawn } from "node:child_process";
+import { existsSync, mkdirSync, rmSync } from "node:fs";
+import { getCompileCacheDir } from "node:module";
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { address } from "../../../core/base/ids.ts";
+import type { Scenario } from "../../../sim/scenario/scenario.ts";
+import { launcher } from "../../base/process/child.ts";
+import { machineMs } from "../../base/process/clock.ts";
+import { makeAuthority, makeNodeCertificate } from "../../engine/security/certificates.ts";
+import { freePorts } from "../../lab/cluster/free-ports.ts";
+import type { RealNodeOptions } from "../../lab/real/real-node.ts";
+import type { Link, Listener, Order } from "../../lab/real/reports.ts";
+import { CliError, exitCodes, systemReason, usageError } from "../common/exit-codes.ts";
+import { maxLocalNodes } from "./command.ts";
+
+const script = new URL("./protocol-process.ts", import.meta.url);
+
+/** Creates the folder, and returns the path of node `n`'s disk in it. */
+export function diskIn(dir: string, n: number): string {
+  try {
+    mkdirSync(dir, { recursive: true });
+  } catch (error) {
+    throw usageError(`--dir: cannot create ${dir}: ${systemReason(error)}`);
+  }
+  return join(dir, `n${n}.disk`);
+}
+
+export async function localLinks(
+  use: string,
+  scenario: Scenario,
+  seed: string,
+  dir: string,
+): Promise<Link[]> {
+  const { length } = scenario.nodes;
+  if (length > maxLocalNodes)
+    throw usageError(`at most ${maxLocalNodes} nodes run on one machine, not ${length}`);
+  const peers = (await freePorts(length)).map((port) => address(`127.0.0.1:${port}`));
+  const nowMs = Date.now();
+  const authority = await makeAuthority({ cluster: "run", nowMs });
+  const all: RealNodeOptions[] = [];
+  for (const n of peers.keys()) {
+    const file = diskIn(dir, n);
+    if (existsSync(file))
+      throw usageError(`--dir: ${file} exists, and a run begins with empty disks`);
+    const own = await makeNodeCertificate({
+      authority,
+      name: `n${n}`,
+      hosts: ["127.0.0.1"],
+      nowMs,
+    });
+    all.push({ n, peers, seed, scenario, file, tls: { ca: authority.cert, ...own } });
+  }
+  return all.map((options) => new ProcessLink(use, options, scenario.faults.length > 0));
+}
+
+class ProcessLink implements Link {
+  readonly #use: string;
+  readonly #options: RealNodeOptions;
+  #listener: Listener = () => {};
+  #child: ChildProcess | null = null;
+  /** The next process, which has only loaded its code. Many bugs need a node that returns within one round. */
+  #spare: ChildProcess | null = null;
+  /** Resolves when all processes that were killed have freed the port and the disk. */
+  #freed: Promise<unknown> = Promise.resolve();
+
+  constructor(use: string, options: RealNodeOptions, hasFaults: boolean) {
+    this.#use = use;
+    this.#options = options;
+    if (hasFaults) this.#spare = this.#spawn();
+  }
+
+  open(listener: Listener): Promise<void> {
+    return new Promise((resolve, reject) => {
+      this.#listener = (_atMs, [report]) => {
+        if (report?.type === "failed") reject(new CliError(exitCodes.failure, report.text));
+        if (report?.type !== "pong") return;
+        this.#listener = listener;
+        resolve();
+      };
+      this.order({ type: "ping" });
+    });
+  }
+
+  order(order: Order): void {
+    this.#child ??= this.#start();
+    // A failure to send is followed by the process's exit, which is reported.
+    this.#child.send(order, () => {});
+  }
+
+  signal(name: NodeJS.Signals): void {
+    this.#child?.kill(name);
+  }
+
+  kill(losesDisk: boolean): void {
+    const child = this.#child;
+    this.#child = null;
+    const exited = child?.kill("SIGKILL") && new Promise((resolve) => child.once("exit", resolve));
+    this.#freed = this.#freed
+      .then(() => exited)
+      .then(() => {
+        if (losesDisk)
+          for (const end of ["", "-wal", "-journal"])
+            rmSync(this.#options.file + end, { force: true });
+      });
+  }
+
+  async close(): Promise<void> {
+    this.#spare?.kill("SIGKILL");
+    this.kill(false);
+    await this.#freed;
+  }
+
+  #start(): ChildProcess {
+    const child = this.#spare?.connected ? this.#spare : this.#spawn();
+    this.#spare &&= this.#spawn();
+    void this.#freed.then(() => child.send(this.#options, () => {}));
+    return child;
+  }
+
+  #spawn(): ChildProcess {
+    const [program, ...words] = [...launcher(), process.execPath, fileURLToPath(script), this.#use];
+    // What a module prints goes to standard error, so that it does not spoil --json.
+    const child = spawn(program, words, {
+      stdio: ["ignore", 2, 2, "ipc"],
+      env: { ...process.env, NODE_COMPILE_CACHE: getCompileCacheDir() },
+      serialization: "advanced",
+    });
+    const hear: Listener = (atMs, reports) => {
+      if (child === this.#child) this.#listener(atMs, reports);
+    };
+    const ended = (why: string): void =>
+      hear(machineMs(), [
+        { type: "failed", text: `the process of node ${this.#options.n} ended: ${why}` },
+      ]);
+    child.on("message", (message) => hear(...(message as Parameters<Listener>)));
+    child.on("error", ({ message }) => ended(message));
+    child.on("exit", (code, signal) => ended(signal ?? `exit code ${code}`));
+    return child;
+  }
+}

@@ -1,0 +1,44 @@
+/** The program of each process that `patina run` starts. */
+import { flushCompileCache } from "node:module";
+import type { ProtocolRun } from "../../../sim/protocol/process.ts";
+import { describeError } from "../../../sim/protocol/user-code.ts";
+import { machineMs } from "../../base/process/clock.ts";
+import { loadQuic } from "../../engine/transport/create-transport.ts";
+import { RealNode, type RealNodeOptions } from "../../lab/real/real-node.ts";
+import type { Listener, Order } from "../../lab/real/reports.ts";
+import { interceptOutsideCalls } from "../../lab/run/outside-calls.ts";
+import { defaultExportOf } from "../sim/module-file.ts";
+
+interceptOutsideCalls();
+const loaded = defaultExportOf(process.argv[2] as string, "--use", "defineModule({ … })");
+// A spare process loads all that it can. Failures show when it opens.
+void Promise.allSettled([loaded, loadQuic()]).then(() => flushCompileCache());
+const opened = Promise.withResolvers<RealNode>();
+
+const tell: Listener = (...message) => {
+  try {
+    process.send?.(message, () => {});
+  } catch (error) {
+    fail(`protocol.state must return only data on real nodes: ${describeError(error)}`);
+  }
+};
+
+function fail(text: string): void {
+  process.send?.([machineMs(), [{ type: "failed", text }]], () => {});
+}
+
+async function open(options: RealNodeOptions): Promise<RealNode> {
+  const { protocol } = (await loaded) as { readonly protocol: ProtocolRun["make"] };
+  const node = new RealNode(protocol, options, tell);
+  await node.listen();
+  return node;
+}
+
+process.on("message", (message: Order | RealNodeOptions) => {
+  if ("type" in message) void opened.promise.then((node) => node.order(message));
+  else open(message).then(opened.resolve, (error: unknown) => fail(describeError(error)));
+});
+process.on("uncaughtException", (error) => fail(describeError(error)));
+process.on("disconnect", () => process.exit());
+// Ctrl-C reaches the whole group, and the parent ends its children.
+process.on("SIGINT", () => {});

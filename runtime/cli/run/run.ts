@@ -1,0 +1,152 @@
+/** `patina run`: a checked run on real nodes, or with `--peers` one node of a cluster. */
+import { randomInt } from "node:crypto";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { shellWord } from "../../../core/base/shell-word.ts";
+import type { RunResult } from "../../../sim/measure/result.ts";
+import type { SimModule } from "../../../sim/module/api.ts";
+import { runScenario } from "../../../sim/run/run.ts";
+import { ScenarioError } from "../../../sim/scenario/json-reader.ts";
+import type { Scenario } from "../../../sim/scenario/scenario.ts";
+import { runReal } from "../../lab/real/real-run.ts";
+import { checkRealScenario, realActions } from "../../lab/real/simulated-only.ts";
+import { allowAwait } from "../../lab/run/allow-await.ts";
+import { guardFor } from "../../lab/run/guard.ts";
+import { CliError, type ExitCode, exitCodes, usageError } from "../common/exit-codes.ts";
+import { assertWritable, OutputFile } from "../common/output-file.ts";
+import type { Terminal } from "../common/terminal.ts";
+import { readChanges } from "../sim/key-values.ts";
+import { moduleOf } from "../sim/module-file.ts";
+import { resultJson } from "../sim/result-json.ts";
+import { openScenario, resolveScenario } from "../sim/scenario-source.ts";
+import { fitModule } from "../sim/sim-options.ts";
+import { runText } from "../sim/sim-text.ts";
+import type { RunFlags } from "./command.ts";
+import { comparisonText } from "./comparison.ts";
+import { HttpLink } from "./http-link.ts";
+import { localLinks } from "./process-link.ts";
+import { serve } from "./serve.ts";
+
+export async function runCommand(
+  word: string | undefined,
+  flags: RunFlags,
+  terminal: Terminal,
+): Promise<ExitCode> {
+  if (
+    flags.peers === undefined &&
+    (flags.node ?? flags.listen ?? flags.http ?? flags.tls) !== undefined
+  )
+    throw usageError("--node, --listen, --http and --tls need --peers");
+  if (flags.trace !== undefined) assertWritable("--trace", flags.trace);
+  const module = await moduleOf({ use: flags.use, workload: flags.workload, doublecheck: false });
+  if (module?.protocol === undefined)
+    throw new CliError(
+      exitCodes.configuration,
+      `${flags.use} has no protocol; to run Patina itself, use patina dev or patina agent`,
+    );
+  const scenario = scenarioOf(word, flags, module);
+  const stopped = new Promise<void>((resolve) => {
+    for (const name of ["SIGINT", "SIGTERM", "SIGHUP"]) process.once(name, () => resolve());
+  });
+  if (flags.peers !== undefined) return serve(module, scenario, flags, terminal, stopped);
+
+  const seed = flags.seed ?? scenario.seed ?? String(randomInt(1_000_000_000));
+  const use = flags.drive === undefined ? module : clientsOnly(module, terminal);
+  const options = { seed, use, command: commandOf(word, flags) };
+  terminal.talk(
+    terminal.paintTalk("dim", `seed ${seed}; the timing is real, so no two runs are alike`),
+  );
+  const dir = flags.dir ?? mkdtempSync(join(tmpdir(), "patina-run-"));
+  const trace = flags.trace === undefined ? undefined : new OutputFile(flags.trace);
+  let real: RunResult;
+  try {
+    real = await runReal(
+      { ...scenario, name: `${scenario.name} (real)` },
+      { ...options, wallClock: () => performance.now(), trace: trace?.write.bind(trace) },
+      flags.drive?.map((url, n) => new HttpLink(url, n)) ??
+        (await localLinks(flags.use, scenario, seed, dir)),
+      stopped.then(() => Promise.reject(new CliError(exitCodes.failure, "interrupted"))),
+    );
+  } finally {
+    trace?.close();
+    if (flags.dir === undefined) rmSync(dir, { recursive: true, force: true });
+  }
+  const guard = guardFor(scenario.nodes.length);
+  const simulated =
+    flags.compare && (await allowAwait(() => runScenario(scenario, { ...options, guard })));
+  if (flags.json === true) terminal.print(resultJson({ ...real, ...(simulated && { simulated }) }));
+  else {
+    const omitted = ["time", "trace hash", ...(flags.drive ? ["messages"] : [])];
+    const lines = runText(
+      real,
+      flags.trace === undefined ? [] : [flags.trace],
+      terminal.paint,
+      omitted,
+    );
+    if (flags.drive && !real.ok)
+      lines.push("  the checker assumes that the nodes held no data before the run");
+    if (simulated?.ok === false) lines.push(...runText(simulated, [], terminal.paint, omitted));
+    if (simulated) lines.push("", ...comparisonText(simulated, real));
+    for (const line of lines) terminal.print(line);
+  }
+  return real.ok && simulated?.ok !== false ? exitCodes.ok : exitCodes.failure;
+}
+
+function scenarioOf(word: string | undefined, flags: RunFlags, module: SimModule): Scenario {
+  const { set } = readChanges(flags);
+  const hosts = flags.peers ?? flags.drive;
+  const durationMs = Number(set["durationMs"]) > 0 ? Number(set["durationMs"]) : 10_000;
+  // The last tenth is calm, so that clients get to see what the faults have done.
+  const nemesis = { kind: "swarm", toMs: 0.9 * durationMs, actions: realActions, disks: ["kept"] };
+  const usual = {
+    name: hosts ? "hosts" : "local",
+    nodes: 3,
+    durationMs,
+    network: { latencyMs: { min: 0.1, max: 0.5 } },
+    syncMs: 1,
+    faults: hosts ? [] : [nemesis],
+  };
+  const source = { ...openScenario(word ?? `json:${JSON.stringify(usual)}`), set };
+  const scenario = fitModule(
+    resolveScenario(source, hosts?.length ?? flags.nodes ?? null, flags.seed ?? ""),
+    module,
+  );
+  if (hosts && (scenario.faults.length > 0 || scenario.nodes.length !== hosts.length))
+    throw usageError(
+      "with --peers or --drive, the scenario has a node for each address, and no faults",
+    );
+  try {
+    checkRealScenario(scenario, hosts ? {} : module);
+  } catch (error) {
+    if (!(error instanceof ScenarioError)) throw error;
+    throw new CliError(exitCodes.configuration, error.message);
+  }
+  return scenario;
+}
+
+/** Over HTTP, a run sees only replies. */
+function clientsOnly(module: SimModule, terminal: Terminal): SimModule {
+  const unseen = ["faults", "filters", "always", "eventually", "sometimes", "metrics"].filter(
+    (key) => key in module,
+  );
+  if (unseen.length > 0) terminal.complain(`--drive leaves out the module's ${unseen.join(", ")}`);
+  return Object.fromEntries(Object.entries(module).filter(([key]) => !unseen.includes(key)));
+}
+
+function commandOf(
+  word: string | undefined,
+  { use, workload, nodes, drive, compare, set = [] }: RunFlags,
+): string {
+  const given = [
+    ...Object.entries({ use, workload, nodes, drive }),
+    ...set.map((one) => ["set", one] as const),
+  ];
+  const words = given.flatMap(([flag, value]) =>
+    value === undefined ? [] : [`--${flag}`, String(value)],
+  );
+  return ["patina", "run", word ?? [], words, compare ? "--compare" : []]
+    .flat()
+    .map(shellWord)
+    .join(" ");
+}

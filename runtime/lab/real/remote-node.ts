@@ -1,0 +1,145 @@
+/** Stands for a real node within a run: passes requests and faults on to it, and enters its reports. */
+import type { Address } from "../../../core/base/ids.ts";
+import type { NodeParts } from "../../../sim/host/node.ts";
+import { OwnNode, type SimulatedRun } from "../../../sim/protocol/node.ts";
+import type { OwnRequest } from "../../../sim/protocol/process.ts";
+import { refusal, Unserved } from "../../../sim/protocol/replies.ts";
+import { parseExact, readableJson } from "../../../sim/scenario/json-values.ts";
+import type { DiskFate, Fault } from "../../../sim/scenario/scenario.ts";
+import type { Link, MessageReport, Report } from "./reports.ts";
+import { checkRealFault } from "./simulated-only.ts";
+
+/** Far longer than a start takes on a busy machine. */
+const silenceSec = 60;
+
+export class RemoteNode extends OwnNode {
+  readonly #run: SimulatedRun;
+  readonly #link: Link;
+  readonly #replies = new Map<number, OwnRequest["reply"]>();
+  #requests = 0;
+  /** Null until the process has started. */
+  #shown: { readonly state: unknown } | null = null;
+  #toldCuts = "";
+
+  constructor(run: SimulatedRun, parts: NodeParts, link: Link) {
+    super(run, parts);
+    this.#run = run;
+    this.#link = link;
+  }
+
+  override get live(): boolean {
+    return this.#shown !== null;
+  }
+
+  override get state(): unknown {
+    return this.#shown?.state;
+  }
+
+  override checkFault(fault: Fault, path: string): void {
+    checkRealFault(fault, path);
+  }
+
+  override boots(): void {
+    this.boot++;
+    this.launch({ handle() {} });
+  }
+
+  override begin(seeds: readonly Address[]): void {
+    this.#toldCuts = "";
+    this.tellCuts();
+    this.#link.order({
+      type: "start",
+      bootstrap: seeds.map((seed) => this.#run.world.numberOf(seed)),
+    });
+  }
+
+  override crash(fate: DiskFate): void {
+    this.#link.kill?.(fate === "lost");
+    this.#shown = null;
+    this.#replies.clear();
+    super.crash(fate);
+  }
+
+  override pause(): void {
+    super.pause();
+    this.#link.signal?.("SIGSTOP");
+  }
+
+  override resume(): void {
+    super.resume();
+    this.#link.signal?.("SIGCONT");
+  }
+
+  override request({ data, readOnly, reply }: OwnRequest): boolean {
+    if (this.live) {
+      this.#replies.set(++this.#requests, reply);
+      this.#link.order({ type: "request", id: this.#requests, data, readOnly });
+    } else reply(refusal(`${this.name} is starting`));
+    return true;
+  }
+
+  tellCuts(): void {
+    const { nodes, network } = this.#run.world;
+    const cuts = nodes.map(
+      ({ n }) => [network.cuts.between(this.n, n), network.cuts.between(n, this.n)] as const,
+    );
+    if (!this.up || String(cuts) === this.#toldCuts) return;
+    this.#toldCuts = String(cuts);
+    this.#link.order({ type: "cuts", cuts });
+  }
+
+  /** Holds up the final checks until the process answers. They would miss one that is starting, or hangs. */
+  awaitAnswer(): void {
+    if (this.life !== "running") return;
+    const { world, code } = this.#run;
+    world.awaited.add(this.n);
+    this.#link.order({ type: "ping" });
+    world.after(silenceSec * 1e6, () => {
+      if (world.awaited.has(this.n))
+        code.fail(
+          `${this.name} has not answered for ${silenceSec} s; a handler may be in an endless loop`,
+        );
+    });
+  }
+
+  /** A swarm expects restarts to take no time. On a slow machine it would keep all nodes down. */
+  #nemesisRests(): boolean {
+    const { nodes, scenario } = this.#run.world;
+    return (
+      nodes.some(({ up, live }) => up && !live) &&
+      scenario.faults.some(({ kind }) => kind === "swarm")
+    );
+  }
+
+  take(report: Exclude<Report, MessageReport>): void {
+    const { world, code } = this.#run;
+    const [t, n] = [world.kernel.nowUs, this.n];
+    switch (report.type) {
+      case "step":
+        if (!this.isDoomed && !this.#nemesisRests()) world.stepped?.(report.step);
+        return;
+      case "state":
+        this.#shown = report;
+        if (report.state !== undefined) world.trace.local(t, n, readableJson(report.state));
+        return this.#run.handled(n, true);
+      case "reply": {
+        const { id, reply } = report;
+        code.attempt(`protocol.request on ${this.name}`, () =>
+          this.#replies.get(id)?.(
+            typeof reply === "string" ? parseExact(reply) : new Unserved(reply),
+          ),
+        );
+        this.#replies.delete(id);
+        return;
+      }
+      case "note":
+        return world.trace.write({ t, k: "note", n, text: report.text });
+      case "failed":
+        return code.fail(report.text);
+      case "disturbed":
+        return world.disturbed();
+      case "pong":
+        world.awaited.delete(n);
+    }
+  }
+}

@@ -1,0 +1,64 @@
+/** What a real node reports to the run that watches it, and what the run orders. */
+import type { CutReason } from "../../../sim/network/cuts.ts";
+import type { Envelope } from "../../../sim/network/packet.ts";
+import type { CallFailure } from "../../../sim/protocol/api.ts";
+import type { NodeStep } from "../../../sim/world/world.ts";
+
+/** A protocol's message between two real nodes. */
+export interface Message {
+  /** Unique in the cluster. */
+  readonly id: string;
+  readonly kind: string;
+  readonly reliable: boolean;
+  /** Its size as the simulator counts it. */
+  readonly size: number;
+  readonly json: string;
+  readonly envelope?: Envelope | undefined;
+}
+
+/** The JSON of a value, or why there is none. */
+export type Reply = string | Omit<CallFailure, "ok">;
+
+export interface MessageReport {
+  readonly type: "sent" | "received";
+  readonly from: number;
+  readonly to: number;
+  readonly message: Message;
+  readonly cut?: CutReason | null;
+}
+
+export type Report =
+  | MessageReport
+  | { readonly type: "step"; readonly step: NodeStep }
+  | { readonly type: "state"; readonly state: unknown }
+  | { readonly type: "reply"; readonly id: number; readonly reply: Reply }
+  | { readonly type: "note" | "failed"; readonly text: string }
+  | { readonly type: "disturbed" | "pong" };
+
+/** For each peer, why nothing gets to it, and why nothing comes back. */
+export type PeerCuts = readonly (readonly [there: CutReason | null, back: CutReason | null])[];
+
+export type Order =
+  | { readonly type: "start"; readonly bootstrap: readonly number[] }
+  | {
+      readonly type: "request";
+      readonly id: number;
+      readonly data: string;
+      readonly readOnly: boolean;
+    }
+  | { readonly type: "cuts"; readonly cuts: PeerCuts }
+  | { readonly type: "ping" };
+
+/** @param atMs when it happened, by `machineMs` */
+export type Listener = (atMs: number, reports: readonly Report[]) => void;
+
+/** The way to one real node, through all its restarts. */
+export interface Link {
+  /** Resolves when the node can start without delay. */
+  open(listener: Listener): Promise<void>;
+  order(order: Order): void;
+  signal?(name: "SIGSTOP" | "SIGCONT"): void;
+  /** Ends the process. The next order starts another. */
+  kill?(losesDisk: boolean): void;
+  close(): Promise<void>;
+}
