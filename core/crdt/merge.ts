@@ -10,6 +10,7 @@ import { beginLife, type Row, setCell, setSentinel, setTally, tallyOf } from "./
 import type { StateSum } from "./state-hash.ts";
 import type { TableRules } from "./table-rules.ts";
 import type { Value } from "./value.ts";
+import { mergeSibling } from "./joined-cell.ts";
 
 /** How an incoming causal length relates to the row's. */
 export type LifeDecision =
@@ -126,6 +127,8 @@ export function mergeCell(
   origin: Origin,
   sum: StateSum,
 ): boolean {
+  if (rules.dataColumns[i]?.customPolicy !== undefined)
+    return mergeSibling(rules, row, i, value, origin, sum);
   const held = row.origins[i] as Origin | null;
   if (held !== null) {
     const policy = rules.policies[i] as TableRules["policies"][number];

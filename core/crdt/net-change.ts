@@ -10,12 +10,14 @@ import type { CellWrite, RowChange } from "../wire/changes.ts";
 import type { PreparedChange } from "./merge.ts";
 import type { Origin } from "./origin.ts";
 import { OpError } from "./op-values.ts";
-import { exactCount, extremeOrder, isCount } from "./policies.ts";
+import { exactCount, isCount } from "./policies.ts";
 import { maxCausalLength } from "./prepare.ts";
-import { type Row, tallyOf } from "./row.ts";
-import { idOf } from "./schema.ts";
+import { type Row, tallyOf, siblingsOf } from "./row.ts";
+import { idOf, type ColumnSchema } from "./schema.ts";
 import type { TableRules } from "./table-rules.ts";
 import { integerValue, isInt64, type Value, valuesEqual } from "./value.ts";
+import { afterWrite, checkIncludes } from "./joined-cell.ts";
+import { labelOf } from "./custom-policy.ts";
 
 /** The state of a row at the end of a transaction. */
 export interface RowOutcome {
@@ -24,7 +26,7 @@ export interface RowOutcome {
   readonly alive: boolean;
   /** Whether the transaction inserted the row. */
   readonly born: boolean;
-  /** The row's values, by data column. Unused if the row is deleted. */
+  /** The row's values, by data column, already joined under custom policies (`afterWrite`). Unused if the row is deleted. */
   readonly values: readonly Value[];
   /** The values that an inserted row began with. What a counter has gained since is an increment (CR28). */
   readonly initial?: readonly Value[] | null;
@@ -95,7 +97,7 @@ function change(
 /** An insert writes every column, defaults included. */
 function allCells(rules: TableRules, after: RowOutcome): Cells {
   const { values } = after;
-  const sent = values.map((value, i): CellWrite => ({ column: nameOf(rules, i), value }));
+  const sent = values.map((value, i) => cellWrite(rules, i, value));
   assert(sent.length === rules.dataColumns.length, "an inserted row has all of its columns");
   return { columns: rules.allColumns, values, totals: null, sent };
 }
@@ -108,7 +110,7 @@ function countedCells(rules: TableRules, { values, initial }: RowOutcome): Cells
     const base = rules.policies[i] === "counter" ? (initial?.[i] ?? null) : null;
     const increment = isCount(base) && isCount(value) ? BigInt(value) - BigInt(base) : 0n;
     if (increment === 0n || !isInt64(increment)) {
-      cells.add(i, value, false, { column, value });
+      cells.add(i, value, false, cellWrite(rules, i, value));
       return;
     }
     const total = integerValue(increment);
@@ -170,16 +172,13 @@ function changedCells(rules: TableRules, before: Row, after: RowOutcome, actor: 
       addIncrement(rules, before, i, value, actor, cells);
       continue;
     }
-    // A write that does not exceed an already written maximum (or minimum) changes nothing.
-    const written = before.origins[i] !== null;
-    if (
-      (policy === "max" || policy === "min") &&
-      written &&
-      extremeOrder(policy, value, held) <= 0
-    ) {
-      continue;
+    const column = rules.dataColumns[i] as ColumnSchema;
+    if (column.customPolicy !== undefined) {
+      if (valuesEqual(value, held)) continue;
+    } else if (policy !== "lww" && before.origins[i] !== null) {
+      if (valuesEqual(afterWrite(column, held, value), held)) continue;
     }
-    cells.add(i, value, false, { column: nameOf(rules, i), value });
+    cells.add(i, value, false, cellWrite(rules, i, value, before));
   }
   return cells;
 }
@@ -249,6 +248,13 @@ function laterOfCell(latest: Hlc | null, row: Row, i: number): Hlc | null {
 function later(latest: Hlc | null, origin: Origin | null): Hlc | null {
   if (origin === null) return latest;
   return latest === null || compareHlc(origin.hlc, latest) > 0 ? origin.hlc : latest;
+}
+
+function cellWrite(rules: TableRules, i: number, value: Value, before?: Row): CellWrite {
+  const column = rules.dataColumns[i] as ColumnSchema;
+  if (column.customPolicy === undefined) return { column: idOf(column), value };
+  checkIncludes(column, value, before === undefined ? [] : siblingsOf(before, i));
+  return { column: idOf(column), value, policy: labelOf(column, value) };
 }
 
 function nameOf(rules: TableRules, i: number): string {

@@ -52,6 +52,8 @@ export interface Counter {
   base: Value;
   /** What each actor has added, sorted by actor. */
   readonly tallies: Tally[];
+  /** The cell has a custom policy instead: `tallies` are its siblings, oldest first, and `base` is their join. */
+  readonly isJoined?: true;
 }
 
 const minInt64 = -(2n ** 63n);

@@ -18,13 +18,15 @@ import {
 import { compareOrigins, type Origin } from "./origin.ts";
 import { countOf, isCount } from "./policies.ts";
 import { maxCausalLength } from "./prepare.ts";
-import { beginLife, counterBase, type Row, setCell, setTally, tallyOf } from "./row.ts";
+import { beginLife, counterBase, type Row, setCell, setTally, tallyOf, siblingsOf } from "./row.ts";
 import { idOf } from "./schema.ts";
 import type { StateSum } from "./state-hash.ts";
 import { whyNotStored } from "./store-class.ts";
 import type { TableRules } from "./table-rules.ts";
 import type { Value } from "./value.ts";
 import { compareValues } from "./value-order.ts";
+import { compareIds } from "../base/ids.ts";
+import { PolicyError } from "./custom-policy.ts";
 
 /** Returns this store's origin for a stamp. */
 export type OriginOf = (stamp: Stamp) => Origin;
@@ -33,7 +35,10 @@ export function exportRow(rules: TableRules, row: Row): RowState {
   const cells: CellState[] = [];
   for (let i = 0; i < row.origins.length; i++) {
     const origin = row.origins[i] ?? null;
-    const tallies = row.counters?.[i]?.tallies ?? [];
+    // Even a single sibling is listed, so that a node whose column has another policy skips the row.
+    const tallies = rules.joined.includes(i)
+      ? siblingsOf(row, i).toSorted((a, b) => compareIds(a.origin.actor, b.origin.actor))
+      : (row.counters?.[i]?.tallies ?? []);
     if (origin === null && tallies.length === 0) continue;
     cells.push({
       column: idOf(rules.dataColumns[i] as TableRules["dataColumns"][number]),
@@ -109,6 +114,17 @@ function mergeCellState(
 ): boolean {
   const { affinity, policy } = rules.dataColumns[i] as TableRules["dataColumns"][number];
   let changed = false;
+  if (rules.joined.includes(i)) {
+    try {
+      for (const { stamp, total } of totals)
+        if (mergeCell(rules, row, i, normalise(total, affinity), originOf(stamp), sum))
+          changed = true;
+    } catch (error) {
+      // The cell still differs afterwards, which the next comparison of digests reports.
+      if (!(error instanceof PolicyError)) throw error;
+    }
+    return changed;
+  }
   if (base !== null) {
     const stored = normalise(base.value, affinity);
     const value = policy === "counter" ? countOf(stored) : stored;
@@ -169,8 +185,9 @@ function resolveCells(rules: TableRules, cells: readonly CellState[]): KnownCell
     if (i === undefined) return null;
     const column = rules.dataColumns[i] as TableRules["dataColumns"][number];
     const counts = column.policy === "counter";
-    if (cell.totals.length > 0 && !counts) return null;
-    if (cell.totals.some(({ total }) => !isCount(total)))
+    const isJoined = column.customPolicy !== undefined;
+    if (!counts && cell.totals.length > 0 !== isJoined) return null;
+    if (counts && cell.totals.some(({ total }) => !isCount(total)))
       throw new WireError("a counter total is not an integer");
     if (cell.base !== null && !counts && !rules.isCommon) {
       const value = normalise(cell.base.value, column.affinity);

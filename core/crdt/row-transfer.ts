@@ -2,8 +2,17 @@
 import { normalise } from "./affinity.ts";
 import { forgetSentinel, isWritten, mergeSentinel } from "./merge.ts";
 import { compareOrigins, type Origin } from "./origin.ts";
-import { beginLife, counterBase, type Row, setCell, setSentinel, setTally } from "./row.ts";
-import { type Affinity, type ColumnSchema, idOf } from "./schema.ts";
+import {
+  beginLife,
+  counterBase,
+  type Row,
+  setCell,
+  setSentinel,
+  setTally,
+  setSiblings,
+  siblingsOf,
+} from "./row.ts";
+import { type Affinity, type ColumnSchema, idOf, mergeAlike } from "./schema.ts";
 import type { StateSum } from "./state-hash.ts";
 import type { TableRules } from "./table-rules.ts";
 import type { Value } from "./value.ts";
@@ -34,12 +43,16 @@ export function transferRow(
       }
       return;
     }
-    const { affinity, policy } = rules.dataColumns[at] as ColumnSchema;
+    const next = rules.dataColumns[at] as ColumnSchema;
     // Cells are not copied if the merge policy changed: the old one may sum what the new one overwrites.
-    if (policy !== column.policy) return;
+    if (!mergeAlike(column, next)) return;
+    if (origin !== null && next.customPolicy !== undefined) {
+      setSiblings(rules, to, at, from.values[i] as Value, siblingsOf(from, i), sum);
+      return;
+    }
     if (origin !== null) {
       const written = () => sent(origin, from.keyText, idOf(column));
-      const value = convertedValue(counterBase(from, i), column.affinity, affinity, written);
+      const value = convertedValue(counterBase(from, i), column.affinity, next.affinity, written);
       setCell(rules, to, at, value, origin, sum);
     }
     for (const tally of tallies) setTally(rules, to, at, tally.total, tally.origin, sum);

@@ -28,7 +28,7 @@ export class Row {
   values: Value[] = noValues;
   /** The origin of each data column's value; null for a column that was never written and has its default. */
   origins: (Origin | null)[] = noOrigins;
-  /** The counter state, by data column; null unless the table has counter columns. */
+  /** The counter state, by data column; null unless the table has counter columns or a cell has siblings. */
   counters: (Counter | null)[] | null = null;
 
   constructor(rules: TableRules, keyText: string, key: readonly Value[]) {
@@ -192,6 +192,41 @@ export function setCell(
     row.values[i] = counterValue(counter);
   }
   sum.add(hashCell(row, seed, value, origin));
+}
+
+/** The writes that a cell with a custom policy is the join of, oldest first. */
+export function siblingsOf(row: Row, i: number): readonly Tally[] {
+  const origin = row.origins[i] ?? null;
+  if (origin === null) return [];
+  return row.counters?.[i]?.tallies ?? [{ origin, total: row.values[i] as Value }];
+}
+
+/** Writes `shown` under the last sibling's origin. A cell with one sibling is stored like any other cell. */
+export function setSiblings(
+  rules: TableRules,
+  row: Row,
+  i: number,
+  shown: Value,
+  siblings: readonly Tally[],
+  sum: StateSum,
+): void {
+  const seed = rules.columnSeeds[i] as number;
+  const before = row.counters?.[i]?.tallies ?? [];
+  const tallies = siblings.length > 1 ? [...siblings] : [];
+  // Retained first, so that the count of a sibling that stays never touches 0.
+  for (const tally of tallies) {
+    tally.origin.retain();
+    sum.add(hashTally(row, seed, tally));
+  }
+  if (row.counters !== null) row.counters[i] = null;
+  setCell(rules, row, i, shown, (siblings.at(-1) as Tally).origin, sum);
+  for (const tally of before) {
+    tally.origin.release();
+    sum.remove(hashTally(row, seed, tally));
+  }
+  if (tallies.length === 0) return;
+  row.counters ??= rules.dataColumns.map(() => null);
+  row.counters[i] = { base: shown, tallies, isJoined: true };
 }
 
 /** The base of counter cell `i`, whether or not anything was added to it yet. */

@@ -22,6 +22,21 @@ export interface ColumnSchema {
   /** A DEFAULT that is not a literal, as SQL. Evaluated once, by the node that inserts a row without the column. */
   readonly defaultExpression?: string;
   readonly policy: MergePolicy;
+  /** The name of a policy that a module defines. It applies in place of `policy`, which is then `lww`. */
+  readonly customPolicy?: string;
+}
+
+/** The column's policy, built-in or custom, as a `patina:` comment declares it. */
+export function declaredPolicy({ policy, customPolicy }: ColumnSchema): string {
+  return customPolicy === undefined ? policy : `merge ${customPolicy}`;
+}
+
+/** Whether cells can pass from one definition to the other as they are. A join may depend on the type of its values. */
+export function mergeAlike(a: ColumnSchema, b: ColumnSchema): boolean {
+  return (
+    declaredPolicy(a) === declaredPolicy(b) &&
+    (a.customPolicy === undefined || a.affinity === b.affinity)
+  );
 }
 
 /** The id by which versions refer to a table or column. It never changes, even if the SQL name does. */

@@ -28,6 +28,8 @@ export class TableRules {
   /** The indexes of all data columns, from 0. */
   readonly allColumns: readonly number[];
   readonly hasCounters: boolean;
+  /** The indexes of the columns with a custom policy. */
+  readonly joined: readonly number[];
   readonly seedA: number;
   readonly seedB: number;
   readonly columnSeeds: Int32Array;
@@ -60,6 +62,7 @@ export class TableRules {
     this.noOrigins = this.dataColumns.map(() => null);
     this.allColumns = this.dataColumns.map((_, i) => i);
     this.hasCounters = this.policies.includes("counter");
+    this.joined = this.allColumns.filter((i) => this.dataColumns[i]?.customPolicy !== undefined);
     const hasher = new Hasher();
     hasher.begin(0x7461626c, 0x65000000);
     hasher.text(this.id);

@@ -61,8 +61,14 @@ export class LeftOutList {
     const isDelete = change.causalLength % 2 === 0;
     const action = isDelete ? "delete" : reason === "counter" ? "add" : "write";
     const name = `${action} ${rowName}`;
-    const nameOf = (id: string): string =>
-      tables.flatMap(({ columns }) => columns).find((one) => idOf(one) === id)?.name ?? id;
+    const columnOf = (id: string) =>
+      tables.flatMap(({ columns }) => columns).find((one) => idOf(one) === id);
+    const nameOf = (id: string): string => columnOf(id)?.name ?? id;
+    const shownValue = ({ column, base, totals }: CellState): Value => {
+      const value = base?.value ?? null;
+      const isSum = totals.length > 0 && columnOf(column)?.customPolicy === undefined;
+      return isSum ? counterValue({ base: value, tallies: totals }) : value;
+    };
     let entry = this.#entries.get(name);
     if (entry === undefined) {
       const [table] = tables;
@@ -126,9 +132,4 @@ export class LeftOutList {
 
 function cellOf({ cells }: StoredRow, { column }: CellWrite): CellState | undefined {
   return cells.find((cell) => cell.column === column);
-}
-
-function shownValue({ base, totals }: CellState): Value {
-  const value = base?.value ?? null;
-  return totals.length === 0 ? value : counterValue({ base: value, tallies: totals });
 }

@@ -49,7 +49,7 @@ export function misspeltPolicies(sql: string): MisspeltPolicy[] {
     throw error;
   }
   const comments =
-    /(?:\/\*|--)[ \t]*(\w+)([ \t]*[:=]?[ \t]*)\b(counter|max|min)[ \t]*(?:\*\/|$)/gim;
+    /(?:\/\*|--)[ \t]*(\w+)([ \t]*[:=]?[ \t]*)\b(counter|max|min|merge \w+)[ \t]*(?:\*\/|$)/gim;
   for (const { 0: text, 1: word = "", 2: gap = "", 3: policy = "", index } of sql.matchAll(
     comments,
   )) {

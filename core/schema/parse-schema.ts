@@ -18,6 +18,7 @@ import { SchemaError, tokenize, upperCase } from "../sql/sql-tokens.ts";
 import { whyNotStored } from "../crdt/store-class.ts";
 import { isCount } from "../crdt/policies.ts";
 import type { Value } from "../crdt/value.ts";
+import { policyName } from "../crdt/custom-policy.ts";
 
 export type ParsedSchema =
   /** The tables are sorted by name, in code unit order. */
@@ -203,13 +204,15 @@ function toColumn(table: TableSyntax, column: ColumnSyntax, isKey: boolean): Col
   const type = column.type.replace(/\s+/g, " ");
   const affinity = columnAffinity(table, column, fail);
   const notNull = column.notNull || isKey;
-  const policy = policyOf(column, fail);
+  const declared = policyOf(column, fail);
+  const customPolicy = customPolicyIn(declared);
+  const policy = customPolicy === null ? (declared as MergePolicy) : "lww";
   if (column.autoincrement) {
     throw fail(
       "AUTOINCREMENT is not supported in a replicated table; remove it, and a key omitted from an INSERT is generated so that it is unique across nodes",
     );
   }
-  if (isKey) checkKeyColumn(type, policy, fail);
+  if (isKey) checkKeyColumn(type, declared, fail);
   if (policy === "counter" && (affinity !== "integer" || !notNull)) {
     throw fail("a counter must be a NOT NULL integer; write INTEGER COUNTER NOT NULL DEFAULT 0");
   }
@@ -223,6 +226,7 @@ function toColumn(table: TableSyntax, column: ColumnSyntax, isKey: boolean): Col
     defaultValue: notNull ? zeroOf(affinity) : null,
     hasDefault: false,
     policy,
+    ...(customPolicy === null ? {} : { customPolicy }),
     ...(defaultExpression === undefined ? {} : { defaultExpression }),
   };
   return defaultValue === undefined ? schema : withDefault(schema, defaultValue);
@@ -236,11 +240,7 @@ export function withDefault(column: ColumnSchema, declared: Value): ColumnSchema
   return { ...schema, defaultValue: value, hasDefault: true };
 }
 
-function checkKeyColumn(
-  type: string,
-  policy: MergePolicy,
-  fail: (why: string) => SchemaError,
-): void {
+function checkKeyColumn(type: string, policy: string, fail: (why: string) => SchemaError): void {
   if (type === "" || /^any$/i.test(type)) {
     throw fail(
       "a primary key needs a type, or 1 and '1' would be two rows; write TEXT, INTEGER or BLOB",
@@ -274,16 +274,23 @@ function columnAffinity(
   return type === "ANY" ? "blob" : affinityOf(type);
 }
 
-function policyOf(column: ColumnSyntax, fail: (why: string) => SchemaError): MergePolicy {
+function policyOf(column: ColumnSyntax, fail: (why: string) => SchemaError): string {
   const inType = /(?:^|\s)(counter|max|min)\s*(?:\(.*\))?$/i.exec(column.type)?.[1]?.toLowerCase();
   const said = column.directive;
-  if (said !== null && !/^(counter|max|min|lww)$/.test(said)) {
-    throw fail(`"patina: ${said}" is not a merge policy; use counter, max, min or lww`);
+  if (said !== null && !/^(counter|max|min|lww)$/.test(said) && customPolicyIn(said) === null) {
+    throw fail(
+      `"patina: ${said}" is not a merge policy; use counter, max, min or lww, or merge NAME with the lower-case name of a custom policy`,
+    );
   }
   if (said !== null && inType !== undefined && said !== inType) {
     throw fail(`its type declares the merge policy ${inType}, but its comment declares ${said}`);
   }
-  return (said ?? inType ?? "lww") as MergePolicy;
+  return said ?? inType ?? "lww";
+}
+
+function customPolicyIn(directive: string): string | null {
+  const name = /^merge\s+(.*)$/.exec(directive)?.[1] ?? "";
+  return policyName.test(name) ? name : null;
 }
 
 /** Why `value` (normalised) cannot be the column's default; null if it can. */

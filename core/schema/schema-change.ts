@@ -1,17 +1,13 @@
 /** Checks that a schema change loses nothing: it may add tables, and columns after or between the old ones. */
 import { oneLine } from "../sql/sql-tokens.ts";
-import { type ColumnSchema, idOf, type MergePolicy, type TableSchema } from "../crdt/schema.ts";
+import { type ColumnSchema, idOf, mergeAlike, type TableSchema } from "../crdt/schema.ts";
 
 const otherwise =
   "restore the definition, or add a column with another name and copy the values with an UPDATE";
 
-/** The names of the merge policies in error messages. */
-const policies: Readonly<Record<MergePolicy, string>> = {
-  lww: "the last write",
-  max: "MAX",
-  min: "MIN",
-  counter: "COUNTER",
-};
+function policyText({ policy, customPolicy }: ColumnSchema): string {
+  return customPolicy ?? (policy === "lww" ? "the last write" : policy.toUpperCase());
+}
 
 /**
  * Why `next` cannot follow `now`, in one line; null when it can.
@@ -52,8 +48,8 @@ function tableChange(now: TableSchema, next: TableSchema, mayAddNotNull: boolean
     if (after.affinity !== column.affinity) {
       return `${where} was ${column.affinity} and cannot become ${after.affinity}; ${otherwise}`;
     }
-    if (after.policy !== column.policy) {
-      return `${where} merges by ${policies[column.policy]} and cannot merge by ${policies[after.policy]}; ${otherwise}`;
+    if (!mergeAlike(column, after)) {
+      return `${where} merges by ${policyText(column)} and cannot merge by ${policyText(after)}; ${otherwise}`;
     }
     if (after.notNull && !column.notNull && !mayAddNotNull)
       return `${where} may already contain NULL; remove NOT NULL`;

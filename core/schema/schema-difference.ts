@@ -2,7 +2,12 @@
  * Finds the differences between two schemas. Nodes whose schemas differ can hold the same writes and show different
  * rows.
  */
-import type { ColumnSchema, ConstraintSchema, TableSchema } from "../crdt/schema.ts";
+import {
+  type ColumnSchema,
+  type ConstraintSchema,
+  type TableSchema,
+  declaredPolicy,
+} from "../crdt/schema.ts";
 import { quoteText } from "../sql/quoting.ts";
 import { oneLine } from "../sql/sql-tokens.ts";
 import { isReal, type Value, valuesEqual } from "../crdt/value.ts";
@@ -73,7 +78,7 @@ function tableDifferences(one: TableSchema, two: TableSchema): SchemaDifference[
     const { name } = column;
     const isStored = column.affinity !== other.affinity || one.strict || isKey(one, column);
     compare(name, "type", typeOf(column), typeOf(other), isStored);
-    compare(name, "merge policy", column.policy, other.policy);
+    compare(name, "merge policy", declaredPolicy(column), declaredPolicy(other));
     // A reload may change these as long as merges are not affected.
     const matters = !valuesEqual(column.defaultValue, other.defaultValue);
     compare(name, "NOT NULL", yes(column.notNull), yes(other.notNull), matters);

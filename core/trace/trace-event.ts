@@ -191,6 +191,16 @@ export type TraceEvent =
     }
   | {
       readonly t: number;
+      /** A custom merge policy has joined two values for the first time in this run. */
+      readonly k: "merge";
+      readonly n?: number;
+      readonly policy: string;
+      readonly a: TaggedValue;
+      readonly b: TaggedValue;
+      readonly value: TaggedValue;
+    }
+  | {
+      readonly t: number;
       readonly k: "violation";
       readonly n?: number;
       readonly check: string;

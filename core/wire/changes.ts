@@ -26,7 +26,15 @@ export type CellWrite = CellSet | CellAdd;
 export interface CellSet {
   readonly column: string;
   readonly value: Value;
+  /** The label of the custom merge policy under which it was written (CR33). */
+  readonly policy?: string;
 }
+
+/**
+ * A labelled value has the form of an increment, with this prefix and the label as its amount. Releases without custom
+ * policies find that the column is no counter, and quarantine the version.
+ */
+const labelPrefix = "merge ";
 
 /** An increment of a `counter` column. */
 export interface CellAdd {
@@ -99,6 +107,10 @@ export class ChunkEncoder {
         writeValue(writer, cell.add);
         writeValue(writer, cell.total);
       } else {
+        if (cell.policy !== undefined) {
+          writer.u8(addTag);
+          writeValue(writer, labelPrefix + cell.policy);
+        }
         writeValue(writer, cell.value);
       }
     }
@@ -270,6 +282,8 @@ function readCell(r: Reader): CellWrite {
   if (lastRow[reference - 1] === group.row) throw new WireError("column written twice");
   lastRow[reference - 1] = group.row;
   const tag = r.u8();
-  if (tag === addTag) return { column, add: readValue(r), total: readValue(r) };
-  return { column, value: readTagged(r, tag) };
+  if (tag !== addTag) return { column, value: readTagged(r, tag) };
+  const [add, total] = [readValue(r), readValue(r)];
+  if (typeof add !== "string" || !add.startsWith(labelPrefix)) return { column, add, total };
+  return { column, value: total, policy: add.slice(labelPrefix.length, maxNameBytes) };
 }

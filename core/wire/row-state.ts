@@ -32,7 +32,7 @@ export interface CellState {
   readonly column: string;
   /** The value that the cell was last set to; null if it was not set since the insert, and so has its default. */
   readonly base: { readonly value: Value; readonly stamp: Stamp } | null;
-  /** For a `counter` column: what each actor has added since the insert, sorted by actor. Otherwise empty. */
+  /** For a `counter` column: what each actor has added since the insert, sorted by actor. For a custom policy: the siblings. */
   readonly totals: readonly CounterTotal[];
 }
 
@@ -139,7 +139,7 @@ function readTotals(r: Reader, stamps: Stamp[]): CounterTotal[] {
   for (let i = 0; i < count; i++) {
     const stamp = readStamp(r, stamps);
     const before = totals[i - 1];
-    if (before !== undefined && before.stamp.actor >= stamp.actor) {
+    if (before !== undefined && before.stamp.actor > stamp.actor) {
       throw new WireError("totals are not sorted by actor");
     }
     totals.push({ stamp, total: readValue(r) });

@@ -18,3 +18,4 @@ export {
 export type { ClusterCase, Transaction } from "../../runtime/lab/run/transactions.ts";
 export type * from "../../sim/module/api.ts";
 export type { Any, Random } from "../../sim/protocol/api.ts";
+export { assertLaws } from "../../runtime/lab/run/policy-laws.ts";

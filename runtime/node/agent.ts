@@ -50,6 +50,7 @@ import { noteReload, removePid, runningPid, writePid } from "./pid-file.ts";
 import { RebuildingAgent, type StartedAgent } from "./rebuilding-agent.ts";
 import { reseedIdFor } from "./reseeded.ts";
 import { Reloading } from "./reloading.ts";
+import { loadMergeModules, missingPolicies } from "../engine/config/merge-modules.ts";
 
 /** The node cannot start or continue. The message is one line that says why and what to do. */
 export class AgentError extends Error {
@@ -248,6 +249,10 @@ async function startNode(
   const { config } = options.loaded;
   const schema = [...receivedSchema(config), ...configuredSchema(config)];
   const tls = config.gossip.tls === null ? null : checkedTls(config.gossip.tls);
+  const policies = loadMergeModules(config.db.mergeModules);
+  for (const warning of missingPolicies(schema, policies)) options.log.log.warn(warning);
+  for (const [policy, { version }] of Object.entries(policies))
+    options.log.log.info({ policy, version }, "loaded a merge policy");
   await fronts.check();
   const reseedId = await reseedIdFor(config);
   const externalAddr = await externalAddress(config).catch(({ message }: Error) => {
@@ -329,6 +334,7 @@ function netOptions(
       synchronous: db.synchronous,
       pagesKiB: fitPages(memoryBytes),
       bufferBytes: fitPeerBuffers(memoryBytes),
+      mergeModules: db.mergeModules,
       scrubHours: db.scrubHours,
       idempotencyHours: db.idempotencyHours,
       forgetAfterMinutes: db.forgetAfterMinutes,

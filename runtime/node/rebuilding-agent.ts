@@ -116,7 +116,7 @@ export class RebuildingAgent implements Agent {
       const signing = signingOf(gossip);
       const trust = signing === null ? null : { ...signing, era };
       const schema = configuredSchema({ db, catalog });
-      const step = { type: "fit", path: db.path, snapshot } as const;
+      const step = { type: "fit", path: db.path, snapshot, mergeModules: db.mergeModules } as const;
       const proof = await runStep<Proof>({ ...step, digest, schema, trust });
       // Opening the file changes it, so the digest holds only for the first try.
       digest = null;
@@ -137,6 +137,7 @@ export class RebuildingAgent implements Agent {
     const signing = signingOf(gossip)?.signing ?? null;
     const installed = await runStep<Installed>({
       type: "install",
+      mergeModules: db.mergeModules,
       path,
       snapshot,
       signing,

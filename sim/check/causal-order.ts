@@ -10,6 +10,7 @@ import type { RowChange } from "../../core/wire/changes.ts";
 import type { SimNode } from "../host/node.ts";
 import type { Check, CheckContext } from "../host/check.ts";
 import { laterThan, type VersionRecord, type Write, type WrittenRow } from "../host/history.ts";
+import { declaredPolicy } from "../../core/crdt/schema.ts";
 
 /** Only a row's most recent writes are compared; older ones were compared with these when these were committed. */
 const writesCompared = 32;
@@ -92,7 +93,7 @@ function shareStampedColumn(node: SimNode, row: RowChange, before: RowChange): b
   if (row.cells.length === 0 || row.causalLength !== before.causalLength) return true;
   const columns = node.store?.tables.find(({ name }) => name === row.table)?.columns ?? [];
   const byStamp = (column: string): boolean =>
-    (columns.find(({ name }) => name === column)?.policy ?? "lww") === "lww";
+    columns.every((one) => one.name !== column || declaredPolicy(one) === "lww");
   return row.cells.some(
     ({ column }) => before.cells.some((cell) => cell.column === column) && byStamp(column),
   );

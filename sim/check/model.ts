@@ -3,7 +3,7 @@
  * wrote it. Slow, and shares no code with the stores, so a bug in their merge cannot hide here too.
  */
 import { normalise } from "../../core/crdt/affinity.ts";
-import { idOf, type TableSchema } from "../../core/crdt/schema.ts";
+import { idOf, type TableSchema, declaredPolicy } from "../../core/crdt/schema.ts";
 import type { Value } from "../../core/crdt/value.ts";
 import { compareValues } from "../../core/crdt/value-order.ts";
 import { tagValue } from "../../core/trace/tagged-value.ts";
@@ -15,6 +15,7 @@ import {
   type Write,
   type WrittenRow,
 } from "../host/history.ts";
+import { joinValues } from "../../core/crdt/custom-policy.ts";
 
 /** Rows that exist, by row name, with their values in column order. */
 export type Rows = ReadonlyMap<string, readonly Value[]>;
@@ -76,7 +77,7 @@ function modelRow(
 ): Value[] | null {
   let causalLength = 0;
   const life: Write[] = [];
-  const plain = table.dataColumns.every((i) => table.columns[i]?.policy === "lww");
+  const plain = table.columns.every((column) => declaredPolicy(column) === "lww");
   for (let i = writes.length - 1; i >= 0; i--) {
     const write = writes[i] as Write;
     // All earlier writes have a smaller causal length.
@@ -126,6 +127,9 @@ function modelCell(
       if (held === undefined || laterThan(version, held.version)) {
         totals.set(version.actor, { version, total: cell.total });
       }
+    } else if (schema.customPolicy !== undefined) {
+      const all: Value = best === null ? cell.value : best.value;
+      best = { version, value: joinValues(schema, all, cell.value) };
     } else if (best === null || replaces(schema.policy, version, cell.value, best)) {
       best = { version, value: cell.value };
     }

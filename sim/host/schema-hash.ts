@@ -3,7 +3,7 @@
  */
 import { oneLine } from "../../core/sql/sql-tokens.ts";
 import { Hasher, hexOfLanes } from "../../core/crdt/state-hash.ts";
-import type { TableSchema } from "../../core/crdt/schema.ts";
+import { type TableSchema, declaredPolicy } from "../../core/crdt/schema.ts";
 import type { Value } from "../../core/crdt/value.ts";
 
 export function schemaHash(tables: readonly TableSchema[]): string {
@@ -11,7 +11,7 @@ export function schemaHash(tables: readonly TableSchema[]): string {
   for (const table of tables) {
     hasher.text(table.name);
     for (const column of table.columns) {
-      hasher.text(`${column.name} ${column.affinity} ${column.policy} ${column.notNull}`);
+      hasher.text(`${column.name} ${column.affinity} ${declaredPolicy(column)} ${column.notNull}`);
       hasher.value(column.defaultValue satisfies Value);
       // Merging ignores a default expression, but a node without it inserts different rows.
       if (column.defaultExpression !== undefined) hasher.text(oneLine(column.defaultExpression));

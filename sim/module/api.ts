@@ -10,11 +10,14 @@ import type { Any, FullProtocolNode, Protocol, ProtocolNode, Random } from "../p
 import type { Finding, Verdict } from "../history/operation.ts";
 import type { Fault, OfFile, Scenario, Settings } from "../scenario/scenario.ts";
 import type { WorkloadName, WorkloadOptions } from "../workloads/workload.ts";
+import type { CustomPolicy } from "../../core/crdt/custom-policy.ts";
 
 /** Your own code in a simulated run: clients, faults, properties, metrics or a protocol. Pass it as `use`. */
 export interface SimModule<Params = Any, State = Any, Local = Any> {
   /** `CREATE` statements that are added to the scenario's schema. */
   readonly schema?: readonly string[];
+  /** Merge policies, for columns declared with `patina: merge NAME`. Real nodes load them from the same file. */
+  readonly policies?: Readonly<Record<string, CustomPolicy>>;
   /** One transaction whose rows every initial node holds when the run begins. */
   readonly setup?: readonly Statement[];
   /** The module's own parameters with their defaults. A scenario's `params` override them. */
@@ -391,3 +394,5 @@ export interface Gossiper<Params = Any> {
   send(to: number, kind: string, data?: unknown): void;
   after(ms: number, then: () => void): void;
 }
+
+export type { CustomPolicy, PolicyValue } from "../../core/crdt/custom-policy.ts";

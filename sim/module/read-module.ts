@@ -18,6 +18,8 @@ import { readWorkloadOptions } from "../workloads/read-workload.ts";
 import type { SimModule, Steps } from "./api.ts";
 import { frozenCopy } from "./read-only.ts";
 import { readStatements } from "./statements.ts";
+import { whyNotPolicies } from "../../core/crdt/custom-policy.ts";
+import { policyWorkloads } from "./policies.ts";
 
 const namedFunctions = [
   "filters",
@@ -30,6 +32,7 @@ const namedFunctions = [
 const singleFunctions = ["state", "observe", "dissemination", "detector", "protocol"] as const;
 export const moduleKeys = [
   "schema",
+  "policies",
   "setup",
   "params",
   "settings",
@@ -51,6 +54,8 @@ export function readModule(given: unknown): SimModule {
   }
   const o = readObject(given, "", moduleKeys);
   checkOwnModule(o);
+  const why = whyNotPolicies(o["policies"] ?? {});
+  if (why !== null) throw new ScenarioError("", why);
   for (const key of singleFunctions) if (o[key] !== undefined) checkFunction(o[key], key);
   for (const key of namedFunctions) {
     for (const [name, value] of namedIn(o[key], key)) checkFunction(value, at(key, name));
@@ -142,6 +147,7 @@ export function withModule(given: Scenario, module: SimModule | undefined): Scen
   if (module?.protocol === undefined)
     given.faults.forEach((fault, i) => checkPatinasFault(fault, `faults[${i}]`));
   if (module === undefined) {
+    policyWorkloads(given);
     const key = (["clients", "params", "off", "calls"] as const).find(
       (one) => given[one] !== undefined,
     );
@@ -167,9 +173,14 @@ export function withModule(given: Scenario, module: SimModule | undefined): Scen
     const more = module.schema?.filter((sql) => !schema.includes(sql)) ?? [];
     return more.length === 0 ? schema : readSchema([...schema, ...more], "schema").schema;
   };
+  const schema = added(scenario.schema);
+  const edits = policyWorkloads({ ...scenario, schema }, module.policies);
+  // A scenario with `clients` has been completed before, and perhaps shrunk since.
+  const isDriven = (scenario.clients ?? module.clients) !== undefined;
   return {
     ...scenario,
-    schema: added(scenario.schema),
+    schema,
+    workload: isDriven ? scenario.workload : [...scenario.workload, ...edits],
     faults: scenario.faults.map((fault) =>
       fault.kind === "schema" ? { ...fault, schema: added(fault.schema) } : fault,
     ),

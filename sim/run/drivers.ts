@@ -8,7 +8,7 @@ import type { Task } from "../host/task.ts";
 import { Nemesis } from "../faults/nemesis.ts";
 import { tablesOf } from "../scenario/parse-schemas.ts";
 import type { Fault, Workload } from "../scenario/scenario.ts";
-import { expandOps, randomGapUs, randomOps, type RandomWorkload } from "./workload.ts";
+import { expandOps, randomGapUs, randomOps, type RandomWorkload, withEdits } from "./workload.ts";
 import type { SimWorld } from "../world/world.ts";
 
 export class Drivers {
@@ -21,6 +21,8 @@ export class Drivers {
   readonly #workRngs: Rng[] = [];
   readonly #pools = new Map<number, readonly SimNode[]>();
   #poolsFor = 0;
+  #edits = 0;
+  readonly #nextEditId = (): number => ++this.#edits;
 
   constructor(world: SimWorld, faults: Faults, rng: Rng) {
     this.#world = world;
@@ -111,7 +113,9 @@ export class Drivers {
     const draw = rng.unit();
     const ops = randomOps(work, table, rng);
     const node = pickReadyNode(this.#poolOf(work, index), draw);
-    if (node !== undefined) this.#submit(node, { type: "ops", ops, planned: false });
+    if (node === undefined) return;
+    const edited = withEdits(ops, table, node.store, rng, this.#nextEditId);
+    this.#submit(node, { type: "ops", ops: edited, planned: false });
   }
 
   /** The nodes that a workload may write on. Cached until a node is added. */

@@ -57,6 +57,8 @@ import { SimTrace } from "../measure/trace.ts";
 import { judged, reasonTexts, type Untested } from "../measure/untested.ts";
 import { WindowMeter } from "./window.ts";
 import { type RanTask, SimWorld } from "../world/world.ts";
+import { type CustomPolicies, installPolicies } from "../../core/crdt/custom-policy.ts";
+import { traced } from "../module/policies.ts";
 
 /** The options of a simulated run. Only `seed` is required. */
 export interface RunOptions {
@@ -138,6 +140,7 @@ export class Run {
   readonly #partitions: Partitions;
   readonly #startedMs: number;
   #wallMs = 0;
+  readonly #policies: CustomPolicies;
   #phase: Phase = "faults";
   #deadlineUs = Infinity;
   #mark: TrafficMark | null = null;
@@ -169,6 +172,8 @@ export class Run {
       rng,
       options.record ?? false,
     );
+    const { policies = {} } = module ?? {};
+    this.#policies = options.trace ? traced(policies, this.world) : policies;
     this.faults = new Faults(this.world, rng.fork("faults"));
     this.#partitions = new Partitions(this.world);
     this.faults.watch = this.#partitions;
@@ -240,6 +245,8 @@ export class Run {
   }
 
   #guarded<T>(work: () => T): T {
+    // Runs with different modules may take turns on one thread.
+    installPolicies(this.#policies);
     const [module, { guard }] = [this.#module, this.#options];
     if (module === null || guard === undefined) return work();
     try {

@@ -1,12 +1,15 @@
 /** Turns the workloads of a scenario into transactions: seeded random writes, and explicit ones. */
-import type { ColumnSchema, TableSchema } from "../../core/crdt/schema.ts";
+import { type ColumnSchema, type TableSchema, idOf } from "../../core/crdt/schema.ts";
 import type { Value } from "../../core/crdt/value.ts";
 import type { Rng } from "../../core/base/rng.ts";
-import type { Op } from "../../core/node/store.ts";
+import type { Op, Store } from "../../core/node/store.ts";
 import { untagValue } from "../../core/trace/tagged-value.ts";
 import { assert } from "../../core/base/assert.ts";
 import { fillRow } from "../scenario/parse-workload.ts";
 import type { OpJson, Row, Workload } from "../scenario/scenario.ts";
+import { checkedResult, forPolicy, installedFor } from "../../core/crdt/custom-policy.ts";
+import { afterWrite, checkIncludes } from "../../core/crdt/joined-cell.ts";
+import { readRow } from "../../core/node/unseen-versions.ts";
 
 export type RandomWorkload = Extract<Workload, { kind: "random" }>;
 
@@ -18,6 +21,36 @@ export function randomOps(work: RandomWorkload, table: TableSchema, rng: Rng): O
   const ops: Op[] = [randomOp(work, table, rng)];
   while (ops.length < work.rowsPerTx) ops.push(randomOp(work, table, rng));
   return ops;
+}
+
+/** Replaces the random values of columns with a custom policy by the policy's edits of what `store` holds. */
+export function withEdits(
+  ops: Op[],
+  table: TableSchema,
+  store: Store | null,
+  rng: Rng,
+  nextId: () => number,
+): Op[] {
+  let edited = ops;
+  for (const column of table.columns) {
+    if (column.customPolicy === undefined) continue;
+    edited = edited.map((op) => {
+      const written = op.at(-1) as Row;
+      if (!Object.hasOwn(written, column.name)) return op;
+      const key = table.keyColumns.map((i) => op[2][table.columns[i]?.name ?? ""] ?? null);
+      const cells = store && readRow(store, idOf(table), key)?.cells;
+      const held = cells?.find((cell) => cell.column === idOf(column))?.base?.value ?? null;
+      const pick = (count: number): number => rng.below(count);
+      const value = checkedResult(
+        installedFor(column).edit?.(held === null ? null : forPolicy(held), pick, nextId()),
+      );
+      // The store would refuse such a write, and the run would pass without it.
+      checkIncludes(column, afterWrite(column, held, value), [{ total: held }]);
+      const row = { ...written, [column.name]: value };
+      return op[0] === "update" ? [op[0], op[1], op[2], row] : [op[0], op[1], row];
+    });
+  }
+  return edited;
 }
 
 /** The delay until the next transaction, in microseconds: half to one and a half times the mean. */

@@ -55,9 +55,10 @@ export class MemoryTable {
           i === undefined ? (next.rules.defaults[to] as Value) : (values[i] as Value),
         );
         row.origins = from.map((i) => (i === undefined ? null : (origins[i] ?? null)));
-        row.counters = next.rules.hasCounters
-          ? from.map((i) => (i === undefined ? null : (counters?.[i] ?? null)))
-          : null;
+        row.counters =
+          next.rules.hasCounters || counters !== null
+            ? from.map((i) => (i === undefined ? null : (counters?.[i] ?? null)))
+            : null;
       }
       next.#rows.set(row.keyText, row);
     }

@@ -18,9 +18,11 @@ import {
 import { isStartValue } from "../../core/crdt/policies.ts";
 import type { Row } from "../../core/crdt/row.ts";
 import type { TableRules } from "../../core/crdt/table-rules.ts";
-import type { Value } from "../../core/crdt/value.ts";
+import { type Value, valuesEqual } from "../../core/crdt/value.ts";
 import type { Op } from "../../core/node/store.ts";
 import type { MemoryTable } from "./memory-table.ts";
+import { afterWrite } from "../../core/crdt/joined-cell.ts";
+import type { ColumnSchema } from "../../core/crdt/schema.ts";
 
 /** A predicate that stands for a CHECK constraint. */
 export interface Check {
@@ -104,6 +106,12 @@ export class Transaction {
     const row = this.#find(table, keyInRow(table.rules, columns));
     if (row.alive) throw keyTaken(table);
     row.values = insertedValues(table.rules, columns);
+    for (const i of table.rules.joined)
+      row.values[i] = afterWrite(
+        table.rules.dataColumns[i] as ColumnSchema,
+        null,
+        row.values[i] as Value,
+      );
     row.initial = row.values;
     row.alive = true;
     row.born = true;
@@ -143,7 +151,10 @@ export class Transaction {
       const [old, value] = [values[i] as Value, dataValue(rules, i, given)];
       const counts = column.policy === "counter" && old !== value;
       if (counts && isStartValue(old, value, column.defaultValue)) (row.resets ??= [])[i] = value;
-      values[i] = value;
+      values[i] =
+        column.customPolicy === undefined || valuesEqual(old, value)
+          ? value
+          : afterWrite(column, old, value);
       row.whole = rules.schema.wholeRows === true;
     }
     row.values = values;

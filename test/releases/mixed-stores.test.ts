@@ -2,10 +2,12 @@
 import { rmSync } from "node:fs";
 import { createRequire } from "node:module";
 import { afterAll, expect, onTestFinished, test } from "vitest";
+import tags from "../../experiments/examples/tags.ts";
 import { actorId } from "../../core/base/ids.ts";
 import type { SqliteStore } from "../../runtime/engine/store/sqlite-store.ts";
 import { fullState, rows, sql, storeMaker, sync, t0 } from "../unit/runtime/engine/store/stores.ts";
 import { type Release, releases, unpackRelease } from "./sources.ts";
+import { installPolicies } from "../../core/crdt/custom-policy.ts";
 
 const dir = unpackRelease(releases.at(-1) as Release);
 afterAll(() => {
@@ -13,7 +15,7 @@ afterAll(() => {
 });
 const open = storeMaker();
 
-function openReleased(): SqliteStore {
+function openReleased(schema: readonly string[] = []): SqliteStore {
   const released = createRequire(import.meta.url)(
     `${dir}/runtime/engine/store/sqlite-store.ts`,
   ) as {
@@ -22,7 +24,7 @@ function openReleased(): SqliteStore {
   const store = new released.SqliteStore({
     path: ":memory:",
     actor: actorId("c".repeat(32)),
-    schema: [],
+    schema,
   });
   onTestFinished(() => store.close());
   return store;
@@ -99,3 +101,25 @@ test.skipIf(dir === null)("CR30: a released node merges resets, and counts besid
   expect(rows(old, "t")).toEqual([[1, 102]]);
   expect([fullState(old), old.check()]).toEqual([fullState(a), []]);
 });
+
+test.skipIf(dir === null).each(["its own files", "the cluster's schema"])(
+  "CR33: a released node that follows %s quarantines writes under a custom policy, and passes them on",
+  (source) => {
+    installPolicies(tags.policies);
+    const [joined = ""] = tags.schema;
+    const plain = joined.replace(/\/\*.*\*\//, "");
+    const isOwn = source === "its own files";
+    const [a, b] = [open("a", isOwn ? [joined] : []), open("b", isOwn ? [joined] : [])];
+    const old = openReleased(isOwn ? [plain] : []);
+    for (const text of isOwn ? [] : [plain, joined]) {
+      a.changeSchema(t0, [{ name: "s.sql", text }], { mayDrop: () => true });
+      syncAll(a, b, old);
+    }
+    sql(a, `INSERT INTO photo VALUES (1, '{"a":"red"}')`);
+    sync(a, old);
+    sync(old, b);
+    expect(rows(old, "photo")).toEqual([]);
+    expect(old.counts().quarantined).toBe(1);
+    expect(rows(b, "photo")).toEqual([[1, '{"a":"red"}']]);
+  },
+);

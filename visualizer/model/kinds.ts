@@ -32,6 +32,7 @@ export const kindNames = [
   "fail",
   "note",
   "local",
+  "merge",
 ] as const;
 
 export type KindName = (typeof kindNames)[number];
@@ -67,6 +68,7 @@ export const Kind = {
   fail: 26,
   note: 27,
   local: 28,
+  merge: 29,
 } as const satisfies Record<KindName, number>;
 
 export const planeNames = ["swim", "gossip", "sync"] as const;

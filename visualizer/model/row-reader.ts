@@ -11,6 +11,7 @@ import { counterValue, isCount, type Tally } from "../../core/crdt/policies.ts";
 import type { MergePolicy } from "../../core/crdt/schema.ts";
 import { Policies } from "./policies.ts";
 import { sideObject, type Trace } from "./trace.ts";
+import { Joins } from "./joins.ts";
 
 /** A set of versions: those with 0 ≤ since[version] ≤ event. Null holds none. */
 export interface Vision {
@@ -28,6 +29,10 @@ export interface CellState {
   readonly write: number;
   /** Of a counter: the latest addition of each actor, as writes. */
   readonly additions: readonly number[];
+  /** Under a custom policy: the writes that no other includes, oldest first. `value` is their join. */
+  readonly siblings?: readonly number[];
+  /** Their values, if the trace does not have that join. */
+  readonly unjoined?: readonly Value[];
 }
 
 export interface RowState {
@@ -47,6 +52,7 @@ export class RowReader {
   readonly trace: Trace;
   readonly policies: Policies;
   readonly #policiesOf: (readonly MergePolicy[])[];
+  readonly #joins = new Map<string, Joins>();
   readonly #parsed = new Map<number, readonly unknown[]>();
   /** By column: what `#winners` finds for each of two visions that are compared. */
   readonly #bestA: Int32Array;
@@ -70,6 +76,48 @@ export class RowReader {
 
   policy(table: number, column: number): MergePolicy {
     return this.#policiesOf[table]?.[column] ?? "lww";
+  }
+
+  /** The name of the custom policy of a row's column, if it has one. */
+  customPolicy(row: number, c: number): string | undefined {
+    const { tables, table } = this.trace.rows;
+    const { name = "", columns = [] } = tables[table[row] as number] ?? {};
+    return this.policies.table(name)?.columns.find((one) => one.name === columns[c])?.customPolicy;
+  }
+
+  /** The state of a cell by CR31; null unless it has a custom policy and was written. */
+  #joined(
+    row: number,
+    c: number,
+    length: number,
+    vision: Vision,
+  ): Pick<CellState, "value" | "siblings" | "unjoined"> | null {
+    const policy = this.customPolicy(row, c);
+    if (policy === undefined) return null;
+    const joins = this.#joins.get(policy) ?? new Joins(this.trace, policy);
+    this.#joins.set(policy, joins);
+    const { writeStart, writeVersion, writeLength } = this.trace.rows;
+    const { rank, actor } = this.trace.versions;
+    const of = (list: ArrayLike<number>, w: number) => list[writeVersion[w] as number] as number;
+    const writes: number[] = [];
+    for (let w = writeStart[row] as number; w < (writeStart[row + 1] as number); w++)
+      if (writeLength[w] === length && sees(vision, writeVersion[w] as number) && this.writes(w, c))
+        writes.push(w);
+    // A live trace has no joins, but an author's write includes its earlier ones.
+    const includes = (w: number, other: number): boolean =>
+      this.trace.header.source === "live"
+        ? of(actor, w) === of(actor, other) && of(rank, w) > of(rank, other)
+        : joins.includes(this.value(w, c), this.value(other, c));
+    let siblings: number[] = [];
+    for (const w of writes.sort((a, b) => of(rank, a) - of(rank, b))) {
+      siblings = siblings.filter((held) => !includes(w, held));
+      if (!siblings.some((held) => includes(held, w))) siblings.push(w);
+    }
+    if (siblings.length === 0) return null;
+    const values = siblings.map((w) => this.value(w, c));
+    let value = values[0];
+    for (const next of values.slice(1)) if (value !== undefined) value = joins.join(value, next);
+    return value === undefined ? { value: null, siblings, unjoined: values } : { value, siblings };
   }
 
   /** The largest causal length that the vision has of the row; 0 for none. */
@@ -105,9 +153,14 @@ export class RowReader {
     this.#winners(row, a, length, this.#bestA);
     this.#winners(row, b, length, this.#bestB);
     let differing: number[] | null = null;
-    for (let c = 0; c < columns; c++)
-      if (this.#bestA[c] !== this.#bestB[c] || !this.#sameAdditions(row, c, length, a, b))
-        (differing ??= []).push(c);
+    for (let c = 0; c < columns; c++) {
+      const siblings = this.#joined(row, c, length, a)?.siblings;
+      const isSame =
+        siblings === undefined
+          ? this.#bestA[c] === this.#bestB[c] && this.#sameAdditions(row, c, length, a, b)
+          : siblings.join() === this.#joined(row, c, length, b)?.siblings?.join();
+      if (!isSame) (differing ??= []).push(c);
+    }
     return differing ?? none;
   }
 
@@ -130,6 +183,8 @@ export class RowReader {
     const schema = this.policies.table(name);
     const cells = columns.map((column, c): CellState => {
       const write = best[c] as number;
+      const joined = this.#joined(row, c, causalLength, vision);
+      if (joined !== null) return { column, write, additions: [], ...joined };
       const fallback = schema?.columns.find((one) => one.name === column)?.defaultValue ?? null;
       const base = write < 0 ? fallback : this.value(write, c);
       if (this.policy(table, c) !== "counter") return { column, value: base, write, additions: [] };

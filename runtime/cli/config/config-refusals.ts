@@ -30,6 +30,7 @@ import { sourcesOf } from "../common/config-source.ts";
 import { type ExitCode, exitCodes } from "../common/exit-codes.ts";
 import { schemaRefusals } from "../schema/schema-refusals.ts";
 import { clusterRowsOf, followClusterRows, storedSchema } from "../schema/stored-schema.ts";
+import { loadMergeModules, missingPolicies } from "../../engine/config/merge-modules.ts";
 
 export interface Checked {
   readonly loaded: LoadedConfig | null;
@@ -65,13 +66,15 @@ export function checkConfig(flags: ConfigFlags): Checked {
   checkCertificates(loaded, complaints);
   const { catalog } = loaded.config;
   if (catalog) complaints.catching(() => readDefinitions(catalog), null);
+  const policies = complaints.catching(() => loadMergeModules(loaded.config.db.mergeModules), {});
   const sources = complaints.doubts("db.schema_paths")
     ? null
     : complaints.catching(() => configuredSchema(loaded.config), null);
   const schema = sources === null ? noSchema : checkSchema(loaded, sources);
   const refusals = [...complaints.all, ...schema.refusals];
   const code = complaints.all.length > 0 ? exitCodes.configuration : schema.code;
-  return { ...schema, loaded, refusals, code };
+  const warnings = [...schema.warnings, ...missingPolicies(sources ?? [], policies)];
+  return { ...schema, loaded, refusals, warnings, code };
 }
 
 type CheckedSchema = Omit<Checked, "loaded">;

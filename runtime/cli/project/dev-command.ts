@@ -19,6 +19,10 @@ export const add: AddCommand = (program) => {
       "port of the first node's API (default: as in the last run, or a free one)",
       wholeNumber("--port", 1, 65_535),
     )
+    .option(
+      "--use <FILE>",
+      "a module with merge policies; a missing schema file is made from its schema",
+    )
     .option("--allow-destructive", "apply changes that destroy data without asking")
     .outputOptions("print one JSON object with the addresses when the nodes are ready")
     .examples("patina dev", "patina dev --nodes 3 --port 8080 db/schema.sql")

@@ -1,7 +1,7 @@
 /** The nodes of `patina dev`. Their data and addresses are kept in one folder between runs. */
 import { randomInt } from "node:crypto";
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { join, resolve } from "node:path";
 import type { PatinaClient } from "../../client/client.ts";
 import { freePorts, isFree } from "../../lab/cluster/free-ports.ts";
 import { LocalCluster } from "../../lab/cluster/local-cluster.ts";
@@ -24,6 +24,7 @@ const savedFile = join(devFolder, "nodes.json");
 export async function startNodes(wanted: {
   readonly nodes?: number;
   readonly port?: number;
+  readonly use?: string;
 }): Promise<LocalCluster> {
   const pid = runningPid(join(devFolder, "n1.db"));
   if (pid !== null)
@@ -55,7 +56,11 @@ export async function startNodes(wanted: {
     schema: "",
     plaintext: true,
     ports,
-    settings: { "gossip.cluster_id": saved.clusterId, "catalog.enabled": true },
+    settings: {
+      "gossip.cluster_id": saved.clusterId,
+      "catalog.enabled": true,
+      ...(wanted.use && { "db.merge_modules": [resolve(wanted.use)] }),
+    },
   });
   try {
     await cluster.startAll();

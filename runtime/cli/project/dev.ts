@@ -1,6 +1,6 @@
 /** `patina dev`: runs local nodes, and applies a schema file whenever it is saved. */
 import { existsSync, readFileSync, renameSync, statSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { join, resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { isDeepStrictEqual } from "node:util";
 import { PatinaClient, PatinaError } from "../../client/client.ts";
@@ -23,10 +23,13 @@ import { writeFiles } from "../tls/tls-files.ts";
 import { startGroup, startNodes } from "./dev-nodes.ts";
 import { devFolder, exampleTable } from "../common/project-files.ts";
 import { mergeSchema } from "./schema-merge.ts";
+import { loadDefault } from "../../engine/config/user-module.ts";
+import { isObject } from "../../../core/base/is-object.ts";
 
 export interface DevFlags {
   readonly nodes?: number;
   readonly port?: number;
+  readonly use?: string;
   readonly allowDestructive?: true;
   readonly json?: true;
 }
@@ -49,8 +52,12 @@ export async function devCommand(
   flags: DevFlags,
   terminal: Terminal,
 ): Promise<ExitCode> {
+  const module = flags.use === undefined ? null : loadDefault("--use", resolve(flags.use));
   if (!existsSync(path)) {
-    const text = `-- patina dev applies this file whenever you save it. For example:\n--\n${exampleTable.replace(/^(?=.)/gm, "-- ")}`;
+    const schema = isObject(module) ? module["schema"] : null;
+    const text = Array.isArray(schema)
+      ? schema.map((sql) => `${sql};\n`).join("")
+      : `-- patina dev applies this file whenever you save it. For example:\n--\n${exampleTable.replace(/^(?=.)/gm, "-- ")}`;
     writeFiles([{ path, text, secret: false }], false, "");
   }
   const initial = contentOf(path);

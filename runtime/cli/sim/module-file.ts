@@ -1,7 +1,7 @@
 /** Loads the file that `--use` names, once on each thread. */
 import { hash } from "node:crypto";
 import fs, { readFileSync, realpathSync } from "node:fs";
-import { registerHooks, syncBuiltinESMExports } from "node:module";
+import { syncBuiltinESMExports } from "node:module";
 import { basename, extname, resolve } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import type { SimModule } from "../../../sim/module/api.ts";
@@ -9,9 +9,9 @@ import { readModule } from "../../../sim/module/read-module.ts";
 import { describeError } from "../../../sim/protocol/user-code.ts";
 import { ScenarioError } from "../../../sim/scenario/json-reader.ts";
 import { readWorkloadOptions } from "../../../sim/workloads/read-workload.ts";
-import { ownEntry } from "../../lab/run/own-entry.ts";
 import { interceptOutsideCalls, watchOutsideCalls } from "../../lab/run/outside-calls.ts";
 import { CliError, exitCodes, systemReason, usageError } from "../common/exit-codes.ts";
+import { hookUserImports, loadError } from "../../engine/config/user-module.ts";
 
 const loaded = new Map<string, Promise<SimModule>>();
 /** For each module, the files that it imported or read while it loaded, each with a name that has no folder. */
@@ -83,21 +83,12 @@ export async function defaultExportOf(path: string, flag: string, form: string):
     if (!files.has(file)) files.set(file, basename(file));
   };
   const stopWatching = watchReads(note);
-  const hooks = registerHooks({
-    resolve(specifier, context, next) {
-      // Resolves Patina's own entry points to the running program, so that a module in any folder
-      // can import them.
-      const found = next(ownEntry(specifier) ?? specifier, context);
-      note(found.url);
-      const format = formatOf(found.url);
-      return format === null ? found : { ...found, format };
-    },
-  });
+  const hooks = hookUserImports(note);
   let exported: { readonly default?: unknown };
   try {
     exported = (await import(url)) as typeof exported;
   } catch (error) {
-    throw invalid(`cannot be loaded: ${loadError(error)}`);
+    throw invalid(`cannot be loaded: ${loadError(error, describeError(error))}`);
   } finally {
     hooks.deregister();
     stopWatching();
@@ -123,18 +114,4 @@ function watchReads(note: (file: unknown) => void): () => void {
   };
   use(new Proxy(sync as never, watch), new Proxy(promised as never, watch));
   return () => use(sync, promised);
-}
-
-/** A user's file with `export` is an ES module, also where the nearest package.json says otherwise, as `npm init` writes it. */
-function formatOf(url: string): string | null {
-  if (!/^file:.*\.[jt]s$/.test(url) || url.includes("/node_modules/")) return null;
-  if (!/(^|;)\s*export\s/m.test(readFileSync(new URL(url), "utf8"))) return null;
-  return url.endsWith(".ts") ? "module-typescript" : "module";
-}
-
-/** A syntax error has its location in the first line of its stack. */
-function loadError(error: unknown): string {
-  const place = /^\S*?([^/\\\s]+:\d+)\n/.exec((error as Error | null)?.stack ?? "")?.[1];
-  const [said] = describeError(error).split("\n");
-  return place === undefined ? (said as string) : `${said} (${place})`;
 }

@@ -87,7 +87,9 @@ export async function planScenarios(
     workload: flags.workload,
     doublecheck: flags.doublecheck === true,
   });
-  const planned = (words.length === 0 ? [swarm.name] : words).map((word) =>
+  // A merge policy is best tested by long partitions, purges and snapshots.
+  const usual = module?.policies === undefined ? swarm.name : "forgotten-rows";
+  const planned = (words.length === 0 ? [usual] : words).map((word) =>
     planScenario(word, words.length > 1, isStudy, flags, drawn, module),
   );
   for (const { plan, shrink, plot, study, seedDrawn } of planned) {

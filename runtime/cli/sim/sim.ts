@@ -13,6 +13,7 @@ import { runText, sweepText } from "./sim-text.ts";
 import { sweep } from "./sweep.ts";
 import { resultJson } from "./result-json.ts";
 import type { Terminal } from "../common/terminal.ts";
+import { testLaws } from "./sim-laws.ts";
 
 /** @throws CliError for a usage error or an invalid scenario, before anything runs. */
 export async function simCommand(
@@ -25,7 +26,9 @@ export async function simCommand(
     return exitCodes.ok;
   }
   let ok = true;
-  for (const planned of await planScenarios(words, flags)) {
+  const all = await planScenarios(words, flags);
+  if (!(await testLaws(all[0] as PlannedScenario, terminal))) return exitCodes.failure;
+  for (const planned of all) {
     announce(planned, terminal);
     let passed: boolean;
     if (planned.study !== null) {

@@ -241,6 +241,7 @@ function assemble(values: ReadonlyMap<string, unknown>): NodeConfig {
       path: get("db.path"),
       schemaPaths: get("db.schema_paths"),
       synchronous: get("db.synchronous"),
+      mergeModules: get("db.merge_modules"),
       scrubHours: get("db.scrub_hours"),
       idempotencyHours: get("db.idempotency_hours"),
       forgetAfterMinutes: get("db.forget_after_minutes"),

@@ -8,6 +8,8 @@ export interface NodeConfig {
     readonly schemaPaths: readonly string[];
     readonly synchronous: "full" | "normal";
     readonly scrubHours: number;
+    /** Files that define custom merge policies. */
+    readonly mergeModules?: readonly string[] | undefined;
     readonly idempotencyHours: number;
     /** A node that is away for longer no longer stops the others from purging tombstones. 0 keeps them forever. */
     readonly forgetAfterMinutes: number;

@@ -195,6 +195,13 @@ export const settings: Readonly<Record<string, Setting>> = {
     path: true,
     about: ".sql files, or folders of them, that define the schema",
   },
+  "db.merge_modules": {
+    form: "list",
+    schema: v.array(filePath, "must be a list of files"),
+    initial: [],
+    path: true,
+    about: ".ts or .js files that define custom merge policies",
+  },
   "db.synchronous": {
     form: "text",
     schema: choice("full", "normal"),

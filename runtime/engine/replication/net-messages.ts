@@ -25,6 +25,8 @@ export interface NetOptions {
     /** See `fitPeerBuffers`. Default: Infinity. */
     readonly bufferBytes?: number | undefined;
     readonly scrubHours: number;
+    /** Files that define custom merge policies. */
+    readonly mergeModules?: readonly string[] | undefined;
     readonly idempotencyHours: number;
     readonly forgetAfterMinutes: number;
     /** Default: `forgetAfterMinutes`. */

@@ -39,6 +39,8 @@ export interface OpenStore {
   readonly bufferBytes?: number | undefined;
   /** Time between scans of the log for damage; 0 disables them. */
   readonly scrubHours: number;
+  /** Files that define custom merge policies. */
+  readonly mergeModules?: readonly string[] | undefined;
   /** How long answers are kept under their idempotency keys. */
   readonly idempotencyHours: number;
   /** The schema files to apply; null to keep the database's current schema. */

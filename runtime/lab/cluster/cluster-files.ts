@@ -12,7 +12,7 @@ export interface ClusterPlan {
   readonly schema: string;
   readonly cluster?: string;
   /** Settings added to every node's configuration, by dotted name such as `log.level`. */
-  readonly settings?: Readonly<Record<string, string | number | boolean>>;
+  readonly settings?: Readonly<Record<string, string | number | boolean | readonly string[]>>;
   /** Uses plaintext on loopback, and creates no certificates. */
   readonly plaintext?: boolean;
   /** For each node, its gossip port and its API port. Default: free ones. */

@@ -402,7 +402,7 @@ export class TraceBuilder {
   #other(kind: number, t: number, object: JsonObject): void {
     const global = kind === Kind.fault || kind === Kind.lift || kind === Kind.end;
     const n = !global && isNodeNumber(object["n"]) ? object["n"] : -1;
-    if (n < 0 && !global && kind !== Kind.violation && kind !== Kind.note)
+    if (n < 0 && !global && kind !== Kind.violation && kind !== Kind.note && kind !== Kind.merge)
       throw new DamagedLine(`${kindNames[kind]} without its node n`);
     if (n >= 0) this.#nodes.touch(n);
     if (kind === Kind.join) this.#describe(object);

@@ -22,6 +22,8 @@ export function whyShown(
   const winner = candidates.find(({ verdict }) => verdict === "wins");
   const sentences: string[] = [];
   const state = reader.state(question.row, question.vision);
+  if (state.cells[question.column]?.siblings !== undefined)
+    return whyJoined(reader.customPolicy(question.row, question.column) ?? "", candidates, who);
   if (state.causalLength === 0) sentences.push(`${who} has not received any write of this row.`);
   else if (!state.alive && winner !== undefined)
     sentences.push(
@@ -37,6 +39,24 @@ export function whyShown(
     sentences.push(
       `It is a counter: ${counting.map(({ name }) => name).join(", ")} ` +
         `${counting.length === 1 ? "adds" : "all add"} to it, in any order.`,
+    );
+  return sentences;
+}
+
+function whyJoined(policy: string, candidates: readonly Candidate[], who: string): string[] {
+  const names = candidates.filter(({ verdict }) => verdict === "counts").map(({ name }) => name);
+  const included = candidates.filter(({ verdict }) => verdict === "included").length;
+  const shows =
+    names.length === 1
+      ? `what ${names[0]} wrote`
+      : `the join of ${new Intl.ListFormat("en").format(names)}`;
+  const sentences = [
+    `The column merges by the policy ${policy}, so no write loses to a later one.`,
+    `${who} shows ${shows}.`,
+  ];
+  if (included > 0)
+    sentences.push(
+      `That value already includes ${included === 1 ? "one other write" : `${included} other writes`}.`,
     );
   return sentences;
 }

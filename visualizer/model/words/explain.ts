@@ -14,7 +14,7 @@ import type { TraceIndex } from "../trace-index.ts";
 
 export type Verdict =
   | "wins"
-  /** An addition to a counter: all additions count. */
+  /** An addition to a counter: all additions count. Or a sibling under a custom policy. */
   | "counts"
   /** Written at an earlier causal length. */
   | "older life"
@@ -25,7 +25,7 @@ export type Verdict =
   | "older stamp"
   /** Same causal length, but a value that loses under `max` or `min`. */
   | "lesser value"
-  /** Its actor added again later; that total includes it. */
+  /** Its actor added again later; that total includes it. Or a sibling includes it. */
   | "included"
   /** A delete that a later insert superseded. */
   | "undone"
@@ -97,7 +97,11 @@ export function explain(reader: RowReader, index: TraceIndex, question: Question
 }
 
 /** The value; unknown where a live trace began after it was written. */
-export function cellText({ header }: Trace, { value, write, additions }: CellState): string {
+export function cellText(
+  { header }: Trace,
+  { value, write, additions, unjoined }: CellState,
+): string {
+  if (unjoined !== undefined) return `join(${unjoined.map((one) => formatValue(one)).join(", ")})`;
   if (header.source === "live" && write < 0)
     return additions.length === 0 ? "not in this trace" : `${formatValue(value)} more than before`;
   return formatValue(value);
@@ -157,6 +161,7 @@ function candidatesOf(
         column,
         winner: cell?.write ?? -1,
         additions: cell?.additions ?? [],
+        siblings: cell?.siblings,
       }),
       heldFrom: heldFrom < 0 ? -1 : (trace.t[heldFrom] as number),
     });
@@ -231,6 +236,7 @@ interface Contest {
   readonly column: number;
   readonly winner: number;
   readonly additions: readonly number[];
+  readonly siblings: readonly number[] | undefined;
 }
 
 function verdictOf(
@@ -239,12 +245,13 @@ function verdictOf(
   policy: MergePolicy,
   vision: Vision,
   life: number,
-  { row, column, winner, additions }: Contest,
+  { row, column, winner, additions, siblings }: Contest,
 ): Verdict {
   const { writeVersion, writeLength } = reader.trace.rows;
   if (!sees(vision, writeVersion[w] as number)) return "not received";
   const length = writeLength[w] as number;
   if (length < life) return length % 2 === 0 ? "undone" : "older life";
+  if (siblings !== undefined) return siblings.includes(w) ? "counts" : "included";
   if (w === winner) return "wins";
   if (column < 0 || life % 2 === 0)
     return isLatest(reader, row, w, vision) ? "wins" : "older stamp";

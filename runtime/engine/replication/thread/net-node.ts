@@ -268,6 +268,7 @@ export class NetNode {
         synchronous: db.synchronous,
         pagesKiB: db.pagesKiB,
         bufferBytes: db.bufferBytes,
+        mergeModules: db.mergeModules,
         scrubHours: db.scrubHours,
         idempotencyHours: db.idempotencyHours,
         schema,
@@ -454,8 +455,9 @@ export class NetNode {
           });
           return;
         }
-        const description =
-          "versions from a peer are not applied yet: this node's schema lacks a table or column that they need";
+        const description = why.includes("merge policy")
+          ? "versions from a peer are not applied yet: a merge policy is missing, differs or rejects them"
+          : "versions from a peer are not applied yet: this node's schema lacks a table or column that they need";
         this.#reports.rareLog("warn", description, { why, author: version.actor });
       },
       moved: (actor) => this.#requests.moved(actor),

@@ -34,6 +34,8 @@ export class RowChange {
   initial: readonly Value[] | null = null;
   /** By data column: the value that a counter was last reset to. */
   resets: Value[] | null = null;
+  /** The values that updates replaced in columns with a custom policy. All of them are joined, not only the last. */
+  replaced: [column: number, value: Value][] | null = null;
   /** Whether an update writes all columns. `before` and `values` are complete then. */
   whole = false;
   /** The rowid under which the row's clock was stored before the transaction, as far as known; 0 if stored by key. */
@@ -360,6 +362,7 @@ function remove(row: RowChange, values: Value[]): void {
   row.alive = false;
   row.born = false;
   row.left = true;
+  row.replaced = null;
 }
 
 function update(plan: TablePlan, row: RowChange, args: readonly unknown[], exact: boolean): void {
@@ -371,6 +374,8 @@ function update(plan: TablePlan, row: RowChange, args: readonly unknown[], exact
   if (row.before === noValues) row.before = plan.unknown.slice();
   if (row.values === noValues) row.values = plan.unknown.slice();
   row.updated = i;
+  if (plan.rules.joined.includes(i))
+    (row.replaced ??= []).push([i, read(args[at], affinity, exact)]);
   if (!row.born && row.before[i] === undefined) row.before[i] = read(args[at], affinity, exact);
   row.values[i] = read(args[at + 1], affinity, exact);
 }

@@ -7,7 +7,7 @@
  *   then runs of (length, log row or 0) over the columns in the order they were added. A shorter form is used if it is
  *   enough (`clockText`);
  * - a blob for a live row with counters: the same, then for each counter its slot + 1, its base, and (log row, total)
- *   for each actor. A 0 ends the counters.
+ *   for each actor. A 0 ends the counters. The siblings of a cell with a custom policy have the same form, with a NULL base.
  */
 import { InconsistencyError } from "../../../base/sqlite/store-error.ts";
 import { assert } from "../../../../core/base/assert.ts";
@@ -105,12 +105,13 @@ function unpackBlob(shape: ClockShape, r: Reader, row: Row, origins: Origins): v
   if (!row.alive) return;
   for (let slot = r.remaining > 0 ? r.varint() : 0; slot !== 0; slot = r.varint()) {
     const i = shape.slots.indexOf(slot - 1);
-    assert(i >= 0 && row.counters !== null, "a counter belongs to an existing column");
+    assert(i >= 0, "a counter belongs to an existing column");
     const counter: Counter = { base: readValue(r), tallies: [] };
     for (let n = r.varint(); n > 0; n--) {
       counter.tallies.push({ origin: origins.get(r.varint()), total: readValue(r) });
     }
-    row.counters[i] = counter;
+    row.counters ??= shape.slots.map(() => null);
+    row.counters[i] = shape.rules.joined.includes(i) ? { ...counter, isJoined: true } : counter;
   }
 }
 
@@ -119,7 +120,8 @@ export function takeValues(row: Row, values: Value[]): void {
   row.values = values;
   for (let i = 0; i < (row.counters?.length ?? 0); i++) {
     const counter = row.counters?.[i] ?? null;
-    if (counter !== null) values[i] = counterValue(counter);
+    if (counter?.isJoined) counter.base = values[i] as Value;
+    else if (counter !== null) values[i] = counterValue(counter);
   }
 }
 
@@ -218,7 +220,7 @@ function packCounters({ slots }: ClockShape, row: Row): void {
     const counter = counters[i] ?? null;
     if (counter === null) continue;
     writer.varint((slots[i] as number) + 1);
-    writeValue(writer, counter.base);
+    writeValue(writer, counter.isJoined ? null : counter.base);
     writer.varint(counter.tallies.length);
     for (const { origin, total } of counter.tallies) {
       writer.varint((origin as LogOrigin).id);

@@ -3,21 +3,21 @@
  * - text that is not UTF-8, or a value that a counter cannot count, fails the transaction;
  * - −0.0 in a column without affinity becomes 0.0;
  * - a REAL without a fraction becomes an INTEGER in a key column that would keep it as a REAL (`normaliseKey`);
- * - a write to a max or min column that does not beat a value written earlier is undone.
+ * - a write to a max or min column that does not beat a value written earlier is undone;
+ * - a write to a column with a custom policy is joined with what the cell held.
  */
 import { isUtf8 } from "node:buffer";
 import { assert } from "../../../../core/base/assert.ts";
 import { checkCount } from "../../../../core/crdt/op-values.ts";
-import { extremeOrder } from "../../../../core/crdt/policies.ts";
-import { Row } from "../../../../core/crdt/row.ts";
 import type { ColumnSchema } from "../../../../core/crdt/schema.ts";
 import { type Value, valuesEqual } from "../../../../core/crdt/value.ts";
-import { type ClockCell, unpackCell } from "../clocks/clock-cell.ts";
+import { type ClockCell, isUnwritten } from "../clocks/clock-cell.ts";
 import type { Engine } from "../database/engine.ts";
 import type { RowChange } from "../capture/row-changes.ts";
 import type { RowTable } from "../tables/row-table.ts";
 import { notUtf8 } from "../../../base/sqlite/sql-value.ts";
 import type { TablePlan } from "../tables/table-plan.ts";
+import { afterWrite } from "../../../../core/crdt/joined-cell.ts";
 
 /** @param cell the row's clock before the transaction. @throws OpError */
 export function normaliseRow(
@@ -37,14 +37,8 @@ export function normaliseRow(
     } else if (isBareZero(plan, i, value)) mended.push(i);
   }
   if (plan.hasPolicies) checkCounts(plan, values);
-  const held = plan.hasPolicies ? heldExtremes(engine, plan, pending, cell) : null;
-  if (mended.length === 0 && held === null) return;
-  const shown = values.slice();
-  for (const [i, value] of held ?? []) {
-    shown[i] = value;
-    if (!mended.includes(i)) mended.push(i);
-  }
-  table.update([{ key, values: shown }], mended);
+  if (plan.hasPolicies) mended.push(...applyPolicies(plan, pending, cell));
+  if (mended.length > 0) table.update([{ key, values: pending.values }], [...new Set(mended)]);
 }
 
 /** The table that holds the row after the transaction: its own, or the aside table. */
@@ -72,29 +66,27 @@ export function checkCounts({ rules }: TablePlan, values: readonly (Value | unde
   }
 }
 
-/** The max and min columns whose old value wins, with that value; null if there are none. */
-function heldExtremes(
-  engine: Engine,
+/** Replaces the written values by what their policies make of them. @returns the columns that this changes */
+export function applyPolicies(
   plan: TablePlan,
   pending: RowChange,
   cell: ClockCell | null,
-): Map<number, Value> | null {
-  if (cell === null || !pending.aliveBefore || pending.born) return null;
-  const row = new Row(plan.rules, pending.keyText, pending.key);
-  unpackCell(plan, cell, row, engine.origins);
-  let held: Map<number, Value> | null = null;
-  for (let i = 0; i < pending.values.length; i++) {
-    const policy = plan.rules.policies[i];
-    const value = pending.values[i];
-    const before = pending.before[i];
-    if ((policy !== "max" && policy !== "min") || value === undefined || before === undefined)
-      continue;
-    if (row.origins[i] === null || valuesEqual(value, before)) continue;
-    if (extremeOrder(policy, value, before) > 0) continue;
-    held ??= new Map();
-    held.set(i, before);
-  }
-  return held;
+): number[] {
+  const isUpdate = cell !== null && pending.aliveBefore && !pending.born;
+  return plan.rules.dataColumns.flatMap((column, i) => {
+    const written = pending.values[i];
+    if (written === undefined) return [];
+    const before = isUpdate ? (pending.before[i] ?? null) : null;
+    if (column.customPolicy === undefined && (!isUpdate || isUnwritten(plan, cell, i))) return [];
+    const earlier = (pending.replaced ?? []).filter(([at]) => at === i).map(([, value]) => value);
+    const value = [...earlier, written].reduce(
+      (held, next) => (valuesEqual(held, next) ? held : afterWrite(column, held, next)),
+      before,
+    );
+    if (valuesEqual(value, written)) return [];
+    pending.values = pending.values.with(i, value);
+    return [i];
+  });
 }
 
 const minInteger = -(2n ** 63n);

@@ -5,7 +5,7 @@ import { netChange } from "../../../../core/crdt/net-change.ts";
 import { Row } from "../../../../core/crdt/row.ts";
 import { type ClockCell, takeValues, unpackCell } from "../clocks/clock-cell.ts";
 import type { Engine } from "../database/engine.ts";
-import { checkCounts } from "./normalise-row.ts";
+import { applyPolicies, checkCounts } from "./normalise-row.ts";
 import type { RowChange } from "../capture/row-changes.ts";
 import { describeKey } from "../tables/row-table.ts";
 import type { TablePlan } from "../tables/table-plan.ts";
@@ -49,5 +49,6 @@ export function overwrittenBy(
   const row = rowBefore(engine, plan, pending, cell);
   // This runs before rows are validated, so counters must be checked here.
   if (plan.hasPolicies && pending.alive) checkCounts(plan, pending.values);
+  if (plan.rules.joined.length > 0 && pending.alive) applyPolicies(plan, pending, cell);
   return netChange(plan.rules, row, pending, engine.authorOf(plan))?.overwrites ?? null;
 }

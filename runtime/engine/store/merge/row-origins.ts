@@ -43,7 +43,8 @@ export function rowOrigins(
     ...plan.rules.keyColumns.flatMap(({ name }) => entries(name, [row.sentinel])),
     ...plan.rules.dataColumns.flatMap(({ name }, i) => {
       const tallies = row.counters?.[i]?.tallies ?? [];
-      return entries(name, [row.origins[i], ...tallies.map(({ origin }) => origin)]);
+      const base = row.counters?.[i]?.isJoined ? null : row.origins[i];
+      return entries(name, [base, ...tallies.map(({ origin }) => origin)]);
     }),
   ];
 }

@@ -11,7 +11,7 @@ import type { Engine } from "../database/engine.ts";
 import { KeyRange } from "../merge/key-range.ts";
 import { hasUnwritten } from "../schema/column-contents.ts";
 import { withConstants } from "../schema/expression-defaults.ts";
-import type { CopyWriter } from "./copy-writer.ts";
+import { type CopyWriter, copiedCell } from "./copy-writer.ts";
 
 /** What is left to fill in one table. The table and the columns are given by their ids. */
 export interface Backfill {
@@ -56,7 +56,7 @@ export function backfill(
   const plan = engine.byId.get(work.table);
   if (plan === undefined) return null;
   const defaults = plan.rules.dataColumns.flatMap((column, at) => {
-    const cell = { column: idOf(column), value: column.defaultValue };
+    const cell = copiedCell(column, column.defaultValue);
     return work.columns.includes(cell.column) ? [{ at, cell }] : [];
   });
   engine.foldNow();

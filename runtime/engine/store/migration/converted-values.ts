@@ -15,7 +15,7 @@ import type { Engine } from "../database/engine.ts";
 import { haveSameKey } from "../schema/rebuilt.ts";
 import { isTable } from "../tables/rowid-clocks.ts";
 import type { TablePlan } from "../tables/table-plan.ts";
-import { type CopyWriter, readRows } from "./copy-writer.ts";
+import { type CopyWriter, readRows, copiedCell } from "./copy-writer.ts";
 import { savedRows } from "./undo-row-identity.ts";
 
 /**
@@ -81,7 +81,7 @@ export function restoreConverted(
           const { affinity } = plan.rules.dataColumns[at] as ColumnSchema;
           const isSame = valuesEqual(now[at] as Value, normalise(cell.value, affinity));
           const isNeeded = isSame && mayLackOriginal(engine, origins[at] ?? null);
-          return isNeeded ? [{ column: idOf(column), value: cell.value }] : [];
+          return isNeeded ? [{ ...copiedCell(column, null), value: cell.value }] : [];
         });
         return cells.length === 0 ? [] : [{ table: plan.id, key, causalLength, cells }];
       });

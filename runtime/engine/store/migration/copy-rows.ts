@@ -13,7 +13,7 @@ import { fromSqlExact, toSqlExact } from "../../../base/sqlite/sql-value.ts";
 import { statementOf } from "../schema/constraints.ts";
 import { quoteName } from "../../../../core/sql/quoting.ts";
 import { asideNameOf, type TablePlan } from "../tables/table-plan.ts";
-import { changeOf, type CopyWriter, renamed, storedIn, valuesOf } from "./copy-writer.ts";
+import { changeOf, type CopyWriter, renamed, valuesOf, copiedCell } from "./copy-writer.ts";
 import type { MadeUp } from "./local-tables.ts";
 
 const everything = new Uint8Array(0);
@@ -102,7 +102,7 @@ export function fillRestored(
       // After an undo in another region the column exists, and clients may have written it.
       if ((origins[plan.rules.position(idOf(column)) ?? -1] ?? null) !== null) return [];
       madeUp.count++;
-      return valueOf === null ? [] : [{ column: idOf(column), value: storedIn(column, valueOf()) }];
+      return valueOf === null ? [] : [copiedCell(column, valueOf())];
     });
     return cells.length === 0 ? null : { table: plan.id, key, causalLength, cells };
   });

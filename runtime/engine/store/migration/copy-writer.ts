@@ -18,7 +18,7 @@ import { whyNotStored } from "../../../../core/crdt/store-class.ts";
 import type { TableRules } from "../../../../core/crdt/table-rules.ts";
 import type { Value } from "../../../../core/crdt/value.ts";
 import type { Chunk, Op } from "../../../../core/node/store.ts";
-import { encodeChunks, type RowChange } from "../../../../core/wire/changes.ts";
+import { encodeChunks, type RowChange, type CellWrite } from "../../../../core/wire/changes.ts";
 import { targetChunkBytes } from "../../../../core/wire/limits.ts";
 import type { Engine } from "../database/engine.ts";
 import { RowBatch } from "../merge/row-batch.ts";
@@ -104,9 +104,15 @@ export function changeOf(
   const cells = (causalLength % 2 === 0 ? [] : table.dataColumns).flatMap((i) => {
     const column = table.columns[i] as ColumnSchema;
     const value = values.get(idOf(column));
-    return value === undefined ? [] : [{ column: idOf(column), value: storedIn(column, value) }];
+    return value === undefined ? [] : [copiedCell(column, value)];
   });
   return { table: idOf(table), key, causalLength, cells };
+}
+
+/** The label of a custom policy has no version, since every receiver passes the value through its own join. */
+export function copiedCell(column: ColumnSchema, value: Value): CellWrite {
+  const cell = { column: idOf(column), value: storedIn(column, value) };
+  return column.customPolicy === undefined ? cell : { ...cell, policy: column.customPolicy };
 }
 
 export function keyOf(table: TableSchema, values: Values): Value[] | null {

@@ -2,7 +2,7 @@
  * One node may drop a table or column before it has received another node's writes to it. The writing node saves those
  * writes with its undo data. If the node that undoes the change lacks them too, the writing node copies them back.
  */
-import type { Row } from "../../../../core/crdt/row.ts";
+import { type Row, siblingsOf } from "../../../../core/crdt/row.ts";
 import { idOf } from "../../../../core/crdt/schema.ts";
 import type { Restored, Versions } from "../../../../core/schema/schema-undo.ts";
 import type { Value } from "../../../../core/crdt/value.ts";
@@ -50,7 +50,11 @@ export function keepLateRows(
   for (const row of rows) {
     const { key, causalLength, alive, origins, values } = row;
     const life = columns === null ? lateIn(row.sentinel) : 0;
-    const versions = alive ? saved.map(([at]) => lateIn(origins[at])) : [];
+    const lateAt = (at: number): number =>
+      plan.rules.joined.includes(at)
+        ? Math.max(0, ...siblingsOf(row, at).map(({ origin }) => lateIn(origin)))
+        : lateIn(origins[at]);
+    const versions = alive ? saved.map(([at]) => lateAt(at)) : [];
     if (life === 0 && versions.every((version) => version === 0)) continue;
     const cells = alive
       ? saved.map(([at, column]) => ({ column, value: values[at] as Value }))

@@ -7,7 +7,12 @@ import { parseSchema } from "../../../../core/schema/parse-schema.ts";
 import type { Row } from "../../../../core/crdt/row.ts";
 import { releaseRow, type SentValue, transferRow } from "../../../../core/crdt/row-transfer.ts";
 import { schemaChange } from "../../../../core/schema/schema-change.ts";
-import { type ColumnSchema, idOf, type TableSchema } from "../../../../core/crdt/schema.ts";
+import {
+  type ColumnSchema,
+  idOf,
+  type TableSchema,
+  mergeAlike,
+} from "../../../../core/crdt/schema.ts";
 import { putTogether, takeApart } from "../../../../core/schema/schema-text.ts";
 import type { TableRules } from "../../../../core/crdt/table-rules.ts";
 import type { Engine } from "../database/engine.ts";
@@ -195,9 +200,9 @@ function isRemade(stored: SchemaObject, next: SchemaObject, isForced: boolean): 
 
 /** Columns whose merge policy changed, by their ids in versions. */
 function columnsWithNewPolicy(from: TableRules, to: TableRules): ReadonlySet<string> {
-  const columns = to.dataColumns.filter((column, i) => {
-    const at = from.position(idOf(column));
-    return at !== undefined && from.policies[at] !== to.policies[i];
+  const columns = to.dataColumns.filter((column) => {
+    const before = from.dataColumns[from.position(idOf(column)) ?? -1];
+    return before !== undefined && !mergeAlike(before, column);
   });
   return new Set(columns.map(idOf));
 }

@@ -62,7 +62,8 @@ export function strandedChanges(
       const isUnwritten = position !== undefined && there.origins[position] === null;
       // The sender's sum of a counter may lack what others added.
       const isSenders = row.origins[at]?.actor === sender && column.policy !== "counter";
-      if (isUnwritten || isSenders) after.set(id, row.values[at] as Value);
+      if (isUnwritten || isSenders || column.customPolicy !== undefined)
+        after.set(id, row.values[at] as Value);
     }
     return { before: onlyIn(before, after), after, isReborn: false };
   });

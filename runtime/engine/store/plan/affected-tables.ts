@@ -4,7 +4,12 @@
  */
 import { foldCase } from "../../../../core/schema/parse-schema.ts";
 import { putTogether, takeApart } from "../../../../core/schema/schema-text.ts";
-import { type ColumnSchema, idOf, type TableSchema } from "../../../../core/crdt/schema.ts";
+import {
+  type ColumnSchema,
+  idOf,
+  type TableSchema,
+  mergeAlike,
+} from "../../../../core/crdt/schema.ts";
 import { oneLine } from "../../../../core/sql/sql-tokens.ts";
 import { valuesEqual } from "../../../../core/crdt/value.ts";
 import type { Engine } from "../database/engine.ts";
@@ -115,7 +120,7 @@ function keepsValues(
       if (old === undefined) return copies === undefined && (column.hasDefault || !column.notNull);
       return (
         old.affinity === column.affinity &&
-        old.policy === column.policy &&
+        mergeAlike(old, column) &&
         !losesNulls(engine.db, plan, old, column) &&
         (!to.strict || old.declaredType === column.declaredType) &&
         keepsDefault(old, column)

@@ -9,7 +9,7 @@ import { encodeKeyText } from "../../../../core/crdt/key.ts";
 import type { Origin } from "../../../../core/crdt/origin.ts";
 import { convertedValue } from "../../../../core/crdt/row-transfer.ts";
 import type { Row } from "../../../../core/crdt/row.ts";
-import { type ColumnSchema, idOf } from "../../../../core/crdt/schema.ts";
+import { type ColumnSchema, idOf, mergeAlike } from "../../../../core/crdt/schema.ts";
 import { type Value, valuesEqual } from "../../../../core/crdt/value.ts";
 import type { Engine } from "../database/engine.ts";
 import type { Db } from "../../../base/sqlite/db.ts";
@@ -222,7 +222,7 @@ class RowTrial {
         if (before === undefined) return initial;
         const origin = row.origins[at] ?? null;
         let cell: Cell = { value: storedIn(column, before), rank: copied };
-        if (old?.policy === column.policy && keyAt < 0 && !isRekeyed) {
+        if (old !== undefined && mergeAlike(old, column) && keyAt < 0 && !isRekeyed) {
           if (origin !== null) {
             const written = () => sent.of(origin, row.keyText, id);
             const value = convertedValue(before, old.affinity, column.affinity, written);

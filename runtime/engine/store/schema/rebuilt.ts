@@ -12,6 +12,7 @@ import {
   type ColumnSchema,
   idOf,
   type TableSchema,
+  mergeAlike,
 } from "../../../../core/crdt/schema.ts";
 import { nameInSql } from "../../../../core/schema/schema-text.ts";
 import type { Engine } from "../database/engine.ts";
@@ -21,6 +22,10 @@ import type { SchemaObject } from "../../../../core/schema/schema-source.ts";
 import { isTable } from "../tables/rowid-clocks.ts";
 import { asideNameOf } from "../tables/table-plan.ts";
 import { SchemaRefusedError } from "./schema-refusal.ts";
+import { afterWrite } from "../../../../core/crdt/joined-cell.ts";
+import { PolicyError } from "../../../../core/crdt/custom-policy.ts";
+import { normalise } from "../../../../core/crdt/affinity.ts";
+import { fromSqlExact } from "../../../base/sqlite/sql-value.ts";
 
 export interface Rebuilt {
   readonly from: TableSchema;
@@ -38,7 +43,7 @@ export function rebuiltBy(before: readonly Declared[], next: readonly Declared[]
     if (!haveSameKey(from, to)) return [{ from, to, columns: null }];
     const columns = from.columns.flatMap((column) => {
       const after = to.columns.find((one) => idOf(one) === idOf(column));
-      return after === undefined || after.policy === column.policy ? [] : [idOf(column)];
+      return after === undefined || mergeAlike(column, after) ? [] : [idOf(column)];
     });
     return columns.length === 0 ? [] : [{ from, to, columns: new Set(columns) }];
   });
@@ -89,7 +94,7 @@ export function tagsOf(rebuilt: readonly Rebuilt[]): ReadonlyMap<string, string>
     }
     for (const column of to.columns) {
       if (columns?.has(idOf(column)) === true)
-        tags.set(recreatedKey(table, idOf(column)), column.policy);
+        tags.set(recreatedKey(table, idOf(column)), column.customPolicy ?? column.policy);
     }
   }
   return tags;
@@ -116,6 +121,11 @@ export function refuseRebuild(
     );
   }
   const known = new Map(from.columns.map((column) => [idOf(column), column]));
+  for (const column of to.columns) {
+    const before = known.get(idOf(column));
+    if (before === undefined || column.customPolicy === undefined) continue;
+    if (columns?.has(idOf(column)) !== false) refuseValues(engine, from, before, column, refuse);
+  }
   if (columns !== null) return;
   // Only a STRICT table can reject a value; other tables convert or keep it.
   const isOther = to.columns.some((column) => {
@@ -138,6 +148,26 @@ export function refuseRebuild(
     refuse("some rows stand aside; resolve their conflicts first (SELECT * FROM patina_conflicts)");
   }
   refuseKeys(engine, from, to, refuse);
+}
+
+/** A copy that the custom policy rejects would stay in quarantine on every node, with the other rows of its version. */
+function refuseValues(
+  { db }: Engine,
+  table: TableSchema,
+  from: ColumnSchema,
+  to: ColumnSchema,
+  refuse: (why: string) => never,
+): void {
+  for (const name of [table.name, asideNameOf(table.name)].filter((one) => isTable(db, one))) {
+    const all = db.prepare(`SELECT ${quoteName(from.name)} FROM ${quoteName(name)}`);
+    try {
+      for (const raw of all.pluck().safeIntegers().iterate())
+        afterWrite(to, null, normalise(fromSqlExact(raw), to.affinity));
+    } catch (error) {
+      if (!(error instanceof PolicyError)) throw error;
+      refuse(`its rows cannot be copied: ${error.message}`);
+    }
+  }
 }
 
 /** Lets SQLite check that the new key is unique and never NULL. */

@@ -147,7 +147,8 @@ export class TablePlan implements ClockShape, ClockTable {
     this.uniqueColumns = dataColumns
       .map(({ name }, i) => (unique.has(name) ? i : -1))
       .filter((i) => i >= 0);
-    this.hasPolicies = this.rules.policies.some((policy) => policy !== "lww");
+    this.hasPolicies =
+      this.rules.joined.length > 0 || this.rules.policies.some((policy) => policy !== "lww");
     this.#rowidKey = schema.rowidKey;
   }
 

@@ -16,6 +16,7 @@ import {
 } from "../messages.ts";
 import { StoreServer } from "./store-server.ts";
 import { Scheduler } from "./scheduler.ts";
+import { installMergeModules } from "../../config/merge-modules.ts";
 
 const server = new StoreServer();
 const turns = new Scheduler();
@@ -23,6 +24,7 @@ turns.kept = () => server.kept;
 let isOpenToClients = false;
 const pipe: ParentPipe<StoreCommand> = new ParentPipe((command) =>
   turns.add("node", () => {
+    if (command.type === "open") installMergeModules(command.options.mergeModules);
     const answer = server.carryOut(command);
     // Send the schema change first: the answer describes the node under the new schema.
     const followed = server.takeFollowed();

@@ -8,8 +8,13 @@ import type { SigningKey } from "../signing-key.ts";
 import { readDownloadNote, writeDownloadNote } from "./download-note.ts";
 import { installSnapshot, fitSnapshot, schemaForSnapshot } from "./install-snapshot.ts";
 import { type Proof, verifySnapshot, type Trust } from "./verify-snapshot.ts";
+import { installMergeModules } from "../../config/merge-modules.ts";
 
-export type RebuildStep = { readonly path: string; readonly snapshot: string } & (
+export type RebuildStep = {
+  readonly path: string;
+  readonly snapshot: string;
+  readonly mergeModules: readonly string[] | undefined;
+} & (
   | {
       /** Verify the snapshot and apply this schema to it. */
       readonly type: "fit";
@@ -25,6 +30,7 @@ export type RebuildStep = { readonly path: string; readonly snapshot: string } &
 
 const step = workerData as RebuildStep;
 const { path, snapshot } = step;
+installMergeModules(step.mergeModules);
 const answer =
   step.type === "install"
     ? installSnapshot(path, snapshot, step.signing, step.region)

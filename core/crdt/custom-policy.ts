@@ -1,0 +1,129 @@
+/**
+ * Merge policies that a user's module defines by a join: state-based CRDTs (Shapiro et al., SSS 2011). The host installs
+ * them for its whole thread, since every store that it opens, copies included, must merge alike.
+ */
+import { isObject } from "../base/is-object.ts";
+import { normalise } from "./affinity.ts";
+import { OpError } from "./op-values.ts";
+import type { ColumnSchema } from "./schema.ts";
+import { isReal, type Value } from "./value.ts";
+
+/** What a column with a custom policy holds, besides NULL. */
+export type PolicyValue = string | number | bigint | Uint8Array;
+
+/** A state-based CRDT, as the merge policy of columns that are declared with `patina: merge NAME`. */
+export interface CustomPolicy<V extends PolicyValue = PolicyValue> {
+  /** Must be commutative, associative and idempotent, byte for byte. Never gets NULL. Throw to refuse a value. */
+  join(a: V, b: V): V;
+  /**
+   * For tests: what a client might write to a cell that holds `value`.
+   * @param pick draws an integer from 0 to `count` − 1
+   * @param id a positive integer that no other edit has
+   */
+  edit?(value: V | null, pick: (count: number) => number, id: number): V;
+  /** Writes made with another version wait in quarantine. Default on a real node: a hash of the module's files. */
+  readonly version?: string;
+  /** Other versions, whose joins give the same results. */
+  readonly accepts?: readonly string[];
+}
+
+/** Policies by name. */
+export type CustomPolicies = Readonly<Record<string, CustomPolicy>>;
+
+export const policyName = /^[a-z][a-z0-9_]{0,39}$/;
+
+/** What is wrong with a module's `policies`; null if nothing is. */
+export function whyNotPolicies(given: unknown): string | null {
+  if (!isObject(given)) return "policies must be an object such as { tags: { join(a, b) { … } } }";
+  const isVersion = (one: unknown) => typeof one === "string" && /^[\w.-]{1,40}$/.test(one);
+  for (const [name, policy] of Object.entries(given)) {
+    const path = `policies.${name}`;
+    if (!policyName.test(name))
+      return `${path}: a name has up to 40 lower-case letters, digits and _`;
+    const {
+      join,
+      edit = join,
+      version = "1",
+      accepts = [],
+      ...rest
+    } = isObject(policy) ? policy : {};
+    const [unknown] = Object.keys(rest);
+    if (unknown !== undefined)
+      return `${path}: unknown key ${unknown}; use join, edit, version or accepts`;
+    if (typeof join !== "function") return `${path}.join must be a function`;
+    if (typeof edit !== "function") return `${path}.edit must be a function`;
+    if (!isVersion(version)) return `${path}.version must be a short word in quotes, such as "1.0"`;
+    if (!Array.isArray(accepts) || !accepts.every(isVersion))
+      return `${path}.accepts must be a list of versions, such as ["1.0"]`;
+  }
+  return null;
+}
+
+let installed: ReadonlyMap<string, CustomPolicy> = new Map();
+
+/** Replaces the policies of all stores on this thread. */
+export function installPolicies(policies: CustomPolicies): void {
+  installed = new Map(Object.entries(policies));
+}
+
+/** A policy is not loaded, has thrown, or has broken a law. */
+export class PolicyError extends OpError {
+  override name = "PolicyError";
+
+  constructor({ name, customPolicy }: ColumnSchema, what: string) {
+    super("SQLITE_MISMATCH", `merge policy ${customPolicy} of column ${name} ${what}`);
+  }
+}
+
+/** @throws PolicyError */
+export function installedFor(column: ColumnSchema): CustomPolicy {
+  const policy = installed.get(column.customPolicy ?? "");
+  if (policy !== undefined) return policy;
+  throw new PolicyError(column, "is not loaded here; add its file to db.merge_modules");
+}
+
+/** The join by the column's policy. NULL is the least value. @throws PolicyError */
+export function joinValues(column: ColumnSchema, a: Value, b: Value): Value {
+  if (a === null || b === null) return a ?? b;
+  const policy = installedFor(column);
+  try {
+    return normalise(checkedResult(policy.join(forPolicy(a), forPolicy(b))), column.affinity);
+  } catch (error) {
+    throw new PolicyError(column, `failed: ${String(error).replace(/\s+/g, " ").slice(0, 200)}`);
+  }
+}
+
+/** Blobs are copied, since a policy may change or keep them. */
+export function forPolicy(value: NonNullable<Value>): PolicyValue {
+  if (isReal(value)) return value.real;
+  return value instanceof Uint8Array ? new Uint8Array(value) : value;
+}
+
+/** @throws TypeError unless a column can hold what a policy has returned */
+export function checkedResult(result: unknown): PolicyValue {
+  if (result instanceof Uint8Array) return new Uint8Array(result);
+  if (typeof result === "string" || typeof result === "bigint") return result;
+  if (typeof result === "number" && !Number.isNaN(result)) return result;
+  // The rejection of an async function would end the process.
+  if (result instanceof Promise) result.catch(() => {});
+  throw new TypeError(`expected a string, a number or a Uint8Array, but got ${String(result)}`);
+}
+
+/** What a local write tells its receivers (CR33): "NAME VERSION", or only the name if no join made the value. */
+export function labelOf(column: ColumnSchema, value: Value): string {
+  const version = value === null ? undefined : installedFor(column).version;
+  return `${column.customPolicy}${version === undefined ? "" : ` ${version}`}`;
+}
+
+/** Why a write with this label cannot be merged into the column; null if it can. @throws PolicyError */
+export function whyOtherPolicy(column: ColumnSchema, label = ""): string | null {
+  const [name, theirs] = label.split(" ");
+  if (name !== column.customPolicy) {
+    const written = name === "" ? "a built-in merge policy" : `merge policy ${name}`;
+    return `column ${column.name} was written with ${written}, but has ${column.customPolicy ?? column.policy} here`;
+  }
+  if (theirs === undefined) return null;
+  const { version, accepts = [] } = installedFor(column);
+  if (theirs === version || accepts.includes(theirs)) return null;
+  return `merge policy ${name} has version ${version} here, not ${theirs}; load the same module on all nodes, or add "${theirs}" to its accepts`;
+}

@@ -1,0 +1,42 @@
+/** What the `merge` lines of a trace say about one custom policy. The page never runs a module's code. */
+import type { Value } from "../../core/crdt/value.ts";
+import { tagValue, untagValue } from "../../core/trace/tagged-value.ts";
+import { Kind } from "./kinds.ts";
+import { sideObject, type Trace } from "./trace.ts";
+
+const keyOf = (value: Value): string => JSON.stringify(tagValue(value));
+
+export class Joins {
+  /** For each value, the values that it was joined with and the results, all as tagged JSON. */
+  readonly #results = new Map<string, Map<string, string>>();
+
+  constructor(trace: Trace, policy: string) {
+    for (let i = 0; i < trace.count; i++) {
+      if (trace.kind[i] !== Kind.merge) continue;
+      const line = sideObject(trace, trace.ref[i] as number);
+      if (line["policy"] !== policy) continue;
+      const [a = "", b = "", value = "null"] = ["a", "b", "value"].map((key) =>
+        JSON.stringify(line[key]),
+      );
+      this.#results.set(a, (this.#results.get(a) ?? new Map()).set(b, value));
+      this.#results.set(b, (this.#results.get(b) ?? new Map()).set(a, value));
+    }
+  }
+
+  /** Undefined if the trace does not have this join. */
+  join(a: Value, b: Value): Value | undefined {
+    const found = this.#results.get(keyOf(a))?.get(keyOf(b));
+    const read = found === undefined ? null : untagValue(JSON.parse(found));
+    return read?.ok ? read.value : undefined;
+  }
+
+  /** Whether some chain of joins leads from `part` to `whole`. */
+  includes(whole: Value, part: Value): boolean {
+    const [goal, reached] = [keyOf(whole), new Set([keyOf(part)])];
+    for (const key of reached) {
+      if (key === goal) return true;
+      for (const result of this.#results.get(key)?.values() ?? []) reached.add(result);
+    }
+    return part === null;
+  }
+}
