@@ -76,7 +76,7 @@ export class PolicyError extends OpError {
 }
 
 /** @throws PolicyError */
-export function installedFor(column: ColumnSchema): CustomPolicy {
+function installedFor(column: ColumnSchema): CustomPolicy {
   const policy = installed.get(column.customPolicy ?? "");
   if (policy !== undefined) return policy;
   throw new PolicyError(column, "is not loaded here; add its file to db.merge_modules");
@@ -85,9 +85,14 @@ export function installedFor(column: ColumnSchema): CustomPolicy {
 /** The join by the column's policy. NULL is the least value. @throws PolicyError */
 export function joinValues(column: ColumnSchema, a: Value, b: Value): Value {
   if (a === null || b === null) return a ?? b;
+  return callPolicy(column, (policy) => policy.join(forPolicy(a), forPolicy(b)));
+}
+
+/** Runs the user's code, and converts its result for the column. @throws PolicyError */
+export function callPolicy(column: ColumnSchema, run: (policy: CustomPolicy) => unknown): Value {
   const policy = installedFor(column);
   try {
-    return normalise(checkedResult(policy.join(forPolicy(a), forPolicy(b))), column.affinity);
+    return normalise(checkedResult(run(policy)), column.affinity);
   } catch (error) {
     throw new PolicyError(column, `failed: ${String(error).replace(/\s+/g, " ").slice(0, 200)}`);
   }

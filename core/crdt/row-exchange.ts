@@ -19,14 +19,14 @@ import { compareOrigins, type Origin } from "./origin.ts";
 import { countOf, isCount } from "./policies.ts";
 import { maxCausalLength } from "./prepare.ts";
 import { beginLife, counterBase, type Row, setCell, setTally, tallyOf, siblingsOf } from "./row.ts";
-import { idOf } from "./schema.ts";
+import { idOf, type ColumnSchema } from "./schema.ts";
 import type { StateSum } from "./state-hash.ts";
 import { whyNotStored } from "./store-class.ts";
 import type { TableRules } from "./table-rules.ts";
 import type { Value } from "./value.ts";
 import { compareValues } from "./value-order.ts";
 import { compareIds } from "../base/ids.ts";
-import { PolicyError } from "./custom-policy.ts";
+import { PolicyError, joinValues } from "./custom-policy.ts";
 
 /** Returns this store's origin for a stamp. */
 export type OriginOf = (stamp: Stamp) => Origin;
@@ -193,7 +193,17 @@ function resolveCells(rules: TableRules, cells: readonly CellState[]): KnownCell
       const value = normalise(cell.base.value, column.affinity);
       if (whyNotStored(rules.schema, column, value) !== null) return null;
     }
+    if (isJoined) checkSiblings(column, cell);
     known.push({ i, cell });
   }
   return known;
+}
+
+/** @throws WireError if the column's policy is missing or rejects a sibling */
+function checkSiblings(column: ColumnSchema, { totals }: CellState): void {
+  try {
+    for (const { total } of totals) joinValues(column, total, total);
+  } catch (error) {
+    throw error instanceof PolicyError ? new WireError(error.message) : error;
+  }
 }

@@ -8,7 +8,12 @@ import type { Scenario } from "../scenario/scenario.ts";
 export function storeFor(scenario: Scenario, module: SimModule = {}): "memory" | "sqlite" {
   if (module.protocol !== undefined) return "memory";
   const { schema, setup, clients, always, eventually, sometimes } = module;
-  const usesSql = (schema ?? setup ?? clients ?? always ?? eventually ?? sometimes) !== undefined;
+  // The random edits of a merge policy need no SQL.
+  const isPlain =
+    module.policies !== undefined && module.finally === undefined && !schema?.some(needsSqlite);
+  const usesSql =
+    ((isPlain ? undefined : schema) ?? setup ?? clients ?? always ?? eventually ?? sometimes) !==
+    undefined;
   return usesSql || firstSqlEntry(scenario) !== null ? "sqlite" : "memory";
 }
 

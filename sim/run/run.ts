@@ -57,7 +57,11 @@ import { SimTrace } from "../measure/trace.ts";
 import { judged, reasonTexts, type Untested } from "../measure/untested.ts";
 import { WindowMeter } from "./window.ts";
 import { type RanTask, SimWorld } from "../world/world.ts";
-import { type CustomPolicies, installPolicies } from "../../core/crdt/custom-policy.ts";
+import {
+  type CustomPolicies,
+  installPolicies,
+  PolicyError,
+} from "../../core/crdt/custom-policy.ts";
 import { traced } from "../module/policies.ts";
 
 /** The options of a simulated run. Only `seed` is required. */
@@ -234,8 +238,16 @@ export class Run {
   step(untilUs: number): boolean {
     if (this.#module === null) return this.#step(untilUs, Infinity) === true;
     for (;;) {
-      const done = this.#guarded(() => this.#step(untilUs, this.#kernel.taken + guardedEvents));
-      if (done !== null) return done;
+      try {
+        const done = this.#guarded(() => this.#step(untilUs, this.#kernel.taken + guardedEvents));
+        if (done !== null) return done;
+      } catch (error) {
+        if (!(error instanceof PolicyError)) throw error;
+        this.world.report("module", null, error.message);
+        this.world.broken = true;
+        this.#finish(false);
+        return true;
+      }
     }
   }
 

@@ -7,7 +7,7 @@ import { untagValue } from "../../core/trace/tagged-value.ts";
 import { assert } from "../../core/base/assert.ts";
 import { fillRow } from "../scenario/parse-workload.ts";
 import type { OpJson, Row, Workload } from "../scenario/scenario.ts";
-import { checkedResult, forPolicy, installedFor } from "../../core/crdt/custom-policy.ts";
+import { callPolicy, forPolicy } from "../../core/crdt/custom-policy.ts";
 import { afterWrite, checkIncludes } from "../../core/crdt/joined-cell.ts";
 import { readRow } from "../../core/node/unseen-versions.ts";
 
@@ -41,8 +41,8 @@ export function withEdits(
       const cells = store && readRow(store, idOf(table), key)?.cells;
       const held = cells?.find((cell) => cell.column === idOf(column))?.base?.value ?? null;
       const pick = (count: number): number => rng.below(count);
-      const value = checkedResult(
-        installedFor(column).edit?.(held === null ? null : forPolicy(held), pick, nextId()),
+      const value = callPolicy(column, (policy) =>
+        policy.edit?.(held === null ? null : forPolicy(held), pick, nextId()),
       );
       // The store would refuse such a write, and the run would pass without it.
       checkIncludes(column, afterWrite(column, held, value), [{ total: held }]);

@@ -48,6 +48,8 @@ test("CR31: any order of writes gives one state, which served versions, repair a
     fc.asyncProperty(fc.array(step, { maxLength: 14, size: "max" }), async (steps) => {
       const stores = [...pair(), open("c", [table])] as const;
       const [a] = stores;
+      // A store that signs keeps the contents that prove its rows.
+      a.setSealer({ seal: () => new Uint8Array(1) });
       let all = "a";
       sql(a, put(all));
       for (const [at, what] of steps) {
@@ -214,6 +216,8 @@ test.each([
   sql(b, put("z"));
   sync(a, b);
   Array.from(b.schemaChanges.carry(t0));
+  sync(b, a);
+  Array.from(a.schemaChanges.carry(t0));
   agree(a, b);
   expect(rows(a, "t")[0]?.[1]).toBe("qxyz");
 });
