@@ -52,6 +52,8 @@ export function whyNotPolicies(given: unknown): string | null {
       return `${path}: unknown key ${unknown}; use join, edit, version or accepts`;
     if (typeof join !== "function") return `${path}.join must be a function`;
     if (typeof edit !== "function") return `${path}.edit must be a function`;
+    if ([join, edit].some((one) => one.constructor.name.startsWith("Async")))
+      return `${path}: its functions must not be async`;
     if (!isVersion(version)) return `${path}.version must be a short word in quotes, such as "1.0"`;
     if (!Array.isArray(accepts) || !accepts.every(isVersion))
       return `${path}.accepts must be a list of versions, such as ["1.0"]`;
@@ -109,8 +111,6 @@ export function checkedResult(result: unknown): PolicyValue {
   if (result instanceof Uint8Array) return new Uint8Array(result);
   if (typeof result === "string" || typeof result === "bigint") return result;
   if (typeof result === "number" && !Number.isNaN(result)) return result;
-  // The rejection of an async function would end the process.
-  if (result instanceof Promise) result.catch(() => {});
   throw new TypeError(`expected a string, a number or a Uint8Array, but got ${String(result)}`);
 }
 

@@ -67,7 +67,7 @@ export const cannotRun: Readonly<Record<string, string>> = {
   "README.md: npm ci && npm start      # install, and run the demo":
     "it installs the project and runs these tests; test/integration/cli/demo.test.ts runs the demo",
   "docs/custom-policies.md: npm install --save-dev fast-check":
-    "it installs a package; test/integration/cluster/custom-policies.test.ts runs such a module",
+    "it installs a package; test/integration/node/custom-policies.test.ts runs such a module",
   "docs/agreement.md: patina agreement init a b c --prefix locks/ --prefix service/": voters,
   "docs/agreement.md: patina agreement recover a d e --old-voters-are-gone": voters,
   "docs/coming-from/consul.md: consul kv export -http-addr=127.0.0.1:8500 > kv.json":

@@ -455,9 +455,8 @@ export class NetNode {
           });
           return;
         }
-        const description = why.includes("merge policy")
-          ? "versions from a peer are not applied yet: a merge policy is missing, differs or rejects them"
-          : "versions from a peer are not applied yet: this node's schema lacks a table or column that they need";
+        const description =
+          "versions from a peer are not applied yet: this node's schema lacks a table or column that they need, or merges it by another policy";
         this.#reports.rareLog("warn", description, { why, author: version.actor });
       },
       moved: (actor) => this.#requests.moved(actor),

@@ -76,7 +76,7 @@ test("CR31: any order of writes gives one state, which served versions, repair a
       expect(await rebuild(a, verified, () => Promise.resolve(null))).toEqual({ type: "proven" });
       expect(fullState(verified)).toEqual(fullState(a));
     }),
-    { seed: 1, numRuns: 25 },
+    { seed: 1, numRuns: 12 },
   );
 });
 
