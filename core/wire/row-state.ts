@@ -139,6 +139,7 @@ function readTotals(r: Reader, stamps: Stamp[]): CounterTotal[] {
   for (let i = 0; i < count; i++) {
     const stamp = readStamp(r, stamps);
     const before = totals[i - 1];
+    // After a rebuild, one actor may have several siblings in a cell.
     if (before !== undefined && before.stamp.actor > stamp.actor) {
       throw new WireError("totals are not sorted by actor");
     }

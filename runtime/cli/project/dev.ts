@@ -52,7 +52,7 @@ export async function devCommand(
   flags: DevFlags,
   terminal: Terminal,
 ): Promise<ExitCode> {
-  const module = flags.use === undefined ? null : loadDefault("--use", resolve(flags.use));
+  const module = flags.use === undefined ? null : moduleAt(flags.use);
   if (!existsSync(path)) {
     const schema = isObject(module) ? module["schema"] : null;
     const text = Array.isArray(schema)
@@ -119,6 +119,14 @@ export async function devCommand(
     await cluster.stopAll("SIGTERM");
   }
   return code;
+}
+
+function moduleAt(path: string): unknown {
+  try {
+    return loadDefault("--use", resolve(path));
+  } catch (error) {
+    throw new CliError(exitCodes.configuration, (error as Error).message);
+  }
 }
 
 interface Save {

@@ -35,6 +35,11 @@ export function hookUserImports(note: Note): ModuleHooks {
       const format = formatOf(found.url);
       return format === null ? found : { ...found, format };
     },
+    // `require` ignores the format that `resolve` gives.
+    load(url, context, next) {
+      const [loaded, format] = [next(url, context), formatOf(url)];
+      return format === null ? loaded : { ...loaded, format };
+    },
   });
 }
 

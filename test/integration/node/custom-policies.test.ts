@@ -26,6 +26,8 @@ test("CR31, CR33: a joined cell survives a wrong module, a purge, a snapshot and
         patience,
       )
       .toEqual(ids.map((id) => [id]));
+  // As `npm init` writes it.
+  writeFileSync(`${cluster.dir}/package.json`, '{"type": "commonjs"}');
   writeFileSync(`${cluster.dir}/tags.ts`, source);
   writeFileSync(`${cluster.dir}/edited.ts`, `${source}// edited`);
   const first = await cluster.start(0, seed);

@@ -65,6 +65,8 @@ export function titleOf(trace: Trace, i: number): string {
         : "the operator is done";
     case Kind.violation:
       return `violation of ${String(sideObject(trace, trace.ref[i] as number)["check"])}`;
+    case Kind.merge:
+      return "a merge policy joins two values";
     case Kind.end:
       return "end of the run";
     default:

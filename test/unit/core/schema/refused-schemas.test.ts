@@ -47,7 +47,7 @@ describe("merge policies", () => {
     ],
     [
       "c INTEGER /* patina: largest */",
-      /^column c of t: "patina: largest" is not a merge policy; use counter, max, min or lww$/,
+      /^column c of t: "patina: largest" is not a merge policy; use counter, max, min or lww, or merge NAME /,
     ],
     [
       "c INTEGER MAX /* patina: min */",

@@ -79,10 +79,10 @@ describe("row cells", () => {
     expect(readRowState(new Reader(w.finish()))).toEqual(row);
   });
 
-  const stampBytes = (w: Writer) => {
+  const stampBytes = (w: Writer, actor = a.actor) => {
     w.varint(0);
     w.raw(new Uint8Array(8));
-    w.id(a.actor);
+    w.id(actor);
   };
   const written = (write: (w: Writer) => void): Uint8Array => {
     const w = new Writer();
@@ -98,7 +98,7 @@ describe("row cells", () => {
       "totals out of order",
       written((w) => {
         w.raw(Uint8Array.of(0, 1, 1, 0x63, 0, 2));
-        stampBytes(w);
+        stampBytes(w, b.actor);
         w.u8(0);
         stampBytes(w);
         w.u8(0);
