@@ -43,8 +43,14 @@ export class Raft {
     this.node = node;
     [this.term, this.votedFor] = node.disk.get("vote") ?? [0, null];
     this.log = [];
-    for (let entry; (entry = node.disk.get<Entry>(`log${this.log.length + 1}`)); )
+    // A power loss keeps any of the unsynced writes. The log ends at the first entry that does not follow the one before.
+    for (;;) {
+      const [previous, entry] = node.disk.get<[number, Entry]>(`log${this.log.length + 1}`) ?? [];
+      if (entry === undefined || previous !== this.termAt(this.log.length)) break;
       this.log.push(entry);
+    }
+    for (const key of node.disk.keys())
+      if (Number(key.replace("log", "")) > this.log.length) node.disk.delete(key);
   }
 
   start(): void {
@@ -229,10 +235,10 @@ export class Raft {
   }
 
   push(entry: Entry): void {
-    this.node.disk.set(`log${this.log.push(entry)}`, entry);
+    const previous = this.termAt(this.log.length);
+    this.node.disk.set(`log${this.log.push(entry)}`, [previous, entry]);
   }
 
-  /** From the end, so that a crash leaves no hole. */
   truncate(length: number): void {
     for (; this.log.length > length; this.log.pop()) this.node.disk.delete(`log${this.log.length}`);
   }

@@ -329,6 +329,7 @@ const fields: Fields = {
   ),
   seed: about("used if the run is given no seed", orNull(either(text, { type: "number" }))),
   salt: about("gives the same seed other random numbers; set by shrinking", integer(0, 1e9)),
+  stretchMs: about("the timeout to which a workload's clients adapt their pace", integer(1, 1e9)),
   $schema: about("where editors find this schema; a run ignores it", text),
 };
 

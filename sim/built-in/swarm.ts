@@ -11,7 +11,7 @@ export const swarm = {
 
 const durationMs = 10_000;
 /** The rest of the run is calm, so that clients get to see what the faults have done. */
-const faultsMs = 9000;
+export const faultsShare = 0.9;
 
 /**
  * The scenario that `patina sim --use FILE` runs with this seed if none is named: 3 to 5 nodes, a network, disks and
@@ -41,6 +41,6 @@ export function swarmScenario(seed: string | number, nodes?: number): Scenario {
     },
     syncMs: pick(rng, [0.2, 0.5, 3]),
     lateSyncMs: pick(rng, [1, 10, 30]),
-    faults: [{ kind: "swarm", toMs: faultsMs }],
+    faults: [{ kind: "swarm", toMs: faultsShare * durationMs }],
   });
 }

@@ -123,7 +123,8 @@ export class Locks implements Check {
   }
 
   #handle(node: SimNode, event: AgreementEvent): void {
-    const [{ address }, { nowMs }, generation] = [node, this.#fleet, this.#generation];
+    const [{ address }, generation] = [node, this.#generation];
+    const nowMs = this.#fleet.nowMs + node.clock.originMs;
     const stored = this.#files.get(node) ?? null;
     const members = () => node.replica?.membership.aliveAddresses() ?? [];
     const machine =

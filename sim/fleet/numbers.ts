@@ -109,9 +109,8 @@ export class Numbers implements Check {
     const allocator = this.#allocators.get(node) ?? new Allocator(ranges, this.#rng, view);
     this.#allocators.set(node, allocator);
     const from = this.#positions.get(node) ?? 1;
-    const { sends, delayMs, hasLeft } = allocator.step(this.#fleet.nowMs, { view, heard }, [
-      [from, max],
-    ]);
+    const monoMs = this.#fleet.nowMs + node.clock.originMs;
+    const { sends, delayMs, hasLeft } = allocator.step(monoMs, { view, heard }, [[from, max]]);
     this.#dueMs.set(node, this.#fleet.nowMs + (delayMs ?? Infinity));
     if (hasLeft) this.#leavers.set(node, true);
     for (const [to, message] of sends)

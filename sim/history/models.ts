@@ -111,7 +111,16 @@ export function opOf(name: ModelName, call: Operation): string {
   const isList = result === null || Array.isArray(result) || result instanceof Set;
   if (!isList && call.outcome === "ok" && (op === "drain" || (name === "set" && op === "read")))
     throw new CallError(call, `the result of a ${op} must be a list, not ${brief(result)}`);
+  if (call.outcome === "ok" && (op === "cas" || name === "lock") && !isYesOrNo(op, call))
+    throw new CallError(call, `the result of ${op} must be true or false, not ${brief(result)}`);
   return op;
+}
+
+/** Jepsen's events echo their argument, and a lock may answer with a fencing token. */
+function isYesOrNo(op: string, { value, result = null }: Operation): boolean {
+  if (result === null || typeof result === "boolean" || isEqual(result, value)) return true;
+  if (op === "cas") return result === 1 || /^"(ok|true)"$/i.test(textOf(result));
+  return !/^"?(0|-\d+|no|busy|denied|taken|timeout|)"?$|false|fail|error/i.test(textOf(result));
 }
 
 const needValue = new Set(["write", "append", "add", "remove", "contains", "enqueue"]);

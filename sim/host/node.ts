@@ -140,7 +140,7 @@ export class SimNode extends Host {
       name: this.name,
     });
     const store = completeStore(opened.store, this.region);
-    this.boot++;
+    this.countBoot();
     this.#isRebuilt = false;
     this.store = store;
     this.actor = store.actor;
@@ -172,6 +172,11 @@ export class SimNode extends Host {
         ? { handle: (at, event, out) => replica.handle(at, withSeals(event), out) }
         : replica,
     );
+  }
+
+  protected countBoot(): void {
+    if (this.boot++ > 0)
+      this.clock.restart(this.#kernel.nowUs, this.#rng.fork(`clock/${this.boot}`));
   }
 
   /** Migrates the store to the current schema files. The world then passes the new summary to the replica. */

@@ -18,6 +18,10 @@ export interface RunResult {
   readonly untested?: Readonly<Partial<Record<UntestedReason, string>>>;
   /** What may have gone unchecked; absent if nothing. */
   readonly warnings?: readonly string[];
+  /** The timers of a module's protocol, by name; `#` stands for a number or an id in a name. */
+  readonly timers?: Readonly<Record<string, TimerCount>>;
+  /** The scenario's `stretchMs`, if it has one. */
+  readonly stretchMs?: number;
   /** Whether the live nodes ended with the same data and correct member lists. */
   readonly converged: boolean;
   /** The time from the last disturbance until all live nodes held the same data; null if they never did. */
@@ -209,3 +213,6 @@ function shellSafe(text: string): string {
   const hex = (sign: string): string => `%${sign.charCodeAt(0).toString(16)}`;
   return encodeURIComponent(text).replaceAll(/[!'()*~]/g, hex);
 }
+
+/** How often the timers of one name were set and fired, and their longest delay. */
+export type TimerCount = Readonly<Record<"set" | "fired" | "longestMs", number>>;

@@ -7,6 +7,7 @@ import type { Check } from "../host/check.ts";
 import type { Faults } from "../faults/faults.ts";
 import type { SimNode } from "../host/node.ts";
 import { KeyValueService } from "../protocol/key-value-service.ts";
+import { TimerCounts } from "../protocol/timer-counts.ts";
 import { Topologies } from "../protocol/topology.ts";
 import { type MakeOwnNode, OwnNode, type SimulatedRun } from "../protocol/node.ts";
 import { Settling } from "./settling.ts";
@@ -44,6 +45,7 @@ export class ModuleRun implements Check {
   readonly #scripts: (readonly [RunningScript, Script])[] = [];
   readonly #clientNames: string[] = [];
   readonly #metrics: Record<string, number | null> = {};
+  readonly #timers = new TimerCounts();
   #isStarted = false;
 
   constructor(
@@ -117,7 +119,17 @@ export class ModuleRun implements Check {
       const kv = new KeyValueService(world, rng.fork("kv"));
       const topologies = new Topologies(world.scenario.nodes.length, rng.fork("topology"));
       const ghost = (): unknown => seen.state;
-      const run: SimulatedRun = { world, code, kv, topologies, ghost, make: protocol, handled };
+      const timers = this.#timers;
+      const run: SimulatedRun = {
+        world,
+        timers,
+        code,
+        kv,
+        topologies,
+        ghost,
+        make: protocol,
+        handled,
+      };
       world.makeNode = (...parts) => makeNode?.(run, parts) ?? new OwnNode(run, parts);
     }
     world.detector = module.detector && {
@@ -134,6 +146,7 @@ export class ModuleRun implements Check {
   }
 
   get hasActiveScripts(): boolean {
+    if (this.settling === null && this.workload?.isDone === false) return true;
     return this.#scripts.some(([{ isActive }]) => isActive);
   }
 
@@ -187,6 +200,8 @@ export class ModuleRun implements Check {
   }
 
   committed(node: SimNode): void {
+    // Workloads require durable writes, which a real node gives by default (`synchronous = full`).
+    if (this.workload !== null) node.checkpointDue();
     this.changed(node.n);
   }
 
@@ -283,6 +298,7 @@ export class ModuleRun implements Check {
       !this.#hasProperties && this.settling !== null && !allow.includes("no-properties");
     return [
       ...(this.workload?.warnings ?? []),
+      ...Array.from(this.code.missed, (what) => `${what} is not simulated: its callback never ran`),
       ...(isUnchecked ? [reasonTexts["no-properties"]] : []),
       ...(allow.includes("unfinished-clients") ? [] : this.#cutOff()),
     ];
@@ -293,6 +309,7 @@ export class ModuleRun implements Check {
     | "calls"
     | "workload"
     | "warnings"
+    | "timers"
     | "filtered"
     | "filteredBy"
     | "metrics"
@@ -306,6 +323,7 @@ export class ModuleRun implements Check {
     return {
       ...(this.settling === null ? {} : { ownProtocol: true }),
       ...(warnings.length > 0 && { warnings }),
+      ...this.#timers.report(),
       ...(hasCalls ? { calls: this.#stage.calls.counts() } : {}),
       ...(this.workload && { workload: this.workload.result() }),
       ...(filters === undefined

@@ -14,6 +14,7 @@ import {
 import { readSchema } from "../scenario/parse-schemas.ts";
 import { mergeSettings, readSettings } from "../scenario/parse-settings.ts";
 import { maxCopies, type Scenario } from "../scenario/scenario.ts";
+import { workloadTable } from "../workloads/in-sql.ts";
 import { readWorkloadOptions } from "../workloads/read-workload.ts";
 import type { SimModule, Steps } from "./api.ts";
 import { frozenCopy } from "./read-only.ts";
@@ -75,11 +76,7 @@ export function readModule(given: unknown): SimModule {
   if (o["settings"] !== undefined) readSettings(o["settings"]);
   if (o["setup"] !== undefined) readStatements(o["setup"], "setup");
   readArray(o["schema"] ?? [], "schema").forEach((sql, i) => readString(sql, `schema[${i}]`));
-  if (o["workload"] !== undefined) {
-    if (o["protocol"] === undefined)
-      throw new ScenarioError("workload", "needs a protocol that answers its requests");
-    readWorkloadOptions(o["workload"], o["params"] ?? {});
-  }
+  if (o["workload"] !== undefined) readWorkloadOptions(o["workload"], o["params"] ?? {});
   return o as SimModule;
 }
 
@@ -169,8 +166,10 @@ export function withModule(given: Scenario, module: SimModule | undefined): Scen
   else if (scenario.calls !== undefined)
     throw new ScenarioError("calls", "the module has no workload: add --workload NAME");
   const settings = mergeSettings(module.settings, scenario.settings, scenario.profile);
+  const isBaseline = module.workload !== undefined && module.protocol === undefined;
+  const tables = [...(module.schema ?? []), ...(isBaseline ? [workloadTable] : [])];
   const added = (schema: readonly string[]): readonly string[] => {
-    const more = module.schema?.filter((sql) => !schema.includes(sql)) ?? [];
+    const more = tables.filter((sql) => !schema.includes(sql));
     return more.length === 0 ? schema : readSchema([...schema, ...more], "schema").schema;
   };
   const schema = added(scenario.schema);
@@ -181,6 +180,8 @@ export function withModule(given: Scenario, module: SimModule | undefined): Scen
     ...scenario,
     schema,
     workload: isDriven ? scenario.workload : [...scenario.workload, ...edits],
+    // As for a protocol of one's own, so that both carry the same load.
+    ...(isBaseline && { workload: [] }),
     faults: scenario.faults.map((fault) =>
       fault.kind === "schema" ? { ...fault, schema: added(fault.schema) } : fault,
     ),

@@ -3,11 +3,13 @@ import type { Rng } from "../../core/base/rng.ts";
 import { brief, type Operation, type Verdict } from "../history/operation.ts";
 import type { SimNode } from "../host/node.ts";
 import type { WorkloadReport } from "../measure/result.ts";
+import { OwnNode } from "../protocol/node.ts";
 import { randomOf } from "../protocol/random.ts";
 import { readOneOf } from "../scenario/json-reader.ts";
 import type { PlannedCall } from "../scenario/scenario.ts";
 import { type Asked, clientsOf, type Cluster, usualTimeoutMs } from "../workloads/clients.ts";
 import { FinalClient, finalName } from "../workloads/final-client.ts";
+import { replyOf, statementOf } from "../workloads/in-sql.ts";
 import { workloadOf } from "../workloads/read-workload.ts";
 import { reportOf } from "../workloads/report.ts";
 import type { Done, Waits, Workload, WorkloadOptions } from "../workloads/workload.ts";
@@ -75,6 +77,10 @@ export class WorkloadRun {
   get whyUntested(): string | null {
     const { isChange = ({ op }) => op !== "read" } = this.#workload;
     const calls = this.#operations().filter(({ client }) => client !== finalName);
+    const removes = calls.filter(({ op, outcome }) => op === "remove" && outcome === "ok");
+    // Fewer may all miss by chance.
+    if (removes.length >= 20 && removes.every(({ result }) => result === false))
+      return "no remove took effect";
     if (calls.some((call) => call.outcome === "ok" && isChange(call as Done))) return null;
     const what = this.#options.name === "lock" ? "client held the lock" : "write succeeded";
     return `no ${what} within durationMs`;
@@ -150,7 +156,10 @@ export class WorkloadRun {
       timeoutMs = this.#options.timeoutMs ?? usualTimeoutMs,
     } = call;
     const options = { timeoutMs, readOnly: data.op === "read" };
-    const request = { client, op: "request", data, statements: [], options } as const;
+    const isSql = !(this.#world.nodes[node] instanceof OwnNode);
+    const op = isSql ? (options.readOnly ? "query" : "execute") : "request";
+    const statements = isSql ? [statementOf(this.#options.name, data)] : [];
+    const request = { client, op, data, statements, options } as const;
     const id = stage.seen.history.items.length;
     if (!stage.over) this.made.push({ atMs: this.#cluster.nowMs(), ...call });
     let asked!: Asked;
@@ -186,12 +195,14 @@ export class WorkloadRun {
   /** The calls with the workload's ops, also those of the module's own clients. A reply of the wrong shape ends the run. */
   #operations(calls: readonly Call[] = this.#stage.seen.history.items): Asked[] {
     const { replies } = this.#workload;
-    return operationsOf(calls, ({ data, answer, node }): Partial<Asked> | null => {
+    return operationsOf(calls, ({ op, data, answer, node }): Partial<Asked> | null => {
       const shape = Object.hasOwn(replies, data?.op) ? replies[data.op] : undefined;
       if (shape === undefined) return null;
       const [wanted, fits] = shape;
       const owner = data.owner === undefined ? {} : { value: data.owner };
       if (answer?.ok === false) return { ...owner, error: answer.error, redirect: answer.redirect };
+      if (answer !== null && op !== "request")
+        return { ...owner, result: replyOf(this.#options.name, data.op, answer) };
       if (answer === null || fits(answer.value)) return owner;
       this.#stage.code.fail(
         `workload ${this.#options.name}: the reply to ${brief(data)} must be ${wanted}, but ` +

@@ -9,6 +9,8 @@ import type { ClockPort } from "./port.ts";
 
 /** The time and the random numbers of one process, or of one of a module's other functions. */
 export class Sources {
+  /** Starts a timer for `setTimeout` and its like. Returns the function that cancels it, or null if it cannot run. */
+  startTimer: (name: string, ms: number, due: () => unknown) => (() => void) | null = () => null;
   readonly #kernel: Kernel;
   readonly #rng: Rng;
   readonly #clock: ClockPort | undefined;

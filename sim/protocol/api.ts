@@ -69,7 +69,7 @@ export interface FullProtocolNode<Message extends ProtocolMessage = Any, Params 
   extends ProtocolNode<Message, Params> {
   /** The nodes that this one was told to contact first: the `bootstrap` of its `join`, or the scenario's seeds. */
   readonly bootstrap: readonly number[];
-  /** Milliseconds by the clock that drives this node's timers. It drifts, but never jumps. */
+  /** Milliseconds by the clock that drives this node's timers. It drifts, never jumps, and begins anew after a restart. */
   readonly monotonicMs: number;
   /** The module's `sim.state`, where handlers can note facts for properties. All nodes share it, and no crash touches it. */
   readonly ghost: Any;

@@ -40,16 +40,25 @@ export class KeyValueDisk {
     this.#keep(this.#issued);
     if (fate === "kept") return;
     if (fate === "lost") this.#values.clear();
-    else {
-      // Losing all unsynced writes finds the most bugs, so it is chosen half of the time.
-      this.#keep(rng.below(2) === 0 ? 0 : rng.below(this.#undo.length + 1));
-    }
+    // Losing all unsynced writes finds the most bugs, so it is chosen half of the time.
+    else if (rng.below(2) === 0) this.#keep(0);
+    else if (new Map(this.#undo).size > 1 && rng.fork("order").below(3) > 0) this.#keepAny(rng);
+    else this.#keep(rng.below(this.#undo.length + 1));
     this.sync();
   }
 
   /** Undoes all but the first `count` writes since the last sync. */
   #keep(count: number): void {
     for (const [key, before] of this.#undo.splice(count).reverse()) this.#put(key, before);
+  }
+
+  /** A disk may write in any order between two syncs, so each key is left with any of the values that it has had. */
+  #keepAny(rng: Rng): void {
+    const kept = new Set<string>();
+    for (const [key, before] of this.#undo.splice(0).reverse()) {
+      if (rng.below(2) === 0) kept.add(key);
+      if (!kept.has(key)) this.#put(key, before);
+    }
   }
 
   #put(key: string, value: string | undefined): void {

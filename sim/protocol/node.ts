@@ -49,7 +49,7 @@ export class OwnNode extends SimNode {
   }
 
   override boots(): void {
-    this.boot++;
+    this.countBoot();
     this.#process = new Process(this.#run, this, this.#rng.fork(`protocol/${this.boot}`));
     this.launch(this.#process);
   }

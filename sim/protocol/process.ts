@@ -27,6 +27,7 @@ import { PeerCalls, replyTo } from "./peer-calls.ts";
 import { Unserved } from "./replies.ts";
 import { StateChanges } from "./state-changes.ts";
 import type { StepKind } from "../scenario/scenario.ts";
+import type { TimerCounts } from "./timer-counts.ts";
 import type { Topologies } from "./topology.ts";
 import { Turns } from "./turns.ts";
 
@@ -36,6 +37,7 @@ export interface ProtocolRun {
   readonly code: UserCode;
   readonly kv: Pick<KeyValueService, "clientOf">;
   readonly topologies: Topologies;
+  readonly timers?: TimerCounts;
   ghost(): unknown;
   make(node: FullProtocolNode): Protocol;
   /** Called after a handler of node `n` has run. */
@@ -79,6 +81,12 @@ export class Process implements Program {
     this.#node = node;
     this.#rng = rng;
     this.#sources = new Sources(run.world.kernel, rng.fork("libraries"), node.clock);
+    this.#sources.startTimer = (name, ms, due) => {
+      const token = this.#timer(name, ms, this.#effects(name), (out) =>
+        this.#call("timer", out, due),
+      );
+      return () => this.#due.delete(token);
+    };
     this.#turns = new Turns(run.code, node.name, this.#sources);
     this.#calls = new PeerCalls(node.boot, {
       send: (to, message, options, id) => this.#send(to, message, options, { id, isReply: false }),
@@ -318,7 +326,8 @@ export class Process implements Program {
   #setTimer(name: string, ms: number, data: unknown): void {
     this.#clearTimer(name, "setTimer");
     const delayMs = readNumber(ms, "setTimer", 0, longestTimerMs, "a number of milliseconds");
-    const token = this.#after(delayMs, this.#effects("setTimer"), (out) => {
+    const sort = name.replace(/[\da-f-]{16,}|\d+/g, "#");
+    const token = this.#timer(sort, delayMs, this.#effects("setTimer"), (out) => {
       this.#tokens.delete(name);
       this.#call("timer", out, () => {
         if (this.#handlers.timer === undefined) throw missing(`the timer ${show(name)} is due`);
@@ -342,7 +351,8 @@ export class Process implements Program {
     const delayMs = readNumber(ms, path, 0, longestTimerMs, "a number of milliseconds");
     const out = this.#effects(path);
     this.#turns.awaits();
-    return this.#after(delayMs, out, (later) => this.#call(path, later, resume));
+    const name = path === "call" ? "timeout of node.call" : `node.${path}`;
+    return this.#timer(name, delayMs, out, (later) => this.#call(path, later, resume));
   }
 
   /** A request to a service. It takes effect even if this process ends while it is on its way. */
@@ -367,6 +377,14 @@ export class Process implements Program {
         world.after(thereUs, arrive);
         this.#stepped("write", path);
       });
+    });
+  }
+
+  #timer(name: string, delayMs: number, out: Effect[], due: (out: Effect[]) => void): number {
+    const fired = this.#run.timers?.set(name, delayMs);
+    return this.#after(delayMs, out, (later) => {
+      fired?.();
+      due(later);
     });
   }
 

@@ -32,7 +32,7 @@ export class Turns {
       else if (real && (this.#usesAwait || real.hasPromise)) {
         const remedy = "await only node.sleep, node.call, node.quorum and node.kv";
         this.#code.fail(`${name}: starts ${real.text}, which a run cannot wait for; ${remedy}`);
-      }
+      } else if (real) this.#code.missed.add(real.text);
     };
     this.#code.attempt(name, turn, this.#sources);
   }

@@ -7,6 +7,8 @@ export class UserCode {
   /** The name of the function that is running, such as `clients.buyer`; null between them. */
   running: string | null = null;
   failed = false;
+  /** Real timers and I/O that the module has started, whose callbacks the run never sees. */
+  readonly missed = new Set<string>();
   readonly #world: ClusterPort;
   readonly #rng: Rng;
   readonly #sources = new Map<string, Sources>();
@@ -39,6 +41,10 @@ export class UserCode {
     let sources = this.#sources.get(name);
     if (sources === undefined) {
       sources = new Sources(this.#world.kernel, this.#rng.fork(name));
+      sources.startTimer = (timer) => {
+        this.missed.add(timer);
+        return null;
+      };
       this.#sources.set(name, sources);
     }
     return sources;
@@ -68,7 +74,7 @@ const ownRoot = (framesOf(new Error("here").stack ?? "")[0]?.[0] ?? "").replace(
 );
 
 /** The innermost frame that belongs to neither Patina nor a library, as `file:line`. */
-function placeOf(stack: string): string | null {
+export function placeOf(stack: string): string | null {
   const frame = framesOf(stack).find(([file]) => !isOwn(file) && !isLibrary(file));
   return frame === undefined ? null : shortPlace(frame);
 }
@@ -77,6 +83,15 @@ function placeOf(stack: string): string | null {
 export function callerOf(stack: string): string | null {
   const frame = framesOf(stack).find(([file]) => isOwn(file) || !isLibrary(file));
   return frame === undefined || isOwn(frame[0]) ? null : shortPlace(frame);
+}
+
+/** Whether Patina itself made a call, rather than a module or a library. */
+export function isOwnCall(stack: string): boolean {
+  return isOwn(framesOf(stack)[0]?.[0] ?? "");
+}
+
+export function isUsersFile(url: string): boolean {
+  return !isOwn(url.replace(/^file:\/\//, "")) && !isLibrary(url);
 }
 
 type Frame = readonly [file: string, line: string];

@@ -634,6 +634,7 @@ export class Run {
       ...(sides > 1 && { sides }),
       ...(scenario.cpu && { cpuMs: Math.round(world.cpuUs / 1000) }),
       ...(window && { window }),
+      ...(scenario.stretchMs !== undefined && { stretchMs: scenario.stretchMs }),
       ...(errors.length === 0 ? {} : { errors }),
       ...ofModule,
     };

@@ -62,6 +62,7 @@ const keys = [
   "calls",
   "seed",
   "salt",
+  "stretchMs",
   // For editors; it is not part of the parsed scenario.
   "$schema",
 ];
@@ -167,6 +168,9 @@ function readScenario(json: unknown, file: string): Scenario {
     ...readForModule(o),
     ...(o["calls"] === undefined ? {} : { calls: readCalls(o["calls"], nodeCount) }),
     ...(o["salt"] === undefined ? {} : { salt: readInteger(o["salt"], "salt", 0, 1e9) }),
+    ...(o["stretchMs"] !== undefined && {
+      stretchMs: readInteger(o["stretchMs"], "stretchMs", 1, 1e9),
+    }),
     seed: seed === null ? null : readSeed(seed),
   };
 }

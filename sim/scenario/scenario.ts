@@ -73,6 +73,8 @@ export interface Scenario {
   readonly seed: string | null;
   /** Gives the same seed other random numbers. Shrinking sets it, so that its result fails with the original seed. */
   readonly salt?: number;
+  /** The timeout to which a workload's clients adapt: they call in eight bursts within this time, and may stall for longer. */
+  readonly stretchMs?: number;
 }
 
 /** The values of `UntestedReason`. */

@@ -40,21 +40,29 @@ const staying: Habit = { moves: "never", reads: 0.5, timeoutMs: usualTimeoutMs }
 const pausesMs = [40, 150, 150, 1500];
 const tempoMs = 500;
 
+/** The time from one burst of calls to the next in a stretched run, which has as many calls however long it is. */
+export function burstGapMs(stretchMs: number): number {
+  return tempoMs * Math.max(1, Math.ceil(stretchMs / 8 / tempoMs));
+}
+
 /** The clients by name. They never end. */
 export function clientsOf(
   workload: Workload,
   options: WorkloadOptions,
   cluster: Cluster,
-  { nodes: { length: nodes } }: Scenario,
+  { nodes: { length: nodes }, stretchMs = 0 }: Scenario,
   root: Rng,
 ): Map<string, Waits> {
   const homes = randomOf(root.fork("homes")).sample([...Array(nodes).keys()], nodes);
   const tempo = randomOf(root.fork("tempo"));
   const means: number[] = [];
+  const gapMs = burstGapMs(stretchMs);
 
   /** A pause passes faster or slower when the tempo changes. */
   function* pause({ rng }: Session): Waits {
     for (let share = 2 * rng.unit(); share > 0; ) {
+      const sinceBurstMs = cluster.nowMs() % gapMs;
+      if (sinceBurstMs >= tempoMs) yield* cluster.sleep(gapMs - sinceBurstMs);
       const slot = Math.floor(cluster.nowMs() / tempoMs);
       const meanMs = options.pauseMs ?? (means[slot] ??= tempo.pick(pausesMs));
       const leftMs = (slot + 1) * tempoMs - cluster.nowMs();
@@ -83,6 +91,8 @@ export function clientsOf(
     const session: Session = {
       ...cluster,
       rng,
+      // So that the holder of a lock outlasts the timer.
+      sleep: (ms) => cluster.sleep(stretchMs > 0 && rng.chance(0.03) ? ms + 1.5 * stretchMs : ms),
       *ask(request, node = preferred) {
         const asked = yield* cluster.call({ client, node, request, timeoutMs });
         if (habit.moves === "always" || (habit.moves === "on-failure" && asked.outcome !== "ok"))

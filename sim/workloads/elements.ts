@@ -8,7 +8,9 @@ export function byValue(operations: readonly Operation[], op: string): Map<unkno
 
 /** Checks that reads return only values that `op` may have added, each once. */
 export function checkElements(operations: readonly Operation[], op: string): Verdict {
-  const adds = byValue(operations, op);
+  // Of several adds of one value, the first that may have taken effect counts.
+  const possible = operations.filter(({ outcome }) => outcome !== "fail").reverse();
+  const adds = byValue([...operations, ...possible], op);
   for (const read of succeeded(operations, "read")) {
     const seen = new Set<unknown>();
     for (const value of read.result) {

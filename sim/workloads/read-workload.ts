@@ -22,7 +22,7 @@ const workloads: Readonly<Record<WorkloadName, Entry>> = {
   "unique-ids": [uniqueIds],
   broadcast: [set],
   counter: [counter, "decrements"],
-  set: [set, "removes"],
+  set: [set, "removes", "addWins"],
   log: [log, "staleReads"],
   kv: [kv, "keys", "cas"],
   lock: [lock, "keys", "leaseMs", "exclusive"],

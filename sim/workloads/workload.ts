@@ -23,6 +23,8 @@ export interface WorkloadOptions {
   readonly decrements?: boolean;
   /** `set`: also removes elements. */
   readonly removes?: boolean;
+  /** `set`: also removes elements and adds them again. An add wins over a remove that has not seen it. */
+  readonly addWins?: boolean;
   /** `log`: a read may return an old prefix of the log. */
   readonly staleReads?: boolean;
   /** `lock`: a lock expires, at the earliest this long after it was asked for. */

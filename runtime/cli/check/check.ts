@@ -1,6 +1,5 @@
 /** `patina check`: judges a history from a file. */
 import { writeFileSync } from "node:fs";
-import { basename } from "node:path";
 import { checkLinearizable, readModel } from "../../../sim/history/linearizable.ts";
 import { CallError, type Model } from "../../../sim/history/model.ts";
 import { type ModelName, models } from "../../../sim/history/models.ts";
@@ -78,9 +77,12 @@ export async function checkCommand(
     found = { verdict: "ok" };
     terminal.complain("warning: no call succeeded, so this history says nothing about the system");
   }
-  const stem = path === "-" ? "history" : basename(path).replace(/(\.\w+)??(\.gz)?$/, "");
-  const picture = draw(flags.picture ?? `${stem}.violation.svg`, history, found, terminal);
-  if (flags.json === true) terminal.print(JSON.stringify({ ...found, counts, picture }));
+  for (const warning of history.warnings ?? []) terminal.complain(`warning: ${name}, ${warning}`);
+  const isFile = path !== "-" && !path.startsWith("/dev/");
+  const beside = isFile && path.replace(/(\.\w+)??(\.gz)?$/, ".violation.svg");
+  const picture = draw(flags.picture ?? beside, history, found, terminal);
+  if (flags.json === true)
+    terminal.print(JSON.stringify({ ...found, counts, picture, warnings: history.warnings }));
   else {
     const { calls, unit, isTimed, isIndependent } = history;
     const keys = isIndependent ? "; values read as [key value]" : "";

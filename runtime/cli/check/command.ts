@@ -19,7 +19,10 @@ export const add: AddCommand = (program) => {
       "give up after this many steps (default: 50000000)",
       wholeNumber("--budget", 1, 1e15),
     )
-    .option("--picture <FILE>", "where to draw a violation (default: ./NAME.violation.svg)")
+    .option(
+      "--picture <FILE>",
+      "where to draw a violation (default: NAME.violation.svg beside the file)",
+    )
     .option("--no-picture", "draw nothing")
     .outputOptions("print one JSON object with the verdict and the calls that conflict")
     .examples(

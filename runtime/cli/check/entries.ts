@@ -11,6 +11,8 @@ export interface Entry {
 /** What precedes an event in `jepsen.log`. In `history.txt` an event begins its line. */
 const loggerPattern = /jepsen\.(?:util|print)(?: -|:)\s+/;
 const eventPattern = /^[ \t]*\d+[ \t]+:/;
+/** What is left of an event whose process or type is damaged. */
+const damagedPattern = /^\s*(\d+\s+(\S+\s+:|(invoke|ok|fail|info)\b)|(\S+\s*)?:(invoke|ok|fail)\s)/;
 
 /** @throws LineError */
 export function readEntries(given: string): Entry[] {
@@ -62,7 +64,7 @@ function logEntries(text: string, firstLine: number): Entry[] {
     const event = logger === null ? whole : whole.slice(logger.index + logger[0].length);
     if (line < firstLine || (isLog && logger === null)) return [];
     if (!eventPattern.test(event)) {
-      if (isLog || /^\s*(:nemesis|$)/.test(event)) return [];
+      if ((isLog && !damagedPattern.test(event)) || /^\s*(:nemesis|$)/.test(event)) return [];
       throw new LineError(
         line,
         `expected EDN, JSON or a line of Jepsen's log, not ${brief(whole)}`,

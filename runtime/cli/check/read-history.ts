@@ -1,4 +1,5 @@
 /** Turns the entries of a file into calls. An entry is one of Jepsen's events, or a whole call. */
+import { nearest } from "../../../core/base/nearest.ts";
 import { brief, isEqual, type Operation, textOf } from "../../../sim/history/operation.ts";
 import { LineError } from "./edn.ts";
 import { type Entry, readEntries } from "./entries.ts";
@@ -11,6 +12,7 @@ export interface History {
   readonly isTimed: boolean;
   /** Whether the values were `[key value]`, as `jepsen.independent` writes them. */
   readonly isIndependent: boolean;
+  readonly warnings?: readonly string[];
 }
 
 type Numbered = Entry & { readonly id: number };
@@ -37,7 +39,14 @@ export function readHistory(text: string, independent = false): History {
   const invokes = entries.filter(({ fields }) => word(fields["type"]) === "invoke");
   const isTimed =
     invokes.length === 0 && entries.some((entry) => field(entry, "start", "call") !== undefined);
-  if (isTimed) return { calls: wholeCalls(entries), unit, isTimed, isIndependent: false };
+  if (isTimed)
+    return {
+      calls: wholeCalls(entries),
+      unit,
+      isTimed,
+      isIndependent: false,
+      ...checkFields(entries),
+    };
   const isIndependent = independent || looksIndependent(invokes);
   return {
     calls: pairEvents(isIndependent ? entries.map(withKey) : entries),
@@ -45,6 +54,43 @@ export function readHistory(text: string, independent = false): History {
     isTimed,
     isIndependent,
   };
+}
+
+const outcomeFields = ["outcome", "type", "status", "ok"];
+const knownFields = [
+  ...outcomeFields,
+  ..."process client f op key value from to result output error start call end return id index node time".split(
+    " ",
+  ),
+];
+
+/**
+ * A call that states no outcome, or a cas that states no result, counts as a success. An unknown field may say otherwise.
+ * @throws LineError if its name suggests that it does
+ */
+function checkFields(entries: readonly Entry[]): Pick<History, "warnings"> {
+  const warnings = new Map<string, string>();
+  for (const entry of entries) {
+    const lacksResult =
+      /^(cas|acquire|lock)$/i.test(requestOf(entry).op) &&
+      field(entry, "result", "output") === undefined;
+    const lacking = field(entry, ...outcomeFields) == null ? "outcome" : lacksResult && "result";
+    if (lacking === false) continue;
+    for (const [name, value] of Object.entries(entry.fields)) {
+      if (knownFields.includes(name)) continue;
+      const problem = `the call has no "${lacking}", and its field ${brief(name)} is not understood`;
+      const denies = /^succe/i.test(name)
+        ? value === false
+        : value === "fail" && nearest(name, outcomeFields) !== null;
+      if (denies) throw new LineError(entry.line, `${problem}; add "${lacking}"`);
+      if (!warnings.has(name) && warnings.size < 10)
+        warnings.set(
+          name,
+          `line ${entry.line}: ${problem}; such calls count as successful if they have an end and no error`,
+        );
+    }
+  }
+  return warnings.size === 0 ? {} : { warnings: [...warnings.values()] };
 }
 
 function field({ fields }: Entry, ...names: string[]): unknown {
@@ -171,7 +217,7 @@ function wholeCalls(entries: readonly Numbered[]): Operation[] {
     const until = field(entry, "end", "return") ?? null;
     const end = until === null ? null : timeOf(until, "end", line);
     const isLost = end === null || Boolean(entry.fields["error"]);
-    const stated = word(field(entry, "outcome", "type", "status", "ok"));
+    const stated = word(field(entry, ...outcomeFields));
     // The end may be misspelt, and a call of unknown outcome is hardly checked.
     if (end === null && stated === undefined && field(entry, "result", "output") != null)
       throw new LineError(line, 'the call has a result, but has no "end"');

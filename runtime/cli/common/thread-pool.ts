@@ -39,6 +39,8 @@ export interface PoolOptions<Task, Answer> {
   readonly nodes: number;
   /** Called in no particular order. */
   readonly onAnswer: (index: number, answer: Answer) => void;
+  /** Called for each thread when all tasks are answered, before it is ended. */
+  readonly finish?: (worker: Worker) => Promise<void>;
 }
 
 /**
@@ -91,6 +93,7 @@ export async function runOnThreads<Task, Answer>(
         feed(worker);
       }
     });
+    for (const worker of workers) await options.finish?.(worker.removeAllListeners("message"));
   } finally {
     await Promise.all(workers.map((worker) => worker.terminate()));
   }

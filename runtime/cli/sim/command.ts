@@ -43,8 +43,9 @@ export const add: AddCommand = (program) => {
     .option("--use <FILE>", "load a module with your own clients, properties, faults and more")
     .option(
       "--workload <NAME>",
-      "clients and a checker for the module's protocol: unique-ids, broadcast, counter, set, log, kv or lock",
+      "clients and a checker for the module's protocol, or else for Patina: unique-ids, broadcast, counter, set, log, kv or lock",
     )
+    .option("--baseline", "run Patina in place of the module's protocol, under the same workload")
     .option("--seed <S>", "any text (default: a random seed, which is printed)")
     .option("--runs <K>", "run K seeds derived from the seed", wholeNumber("--runs", 1, 1e9))
     .option(
@@ -60,6 +61,11 @@ export const add: AddCommand = (program) => {
     .option(
       "--vary <KEY=A,B,…>",
       "run every combination of these values, --runs times each (default: 10); may be repeated",
+      repeated,
+    )
+    .option(
+      "--variant <NAME=JSON>",
+      'a named set of values to compare, such as far={"network.latencyMs":80}; it may also have "use" and "baseline"; may be repeated',
       repeated,
     )
     .option(...measureOption)

@@ -18,14 +18,14 @@ export type Inputs = Readonly<Record<keyof typeof inputNames, string>>;
 /** Paths are left out, since they may differ between machines. The module must be loaded. */
 export function inputsOf(plans: readonly RunPlan[], seed: string): Inputs {
   const digest = (value: unknown): string => hash("sha256", JSON.stringify(value));
-  const { use, workload, doublecheck, course } = plans[0] as RunPlan;
+  const { workload, doublecheck, course } = plans[0] as RunPlan;
   const scenarios = plans.map(({ source, nodes }) =>
     digest([source.set, resolveScenario(source, nodes?.[0] ?? null, seed)]),
   );
   return {
     patina: programFingerprint(),
     scenario: digest(scenarios),
-    module: digest(use && moduleFingerprint(use)),
+    module: digest(plans.map(({ use, baseline }) => [baseline, use && moduleFingerprint(use)])),
     flags: digest([workload, doublecheck, course]),
   };
 }

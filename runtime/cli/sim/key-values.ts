@@ -1,15 +1,27 @@
-/** Parses `--set KEY=VALUE` and `--vary KEY=A,B,…`. A value is JSON, or else text. */
-import { ScenarioError } from "../../../sim/scenario/json-reader.ts";
+/** Parses `--set KEY=VALUE`, `--vary KEY=A,B,…` and `--variant NAME=JSON`. A value is JSON, or else text. */
+import { readBoolean, readString, ScenarioError } from "../../../sim/scenario/json-reader.ts";
 import { checkApart } from "../../lab/study/design.ts";
 import type { Changes } from "../../lab/study/change.ts";
 import { usageError } from "../common/exit-codes.ts";
+
+export interface Variant {
+  readonly name: string;
+  readonly changes: Changes;
+  /** What replaces the options of these names. */
+  readonly flags: { readonly use?: string; readonly baseline?: boolean };
+}
 
 /** @throws CliError (exit 2) */
 export function readChanges(flags: {
   readonly set?: readonly string[];
   readonly vary?: readonly string[];
+  readonly variant?: readonly string[];
   readonly nodes?: unknown;
-}): { readonly set: Changes; readonly vary: Record<string, unknown[]> } {
+}): {
+  readonly set: Changes;
+  readonly vary: Record<string, unknown[]>;
+  readonly variants: Variant[];
+} {
   const set = (flags.set ?? []).map((word) => {
     const [key, text] = keyAndText("--set", word, "network.loss=0.1");
     return [key, valueOf(text, `--set ${word}`)] as const;
@@ -19,8 +31,28 @@ export function readChanges(flags: {
     return [key, split(text).map((one) => valueOf(one, `--vary ${word}`))] as const;
   });
   const keys = [...set, ...vary].map(([key]) => key);
-  asUsage(() => checkApart(flags.nodes === undefined ? keys : ["nodes", ...keys]));
-  return { set: Object.fromEntries(set), vary: Object.fromEntries(vary) };
+  if (flags.nodes !== undefined) keys.unshift("nodes");
+  const variants = asUsage(() => (flags.variant ?? []).map(readVariant));
+  asUsage(() => checkApart(keys));
+  for (const { changes } of variants)
+    asUsage(() => checkApart([...keys, "variant", ...Object.keys(changes)]));
+  if (variants.length > 0) vary.push(["variant", variants.map(({ name }) => name)]);
+  return { set: Object.fromEntries(set), vary: Object.fromEntries(vary), variants };
+}
+
+function readVariant(word: string): Variant {
+  const example = `'far={"network.latencyMs":80}'`;
+  const [name, text] = keyAndText("--variant", word, example);
+  if (!text.trim().startsWith("{"))
+    throw usageError(`--variant ${word}: the value must be a JSON object, as in ${example}`);
+  const { use, baseline, ...changes } = valueOf(text, `--variant ${name}`) as Changes;
+  const flags = {
+    ...(use !== undefined && { use: readString(use, `--variant ${name}: use`) }),
+    ...(baseline !== undefined && {
+      baseline: readBoolean(baseline, `--variant ${name}: baseline`),
+    }),
+  };
+  return { name, changes, flags };
 }
 
 export function asUsage<T>(work: () => T): T {

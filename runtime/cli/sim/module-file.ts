@@ -10,12 +10,16 @@ import { describeError } from "../../../sim/protocol/user-code.ts";
 import { ScenarioError } from "../../../sim/scenario/json-reader.ts";
 import { readWorkloadOptions } from "../../../sim/workloads/read-workload.ts";
 import { interceptOutsideCalls, watchOutsideCalls } from "../../lab/run/outside-calls.ts";
+import { type ProtocolFiles, protocolFiles } from "../../lab/run/protocol-files.ts";
 import { CliError, exitCodes, systemReason, usageError } from "../common/exit-codes.ts";
 import { hookUserImports, loadError } from "../../engine/config/user-module.ts";
 
 const loaded = new Map<string, Promise<SimModule>>();
 /** For each module, the files that it imported or read while it loaded, each with a name that has no folder. */
 const filesOf = new Map<string, Map<string, string>>();
+
+/** The loaded modules that have a protocol, by path. */
+export const protocols = new Map<string | null, ProtocolFiles>();
 
 /** Hashes of the files of a loaded module. */
 export function moduleFingerprint(path: string): string[] {
@@ -29,16 +33,17 @@ export function moduleFingerprint(path: string): string[] {
 export async function moduleOf(plan: {
   readonly use: string | null;
   readonly workload?: string;
+  readonly baseline?: boolean;
   readonly doublecheck: boolean;
 }): Promise<SimModule | undefined> {
-  if (plan.use === null) {
-    if (plan.workload === undefined) return undefined;
-    throw usageError("--workload needs a protocol to test: add --use FILE");
-  }
+  if (plan.use === null)
+    return plan.workload === undefined ? undefined : withWorkload({}, plan.workload);
   interceptOutsideCalls();
   if (plan.doublecheck) watchOutsideCalls();
   if (!loaded.has(plan.use)) loaded.set(plan.use, load(plan.use));
-  const module = await (loaded.get(plan.use) as Promise<SimModule>);
+  const whole = await (loaded.get(plan.use) as Promise<SimModule>);
+  const module =
+    plan.baseline === true ? { workload: whole.workload, params: whole.params } : whole;
   return plan.workload === undefined ? module : withWorkload(module, plan.workload);
 }
 
@@ -56,7 +61,11 @@ function withWorkload(module: SimModule, name: string): SimModule {
 async function load(path: string): Promise<SimModule> {
   const exported = await defaultExportOf(path, "--use", "defineModule({ … })");
   try {
-    return readModule(exported);
+    const module = readModule(exported);
+    if (module.protocol === undefined) return module;
+    const files = await protocolFiles(pathToFileURL(realpathSync(path)).href, module);
+    protocols.set(path, files);
+    return files.module;
   } catch (error) {
     if (!(error instanceof ScenarioError)) throw error;
     throw new CliError(exitCodes.configuration, `${path}: ${error.message}`);

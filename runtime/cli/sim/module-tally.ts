@@ -1,6 +1,8 @@
 /** The part of a sweep's report about SQL errors and a module. It does not depend on the order of the runs. */
 import { countUntested, type UntestedCounts } from "../../../sim/measure/untested.ts";
 import type { RunResult } from "../../../sim/measure/result.ts";
+import { TimerCounts } from "../../../sim/protocol/timer-counts.ts";
+import type { Lines } from "../../lab/run/protocol-files.ts";
 import { median } from "../common/format.ts";
 
 export interface ModuleTotals {
@@ -17,6 +19,11 @@ export interface ModuleTotals {
   readonly workload?: Readonly<Record<string, MetricSummary | null>>;
   /** How many runs tested nothing, by reason. */
   readonly untested?: UntestedCounts;
+  readonly timers?: RunResult["timers"];
+  /** How many runs were stretched, and to what timeout at most. */
+  readonly stretched?: { readonly runs: number; readonly longestMs: number };
+  /** The lines of a protocol's files that no run executed. */
+  readonly unreachedLines?: Lines;
   /** How many runs had each warning. */
   readonly warned?: Readonly<Record<string, number>>;
 }
@@ -48,6 +55,9 @@ export class ModuleTally {
   readonly #workload = new Map<string, number[]>();
   readonly #warned = new Map<string, number>();
   #untested: UntestedCounts = {};
+  readonly #timers = new TimerCounts();
+  readonly #stretched = { runs: 0, longestMs: 0 };
+  readonly #unreached = new Map<string, readonly number[]>();
   #isOwn = false;
 
   /** Adds a run, or the report of a shard. */
@@ -60,6 +70,7 @@ export class ModuleTally {
         : Object.entries(part.warned ?? {});
     for (const [text, runs] of warned ?? [])
       this.#warned.set(text, (this.#warned.get(text) ?? 0) + runs);
+    this.#addReach(part);
     this.#isOwn ||= ownProtocol === true;
     for (const { error, code, count } of errors ?? []) {
       this.#errors.set(error, {
@@ -91,12 +102,36 @@ export class ModuleTally {
     for (const name of workloadMeasures) gather(this.#workload, name, workload[name] ?? null);
   }
 
+  #addReach(
+    part: Pick<RunResult, "stretchMs"> &
+      Pick<ModuleTotals, "timers" | "stretched" | "unreachedLines">,
+  ): void {
+    const { timers = {}, unreachedLines = {}, stretchMs = 0 } = part;
+    const { runs, longestMs } = part.stretched ?? {
+      runs: Math.sign(stretchMs),
+      longestMs: stretchMs,
+    };
+    this.#stretched.runs += runs;
+    this.#stretched.longestMs = Math.max(this.#stretched.longestMs, longestMs);
+    for (const [name, count] of Object.entries(timers)) this.#timers.add(name, count);
+    for (const [file, lines] of Object.entries(unreachedLines)) {
+      const before = new Set(this.#unreached.get(file) ?? lines);
+      this.#unreached.set(
+        file,
+        lines.filter((line) => before.has(line)),
+      );
+    }
+  }
+
   totals(isShard: boolean, runs: number): ModuleTotals {
     const errors = [...this.#errors.values()]
       .toSorted((a, b) => b.count - a.count || (a.error < b.error ? -1 : 1))
       .slice(0, isShard ? undefined : maxErrors);
     return {
       ...(this.#isOwn ? { ownProtocol: true } : {}),
+      ...this.#timers.report(),
+      ...(this.#stretched.runs > 0 && { stretched: this.#stretched }),
+      ...(this.#unreached.size > 0 && { unreachedLines: Object.fromEntries(this.#unreached) }),
       ...(errors.length === 0 ? {} : { errors }),
       ...(this.#calls === undefined ? {} : { calls: this.#calls }),
       ...(this.#filteredBy.size === 0

@@ -30,6 +30,8 @@ export function runFacts(result: RunResult, paint: Paint): Fact[] {
   const facts: Fact[] = [];
   if (workload !== undefined) facts.push(...workloadFacts(workload));
   else if (calls !== undefined) facts.push(["calls", callsText(calls) + timesText(calls)]);
+  if (result.stretchMs !== undefined)
+    facts.push(["stretched", `to outlast a timeout of ${formatDuration(result.stretchMs)}`]);
   if (filtered !== undefined) facts.push(["filtered", countsText(filtered)]);
   return [
     ...facts,
@@ -78,7 +80,40 @@ export function sweepFacts(totals: ModuleTotals, paint: Paint): Fact[] {
       ),
     ),
     ...untestedFacts(totals.untested, paint),
+    ...reachFacts(totals, paint),
   ];
+}
+
+function reachFacts(
+  { timers = {}, stretched, unreachedLines = {} }: ModuleTotals,
+  paint: Paint,
+): Fact[] {
+  const idle = Object.entries(timers)
+    .filter(([, { fired }]) => fired === 0)
+    .map(
+      ([name, { longestMs }]) =>
+        `timer "${escapeForTerminal(name)}" (${formatDuration(longestMs)}) never fired`,
+    );
+  const missed = Object.entries(unreachedLines)
+    .filter(([, lines]) => lines.length > 0)
+    .map(([file, lines]) => `${file}:${rangesText(lines)} never ran`);
+  const long =
+    stretched &&
+    `${plural(stretched.runs, "run")}, to outlast timeouts of up to ${formatDuration(stretched.longestMs)}`;
+  return [
+    ...listed("stretched", long === undefined ? [] : [long]),
+    ...listed(
+      "unreached",
+      [...idle, ...missed].map((line) => paint("yellow", line)),
+    ),
+  ];
+}
+
+/** Such as "3, 7-9". */
+function rangesText(lines: readonly number[]): string {
+  const firsts = lines.filter((line, i) => lines[i - 1] !== line - 1);
+  const lasts = lines.filter((line, i) => lines[i + 1] !== line + 1);
+  return firsts.map((first, i) => (first === lasts[i] ? first : `${first}-${lasts[i]}`)).join(", ");
 }
 
 function summaryLines(summaries: NonNullable<ModuleTotals["metrics"]>): string[] {

@@ -4,6 +4,7 @@
  */
 import { writeFileSync } from "node:fs";
 import { shellWord } from "../../../core/base/shell-word.ts";
+import { stretched } from "../../../sim/run/stretch.ts";
 import { firstSqlEntry } from "../../../sim/run/needs-sql.ts";
 import { excused } from "../../../sim/measure/untested.ts";
 import type { RunResult } from "../../../sim/measure/result.ts";
@@ -17,7 +18,7 @@ import { type Course, CourseRecorder } from "../../lab/study/course.ts";
 import { CliError, exitCodes, usageError } from "../common/exit-codes.ts";
 import { OutputFile, insertBeforeExtension } from "../common/output-file.ts";
 import { setWord } from "./key-values.ts";
-import { moduleOf } from "./module-file.ts";
+import { moduleOf, protocols } from "./module-file.ts";
 import { nodesOfSeed, resolveScenario, sourceName } from "./scenario-source.ts";
 import type { NodeRange, ScenarioSource } from "./scenario-source.ts";
 import { withStores } from "./stores.ts";
@@ -30,6 +31,8 @@ export interface RunPlan {
   /** The module's path as typed. */
   readonly use: string | null;
   readonly workload?: string;
+  /** Whether Patina takes the place of the module's protocol. */
+  readonly baseline?: boolean;
   readonly trace: string | null;
   readonly dump: string | null;
   readonly doublecheck: boolean;
@@ -67,10 +70,11 @@ export function commandOf(plan: RunPlan, nodes: number | null): string {
 }
 
 /** The options that name the module and the store. With a module, the store is always named. */
-export function ownWords({ use, workload, store }: RunPlan): string[] {
+export function ownWords({ use, workload, baseline, store }: RunPlan): string[] {
   const chosen = workload === undefined ? [] : ["--workload", workload];
+  if (baseline === true) chosen.push("--baseline");
   if (use !== null) return ["--use", use, ...chosen, "--store", store];
-  return store === "memory" ? [] : ["--store", store];
+  return store === "memory" ? chosen : [...chosen, "--store", store];
 }
 
 /** A single run. Its files are written whether it passes or fails. */
@@ -113,14 +117,49 @@ interface Files {
   readonly dump: string | null;
 }
 
-async function runOnce(
+async function runOnce(...given: Parameters<typeof runSeed>): Promise<TaskResult> {
+  return (await runSeed(...given)).result;
+}
+
+/** Runs the seed's scenario, and then any stretched ones. Returns the last, whose files replace the others'. */
+export async function runSeed(
   plan: RunPlan,
+  seed: string,
+  files: Files,
+  progress?: (progress: Progress) => void,
+): Promise<{ scenario: Scenario; result: TaskResult }> {
+  const usual = resolveScenario(plan.source, nodesOfSeed(plan.nodes, seed), seed);
+  for (let scenario = usual; ; ) {
+    const result = await runScenario(plan, scenario, seed, files, progress);
+    const own = result.ownProtocol && protocols.get(plan.use);
+    const next =
+      own && mayStretch(plan) ? stretched(usual, result, own.guessTimeoutsMs(usual.params)) : null;
+    if (next !== null) scenario = next;
+    else if (own?.warning === undefined) return { scenario, result };
+    else
+      return {
+        scenario,
+        result: { ...result, warnings: [...(result.warnings ?? []), own.warning] },
+      };
+  }
+}
+
+/** Times that the user chose stay, and the runs of a study must be comparable. */
+export function mayStretch({ source, measure }: RunPlan): boolean {
+  const isTimed = Object.keys(source.set ?? {}).some((key) =>
+    /^(durationMs|faults(.*Ms)?)$/.test(key),
+  );
+  return source.kind === "drawn" && measure !== true && !isTimed;
+}
+
+async function runScenario(
+  plan: RunPlan,
+  scenario: Scenario,
   seed: string,
   files: Files,
   progress?: (progress: Progress) => void,
 ): Promise<TaskResult> {
   const nodes = nodesOfSeed(plan.nodes, seed);
-  const scenario = resolveScenario(plan.source, nodes, seed);
   const use = await moduleOf(plan);
   if (use?.protocol === undefined) checkStoreFits(scenario, plan);
   return await withStores(plan.store, (storeFactory) => {

@@ -5,7 +5,7 @@
 import { statSync } from "node:fs";
 import { dirname } from "node:path";
 import { drawScenario, randomSchemas } from "../../../sim/random-schema/scenario.ts";
-import { swarm, swarmScenario } from "../../../sim/built-in/swarm.ts";
+import { faultsShare, swarm, swarmScenario } from "../../../sim/built-in/swarm.ts";
 import { createRng } from "../../../sim/kernel/rng.ts";
 import { ScenarioError } from "../../../sim/scenario/json-reader.ts";
 import { parseScenarioText } from "../../../sim/scenario/parse.ts";
@@ -90,7 +90,10 @@ export function resolveScenario(
   if (source.kind === "drawn") {
     const draw = source.name === swarm.name ? swarmScenario : drawScenario;
     const drawn = withNodes(nodes, () => draw(seed, nodes ?? undefined));
-    return isPlain ? drawn : changed(new ScenarioBase(drawn, source.name), set);
+    const { durationMs } = set;
+    const isResized = source.name === swarm.name && typeof durationMs === "number";
+    const all = isResized ? { "faults.0.toMs": faultsShare * durationMs, ...set } : set;
+    return isPlain ? drawn : changed(new ScenarioBase(drawn, source.name), all);
   }
   const builtIn = findBuiltIn(source.name);
   if (builtIn === null) throw usageError(`unknown scenario ${source.name}`);

@@ -28,6 +28,8 @@ export interface SimFlags extends PlotFlags {
   readonly nodes?: readonly [least: number, most: number];
   readonly set?: readonly string[];
   readonly vary?: readonly string[];
+  readonly variant?: readonly string[];
+  readonly baseline?: boolean;
   readonly measure?: readonly string[];
   readonly csv?: string;
   readonly store?: string;
@@ -59,6 +61,9 @@ export interface PlannedScenario {
   readonly notes: readonly string[];
 }
 
+/** By the name of the variant, if any. */
+type Modules = Map<string | undefined, SimModule | undefined>;
+
 /** Runs per cell of a study, unless `--runs` is given. */
 const usualRuns = 10;
 
@@ -67,13 +72,13 @@ export async function planScenarios(
   words: readonly string[],
   flags: SimFlags,
 ): Promise<PlannedScenario[]> {
-  if (words.length === 0 && flags.use === undefined)
+  if (words.length === 0 && (flags.use ?? flags.workload) === undefined)
     throw usageError("no scenario given; see `patina sim --list` for the built-in ones");
   const isPlotted = (flags.plot ?? flags.cdf ?? flags.overTime) !== undefined;
   const isStudy =
-    (flags.vary ?? flags.csv ?? flags.measure) !== undefined ||
+    (flags.vary ?? flags.variant ?? flags.csv ?? flags.measure) !== undefined ||
     (isPlotted && flags.runs !== undefined);
-  if (isStudy && (flags.vary ?? flags.runs) === undefined)
+  if (isStudy && (flags.vary ?? flags.variant ?? flags.runs) === undefined)
     throw usageError("--csv and --measure need --runs or --vary");
   if (flags.shard === undefined) checkPlotFlags(flags);
   if (flags.shard !== undefined && flags.plot !== undefined)
@@ -82,15 +87,19 @@ export async function planScenarios(
     throw usageError("--shard needs --runs: it selects a part of the runs");
   if (flags.store !== undefined) checkStoreName(flags.store);
   const drawn = flags.seed === undefined ? String(randomInt(1_000_000_000)) : null;
-  const module = await moduleOf({
-    use: flags.use ?? null,
-    workload: flags.workload,
-    doublecheck: flags.doublecheck === true,
-  });
+  const modules: Modules = new Map();
+  const { variants } = readChanges(flags);
+  for (const variant of variants.length > 0 ? variants : [undefined]) {
+    const { use = null, workload, baseline, doublecheck = false } = { ...flags, ...variant?.flags };
+    const module = await moduleOf({ use, workload, baseline, doublecheck });
+    if (baseline === true && module?.workload === undefined)
+      throw usageError("a baseline needs a workload: add --workload NAME");
+    modules.set(variant?.name, module);
+  }
   // A merge policy is best tested by long partitions, purges and snapshots.
-  const usual = module?.policies === undefined ? swarm.name : "forgotten-rows";
+  const usual = modules.values().some((one) => one?.policies) ? "forgotten-rows" : swarm.name;
   const planned = (words.length === 0 ? [usual] : words).map((word) =>
-    planScenario(word, words.length > 1, isStudy, flags, drawn, module),
+    planScenario(word, words.length > 1, isStudy, flags, drawn, modules),
   );
   for (const { plan, shrink, plot, study, seedDrawn } of planned) {
     checkStudyFiles(study ?? { csv: null, plot });
@@ -109,12 +118,12 @@ function planScenario(
   isStudy: boolean,
   flags: SimFlags,
   drawn: string | null,
-  module: SimModule | undefined,
+  modules: Modules,
 ): PlannedScenario {
   const origin = openScenario(word);
-  const { set, vary } = readChanges(flags);
+  const { set, vary, variants } = readChanges(flags);
   const design = isStudy
-    ? asUsage(() => designOf(vary, flags.runs ?? usualRuns, flags.measure, module))
+    ? asUsage(() => designOf(vary, flags.runs ?? usualRuns, flags.measure, ...modules.values()))
     : null;
   const first = flags.seed ?? drawn ?? "";
   const given = resolveScenario(origin, null, first);
@@ -122,7 +131,11 @@ function planScenario(
   const own = (path: string | undefined): string | null =>
     path === undefined ? null : several ? insertBeforeExtension(path, fileWord(given.name)) : path;
   const notes = new Set<string>();
-  const planOf = (changes: Changes): RunPlan => {
+  const planOf = (cell: Changes): RunPlan => {
+    const { variant: name, ...values } = cell;
+    const variant = variants.find((one) => one.name === name);
+    const changes = variant === undefined ? cell : { ...values, ...variant.changes };
+    const module = modules.get(variant?.name);
     const { nodes: count, ...others } = changes;
     const isCount = typeof count === "number";
     const source = { ...origin, set: isCount ? others : changes };
@@ -137,12 +150,19 @@ function planScenario(
       store: flags.store ?? storeFor(scenario, module),
       use: flags.use ?? null,
       workload: flags.workload,
+      baseline: flags.baseline,
+      ...variant?.flags,
       trace: own(flags.trace),
       dump: own(flags.dump),
       doublecheck: flags.doublecheck === true,
       measure: isStudy,
-      course: (flags.cdf ?? flags.overTime ?? (flags.vary ? undefined : flags.plot)) !== undefined,
+      course:
+        (flags.cdf ??
+          flags.overTime ??
+          ((flags.vary ?? flags.variant) ? undefined : flags.plot)) !== undefined,
     };
+    if (module?.workload !== undefined && module.protocol === undefined && plan.store !== "sqlite")
+      throw usageError("Patina answers a workload in SQL: use --store sqlite");
     checkStoreFits(scenario, plan);
     return plan;
   };

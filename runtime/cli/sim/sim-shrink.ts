@@ -8,7 +8,7 @@ import { shortStory } from "../../lab/run/short-story.ts";
 import { guardFor } from "../../lab/run/guard.ts";
 import { formatCount, plural } from "../common/format.ts";
 import { moduleOf } from "./module-file.ts";
-import { ownWords } from "./run-task.ts";
+import { mayStretch, ownWords, runSeed } from "./run-task.ts";
 import type { RunPlan } from "./run-task.ts";
 import { nodesOfSeed, resolveScenario } from "./scenario-source.ts";
 import { withStores } from "./stores.ts";
@@ -21,7 +21,9 @@ export async function shrinkRun(
   file: string,
   terminal: Terminal,
 ): Promise<void> {
-  const scenario = resolveScenario(plan.source, nodesOfSeed(plan.nodes, seed), seed);
+  const scenario = mayStretch(plan)
+    ? (await runSeed(plan, seed, { trace: null, dump: null })).scenario
+    : resolveScenario(plan.source, nodesOfSeed(plan.nodes, seed), seed);
   let shownMs = 0;
   const progress = ({ runs, size }: ShrinkProgress): void => {
     const nowMs = performance.now();

@@ -89,6 +89,10 @@ export class SweepTally {
       this.#samples.push([result.run ?? 0, result.convergedAfterMs]);
   }
 
+  addTotals(totals: ModuleTotals): void {
+    this.#module.add(totals);
+  }
+
   addShard(report: SweepReport): void {
     this.#runs += report.runs;
     this.#count(report);

@@ -1,6 +1,7 @@
 /** A thread of a sweep: runs the seeds that it is handed. */
 import { parentPort, workerData } from "node:worker_threads";
 import { CliError } from "../common/exit-codes.ts";
+import { startCoverage } from "./coverage.ts";
 import { runOfSweep } from "./run-task.ts";
 import type { RunPlan, TaskResult } from "./run-task.ts";
 import { collectYoungGeneration } from "../../lab/run/sim-engine.ts";
@@ -13,9 +14,12 @@ export interface SweepTask {
   readonly cell: number;
 }
 
-const plans = workerData as readonly RunPlan[];
+const { plans, isCovered } = workerData as { plans: readonly RunPlan[]; isCovered: boolean };
+const unreached = isCovered ? startCoverage() : () => ({});
 
-parentPort?.on("message", async ({ index, task }: TaskMessage<SweepTask>) => {
+parentPort?.on("message", async (given: TaskMessage<SweepTask> | "unreached") => {
+  if (given === "unreached") return parentPort?.postMessage(unreached());
+  const { index, task } = given;
   let message: AnswerMessage<TaskResult>;
   try {
     message = { index, answer: await runOfSweep(plans[task.cell] as RunPlan, task.seed, task.run) };

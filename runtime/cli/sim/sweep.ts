@@ -1,7 +1,10 @@
 /** A sweep: many seeds of one scenario on all cores. */
+import { once } from "node:events";
+import type { Worker } from "node:worker_threads";
 import { availableParallelism } from "node:os";
 import { formatCount, formatDuration } from "../common/format.ts";
 import { inputsOf } from "./inputs.ts";
+import { protocols } from "./module-file.ts";
 import { resolveScenario } from "./scenario-source.ts";
 import type { RunPlan, TaskResult } from "./run-task.ts";
 import { runOfSweep } from "./run-task.ts";
@@ -50,8 +53,9 @@ export async function sweep(options: SweepOptions, terminal: Terminal): Promise<
     progress.show(tally);
   };
   const threads = Math.min(options.jobs ?? availableParallelism(), count);
+  const isCovered = protocols.has(plan.use) && plan.baseline !== true && plan.measure !== true;
   // Even with one job, several runs use a worker thread: it is too late to tune the main thread's heap.
-  if (count <= 1) {
+  if (count <= 1 && !isCovered) {
     const only = task(0);
     if (count === 1)
       onAnswer(0, await runOfSweep(plans[only.cell] as RunPlan, only.seed, only.run));
@@ -62,7 +66,21 @@ export async function sweep(options: SweepOptions, terminal: Terminal): Promise<
         Math.max(most, one.nodes?.[1] ?? resolveScenario(one.source, null, seed).nodes.length),
       0,
     );
-    await runOnThreads({ worker, shared: plans, taskCount: count, task, threads, nodes, onAnswer });
+    const finish = async (thread: Worker): Promise<void> => {
+      thread.postMessage("unreached");
+      const [unreachedLines] = await once(thread, "message");
+      tally.addTotals({ unreachedLines });
+    };
+    await runOnThreads({
+      worker,
+      finish,
+      shared: { plans, isCovered },
+      taskCount: count,
+      task,
+      threads,
+      nodes,
+      onAnswer,
+    });
   }
   terminal.clearProgress();
   const nodes =

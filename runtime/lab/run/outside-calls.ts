@@ -10,6 +10,7 @@ import { syncBuiltinESMExports } from "node:module";
 import { ambient, type Sources } from "../../../sim/protocol/ambient.ts";
 import type { Any } from "../../../sim/protocol/api.ts";
 import { callerOf } from "../../../sim/protocol/user-code.ts";
+import { interceptTimers, realTimers } from "./global-timers.ts";
 
 /** Gets the result of the real function, which has checked the arguments. */
 type Answer = (sources: Sources, real: Any, ...args: Any[]) => unknown;
@@ -61,6 +62,7 @@ export function interceptOutsideCalls(): void {
   });
   // Libraries recognize a date by `value.constructor === Date`.
   Reflect.set(Date.prototype, "constructor", Date);
+  interceptTimers();
   syncBuiltinESMExports();
 }
 
@@ -68,9 +70,10 @@ export function interceptOutsideCalls(): void {
 export function watchOutsideCalls(): void {
   if (found !== null) return;
   found = new Set();
-  for (const name of ["setTimeout", "setInterval"]) {
-    wrap(globalThis, name, "use yield* client.sleep(ms)");
-  }
+  realTimers.watch = (name, stack) => {
+    const caller = callerOf(stack);
+    if (caller !== null) found?.add(`${caller} calls ${name}(); use yield* client.sleep(ms)`);
+  };
 }
 
 /** One line for each place, such as "mine.ts:7 calls Math.random(); use sim.rng". */
@@ -78,7 +81,7 @@ export function outsideCalls(): string[] {
   return [...(found ?? [])].toSorted();
 }
 
-function wrap(owner: object, path: string, remedy: string, answer?: Answer): void {
+function wrap(owner: object, path: string, remedy: string, answer: Answer): void {
   const name = path.slice(path.lastIndexOf(".") + 1);
   const call = `${path}()`;
   const value = new Proxy(Reflect.get(owner, name) as () => unknown, {
@@ -86,7 +89,7 @@ function wrap(owner: object, path: string, remedy: string, answer?: Answer): voi
       const real: unknown = Reflect.apply(target, self, args);
       if (ambient.isReal) return real;
       // The forms that take a callback return nothing.
-      if (ambient.sources !== null && answer !== undefined && real !== undefined) {
+      if (ambient.sources !== null && real !== undefined) {
         return answer(ambient.sources, real, ...args);
       }
       record(call, remedy);

@@ -33,7 +33,7 @@ export function designOf(
   vary: StudyDesign["vary"],
   runs: number,
   measures: readonly string[] | undefined,
-  module: SimModule | undefined,
+  ...modules: (SimModule | undefined)[]
 ): StudyDesign {
   let total = runs;
   for (const [key, values] of Object.entries(vary)) {
@@ -47,7 +47,7 @@ export function designOf(
   checkApart(Object.keys(vary));
   if (total > maxRuns)
     throw new ScenarioError("", `a study has at most ${maxRuns} runs in all, not ${total}`);
-  const columns = columnsOf(module);
+  const columns = [...new Set(modules.flatMap(columnsOf))];
   for (const name of readArray(measures ?? [], "measures")) readOneOf(name, "measure", columns);
   const usual =
     /^(convergedAfterMs|window\.bytesPerNodeSec|calls\.(failed|medianMs)|workload\.(availability|medianMs|messagesPerOp)|metrics\..*)$/;

@@ -69,6 +69,7 @@ export default { clients: { *c(client) {
   const { code, out } = await patina("sim s.json --use real.mjs --seed 1 --doublecheck");
   expect(code).toBe(1);
   expect(out.match(/real\.mjs:.*/g)).toEqual([
+    "real.mjs:5 is not simulated: its callback never ran",
     "real.mjs:2 calls Date.now(); use sim.nowMs",
     "real.mjs:5 calls setTimeout(); use yield* client.sleep(ms)",
   ]);
@@ -86,4 +87,75 @@ test.each([
   write("bad.ts", text);
   const ran = await patina("sim s.json --use bad.ts --seed 1 --doublecheck");
   expect(ran).toMatchObject({ code, out: expect.stringContaining(said) });
+});
+
+test("each process has its own variables, also in imported files; a sweep says what it never reached", async () => {
+  write(
+    "count.ts",
+    "export let last = 0; // export {\nexport default function next(): void { last++; }",
+  );
+  write("all.ts", `export * from "./count.ts";\nexport { default as next } from "./count.ts";`);
+  write(
+    "ids.ts",
+    `import { last, next as advance } from "./all.ts";
+import assert, * as unused from "node:assert";
+export default { workload: "unique-ids", protocol: (node) => ({
+  start: () => node.setTimer("expire/" + node.n, 9000),
+  request(_data, reply) {
+    advance();
+    assert(last > 0 && "export default".length === 14 && import.meta.url.endsWith("ids.ts"));
+    if (Math.abs(last) < 0) return;
+    reply(last);
+  },
+}) };`,
+  );
+  const { out } = await patina("sim s.json --use ids.ts --seed 1 --runs 3 --jobs 2");
+  expect(out).toContain("two calls got the same id");
+  expect(out).toMatch(/unreached +timer "expire\/#" \(9 s\) never fired\n +ids.ts:8 never ran\n/);
+});
+
+test("a variable that a property reads stays shared, with a warning", async () => {
+  write(
+    "seen.ts",
+    `const seen = new Set();
+const count = () => seen.size;
+export default { protocol: (node) => ({ start: () => void seen.add(node.n) }), finally: { both: () => count() === 2 } };`,
+  );
+  const { code, out } = await patina("sim s.json --use seen.ts --seed 1");
+  expect(out).toContain("because seen is also used outside the protocol");
+  expect(code).toBe(0);
+});
+
+test.each([
+  ["a timer", "setTimeout(() => (isLate = true), 600_000)", "isLate"],
+  ["a deadline", "", "node.monotonicMs > beganMs + 10 * 60_000"],
+])("runs stretch to %s of ten minutes, and repeat", async (_what, start, isLate) => {
+  write(
+    "late.ts",
+    `export default { workload: { name: "unique-ids", clients: 1 }, protocol(node) {
+  let isLate = false;
+  ${start || "const beganMs = node.monotonicMs"};
+  return { request: (_data, reply) => reply(${isLate} ? 0 : node.rng.unit()) };
+} };`,
+  );
+  const [failed] = JSON.parse(
+    (await patina("sim --use late.ts --seed 1 --runs 4 --jobs 1 --json")).out,
+  ).failed;
+  expect(failed).toMatchObject({ stretchMs: 600_000, violations: [{ kind: "duplicate" }] });
+  const again = await patina(`sim --use late.ts --seed ${failed.seed} --json`);
+  expect(JSON.parse(again.out).traceHash).toBe(failed.traceHash);
+});
+
+test("a study names its variants, one of which is Patina under the module's workload", async () => {
+  write(
+    "zero.ts",
+    `export default { workload: "counter", protocol: () => ({ request: (_data, reply) => reply(0) }) };`,
+  );
+  const { out } = await patina(
+    'sim s.json --use zero.ts --seed 1 --runs 1 --jobs 1 --json --variant mine={} --variant patina={"baseline":true,"nodes":3}',
+  );
+  expect(JSON.parse(out).study.rows).toMatchObject([
+    { variant: "mine", nodes: 2, broken: "finally:counter" },
+    { variant: "patina", nodes: 3, ok: true, "workload.ok": expect.any(Number) },
+  ]);
 });

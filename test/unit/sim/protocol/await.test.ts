@@ -1,6 +1,7 @@
 /** Async handlers, calls between nodes, the key-value service, topologies and bytes. */
 import { createHash, hkdfSync } from "node:crypto";
 import { readFile } from "node:fs/promises";
+import { scheduler, setTimeout as sleep } from "node:timers/promises";
 import { describe, expect, test } from "vitest";
 import {
   allowAwait,
@@ -132,10 +133,7 @@ describe("async handlers", () => {
   test.each<[RegExp, (node: FullProtocolNode) => unknown]>([
     [/^protocol.start on n0: too late \(await.test.ts:\d+\)/, failing],
     [/on n0: too late/, (node) => void failing(node)],
-    [
-      /starts a real timer at await.test.ts:\d+/,
-      () => new Promise((done) => void setTimeout(done, 1)),
-    ],
+    [/starts a real timer at await.test.ts:\d+/, () => scheduler.wait(1)],
     [/starts real I\/O/, () => readFile(import.meta.filename)],
     [/starts real I\/O/, () => crypto.subtle.digest("SHA-256", new Uint8Array(1))],
     [/protocol.answer on n1: is missing/, (node) => node.call(1, ping)],
@@ -146,9 +144,27 @@ describe("async handlers", () => {
   });
 
   test("a real timer is found in a promise that no handler returns", async () => {
-    const start = () => void new Promise((done) => void setTimeout(done, 1));
+    const start = () => void scheduler.wait(1);
     const { violations } = await run({ protocol: () => ({ start }) });
     expect(violations[0]?.detail).toContain("starts a real timer");
+  });
+
+  test("global timers run in virtual time, and can be cleared", async () => {
+    const fired: string[] = [];
+    const protocol = (node: FullProtocolNode) => ({
+      async start() {
+        if (node.n !== 0) return;
+        const note = (what: string) => fired.push(`${what} ${Math.round(node.nowMs)}`);
+        const interval = setInterval(note, 20, "interval").unref();
+        clearTimeout(Number(setTimeout(note, 5, "cleared")));
+        setImmediate(note, "immediate");
+        await new Promise((done) => void setTimeout(done, 50));
+        clearInterval(interval);
+        note(await sleep(30, "promise"));
+      },
+    });
+    expect((await run({ protocol })).violations).toEqual([]);
+    expect(fired).toEqual(["immediate 0", "interval 20", "interval 40", "promise 80"]);
   });
 
   test("may use synchronous cryptography", async () => {

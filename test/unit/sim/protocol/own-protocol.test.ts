@@ -157,9 +157,9 @@ describe("the disk", () => {
     expect(after("lost")).toEqual(new Set([""]));
   });
 
-  test("keeps what was synced and a prefix of the rest when the power fails, also after an earlier crash", () => {
-    expect(after("torn")).toEqual(new Set(["az", "abz", "ab"]));
-    expect(after("kept", "torn")).toEqual(new Set(["az", "abz", "ab"]));
+  test("keeps what was synced and some of the rest when the power fails, also after an earlier crash", () => {
+    expect(after("torn")).toEqual(new Set(["az", "abz", "ab", "a"]));
+    expect(after("kept", "torn")).toEqual(new Set(["az", "abz", "ab", "a"]));
   });
 
   test("the nemesis does to it only what `disks` allows", () => {

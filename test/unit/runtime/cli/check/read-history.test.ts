@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { checkLinearizable } from "../../../../../sim/history/linearizable.ts";
 import { EdnReader } from "../../../../../runtime/cli/check/edn.ts";
 import { readHistory } from "../../../../../runtime/cli/check/read-history.ts";
 import { operationText } from "../../../../../sim/history/operation.ts";
@@ -105,4 +106,13 @@ test.each([
   expect(() => readHistory(text)).toThrow(
     expect.objectContaining({ line: 2, message: expect.stringContaining(message) }),
   );
+});
+
+test("an outcome is not guessed in silence", () => {
+  const call = (more: object) =>
+    readHistory(JSON.stringify({ op: "cas", value: [null, 1], start: 0, end: 1, ...more }));
+  expect(() => call({ outcom: "fail" })).toThrow('"outcom" is not understood');
+  expect(call({ outcome: "ok", swapped: false }).warnings?.[0]).toContain('"swapped"');
+  expect(() => checkLinearizable("register", call({ result: 0 }).calls)).toThrow("true or false");
+  expect(() => readHistory("INFO jepsen.util - 1 ok :read 5")).toThrow("a line of Jepsen's log");
 });

@@ -1,0 +1,31 @@
+import { expect, test } from "vitest";
+import { WallClock } from "../../../../sim/host/wall-clock.ts";
+import { createRng } from "../../../../sim/kernel/rng.ts";
+import { KeyValueDisk } from "../../../../sim/protocol/disk.ts";
+
+const rngs = () => Array.from({ length: 60 }, (_, seed) => createRng(String(seed)));
+
+test("a power loss keeps what was synced, and any subset of the rest", () => {
+  const left = rngs().map((rng) => {
+    const disk = new KeyValueDisk();
+    for (const key of "abc") {
+      disk.write(key, "1");
+      disk.issue();
+      if (key === "a") disk.sync();
+    }
+    disk.crash("torn", rng);
+    return disk.keys().join("");
+  });
+  expect(new Set(left)).toEqual(new Set(["a", "ab", "ac", "abc"]));
+});
+
+test("a restart moves the monotonic clock either way, and not the wall clock", () => {
+  const moves = rngs().map((rng) => {
+    const clock = new WallClock(0, 0);
+    const wallMs = clock.read(5e6);
+    clock.restart(5e6, rng);
+    expect(clock.read(5e6)).toBe(wallMs);
+    return Math.sign(clock.monotonicMs(5e6) - 5000);
+  });
+  expect(new Set(moves)).toEqual(new Set([-1, 1]));
+});
