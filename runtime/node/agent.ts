@@ -6,6 +6,7 @@ import { EventEmitter, on } from "node:events";
 import { readFileSync } from "node:fs";
 import { availableParallelism } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
+import { loadDetector } from "../engine/config/detector-module.ts";
 import type { Catalog } from "../engine/catalog/catalog.ts";
 import { externalAddress } from "../engine/joining/own-address.ts";
 import { NodeCertificates } from "./node-certificates.ts";
@@ -250,6 +251,8 @@ async function startNode(
   const schema = [...receivedSchema(config), ...configuredSchema(config)];
   const tls = config.gossip.tls === null ? null : checkedTls(config.gossip.tls);
   const policies = loadMergeModules(config.db.mergeModules);
+  // Only to refuse a faulty file early: the network thread loads its own copy.
+  loadDetector(config.gossip.detectorModule);
   for (const warning of missingPolicies(schema, policies)) options.log.log.warn(warning);
   for (const [policy, { version }] of Object.entries(policies))
     options.log.log.info({ policy, version }, "loaded a merge policy");
@@ -352,6 +355,7 @@ function netOptions(
       profile,
       broadcast,
       batchMs: gossip.batchMs,
+      detectorModule: gossip.detectorModule,
       maxMtu: gossip.maxMtu,
       transport,
     },

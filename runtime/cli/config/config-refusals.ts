@@ -5,6 +5,7 @@ import type { SchemaRow } from "../../../core/schema/schema-rows.ts";
 import { randomHexId } from "../../base/process/random.ts";
 import { whyExposed } from "../../front/common/listener.ts";
 import { frontEndKinds } from "../../node/front-end-list.ts";
+import { loadDetector } from "../../engine/config/detector-module.ts";
 import { ConfigErrors, ConfigError } from "../../engine/config/config-error.ts";
 import { gatherConfig, type LoadedConfig } from "../../engine/config/load-config.ts";
 import { readDefinitions } from "../../engine/catalog/definitions/files.ts";
@@ -64,6 +65,7 @@ export function checkConfig(flags: ConfigFlags): Checked {
     if (twice !== null) complaints.add(twice);
   }
   checkCertificates(loaded, complaints);
+  complaints.catching(() => loadDetector(loaded.config.gossip.detectorModule), undefined);
   const { catalog } = loaded.config;
   if (catalog) complaints.catching(() => readDefinitions(catalog), null);
   const policies = complaints.catching(() => loadMergeModules(loaded.config.db.mergeModules), {});

@@ -257,6 +257,7 @@ function assemble(values: ReadonlyMap<string, unknown>): NodeConfig {
       region: get("gossip.region"),
       profile: get("gossip.profile"),
       broadcast: get("gossip.broadcast"),
+      detectorModule: get("gossip.detector_module"),
       batchMs: get("gossip.batch_ms"),
       maxMtu: get("gossip.max_mtu"),
       transport: get("gossip.transport"),

@@ -278,6 +278,12 @@ export const settings: Readonly<Record<string, Setting>> = {
     initial: "tree",
     about: "how changes spread",
   },
+  "gossip.detector_module": {
+    form: "text",
+    schema: filePath,
+    path: true,
+    about: "a .ts or .js file that defines a custom failure detector",
+  },
   "gossip.batch_ms": {
     form: "number",
     schema: whole(0, 100),

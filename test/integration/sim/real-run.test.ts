@@ -108,6 +108,7 @@ test("nodes with a list of peers serve HTTP, keep their disks through a kill, an
     "ids.ts",
     `export default { workload: "unique-ids", protocol: (node) => ({
       async request() {
+        await new Promise((resolve) => setTimeout(resolve, 1));
         const reply = await node.call(0, { kind: "next", pad: new Uint8Array(5000) });
         return reply.ok ? reply.value : reply;
       },

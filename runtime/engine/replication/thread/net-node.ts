@@ -12,6 +12,7 @@ import type {
   TransportOptions,
   TransportTls,
 } from "../../transport/transport.ts";
+import { loadDetector } from "../../config/detector-module.ts";
 import { LazyHost, voterFileOf } from "../../agreement/lazy-host.ts";
 import { CertificateError, readCertificate } from "../../security/certificate-info.ts";
 import { type SigningKey, signingKeyOf } from "../../writer/signing-key.ts";
@@ -429,7 +430,16 @@ export class NetNode {
       identity,
       doubt,
       opened,
-      config: realProfile(this.#options.gossip, this.#options.db, this.#signing !== null),
+      config: realProfile(
+        this.#options.gossip,
+        this.#options.db,
+        this.#signing !== null,
+        loadDetector(this.#options.gossip.detectorModule, (why) =>
+          this.#reports.log("error", "the custom failure detector failed; using SWIM's probes", {
+            why,
+          }),
+        ),
+      ),
       send: (to, plane, reliable, bytes, bulk) => transport.send(to, plane, reliable, bytes, bulk),
       store: (request, done) =>
         this.#parts.store?.protocol(request, (response) => {

@@ -1,5 +1,6 @@
 /** The protocol's settings of a real node: a profile, as the simulator runs it, and what the node's configuration sets. */
 import { profileConfig, type ReplicaConfig } from "../../../../core/node/config.ts";
+import type { DetectorSetup } from "../../../../core/swim/detector.ts";
 import { maxInboxBytes } from "../../../../core/sync/inbox.ts";
 import type { NetOptions } from "../net-messages.ts";
 
@@ -8,12 +9,14 @@ export function realProfile(
   { profile, broadcast, batchMs }: Pick<NetOptions["gossip"], "profile" | "broadcast" | "batchMs">,
   { forgetAfterMinutes, forgetStoppedAfterMinutes, bufferBytes = Infinity }: NetOptions["db"],
   signed: boolean,
+  detector?: DetectorSetup,
 ): ReplicaConfig {
   const config = profileConfig(profile);
   const recentBytes = Math.min(config.gossip.recentBytes, bufferBytes / 2);
   const gossip = { ...config.gossip, recentBytes, mode: broadcast };
   return {
     ...config,
+    ...(detector && { swim: { ...config.swim, detector } }),
     gossip: batchMs === undefined ? gossip : { ...gossip, batchMs },
     sync: {
       ...config.sync,
