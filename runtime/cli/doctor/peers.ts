@@ -84,13 +84,14 @@ function probeUdp(host: string, port: number): Promise<WhyNot> {
     socket.on("message", (packet) => {
       if (decodeAnswer(packet)?.nonce === nonce.toString("hex")) end(null);
     });
-    // Only a connected UDP socket receives the "port unreachable" error.
-    socket.connect(port, host, () => {
+    socket.on("connect", () => {
       for (const ms of probesAtMs) {
         timers.push(setTimeout(() => socket.send(encodeProbe(nonce, probeBytes)), ms));
       }
       timers.push(setTimeout(() => end(silence), waitMs));
     });
+    // Only a connected UDP socket receives the "port unreachable" error.
+    socket.connect(port, host);
   });
 }
 

@@ -71,6 +71,11 @@ describe("a node that runs", () => {
   });
 });
 
+test("a seed to which the system cannot connect a socket is a warning", async () => {
+  // Loopback's broadcast address fails at once, like an address without a route.
+  expect(await said("127.255.255.255:1", "quic")).toEqual([expect.stringMatching(/^warning it: /)]);
+});
+
 test("a refused connection is reported, and so is a peer that answers on neither protocol", async () => {
   const server = createServer();
   await new Promise<void>((resolve) => {
