@@ -79,7 +79,7 @@ export async function runCommandLine(args: readonly string[]): Promise<number> {
     if (error instanceof CommanderError)
       return error.exitCode === 0 ? exitCodes.ok : exitCodes.usage;
     if (error instanceof CliError) {
-      process.stderr.write(`patina: ${escapeForTerminal(error.message)}\n`);
+      process.stderr.write(`patina: ${escapeForTerminal(withoutTokens(error.message))}\n`);
       return error.exitCode;
     }
     const broken = error instanceof Error && error.name === "InvariantError";
@@ -93,6 +93,11 @@ export async function runCommandLine(args: readonly string[]): Promise<number> {
   }
 }
 
+/** Errors quote misplaced arguments, and a service's errors end up in its log. */
+function withoutTokens(text: string): string {
+  return text.replace(/patina_(join_\S+_[0-9a-f]{32,}|[\w-]{43}(?![\w-]))/g, "[token]");
+}
+
 /** The program with all its commands. */
 export function buildProgram(done: Done): Command {
   const program = new PatinaCommand("patina", done)
@@ -101,6 +106,7 @@ export function buildProgram(done: Done): Command {
     .version(programVersion(), "--version", "print the version")
     .addHelpText("after", () => `\nManual: ${join(manualFolder(), "README.md")}`)
     .exitOverride()
+    .configureOutput({ outputError: (text, write) => write(withoutTokens(text)) })
     // Options that follow a command's name belong to that command.
     .enablePositionalOptions()
     .showHelpAfterError("(use --help for usage)");

@@ -1,7 +1,9 @@
 /** What every command has: options that scripts count on, and a help that begins with an example. */
 import type { Command } from "commander";
-import { describe, expect, test } from "vitest";
-import { buildProgram } from "../../../../runtime/cli/program.ts";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
+import { buildProgram, runCommandLine } from "../../../../runtime/cli/program.ts";
+import { formatToken } from "../../../../runtime/engine/joining/token.ts";
+import { createToken } from "../../../../runtime/engine/rights/token.ts";
 
 function commandsOf(command: Command, path: string): (readonly [path: string, command: Command])[] {
   return command.commands.flatMap((sub) => {
@@ -29,6 +31,21 @@ test("there are commands", () => {
     ]),
   );
 });
+
+test.each(["agent %", "agent --tokn=%", "token list -c %"])(
+  "the error of %s hides a misplaced token",
+  async (line) => {
+    const write = vi.spyOn(process.stderr, "write").mockReturnValue(true);
+    onTestFinished(() => write.mockRestore());
+    const joinToken = formatToken({ issuer: "db-1", pin: "a".repeat(40), secret: "b".repeat(32) });
+    for (const token of [joinToken, createToken().token]) {
+      write.mockClear();
+      await runCommandLine(line.replace("%", token).split(" "));
+      expect(write.mock.calls.join()).toContain("[token]");
+      expect(write.mock.calls.join()).not.toContain(token.slice(-16));
+    }
+  },
+);
 
 describe.each(all)("%s", (_path, command) => {
   test("has --json and --quiet", () => {
