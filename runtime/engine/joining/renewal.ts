@@ -80,7 +80,8 @@ export class Renewal {
   #isClosed = false;
   /** When the pending renewal became due, in ms since 1970; null if none is. */
   #dueMs: number | null = null;
-  #warnedMs = -Infinity;
+  /** By kind of failure, so that a refusal is logged even just after an outage. */
+  readonly #warnedMs = new Map<string, number>();
   #renewals = 0;
   #failures = 0;
 
@@ -109,8 +110,9 @@ export class Renewal {
   async #run(): Promise<void> {
     const pauseMs = await this.#renewIfDue().catch((error: Error) => {
       this.#failures++;
-      if (performance.now() - this.#warnedMs > warnEveryMs) {
-        this.#warnedMs = performance.now();
+      const kind = error instanceof JoinError ? error.code : "local";
+      if (performance.now() - (this.#warnedMs.get(kind) ?? -Infinity) > warnEveryMs) {
+        this.#warnedMs.set(kind, performance.now());
         this.#options.log.warn(
           { why: error.message },
           "could not renew the node's certificate; trying again",
@@ -143,7 +145,7 @@ export class Renewal {
     const why = await apply();
     if (why !== null) throw new Error(why);
     this.#dueMs = null;
-    this.#warnedMs = -Infinity;
+    this.#warnedMs.clear();
     this.#renewals++;
     log.info({}, "renewed the node's certificate");
     return 0;
