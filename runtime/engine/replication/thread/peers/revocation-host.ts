@@ -165,7 +165,7 @@ export class RevocationHost {
     const nameOf = this.#machine.host.nameOf;
     const member = membership.members().find((one) => (nameOf(one.actor) ?? one.name) === name);
     if (member !== undefined && regional !== null && member.region !== membership.identity.region)
-      return `${name} is in region ${member.region}; ask a member there, or use --force to leave its regional writes valid`;
+      return `${name} is in region ${member.region}; ask a member there (with the authority's key: an issuer, or --dir), or use --force to leave its regional writes valid`;
     return this.#certified.has(name) || parts.sealing?.hasName(name) === true
       ? null
       : `no such member: ${name}; give the name in its certificate, or use --force if this node has never met it`;
