@@ -326,11 +326,9 @@ function netOptions(
 ): Omit<LocalNodeOptions["net"], "schema" | "tls"> {
   const { db, gossip, name, memoryBytes } = config;
   const { addr, bootstrap, clusterId, region, profile, broadcast, transport } = gossip;
+  const contacts = gossip.autoRenew === true ? new Contacts(db.path).addresses : [];
   // The founder has no seeds. If it loses its database, it must not found a second cluster.
-  const seeds =
-    gossip.autoRenew === true && bootstrap.length === 0
-      ? new Contacts(db.path).addresses
-      : bootstrap;
+  const seeds = bootstrap.length === 0 ? contacts : bootstrap;
   return {
     db: {
       path: db.path,
@@ -348,6 +346,7 @@ function netOptions(
       addr,
       externalAddr,
       bootstrap: [...new Set([...seeds, ...(gossip.mergeWith ?? [])])],
+      contacts,
       mergeWith: gossip.mergeWith,
       clusterId,
       reseedId,

@@ -40,6 +40,8 @@ export interface NetOptions {
     readonly addr: string;
     readonly externalAddr: string | null;
     readonly bootstrap: readonly string[];
+    /** Where a node that renews its certificate last saw other members. */
+    readonly contacts?: readonly string[];
     readonly mergeWith?: readonly string[] | undefined;
     /** The id that signatures cover. It never changes. */
     readonly clusterId: number;

@@ -105,12 +105,15 @@ test("after a year it needs a token, and keeps its name", async () => {
   await expect.poll(() => b.metric("certificate_renewal_overdue_seconds"), patience).toBe(0);
 });
 
-test("the founder and a member that lose their databases are ready only with the cluster's rows", async () => {
-  await b.stop();
+test("the founder and a member that lose their databases are ready only with the cluster's rows, though their seeds are down", async () => {
+  await b.stop("SIGTERM");
   for (const host of [a, b]) {
     for (const file of globSync(join(host.dir, "state.db*"))) rmSync(file, { recursive: true });
   }
-  await Promise.all([a.start(["--init"]), b.start(["--join", c.gossip])]);
+  // At a new address, so that no member finds it first.
+  b.gossip = (await newHost()).gossip;
+  await b.start([]);
+  await a.start(["--init"]);
   for (const host of [a, b])
     expect(await (await host.ask("/v1/queries", "SELECT k FROM kv")).text()).toContain("unsent");
 });

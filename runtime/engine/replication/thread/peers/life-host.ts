@@ -37,7 +37,7 @@ const soonForMs = 2000;
 /** A sequence that appears this long after the node caught up is new to the cluster. */
 const schemaKnownMs = 5000;
 const expiredMessage =
-  "the node's certificate has expired, so no peer accepts its writes: make an issuer reachable, or renew it with patina tls rotate, then run patina reload";
+  "the node's certificate has expired, so no peer accepts its writes: the log says why no issuer renews it; if it was made by hand, run patina tls rotate and patina reload";
 const unmetMessage =
   "some members known before the restart have not been seen yet: wait=decided answers 202 until they are";
 
@@ -80,7 +80,10 @@ export class LifeHost {
     });
     const { absent, retired, members: former } = this.#known;
     const gone = new Set(retired.map(({ address }) => address));
-    const known = this.#known.addresses.filter((address) => address !== self && !gone.has(address));
+    // The known peers are moved away with the database, as for a restore, and the seeds may be gone by then.
+    const { addresses } = this.#known;
+    const lastSeen = addresses.length > 0 ? addresses : ((net.gossip.contacts ?? []) as Address[]);
+    const known = lastSeen.filter((address) => address !== self && !gone.has(address));
     this.life = new LifeCycle(this.#beganMs, {
       replica: host.replica,
       former: this.#known.members,
