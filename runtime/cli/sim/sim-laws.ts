@@ -19,7 +19,7 @@ export async function testLaws(
       );
     });
     try {
-      assertLaws(policy, { seed: hashText(seed).lo });
+      await assertLaws(policy, { seed: hashText(seed).lo });
     } catch (error) {
       terminal.complain(`✗ policy ${name}, seed ${seed}: ${(error as Error).message}`);
       return false;

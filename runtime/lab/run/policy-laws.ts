@@ -33,14 +33,16 @@ const histories: fc.Arbitrary<Step[]> = fc.array(
  * @param options fast-check's seed, and the number of histories (default 200)
  * @throws Error with the smallest counterexample that shrinking finds
  */
-export function assertLaws(
+export async function assertLaws(
   policy: CustomPolicy,
   options: { readonly seed?: number; readonly numRuns?: number } = {},
-): void {
+): Promise<void> {
   if (policy.edit === undefined) throw new Error("the policy has no edit function to make values");
-  const property = fc.property(histories, (steps) => replay(policy, steps));
-  const { failed, errorInstance } = fc.check(property, { numRuns: 200, ...options });
-  if (failed) throw errorInstance;
+  const property = fc.asyncProperty(histories, async (steps) => replay(policy, steps));
+  // fast-check 5 has no synchronous runner. Its own message lists the history, which says less than the values.
+  await fc.assert(property, { numRuns: 200, ...options }).catch((error: unknown) => {
+    throw (error as Error).cause ?? error;
+  });
 }
 
 function replay(policy: CustomPolicy, steps: readonly Step[]): void {
