@@ -39,6 +39,9 @@ export async function protocolFiles(url: string, original: SimModule): Promise<P
   const watched = watchedVariable(text, module);
   const readsClock = /\b(monotonicMs|wallMs|nowMs|Date|performance|hrtime|uptime)\b/.test(text);
   return {
+    ...(usesGlobalObject(text) && {
+      warning: "all nodes share globalThis, also across crashes; use a top-level variable instead",
+    }),
     ...(watched === undefined
       ? { module: { ...module, protocol: (node) => copy().protocol(node) } }
       : {
@@ -61,6 +64,17 @@ export async function protocolFiles(url: string, original: SimModule): Promise<P
         }),
       ),
   };
+}
+
+/** Taken before any module is loaded. */
+const builtInGlobals = new Set(Object.getOwnPropertyNames(globalThis));
+
+/** Whether the code names the global object, other than to reach a built-in such as `globalThis.crypto`. */
+function usesGlobalObject(text: string): boolean {
+  const uses = text.matchAll(
+    /(?<![\w$.])(?:globalThis\b|global(?=[\s)]*[.[]))[\s)]*(?:\??\.([\w$]+))?/g,
+  );
+  return Array.from(uses).some(([, name = ""]) => !builtInGlobals.has(name));
 }
 
 /** A variable through which the protocol seems to talk to properties or clients. With a copy of their own, they would check nothing. */

@@ -114,6 +114,15 @@ export default { workload: "unique-ids", protocol: (node) => ({
   expect(out).toMatch(/unreached +timer "expire\/#" \(9 s\) never fired\n +ids.ts:8 never ran\n/);
 });
 
+test.each([
+  ["(globalThis as any).ids = 0", true],
+  ["globalThis.crypto.randomUUID()", false],
+])("%s warns of shared state: %s", async (statement, warns) => {
+  write("global.ts", `${statement};\nexport default { protocol: () => ({}) };`);
+  const { out } = await patina("sim s.json --use global.ts --seed 1");
+  expect(out.includes("all nodes share globalThis")).toBe(warns);
+});
+
 test("a variable that a property reads stays shared, with a warning", async () => {
   write(
     "seen.ts",
