@@ -253,6 +253,8 @@ async function startNode(
   const policies = loadMergeModules(config.db.mergeModules);
   // Only to refuse a faulty file early: the network thread loads its own copy.
   loadDetector(config.gossip.detectorModule);
+  if (config.gossip.detectorModule !== undefined)
+    options.log.log.info({ file: config.gossip.detectorModule }, "loaded a failure detector");
   for (const warning of missingPolicies(schema, policies)) options.log.log.warn(warning);
   for (const [policy, { version }] of Object.entries(policies))
     options.log.log.info({ policy, version }, "loaded a merge policy");

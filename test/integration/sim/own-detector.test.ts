@@ -27,7 +27,7 @@ test("SW40: real nodes find a crash with φ accrual, and return to SWIM when the
   await cluster.stop(1, "SIGKILL");
   await expect
     .poll(() => readFileSync(cluster.logFile(0), "utf8"), { timeout: 60_000 })
-    .toMatch(/SWIM's probes.*left alone/);
+    .toMatch(/loaded a failure detector[^]*SWIM's probes.*left alone/);
   expect(cluster.unexpectedExit).toBeNull();
 
   writeFileSync(file, "export default {};");
