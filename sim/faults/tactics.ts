@@ -31,9 +31,10 @@ export function drawTactics(rng: Rng, allowed: Actions): Tactic[] {
     chance: number,
     make: (rng: Rng, actions: Actions) => Tactic,
     wanted: Actions,
+    source = rng,
   ): Tactic[] => {
     const actions = wanted.filter((action) => allowed.includes(action));
-    return actions.length > 0 && rng.unit() < chance ? [make(rng, actions)] : [];
+    return actions.length > 0 && source.unit() < chance ? [make(source, actions)] : [];
   };
   const aimed = [
     ...maybe(0.5, chase, ["isolate", "isolate", "isolate", "mute", "split", "crash", "pause"]),
@@ -45,6 +46,8 @@ export function drawTactics(rng: Rng, allowed: Actions): Tactic[] {
   return [
     ...aimed,
     ...maybe([1, 0.5][aimed.length] ?? 0.2, scatter, [...allowed, "crash", "crash", "isolate"]),
+    // Its own numbers leave the runs of protocols that give it no occasion unchanged.
+    ...maybe(0.25, betweenSyncs, ["crash"], rng.fork("between-syncs")),
   ];
 }
 
@@ -100,6 +103,22 @@ function amnesia(rng: Rng): Tactic {
     if (isBroadcast(step, sort, nowMs)) broadcasts.add(sort);
     if (step.on !== "send" || broadcasts.has(sort) || !isChosen(step, sort)) return null;
     return isDue(rng, sort, paceMs) ? { action: "crash", longestMs: 1 } : null;
+  };
+}
+
+/**
+ * Restarts a node that has just made writes of two kinds with no sync between them. Other crashes seldom hit that
+ * moment, and only some power losses reorder the writes.
+ */
+function betweenSyncs(rng: Rng): Tactic {
+  const unsynced = new Map<number, { name: string; atMs: number }>();
+  return ({ on, n, name }, sort, nowMs) => {
+    if (on === "sync") unsynced.delete(n);
+    if (on !== "write") return null;
+    const before = unsynced.get(n);
+    unsynced.set(n, { name, atMs: nowMs });
+    const isPair = before?.atMs === nowMs && before.name !== name;
+    return isPair && isDue(rng, sort, 100) ? { action: "crash", longestMs: 1 } : null;
   };
 }
 

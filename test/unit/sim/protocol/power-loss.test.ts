@@ -1,7 +1,10 @@
 import { expect, test } from "vitest";
+import { swarmScenario } from "../../../../sim/built-in/swarm.ts";
 import { WallClock } from "../../../../sim/host/wall-clock.ts";
 import { createRng } from "../../../../sim/kernel/rng.ts";
+import type { SimModule } from "../../../../sim/module/api.ts";
 import { KeyValueDisk } from "../../../../sim/protocol/disk.ts";
+import { runScenario } from "../../../../sim/run/run.ts";
 
 const rngs = () => Array.from({ length: 60 }, (_, seed) => createRng(String(seed)));
 
@@ -17,6 +20,28 @@ test("a power loss keeps what was synced, and any subset of the rest", () => {
     return disk.keys().join("");
   });
   expect(new Set(left)).toEqual(new Set(["a", "ab", "ac", "abc"]));
+});
+
+test("a few runs find a missing sync between two writes", () => {
+  const passes = (seed: number, syncsBetween: boolean): boolean => {
+    const use: SimModule = {
+      workload: "unique-ids",
+      protocol: ({ n, disk }) => ({
+        request(_data, reply) {
+          const low = ((disk.get<number>("low") ?? 0) + 1) % 3;
+          if (low === 0) disk.set("high", (disk.get<number>("high") ?? 0) + 1);
+          if (syncsBetween) disk.sync();
+          disk.set("low", low);
+          disk.sync();
+          reply([n, disk.get("high") ?? 0, low].join("/"));
+        },
+      }),
+    };
+    return runScenario(swarmScenario(seed), { seed, use }).ok;
+  };
+  const seed = Array.from({ length: 12 }, (_, i) => i).findIndex((i) => !passes(i, false));
+  expect(seed).not.toBe(-1);
+  expect(passes(seed, true)).toBe(true);
 });
 
 test("a restart moves the monotonic clock either way, and not the wall clock", () => {
