@@ -175,6 +175,7 @@ async function start(options: StartOptions, rebuilds: number): Promise<StartedAg
   const certificates = new NodeCertificates(options.loaded, reloading, log);
   const { node, started } = await startNode(options, fronts, {
     joining: certificates,
+    isLastIssuer: () => certificates.isLastIssuer,
     rebuilds,
     reload,
     leftBehind: (snapshot) => arrivals.emit("snapshot", snapshot),

@@ -76,6 +76,8 @@ export interface LocalNodeOptions {
   readonly left?: () => void;
   /** Answers hosts that want a certificate. */
   readonly joining?: MainCalls;
+  /** Whether other members depend on this node alone for their certificates. */
+  readonly isLastIssuer?: () => boolean;
   /** Called on a fatal failure. */
   readonly failed: (failure: { readonly why: string; readonly code: NetFailure }) => void;
 }
@@ -331,6 +333,10 @@ export class LocalNode implements NodeService, ReleasedService {
   async #leave(force: boolean): Promise<readonly string[]> {
     const { prepareToLeave } = await import("./leave.ts");
     if (this.#stopping) throw stopping();
+    if (!force && this.#options.isLastIssuer?.() === true) {
+      const hint = "the node stays; give another member ca.key and issuer.key_file, or use --force";
+      throw new ServiceError("refused", "no other running member can renew certificates", { hint });
+    }
     const done = await prepareToLeave(this, this.#gate, this.#net, force);
     this.#hasLeft = true;
     setImmediate(() => this.#options.left?.());

@@ -75,6 +75,12 @@ export class NodeCertificates implements MainCalls {
     this.#ledger?.close();
   }
 
+  get isLastIssuer(): boolean {
+    if (!this.#reloading.config.issuer) return false;
+    const others = this.#othersAlive();
+    return others.length > 0 && !others.some(({ name }) => this.#contacts.isIssuer(name));
+  }
+
   metIssuer(name: string, address: string): void {
     this.#contacts.metIssuer(name, address);
   }
@@ -160,11 +166,13 @@ export class NodeCertificates implements MainCalls {
     return members.length > 0 || (await node.hasSigned(name)) ? "used" : "unused";
   }
 
-  #currentContacts(): Contacts {
+  #othersAlive() {
     const members = this.#node?.members() ?? [];
-    this.#contacts.update(
-      members.filter(({ state, addr }) => state === "alive" && addr !== this.#address),
-    );
+    return members.filter(({ state, addr }) => state === "alive" && addr !== this.#address);
+  }
+
+  #currentContacts(): Contacts {
+    this.#contacts.update(this.#othersAlive());
     return this.#contacts;
   }
 }

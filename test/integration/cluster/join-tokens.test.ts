@@ -52,6 +52,10 @@ test("a host joins with one command, and receives schema, settings and a free na
   expect((await b.run("join-token", "create")).stderr).toContain("not an issuer");
 });
 
+test("the last issuer refuses to leave", async () => {
+  expect((await a.run("leave")).stderr).toContain("can renew certificates");
+});
+
 test("refusals say why", async () => {
   const attempt = (given: string, ...more: string[]) =>
     c.run("agent", "--join", a.gossip, "--token", given, ...more);
