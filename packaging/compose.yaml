@@ -23,7 +23,8 @@ services:
     <<: *node
     hostname: n1
     build: { context: .., dockerfile: packaging/Dockerfile }
-    command: [agent, --init, --token-file, /home/node/join.token, --set, db.schema_paths=/schema.sql]
+    command:
+      [agent, --init, --token-file, /home/node/join.token, --set, db.schema_paths=/schema.sql]
     depends_on: {}
     volumes: ["n1:/var/lib/patina", "token:/home/node", "./schema.sql:/schema.sql:ro"]
   n2: { <<: *node, hostname: n2, volumes: ["n2:/var/lib/patina", "token:/home/node:ro"] }

@@ -78,10 +78,13 @@ spec:
             - { name: PATINA__API__ADDR, value: "0.0.0.0:8080" }
             - { name: SQLITE_TMPDIR, value: /var/lib/patina }
           ports: [{ name: api, containerPort: 8080 }]
-          startupProbe: { httpGet: { path: /livez, port: api }, periodSeconds: 2, failureThreshold: 300 }
+          startupProbe:
+            { httpGet: { path: /livez, port: api }, periodSeconds: 2, failureThreshold: 300 }
           # The API is closed while a node installs a snapshot.
-          livenessProbe: { httpGet: { path: /livez, port: api }, timeoutSeconds: 5, failureThreshold: 30 }
-          readinessProbe: { httpGet: { path: /readyz, port: api }, timeoutSeconds: 3, periodSeconds: 5 }
+          livenessProbe:
+            { httpGet: { path: /livez, port: api }, timeoutSeconds: 5, failureThreshold: 30 }
+          readinessProbe:
+            { httpGet: { path: /readyz, port: api }, timeoutSeconds: 3, periodSeconds: 5 }
           resources:
             requests: { cpu: 500m, memory: 1Gi }
             limits: { memory: 1Gi }
