@@ -246,7 +246,7 @@ async function start(options: StartOptions, rebuilds: number): Promise<StartedAg
 async function startNode(
   options: StartOptions,
   fronts: FrontEnds,
-  hooks: Pick<LocalNodeOptions, "rebuilds" | "reload" | "leftBehind" | "joining">,
+  hooks: Pick<LocalNodeOptions, "rebuilds" | "reload" | "leftBehind" | "joining" | "isLastIssuer">,
 ): Promise<{ readonly node: LocalNode; readonly started: Started }> {
   const { config } = options.loaded;
   const schema = [...receivedSchema(config), ...configuredSchema(config)];
