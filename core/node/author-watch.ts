@@ -12,6 +12,7 @@
 import type { ActorId, Address } from "../base/ids.ts";
 import type { Identity } from "../swim/identity.ts";
 import type { Member } from "../swim/roster.ts";
+import { lastAddressOf } from "../swim/whereabouts.ts";
 import type { Ledger } from "../sync/ledger.ts";
 import type { HoldingsEntry } from "../wire/sync-messages.ts";
 import type { Effect, FreshAuthor, Now } from "./event.ts";
@@ -104,7 +105,8 @@ export class AuthorWatch {
   /** Call when another member is seen. */
   met(now: Now, { address, actor, epoch }: Identity, out: Effect[]): void {
     const { identity } = this.#others;
-    if (address === identity.address) return;
+    // While another node claims its address, this one is listed at a placeholder.
+    if (lastAddressOf(address) === identity.address) return;
     if (this.#renaming.armed) {
       // The node that started later learns from the new author that this node has given up the shared one.
       if (actor === this.#shown && epoch > identity.epoch) this.#show(now, out);

@@ -35,9 +35,10 @@ test("SW25: both nodes learn of the conflict, back off, and do not affect other 
   expect(new Set(renewals.map(({ n }) => n))).toEqual(new Set([1, 6]));
   // Pauses of 1, 2, 4, 8 and 16 s on either side.
   expect(renewals.length).toBeLessThan(15);
-  // 30 s of seven nodes; calm costs some 80 a second and node.
-  expect(spent / 7 / 30).toBeLessThan(300);
-  expect(run.world.nodes[1]?.replica?.membership.members()).toHaveLength(6);
+  // 30 s of seven nodes; calm costs some 80 a second and node. Each renewal also spreads a placeholder (SW38).
+  expect(spent / 7 / 30).toBeLessThan(400);
+  const members = run.world.nodes[1]?.replica?.membership.members() ?? [];
+  expect(members.filter(({ state }) => state !== "left")).toHaveLength(6);
 });
 
 test("SI29: messages to the address reach both nodes, and member events say which one is meant", () => {
