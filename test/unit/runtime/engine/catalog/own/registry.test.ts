@@ -47,10 +47,9 @@ test("a DELETE leaves removals for the owner, and the owner's own deregistration
   ).toEqual([]);
   catalog.registry.register(web, "api");
   await catalog.settled();
+  const registration = catalog.registry.instances.get("web-1")?.registration;
   await sql("DELETE FROM catalog_instances");
-  expect(rows("SELECT registration FROM catalog_removals")).toContainEqual({
-    registration: catalog.registry.instances.get("web-1")?.registration,
-  });
+  expect(rows("SELECT registration FROM catalog_removals")).toContainEqual({ registration });
 });
 
 test("an instance from a file that was removed for good stays out until its definition changes", async () => {
