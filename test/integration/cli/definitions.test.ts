@@ -9,8 +9,8 @@ test("each command's function takes its arguments, the flags and the terminal", 
   const wrong: string[] = [];
   for (const [i, [load]] of loads.mock.calls.entries()) {
     const command = loads.mock.contexts[i] as PatinaCommand;
-    // Loading the agent replaces the process, and `members forget` reads its parent's flags.
-    if (["agent", "forget"].includes(command.name())) continue;
+    // Loading the agent replaces the process, and the subcommands of `members` read its flags.
+    if (["agent", "forget", "revoke"].includes(command.name())) continue;
     const { length } = await load();
     if (length !== command.registeredArguments.length + 2) wrong.push(command.name());
   }
