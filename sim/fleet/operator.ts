@@ -58,8 +58,7 @@ export class Operator {
     for (yield 1000; this.#isDue; yield rng.below(2000)) {
       if (!this.#faults.joinerReady) continue;
       const ready = fleet.running.filter(isReady);
-      if (ready.length > 0 && rng.below(3) === 0)
-        this.#backup = { ...fleet.world.imageOf(pick(rng, ready)), isBackup: true };
+      if (ready.length > 0 && rng.below(3) === 0) this.#backUp(pick(rng, ready));
       if (this.#isUnlucky(30) && this.#backup !== null) yield* this.#reseed(this.#backup);
       else if (this.#isUnlucky(12)) yield* this.#split();
       else if (this.#isUnlucky(11) && [...fleet.hosts].every(hasRows)) yield* this.#stranger();
@@ -138,6 +137,12 @@ export class Operator {
       yield rng.below(1000);
       this.#faults.lift(id ?? 0);
     }
+  }
+
+  #backUp(host: SimNode): void {
+    // Copying a SQLite store makes a checkpoint, and a store in memory must give the same run (SI15).
+    host.store?.checkpoint();
+    this.#backup = { ...this.#fleet.world.imageOf(host), isBackup: true };
   }
 
   #add(backup: Image | null): SimNode {
