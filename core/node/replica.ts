@@ -262,7 +262,7 @@ export class Replica {
     switch (event.type) {
       case "start":
         this.#started = true;
-        this.membership.start(now, event.seeds, out, event.known);
+        this.membership.start(now, event.seeds, out, event.known, event.former);
         this.#all.broadcast.start(now, out);
         this.#all.sync.start(now, out);
         this.#region?.start(now, out);

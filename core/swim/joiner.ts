@@ -5,7 +5,7 @@
  * own is found again. The rate is constant for the cluster as a whole.
  */
 import { assert } from "../base/assert.ts";
-import type { Address } from "../base/ids.ts";
+import { type Address, stemOf } from "../base/ids.ts";
 import type { Effect, Now } from "../node/event.ts";
 import { beginMessage } from "../wire/envelope.ts";
 import { beginNews, beginPing, type SwimMessage } from "../wire/swim-messages.ts";
@@ -13,6 +13,7 @@ import { Writer } from "../wire/writer.ts";
 import type { Claims } from "./claims.ts";
 import { type Context, timerJoin, timerReconnect } from "./context.ts";
 import type { Prober } from "./prober.ts";
+import type { MemberKey } from "./whereabouts.ts";
 
 /** Maximum seeds asked at once. If there are more, this many are picked at random. */
 const maxSeedsAsked = 5;
@@ -30,6 +31,8 @@ export class Joiner {
   /** Members known before the last stop and not met since. */
   #known: Address[] = [];
   #knownUntilMs = 0;
+  /** The stems of their node ids, by which they are recognized at other addresses. */
+  #former: ReadonlySet<unknown> = new Set();
   /** True until a seed has answered. */
   #joining = false;
   #retryMs = 0;
@@ -46,7 +49,14 @@ export class Joiner {
     return this.#joining;
   }
 
-  start(now: Now, seeds: readonly Address[], known: readonly Address[], out: Effect[]): void {
+  start(
+    now: Now,
+    seeds: readonly Address[],
+    known: readonly Address[],
+    former: readonly MemberKey[],
+    out: Effect[],
+  ): void {
+    this.#former = new Set(former.map(({ nodeId }) => stemOf(nodeId)));
     this.#seeds = this.#usable(seeds);
     this.#known = this.#usable(known).filter((address) => !this.#seeds.includes(address));
     this.#knownUntilMs = now.monoMs + this.#context.config.downRetentionMs;
@@ -85,6 +95,7 @@ export class Joiner {
     // A seed that has left never answers. The members that brought that news are of its cluster.
     if (roster.peers > 0 && chosen.some((seed) => this.#hasLeft(seed)))
       chosen.push(this.#context.directory.addressOf(roster.peerAt(timingRng.below(roster.peers))));
+    chosen.push(...this.#some(this.#moved()));
     beginMessage(writer, "join");
     this.#context.force(roster.selfSlot, true);
     this.#context.writeUpdates(now, 1);
@@ -93,6 +104,15 @@ export class Joiner {
     const delay = this.#retryMs * this.#context.pace.factor * (0.75 + timingRng.unit() / 2);
     this.#retryMs = Math.min(this.#retryMs * 2, config.joinRetryMaxMs);
     this.#context.arm(timerJoin, now, delay, out);
+  }
+
+  /** Members of the last run that have found this node from new addresses. Any other peer may be a newcomer. */
+  #moved(): Address[] {
+    const { roster } = this.#context;
+    const asked = new Set([...this.#seeds, ...this.#known]);
+    return Array.from({ length: roster.peers }, (_, i) => roster.memberAt(roster.peerAt(i)))
+      .filter(({ address, nodeId }) => !asked.has(address) && this.#former.has(stemOf(nodeId)))
+      .map(({ address }) => address);
   }
 
   #some(addresses: readonly Address[]): Address[] {

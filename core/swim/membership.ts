@@ -32,6 +32,7 @@ import { Joiner } from "./joiner.ts";
 import { Refutation } from "./refutation.ts";
 import { OwnDetector } from "./own-detector.ts";
 import { Prober } from "./prober.ts";
+import type { MemberKey } from "./whereabouts.ts";
 import { maxRelays, Relays } from "./relay.ts";
 import { Retention } from "./retention.ts";
 import type { Member } from "./roster.ts";
@@ -112,7 +113,13 @@ export class Membership {
    * Starts probing, and joins through `seeds` and `known` (members remembered from the last run). With neither, this
    * node is the first of its cluster.
    */
-  start(now: Now, seeds: readonly Address[], out: Effect[], known: readonly Address[] = []): void {
+  start(
+    now: Now,
+    seeds: readonly Address[],
+    out: Effect[],
+    known: readonly Address[] = [],
+    former: readonly MemberKey[] = [],
+  ): void {
     assert(this.#phase === "new", "a membership starts once");
     const context = this.#context;
     this.#phase = "running";
@@ -121,7 +128,7 @@ export class Membership {
     // A random offset, so that nodes started together do not probe at the same moment.
     context.arm(timerPeriod, now, context.timingRng.unit() * context.config.periodMs, out);
     this.#detector?.start(now, out);
-    this.#joiner.start(now, seeds, known, out);
+    this.#joiner.start(now, seeds, known, former, out);
     this.#settle(now, out);
   }
 

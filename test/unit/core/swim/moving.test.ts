@@ -94,3 +94,10 @@ test("SW38: after a restart, strangers at known addresses end no wait and make n
   expect(purgeAt(0)).toMatchObject({ why: "a/a is down" });
   expect(purgeAt(2000)).toMatchObject({ why: "most members are gone" });
 });
+
+test("SW20: a node whose peers have all moved joins through them, but not through a newcomer (seed sweep/9928)", () => {
+  const solo = starts(new Solo().start([], ["a"], [a]), at(a, "x"), c);
+  solo.take();
+  const asked = solo.advance(2 * solo.config.joinRetryMs).take("join");
+  expect(new Set(asked.map(({ to }) => to))).toEqual(new Set(["a", "x"]));
+});

@@ -92,8 +92,14 @@ export class Solo {
     });
   }
 
-  start(seeds: readonly string[] = [], known: readonly string[] = []): this {
-    this.#do((now, out) => this.membership.start(now, seeds.map(address), out, known.map(address)));
+  start(
+    seeds: readonly string[] = [],
+    known: readonly string[] = [],
+    former: readonly Identity[] = [],
+  ): this {
+    this.#do((now, out) =>
+      this.membership.start(now, seeds.map(address), out, known.map(address), former),
+    );
     return this;
   }
 
