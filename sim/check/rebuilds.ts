@@ -91,10 +91,12 @@ export class Rebuilds implements Check {
           const inserts = [
             ...new Set(this.#sourcesOf(name, ours.get(name)).flatMap((one) => one.inserts)),
           ];
+          // A concurrent insert keeps the row alive, even if an update has overwritten all its cells.
+          const held = liveInserts(this.#writesOf(name), ours.get(name)?.causalLength ?? 0, weHeld);
           const returns =
             change.causalLength % 2 === 1 &&
             !theirs.has(name) &&
-            inserts.every((one) => one.some(theyHeld));
+            [...inserts, ...held].every((one) => one.some(theyHeld));
           // A node that has only an update cannot distinguish it from an insert.
           if (isClear && returns && inserts.some((one) => one.some(weHeld)))
             this.#report(node, change, "was deleted, and is written again");

@@ -78,7 +78,10 @@ export class WriteHistory implements Check {
 
   /** Excuses the writes of which this host had the only copy. */
   lost(node: SimNode, before = this.#heldBy(node)): void {
-    const disks = [...this.#fleet.hosts].map((host) => this.#owed.get(host) ?? this.#heldBy(host));
+    // A host that is stopping may have handed its copy over to this one, unless this one is stopping too.
+    const disks = [...this.#fleet.hosts]
+      .filter((host) => !this.#owed.has(host) || this.#owed.has(node))
+      .map((host) => this.#owed.get(host) ?? this.#heldBy(host));
     for (const one of this.#writes)
       one.isExcused ||= has(before, one) && !disks.some((held) => has(held, one));
   }
