@@ -32,9 +32,13 @@ export class Claimant {
     return this.#voter.electorate(claim.absent).voters.filter((one) => !this.#votes.has(one));
   }
 
+  isIdle(nowMs: number): boolean {
+    return this.#claim === null && nowMs >= this.#nextMs;
+  }
+
   /** @param need null claims no numbers, and only renews the witnesses */
   begin(nowMs: number, need: Need | null): void {
-    if (this.#claim !== null || nowMs < this.#nextMs || !this.#peers.hasJoined) return;
+    if (!this.isIdle(nowMs) || !this.#peers.hasJoined) return;
     this.#need = need;
     this.#propose(true, []);
   }

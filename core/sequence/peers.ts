@@ -30,6 +30,8 @@ export type Envelope = readonly [peer: Address, message: RangeMessage];
 export const answerMs = 500;
 /** The longest pause between two tries. */
 export const slowMs = 60_000;
+/** About so many nodes greet a newcomer, however large the cluster is. */
+const greeters = 16;
 
 export class Peers {
   readonly ranges: Ranges;
@@ -47,6 +49,7 @@ export class Peers {
 
   /** @returns the nodes that have moved, as `followMoves` does */
   see(view: MemberView): ReadonlyMap<Address, Address> {
+    this.#greet(view);
     this.view = view;
     // A witness has voted with all that matter. To a newcomer, one that left may be the only owner of numbers.
     const left = this.ranges.witnesses.length > 0 ? [] : view.left;
@@ -54,6 +57,16 @@ export class Peers {
     const moves = followMoves(this.ranges, view.self, view.members ?? []);
     this.ranges.strike([view.self, ...view.forgotten]);
     return moves;
+  }
+
+  /** Tells newcomers what is granted (SQ11). They get the rows at once, and may outlive all others before they vote. */
+  #greet({ up }: MemberView): void {
+    const { granted, witnesses } = this.ranges;
+    if (granted.isEmpty || up === this.view.up) return;
+    const known = new Set([...this.view.up, ...witnesses]);
+    for (const to of up)
+      if (!known.has(to) && (up.length <= greeters || this.rng.below(up.length) < greeters))
+        this.send(to, { kind: "lent", id: 0, ranges: [], granted: granted.ranges() });
   }
 
   enrol(addresses: readonly Address[]): void {

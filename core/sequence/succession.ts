@@ -18,6 +18,8 @@ export class Succession {
   readonly #claimant: Claimant;
   /** Those that have resigned, while membership still lists them as up. */
   #resigned: Address[] = [];
+  /** Those that have resigned with their vote for this claim open. They name each other as pending. */
+  #together = { id: 0, voters: new Set<Address>() };
   /** The term in which another node last asked for a renewal. */
   #askedInTerm = -1;
   #members = "";
@@ -38,11 +40,13 @@ export class Succession {
     this.#askedInTerm = this.#peers.ranges.term;
   }
 
-  resigned(from: Address, { term, pending }: RangeMessage<"resign">): void {
+  resigned(from: Address, { term, pending, id }: RangeMessage<"resign">): void {
     const { ranges } = this.#peers;
     const isOther = (one: Address): boolean => one !== from;
+    if (id === 0 || id !== this.#together.id) this.#together = { id, voters: new Set() };
+    const gone = this.#together.voters.add(from);
     // The sender may have voted for a claim that was won without either node hearing of it.
-    const inherited = term === ranges.term ? pending : [];
+    const inherited = term === ranges.term ? pending.filter((one) => !gone.has(one)) : [];
     this.#peers.enrol(inherited);
     ranges.pending = [...new Set([...ranges.pending, ...inherited])].filter(isOther);
     ranges.electors = ranges.electors.filter(isOther);
@@ -69,7 +73,8 @@ export class Succession {
     }
     if (nowMs >= this.#renewMs) {
       this.#renewMs = Infinity;
-      this.#backOff *= 2;
+      // A try that finds the claimant busy has not failed, and a node that is stopping cannot wait long.
+      if (!leads || this.#claimant.isIdle(nowMs)) this.#backOff *= 2;
       if (leads) this.#claimant.begin(nowMs, null);
       // If most voters of a claim miss that it was won, as in a restart, too few witnesses remain for the next.
       const voters = this.#peers.lenders.filter((one) => ranges.openVote?.voters.includes(one));
@@ -95,10 +100,11 @@ export class Succession {
     this.hasLeft = true;
     // The last witness stays one, for its next start. Term 0 is that of earlier releases, which ignore a resignation.
     if (term === 0 || (heirs.length === 0 && ranges.witnesses.length > 0)) return;
+    const id = ranges.openVote?.id ?? 0;
     ranges.witnesses = ranges.electors = [];
     ranges.openVote = null;
     ranges.isUnsaved = true;
-    const resign = { kind: "resign", term, pending, granted: granted.ranges() } as const;
+    const resign = { kind: "resign", term, pending, granted: granted.ranges(), id } as const;
     for (const to of lenders) this.#peers.send(to, resign);
   }
 }

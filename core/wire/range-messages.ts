@@ -39,7 +39,8 @@ const fieldsOf = {
   won: { id: "number", hash: "number", term: "number" },
   /** Asks the leader to renew the witnesses. */
   renew: {},
-  resign: { term: "number", pending: "addresses", granted: "ranges" },
+  /** `id` is the last claim that the sender has voted for without hearing the outcome, or 0. */
+  resign: { term: "number", pending: "addresses", granted: "ranges", id: "number" },
 } as const;
 
 interface Types {

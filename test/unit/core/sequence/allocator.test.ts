@@ -291,3 +291,26 @@ test("SQ10: a placeholder that is known only from another roster is recognized b
   cluster.ranges("x").enrol(list(["q/b"]));
   expect(cluster.claims("xyz", membersAt("abc", "xyz"))).toBe(true);
 });
+
+test("SQ11: a newcomer that outlives the others by a moment gives none of their numbers (seed sweep/1015)", () => {
+  const cluster = new Cluster("ab");
+  cluster.run("abc", {}, 10);
+  cluster.run("cd", { forgotten: list("ab") });
+  const [[first]] = cluster.ranges("c").owned(1, max) as [Interval];
+  expect(first).toBeGreaterThan(cluster.ranges("a").granted.max as number);
+});
+
+test.each([
+  ["the same claim no longer count (seed sweep/3120)", 7, "cd"],
+  ["different claims still count, since the first may have voted again", 8, "acd"],
+])("SQ09: nodes that resign with votes for %s", (_title, second, pending) => {
+  const node = new Cluster("abcd").nodes.get("d") as Allocator;
+  const { view, ranges } = node.peers;
+  const resign = { kind: "resign", term: ranges.term, pending: list("abcd"), granted: [] } as const;
+  const heard = [
+    [address("a"), { ...resign, id: 7 }],
+    [address("b"), { ...resign, id: second }],
+  ] as const;
+  node.step(10_000, { view, heard }, []);
+  expect(ranges.pending.toSorted().join("")).toBe(pending);
+});
