@@ -35,8 +35,10 @@ const conflicts = '(SELECT kind, "table", "key", "constraint" FROM patina_confli
 const tables = ["host", "service", "note", conflicts];
 
 async function contents(node: NodeProcess): Promise<string> {
-  const rows = tables.map((table) => node.rows(`SELECT * FROM ${table} ORDER BY 1, 2`));
-  return JSON.stringify(await Promise.all(rows));
+  const rows = [];
+  // One at a time: the release may send the first 512 rows twice if a query waits behind a slow one.
+  for (const table of tables) rows.push(await node.rows(`SELECT * FROM ${table} ORDER BY 1, 2`));
+  return JSON.stringify(rows);
 }
 
 const needsRelease = skipFor(released === null ? `needs git, tar and the commit ${release}` : null);
