@@ -18,7 +18,7 @@ import { TransactionClient } from "../../../../../../runtime/engine/writer/clien
 const committed: PlainResult = { type: "committed", version: 1, results: [], seconds: 0 };
 
 /** @param known groups of the database. @param run what the process does with a group before it answers. */
-function played(known: readonly CommittedGroup[], run: (group: GroupCommand) => void) {
+function played(known: readonly CommittedGroup[], run: (group: GroupCommand) => void, stallMs = 0) {
   const folder = mkdtempSync(join(tmpdir(), "patina-played-"));
   const progressPath = join(folder, "progress");
   beginProgress(progressPath);
@@ -38,7 +38,7 @@ function played(known: readonly CommittedGroup[], run: (group: GroupCommand) => 
       run(command);
       const results = command.members.map(() => committed);
       store.send({ type: "group", results } satisfies TransactAnswer);
-      standStill(50);
+      standStill(stallMs);
     },
     () => {},
   );
@@ -61,9 +61,9 @@ function standStill(ms: number): void {
 }
 
 test("an answer that arrived in time counts, even if this process stalled past the deadline", async () => {
-  const { transact, restarts } = played([], () => {});
+  const { transact, restarts } = played([], () => {}, 600);
   expect(await transact(null)).toBe("committed");
-  expect(await transact(30)).toBe("committed");
+  expect(await transact(500)).toBe("committed");
   expect(restarts).toEqual([]);
 });
 
