@@ -1,8 +1,17 @@
 /** Locks among the sessions of one node: who holds them, and who waits for whom. Rows and advisory locks share this. */
 import { cancelled, TransactionError } from "./transaction-error.ts";
 
-/** PostgreSQL's modes for rows, each with those that it excludes: KEY SHARE, SHARE, NO KEY UPDATE and UPDATE. */
-const excluded: Readonly<Record<string, string>> = { k: "x", s: "nx", n: "snx", x: "ksnx" };
+/**
+ * PostgreSQL's modes for rows, each with those that it excludes: KEY SHARE, SHARE, NO KEY UPDATE and UPDATE. A lock of
+ * a row comes with `k` of its table, so SHARE of a whole table needs a mode of its own, `t`.
+ */
+const excluded: Readonly<Record<string, string>> = {
+  k: "tx",
+  s: "nx",
+  n: "sntx",
+  x: "ksntx",
+  t: "knx",
+};
 
 /** A lock is the letter of its mode, followed by a name. An owner releases it as often as it has taken it. */
 export class LockTable<Owner> {

@@ -223,3 +223,41 @@ test("FOR UPDATE of an outer join locks the rows of both sides", async () => {
   expect(await b("DELETE FROM authors WHERE id = 1")).toBe(locked);
   expect([await a(add(1)), await a("COMMIT")]).toEqual(["1", ""]);
 });
+
+test("LOCK TABLE keeps writers out until its transaction or savepoint ends", async () => {
+  const [a, b] = [await session(), await session(impatient)];
+  expect(await a("LOCK accounts")).toBe("ERROR 25P01");
+  await a("BEGIN; LOCK accounts IN EXCLUSIVE MODE; SAVEPOINT s; LOCK kv, authors");
+  for (const write of [add(1), "INSERT INTO kv VALUES ('k')", "SELECT FROM authors FOR SHARE"])
+    expect(await b(write)).toBe(locked);
+  expect(await b("SELECT count(*) FROM accounts")).toBe("3");
+  expect(await a("LOCK missing")).toBe("ERROR 42P01");
+  expect(await b("INSERT INTO kv VALUES ('k')")).toBe("");
+  const waiting = (await session())(add(1));
+  expect(await a(`ROLLBACK TO s; ${add(1)}`)).toBe("1");
+  expect(await a("COMMIT")).toBe("");
+  expect(await waiting).toBe("2");
+});
+
+test("the modes of LOCK TABLE exclude each other and an open write", async () => {
+  const [a, b] = [await session(), await session()];
+  const modes = ["ROW EXCLUSIVE", "SHARE UPDATE EXCLUSIVE", "SHARE", "SHARE ROW EXCLUSIVE"];
+  const locks = modes.map((mode) => `LOCK accounts IN ${mode} MODE NOWAIT`);
+  const conflicts: string[] = [];
+  for (const held of [add(1), ...locks]) {
+    await a(`BEGIN; ${held}`);
+    let row = "";
+    for (const wanted of locks) row += (await b(`BEGIN; ${wanted}`)) + (await b("ROLLBACK")) || ".";
+    conflicts.push(row.replaceAll(locked, "x"));
+    await a("ROLLBACK");
+  }
+  expect(conflicts).toEqual(["..xx", "..xx", ".xxx", "xx.x", "xxxx"]);
+});
+
+test("an UPDATE that returns a joined column locks its rows, and commits after other writes", async () => {
+  const [a, b] = [await session("BEGIN"), await session(impatient)];
+  const claim = `WITH free AS (SELECT * FROM accounts WHERE balance = 0 ORDER BY id LIMIT 1 FOR UPDATE SKIP LOCKED)
+    UPDATE accounts SET balance = 1 FROM free WHERE free.id = accounts.id RETURNING free.*`;
+  expect([await a(claim), await b(claim), await b(add(1))]).toEqual(["1,0", "2,0", locked]);
+  expect(await a("COMMIT; SELECT balance FROM accounts ORDER BY id")).toBe("1 1 0");
+});

@@ -141,6 +141,8 @@ test("these statements need the rights of the queries that they run", async () =
   const lines = `
     TRUNCATE authors CASCADE => 42501
     TRUNCATE audited => 42501
+    BEGIN; LOCK kv; LOCK audited => 42501
+    ROLLBACK
     EXPLAIN SELECT * FROM kv => 42501
     DECLARE c CURSOR WITH HOLD FOR SELECT * FROM kv => 42501
     TRUNCATE kv; INSERT INTO kv VALUES ('a')`;

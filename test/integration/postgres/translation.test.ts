@@ -66,6 +66,18 @@ describe("the same answer as PostgreSQL", () => {
     SELECT nullif(ratio, 0.1::float8), nullif(ratio, 0.1::float4), nullif(ratio, 1) FROM c
     SELECT word NOT IN ($1, code, tags[1]), (code || ' ')::varchar IN ('x'::text, code) FROM c <- ["a"]
     SELECT (SELECT y.t IN ($1, '2024-02-01T09:00:00Z', x.t)) FROM a x, b y <- ["2024-02-29"]
+    SELECT 3::int8 << n, -5 >> n, 3 << n, 3::int2 << n, '1' << n FROM unnest(ARRAY[0, 15, 31, 32, 63, 64, -1, NULL]) n
+    SELECT code ~<=~ 'ab', code ~>=~ word, word ~>~ $1, word ^@ 'a', ip << '10.0.0.0/8', ip >>= '9.1.1.1', ip && '::/0' FROM c <- ["ab"]
+    SELECT array_agg(DISTINCT s ORDER BY s USING ~>~), array_agg(id ORDER BY id USING OPERATOR(pg_catalog.>)) FROM a
+    SELECT s FROM a UNION SELECT k FROM b ORDER BY 1 USING ~>~
+    SELECT DISTINCT ON (s) s, id FROM a ORDER BY s USING ~<~, id USING >
+    SELECT 'now' = now(), ' NOW '::timestamp(0) = localtimestamp(0), 'now'::text::date = 'today', 'now'::time(1) = localtime(1), 'now' = current_time, 'now()'::timestamptz(2) = current_timestamp(2)
+    SELECT 'tomorrow 10:00'::timestamp - 'yesterday', 'epoch'::date, 'allballs'::time, 'allballs'::timetz, timestamp '2000-01-01' + time '0:00:01', time '1:00' + date '2000-01-01'
+    INSERT INTO b (id, k) VALUES (30, 'a'), (31, 'new') ON CONFLICT ON CONSTRAINT b_k_key DO UPDATE SET i = 9 RETURNING id
+    WITH w AS (SELECT id, i FROM a ORDER BY i, id LIMIT 2 FOR UPDATE) UPDATE a SET i = 999, id = -a.id FROM w WHERE w.id = a.id RETURNING w.*, a.i
+    UPDATE a SET i = old.id + 1 FROM a old LEFT JOIN b z ON z.id = old.i WHERE old.id = a.id + 1 RETURNING old.i, a.i, to_json(z), k
+    UPDATE a SET i = n.n % 2 FROM unnest(ARRAY[1, 3, 5]) n RETURNING id, n.n % 2
+    DELETE FROM a USING a other, c WHERE other.id = a.id - 1 AND c.id = 101 RETURNING other.s, c.*, cost::text
     SELECT 1 UNION SELECT 2 INTERSECT SELECT 3
     (SELECT id FROM a ORDER BY id LIMIT 2) UNION ALL (SELECT 2.5) UNION ALL SELECT NULL ORDER BY id DESC
     SELECT -2147483648, 2147483648, 0x1F, 1_000, 1e3, 0.12345678901234567::float8, E'a\n', $$?$$, ':a'
@@ -163,6 +175,12 @@ describe("the same SQLSTATE as PostgreSQL", () => {
     cases(`
     SELECT id / 0 FROM a
     SELECT sqrt(-1)
+    SELECT 1 << 1::int8
+    SELECT id ~<~ 1 FROM a
+    SELECT id FROM a ORDER BY id USING <=
+    INSERT INTO b (id) VALUES (1) ON CONFLICT ON CONSTRAINT a_pkey DO NOTHING
+    INSERT INTO b (id) VALUES (1) ON CONFLICT ON CONSTRAINT b_i_check DO NOTHING
+    INSERT INTO b (id, k) VALUES (30, 'z'), (31, 'z') ON CONFLICT ON CONSTRAINT b_k_key DO UPDATE SET i = 9
     SELECT 'a' ~ '(a'
     SELECT 'a' ~ 'a**'
     SELECT 'a' ~ '[b-a]'

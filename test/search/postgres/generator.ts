@@ -64,7 +64,7 @@ const samples = {
     "A0EEBC999C0B4EF8BB6D6BB9BD380A11",
     "00000000-0000-0000-0000-000000000012",
   ],
-  bytea: ["\\x", "\\x00ff", "abc"],
+  bytea: ["\\x", "\\x00ff", "abc", "\\x5c277f"],
 };
 type Type = keyof typeof samples;
 
@@ -129,7 +129,8 @@ const forms: Record<Type, readonly string[]> = {
     "abs(<int8>)",
     "(<{float8¦numeric¦int4}>)::int8",
     "{greatest¦least}(<int8>, <int4>, <int8?>)",
-    "(<int8> {&¦|} <int4>)",
+    "(<int8> {&¦|¦#} <int4>)",
+    "((<int8> {<<¦>>} <int4?>) % 1000)",
     "(SELECT {count(*)¦max(z.i)} FROM b z WHERE z.a_id = <int8>)",
   ],
   int4: [
@@ -137,6 +138,7 @@ const forms: Record<Type, readonly string[]> = {
     "position(<text> in <text>)",
     "(<int4> {+¦-} <int4?>)",
     "(<bool>)::int",
+    "(((<int4>)::{int2¦int4} {<<¦>>} <int4?>) % 100)",
     "((<date> - <date>) % 40)",
     "length(<bytea>)",
     "cardinality(ARRAY[<int8>, <int8>])",
@@ -203,12 +205,16 @@ const forms: Record<Type, readonly string[]> = {
     `((<int8>, <text>) ${compared} (<int8?>, <text?>))`,
     "((<int8>, <text>) IN ((<int8?>, <text?>), (<int8>, <text>)))",
     "starts_with(<text>, <text?>)",
+    "(<text> {~<~¦~<=~¦~>~¦~>=~¦^@} <text?>)",
+    "({'now'¦'today'¦'Tomorrow'¦'yesterday 10:00'}::{date¦timestamp¦timestamptz}::date - current_date = <int4>)",
   ],
   timestamptz: [
     "(<timestamptz> {+¦-} <interval>)",
     "date_trunc('{year¦month¦week¦day¦hour¦second}', <timestamptz>)",
     "(<date>)::timestamptz",
     "(<date> + <interval>)",
+    "(<{timestamptz¦date}> {+¦-} time '23:00:01')",
+    "'epoch'::timestamptz{¦(0)}",
     "to_timestamp(<int4> * 86400.5)",
     "{greatest¦least}(<timestamptz>, <timestamptz?>)",
     "(<timestamptz> AT TIME ZONE 'UTC')",
@@ -262,7 +268,7 @@ const aggregates = [
   "{json_agg¦jsonb_agg¦array_agg}(<J> ORDER BY x.id)",
   "array_agg(DISTINCT <{int8¦text}>)",
 ];
-const sort = "{¦ DESC}{¦¦ NULLS FIRST¦ NULLS LAST}";
+const sort = "{¦ DESC¦ USING <¦ USING >}{¦¦ NULLS FIRST¦ NULLS LAST}";
 const where = "{¦ WHERE <bool>}";
 
 /** Each begins with the tables that its expressions can use. */
@@ -319,7 +325,7 @@ const statements: readonly (readonly [tables: string, form: string])[] = [
   ],
   [
     "",
-    "INSERT INTO b (id, i, s, t, k) VALUES ({1¦20}, {DEFAULT¦<int4?>}, <{text?¦int8¦bool}>, <{timestamptz?¦date}>, <text?>), (21, {DEFAULT¦<numeric>}, DEFAULT, NULL, NULL){¦ ON CONFLICT DO NOTHING¦ ON CONFLICT (id) DO UPDATE SET s = excluded.s || b.s}{¦ RETURNING *}",
+    "INSERT INTO b (id, i, s, t, k) VALUES ({1¦20}, {DEFAULT¦<int4?>}, <{text?¦int8¦bool}>, <{timestamptz?¦date}>, <text?>), (21, {DEFAULT¦<numeric>}, DEFAULT, NULL, NULL){¦ ON CONFLICT DO NOTHING¦ ON CONFLICT ON CONSTRAINT b_k_key DO {NOTHING¦UPDATE SET i = 9}¦ ON CONFLICT {(id)¦ON CONSTRAINT b_pkey} DO UPDATE SET s = excluded.s || b.s}{¦ RETURNING *}",
   ],
   [
     "x:a",
@@ -329,7 +335,16 @@ const statements: readonly (readonly [tables: string, form: string])[] = [
     "x:a",
     `UPDATE a x SET {i = <{int8?¦numeric¦float8}>¦f = <{float8?¦int8}>¦n = <numeric?>¦s = <{text?¦date¦jsonb}>¦b = <bool?>¦t = <{timestamptz?¦date}>¦d = <{date?¦timestamptz}>¦j = <jsonb?>¦(u, y) = (<uuid?>, <bytea?>)}${where}{¦ RETURNING x.id, <any>}`,
   ],
-  ["x:a y:b", "UPDATE a x SET s = <text>, i = DEFAULT FROM b y WHERE y.id = x.i AND <bool>"],
+  [
+    "x:a y:b",
+    "UPDATE a x SET s = <text>, {i = DEFAULT¦id = x.id + 50} FROM b y WHERE y.id = x.i AND <bool>{¦ RETURNING *¦ RETURNING <any>, <any>}",
+  ],
+  [
+    "x:a y:c",
+    "{UPDATE a x SET s = <text> FROM¦DELETE FROM a x USING} {c y¦(SELECT * FROM c) y¦b RIGHT JOIN c y ON b.id = y.small} WHERE y.id = x.id AND <bool> RETURNING y.<column>, <any>",
+  ],
+  ["x:c", "SELECT id, <text> FROM c x ORDER BY 2 USING {~<~¦~>~}{¦ NULLS FIRST}, 1"],
+  ["", "SELECT x.ip {<<¦<<=¦>>¦>>=¦&&} y.ip, x.id, y.id FROM c x, c y"],
   ["x:c", `SELECT <any>, <any> FROM c x${where}`],
   ["x:c", `SELECT <aggregate>, <aggregate> FROM c x${where}`],
   ["x:c", `SELECT id, <column> AS v FROM {c¦(SELECT * FROM c)} x ORDER BY v${sort}, id`],
@@ -433,6 +448,7 @@ export class Generator {
     return {
       zone: this.#pick(["UTC", "UTC", "America/New_York", "Asia/Kolkata"]),
       intervals: this.#pick(["postgres", "iso_8601"]),
+      bytea: this.#pick(["hex", "escape"]),
     };
   }
 

@@ -67,7 +67,7 @@ export const statement = any(
   update,
   update,
   any(
-    sql`WITH s AS (SELECT id, n ${source}) UPDATE ${table} t SET n = s.n FROM s WHERE s.id = t.id ${returning}`,
+    sql`WITH s AS (SELECT id, n ${source}) UPDATE ${table} t SET n = s.n FROM s WHERE s.id = t.id ${any(returning, "RETURNING s.id, s.n")}`,
     sql`UPDATE post SET n = n + 1 WHERE id = (SELECT id FROM post ORDER BY n, id LIMIT 1 ${locking}) RETURNING *`,
     sql`INSERT INTO archive (id) SELECT id + 8 ${source}`,
     sql`INSERT INTO report VALUES (${small})`,

@@ -170,7 +170,7 @@ export class Twins {
 
   async set(style: TimeStyle): Promise<void> {
     this.#style = style;
-    const settings = `SET TimeZone = '${style.zone}'; SET IntervalStyle = ${style.intervals}`;
+    const settings = `SET TimeZone = '${style.zone}'; SET IntervalStyle = ${style.intervals}; SET bytea_output = ${style.bytea}`;
     await this.#postgres.send(protocol.serialize.query(settings));
   }
 

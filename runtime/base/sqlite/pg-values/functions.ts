@@ -8,7 +8,7 @@ import { arithmetic, math, noDeviations, withDeviation } from "./arithmetic.ts";
 import { combineArrays, flat, storedArray } from "./arrays.ts";
 import { arrayOrder, cast, labelled, toJson } from "./casts.ts";
 import { numericKey, Sum, spread } from "./decimals.ts";
-import { hostOf, inetKey, parseInet } from "./inet.ts";
+import { compareNetworks, hostOf, inetKey, parseInet } from "./inet.ts";
 import { hashtext } from "./hashtext.ts";
 import { intervalText } from "./intervals.ts";
 import { type Json, jsonbText, parseJson, stringOf } from "./json.ts";
@@ -70,8 +70,10 @@ const json = (value: Stored): Json => parseJson(text(value));
 const strings = (array: Stored): string[] =>
   (json(array).items ?? []).filter((item) => item.text !== "null").map(stringOf);
 
-const styleOf = ([zone, intervals = ""]: readonly Stored[]): TimeStyle =>
-  zone === undefined ? usualStyle : { zone: text(zone), intervals: text(intervals) };
+const styleOf = ([zone, intervals = "", bytea = ""]: readonly Stored[]): TimeStyle =>
+  zone === undefined
+    ? usualStyle
+    : { zone: text(zone), intervals: text(intervals), bytea: text(bytea) };
 
 /** Parameters with a default are optional. */
 const strict = {
@@ -79,6 +81,12 @@ const strict = {
   pg_arith: (operator, type, a, b) => arithmetic(text(operator), text(type), a, b),
   pg_math: (name, type, x, places = 0n) => math(text(name), text(type), x, places),
   pg_xor: (a, b) => integerOf(a) ^ integerOf(b),
+  /** As in C, on the processors that PostgreSQL runs on: the count wraps around, and so does the result. */
+  pg_shift(operator, type, value, count) {
+    const by = integerOf(count) & (type === "int8" ? 63n : 31n);
+    const bits = type === "int8" ? 64 : type === "int4" ? 32 : 16;
+    return BigInt.asIntN(bits, integerOf(value) << (operator === "<<" ? by : -by));
+  },
   pg_fit: (value, type, size, scale = "") =>
     fit(value, text(type), {
       size: int(size),
@@ -189,6 +197,8 @@ const strict = {
   pg_enum: (value, type) => labelled(value, text(type)),
   pg_host: (inet) => hostOf(parseInet(text(inet))),
   pg_inet_key: (inet) => inetKey(parseInet(text(inet))),
+  pg_subnet: (operator, a, b) =>
+    BigInt(compareNetworks(text(operator), parseInet(text(a)), parseInet(text(b)))),
   pg_hashtext: (value) => BigInt(hashtext(text(value))),
   pg_md5: (value) => hash("md5", bytesOf(value)),
 

@@ -49,3 +49,10 @@ export function inetKey({ bytes, bits }: Inet): string {
   const digits = Array.from(bytes, (byte) => byte.toString(2).padStart(8, "0")).join("");
   return `${bytes.length === 4 ? 4 : 6}${digits.slice(0, bits)} ${digits.slice(bits)}`;
 }
+
+/** `<<`, `<<=`, `>>`, `>>=` and `&&`: whether one network contains the other. */
+export function compareNetworks(operator: string, a: Inet, b: Inet): boolean {
+  const overlap = inetKey(a).startsWith(inetKey(b).slice(0, 1 + Math.min(a.bits, b.bits)));
+  const narrowerBy = operator.startsWith("<") ? a.bits - b.bits : b.bits - a.bits;
+  return overlap && (operator === "&&" || narrowerBy >= (operator.endsWith("=") ? 0 : 1));
+}

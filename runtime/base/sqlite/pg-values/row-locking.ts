@@ -6,6 +6,7 @@
 export interface RowLocker {
   /** @param how a lock mode, followed by "!" for NOWAIT @throws if another transaction holds the row */
   lock(how: string, table: string, key: readonly unknown[]): void;
+  lockTable(how: string, table: string): void;
   /** Whether the statement may choose the row. @param how a lock mode for SKIP LOCKED, "delete", or empty */
   mayChoose(how: string, table: string, key: readonly unknown[]): boolean;
 }
@@ -15,6 +16,10 @@ export const rowLocking: { locker: RowLocker | null } = { locker: null };
 export const rowLockingFunctions = {
   pg_lock_row(how: unknown, table: unknown, ...key: unknown[]): bigint {
     rowLocking.locker?.lock(String(how), String(table), key);
+    return 1n;
+  },
+  pg_lock_table(how: unknown, table: unknown): bigint {
+    rowLocking.locker?.lockTable(String(how), String(table));
     return 1n;
   },
   pg_may_choose: (how: unknown, table: unknown, ...key: unknown[]): bigint =>

@@ -100,6 +100,14 @@ function parseBytea(text: string): Buffer {
   return Buffer.from(unescaped, "latin1");
 }
 
+const escapedBytea = (value: Stored): string =>
+  bytesOf(value)
+    .toString("latin1")
+    .replace(
+      /[^ -~]|\\/g,
+      (byte) => `\\${byte === "\\" ? byte : byte.charCodeAt(0).toString(8).padStart(3, "0")}`,
+    );
+
 function uuidOf(value: Stored): string {
   const isBytes = typeof value === "object" && value.length === 16;
   const text = isBytes ? bufferOf(value).toString("hex") : textOf(value);
@@ -187,21 +195,24 @@ export const textForms = {
 
 export type ScalarName = keyof typeof textForms;
 
-/** A session's TimeZone and IntervalStyle. Stored values do not depend on them. */
+/** A session's TimeZone, IntervalStyle and bytea_output. Stored values do not depend on them. */
 export interface TimeStyle {
   readonly zone: string;
   readonly intervals: string;
+  readonly bytea: string;
 }
 
-export const usualStyle: TimeStyle = { zone: utc, intervals: "postgres" };
+export const usualStyle: TimeStyle = { zone: utc, intervals: "postgres", bytea: "hex" };
 
 /** Whether the style changes the text of this type, which may be an array. */
-export const isStyled = (type: string, { zone, intervals }: TimeStyle): boolean =>
+export const isStyled = (type: string, { zone, intervals, bytea }: TimeStyle): boolean =>
+  (bytea === "escape" && type === "bytea") ||
   (zone !== utc && /^time(?:stamp)?tz\b/.test(type)) ||
   (intervals === "iso_8601" && /^interval\b/.test(type));
 
 export function styledForm(type: ScalarName, style: TimeStyle): TextForm {
   if (!isStyled(type, style)) return textForms[type];
+  if (type === "bytea") return { parse: parseBytea, format: escapedBytea };
   if (type === "timetz") return zonedClock(style.zone);
   if (type === "timestamptz") return zoned(style.zone);
   return {

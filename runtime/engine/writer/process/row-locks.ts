@@ -139,6 +139,11 @@ export class RowLocks implements RowLocker {
     this.#lockRow(how.charAt(0), table, key, !how.endsWith("!"));
   }
 
+  lockTable(how: string, table: string): void {
+    if (!this.#repeats && this.locking.tables.includes(table))
+      this.#takeAll([how.charAt(0) + table], table, !how.endsWith("!"));
+  }
+
   mayChoose(how: string, table: string, key: Key): boolean {
     const skips = how.length === 1;
     if (!this.#repeats) {
@@ -201,7 +206,15 @@ export class RowLocks implements RowLocker {
   #take(mode: string, table: string, key: Key, waits: boolean): void {
     const { size } = this.#locks;
     const isTooMany = size > fewLocks && size + this.#own.lockCount > maxLocks;
-    for (const lock of isTooMany ? [`x${table}`] : [`k${table}`, mode + nameOf(table, key)]) {
+    this.#takeAll(
+      isTooMany ? [`x${table}`] : [`k${table}`, mode + nameOf(table, key)],
+      table,
+      waits,
+    );
+  }
+
+  #takeAll(locks: readonly string[], table: string, waits: boolean): void {
+    for (const lock of locks) {
       if (this.#locks.has(lock)) continue;
       const by = this.#own.blockers(lock);
       if (by.length > 0) {

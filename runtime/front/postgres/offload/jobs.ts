@@ -1,7 +1,7 @@
 /** The work that exceeds a message's allowance, as the offload process does it. Arguments and results are plain data. */
 import { unlimited } from "../../common/allowance.ts";
 import { type ErrorFields, PgError } from "../../../base/sqlite/pg-values/pg-error.ts";
-import { scan, statementsOf } from "../sql/sqlite-text.ts";
+import { scan, statementsOf } from "../sqlite-text.ts";
 import { type CopyOptions, CopyReader, CopyWriter, type RawRow } from "../types/copy.ts";
 import { decodeRow, encodeRow } from "../types/rows.ts";
 import { columnFrom, type PlainColumn, type PlainType, typeFrom } from "../types/types.ts";

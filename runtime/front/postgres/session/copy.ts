@@ -5,11 +5,12 @@ import { TimeSlice } from "../../../base/process/time-slice.ts";
 import { usualMs } from "../../../engine/service/client-service.ts";
 import type { Statement } from "../../../engine/service/node-service.ts";
 import { sizeOf } from "../../../engine/service/query-rules.ts";
-import { PgError } from "../errors.ts";
+import { notSupported, PgError } from "../errors.ts";
 import { insertOf } from "../sql/copy.ts";
-import type { CopyIn, CopyOut } from "../sql/statement.ts";
+import type { CopyIn, CopyOptions, CopyOut } from "../sql/statement.ts";
 import { CopyReader, CopyWriter, type RawRow } from "../types/copy.ts";
 import { plainColumn } from "../types/types.ts";
+import { type Encoding, encodings } from "../wire/encodings.ts";
 import { frontendTypes, violation } from "../wire/inbox.ts";
 import { plain } from "../wire/outbox.ts";
 import type { Portal } from "./portal.ts";
@@ -20,6 +21,15 @@ const valuesPerStatement = 200;
 /** A long CopyData message is parsed in pieces, so that other clients are served in between. */
 const pieceBytes = 4 * 1024;
 
+function encodingOf(
+  { settings }: SessionState,
+  { format, encoding }: CopyOptions,
+): Encoding | undefined {
+  if (format !== "binary") return encoding ? encodings.get(encoding) : settings.encoding;
+  if (settings.encoding === undefined) return undefined;
+  throw notSupported("binary COPY needs the client encoding UTF8", "Use the text or CSV format.");
+}
+
 /** Sends the result of the portal's query. */
 export async function copyOut(
   session: SessionState,
@@ -29,8 +39,10 @@ export async function copyOut(
   const { connection } = session;
   const { out } = connection;
   const columns = query.columns ?? [];
+  const encoding = encodingOf(session, options);
   const writer = new CopyWriter(options, columns);
-  const send = (data: Buffer | null): void => (data === null ? undefined : out.copyData(data));
+  const send = (data: Buffer | null): void =>
+    data === null ? undefined : out.copyData(encoding?.encode(data) ?? data);
   out.copyResponse("out", options.format === "binary", columns.length);
   send(writer.start());
   const rows = await portal.each(connection, 0, (row) =>
@@ -53,6 +65,7 @@ export async function copyIn(session: SessionState, copy: CopyIn): Promise<void>
     sql: insertOf(copy, 1),
     parameters: [],
   });
+  const encoding = encodingOf(session, options);
   const reader = new CopyReader(options, columns);
   const rowsPerStatement = Math.ceil(valuesPerStatement / columns.length);
   const sql = insertOf(copy, rowsPerStatement);
@@ -76,7 +89,7 @@ export async function copyIn(session: SessionState, copy: CopyIn): Promise<void>
   try {
     await receive(session, (data) => {
       received += data.length;
-      return add(reader.push(data));
+      return add(reader.push(encoding?.toUtf8(data) ?? data));
     });
     await add(reader.end());
   } finally {

@@ -2,11 +2,12 @@
 import type { PgConfig } from "../../../engine/config/node-config.ts";
 import { allowedBytes } from "../../common/allowance.ts";
 import { TimeSlice, turn } from "../../../base/process/time-slice.ts";
+import { usualStyle } from "../../../base/sqlite/pg-values/text-forms.ts";
 import { ServiceError } from "../../../engine/service/node-service.ts";
 import { firstWord } from "../../../../core/sql/sql-text.ts";
-import { scan, statementsOf } from "../sql/sqlite-text.ts";
+import { scan, statementsOf } from "../sqlite-text.ts";
 import type { Translated } from "../sql/statement.ts";
-import { type PgType, typeOfDeclared, typeOfOid, types } from "../types/types.ts";
+import { type PgType, styled, typeOfDeclared, typeOfOid, types } from "../types/types.ts";
 import type { Source } from "./portal.ts";
 import type { SessionState } from "./state.ts";
 import { sourcesOf as postgres } from "./translation.ts";
@@ -39,11 +40,11 @@ const sqlite: Dialect = async (session, text) => {
 export const dialects: Readonly<Record<PgConfig["dialect"], Dialect>> = { postgres, sqlite };
 
 function passThrough(session: SessionState, text: string): Source {
-  let known: { readonly version: number; readonly plan: Translated } | null = null;
+  let known: { readonly key: string; readonly plan: Translated } | null = null;
   return async (oids) => {
     const { version } = session.shared.service.node.schema();
-    if (known?.version === version) return known.plan;
-    known = { version, plan: await planOf(session, text, oids) };
+    const key = `${version} ${session.settings.get("bytea_output")}`;
+    if (known?.key !== key) known = { key, plan: await planOf(session, text, oids) };
     return known.plan;
   };
 }
@@ -73,6 +74,7 @@ async function planOf(
   const isOpen = count > 0 || columns.some(({ declared }) => declared === null);
   const guess = isOpen ? await translate().catch(() => undefined) : undefined;
   const like = guess?.kind === "query" ? guess : null;
+  const style = { ...usualStyle, bytea: session.settings.timeStyle.bytea };
   const isQuery = described.readonly || /^(SELECT|VALUES)$/.test(firstWord(sql));
   return {
     kind: "query",
@@ -87,8 +89,10 @@ async function planOf(
         ? null
         : columns.map(({ name, declared }, i) => ({
             name,
-            type:
+            type: styled(
               declared === null ? plainType(like?.columns?.[i]?.type) : typeOfDeclared(declared),
+              style,
+            ),
           })),
     table: null,
     locks: [],
@@ -101,6 +105,5 @@ function plainType(type: PgType | undefined): PgType {
   if (type === types.int2 || type === types.int4) return types.int8;
   // Without its scale, which SQLite does not have.
   if (type?.name === "numeric") return types.numeric;
-  const kept: readonly unknown[] = [types.int8, types.float8, types.bool, types.bytea];
-  return type !== undefined && kept.includes(type) ? type : types.text;
+  return type !== undefined && /^(int8|float8|bool|bytea)$/.test(type.name) ? type : types.text;
 }

@@ -6,6 +6,7 @@ import { plain } from "../wire/outbox.ts";
 import { copyIn, copyOut } from "./copy.ts";
 import { declareCursor, fetchRows } from "./cursors.ts";
 import { explain } from "./explain.ts";
+import { lockTables } from "./lock-tables.ts";
 import { Portal } from "./portal.ts";
 import { runQuery } from "./queries.ts";
 import { setConstraints } from "./set-constraints.ts";
@@ -127,6 +128,10 @@ async function carryOut(session: SessionState, command: Other): Promise<string> 
       needBlock(session, "ROLLBACK TO SAVEPOINT");
       session.closePortalsAfter(transaction.rollbackTo(command.name));
       return "ROLLBACK";
+    case "lock":
+      needBlock(session, "LOCK TABLE");
+      await lockTables(session, command);
+      return "LOCK TABLE";
     case "setTransaction":
       transaction.setModes(command.modes, command.session ? "default_" : "");
       return "SET";

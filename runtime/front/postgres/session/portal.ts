@@ -7,7 +7,7 @@ import { type OpenAnswer, usualMs } from "../../../engine/service/client-service
 import { PgError } from "../errors.ts";
 import { bytesIn } from "../offload/jobs.ts";
 import type { Translated } from "../sql/statement.ts";
-import { encodeRow } from "../types/rows.ts";
+import { encodeRow, transcoded } from "../types/rows.ts";
 import { type Column, plainColumn } from "../types/types.ts";
 import type { Connection } from "../wire/connection.ts";
 import { type Cell, type Field, plain } from "../wire/outbox.ts";
@@ -127,14 +127,18 @@ export class Portal {
     const { connection } = session;
     const { out } = connection;
     const { columns } = this.#opened;
+    const { encoding } = session.settings;
+    const oids = encoding && this.prepared.fields?.map(({ type }) => type.oid);
+    const send = (cells: readonly Cell[]): void =>
+      out.dataRow(
+        oids ? transcoded(cells, oids, resultFormats, (text) => encoding.encode(text)) : cells,
+      );
     return this.each(connection, maxRows, (row) => {
-      if (columns === null) return out.dataRow(row as readonly Cell[]);
+      if (columns === null) return send(row as readonly Cell[]);
       return withinAllowance(
-        (allowance) => out.dataRow(encodeRow(columns, row, resultFormats, allowance)),
+        (allowance) => send(encodeRow(columns, row, resultFormats, allowance)),
         async () =>
-          out.dataRow(
-            await session.offload("encode", columns.map(plainColumn), row, resultFormats),
-          ),
+          send(await session.offload("encode", columns.map(plainColumn), row, resultFormats)),
       );
     });
   }

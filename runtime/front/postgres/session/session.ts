@@ -14,10 +14,11 @@ import { plainType, types } from "../types/types.ts";
 import type { Connection } from "../wire/connection.ts";
 import { frontendTypes, type Message, violation } from "../wire/inbox.ts";
 import { type Field, plain } from "../wire/outbox.ts";
+import { bindingOf, checkBinding, checkUnchanged, resolved } from "./binding.ts";
 import { caughtInsertOf, runCaughtInsert } from "./caught-insert.ts";
 import { type Dialect, dialects } from "./dialects.ts";
 import { execute } from "./execute.ts";
-import { type Binding, Portal, type Prepared, type Source, unbound } from "./portal.ts";
+import { Portal, type Prepared, type Source, unbound } from "./portal.ts";
 import { shownColumns } from "./settings.ts";
 import { SessionState } from "./state.ts";
 
@@ -140,6 +141,7 @@ export class Session {
     // The data of a COPY that has failed is still on its way.
     if ((this.#isSkipping && type !== "S") || "dcf".includes(type)) return;
     this.#state.listening.isIdle = false;
+    message.encoding = this.#state.settings.encoding;
     const done = (): void => {
       this.#state.interrupt.clear();
       if (type === "S" || type === "Q" || type === "F") this.#ready();
@@ -288,7 +290,7 @@ export class Session {
   #bind(message: Message): void | Promise<void> {
     const { portals, pipeline, connection } = this.#state;
     const [name, statement] = [message.string(), message.string()];
-    const binding = bindingOf(message);
+    const given = bindingOf(message);
     let prepared = this.#statement(statement);
     const replaced = portals.get(name);
     if (name !== "" && replaced !== undefined)
@@ -296,7 +298,8 @@ export class Session {
     return afterwards(this.#plan(prepared.source, prepared.declaredOids), (plan) => {
       // Another cursor may have the name by now.
       if (plan?.kind === "fetch") prepared = { ...prepared, fields: fieldsOf(plan, this.#state) };
-      checkBinding(binding, prepared, statement);
+      checkBinding(given, prepared, statement);
+      const binding = resolved(given, prepared, this.#state);
       if (plan?.kind === "query") checkUnchanged(prepared, plan);
       const parameters = plan?.kind === "query" ? plan.parameters : [];
       const { values: sent, valueFormats } = binding;
@@ -405,58 +408,4 @@ function targetOf(message: Message): { isPortal: boolean; name: string } {
   if (kind !== "P" && kind !== "S")
     throw violation(`invalid message subtype ${kind.charCodeAt(0)}`);
   return { isPortal: kind === "P", name };
-}
-
-function bindingOf(message: Message): Binding {
-  const format = (): number => {
-    const code = message.uint16();
-    if (code > 1) throw new PgError("22023", `unsupported format code: ${code}`);
-    return code;
-  };
-  const valueFormats = message.list(format);
-  const values = message.list(() => message.value());
-  const resultFormats = message.list(format);
-  message.end();
-  return { values, valueFormats, resultFormats };
-}
-
-function checkBinding(
-  { values, valueFormats, resultFormats }: Binding,
-  prepared: Prepared,
-  name: string,
-): void {
-  const [given, needed] = [values.length, prepared.parameterOids.length];
-  const columns = prepared.fields?.length ?? resultFormats.length;
-  if (valueFormats.length > 1 && valueFormats.length !== given)
-    throw violation(
-      `bind message has ${valueFormats.length} parameter formats but ${given} parameters`,
-    );
-  if (given !== needed)
-    throw violation(
-      `bind message supplies ${given} parameters, but prepared statement "${name}" requires ${needed}`,
-    );
-  if (resultFormats.length > 1 && resultFormats.length !== columns)
-    throw violation(
-      `bind message has ${resultFormats.length} result formats but query has ${columns} columns`,
-    );
-}
-
-/** The client encodes and decodes by the types that it was told, which a schema change may have altered. */
-function checkUnchanged(
-  { fields, parameterOids }: Prepared,
-  plan: Extract<Translated, { kind: "query" }>,
-): void {
-  const { parameters } = plan;
-  const columns = plan.use?.kind === "cursor" ? null : plan.columns;
-  const isSame =
-    columns?.length === fields?.length &&
-    (columns ?? []).every(
-      ({ name, type }, i) => name === fields?.[i]?.name && type.oid === fields[i].type.oid,
-    ) &&
-    parameters.every(({ oid }, i) => oid === parameterOids[i]);
-  // Drivers recognize the routine's name, and prepare the statement again.
-  if (!isSame)
-    throw new PgError("0A000", "cached plan must not change result type", {
-      routine: "RevalidateCachedQuery",
-    });
 }

@@ -1,6 +1,7 @@
 /** A session's run-time parameters: SET, SHOW and RESET. Only those listed here exist, and custom ones with a dot. */
 import { catalogVersion } from "../system-catalogs/catalog.ts";
 import { notSupported, PgError } from "../errors.ts";
+import { type Encoding, encodingName, encodings } from "../wire/encodings.ts";
 import { parseInterval } from "../../../base/sqlite/pg-values/intervals.ts";
 import type { TimeStyle } from "../../../base/sqlite/pg-values/text-forms.ts";
 import {
@@ -66,12 +67,6 @@ function size(value: string, name: string): string {
   return value;
 }
 
-/** SQL_ASCII asks for no conversion, which is what happens. */
-function encoding(value: string, name: string): string {
-  if (/^sql_?ascii$/i.test(value)) return "SQL_ASCII";
-  return only(/^'?(utf[-_]?8|unicode)'?$/i, "Use UTF8.", "UTF8")(value, name);
-}
-
 /** A number of hours and an interval count east of Greenwich, unlike an offset in a zone's name. */
 function timeZone(value: string, name: string): string {
   const offset = /^[+-]?\d+(\.\d*)?$/.test(value)
@@ -103,7 +98,7 @@ type Row = readonly [name: string, initial: string, parse?: Definition["parse"]]
 
 const reported: readonly Row[] = [
   ["application_name", "", (value) => value.replace(/[^ -~]/g, "?").slice(0, 63)],
-  ["client_encoding", "UTF8", encoding],
+  ["client_encoding", "UTF8", encodingName],
   ["DateStyle", "ISO, MDY", only(/^iso(, *(mdy|dmy|ymd))?$/i, "Use ISO.", "ISO, MDY")],
   ["default_transaction_read_only", "off", flag],
   ["in_hot_standby", "off"],
@@ -118,24 +113,33 @@ const reported: readonly Row[] = [
 ];
 
 const unreported: readonly Row[] = [
-  ["bytea_output", "hex", only(/^hex$/i, "Use hex.", "hex")],
+  ["array_nulls", "on", only(/^(on|true|1)$/i, "Quote the string NULL in arrays.", "on")],
+  ["bytea_output", "hex", oneOf("hex", "escape")],
+  ["check_function_bodies", "on", flag],
   ["client_min_messages", "notice", oneOf(...levels)],
   ["default_transaction_isolation", "read committed", isolation],
+  ...["bitmapscan", "hashjoin", "indexscan", "mergejoin", "nestloop", "seqscan", "sort"].map(
+    (step): Row => [`enable_${step}`, "on", flag],
+  ),
+  ["escape_string_warning", "on", flag],
   ["extra_float_digits", "1", only(/^[123]$/, "Floats are always sent with all their digits.")],
   ["idle_in_transaction_session_timeout", "0", duration],
   ["idle_session_timeout", "0", duration],
   ["jit", "off", flag],
   ["lc_collate", "C"],
+  ["lc_messages", "C", only(/^(C|POSIX|en_\w+)(\.|$)/, "Messages are in English.")],
   ["lock_timeout", "0", duration],
   ["max_identifier_length", "63"],
+  ["plan_cache_mode", "auto", oneOf("auto", "force_generic_plan", "force_custom_plan")],
   ["row_security", "on", flag],
   ["search_path", '"$user", public', only(/(^|,) *"?public"? *(,|$)/, "All tables are in public.")],
   ["server_version_num", String(Number(major) * 10_000 + Number(minor))],
   ["statement_timeout", "1min", duration],
-  ["synchronous_commit", "on", oneOf("on", "off", "local")],
+  ["synchronous_commit", "on", oneOf("on", "off", "local", "remote_write")],
   ["transaction_isolation", "", isolation],
   ["transaction_read_only", "", flag],
   ["work_mem", "4MB", size],
+  ["xmloption", "content", oneOf("content", "document")],
 ];
 
 const definitions = new Map<string, Definition>(
@@ -208,7 +212,16 @@ export class Settings {
 
   get timeStyle(): TimeStyle {
     const zone = this.get("timezone") as string;
-    return { zone: isUtc(zone) ? utc : zone, intervals: this.get("intervalstyle") as string };
+    const [intervals, bytea] = [
+      this.get("intervalstyle") as string,
+      this.get("bytea_output") as string,
+    ];
+    return { zone: isUtc(zone) ? utc : zone, intervals, bytea };
+  }
+
+  /** Undefined if text needs no conversion. */
+  get encoding(): Encoding | undefined {
+    return encodings.get(this.get("client_encoding") as string);
   }
 
   /** Every parameter's value, also those of custom ones. */

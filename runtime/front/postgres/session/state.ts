@@ -55,6 +55,7 @@ export class SessionState implements SessionFacts {
     this.processId = shared.newProcessId();
     this.#isListenerReadOnly = readonly;
     this.settings = new Settings(this.user, readonly);
+    connection.out.encoding = () => this.settings.encoding;
     const { service, channels } = shared;
     this.transaction = new Transaction(
       service,

@@ -42,10 +42,10 @@ function sourceOf(
   return (declared) => {
     const principal = service.permissions.principalOf(session.caller);
     const { statements, version } = service.node.schema();
-    const { zone, intervals } = session.settings.timeStyle;
+    const { zone, intervals, bytea } = session.settings.timeStyle;
     const readable = principal.admin || principal.read.has("*") ? undefined : principal.read;
-    const style = { zone, intervals, readable, literalZone: (literalZone ??= zone) };
-    const key = `${version} ${zone} ${intervals}`;
+    const style = { zone, intervals, bytea, readable, literalZone: (literalZone ??= zone) };
+    const key = `${version} ${zone} ${intervals} ${bytea}`;
     if (known?.key === key && known.principal === principal) return known.plan;
     return withinAllowance(
       (allowance) => {

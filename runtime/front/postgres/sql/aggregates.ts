@@ -9,7 +9,7 @@ import { noFunction } from "./functions.ts";
 import { jsonResult, member, objectKey } from "./json.ts";
 import { distinctKey, keyOf } from "./operators.ts";
 import type { Scope } from "./scope.ts";
-import { constantText, only, open, unsupported } from "./tree.ts";
+import { builtInName, constantText, only, open, unsupported } from "./tree.ts";
 import {
   type Expr,
   elementOf,
@@ -32,17 +32,31 @@ export interface SortKey {
 const sortKey = (value: Expr): string =>
   value.exact ? `pg_numeric_key(${value.exact.sql})` : (value.sorted ?? keyOf(value, "order"));
 
+function keyUsing(operator: string, value: Expr): string {
+  if (operator === "<" || operator === ">") return sortKey(value);
+  if (/^~[<>]~$/.test(operator) && texts.includes(value.type))
+    return `(${sortKey(value)} COLLATE BINARY)`;
+  throw new PgError("42809", `operator ${operator} is not a valid ordering operator`, {
+    hint: "Use < or >, or for text ~<~ or ~>~.",
+  });
+}
+
 /** @param resolve finds the expression that an item of ORDER BY means */
 export function sortKeys(
   items: readonly Node[] | undefined,
   resolve: (node: Node) => Expr,
 ): SortKey[] {
   return (items ?? []).flatMap((item) => {
-    const sort = open(item, "SortBy", "node sortby_dir sortby_nulls");
+    const sort = open(item, "SortBy", "node sortby_dir sortby_nulls useOp");
     const value = resolve(sort.node as Node);
-    const sql = sortKey(value);
+    const operator = sort.useOp
+      ? builtInName(sort.useOp)
+      : sort.sortby_dir === "SORTBY_DESC"
+        ? ">"
+        : "<";
+    const sql = keyUsing(operator, value);
     if (value.known !== undefined) return [];
-    const descending = sort.sortby_dir === "SORTBY_DESC";
+    const descending = operator.includes(">");
     const nullsFirst =
       sort.sortby_nulls === "SORTBY_NULLS_DEFAULT"
         ? descending
@@ -270,7 +284,7 @@ function applier(scope: Scope, name: string, call: FuncCall, args: Expr[], over:
         "Aggregate a subquery with SELECT DISTINCT.",
       );
     }
-    if (keys.some((key) => key.sql !== sortKey(first))) {
+    if (keys.some((key) => sortKey(key.value as Expr) !== sortKey(first))) {
       throw new PgError(
         "42P10",
         "in an aggregate with DISTINCT, ORDER BY expressions must appear in argument list",

@@ -9,6 +9,7 @@ import {
 } from "../../../base/sqlite/pg-values/modifiers.ts";
 import type { PgFunctionName } from "../../../base/sqlite/pg-values/functions.ts";
 import { PgError } from "../errors.ts";
+import { specialTime } from "../types/special-times.ts";
 import { metered, styled, typeNamed as knownType, types as knownTypes } from "../types/types.ts";
 import type { Context } from "./context.ts";
 import type { RelationColumn } from "./relations.ts";
@@ -70,6 +71,16 @@ export function convert(context: Context, value: Expr, type: Type): Expr {
     }
     context.parameters[parameter - 1] = type;
     return context.parameter(parameter);
+  }
+  // Old schemas and queries write ('now'::text)::timestamp.
+  const special =
+    value.known && specialTime(type, /^'(.*)'$/s.exec(value.sql)?.[1] ?? literal ?? "");
+  if (special) {
+    const { style } = context;
+    const form = styled(pgType(type), style);
+    return context.bound(type, ({ session }) =>
+      form.fromText(special(session.transactionMs, style.zone)),
+    );
   }
   if (literal !== undefined && (value.type === "unknown" || type.startsWith("float"))) {
     if (literal === null) return context.constant(type, null);
@@ -204,7 +215,7 @@ export function cast(context: Context, value: Expr, name: TypeName): Expr {
   return { ...limited(context, converted, modifier), typmod: typmodOf(type, modifier) };
 }
 
-function limited(context: Context, converted: Expr, modifier: Modifier): Expr {
+export function limited(context: Context, converted: Expr, modifier: Modifier): Expr {
   const [{ type }, { size }] = [converted, modifier];
   if (type.startsWith("time") && size === 6) return converted;
   // A cast cuts text that an assignment would refuse.

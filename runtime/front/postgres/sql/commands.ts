@@ -29,7 +29,15 @@ export function commandOf(tree: Node): Command | null {
       count: Number(howMany),
     };
   }
-  if ("TruncateStmt" in tree) return truncateCommand(tree.TruncateStmt);
+  if ("TruncateStmt" in tree) {
+    const { relations, behavior, restart_seqs: restarts = false } = tree.TruncateStmt;
+    const tables = tableNames(relations);
+    return { kind: "truncate", tables, cascades: behavior === "DROP_CASCADE", restarts };
+  }
+  if ("LockStmt" in tree) {
+    const { relations, mode = 8, nowait = false } = tree.LockStmt;
+    return { kind: "lock", tables: tableNames(relations), mode, nowait };
+  }
   if ("ConstraintsSetStmt" in tree) {
     const { constraints, deferred: defers = false } = tree.ConstraintsSetStmt;
     if (constraints) throw unsupported("SET CONSTRAINTS with names", "Use SET CONSTRAINTS ALL.");
@@ -48,9 +56,8 @@ export function commandOf(tree: Node): Command | null {
   return { kind: "discard", all: target === "DISCARD_ALL", tag: target.replace("_", " ") };
 }
 
-function truncateCommand(statement: Fields<"TruncateStmt">): Command {
-  const { relations = [], behavior, restart_seqs: restarts = false } = statement;
-  const tables = relations.map((node) => {
+function tableNames(relations: readonly Node[] = []): string[] {
+  return relations.map((node) => {
     const { schemaname = "public", relname = "" } = open(
       node,
       "RangeVar",
@@ -59,7 +66,6 @@ function truncateCommand(statement: Fields<"TruncateStmt">): Command {
     if (schemaname === "public") return relname;
     throw new PgError("42P01", `relation "${schemaname}.${relname}" does not exist`);
   });
-  return { kind: "truncate", tables, cascades: behavior === "DROP_CASCADE", restarts };
 }
 
 function transactionCommand(statement: Fields<"TransactionStmt">): Command {
@@ -127,7 +133,6 @@ const prepareHint = "Use your driver's prepared statements.";
 const refusals: Readonly<Record<string, readonly [what: string, hint: string]>> = {
   MergeStmt: ["MERGE", "Use INSERT ... ON CONFLICT."],
   VacuumStmt: ["VACUUM or ANALYZE", "The node maintains its database itself."],
-  LockStmt: ["LOCK", "Use SELECT ... FOR UPDATE."],
   PrepareStmt: ["PREPARE", prepareHint],
   ExecuteStmt: ["EXECUTE", prepareHint],
   DoStmt: ["DO", "Send the statements in a transaction."],

@@ -199,7 +199,8 @@ export class Context {
   /** The last arguments of a pg_ function whose result for these types may depend on the session's style. */
   styleFor(...types: Type[]): Expr[] {
     if (!types.some((type) => isStyled(type, this.style))) return [];
-    return [this.style.zone, this.style.intervals].map((text) => this.constant("text", text));
+    const { zone, intervals, bytea } = this.style;
+    return [zone, intervals, bytea].map((text) => this.constant("text", text));
   }
 
   /** Likewise, for a function that takes only the zone. */

@@ -3,6 +3,7 @@ import type { CopyStmt, Node, SelectStmt } from "libpg-query";
 import { quoteName } from "../../../../core/sql/quoting.ts";
 import { PgError } from "../errors.ts";
 import { fitting, styled } from "../types/types.ts";
+import { encodingName } from "../wire/encodings.ts";
 import type { Context } from "./context.ts";
 import { relationOf } from "./from.ts";
 import { leftToConvert } from "./relations.ts";
@@ -28,16 +29,13 @@ export function copyOptions(statement: CopyStmt): CopyOptions {
     if (given.has(defname)) throw new PgError("42601", "conflicting or redundant options");
     given.set(defname, constantText(arg) ?? "true");
   }
-  const [format = "text", header = "false", encoding = "utf8"] = [
-    "format",
-    "header",
-    "encoding",
-  ].map((name) => given.get(name)?.toLowerCase());
+  const [format = "text", header = "false", encoding] = ["format", "header", "encoding"].map(
+    (name) => given.get(name)?.toLowerCase(),
+  );
   if (format !== "text" && format !== "csv" && format !== "binary") {
     throw new PgError("22023", `COPY format "${format}" not recognized`);
   }
   if (!/^(true|on|1|false|off|0)$/.test(header)) throw unsupported(`HEADER ${header}`);
-  if (!/^utf-?8$/.test(encoding)) throw unsupported("an encoding other than UTF8");
   const misfits = {
     csv: [],
     text: ["quote", "escape"],
@@ -54,6 +52,7 @@ export function copyOptions(statement: CopyStmt): CopyOptions {
     null: given.get("null") ?? (format === "csv" ? "" : "\\N"),
     quote,
     escape: given.get("escape") ?? quote,
+    encoding: encoding && encodingName(encoding),
   };
 }
 

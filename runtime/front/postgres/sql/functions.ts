@@ -4,7 +4,7 @@ import type { Value } from "../../../../core/crdt/value.ts";
 import { PgError } from "../errors.ts";
 import { metered } from "../types/types.ts";
 import { types } from "../types/types.ts";
-import { applyBest, convert, isImplicit, type Overload, overload } from "./casts.ts";
+import { applyBest, convert, isImplicit, limited, type Overload, overload } from "./casts.ts";
 import { arrayFunction, flat } from "./arrays.ts";
 import type { Context } from "./context.ts";
 import { buildArray, buildObject, jsonResult, toJson } from "./json.ts";
@@ -320,7 +320,7 @@ export function scalarFunction(
     throw unsupported(`${name}() in this place`, `Send SELECT ${name}(...) by itself.`);
   }
   if (name === "set_config")
-    context.setsStyle ||= /^(timezone|intervalstyle)?$/i.test(args[0]?.literal ?? "");
+    context.setsStyle ||= /^(timezone|intervalstyle|bytea_output)?$/i.test(args[0]?.literal ?? "");
   // With a string as its second argument, it takes a regular expression.
   if (name === "substring" && args.slice(1).every(({ type }) => /^(unknown|text)$/.test(type))) {
     throw unsupported("substring() with a pattern", "Cast positions to integer.");
@@ -338,6 +338,8 @@ const keywords: Readonly<Record<string, readonly [Overload, Type]>> = {
   current_timestamp: [now, "timestamptz"],
   localtimestamp: [now, "timestamp"],
   current_date: [now, "date"],
+  current_time: [now, "timetz"],
+  localtime: [now, "time"],
   current_user: [user, "name"],
   current_role: [user, "name"],
   session_user: [user, "name"],
@@ -353,8 +355,7 @@ export const keywordOf = ({ op = "SVFOP_USER" }: SQLValueFunction): string =>
 export function keywordFunction(context: Context, call: SQLValueFunction): Expr {
   const found = keywords[keywordOf(call)];
   const { typmod = 0 } = call;
-  if (found === undefined || (typmod >= 0 && typmod < 3)) {
-    throw unsupported(`this form of ${keywordOf(call).toUpperCase()}`);
-  }
-  return convert(context, found[0].make(context), found[1]);
+  if (found === undefined) throw unsupported(keywordOf(call).toUpperCase());
+  const value = convert(context, found[0].make(context), found[1]);
+  return typmod >= 0 && typmod < 3 ? limited(context, value, { size: typmod, scale: null }) : value;
 }

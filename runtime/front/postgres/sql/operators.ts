@@ -172,7 +172,7 @@ function paddedRange({ spelled, type }: Expr, operator: string, { sql }: Expr): 
 const timeAdd = (args: string, type: Type, sign: number): Overload => ({
   args: args.split(" "),
   make: (context, ...operands) => {
-    const [time, interval] = args.startsWith("interval") ? operands.reverse() : operands;
+    const [time, interval] = args.startsWith(type) ? operands : operands.reverse();
     return context.call(
       "pg_time_add",
       type,
@@ -192,10 +192,13 @@ const timeOperators: Readonly<Record<string, readonly Overload[]>> = {
     ...["timestamp", "timestamptz"].flatMap((type) => [
       timeAdd(`${type} interval`, type, 1),
       timeAdd(`interval ${type}`, type, 1),
+      timeAdd(`${type} time`, type, 1),
+      timeAdd(`time ${type}`, type, 1),
     ]),
     overload("time interval: time", "pg_clock_add($1, $2, 1)"),
     overload("interval time: time", "pg_clock_add($2, $1, 1)"),
     overload("date time: timestamp", "pg_time_add($1, $2, 1)"),
+    overload("time date: timestamp", "pg_time_add($2, $1, 1)"),
   ],
   "-": [
     overload("date date: int4", "((unixepoch($1) - unixepoch($2)) / 86400)"),
@@ -204,6 +207,7 @@ const timeOperators: Readonly<Record<string, readonly Overload[]>> = {
     ...["timestamp", "timestamptz"].flatMap((type) => [
       overload(`${type} ${type}: interval`, ["pg_time_diff"]),
       timeAdd(`${type} interval`, type, -1),
+      timeAdd(`${type} time`, type, -1),
     ]),
     overload("time interval: time", "pg_clock_add($1, $2, -1)"),
     overload("time time: interval", ["pg_interval", "-"]),
@@ -328,6 +332,23 @@ function bitwise(context: Context, name: string, left: Expr, right: Expr): Expr 
   return { sql: `(${a.sql} ${name} ${b.sql})`, type };
 }
 
+const shifts = (name: string): Overload[] =>
+  ["int4", "int2", "int8"].map((type) =>
+    overload(`${type} int4: ${type}`, ["pg_shift", name, type]),
+  );
+const subnet = (name: string): Overload => overload("inet inet: bool", ["pg_subnet", name]);
+/** The operators of `text_pattern_ops` compare bytes, whatever the column's collation. */
+const byBytes = (name: string): Overload[] => [
+  overload("text text: bool", `($1 COLLATE BINARY ${name} $2)`),
+  overload("bpchar bpchar: bool", `(rtrim($1) COLLATE BINARY ${name} rtrim($2))`),
+];
+const otherOperators = new Map<string, readonly Overload[]>([
+  ...["<<", ">>"].map((name) => [name, [...shifts(name), subnet(name)]] as const),
+  ...["<<=", ">>=", "&&"].map((name) => [name, [subnet(name)]] as const),
+  ...["<", "<=", ">", ">="].map((name) => [`~${name}~`, byBytes(name)] as const),
+  ["^@", [overload("text text: bool", "(instr($1, $2) = 1)")]],
+]);
+
 export function binary(context: Context, name: string, left: Expr, right: Expr): Expr {
   if (comparisons.has(name)) return compare(context, name, left, right);
   if (/^!?~~\*?$/.test(name)) return like(context, name, left, right);
@@ -343,6 +364,8 @@ export function binary(context: Context, name: string, left: Expr, right: Expr):
   else if (/^[-#]>>?$/.test(name)) result = jsonStep(context, name, left, right);
   else if (/^!?~\*?$/.test(name)) result = matching(context, name, left, right);
   else if (/^[&|#]$/.test(name)) result = bitwise(context, name, left, right);
+  else if (otherOperators.has(name))
+    result = applyBest(context, otherOperators.get(name) ?? [], [left, right]);
   else throw unsupported(`operator ${shown(left.type)} ${name} ${shown(right.type)}`);
   const partial = [left.type, right.type].find((type) => /^(time(tz)?|inet)$/.test(type));
   if (result === null && partial) throw unsupported(`${name} on type ${partial}`);

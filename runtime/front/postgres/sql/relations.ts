@@ -11,7 +11,7 @@ import { type Column, fullIndexesOf } from "../../../base/sqlite/table-info.ts";
 import { quoteName, quoteText } from "../../../../core/sql/quoting.ts";
 import { ownPrefix } from "../../../../core/schema/schema-source.ts";
 import { PgError } from "../errors.ts";
-import { constraintsOf, type ForeignKey, objectsOf } from "../constraints.ts";
+import { type Constraint, constraintsOf, type ForeignKey, objectsOf } from "../constraints.ts";
 import { convertedDefault } from "../types/declared-defaults.ts";
 import { enumAt, type EnumColumn, enumColumns, namesEnum } from "../types/enums.ts";
 import { modifierOfDeclared, type PgType, typeOfDeclared } from "../types/types.ts";
@@ -60,6 +60,7 @@ export interface Relation {
   readonly name: string;
   readonly columns: readonly RelationColumn[];
   readonly uniqueKeys: readonly (readonly RelationColumn[])[];
+  readonly constraints: readonly Constraint[];
   /** Each with the names of the parent's columns. */
   readonly foreignKeys: readonly ForeignKey[];
   /** The tables that a view reads; null for a table. */
@@ -250,15 +251,10 @@ export class Relations {
     const uniqueKeys = indexes
       .filter((index) => index.unique && !index.columns.includes(null))
       .map((index) => index.columns.flatMap((part) => columns.filter((one) => one.name === part)));
-    if (!isView) return { name, columns, uniqueKeys, foreignKeys, reads: null };
+    const table = { name, columns, uniqueKeys, constraints, foreignKeys, reads: null };
+    if (!isView) return table;
     const found = this.#inspector.inspect(`SELECT * FROM ${quoteName(name)}`);
-    return {
-      name,
-      columns,
-      uniqueKeys,
-      foreignKeys,
-      reads: found.type === "statement" ? found.reads : ["*"],
-    };
+    return { ...table, reads: found.type === "statement" ? found.reads : ["*"] };
   }
 }
 

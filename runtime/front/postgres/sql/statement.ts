@@ -42,6 +42,7 @@ export type Command =
   | { readonly kind: "setConstraints"; readonly defers: boolean }
   | Fetch
   | Truncate
+  | LockTables
   /** `all` is false for DISCARD PLANS, SEQUENCES and TEMP. */
   | { readonly kind: "discard"; readonly all: boolean; readonly tag: string };
 
@@ -59,6 +60,14 @@ export interface Truncate {
   readonly tables: readonly string[];
   readonly cascades: boolean;
   readonly restarts: boolean;
+}
+
+export interface LockTables {
+  readonly kind: "lock";
+  readonly tables: readonly string[];
+  /** From 1, ACCESS SHARE, to 8, ACCESS EXCLUSIVE. */
+  readonly mode: number;
+  readonly nowait: boolean;
 }
 
 export interface Declaration {
@@ -174,6 +183,8 @@ export interface CopyOptions {
   readonly null: string;
   readonly quote: string;
   readonly escape: string;
+  /** If absent, the session's. */
+  readonly encoding?: string | undefined;
 }
 
 export interface CopyIn {

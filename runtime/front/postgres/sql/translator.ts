@@ -86,7 +86,7 @@ export class Translator {
   ): Translated {
     const relations = this.#relations();
     const variants = this.#translated.get(parsed) ?? new Map<string, Cached>();
-    const key = `${declared.join()} ${style.zone} ${style.literalZone} ${style.intervals} ${style.readable && JSON.stringify([...style.readable])}`;
+    const key = `${declared.join()} ${style.zone} ${style.literalZone} ${style.intervals} ${style.bytea} ${style.readable && JSON.stringify([...style.readable])}`;
     let cached = variants.get(key);
     if (cached === undefined) {
       const needs: [string, Right][] = [];

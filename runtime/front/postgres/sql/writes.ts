@@ -1,6 +1,7 @@
 /** Translates INSERT, UPDATE and DELETE. */
 import type {
   DeleteStmt,
+  InferClause,
   InsertStmt,
   Node,
   OnConflictClause,
@@ -9,11 +10,13 @@ import type {
   UpdateStmt,
 } from "libpg-query";
 import { holds } from "../../../engine/rights/authenticator.ts";
+import { foldCase } from "../../../../core/schema/parse-schema.ts";
 import { quoteName, quoteText } from "../../../../core/sql/quoting.ts";
 import { PgError } from "../errors.ts";
 import { assigned, settled } from "./casts.ts";
 import { condition } from "./expressions.ts";
 import { columnsOf, fromClause, relationOf } from "./from.ts";
+import { type Assignments, JoinedRows, setList } from "./joined-rows.ts";
 import { chosenRows } from "./locking.ts";
 import { columnNamed, leftToConvert, type Relation, type RelationColumn } from "./relations.ts";
 import type { Range, Scope } from "./scope.ts";
@@ -53,10 +56,14 @@ class Target {
     });
   }
 
-  /** @param joined whether the statement has other tables, which SQLite's RETURNING cannot see */
-  returning(sql: string, clause: ReturningClause | undefined, joined?: Scope): Write {
+  /** @param print gives the statement before RETURNING, from the list after it */
+  returning(
+    print: (list: string) => string,
+    clause: ReturningClause | undefined,
+    joined?: Scope,
+  ): Write {
     const table = this.relation.name;
-    if (clause === undefined) return { sql, table, columns: null };
+    if (clause === undefined) return { sql: print(""), table, columns: null };
     const { context } = this.#outer;
     context.rules.relation(table, "read");
     const scope = Object.assign(joined ?? this.scope(""), { clause: "RETURNING" });
@@ -65,18 +72,10 @@ class Target {
       value: settled(context, value),
     }));
     const list = columns.map(({ value }) => value.stored ?? value.sql).join(", ");
-    const others = scope.ranges.slice(1).flatMap((range) => range.columns);
-    context.count((list.length * others.length) / 100);
-    if (others.some(({ value }) => list.includes(value.stored ?? value.sql))) {
-      throw unsupported(
-        "a column of another table in RETURNING",
-        "Return columns of the written table.",
-      );
-    }
     // SQLite's subquery would see some of the statement's own changes.
     if (list.includes(` ${this.sql} AS `))
       throw unsupported("a subquery of the written table in RETURNING");
-    return { sql: `${sql} RETURNING ${list}`, table, columns };
+    return { sql: `${print(list)} RETURNING ${list}`, table, columns };
   }
 }
 
@@ -192,7 +191,7 @@ export function insert(statement: InsertStmt, outer: Scope): Write {
     source = oncePerKey(relation, columns, source, statement.onConflictClause);
   }
   return target.returning(
-    `${prefix}INSERT INTO ${target.sql} (${list}) ${source}${conflict}`,
+    () => `${prefix}INSERT INTO ${target.sql} (${list}) ${source}${conflict}`,
     statement.returningClause,
   );
 }
@@ -206,17 +205,25 @@ function oncePerKey(
 ): string {
   if (action !== "ONCONFLICT_UPDATE" || whereClause || infer?.whereClause) return source;
   const names = columns.map(({ name }) => quoteName(name));
-  const key = conflictKey(relation, infer?.indexElems);
+  const key = conflictKey(relation, infer);
   if (!key.every((part) => names.some((name) => part.includes(name)))) return source;
   const error = "pg_fail('21000', 'ON CONFLICT DO UPDATE command cannot affect row a second time')";
   const twice = `SELECT ${error} FROM "#upserted" WHERE ${key.join(" IS NOT NULL AND ")} IS NOT NULL GROUP BY ${key.join(", ")} HAVING count(*) > 1`;
   return `WITH "#upserted" (${names.join(", ")}) AS MATERIALIZED (${source}) SELECT * FROM "#upserted" WHERE (${twice}) IS NULL`;
 }
 
-/** @param parts undefined for the primary key */
-const conflictKey = (relation: Relation, parts: readonly Node[] | undefined): string[] =>
-  parts?.map((node) => indexPart(relation, node)) ??
-  relation.columns.filter(({ isKey }) => isKey).map(({ name }) => quoteName(name));
+function conflictKey(relation: Relation, { indexElems, conname = "" }: InferClause = {}): string[] {
+  if (indexElems !== undefined) return indexElems.map((node) => indexPart(relation, node));
+  const { constraints, name: table } = relation;
+  const found =
+    constraints.find(({ name }) => foldCase(name) === foldCase(conname)) ??
+    constraints.find(({ kind }) => kind === "pkey" && conname === `${table}_pkey`);
+  if (found === undefined)
+    throw new PgError("42704", `constraint "${conname}" for table "${table}" does not exist`);
+  if (found.kind !== "pkey" && found.kind !== "key")
+    throw new PgError("42809", "constraint in ON CONFLICT clause has no associated index");
+  return found.columns.map((name) => quoteName(name as string));
+}
 
 function onConflict(target: Target, clause: OnConflictClause): string {
   const { action, infer, targetList, whereClause } = only(
@@ -226,14 +233,7 @@ function onConflict(target: Target, clause: OnConflictClause): string {
   const { relation } = target;
   let index = "";
   if (infer !== undefined) {
-    const { indexElems, conname } = only(infer, "indexElems whereClause conname");
-    if (conname !== undefined && conname !== `${relation.name}_pkey`) {
-      throw unsupported(
-        "ON CONSTRAINT with anything but the primary key",
-        "List the constraint's columns.",
-      );
-    }
-    const parts = conflictKey(relation, indexElems);
+    const parts = conflictKey(relation, only(infer, "indexElems whereClause conname"));
     index = ` (${parts.join(", ")})${where(target.scope("index predicates"), infer.whereClause)}`;
   }
   if (action === "ONCONFLICT_NOTHING") return ` ON CONFLICT${index} DO NOTHING`;
@@ -249,7 +249,7 @@ function onConflict(target: Target, clause: OnConflictClause): string {
     witness: null,
   });
   const inserted = [...scope.context.assigned];
-  const set = assignments(scope, relation, targetList);
+  const set = setList(assignments(scope, relation, targetList));
   // Only these have the same value whether the row is inserted or updated.
   const copied = new Set(targetList?.map(copiedColumn));
   scope.context.assigned = new Map(inserted.filter(([name]) => copied.has(name)));
@@ -302,7 +302,7 @@ function assignments(
   relation: Relation,
   items: readonly Node[] = [],
   locking = (value: string) => value,
-): string {
+): Assignments {
   const targets = items.map((item) => open(item, "ResTarget", "name val"));
   const columns = distinctColumns(
     relation,
@@ -327,10 +327,10 @@ function assignments(
     const column = columns[i] as RelationColumn;
     return column.generated
       ? []
-      : [`${quoteName(column.name)} = ${column === first ? locking(value) : value}`];
+      : [[quoteName(column.name), column === first ? locking(value) : value] as const];
   });
   if (parts.length === 0) throw unsupported("setting only generated columns");
-  return parts.join(", ");
+  return new Map(parts);
 }
 
 export function update(statement: UpdateStmt, outer: Scope): Write {
@@ -347,12 +347,16 @@ export function update(statement: UpdateStmt, outer: Scope): Write {
     "update",
     where(scope, statement.whereClause),
   );
-  const set = assignments(scope, target.relation, statement.targetList, locking);
+  const values = assignments(scope, target.relation, statement.targetList, locking);
+  const set = setList(values);
+  const joined = statement.fromClause && new JoinedRows(scope, target.relation, values);
   // With FROM, SQLite computes all new values first, so that subqueries do not see rows that are already changed.
   const tables = from ?? ((prefix + set).includes("SELECT ") ? "(SELECT 1)" : null);
   const rest = `${tables === null ? "" : ` FROM ${tables}`}${filter}`;
   return target.returning(
-    `${prefix}UPDATE ${target.sql} SET ${set}${rest}`,
+    (list) =>
+      joined?.statement(prefix, from, filter, list) ??
+      `${prefix}UPDATE ${target.sql} SET ${set}${rest}`,
     statement.returningClause,
     scope,
   );
@@ -366,8 +370,13 @@ export function remove(statement: DeleteStmt, outer: Scope): Write {
   const using = fromClause(scope, statement.usingClause);
   const filter = where(scope, statement.whereClause);
   const rest = using === null ? filter : ` WHERE EXISTS (SELECT 1 FROM ${using}${filter})`;
+  const chosen = (clause: string) =>
+    chosenRows(outer.context, target.relation, "delete", clause).where;
+  const joined = statement.usingClause && new JoinedRows(scope, target.relation, new Map());
   return target.returning(
-    `${prefix}DELETE FROM ${target.sql}${chosenRows(outer.context, target.relation, "delete", rest).where}`,
+    (list) =>
+      joined?.statement(prefix, using, chosen(filter), list) ??
+      `${prefix}DELETE FROM ${target.sql}${chosen(rest)}`,
     statement.returningClause,
     scope,
   );

@@ -127,7 +127,7 @@ export class CatalogDatabase {
     await this.#db.query(
       `SELECT pg_stat_clear_snapshot(), set_config('patina.session', $1, true),
         (SELECT count(set_config(key, value, true)) FROM json_each_text($1::json -> 'settings')
-          WHERE key IN ('timezone', 'intervalstyle', 'search_path', 'application_name')),
+          WHERE key IN ('timezone', 'intervalstyle', 'bytea_output', 'search_path', 'application_name')),
         set_config('session_authorization', pg_get_userbyid(${clientRole}), true)`,
       [JSON.stringify(session)],
     );

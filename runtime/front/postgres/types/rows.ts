@@ -1,8 +1,9 @@
 /** Converts the parameters of a Bind and the rows of a result, within an allowance. */
 import type { Value } from "../../../../core/crdt/value.ts";
 import type { Allowance } from "../../common/allowance.ts";
+import { notSupported } from "../errors.ts";
 import { type Cell, isBinary } from "../wire/outbox.ts";
-import { type Column, metered, decodeValue, encodeValue, type PgType } from "./types.ts";
+import { type Column, metered, decodeValue, encodeValue, type PgType, typeOfOid } from "./types.ts";
 
 /** Such values are only copied, which costs no more than receiving them. */
 const isCopied = ({ name }: PgType, copiesBytes: boolean): boolean =>
@@ -32,6 +33,30 @@ export function encodeRow(
   return columns.map(({ name, type }, i) => {
     const value = row[i] ?? null;
     const encode = (): Cell => encodeValue(type, value, isBinary(formats, i), name);
-    return isCopied(type, true) ? encode() : metered(allowance, type.name, value, encode);
+    return isCopied(type, type.style === undefined)
+      ? encode()
+      : metered(allowance, type.name, value, encode);
+  });
+}
+
+/** Converts the values of a row that depend on the client's encoding. @throws PgError */
+export function transcoded<T extends Cell>(
+  cells: readonly T[],
+  oids: readonly number[],
+  formats: readonly number[],
+  convert: (text: NonNullable<T>) => T,
+): T[] {
+  return cells.map((cell, i) => {
+    if (cell === null) return cell;
+    if (!isBinary(formats, i)) return convert(cell);
+    // An enum's oid is not among those built in.
+    const name = typeOfOid(oids[i] ?? 0)?.name ?? "text";
+    if (!/^(text|(var|bp)char|name|json)/.test(name)) return cell;
+    // Only an array has zero bytes, in the lengths that a conversion would change.
+    if (typeof cell === "string" || !cell.includes(0)) return convert(cell);
+    throw notSupported(
+      "a binary array of text needs the client encoding UTF8",
+      "Use the text format.",
+    );
   });
 }

@@ -1,6 +1,7 @@
 /** Splits what a client sends into the messages of PostgreSQL's protocol 3.0, and reads their fields. */
 import { isUtf8 } from "node:buffer";
 import { PgError } from "../errors.ts";
+import type { Encoding } from "./encodings.ts";
 
 /** The messages that a client may send once it is authenticated. */
 export const frontendTypes = "QPBDECHSFXdcf";
@@ -15,6 +16,8 @@ export function violation(message: string): PgError {
 export class Message {
   /** The type letter; empty for a startup packet. */
   readonly type: string;
+  /** That of its strings, unless it is UTF-8. */
+  encoding: Encoding | undefined;
   readonly #body: Buffer;
   #at = 0;
 
@@ -60,6 +63,7 @@ export class Message {
     if (end < 0) throw violation("invalid string in message");
     this.#at = end + 1;
     if (start === end) return "";
+    if (this.encoding) return this.encoding.toUtf8(this.#body.subarray(start, end)).toString();
     const text = this.#body.toString("utf8", start, end);
     if (text.includes("\ufffd") && !isUtf8(this.#body.subarray(start, end)))
       throw new PgError("22021", 'invalid byte sequence for encoding "UTF8"');

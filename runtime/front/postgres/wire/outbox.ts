@@ -1,5 +1,6 @@
 /** Collects the server's messages in PostgreSQL's protocol 3.0. */
 import type { PgError } from "../errors.ts";
+import type { Encoding } from "./encodings.ts";
 
 /** The messages without fields. */
 export const plain = {
@@ -36,6 +37,8 @@ export class Outbox {
   #buffer = nothing;
   #start = 0;
   length = 0;
+  /** That of names and messages. Rows arrive here converted. */
+  encoding: () => Encoding | undefined = () => undefined;
 
   /** Removes and returns everything collected. */
   take(): Buffer {
@@ -199,6 +202,7 @@ export class Outbox {
 
   /** A zero byte in the text, as a message may quote from a row, would end the field early. */
   #string(text: string): this {
-    return this.raw(text.includes("\0") ? text.replaceAll("\0", "\\0") : text).raw("\0");
+    const safe = text.includes("\0") ? text.replaceAll("\0", "\\0") : text;
+    return this.raw(this.encoding()?.encode(safe, "?".charCodeAt(0)) ?? safe).raw("\0");
   }
 }

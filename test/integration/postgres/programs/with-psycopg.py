@@ -35,4 +35,22 @@ with psycopg.connect() as conn:
             conn.commit()
             cur.scroll(10)
             assert [g for (g,) in cur] == list(range(11, 251))
+
+with psycopg.connect(client_encoding="windows-1252", options="-c bytea_output=escape", autocommit=True) as db:
+    for binary in (False, True):
+        row = db.execute("""SELECT %t || %b || 'é' AS "€", octet_length('€'), %b""", ["€", "ß", b"\xff"], binary=binary)
+        assert (row.description[0].name, row.fetchone()) == ("€", ("€ßé", 3, b"\xff"))
+    assert db.execute(r"SELECT '\x41ff'::bytea::text, %s = now()", ["now"]).fetchone() == (r"A\377", True)
+    with db.transaction(force_rollback=True):
+        with db.cursor().copy("COPY kv FROM STDIN") as copy:
+            copy.write(b"euro\t\x80\n")
+        for option, expected in (("", b"\x80\n"), ("(ENCODING 'LATIN9')", b"\xa4\n"), ("(ENCODING 'UTF8')", "€\n".encode())):
+            with db.cursor().copy(f"COPY (SELECT v FROM kv WHERE k = 'euro') TO STDOUT {option}") as copy:
+                assert b"".join(copy) == expected
+    for query, code in ((r"SELECT U&'\65E5'", "22P05"), (b"SELECT '\x81'", "22P05"), ("SELECT ARRAY['é']", "0A000")):
+        try:
+            db.execute(query, binary=True)
+            assert False, query
+        except psycopg.Error as error:
+            assert error.sqlstate == code, error
 print("ok")

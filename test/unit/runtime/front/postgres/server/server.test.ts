@@ -262,7 +262,7 @@ describe("bad input", () => {
       "FATAL 08P01",
       "closed",
     ]);
-    expect(await send(startup(["client_encoding", "LATIN1"]))).toContain("FATAL 0A000");
+    expect(await send(startup(["client_encoding", "SJIS"]))).toContain("FATAL 0A000");
   });
 
   test("huge lengths, deep nesting and invalid text get an error at once", async () => {

@@ -34,7 +34,7 @@ addPgFunctions({
 });
 db.exec(statements.join(";"));
 
-const style = { zone: "America/New_York", intervals: "postgres" };
+const style = { zone: "America/New_York", intervals: "postgres", bytea: "hex" };
 const translate = (sql: string) =>
   translator.translate(translator.parse(sql)[0]!, [], operator, undefined, style);
 

@@ -250,7 +250,6 @@ test.each([
   "SELECT 1 FROM users GROUP BY ROLLUP (id)",
   "SELECT 1 FROM users, pg_class",
   "SELECT interval '1' day",
-  "UPDATE users SET name = a FROM pairs RETURNING a",
   "COPY users FROM '/etc/passwd'",
   "DECLARE c SCROLL CURSOR FOR SELECT 1",
   "DECLARE c CURSOR FOR SELECT * FROM pg_class",

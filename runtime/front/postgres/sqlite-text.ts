@@ -1,7 +1,7 @@
 /** Reads a client's text in SQLite's dialect, as far as a session needs to. */
-import { splitStatements } from "../../../../core/sql/sql-splitter.ts";
-import { eachPart } from "../../../../core/sql/sql-text.ts";
-import { PgError } from "../../../base/sqlite/pg-values/pg-error.ts";
+import { splitStatements } from "../../../core/sql/sql-splitter.ts";
+import { eachPart } from "../../../core/sql/sql-text.ts";
+import { PgError } from "../../base/sqlite/pg-values/pg-error.ts";
 import type { Query } from "./statement.ts";
 
 const maxStatements = 100_000;
