@@ -2,7 +2,7 @@
 import { splitStatements } from "../../../core/sql/sql-splitter.ts";
 import { eachPart } from "../../../core/sql/sql-text.ts";
 import { PgError } from "../../base/sqlite/pg-values/pg-error.ts";
-import type { Query } from "./statement.ts";
+import type { Query } from "./sql/statement.ts";
 
 const maxStatements = 100_000;
 
