@@ -150,6 +150,8 @@ function runBatch(steps: readonly (() => void)[], at: number): void {
   step?.();
 }
 
+export const isInBatch = (): boolean => batch !== null;
+
 /** Calls back after the running batch, if there is one, and before any socket is read again. */
 export function afterBatch(callback: () => void): void {
   if (batch === null) process.nextTick(callback);

@@ -19,8 +19,12 @@ export type PlainResult =
   | Extract<TransactResult, { type: "committed" }>
   | (Omit<Extract<TransactResult, { type: "failed" }>, "error"> & { readonly error: PlainError });
 
+/** Every rehearsal ends so. No client sees it, and a new one would cost a stack trace. */
+const rolledBack = new ServiceError("sql", "the rehearsal was rolled back");
+
 export function resultOf(plain: PlainResult): TransactResult {
-  return plain.type === "failed" ? { ...plain, error: errorOf(plain.error) } : plain;
+  if (plain.type !== "failed") return plain;
+  return { ...plain, error: plain.replay?.end === "rehearsed" ? rolledBack : errorOf(plain.error) };
 }
 
 export function errorOf({ code, message, sqlite, hint }: PlainError): ServiceError {

@@ -8,6 +8,7 @@ import { assert } from "../../../../core/base/assert.ts";
 import { machineMs } from "../../../base/process/clock.ts";
 import { FramePipe } from "../../../base/process/frame-pipe.ts";
 import { type SocketKey, PrivateSocket } from "../../../base/process/private-socket.ts";
+import { afterBatch, isInBatch } from "../../../base/process/time-slice.ts";
 import { ChangeListeners } from "../change-listeners.ts";
 import type { CommittedGroup, TransactAnswer, TransactCommand } from "../messages.ts";
 import { readProgress } from "../progress.ts";
@@ -153,7 +154,9 @@ export class TransactionClient {
       else if (!this.#queue.add(waiting)) this.#refuse(waiting, refusals.overloaded);
       else {
         this.#armTimer(deadlineMs ?? Infinity);
-        this.#pump();
+        // Otherwise the first write of a batch of sessions would commit alone, while the others wait.
+        if (isInBatch() && this.#queue.size < worthSendingAhead) afterBatch(() => this.#pump());
+        else this.#pump();
       }
     });
   }

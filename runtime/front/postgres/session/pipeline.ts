@@ -31,6 +31,8 @@ export class Pipeline {
   readonly #hold: (bytes: number) => void;
   #steps: Step[] = [];
   #bytes = 0;
+  /** Used until it is aborted, since signals are slow to make. */
+  #controller = new AbortController();
   /** Whether the statements that are running will commit. */
   isCommitting = false;
 
@@ -97,11 +99,11 @@ export class Pipeline {
     const isFirst = !transaction.hasStatements;
     let answered = 0;
     let isCommitted = false;
-    // A BindComplete alone, of five bytes, is not worth a packet.
-    if (connection.out.length > 5) connection.flush();
+    if (connection.out.hasResults) connection.flush();
+    if (this.#controller.signal.aborted) this.#controller = new AbortController();
     try {
       const lockTimeoutMs = this.#session.settings.milliseconds("lock_timeout");
-      const options = { timeoutMs, lockTimeoutMs, locks, signal: interrupt.arm(null) };
+      const options = { timeoutMs, lockTimeoutMs, locks, signal: interrupt.arm(null, this.#controller) };
       this.isCommitting = isLast;
       const { results, error } = await transaction.run(statements, options, isLast);
       this.isCommitting = false;

@@ -39,12 +39,15 @@ export class Outbox {
   length = 0;
   /** That of names and messages. Rows arrive here converted. */
   encoding: () => Encoding | undefined = () => undefined;
+  /** Whether it has more than the answers to Parse, Bind and Describe, which are not worth a packet of their own. */
+  hasResults = false;
 
   /** Removes and returns everything collected. */
   take(): Buffer {
     const taken = this.#buffer.subarray(0, this.length);
     this.#buffer = nothing;
     this.length = 0;
+    this.hasResults = false;
     return taken;
   }
 
@@ -179,6 +182,7 @@ export class Outbox {
   }
 
   #begin(type: string): this {
+    this.hasResults ||= !"12tTn".includes(type);
     this.#start = this.#reserve(5) + 1;
     this.#buffer[this.#start - 1] = type.charCodeAt(0);
     return this;
