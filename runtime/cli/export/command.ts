@@ -12,7 +12,7 @@ export const add: AddCommand = (program) => {
       new Option(
         "--format <FORMAT>",
         "the file's format (default: by its extension; sql on standard output)",
-      ).choices(["sqlite", "sql", "csv", "tsv", "json", "ndjson"]),
+      ).choices(["sqlite", "sql", "postgres", "csv", "tsv", "json", "ndjson"]),
     )
     .option(
       "--table <NAME>",
@@ -26,6 +26,7 @@ export const add: AddCommand = (program) => {
     .outputOptions("print the number of rows of each table as JSON")
     .examples(
       "patina export shop.db",
+      "patina export shop.sql --format postgres",
       "patina export orders.csv.gz --table orders",
       "patina export - --format ndjson --query 'SELECT * FROM orders WHERE due > 0'",
     )

@@ -18,6 +18,8 @@ export interface ExportedTable {
   readonly columns: readonly string[];
   /** A table's name or a subquery, as SQL. */
   readonly from: string;
+  /** It is read with the others, but is no part of the export. */
+  readonly isInternal?: true;
 }
 
 export interface ExportPlan {

@@ -31,12 +31,12 @@ import { type NodeFlags, withNode } from "../common/find-node.ts";
 import { linkTarget } from "../common/replaced-file.ts";
 import { withScratchFolder } from "../common/scratch-folder.ts";
 import type { Terminal } from "../common/terminal.ts";
-import { type ExportPlan, planOfQuery, planOfSchema } from "./export-plan.ts";
+import { type ExportedTable, type ExportPlan, planOfQuery, planOfSchema } from "./export-plan.ts";
 import { readTables, type TableRow, tablesByQuery } from "./read-tables.ts";
 import { addPositions } from "./sequence-positions.ts";
 import { type ExportFormat, exportWriter } from "./text-formats.ts";
 
-type Format = "sqlite" | ExportFormat;
+type Format = "sqlite" | "postgres" | ExportFormat;
 
 export interface ExportFlags extends NodeFlags {
   readonly format?: Format;
@@ -79,31 +79,40 @@ export async function exportCommand(
   if (file === "-" && process.stdout.isTTY && (gzip || format === "sqlite")) {
     throw usageError("will not write binary data to a terminal; give a file name");
   }
+  if (format === "postgres" && (flags.table ?? flags.query) !== undefined)
+    throw usageError("the format postgres holds the whole database; use csv with --table or --query");
   const counts = new Map<string, number>();
+  const leftOut = new Set<string>();
   let total = 0;
+  const warn = (text: string): void => terminal.complain(text);
   await withOutput(file, flags.force === true, (folder, open) =>
     withNode(flags, async (client) => {
-      const plan = await planOf(client, format, flags);
-      if (tablesByQuery(plan.tables).length > 1) {
-        terminal.talk("too many columns for one query: the tables are read at different moments");
-      }
-      for (const { name } of plan.tables) counts.set(name, 0);
-      async function* rows(): AsyncGenerator<TableRow> {
-        for await (const row of readTables(client, plan.tables)) {
-          const { name } = row[0];
+      async function* read(tables: readonly ExportedTable[]): AsyncGenerator<TableRow> {
+        if (tablesByQuery(tables).length > 1)
+          terminal.talk("too many columns for one query: the tables are read at different moments");
+        for (const { name, isInternal } of tables) if (!isInternal) counts.set(name, 0);
+        for await (const row of readTables(client, tables)) {
+          yield row;
+          const { name, isInternal } = row[0];
+          if (isInternal) continue;
           counts.set(name, (counts.get(name) ?? 0) + 1);
           if (++total % 10_000 === 0) terminal.progress(`${name}: ${plural(total, "row")}`);
-          yield row;
         }
-        if (format === "sql" || format === "sqlite")
-          await addPositions(client, plan, (text) => terminal.complain(text));
       }
-      const write = (source: AsyncIterable<string | Buffer>): Promise<void> =>
-        gzip ? pipeline(source, createGzip(), open()) : pipeline(source, open());
-      if (format !== "sqlite") {
-        await write(textOf(format, plan, rows(), file === "-" && process.stdout.isTTY));
-        return;
+      const write = (source: AsyncIterable<string | Buffer>): Promise<void> => {
+        if (file === "-" && process.stdout.isTTY) return pipeline(source, escaped, open());
+        return gzip ? pipeline(source, createGzip(), open()) : pipeline(source, open());
+      };
+      if (format === "postgres") {
+        const { postgresDump } = await import("./postgres/dump.ts");
+        return await write(postgresDump({ client, read, warn, leaveOut: (what) => leftOut.add(what) }));
       }
+      const plan = await planOf(client, format, flags);
+      async function* rows(): AsyncGenerator<TableRow> {
+        yield* read(plan.tables);
+        if (format === "sql" || format === "sqlite") await addPositions(client, plan, warn);
+      }
+      if (format !== "sqlite") return await write(textOf(format, plan, rows()));
       await writeDatabase(join(folder, "database"), plan, rows());
       await write(createReadStream(join(folder, "database")));
     }),
@@ -113,7 +122,8 @@ export async function exportCommand(
   else if (file !== "-") {
     terminal.talk(`wrote ${plural(total, "row")} of ${plural(tables.length, "table")} to ${file}`);
   }
-  return exitCodes.ok;
+  for (const what of leftOut) warn(`left out ${what}`);
+  return leftOut.size > 0 ? exitCodes.failure : exitCodes.ok;
 }
 
 async function planOf(
@@ -180,23 +190,25 @@ async function withOutput(
   }
 }
 
+async function* escaped(source: AsyncIterable<string | Buffer>): AsyncGenerator<string> {
+  for await (const text of source) yield escapeForTerminal(String(text));
+}
+
 async function* textOf(
   format: ExportFormat,
   plan: ExportPlan,
   rows: AsyncIterable<TableRow>,
-  isTerminal: boolean,
 ): AsyncGenerator<string> {
-  const shown = (text: string): string => (isTerminal ? escapeForTerminal(text) : text);
   let text = "";
   const writer = exportWriter(format, plan, (line) => (text += `${line}\n`));
   for await (const row of rows) {
     writer.row(row);
     if (text.length < 1 << 16) continue;
-    yield shown(text);
+    yield text;
     text = "";
   }
   writer.end();
-  yield shown(text);
+  yield text;
 }
 
 async function writeDatabase(

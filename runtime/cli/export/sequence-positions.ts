@@ -1,6 +1,6 @@
 /** Records in an export where its sequences must go on. */
 import { setTimeout as sleep } from "node:timers/promises";
-import { exportedPositions } from "../../../core/schema/sequences.ts";
+import { exportedPositions, type Sequence } from "../../../core/schema/sequences.ts";
 import { quoteText } from "../../../core/sql/quoting.ts";
 import type { PatinaClient } from "../../client/client.ts";
 import type { ExportPlan } from "./export-plan.ts";
@@ -8,16 +8,17 @@ import type { ExportPlan } from "./export-plan.ts";
 /** A node's status may be this old. */
 const statusAgeMs = 1000;
 
-/** Call after the rows were read, so that the positions cover their numbers. */
-export async function addPositions(
+/** The last value of each sequence. Call after the rows were read, so that the positions cover their numbers. */
+export async function positionsOf(
   client: PatinaClient,
-  { sequences = [], after }: ExportPlan,
+  sequences: readonly Sequence[],
   warn: (text: string) => void,
-): Promise<void> {
-  if (sequences.length === 0) return;
+): Promise<[Sequence, number][]> {
+  if (sequences.length === 0) return [];
   await sleep(statusAgeMs);
   const known = new Map((await client.status()).sequences?.map((one) => [one.name, one]));
-  const inserts = sequences.flatMap(({ name, start, increment, maxvalue, columns }) => {
+  return sequences.map((sequence) => {
+const { name, start, increment, maxvalue, columns } = sequence;
     const { next = start, last } = known.get(name) ?? {};
     // Other nodes may own all that is left. A column's keys then tell how far they have come.
     const isVague = last === undefined || (last >= next && 2 * last > next + maxvalue);
@@ -27,10 +28,14 @@ export async function addPositions(
       warn(
         `cannot tell how far other nodes have counted in sequence ${name}; an import goes on after ${value} and the imported keys`,
       );
-    return value < start
-      ? []
-      : `INSERT INTO ${exportedPositions} VALUES (${quoteText(name)}, ${value})`;
-  });
+return [sequence, value];
+});
+}
+
+export async function addPositions(client: PatinaClient, { sequences = [], after }: ExportPlan, warn: (text: string) => void): Promise<void> {
+if (sequences.length === 0) return;
+const inserts = (await positionsOf(client, sequences, warn)).flatMap(([{ name, start }, last]) =>
+last < start ? [] : `INSERT INTO ${exportedPositions} VALUES (${quoteText(name)}, ${last})`);
   after.push(
     `CREATE TABLE IF NOT EXISTS ${exportedPositions} (name TEXT, last INTEGER)`,
     ...inserts,
