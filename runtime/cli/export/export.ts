@@ -80,7 +80,9 @@ export async function exportCommand(
     throw usageError("will not write binary data to a terminal; give a file name");
   }
   if (format === "postgres" && (flags.table ?? flags.query) !== undefined)
-    throw usageError("the format postgres holds the whole database; use csv with --table or --query");
+    throw usageError(
+      "the format postgres holds the whole database; use csv with --table or --query",
+    );
   const counts = new Map<string, number>();
   const leftOut = new Set<string>();
   let total = 0;
@@ -105,7 +107,9 @@ export async function exportCommand(
       };
       if (format === "postgres") {
         const { postgresDump } = await import("./postgres/dump.ts");
-        return await write(postgresDump({ client, read, warn, leaveOut: (what) => leftOut.add(what) }));
+        return await write(
+          postgresDump({ client, read, warn, leaveOut: (what) => leftOut.add(what) }),
+        );
       }
       const plan = await planOf(client, format, flags);
       async function* rows(): AsyncGenerator<TableRow> {

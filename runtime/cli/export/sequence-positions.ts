@@ -18,7 +18,7 @@ export async function positionsOf(
   await sleep(statusAgeMs);
   const known = new Map((await client.status()).sequences?.map((one) => [one.name, one]));
   return sequences.map((sequence) => {
-const { name, start, increment, maxvalue, columns } = sequence;
+    const { name, start, increment, maxvalue, columns } = sequence;
     const { next = start, last } = known.get(name) ?? {};
     // Other nodes may own all that is left. A column's keys then tell how far they have come.
     const isVague = last === undefined || (last >= next && 2 * last > next + maxvalue);
@@ -28,14 +28,19 @@ const { name, start, increment, maxvalue, columns } = sequence;
       warn(
         `cannot tell how far other nodes have counted in sequence ${name}; an import goes on after ${value} and the imported keys`,
       );
-return [sequence, value];
-});
+    return [sequence, value];
+  });
 }
 
-export async function addPositions(client: PatinaClient, { sequences = [], after }: ExportPlan, warn: (text: string) => void): Promise<void> {
-if (sequences.length === 0) return;
-const inserts = (await positionsOf(client, sequences, warn)).flatMap(([{ name, start }, last]) =>
-last < start ? [] : `INSERT INTO ${exportedPositions} VALUES (${quoteText(name)}, ${last})`);
+export async function addPositions(
+  client: PatinaClient,
+  { sequences = [], after }: ExportPlan,
+  warn: (text: string) => void,
+): Promise<void> {
+  if (sequences.length === 0) return;
+  const inserts = (await positionsOf(client, sequences, warn)).flatMap(([{ name, start }, last]) =>
+    last < start ? [] : `INSERT INTO ${exportedPositions} VALUES (${quoteText(name)}, ${last})`,
+  );
   after.push(
     `CREATE TABLE IF NOT EXISTS ${exportedPositions} (name TEXT, last INTEGER)`,
     ...inserts,

@@ -70,6 +70,8 @@ export const cannotRun: Readonly<Record<string, string>> = {
     "it installs a package; test/integration/node/custom-policies.test.ts runs such a module",
   "docs/agreement.md: patina agreement init a b c --prefix locks/ --prefix service/": voters,
   "docs/agreement.md: patina agreement recover a d e --old-voters-are-gone": voters,
+  "docs/coming-from/postgresql.md: patina export back.sql --format postgres":
+    "it needs PostgreSQL; test/integration/postgres/export.test.ts does the same",
   "docs/coming-from/consul.md: consul kv export -http-addr=127.0.0.1:8500 > kv.json":
     "it needs Consul; test/integration/consul/sync.test.ts does the same",
   "docs/coming-from/postgresql.md: pg_dump shop -f shop.sql": dumps,

@@ -21,7 +21,7 @@ export interface DumpHost {
   read(tables: readonly ExportedTable[]): AsyncIterable<TableRow>;
   warn(text: string): void;
   /** Reports something that the script lacks. */
-  leaveOut(what: string): void;
+  readonly leaveOut: (what: string) => void;
 }
 
 const preamble = `\\set ON_ERROR_STOP on
@@ -41,7 +41,8 @@ const conflicts: ExportedTable = {
   isInternal: true,
 };
 
-const script = (statements: readonly string[]): string => statements.map((sql) => `${sql};\n`).join("");
+const script = (statements: readonly string[]): string =>
+  statements.map((sql) => `${sql};\n`).join("");
 const precedesRows = (sql: string): boolean => /^CREATE (?:TYPE|TABLE)/.test(sql);
 
 /** @throws CliError */
@@ -64,8 +65,15 @@ export async function* postgresDump(host: DumpHost): AsyncGenerator<string> {
 async function* copyRows(host: DumpHost, schema: PostgresSchema): AsyncGenerator<string, string[]> {
   const copies = new Map(
     Array.from(schema.tables, ([name, columns]) => {
-      const table: ExportedTable = { name, columns: columns.map((one) => one.name), from: quoteName(name) };
-      const lines = new CopyWriter({ format: "text" }, table.columns.map((name) => ({ name, type: types.text })));
+      const table: ExportedTable = {
+        name,
+        columns: columns.map((one) => one.name),
+        from: quoteName(name),
+      };
+      const lines = new CopyWriter(
+        { format: "text" },
+        table.columns.map((name) => ({ name, type: types.text })),
+      );
       return [table, { columns, lines, writers: columns.map(textWriterOf) }];
     }),
   );
@@ -79,7 +87,9 @@ async function* copyRows(host: DumpHost, schema: PostgresSchema): AsyncGenerator
       const [kind, name, n] = values as [string, string, number];
       if (kind === "check" || kind === "foreign key") {
         broken.push(name);
-        host.warn(`a ${kind} of table ${name} will be NOT VALID: patina_conflicts lists ${plural(n, "row")}`);
+        host.warn(
+          `a ${kind} of table ${name} will be NOT VALID: patina_conflicts lists ${plural(n, "row")}`,
+        );
       } else host.leaveOut(`${plural(n, "row")} in patina_aside_${name}: see patina_conflicts`);
       continue;
     }
@@ -90,12 +100,20 @@ async function* copyRows(host: DumpHost, schema: PostgresSchema): AsyncGenerator
       const [value = null, column = ""] = [values[i], table.columns[i]];
       const place = `${table.name}.${column}`;
       if (typeof value === "string" && value.includes("\ufffd"))
-        suspects.set(place, `SELECT CAST(v AS BLOB) FROM (SELECT ${quoteName(column)} AS v FROM ${table.from}) WHERE typeof(v) = 'text'`);
+        suspects.set(
+          place,
+          `SELECT CAST(v AS BLOB) FROM (SELECT ${quoteName(column)} AS v FROM ${table.from}) WHERE typeof(v) = 'text'`,
+        );
       try {
         return misfits.has(place) ? null : write(value);
       } catch (error) {
-        const key = values.filter((_, k) => copy.columns[k]?.isKey).map((part) => literalText(part));
-        misfits.set(place, `${(error as Error).message}${key.length > 0 ? ` (key ${key.join(", ")})` : ""}`);
+        const key = values
+          .filter((_, k) => copy.columns[k]?.isKey)
+          .map((part) => (typeof part === "string" ? quoteText(part) : literalText(part)));
+        misfits.set(
+          place,
+          `${(error as Error).message}${key.length > 0 ? ` (key ${key.join(", ")})` : ""}`,
+        );
         return null;
       }
     });
@@ -104,7 +122,7 @@ async function* copyRows(host: DumpHost, schema: PostgresSchema): AsyncGenerator
     yield text;
     text = "";
   }
-  // The API has replaced invalid bytes with U+FFFD, which valid text may contain too.
+  // A local table may hold invalid UTF-8. The API shows it as U+FFFD, which valid text may contain too.
   for (const [place, sql] of suspects) {
     for await (const [bytes] of await host.client.query(sql, [], { exact: true, timeout: 0 }))
       if (!isUtf8(bytes as Uint8Array)) misfits.set(place, "some text is not valid UTF-8");
@@ -120,20 +138,31 @@ async function* copyRows(host: DumpHost, schema: PostgresSchema): AsyncGenerator
 
 /** A constraint that rows of these tables break is added for new rows only. */
 function tolerant(sql: string, tables: readonly string[]): string {
-  const [, table] = /^ALTER TABLE ((?:"[^"]*")+) ADD (?:CONSTRAINT (?:"[^"]*")+ )?(?:CHECK|FOREIGN)/.exec(sql) ?? [];
+  const [, table] =
+    /^ALTER TABLE ((?:"[^"]*")+) ADD (?:CONSTRAINT (?:"[^"]*")+ )?(?:CHECK|FOREIGN)/.exec(sql) ??
+    [];
   if (!tables.some((name) => quoteName(name) === table)) return sql;
   return `DO ${quoteText(`BEGIN ${sql}; EXCEPTION WHEN integrity_constraint_violation THEN ${sql} NOT VALID; END`)}`;
 }
 
 /** Each sequence goes on after all that a node may have given, and after the keys that clients have chosen. */
-async function setPositions(host: DumpHost, { sequences = [] }: ExportPlan, { tables }: PostgresSchema): Promise<string[]> {
+async function setPositions(
+  host: DumpHost,
+  { sequences = [] }: ExportPlan,
+  { tables }: PostgresSchema,
+): Promise<string[]> {
   const highest = (table: string, column: string, below: number | bigint): string =>
     `(SELECT max(${quoteName(column)}) FROM public.${quoteName(table)} WHERE ${quoteName(column)} < ${below})`;
   const set = (sequence: string, start: number, values: readonly (string | number)[]): string =>
     `SELECT setval(${sequence}, n) FROM greatest(${values.join(", ")}) AS n WHERE n >= ${start}`;
-  const positions = await positionsOf(host.client, sequences, (why) => host.leaveOut(`a safe position: ${why}`));
+  const positions = await positionsOf(host.client, sequences, (why) =>
+    host.leaveOut(`a safe position: ${why}`),
+  );
   const statements = positions.map(([{ name, start, maxvalue, columns }, last]) =>
-    set(quoteText(quoteName(name)), start, [last, ...columns.map((one) => highest(one.table, one.name, maxvalue))]),
+    set(quoteText(quoteName(name)), start, [
+      last,
+      ...columns.map((one) => highest(one.table, one.name, maxvalue)),
+    ]),
   );
   for (const [table, columns] of tables) {
     const key = columns.find(({ isRowid }) => isRowid)?.name;

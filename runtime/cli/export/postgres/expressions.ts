@@ -29,39 +29,50 @@ export function translate(sql: string, names: Names): string {
   const words = tokens.map(({ at, end }) => foldCase(sql.slice(at, end)));
   const whole = words.join(" ");
   // SQLite sorts NULL first, truncates in a cast to an integer, and reads JSON paths after an arrow.
-  if (/ order by (?!.* nulls ).* limit /.test(whole)) throw unsupported("LIMIT without NULLS FIRST or LAST");
-  if (/\bcast \( (?!round \().* as (?!text|float)\w+ \)/.test(whole)) throw unsupported("this CAST");
+  if (/ order by (?!.* nulls ).* limit /.test(whole))
+    throw unsupported("LIMIT without NULLS FIRST or LAST");
+  if (/\bcast \( (?!round \().* as (?!text|float)\w+ \)/.test(whole))
+    throw unsupported("this CAST");
   if (/- > (?:> )?'\$/.test(whole)) throw unsupported("a JSON path");
   const rewritten = (token: Token, i: number): string => {
     const [before, word = "", rest] = [words[i - 1], words[i], words.slice(i + 1, i + 6).join(" ")];
-    if (token.kind === "number") return token.text.replace(/^0x.*/i, (hex) => `${BigInt.asIntN(64, BigInt(hex))}`);
+    if (token.kind === "number")
+      return token.text.replace(/^0x.*/i, (hex) => `${BigInt.asIntN(64, BigInt(hex))}`);
     if (token.kind === "blob") return `'\\x${Buffer.from(token.bytes).toString("hex")}'::bytea`;
     if (token.kind === "string") {
       if (before === "glob") return quoteText(globPattern(token.name));
-      return quoteText(token.name) + (before === "like" && !rest.startsWith("escape") ? " ESCAPE ''" : "");
+      return (
+        quoteText(token.name) +
+        (before === "like" && !rest.startsWith("escape") ? " ESCAPE ''" : "")
+      );
     }
     if (token.kind !== "name") return word === "=" && before === "=" ? "" : word;
     if (word === "like" || word === "glob") {
-      if (tokens[i + 1]?.kind !== "string" || words[i + 2] === "|") throw unsupported("a computed pattern");
+      if (tokens[i + 1]?.kind !== "string" || words[i + 2] === "|")
+        throw unsupported("a computed pattern");
       return word === "like" ? "ILIKE" : "SIMILAR TO";
     }
     if (keywords.test(word)) return word.toUpperCase();
     if (before === "as" && word === "integer") return "bigint";
     if (rest.startsWith("(")) {
       // A negative position counts from the end.
-      if (sameFunctions.test(word) || (word === "substr" && /^\( \S+ , [1-9]/.test(rest))) return word;
+      if (sameFunctions.test(word) || (word === "substr" && /^\( \S+ , [1-9]/.test(rest)))
+        return word;
       const renamed = renamedFunctions.get(word);
       if (renamed === undefined) throw unsupported(`function ${word}`);
       return renamed;
     }
     const known = names.get(foldCase(token.name));
     if (known === undefined) return token.quote === "" ? word : quoteName(foldCase(token.name));
-    const isNumber = known.type === "bool" && /^(?:[-+*<>=! ]+|(?:not )?in \( |between )\d/.test(rest);
+    const isNumber =
+      known.type === "bool" && /^(?:[-+*<>=! ]+|(?:not )?in \( |between )\d/.test(rest);
     return quoteName(known.name) + (isNumber ? "::int" : "");
   };
   const isJoined = (i: number): boolean =>
     /^(?:[<>=!]=|<[<>]|[->]>|\|\||[(.]\D.*|.*[),.])$/.test(`${words[i - 1]}${words[i]}`);
-  return tokens.map((token, i) => (i === 0 || isJoined(i) ? "" : " ") + rewritten(token, i)).join("");
+  return tokens
+    .map((token, i) => (i === 0 || isJoined(i) ? "" : " ") + rewritten(token, i))
+    .join("");
 }
 
 function globPattern(glob: string): string {
@@ -80,7 +91,8 @@ export function clockDefault(sql: string, type: string): string | null {
   const call = foldCase(sql)
     .replace(/^rtrim\(rtrim\((?:substr\((.*), 1, \d+\)|(.*)), '0'\), '\.'\)$/, "$1$2")
     .replace(/^current_(\w+)$/, "$1('now')");
-  const [, name, modifiers = ""] = /^(date|time|datetime|timestamp)\('now'((?:, *'[^']*')*)\)$/.exec(call) ?? [];
+  const [, name, modifiers = ""] =
+    /^(date|time|datetime|timestamp)\('now'((?:, *'[^']*')*)\)$/.exec(call) ?? [];
   if (name === undefined) return null;
   let time = name === "date" && type.startsWith("timestamp") ? "current_date" : "now()";
   for (const [modifier] of modifiers.matchAll(/'[^']*'/g)) {
@@ -89,6 +101,7 @@ export function clockDefault(sql: string, type: string): string | null {
     else if (modifier !== "'subsec'" && modifier !== "'floor'") return null;
   }
   if (/^(?:date|time)/.test(type)) return /^current_/i.test(sql) ? sql : time;
-  const format = (clockFormats[name] ?? "YYYY-MM-DD HH24:MI:SS") + (modifiers.includes("subsec") ? ".MS" : "");
+  const format =
+    (clockFormats[name] ?? "YYYY-MM-DD HH24:MI:SS") + (modifiers.includes("subsec") ? ".MS" : "");
   return `to_char(${time} AT TIME ZONE 'UTC', '${format}')`;
 }

@@ -8,7 +8,11 @@ import type { SchemaObject } from "../../../../core/schema/schema-source.ts";
 import { isWord, quoteName } from "../../../../core/sql/quoting.ts";
 import { tokenize } from "../../../../core/sql/sql-tokens.ts";
 import { operator } from "../../../engine/rights/authenticator.ts";
-import { type Relation, type RelationColumn, Relations } from "../../../front/postgres/sql/relations.ts";
+import {
+  type Relation,
+  type RelationColumn,
+  Relations,
+} from "../../../front/postgres/sql/relations.ts";
 import { mirrorOf, type Step } from "../../../front/postgres/system-catalogs/mirror.ts";
 import { CliError, exitCodes } from "../../common/exit-codes.ts";
 import { clockDefault, type Names, translate } from "./expressions.ts";
@@ -36,7 +40,9 @@ export async function postgresSchema(
   const texts = kept.map(({ sql }) => sql);
   const relations = new Relations(texts, () => []);
   const schema: PostgresSchema = { statements: [], tables: new Map() };
-  const db = await PGlite.create({ initDbStartParams: ["--wal-segsize=1", "--set=shared_buffers=1MB"] });
+  const db = await PGlite.create({
+    initDbStartParams: ["--wal-segsize=1", "--set=shared_buffers=1MB"],
+  });
   /** @returns why it failed; null if it is part of the schema now */
   const attempt = async (write: () => string): Promise<string | null> => {
     try {
@@ -58,9 +64,14 @@ export async function postgresSchema(
         const why = await attempt(() => statementOf(step, relations));
         if (why === null) continue;
         if (sql.startsWith("CREATE TABLE")) {
-          const refusal = await attempt(() => sql.replace(wrapped, (all, generated) => (generated ? "" : all)));
-          if (refusal !== null) throw new CliError(exitCodes.failure, `PostgreSQL refuses ${headOf(sql)}: ${refusal}`);
-          leaveOut(`the expressions of generated columns in ${headOf(sql)}, but not their values: ${why}`);
+          const refusal = await attempt(() =>
+            sql.replace(wrapped, (all, generated) => (generated ? "" : all)),
+          );
+          if (refusal !== null)
+            throw new CliError(exitCodes.failure, `PostgreSQL refuses ${headOf(sql)}: ${refusal}`);
+          leaveOut(
+            `the expressions of generated columns in ${headOf(sql)}, but not their values: ${why}`,
+          );
         } else if (isLast) leaveOut(`${headOf(sql)}: ${why}`);
         // In PostgreSQL, two tables cannot have keys of the same name.
         else failed.push(why.endsWith("already exists") ? step.map(unnamed) : step);
@@ -106,7 +117,9 @@ function statementOf(step: Step, relations: Relations): string {
     const text = quoted.replaceAll("''", "'");
     const clock = isDefault ? clockDefault(text, type) : null;
     isKnown = isDefault && clock === null && step.length > 1;
-    return isKnown ? all : open + (clock ?? translate(text, namesIn(headOf(last), relations))) + close;
+    return isKnown
+      ? all
+      : open + (clock ?? translate(text, namesIn(headOf(last), relations))) + close;
   });
   return isKnown ? first : sql;
 }
@@ -114,7 +127,9 @@ function statementOf(step: Step, relations: Relations): string {
 /** The tables and views that the SQL names, and their columns. */
 function namesIn(sql: string, relations: Relations): Names {
   const named = tokenize(sql).flatMap((token) =>
-    token.kind === "name" && relations.has(token.name) ? relations.permitted(token.name, "read", operator) : [],
+    token.kind === "name" && relations.has(token.name)
+      ? relations.permitted(token.name, "read", operator)
+      : [],
   );
   const all = [...named, ...named.toReversed().flatMap(({ columns }) => columns)];
   return new Map(all.map((one) => [foldCase(one.name), one]));
@@ -126,5 +141,8 @@ async function copiedColumns(db: PGlite, { name, columns }: Relation): Promise<R
       JOIN pg_attribute USING (attname) WHERE attrelid = $1::text::regclass AND attgenerated = '' ORDER BY at`,
     [`public.${quoteName(name)}`, columns.map((column) => column.name)],
   );
-  return rows.map(({ at, attnotnull }) => ({ ...(columns[at] as RelationColumn), notNull: attnotnull }));
+  return rows.map(({ at, attnotnull }) => ({
+    ...(columns[at] as RelationColumn),
+    notNull: attnotnull,
+  }));
 }

@@ -1,10 +1,20 @@
 /** SQLite stores any value in any column. This writes those that PostgreSQL's type holds unchanged, and refuses the others. */
 import type { Value } from "../../../../core/crdt/value.ts";
 import type { RelationColumn } from "../../../front/postgres/sql/relations.ts";
-import { fitting, numericWithScale, type PgType, typeNamed, types } from "../../../front/postgres/types/types.ts";
+import {
+  fitting,
+  numericWithScale,
+  type PgType,
+  typeNamed,
+  types,
+} from "../../../front/postgres/types/types.ts";
 
 /** @returns a function that throws for a value that does not fit */
-export function textWriterOf({ type: name, modifier, notNull }: RelationColumn): (value: Value) => string | null {
+export function textWriterOf({
+  type: name,
+  modifier,
+  notNull,
+}: RelationColumn): (value: Value) => string | null {
   const plain = typeNamed(name) as PgType;
   const type = name === "numeric" ? numericWithScale(modifier?.scale ?? 0) : plain;
   const stored = modifier !== null && modifier.size >= 0 ? fitting(plain, modifier) : type;

@@ -103,7 +103,12 @@ export class Pipeline {
     if (this.#controller.signal.aborted) this.#controller = new AbortController();
     try {
       const lockTimeoutMs = this.#session.settings.milliseconds("lock_timeout");
-      const options = { timeoutMs, lockTimeoutMs, locks, signal: interrupt.arm(null, this.#controller) };
+      const options = {
+        timeoutMs,
+        lockTimeoutMs,
+        locks,
+        signal: interrupt.arm(null, this.#controller),
+      };
       this.isCommitting = isLast;
       const { results, error } = await transaction.run(statements, options, isLast);
       this.isCommitting = false;

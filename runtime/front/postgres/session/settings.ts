@@ -132,7 +132,14 @@ const unreported: readonly Row[] = [
   ["max_identifier_length", "63"],
   ["plan_cache_mode", "auto", oneOf("auto", "force_generic_plan", "force_custom_plan")],
   ["row_security", "on", flag],
-  ["search_path", '"$user", public', only(/(^|,) *"?public"? *(,|$)/, "All tables are in public.")],
+  [
+    "search_path",
+    '"$user", public',
+    only(
+      /(^|,) *"?public"? *(,|$)/,
+      "All tables are in public. Instead of pg_dump, use patina export --format postgres.",
+    ),
+  ],
   ["server_version_num", String(Number(major) * 10_000 + Number(minor))],
   ["statement_timeout", "1min", duration],
   ["synchronous_commit", "on", oneOf("on", "off", "local", "remote_write")],
