@@ -2,6 +2,7 @@
  * The schema in PostgreSQL's SQL. It begins with the statements that build the system catalogs, so tables are exported as
  * the listener shows them. Each is tried in an empty PostgreSQL (PGlite), so what would not load is named in advance.
  */
+import { setFlagsFromString } from "node:v8";
 import { PGlite } from "@electric-sql/pglite";
 import { foldCase } from "../../../../core/schema/parse-schema.ts";
 import type { SchemaObject } from "../../../../core/schema/schema-source.ts";
@@ -40,6 +41,8 @@ export async function postgresSchema(
   const texts = kept.map(({ sql }) => sql);
   const relations = new Relations(texts, () => []);
   const schema: PostgresSchema = { statements: [], tables: new Map() };
+  // Optimizing PostgreSQL's code would take longer than these statements do.
+  setFlagsFromString("--liftoff-only");
   const db = await PGlite.create({
     initDbStartParams: ["--wal-segsize=1", "--set=shared_buffers=1MB"],
   });
