@@ -47,14 +47,14 @@ export async function postgresSchema(
     initDbStartParams: ["--wal-segsize=1", "--set=shared_buffers=1MB"],
   });
   /** @returns why it failed; null if it is part of the schema now */
-  const attempt = async (write: () => string): Promise<string | null> => {
+  const attempt = async (write: () => string): Promise<(Error & { code?: string }) | null> => {
     try {
       const sql = write();
       await db.query(sql);
       schema.statements.push(sql);
       return null;
     } catch (error) {
-      return (error as Error).message;
+      return error as Error;
     }
   };
   try {
@@ -71,13 +71,16 @@ export async function postgresSchema(
             sql.replace(wrapped, (all, generated) => (generated ? "" : all)),
           );
           if (refusal !== null)
-            throw new CliError(exitCodes.failure, `PostgreSQL refuses ${headOf(sql)}: ${refusal}`);
+            throw new CliError(
+              exitCodes.failure,
+              `PostgreSQL refuses ${headOf(sql)}: ${refusal.message}`,
+            );
           leaveOut(
-            `the expressions of generated columns in ${headOf(sql)}, but not their values: ${why}`,
+            `the expressions of generated columns in ${headOf(sql)}, but not their values: ${why.message}`,
           );
-        } else if (isLast) leaveOut(`${headOf(sql)}: ${why}`);
+        } else if (isLast) leaveOut(`${headOf(sql)}: ${why.message}`);
         // In PostgreSQL, two tables cannot have keys of the same name.
-        else failed.push(why.endsWith("already exists") ? step.map(unnamed) : step);
+        else failed.push(duplicateNames.includes(why.code ?? "") ? step.map(unnamed) : step);
       }
       isLast = failed.length === steps.length;
       steps = failed;
@@ -91,6 +94,7 @@ export async function postgresSchema(
   }
 }
 
+const duplicateNames = ["42P07", "42710"];
 const unnamed = (sql: string): string => sql.replace(/ ADD CONSTRAINT (?:"[^"]*")+/, " ADD");
 const headOf = (sql: string): string => /^(?:"[^"]*"|[A-Z ])+/.exec(sql)?.[0].trim() ?? sql;
 
