@@ -48,7 +48,8 @@ const inSqlite = `
 CREATE TABLE hits (page TEXT PRIMARY KEY CHECK (page GLOB '/[a-z]*_'), n INTEGER COUNTER NOT NULL DEFAULT 0);
 CREATE TABLE ${odd} (Id INTEGER PRIMARY KEY, [select] DEFAULT 'sqlite(''x'', NULL::text)', b BLOB, r REAL,
   Live BOOLEAN DEFAULT 1 CHECK (LIVE IN (0, 1)), at TEXT DEFAULT CURRENT_TIMESTAMP, due DATETIME DEFAULT (datetime('now', '+1 day')),
-  twice INT AS (ifnull(ID, 0) * 0x2));
+  twice INT AS (ifnull(ID, 0) * 0x2), low TEXT AS (lower([select])), token TEXT DEFAULT (lower(hex(randomblob(16)))),
+  CHECK (r IS NOT 3), CHECK ((b IS NULL) + (r IS NULL) <> 1));
 CREATE INDEX live_ones ON ${odd} (abs(R) DESC) WHERE live == 1;
 CREATE TABLE people (id SERIAL PRIMARY KEY, mail TEXT CONSTRAINT once UNIQUE CHECK (mail LIKE '%@X'), a INT, b INT, CHECK (a + b <= 10));
 CREATE TABLE pets (id INT PRIMARY KEY, owner INT REFERENCES PEOPLE, name TEXT COLLATE NOCASE CONSTRAINT once UNIQUE,
@@ -163,7 +164,7 @@ describe("export to PostgreSQL", {
       "a check of table people will be NOT VALID: patina_conflicts lists 1 row
       a foreign key of table pets will be NOT VALID: patina_conflicts lists 1 row
       left out COLLATE NOCASE in table pets
-      left out the module of virtual table search
+      left out the module and rowids of virtual table search
       left out trigger count_pets
       left out the expressions of generated columns in CREATE TABLE "pets", but not their values: function hex is not supported
       left out ALTER TABLE "pets" ADD CONSTRAINT "pets_name_check" CHECK: function typeof is not supported
@@ -187,6 +188,8 @@ describe("export to PostgreSQL", {
     for (const row of [
       "hits VALUES ('/ab')",
       "people VALUES (9, 'x')",
+      `${odd} (b, r) VALUES ('', 3)`,
+      `${odd} (r) VALUES (1)`,
       "pets VALUES (2, 99)",
       "pets VALUES (2, -1, 'A')",
     ])

@@ -10,7 +10,7 @@ import { CliError, exitCodes } from "../../common/exit-codes.ts";
 import { plural } from "../../common/format.ts";
 import { objectsOf, withoutCatalog } from "../../schema/schema-model.ts";
 import { type ExportedTable, type ExportPlan, planOfSchema } from "../export-plan.ts";
-import type { TableRow } from "../read-tables.ts";
+import { type TableRow, tablesByQuery } from "../read-tables.ts";
 import { positionsOf } from "../sequence-positions.ts";
 import { type PostgresSchema, postgresSchema } from "./schema.ts";
 import { textWriterOf } from "./values.ts";
@@ -81,7 +81,10 @@ async function* copyRows(host: DumpHost, schema: PostgresSchema): AsyncGenerator
   /** Both by column: the first value that does not fit, and a query for text that may not be UTF-8. */
   const [misfits, suspects] = [new Map<string, string>(), new Map<string, string>()];
   let [text, current]: [string, ExportedTable | null] = ["", null];
-  for await (const [table, values] of host.read([conflicts, ...copies.keys()])) {
+  const tables = [conflicts, ...copies.keys()];
+  if (tablesByQuery(tables).length > 1)
+    host.leaveOut("parts of transactions, if any wrote during the export");
+  for await (const [table, values] of host.read(tables)) {
     const copy = copies.get(table);
     if (copy === undefined) {
       const [kind, name, n] = values as [string, string, number];

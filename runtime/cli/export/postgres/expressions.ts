@@ -11,7 +11,7 @@ import { unsupported } from "../../../front/postgres/sql/tree.ts";
 export type Names = ReadonlyMap<string, { readonly name: string; readonly type?: string }>;
 
 const keywords =
-  /^(?:all|and|as|between|by|case|cast|distinct|else|except|exists|filter|from|having|in|intersect|is|join|not|null|on|or|select|then|union|using|values|when|where|group|order|limit)$/;
+  /^(?:all|and|as|between|by|case|cast|distinct|else|end|except|exists|filter|from|having|in|intersect|is|join|not|null|on|or|select|then|union|using|values|when|where|group|order|limit)$/;
 const sameFunctions =
   /^(?:abs|avg|ceil|coalesce|count|floor|length|lower|[lr]trim|max|min|nullif|octet_length|replace|round|sum|upper)$/;
 const renamedFunctions = new Map([
@@ -23,8 +23,11 @@ const renamedFunctions = new Map([
   ["json_object", "jsonb_build_object"],
 ]);
 
-/** @throws PgError that names what has no translation */
-export function translate(sql: string, names: Names): string {
+/**
+ * @param foldsAscii whether only ASCII letters have a case, as in SQLite
+ * @throws PgError that names what has no translation
+ */
+export function translate(sql: string, names: Names, foldsAscii = false): string {
   const tokens = tokenize(sql).filter(({ kind }) => kind !== "directive");
   const words = tokens.map(({ at, end }) => foldCase(sql.slice(at, end)));
   const whole = words.join(" ");
@@ -46,12 +49,22 @@ export function translate(sql: string, names: Names): string {
         (before === "like" && !rest.startsWith("escape") ? " ESCAPE ''" : "")
       );
     }
+    // SQLite adds booleans, as in the importer's num_nulls.
+    if (
+      word === ")" &&
+      /^(?:is|not) null$/.test(`${words[i - 2]} ${before}`) &&
+      /null \) \+/.test(whole)
+    )
+      return ")::int";
     if (token.kind !== "name") return word === "=" && before === "=" ? "" : word;
     if (word === "like" || word === "glob") {
       if (tokens[i + 1]?.kind !== "string" || words[i + 2] === "|")
         throw unsupported("a computed pattern");
       return word === "like" ? "ILIKE" : "SIMILAR TO";
     }
+    const isTest = word === "is" || (word === "not" && before === "is");
+    if (isTest && !/^(?:not|null|true|false|distinct)\b/.test(rest))
+      return word === "is" ? "IS NOT DISTINCT FROM" : "DISTINCT FROM";
     if (keywords.test(word)) return word.toUpperCase();
     if (before === "as" && word === "integer") return "bigint";
     if (rest.startsWith("(")) {
@@ -64,6 +77,8 @@ export function translate(sql: string, names: Names): string {
     }
     const known = names.get(foldCase(token.name));
     if (known === undefined) return token.quote === "" ? word : quoteName(foldCase(token.name));
+    if (foldsAscii && /^(?:text|\w+char)$/.test(known.type ?? ""))
+      return `${quoteName(known.name)} COLLATE "C"`;
     const isNumber =
       known.type === "bool" && /^(?:[-+*<>=! ]+|(?:not )?in \( |between )\d/.test(rest);
     return quoteName(known.name) + (isNumber ? "::int" : "");
@@ -84,8 +99,10 @@ function globPattern(glob: string): string {
 
 const clockFormats: Readonly<Record<string, string>> = { date: "YYYY-MM-DD", time: "HH24:MI:SS" };
 
-/** A default that reads the clock, as users and `currentTime` write it. @returns null for any other */
-export function clockDefault(sql: string, type: string): string | null {
+/** A default that is random or reads the clock, as users and the importer write it. @returns null for any other */
+export function varyingDefault(sql: string, type: string): string | null {
+  if (foldCase(sql) === "lower(hex(randomblob(16)))") return "md5(gen_random_uuid()::text)";
+  if (/^\(random\(\) & 9007199254740991\) \/ 9007199254740992\.0$/.test(sql)) return "random()";
   if (/^(?:unixepoch\((?:'now')?\)|strftime\('%s', *'now'\))$/i.test(sql))
     return "floor(extract(epoch FROM now()))";
   const call = foldCase(sql)

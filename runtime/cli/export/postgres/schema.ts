@@ -16,7 +16,7 @@ import {
 } from "../../../front/postgres/sql/relations.ts";
 import { mirrorOf, type Step } from "../../../front/postgres/system-catalogs/mirror.ts";
 import { CliError, exitCodes } from "../../common/exit-codes.ts";
-import { clockDefault, type Names, translate } from "./expressions.ts";
+import { type Names, translate, varyingDefault } from "./expressions.ts";
 
 export interface PostgresSchema {
   readonly statements: string[];
@@ -100,7 +100,7 @@ const headOf = (sql: string): string => /^(?:"[^"]*"|[A-Z ])+/.exec(sql)?.[0].tr
 
 function withoutEquivalent({ kind, name, tokens }: SchemaObject): string[] {
   if (kind === "trigger") return [`trigger ${name}`];
-  if (kind === "virtual") return [`the module of virtual table ${name}`];
+  if (kind === "virtual") return [`the module and rowids of virtual table ${name}`];
   return tokens.flatMap((token, i) => {
     const next = tokens[i + 1];
     if (next === undefined || !("name" in next) || /^(?:binary|abort)$/i.test(next.name)) return [];
@@ -122,11 +122,11 @@ function statementOf(step: Step, relations: Relations): string {
   const sql = last.replace(wrapped, (all, open = "", quoted?: string, type = "", close = "") => {
     if (quoted === undefined) return all;
     const text = quoted.replaceAll("''", "'");
-    const clock = isDefault ? clockDefault(text, type) : null;
-    isKnown = isDefault && clock === null && step.length > 1;
+    const varying = isDefault ? varyingDefault(text, type) : null;
+    isKnown = isDefault && varying === null && step.length > 1;
     return isKnown
       ? all
-      : open + (clock ?? translate(text, namesIn(headOf(last), relations))) + close;
+      : open + (varying ?? translate(text, namesIn(headOf(last), relations), open !== "")) + close;
   });
   return isKnown ? first : sql;
 }
