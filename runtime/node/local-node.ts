@@ -253,6 +253,7 @@ export class LocalNode implements NodeService, ReleasedService {
       ? this.#readers.rehearse(request, request.replay)
       : this.#transactions.transact(request));
     if (result.type === "failed") this.#schema.learnFrom(result.error);
+    else if (request.replay?.migration) await this.#schemas.changed(result.schema ?? this.schema());
     this.#disk.transacted(result);
     return result;
   }

@@ -86,10 +86,14 @@ export class NodeSchema {
         : command;
     const reply = await net.call("operate", whole);
     if (reply.type === "refused") throw new ServiceError("schema_refused", this.#named(reply));
-    this.take(reply.schema, reply.changed);
-    // A client that got its answer must see the new tables, whichever process it reaches next.
-    await this.#options.settled();
+    await this.changed(reply.schema, reply.changed);
     return reply.news;
+  }
+
+  /** A client that got its answer must see the new tables, whichever process it reaches next. */
+  changed(schema: Parameters<KnownSchema["take"]>[0], isOther = true): Promise<void> {
+    this.take(schema, isOther);
+    return this.#options.settled();
   }
 
   /** The store knows other nodes only by their ids. */

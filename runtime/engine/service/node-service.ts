@@ -182,6 +182,14 @@ export interface Replay {
   readonly timeMs: number;
   /** Determines the random values of the request's statements. */
   readonly seed: string;
+  /** Set if the transaction changes the schema. */
+  readonly migration?: {
+    readonly id: number;
+    /** How long its log takes to run. */
+    readonly costMs: number;
+    /** The seed of its last statement, if the log is left out because the writer may still have it open. */
+    readonly after: string | null;
+  };
   /** Absent if the request neither takes locks nor can meet any. */
   readonly locking?: {
     /** The numbers of the transaction and of the request. */
@@ -265,6 +273,8 @@ export type TransactResult =
       readonly version: number | null;
       /** The version's author, if it is not the node's `actorId` because the transaction wrote regional tables. */
       readonly author?: string;
+      /** The new schema, if the transaction changed it. */
+      readonly schema?: Omit<SchemaInfo, "version">;
       readonly results: readonly StatementResult[];
       readonly seconds: number;
     }

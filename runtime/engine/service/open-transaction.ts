@@ -30,6 +30,7 @@ import { LockOwner } from "./locks.ts";
 import { cancelled, conflict, TransactionError } from "./transaction-error.ts";
 import { type LogEntry, type LogRoom, TransactionLog } from "./transaction-log.ts";
 import { maySetSequence } from "../../base/sqlite/text/sequence-calls.ts";
+import { Migration } from "./migration.ts";
 
 export type Isolation = "read committed" | "repeatable read" | "serializable";
 
@@ -150,6 +151,14 @@ export class OpenTransaction {
     } finally {
       this.rollback();
     }
+  }
+
+  /** Continues as a transaction that changes the schema. This one keeps its locks until `rollback`. */
+  migrate(): Migration {
+    const { entries } = this.#log;
+    const log = entries.flatMap(({ logged }) => (logged.reads || logged.undone ? [] : logged));
+    const schema = entries.length > 0 ? this.#schema : this.#host.node.schema().statements;
+    return new Migration(this.#host, this.#caller, { id: this.#holder.id, timeMs: this.#timeMs, schema, log });
   }
 
   /** A position for `rollbackTo`. */

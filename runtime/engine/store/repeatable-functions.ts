@@ -67,6 +67,11 @@ export class RepeatableFunctions {
     }
   }
 
+  /** Call after a schema change was rolled back: another may get the same version. */
+  forgetSchema(): void {
+    this.#schema.version = -1;
+  }
+
   /** Call before each statement. @param fixed null for the real clock and real randomness */
   begin(fixed: Fixed | null): void {
     this.#fixed = fixed;

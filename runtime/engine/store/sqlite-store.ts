@@ -372,6 +372,11 @@ export class SqliteStore implements Store {
     return this.#work.guard(() => this.#writer.rehearse(() => body(() => this.#session.open())));
   }
 
+  /** Turns a rehearsal within `SchemaChanges.enclose` into a version. */
+  keepRehearsal(wallMs: number): CommitOutcome {
+    return this.#work.guard(() => this.#writer.keepRehearsal(wallMs));
+  }
+
   endRehearsal(): void {
     this.#writer.endRehearsal();
   }

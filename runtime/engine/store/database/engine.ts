@@ -40,6 +40,7 @@ import { StoredRegion } from "./stored-region.ts";
 import type { Thresholds } from "../../../base/process/thresholds.ts";
 import { mark } from "../../../base/process/marks.ts";
 import { Sequences } from "../sequences/sequences.ts";
+import { StoreError } from "../../../base/sqlite/store-error.ts";
 
 export interface StoreIdentity {
   readonly actor: ActorId;
@@ -140,6 +141,8 @@ export class Engine {
   /** Whether the log has had a far-future stamp. Never reset, since the removal of the last one is not tracked. */
   #farSeen = false;
   #own: ActorLog;
+  /** Set while a transaction encloses the store's own, which are then savepoints. */
+  #enclosing: { hasInner: boolean } | null = null;
 
   constructor(
     db: Db,
@@ -262,11 +265,41 @@ export class Engine {
   /** Begins a transaction. CHECK constraints and foreign keys are enforced in local transactions, but not in merges. */
   begin(mode: "local" | "merge" = "merge"): void {
     if (this.constrained) this.hold(mode);
-    // SQLite refuses a nested BEGIN.
-    this.statements.get("BEGIN IMMEDIATE").run();
-    this.writes.begin();
-    this.changes.clear();
+    if (this.#enclosing === null) {
+      // SQLite refuses a nested BEGIN.
+      this.statements.get("BEGIN IMMEDIATE").run();
+      this.writes.begin();
+      this.changes.clear();
+    } else {
+      // After SQLite's own rollback, the savepoint would commit by itself.
+      if (!this.db.inTransaction) throw new StoreError("SQLITE_FULL", "the disk is full or has failed", false);
+      this.statements.get("SAVEPOINT patina_inner").run();
+      this.#enclosing.hasInner = true;
+    }
     this.#beginChanges();
+  }
+
+  get isEnclosed(): boolean {
+    return this.#enclosing !== null;
+  }
+
+  /** Begins a transaction that encloses all others until `endEnclosing`. Foreign keys stay off in it. */
+  enclose(): void {
+    this.hold("merge");
+    this.begin();
+    this.changes.enclose();
+    this.#enclosing = { hasInner: false };
+  }
+
+  /** After a rollback, the caller reloads the tables. */
+  endEnclosing(commits: boolean): void {
+    this.#enclosing = null;
+    this.hold("merge");
+    this.changes.endEnclosing(commits);
+    if (commits) this.#commit();
+    else this.rollbackRows();
+    for (const counter of [this.keys, this.sequences.positions]) counter[commits ? "committed" : "failed"]();
+    this.hold("local");
   }
 
   /** Turns constraint checks on for local transactions, or off for merges. Call outside a transaction. */
@@ -398,6 +431,11 @@ export class Engine {
   }
 
   #commit(): void {
+    if (this.#enclosing !== null) {
+      this.statements.get("RELEASE patina_inner").run();
+      this.#enclosing.hasInner = false;
+      return;
+    }
     this.changes.committing();
     this.statements.get("COMMIT").run();
     this.writes.committed();
@@ -431,7 +469,12 @@ export class Engine {
 
   /** Rolls back a transaction that failed before it changed any in-memory state. */
   rollbackRows(): void {
-    if (this.db.inTransaction) this.statements.get("ROLLBACK").run();
+    if (!this.db.inTransaction) return;
+    if (this.#enclosing === null) this.statements.get("ROLLBACK").run();
+    else if (this.#enclosing.hasInner) {
+      this.db.exec("ROLLBACK TO patina_inner; RELEASE patina_inner");
+      this.#enclosing.hasInner = false;
+    }
   }
 
   /** Writes all buffered state to its tables. Call inside a transaction. */

@@ -51,8 +51,10 @@ export class LocalWriter {
       inMemory = true;
       const outcome = this.#commitChanges(wallMs);
       engine.commit();
+      if (!engine.isEnclosed) {
       engine.keys.committed();
       engine.sequences.positions.committed();
+}
       this.#placeFreed();
       return outcome;
     } catch (error) {
@@ -86,6 +88,17 @@ export class LocalWriter {
       this.endRehearsal();
       return this.#outcomeOf(error);
     }
+  }
+
+  /** Commits the rehearsal into the transaction that encloses it. If this throws, that must be rolled back. */
+  keepRehearsal(wallMs: number): CommitOutcome {
+    this.#run(() => {});
+    const outcome = this.#commitChanges(wallMs);
+    this.#engine.commit();
+    this.#freedBefore = null;
+    this.#stopDeferring();
+    this.#placeFreed();
+    return outcome;
   }
 
   endRehearsal(): void {

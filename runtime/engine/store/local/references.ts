@@ -20,7 +20,7 @@ export interface Reference {
   readonly onDelete: string;
 }
 
-interface ReferenceRow {
+export interface ReferenceRow {
   readonly child: string;
   readonly id: number;
   readonly parent: string;
@@ -83,7 +83,7 @@ export class References {
   }
 }
 
-function referenceRows(db: Db): ReadonlyMap<string, readonly ReferenceRow[]> {
+export function referenceRows(db: Db): ReadonlyMap<string, readonly ReferenceRow[]> {
   const rows = db
     .prepare(
       `SELECT l.name AS child, f.id, f."table" AS parent, f."from", f."to",

@@ -68,6 +68,7 @@ import {
   type SplitSchema,
 } from "../../../../core/schema/schema-source.ts";
 import type { TableChanges } from "./table-changes.ts";
+import { positionTableSql } from "../sequences/positions.ts";
 
 /** What `SchemaChanges` needs from the store. */
 export interface ChangingStore {
@@ -179,7 +180,7 @@ export class SchemaChanges {
       // alone.
       if (options.mayDrop === undefined) this.#tables.apply(sources, { ...options, own: true });
       else {
-        this.#store.prove(sources, options);
+        if (!this.#engine.isEnclosed) this.#store.prove(sources, options);
         this.#cluster.makeTable((all, how) => this.#tables.apply(all, how));
       }
       const keep = (): void => {
@@ -210,6 +211,29 @@ export class SchemaChanges {
         fillColumns(this.#engine, writer, wanted.get(table.name) as TableSchema, table);
       }
     });
+  }
+
+  /** Begins a transaction around several changes and local transactions. @returns the function that ends it */
+  enclose(): (commits: boolean) => void {
+    const engine = this.#engine;
+    const [forget, freed, isUnfinished] = [this.#cluster.mark(), [...engine.freed], this.#isUnfinished];
+    // Positions outlive a rollback.
+    engine.db.exec(positionTableSql);
+    // A rollback would bring back triggers whose functions have been replaced.
+    this.#capture.follow([]);
+    try {
+      engine.enclose();
+    } finally {
+      installCapture(engine, this.#capture);
+    }
+    return (commits) => {
+      engine.endEnclosing(commits);
+      if (commits) return;
+      forget();
+      [engine.freed, this.#isUnfinished, this.#lacking] = [freed, isUnfinished, null];
+      this.#capture.follow([]);
+      this.#tables.afterRollback();
+    };
   }
 
   /** Writes one slice of a backfill. @returns also what is left, or null */

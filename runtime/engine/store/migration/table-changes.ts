@@ -116,13 +116,16 @@ export class TableChanges {
       return changed;
     } catch (error) {
       engine.rollbackRows();
-      engine.indexes.forget();
-      this.#capture.forgetSilence();
-      this.adoptPlans();
-      engine.reload();
-      installCapture(engine, this.#capture);
+      this.afterRollback();
       throw error;
     }
+  }
+
+  afterRollback(): void {
+    this.#engine.indexes.forget();
+    this.#capture.forgetSilence();
+    this.#reload();
+    installCapture(this.#engine, this.#capture);
   }
 
   /** Reloads the in-memory state after tables changed. Call inside a transaction, with everything folded. */

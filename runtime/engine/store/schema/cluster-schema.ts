@@ -77,6 +77,12 @@ export class ClusterSchema {
     return this.#engine.plans.has(schemaTable) && this.#digest !== this.#applied;
   }
 
+  /** @returns a function that forgets what has been applied since, after a rollback */
+  mark(): () => void {
+    const state = [this.#applied, this.left, this.unlike] as const;
+    return () => void ([this.#applied, this.left, this.unlike] = state);
+  }
+
   get #digest(): string {
     return this.#engine.plans.get(schemaTable)?.sum.hex() ?? "";
   }

@@ -54,6 +54,8 @@ export class ChangeFeed {
   /** The watched local tables, and SQLite's `data_version` when they were last known to be unchanged by others. */
   #local: readonly string[] = [];
   #dataVersion = 0;
+  /** The tables as they were before the transaction that encloses several schema changes, if one is open. */
+  #enclosed: TableShapes | null = null;
 
   /** @param maxKeys above this many rows, a table is reported as a whole */
   constructor(db: Db, maxKeys: number) {
@@ -93,6 +95,7 @@ export class ChangeFeed {
   /** Local tables have no clocks, so triggers report their changes. Call again after each schema change. */
   watchLocalTables(): void {
     this.#exact.forget();
+    if (this.#enclosed === null) this.#exact.clear();
     const local = "SELECT name FROM patina_object WHERE kind = 'table' AND local = 1";
     const tables = this.#db.prepare(local).pluck().all() as string[];
     if (this.#local.length === 0) this.#dataVersion = this.#dataVersionNow();
@@ -175,6 +178,20 @@ export class ChangeFeed {
       // The table's rows cannot be looked up, since its previous form no longer exists.
       this.#exact.drop(table);
     }
+  }
+
+  enclose(): void {
+    this.#enclosed = this.shapes();
+  }
+
+  /** Rows can be reported one by one only for a table that has kept its form throughout. */
+  endEnclosing(commits: boolean): void {
+    for (const table of commits ? this.#exact.tables : []) {
+      if (this.#enclosed?.has(table) === true && !this.#tables.has(table)) continue;
+      this.addTable(table);
+      this.#exact.drop(table);
+    }
+    this.#enclosed = null;
   }
 
   /** For a table with too many changed rows, records the whole table as changed instead of listing them. */

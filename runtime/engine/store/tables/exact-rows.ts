@@ -51,7 +51,6 @@ export class ExactRows {
     this.#before = null;
     this.#lookups = new Map();
     this.#keys = new Map();
-    this.clear();
   }
 
   /** The trigger body that reports each changed row of a table without clocks. */
@@ -83,6 +82,10 @@ export class ExactRows {
     for (const [table, rows] of this.#rows) {
       for (const text of rows.keys().drop(this.#sizesBefore.get(table) ?? 0)) rows.delete(text);
     }
+  }
+
+  get tables(): string[] {
+    return [...this.#rows.keys()];
   }
 
   drop(table: string): void {

@@ -24,6 +24,10 @@ import { Repeater } from "./repeater.ts";
 import { RowLocks } from "./row-locks.ts";
 import { ReplayRun, rehearsed } from "../../service/replay-run.ts";
 import { requestFingerprint } from "../../service/request-fingerprint.ts";
+import { changeSchemaSql } from "../../service/migration.ts";
+import { OpenMigration } from "./open-migration.ts";
+import { storeError } from "../../../base/sqlite/store-error.ts";
+import type { CommitOutcome } from "../../../../core/node/store.ts";
 
 export interface GroupAnswer {
   readonly committed: CommittedVersion[];
@@ -78,6 +82,7 @@ export class GroupRunner {
   readonly #limits = new WriteLimits();
   #logs = new OpenLogs();
   #kept: Kept | null = null;
+  #migration: (KeptRehearsal & Pick<Kept, "seed"> & { readonly open: OpenMigration }) | null = null;
   #lastGroup = 0;
   /** Null until a statement has to repeat. */
   #functions: RepeatableFunctions | null = null;
@@ -112,13 +117,17 @@ export class GroupRunner {
   }
 
   get kept(): KeptRehearsal | null {
-    return this.#kept;
+    return this.#kept ?? this.#migration;
   }
 
   /** Rolls back the rehearsal that was kept open, if any. Call before any other use of the store. */
   endRehearsal(): void {
     this.#store.endRehearsal();
     this.#kept = null;
+    if (this.#migration === null) return;
+    this.#migration.open.end(false);
+    this.#migration = null;
+    this.#functions?.forgetSchema();
   }
 
   /** Frees what is kept for open transactions. They send it again if they go on. */
@@ -135,7 +144,7 @@ export class GroupRunner {
     });
     const costMs = members.length === 1 ? (members[0]?.replay?.locking?.costMs ?? null) : null;
     const ran =
-      costMs === null
+      members[0]?.replay?.migration ? [this.#migrate(group, attempts[0] as Attempt)] : costMs === null
         ? this.#commit(wallMs, group, attempts)
         : [this.#rehearse(group, attempts[0] as Attempt, costMs)];
     const outcomes = this.#withPositionsSaved(wallMs, ran);
@@ -145,7 +154,9 @@ export class GroupRunner {
     const answer: GroupAnswer = { committed: [], results: [] };
     attempts.forEach((attempt, i) => {
       const outcome = outcomes[i] as MemberOutcome;
-      if (outcome.type === "committed" && outcome.chunks.length > 0) {
+      if (outcome.type === "committed" && attempt.member.replay?.migration) {
+        answer.committed.push(...versionsOf(outcome));
+      } else if (outcome.type === "committed" && outcome.chunks.length > 0) {
         answer.committed.push({ chunks: outcome.chunks, summary: outcome.summary });
       }
       answer.results.push(this.#resultOf(attempt, outcome));
@@ -158,7 +169,7 @@ export class GroupRunner {
     wallMs: number,
     outcomes: readonly MemberOutcome[],
   ): readonly MemberOutcome[] {
-    if (!this.#store.engine.sequences.positions.isUnsaved) return outcomes;
+    if (!this.#store.engine.sequences.positions.isUnsaved || this.#migration !== null) return outcomes;
     this.endRehearsal();
     const saved = this.#store.commit(wallMs, []);
     if (saved.type === "committed") return outcomes;
@@ -212,28 +223,76 @@ export class GroupRunner {
     }
   }
 
-  #runMember(group: number, attempt: Attempt, transaction: OpenTransaction): void {
+  /** Continues the migration that is open, or runs it from its start. It stays open unless it fails or commits. */
+  #migrate(group: number, attempt: Attempt): MemberOutcome {
+    const { replay, limit } = attempt.member;
+    assert(replay?.migration !== undefined, "a migration has a log");
+    const { after, costMs } = replay.migration;
+    const { db, keys } = this.#store.engine;
+    if (this.#migration?.seed !== after) this.endRehearsal();
+    try {
+      if (!this.#begin(group, attempt)) throw rehearsed;
+      if (after !== null && this.#migration === null) throw incomplete;
+      const open = this.#migration?.open ?? new OpenMigration(this.#store);
+      this.#migration = { open, seed: undefined, costMs, answeredMs: 0, isMigration: true };
+      const functions = (this.#functions ??= new RepeatableFunctions(db));
+      attempt.replay = new ReplayRun(replay, keys);
+      const results = attempt.replay.run(withoutSigns(attempt.member.statements), functions, (statement) => {
+        if (statement.sql !== changeSchemaSql) {
+          functions.prepare([statement]);
+          return open.run((transaction) => this.#execute(transaction, statement));
+        }
+        const fromMs = machineMs();
+        functions.begin(null);
+        open.changeSchema(statement.parameters as string[]);
+        return { rowsAffected: 0, seconds: keptSeconds(machineMs() - fromMs) };
+      });
+      if (!replay.commits) {
+        const seed = attempt.replay.report(rehearsed.code, false).records.at(-1)?.seed;
+        const answeredMs = machineMs();
+        const spentMs = answeredMs - attempt.beganMs;
+        this.#migration = { ...this.#migration, seed, answeredMs, costMs: costMs + spentMs };
+        return { type: "failed", code: rehearsed.code, error: rehearsed.message };
+      }
+      open.finishRows();
+      const { chunks } = open;
+      if (limit !== undefined) {
+        this.#limits.admit(machineMs(), limit);
+        this.#limits.charge(machineMs(), limit, chunks.reduce((sum, one) => sum + one.payload.length, 0));
+      }
+      attempt.result = { type: "committed", version: null, results, seconds: 0 };
+      this.#outcomes.write(group, 0, this.#heads, null, attempt.result);
+      open.end(true);
+      this.#migration = null;
+      return { type: "committed", chunks, summary: this.#store.summary() };
+    } catch (error) {
+      if (storeError(db.name, error)?.damaged) throw error;
+      this.endRehearsal();
+      const { code, message, hint } = error as Error & { code?: string; hint?: string };
+      return code === undefined ? { type: "threw", error } : { type: "failed", code, error: message, ...(hint && { hint }) };
+    }
+  }
+
+  /** @returns false if the transaction must not start, and has its result */
+  #begin(group: number, attempt: Attempt): boolean {
     const { member, index } = attempt;
     // Report progress before reading the clock. A parent that sees no such report after the deadline then knows that
     // the transaction will not start.
     this.#begins(group, index);
-    const now = machineMs();
-    if (member.deadlineMs !== null && now >= member.deadlineMs) {
-      attempt.idle = true;
-      attempt.result = timedOut(0);
-      return;
-    }
-    if (this.#withdrawn.get(group)?.has(index) === true) {
-      attempt.idle = true;
-      attempt.result = failedResult(0, refusals.withdrawn, 0);
-      return;
-    }
-    const { schemaVersion } = member;
-    if (schemaVersion !== undefined && schemaVersion !== this.#schemaVersion()) {
-      attempt.idle = true;
+    const { deadlineMs, schemaVersion } = member;
+    if (deadlineMs !== null && machineMs() >= deadlineMs) attempt.result = timedOut(0);
+    else if (this.#withdrawn.get(group)?.has(index) === true) attempt.result = failedResult(0, refusals.withdrawn, 0);
+    else if (schemaVersion !== undefined && this.#migration === null && schemaVersion !== this.#schemaVersion())
       attempt.result = failedResult(0, refusals.otherSchema, 0);
-      return;
-    }
+    else return true;
+    attempt.idle = true;
+    return false;
+  }
+
+  #runMember(group: number, attempt: Attempt, transaction: OpenTransaction): void {
+    if (!this.#begin(group, attempt)) return;
+    const { member, index } = attempt;
+    const now = machineMs();
     const statements = withoutSigns(member.statements);
     const { key } = member;
     const keyed = key === null ? null : { key, print: requestFingerprint(statements) };
@@ -271,13 +330,7 @@ export class GroupRunner {
     return this.#store.engine.statements.pluck("PRAGMA schema_version").get() as number;
   }
 
-  #runStatements(
-    statements: readonly Statement[],
-    attempt: Attempt,
-    transaction: OpenTransaction,
-  ): StatementResult[] {
-    const { replay, mustChange } = attempt.member;
-    const execute = ({ sql, parameters }: Statement): StatementResult => {
+  #execute(transaction: OpenTransaction, { sql, parameters }: Statement, mustChange?: boolean): StatementResult {
       const from = machineMs();
       let answer: StatementResult["answer"];
       try {
@@ -292,7 +345,15 @@ export class GroupRunner {
       } finally {
         this.#functions?.begin(null);
       }
-    };
+}
+
+  #runStatements(
+    statements: readonly Statement[],
+    attempt: Attempt,
+    transaction: OpenTransaction,
+  ): StatementResult[] {
+    const { replay, mustChange } = attempt.member;
+    const execute = (statement: Statement) => this.#execute(transaction, statement, mustChange);
     if (replay === undefined) {
       return statements.map((statement, i) => {
         attempt.statement = i;
@@ -373,4 +434,11 @@ function runBound(
 function timedOut(seconds: number): PlainResult {
   const message = "the transaction timed out before it started; nothing was changed";
   return failedResult(0, { code: "timeout", message }, seconds);
+}
+
+/** @throws Error if the commit failed */
+export function versionsOf(outcome: CommitOutcome): CommittedVersion[] {
+  if (outcome.type === "failed") throw new Error(`${outcome.code}: ${outcome.error}`);
+  const versions = Map.groupBy(outcome.chunks, ({ actor, version }) => `${actor}/${version}`);
+  return [...versions.values()].map((chunks) => ({ chunks, summary: outcome.summary }));
 }

@@ -70,6 +70,8 @@ function admitClients(key: SocketKey): void {
         clients.send(answer);
         sendNews();
         if (command.members.every(({ replay }) => replay?.commits === false)) return;
+        const followed = command.members[0]?.replay?.migration && server.takeFollowed();
+        if (followed) pipe.send(followed);
         pipe.send({ type: "committed", versions: committed } satisfies StoreAnswer);
       });
     },

@@ -35,7 +35,7 @@ import type {
 } from "../../service/node-service.ts";
 import { canariesOf, carryOut } from "./canaries.ts";
 import { ClusterNumbers } from "./cluster-numbers.ts";
-import { GroupRunner } from "./group-runner.ts";
+import { GroupRunner, versionsOf } from "./group-runner.ts";
 import { Maintenance, type ScrubTimes } from "./maintenance.ts";
 import type {
   CommittedVersion,
@@ -413,9 +413,3 @@ function regionalNews({ lost, schema }: Undoable): string[] {
   return tables === "" ? [] : [`${tables}: the rows of this region are restored${more}`];
 }
 
-/** @throws Error if the commit failed */
-function versionsOf(outcome: CommitOutcome): CommittedVersion[] {
-  if (outcome.type === "failed") throw new Error(`${outcome.code}: ${outcome.error}`);
-  const versions = Map.groupBy(outcome.chunks, ({ actor, version }) => `${actor}/${version}`);
-  return [...versions.values()].map((chunks) => ({ chunks, summary: outcome.summary }));
-}

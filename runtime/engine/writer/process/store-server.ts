@@ -35,7 +35,7 @@ import { CommandRefusedError } from "./command-refusals.ts";
 import type { UpgradeCopy } from "../../store/copies/upgrade-copy.ts";
 import type { SqliteStore } from "../../store/sqlite-store.ts";
 import type { SqliteStoreOptions } from "../../store/store-options.ts";
-import type { KeptRehearsal } from "../precedence.ts";
+import { type KeptRehearsal, migrationWaits } from "../precedence.ts";
 import { ProgressWriter } from "../progress.ts";
 import { thresholds } from "../../../base/process/thresholds.ts";
 import { classOfCode } from "../../../base/sqlite/error-class.ts";
@@ -106,8 +106,11 @@ export class StoreServer {
   runGroup({ group, members }: GroupCommand): GroupDone {
     try {
       const { results, committed } = this.#opened().groups.run(Date.now(), group, members);
-      if (this.kept !== null)
-        (this.#idle ??= setTimeout(() => this.#endRehearsal(), keptIdleMs).unref()).refresh();
+      clearTimeout(this.#idle);
+      const idleMs = this.kept?.isMigration ? migrationWaits.allMs : keptIdleMs;
+      if (this.kept !== null) this.#idle = setTimeout(() => this.#endRehearsal(), idleMs).unref();
+      if (members[0]?.replay?.migration && results[0]?.type === "committed")
+        results[0] = { ...results[0], schema: this.#opened().schema() };
       // A client's commit is reported before it is answered.
       this.#reports?.flush();
       return { answer: { type: "group", results }, committed };
@@ -122,7 +125,7 @@ export class StoreServer {
 
   /** The database's history, if it has grown since the last call. */
   takeHistory(): History | null {
-    if (this.#store === null || this.#history === "exclusive") return null;
+    if (this.#store === null || this.#history === "exclusive" || this.kept?.isMigration) return null;
     const history = historyOf(this.#store.sqlite.engine);
     return history === "none" || history === this.#history ? null : (this.#history = history);
   }

@@ -1,0 +1,81 @@
+/**
+ * A migration (`service/migration.ts`) in the writer. Each of its schema changes is an ordinary change of the cluster's
+ * schema, and the statements between two of them are an ordinary local transaction. One SQLite transaction encloses them
+ * all, so nobody sees a version before the last has been written.
+ */
+import { OpError } from "../../../../core/crdt/op-values.ts";
+import type { Chunk } from "../../../../core/node/store.ts";
+import { ForeignKeyTriggers } from "../../store/local/foreign-key-triggers.ts";
+import type { OpenTransaction } from "../../store/local/local-transaction.ts";
+import type { MemberOutcome } from "../../store/local/local-writer.ts";
+import { asideCounts } from "../../store/schema/change-summary.ts";
+import { SchemaRefusedError } from "../../store/schema/schema-refusal.ts";
+import type { SqliteStore } from "../../store/sqlite-store.ts";
+import { refuseChange } from "./schema-plan.ts";
+
+export class OpenMigration {
+  readonly chunks: Chunk[] = [];
+  readonly #store: SqliteStore;
+  /** Commits or rolls back the enclosing transaction. */
+  readonly end: (commits: boolean) => void;
+  /** The local transaction since the last schema change. */
+  #rows: { readonly transaction: OpenTransaction; readonly keys: ForeignKeyTriggers } | null = null;
+
+  constructor(store: SqliteStore) {
+    this.#store = store;
+    this.end = store.schemaChanges.enclose();
+  }
+
+  /** Runs one statement. After an error here or below, the migration must be rolled back. */
+  run<T>(statement: (transaction: OpenTransaction) => T): T {
+    const { engine } = this.#store;
+    let result: T | undefined;
+    const failure = this.#store.rehearse((open) => {
+      this.#rows ??= { keys: new ForeignKeyTriggers(engine.db), transaction: open() };
+      engine.guardsMirror = true;
+      result = statement(this.#rows.transaction);
+      this.#rows.transaction.flush();
+      if (!engine.deferring) this.#rows.keys.check(false);
+    });
+    if (failure !== null) this.#take(failure);
+    return result as T;
+  }
+
+  /** Turns the statements since the last schema change into a version. */
+  finishRows(): void {
+    if (this.#rows === null) return;
+    this.#rows.transaction.finish();
+    this.#rows.keys.finish();
+    this.#rows = null;
+    this.#take(this.#store.keepRehearsal(Date.now()));
+  }
+
+  changeSchema(statements: readonly string[]): void {
+    this.finishRows();
+    const store = this.#store;
+    const sources = statements.map((text) => ({ name: "migration", text }));
+    const countAside = (): number => asideCounts(store.engine).values().reduce((a, b) => a + b, 0);
+    const [left, aside] = [store.cluster.left, countAside()];
+    try {
+      refuseChange(store, sources);
+      // Other nodes wait for the rows that were written to make this change possible.
+      this.#take(store.changeSchema(Date.now(), sources, { mayDrop: () => true, isBackfilled: true }));
+    } catch (error) {
+      throw error instanceof SchemaRefusedError ? refused(error.refusal.why) : error;
+    }
+    if (store.schemaChanges.isUnfinished) throw new OpError("SQLITE_FULL", "the disk is full");
+    const why = store.cluster.left.find((line) => !left.includes(line));
+    if (why !== undefined) throw refused(why);
+    if (countAside() > aside)
+      throw new OpError("SQLITE_CONSTRAINT", "some rows do not fit the changed table");
+  }
+
+  #take(outcome: MemberOutcome): void {
+    if (outcome.type === "threw") throw outcome.error;
+    if (outcome.type === "failed") throw new OpError(outcome.code, outcome.error, outcome.hint);
+    for (const chunk of outcome.chunks) this.chunks.push(chunk);
+  }
+}
+
+const refused = (why: string): OpError =>
+  new OpError("SQLITE_AUTH", why, "docs/schema-changes.md lists what a schema change can do");
