@@ -50,6 +50,12 @@ export const isSerialType = (type: string): boolean =>
 export const usualSequenceName = (table: string, column: string): string =>
   `${table}_${column}_seq`;
 
+/** After a column's type, it gives the column's own sequence another name than the usual one. The id stays. */
+export const sequenceNameMark = (name: string): string =>
+  `/* pg_sequence ${name.replaceAll("*/", "")} */`;
+const markedName = (definition: string): string | undefined =>
+  /^[\w\s]+\/\* pg_sequence (.+?) \*\//.exec(definition)?.[1];
+
 /** The column that a sequence belongs to, if only one uses it. */
 export const ownerOf = ({ columns }: Sequence): SequenceColumn | undefined =>
   columns.length === 1 ? columns[0] : undefined;
@@ -75,7 +81,7 @@ export function sequencesOf(objects: readonly Definition[]): SequenceMap {
     for (const part of parts) {
       const declared = part.column === null ? null : declarationIn(part.sql);
       if (declared === null || part.column === null) continue;
-      const name = declared.name ?? usualSequenceName(table, part.column);
+      const name = declared.name ?? markedName(part.sql) ?? usualSequenceName(table, part.column);
       const id = declared.name ?? usualSequenceName(was ?? table, part.was ?? part.column);
       const known = sequences.get(foldCase(name)) ?? { ...usual, name, columns: [] };
       sequences.set(foldCase(name), {

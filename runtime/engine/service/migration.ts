@@ -6,7 +6,13 @@ import { randomUUID } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
 import { waitForNumbers } from "../store/sequences/number-wait.ts";
 import { withCurrentSchema } from "./held-rights.ts";
-import { type LoggedStatement, ServiceError, type Statement, type TransactResult, Withdrawal } from "./node-service.ts";
+import {
+  type LoggedStatement,
+  ServiceError,
+  type Statement,
+  type TransactResult,
+  Withdrawal,
+} from "./node-service.ts";
 import type { Ran, RunOptions, TransactionHost } from "./open-transaction.ts";
 import type { Caller } from "./permissions.ts";
 import { cancelled, conflict } from "./transaction-error.ts";
@@ -48,7 +54,9 @@ export class Migration {
   async run(given: readonly Statement[], options: RunOptions, commits: boolean): Promise<Ran> {
     if (given.length === 0 && !commits) return { results: [], error: null };
     try {
-      const statements = given.map((one) => (one.sql === changeSchemaSql ? one : this.#host.binder.bind(one)));
+      const statements = given.map((one) =>
+        one.sql === changeSchemaSql ? one : this.#host.binder.bind(one),
+      );
       if (!commits) this.log.admit(statements, true);
       for (let waits = 0, sendsLog = this.log.entries.length === 0; ; sendsLog = true) {
         const result = await this.#send(statements, options, commits, sendsLog);
@@ -64,7 +72,10 @@ export class Migration {
         if (report.end === "conflict") throw conflict("update");
         this.log.replayed(report.replayMs);
         report.records.forEach((record, i) => {
-          const [statement, ms] = [statements[i] as Statement, (report.results[i]?.seconds ?? 0) * 1000];
+          const [statement, ms] = [
+            statements[i] as Statement,
+            (report.results[i]?.seconds ?? 0) * 1000,
+          ];
           this.log.add({ logged: { ...statement, ...record }, statement, writes: true, ms });
         });
         return { results: report.results, error: report.end === "rehearsed" ? null : error };
@@ -75,7 +86,12 @@ export class Migration {
     }
   }
 
-  #send(statements: readonly Statement[], options: RunOptions, commits: boolean, sendsLog: boolean): Promise<TransactResult> {
+  #send(
+    statements: readonly Statement[],
+    options: RunOptions,
+    commits: boolean,
+    sendsLog: boolean,
+  ): Promise<TransactResult> {
     const { node, permissions } = this.#host;
     const { id, timeMs, schema, log: earlier } = this.#start;
     const { entries, ms: costMs } = this.log;

@@ -158,7 +158,12 @@ export class OpenTransaction {
     const { entries } = this.#log;
     const log = entries.flatMap(({ logged }) => (logged.reads || logged.undone ? [] : logged));
     const schema = entries.length > 0 ? this.#schema : this.#host.node.schema().statements;
-    return new Migration(this.#host, this.#caller, { id: this.#holder.id, timeMs: this.#timeMs, schema, log });
+    return new Migration(this.#host, this.#caller, {
+      id: this.#holder.id,
+      timeMs: this.#timeMs,
+      schema,
+      log,
+    });
   }
 
   /** A position for `rollbackTo`. */

@@ -20,7 +20,10 @@ export interface KeptRehearsal {
 }
 
 /** When work goes first that could have run since `sinceMs`. */
-export function yieldsAtMs({ costMs, answeredMs, isMigration }: KeptRehearsal, sinceMs: number): number {
+export function yieldsAtMs(
+  { costMs, answeredMs, isMigration }: KeptRehearsal,
+  sinceMs: number,
+): number {
   const { pauseMs, allMs } = migrationWaits;
   if (isMigration) return Math.min(answeredMs + pauseMs, sinceMs + Math.max(costMs, allMs));
   return Math.min(

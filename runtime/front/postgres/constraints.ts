@@ -29,7 +29,11 @@ type Details =
   | {
       readonly kind: "index";
       readonly unique: boolean;
-      readonly terms: readonly { readonly text: string; readonly descending: boolean }[];
+      readonly terms: readonly {
+        readonly text: string;
+        readonly descending: boolean;
+        readonly opclass: string;
+      }[];
       readonly where: string | null;
     };
 
@@ -121,7 +125,8 @@ function ofIndex(index: SchemaObject, items: readonly Item[]): Constraint {
     const sorted = is(term.at(-1), "ASC", "DESC") ? term.slice(0, -1) : term;
     const isColumn = sorted.length === 1 || is(sorted[1], "COLLATE");
     const column = (isColumn && nameOf(sorted[0])) || null;
-    return { column, text: textOf(index, sorted), descending: is(term.at(-1), "DESC") };
+    const opclass = /^ \/\*( \w+_ops) \*\//.exec(index.sql.slice(sorted.at(-1)?.end))?.[1] ?? "";
+    return { column, text: textOf(index, sorted), opclass, descending: is(term.at(-1), "DESC") };
   });
   const { table, name, unique } = index;
   const where = textOf(index, items.slice(at + 2)) || null;

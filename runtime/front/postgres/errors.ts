@@ -4,6 +4,7 @@ import { PgError } from "../../base/sqlite/pg-values/pg-error.ts";
 import { ServiceError, type ServiceErrorCode } from "../../engine/service/node-service.ts";
 import { TransactionError } from "../../engine/service/transaction-error.ts";
 import { partsOf } from "./constraints.ts";
+import { isNotNullCheck } from "./schema-marks.ts";
 
 export { type ErrorFields, notSupported, PgError } from "../../base/sqlite/pg-values/pg-error.ts";
 
@@ -131,6 +132,12 @@ function constraintError(code: string, message: string, schema: readonly string[
   if (one === undefined || (code === "23514" && found.length > 1))
     return new PgError(code, message);
   const fields = { schema: "public", table: one.table, constraint: one.name };
+  if (isNotNullCheck(one))
+    return constraintError(
+      "23502",
+      `NOT NULL constraint failed: ${one.table}.${one.columns[0]}`,
+      schema,
+    );
   if (code === "23514") {
     const what = `new row for relation "${one.table}" violates check constraint "${one.name}"`;
     return new PgError(code, what, fields);

@@ -1,6 +1,5 @@
 /** Gathers what a dump defines. pg_dump spreads a table over many statements, before and after its rows. */
 import type * as Pg from "libpg-query";
-import { PgError } from "../../../base/sqlite/pg-values/pg-error.ts";
 import {
   as,
   builtInName,
@@ -9,28 +8,14 @@ import {
   strings,
 } from "../../../front/postgres/sql/tree.ts";
 import { type Input, wrongAt } from "../input.ts";
-import { type ColumnType, domainType } from "./column-types.ts";
+import { domainType } from "../../../front/postgres/ddl/column-types.ts";
 import { eachPiece, type Piece, treeOf } from "./dump-text.ts";
-
-export interface Column {
-  readonly name: string;
-  readonly type: Pg.TypeName;
-  readonly collation: string;
-  notNull: boolean;
-  default?: Pg.Node | undefined;
-  generated?: Pg.Node | undefined;
-  identity?: Pg.Constraint;
-  /** Its declaration up to NOT NULL, if it has a sequence. */
-  serial?: string;
-}
-
-export interface Table {
-  readonly name: string;
-  readonly relation: Pg.RangeVar | undefined;
-  readonly columns: Column[];
-  readonly constraints: Pg.Constraint[];
-  partitionOf?: Table | undefined;
-}
+import {
+  addElement,
+  constrain,
+  Definitions,
+  type Table,
+} from "../../../front/postgres/ddl/definitions.ts";
 
 /** These define nothing that affects rows or queries. */
 const withoutEffect =
@@ -38,26 +23,19 @@ const withoutEffect =
 const storageCommands =
   /^AT_(?:ChangeOwner|ClusterOn|ReplicaIdentity|Set(?:Statistics|Storage|Compression|Options)|(?:En|Dis)able\w*(?:Trig|Rule)\w*|Drop\w+)$/;
 
-export class Definitions {
+export class DumpDefinitions extends Definitions {
   readonly tables = new Map<string, Table>();
   readonly indexes: Pg.IndexStmt[] = [];
   readonly views = new Map<string, Pg.ViewStmt>();
-  readonly enums = new Map<string, string[]>();
-  readonly domains = new Map<string, ColumnType>();
   readonly sequences = new Map<string, readonly Pg.Node[]>();
   /** The arguments of `setval`, by sequence. */
   readonly positions = new Map<string, { readonly value: bigint; readonly isUsed: boolean }>();
   /** The indexes and keys of partitions that are parts of their parent's. */
   readonly attached = new Set<string>();
-  /** What is left out or changes its meaning, a sentence each. */
-  readonly notes = new Set<string>();
   hasData = false;
-  /** The one schema that is imported. */
-  schema = "public";
-
   /** @throws CliError */
-  static async read(input: Input): Promise<Definitions> {
-    const found = new Definitions();
+  static async read(input: Input): Promise<DumpDefinitions> {
+    const found = new DumpDefinitions();
     const statements: [Pg.Node, Piece][] = [];
     await eachPiece(input, (piece) => {
       if (piece.kind !== "definition") found.hasData = true;
@@ -88,41 +66,12 @@ export class Definitions {
     return found;
   }
 
-  leaveOut(what: string, why?: string): void {
-    this.notes.add(`left out ${what}${why === undefined ? "" : `: ${why}`}`);
-  }
-
-  /** @returns the translation, or nothing if it is refused, which is noted */
-  attempt<T>(what: string, translate: () => T): T[] {
-    try {
-      return [translate()];
-    } catch (error) {
-      if (!(error instanceof PgError)) throw error;
-      this.leaveOut(what, error.message);
-      return [];
-    }
-  }
-
-  /** Qualified only if it is in a schema that is not imported. */
-  nameOf({ schemaname = this.schema, relname = "" }: Pg.RangeVar = {}): string {
-    return schemaname === this.schema ? relname : `${schemaname}.${relname}`;
-  }
-
   /** Notes the object if it is in another schema. */
   isImported(kind: string, relation: Pg.RangeVar | undefined): boolean {
     const name = this.nameOf(relation);
     if (name === relation?.relname) return true;
     this.leaveOut(`${kind} ${name}`, `only the schema ${this.schema} is imported`);
     return false;
-  }
-
-  /** The sequence in the first argument of `nextval` or `setval`. */
-  sequenceOf({ args: [first] = [] }: Pg.FuncCall): string {
-    const parts = constantText(as(first, "TypeCast")?.arg ?? first)?.match(/(?:"[^"]*")+|[^."]+/g);
-    const [relname = "", schemaname = this.schema] = (parts ?? [])
-      .map((part) => part.replace(/^"|"$/g, "").replaceAll('""', '"'))
-      .toReversed();
-    return this.nameOf({ schemaname, relname });
   }
 
   /** @returns false if the statement is left out */
@@ -177,17 +126,7 @@ export class Definitions {
       if (partbound !== undefined) table.partitionOf = parent;
       else this.leaveOut(`INHERITS of ${table.name}`, `${parent.name} does not show its rows`);
     }
-    for (const node of tableElts) {
-      if ("Constraint" in node) constrain(table, node.Constraint);
-      const { colname: name, typeName: type, ...more } = as(node, "ColumnDef") ?? {};
-      if (name === undefined || type === undefined) continue;
-      const collation = builtInName(more.collClause?.collname);
-      if (!table.columns.some((inherited) => inherited.name === name))
-        table.columns.push({ name, type, collation, notNull: false });
-      const keys = [{ String: { sval: name } }];
-      for (const one of more.constraints ?? [])
-        constrain(table, { keys, fk_attrs: keys, ...as(one, "Constraint") });
-    }
+    for (const node of tableElts) addElement(table, node);
   }
 
   #alter(relation: Pg.RangeVar | undefined, { subtype, name, def }: Pg.AlterTableCmd): boolean {
@@ -207,16 +146,6 @@ export class Definitions {
     else return storageCommands.test(subtype ?? "") || (subtype === "AT_ColumnDefault" && !def);
     return true;
   }
-}
-
-function constrain(table: Table, constraint: Pg.Constraint): void {
-  const { contype, keys, raw_expr: expression } = constraint;
-  const column = table.columns.find(({ name }) => name === strings(keys)[0]);
-  if (column && contype === "CONSTR_NOTNULL") column.notNull = true;
-  else if (column && contype === "CONSTR_DEFAULT") column.default = expression;
-  else if (column && contype === "CONSTR_GENERATED") column.generated = expression;
-  else if (column && contype === "CONSTR_IDENTITY") column.identity = constraint;
-  else if (contype !== "CONSTR_NULL") table.constraints.push(constraint);
 }
 
 /** The table that gets this one's rows. */

@@ -19,8 +19,8 @@ import { CopyReader } from "../../../front/postgres/types/copy.ts";
 import { type Column, types } from "../../../front/postgres/types/types.ts";
 import { sameName } from "../../schema/schema-model.ts";
 import { type Input, wrongAt } from "../input.ts";
-import { readerOf } from "./column-types.ts";
-import { type Definitions, rootOf } from "./definitions.ts";
+import { readerOf } from "../../../front/postgres/ddl/column-types.ts";
+import { type DumpDefinitions, rootOf } from "./definitions.ts";
 import { eachPiece, treeOf } from "./dump-text.ts";
 
 interface Sink {
@@ -30,7 +30,12 @@ interface Sink {
 }
 
 /** @param model the cluster's tables, which a dump without a schema fills. @throws CliError */
-export async function copyRows(input: Input, dump: Definitions, db: Db, model: Db): Promise<void> {
+export async function copyRows(
+  input: Input,
+  dump: DumpDefinitions,
+  db: Db,
+  model: Db,
+): Promise<void> {
   let sink: Sink | null = null;
   let current = "";
   const turnTo = (relation: Pg.RangeVar | undefined, names: string[] | undefined): void => {
@@ -72,7 +77,7 @@ export async function copyRows(input: Input, dump: Definitions, db: Db, model: D
 
 /** Null if the table is left out. */
 function sinkOf(
-  dump: Definitions,
+  dump: DumpDefinitions,
   db: Db,
   model: Db,
   relation: Pg.RangeVar | undefined,

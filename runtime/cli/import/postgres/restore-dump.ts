@@ -11,14 +11,14 @@ import { SchemaRewrite } from "../database/rewrite-schema.ts";
 import { userObjectsOf } from "../database/source-file.ts";
 import type { Input } from "../input.ts";
 import type { Dump } from "../source.ts";
-import { Definitions } from "./definitions.ts";
+import { DumpDefinitions } from "./definitions.ts";
 import { copyRows } from "./dump-rows.ts";
 import { statementsOf } from "./schema-text.ts";
 
 /** @param model the cluster's schema. @throws CliError */
 export async function restoreDump(input: Input, path: string, model: Db): Promise<Dump> {
   await Promise.all([input.keep(), loadModule()]);
-  const dump = await Definitions.read(input);
+  const dump = await DumpDefinitions.read(input);
   const [db, empty] = [new Database(path), schemaCopy([])];
   try {
     // Rows that break checks and foreign keys are listed later, all at once.

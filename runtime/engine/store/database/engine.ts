@@ -272,7 +272,8 @@ export class Engine {
       this.changes.clear();
     } else {
       // After SQLite's own rollback, the savepoint would commit by itself.
-      if (!this.db.inTransaction) throw new StoreError("SQLITE_FULL", "the disk is full or has failed", false);
+      if (!this.db.inTransaction)
+        throw new StoreError("SQLITE_FULL", "the disk is full or has failed", false);
       this.statements.get("SAVEPOINT patina_inner").run();
       this.#enclosing.hasInner = true;
     }
@@ -298,7 +299,8 @@ export class Engine {
     this.changes.endEnclosing(commits);
     if (commits) this.#commit();
     else this.rollbackRows();
-    for (const counter of [this.keys, this.sequences.positions]) counter[commits ? "committed" : "failed"]();
+    for (const counter of [this.keys, this.sequences.positions])
+      counter[commits ? "committed" : "failed"]();
     this.hold("local");
   }
 

@@ -29,7 +29,10 @@ export class ForeignKeyTriggers {
   /** Call after each statement. @throws OpError */
   check(withDeferred: boolean): void {
     const db = this.#db;
-    for (const n of db.prepare<[], number>("SELECT DISTINCT key FROM patina_orphan").pluck().all()) {
+    for (const n of db
+      .prepare<[], number>("SELECT DISTINCT key FROM patina_orphan")
+      .pluck()
+      .all()) {
       const check = this.#checks[n];
       if (check === undefined || (check.isDeferred && !withDeferred)) continue;
       if (db.prepare(check.sql).get() !== undefined)
@@ -65,14 +68,18 @@ export class ForeignKeyTriggers {
       this.#after(`${event} ON ${child} WHEN ${isOrphan("NEW")}`, note(of("NEW", from)));
     const [old, next] = [of("OLD", to), of("NEW", to)];
     const children = `WHERE (${old}) = (${from.join()})`;
-    const set = (row: string): string => `UPDATE ${child} SET (${from.join()}) = (${row}) ${children}`;
+    const set = (row: string): string =>
+      `UPDATE ${child} SET (${from.join()}) = (${row}) ${children}`;
     const act = (action: string, cascade: string): string => {
       if (action === "CASCADE") return cascade;
       if (!action.startsWith("SET")) return note(old);
       return set(key.map((one) => (action === "SET DEFAULT" && one.default) || "NULL").join());
     };
     this.#after(`DELETE ON ${parent}`, act(first.onDelete, `DELETE FROM ${child} ${children}`));
-    this.#after(`UPDATE ON ${parent} WHEN (${old}) IS NOT (${next})`, act(first.onUpdate, set(next)));
+    this.#after(
+      `UPDATE ON ${parent} WHEN (${old}) IS NOT (${next})`,
+      act(first.onUpdate, set(next)),
+    );
   }
 
   #after(event: string, statement: string): void {

@@ -52,9 +52,9 @@ export class LocalWriter {
       const outcome = this.#commitChanges(wallMs);
       engine.commit();
       if (!engine.isEnclosed) {
-      engine.keys.committed();
-      engine.sequences.positions.committed();
-}
+        engine.keys.committed();
+        engine.sequences.positions.committed();
+      }
       this.#placeFreed();
       return outcome;
     } catch (error) {

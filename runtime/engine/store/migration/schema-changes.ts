@@ -216,7 +216,11 @@ export class SchemaChanges {
   /** Begins a transaction around several changes and local transactions. @returns the function that ends it */
   enclose(): (commits: boolean) => void {
     const engine = this.#engine;
-    const [forget, freed, isUnfinished] = [this.#cluster.mark(), [...engine.freed], this.#isUnfinished];
+    const [forget, freed, isUnfinished] = [
+      this.#cluster.mark(),
+      [...engine.freed],
+      this.#isUnfinished,
+    ];
     // Positions outlive a rollback.
     engine.db.exec(positionTableSql);
     // A rollback would bring back triggers whose functions have been replaced.

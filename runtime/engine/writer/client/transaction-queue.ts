@@ -99,7 +99,9 @@ export class TransactionQueue {
 
   /** Moves the request of this open transaction to the front. @returns false if there is none */
   prefer(id: number): boolean {
-    const found = this.#waiting.find(({ transaction: { replay } }) => (replay?.migration ?? replay?.locking)?.id === id);
+    const found = this.#waiting.find(
+      ({ transaction: { replay } }) => (replay?.migration ?? replay?.locking)?.id === id,
+    );
     if (found !== undefined && this.take(found)) this.putBack([found]);
     return found !== undefined;
   }
@@ -139,7 +141,9 @@ export class TransactionQueue {
 }
 
 /** The rehearsal that the writer will keep open after this request; null if none. */
-export function keptBy({ transaction }: Waiting): { id: number; costMs: number; isMigration?: true } | null {
+export function keptBy({
+  transaction,
+}: Waiting): { id: number; costMs: number; isMigration?: true } | null {
   if (transaction.replay?.migration) return { ...transaction.replay.migration, isMigration: true };
   const locking = transaction.replay?.locking;
   if (locking === undefined || locking.costMs === null) return null;

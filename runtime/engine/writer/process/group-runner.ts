@@ -143,8 +143,9 @@ export class GroupRunner {
       return { member, index, beganMs: machineMs(), statement: 0, result: null, idle: false };
     });
     const costMs = members.length === 1 ? (members[0]?.replay?.locking?.costMs ?? null) : null;
-    const ran =
-      members[0]?.replay?.migration ? [this.#migrate(group, attempts[0] as Attempt)] : costMs === null
+    const ran = members[0]?.replay?.migration
+      ? [this.#migrate(group, attempts[0] as Attempt)]
+      : costMs === null
         ? this.#commit(wallMs, group, attempts)
         : [this.#rehearse(group, attempts[0] as Attempt, costMs)];
     const outcomes = this.#withPositionsSaved(wallMs, ran);
@@ -169,7 +170,8 @@ export class GroupRunner {
     wallMs: number,
     outcomes: readonly MemberOutcome[],
   ): readonly MemberOutcome[] {
-    if (!this.#store.engine.sequences.positions.isUnsaved || this.#migration !== null) return outcomes;
+    if (!this.#store.engine.sequences.positions.isUnsaved || this.#migration !== null)
+      return outcomes;
     this.endRehearsal();
     const saved = this.#store.commit(wallMs, []);
     if (saved.type === "committed") return outcomes;
@@ -237,16 +239,20 @@ export class GroupRunner {
       this.#migration = { open, seed: undefined, costMs, answeredMs: 0, isMigration: true };
       const functions = (this.#functions ??= new RepeatableFunctions(db));
       attempt.replay = new ReplayRun(replay, keys);
-      const results = attempt.replay.run(withoutSigns(attempt.member.statements), functions, (statement) => {
-        if (statement.sql !== changeSchemaSql) {
-          functions.prepare([statement]);
-          return open.run((transaction) => this.#execute(transaction, statement));
-        }
-        const fromMs = machineMs();
-        functions.begin(null);
-        open.changeSchema(statement.parameters as string[]);
-        return { rowsAffected: 0, seconds: keptSeconds(machineMs() - fromMs) };
-      });
+      const results = attempt.replay.run(
+        withoutSigns(attempt.member.statements),
+        functions,
+        (statement) => {
+          if (statement.sql !== changeSchemaSql) {
+            functions.prepare([statement]);
+            return open.run((transaction) => this.#execute(transaction, statement));
+          }
+          const fromMs = machineMs();
+          functions.begin(null);
+          open.changeSchema(statement.parameters as string[]);
+          return { rowsAffected: 0, seconds: keptSeconds(machineMs() - fromMs) };
+        },
+      );
       if (!replay.commits) {
         const seed = attempt.replay.report(rehearsed.code, false).records.at(-1)?.seed;
         const answeredMs = machineMs();
@@ -258,7 +264,11 @@ export class GroupRunner {
       const { chunks } = open;
       if (limit !== undefined) {
         this.#limits.admit(machineMs(), limit);
-        this.#limits.charge(machineMs(), limit, chunks.reduce((sum, one) => sum + one.payload.length, 0));
+        this.#limits.charge(
+          machineMs(),
+          limit,
+          chunks.reduce((sum, one) => sum + one.payload.length, 0),
+        );
       }
       attempt.result = { type: "committed", version: null, results, seconds: 0 };
       this.#outcomes.write(group, 0, this.#heads, null, attempt.result);
@@ -269,7 +279,9 @@ export class GroupRunner {
       if (storeError(db.name, error)?.damaged) throw error;
       this.endRehearsal();
       const { code, message, hint } = error as Error & { code?: string; hint?: string };
-      return code === undefined ? { type: "threw", error } : { type: "failed", code, error: message, ...(hint && { hint }) };
+      return code === undefined
+        ? { type: "threw", error }
+        : { type: "failed", code, error: message, ...(hint && { hint }) };
     }
   }
 
@@ -281,8 +293,13 @@ export class GroupRunner {
     this.#begins(group, index);
     const { deadlineMs, schemaVersion } = member;
     if (deadlineMs !== null && machineMs() >= deadlineMs) attempt.result = timedOut(0);
-    else if (this.#withdrawn.get(group)?.has(index) === true) attempt.result = failedResult(0, refusals.withdrawn, 0);
-    else if (schemaVersion !== undefined && this.#migration === null && schemaVersion !== this.#schemaVersion())
+    else if (this.#withdrawn.get(group)?.has(index) === true)
+      attempt.result = failedResult(0, refusals.withdrawn, 0);
+    else if (
+      schemaVersion !== undefined &&
+      this.#migration === null &&
+      schemaVersion !== this.#schemaVersion()
+    )
       attempt.result = failedResult(0, refusals.otherSchema, 0);
     else return true;
     attempt.idle = true;
@@ -330,22 +347,26 @@ export class GroupRunner {
     return this.#store.engine.statements.pluck("PRAGMA schema_version").get() as number;
   }
 
-  #execute(transaction: OpenTransaction, { sql, parameters }: Statement, mustChange?: boolean): StatementResult {
-      const from = machineMs();
-      let answer: StatementResult["answer"];
-      try {
-        const rowsAffected = runBound(transaction, sql, parameters, (rows) => {
-          answer = rows;
-        });
-        if (rowsAffected === 0 && mustChange === true) throw changedNothing();
-        const { currentValues } = transaction;
-        const counted = { rowsAffected, seconds: keptSeconds(machineMs() - from) };
-        const result = currentValues === undefined ? counted : { ...counted, currentValues };
-        return answer === undefined ? result : { ...result, answer };
-      } finally {
-        this.#functions?.begin(null);
-      }
-}
+  #execute(
+    transaction: OpenTransaction,
+    { sql, parameters }: Statement,
+    mustChange?: boolean,
+  ): StatementResult {
+    const from = machineMs();
+    let answer: StatementResult["answer"];
+    try {
+      const rowsAffected = runBound(transaction, sql, parameters, (rows) => {
+        answer = rows;
+      });
+      if (rowsAffected === 0 && mustChange === true) throw changedNothing();
+      const { currentValues } = transaction;
+      const counted = { rowsAffected, seconds: keptSeconds(machineMs() - from) };
+      const result = currentValues === undefined ? counted : { ...counted, currentValues };
+      return answer === undefined ? result : { ...result, answer };
+    } finally {
+      this.#functions?.begin(null);
+    }
+  }
 
   #runStatements(
     statements: readonly Statement[],

@@ -6,8 +6,6 @@ import { storedSchema, storedStatements } from "../../store/file/stored-statemen
 import { SchemaRefusedError } from "../../store/schema/schema-refusal.ts";
 import { deadReferences } from "../../store/schema/dead-references.ts";
 import { describeAsideChange, describeSchemaChange } from "../../store/schema/change-summary.ts";
-import type { CommitOutcome } from "../../../../core/node/store.ts";
-import type { ApplyOptions } from "../../store/schema/apply-schema.ts";
 import { replicatedIn } from "../../store/schema/rebuilt.ts";
 import {
   type SchemaObject,
@@ -412,4 +410,3 @@ function regionalNews({ lost, schema }: Undoable): string[] {
   const more = schema === null ? "" : "; run patina schema undo once in each other region";
   return tables === "" ? [] : [`${tables}: the rows of this region are restored${more}`];
 }
-

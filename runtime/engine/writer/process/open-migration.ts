@@ -8,7 +8,7 @@ import type { Chunk } from "../../../../core/node/store.ts";
 import { ForeignKeyTriggers } from "../../store/local/foreign-key-triggers.ts";
 import type { OpenTransaction } from "../../store/local/local-transaction.ts";
 import type { MemberOutcome } from "../../store/local/local-writer.ts";
-import { asideCounts } from "../../store/schema/change-summary.ts";
+import { asideCounts } from "../../store/database/counts.ts";
 import { SchemaRefusedError } from "../../store/schema/schema-refusal.ts";
 import type { SqliteStore } from "../../store/sqlite-store.ts";
 import { refuseChange } from "./schema-plan.ts";
@@ -54,12 +54,17 @@ export class OpenMigration {
     this.finishRows();
     const store = this.#store;
     const sources = statements.map((text) => ({ name: "migration", text }));
-    const countAside = (): number => asideCounts(store.engine).values().reduce((a, b) => a + b, 0);
+    const countAside = (): number =>
+      asideCounts(store.engine)
+        .values()
+        .reduce((a, b) => a + b, 0);
     const [left, aside] = [store.cluster.left, countAside()];
     try {
       refuseChange(store, sources);
       // Other nodes wait for the rows that were written to make this change possible.
-      this.#take(store.changeSchema(Date.now(), sources, { mayDrop: () => true, isBackfilled: true }));
+      this.#take(
+        store.changeSchema(Date.now(), sources, { mayDrop: () => true, isBackfilled: true }),
+      );
     } catch (error) {
       throw error instanceof SchemaRefusedError ? refused(error.refusal.why) : error;
     }

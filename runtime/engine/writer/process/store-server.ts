@@ -125,7 +125,8 @@ export class StoreServer {
 
   /** The database's history, if it has grown since the last call. */
   takeHistory(): History | null {
-    if (this.#store === null || this.#history === "exclusive" || this.kept?.isMigration) return null;
+    if (this.#store === null || this.#history === "exclusive" || this.kept?.isMigration)
+      return null;
     const history = historyOf(this.#store.sqlite.engine);
     return history === "none" || history === this.#history ? null : (this.#history = history);
   }

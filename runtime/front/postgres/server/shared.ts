@@ -107,8 +107,11 @@ export class Shared {
   }
 
   /** The error for the client. One that is a bug in Patina is logged too. */
-  errorOf(error: unknown): PgError {
-    const reported = toPgError(error, this.service.node.schema().statements);
+  errorOf(
+    error: unknown,
+    { statements }: { readonly statements: readonly string[] } = this.service.node.schema(),
+  ): PgError {
+    const reported = toPgError(error, statements);
     if (reported.code === "XX000")
       this.#log.error({ err: error }, "a PostgreSQL client's request failed");
     return reported;

@@ -11,6 +11,7 @@ import { type PgType, styled, typeOfDeclared, typeOfOid, types } from "../types/
 import type { Source } from "./portal.ts";
 import type { SessionState } from "./state.ts";
 import { sourcesOf as postgres } from "./translation.ts";
+import { unsupported } from "../sql/tree.ts";
 
 /** Splits a text into its statements. @throws PgError */
 export type Dialect = (session: SessionState, text: string) => Source[] | Promise<Source[]>;
@@ -28,6 +29,11 @@ const sqlite: Dialect = async (session, text) => {
     text.length > allowedBytes ? await session.offload("statementsOf", text) : statementsOf(text);
   for (const sql of statements) {
     if (passed.test(firstWord(sql))) sources.push(passThrough(session, sql));
+    else if (/^(?:CREATE|ALTER|DROP|COMMENT)$/.test(firstWord(sql)))
+      throw unsupported(
+        "changing the schema in SQLite's dialect",
+        "Use `patina schema apply`, or a listener with PostgreSQL's dialect.",
+      );
     else {
       const command = sql.replace(/^\s*begin\s+(deferred|immediate|exclusive)\b/i, "BEGIN");
       for (const source of await postgres(session, command)) sources.push(source);

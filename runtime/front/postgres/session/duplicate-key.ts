@@ -26,8 +26,8 @@ export async function withDuplicateKey(
   values: readonly Value[],
   failed: Statement | undefined,
 ): Promise<unknown> {
-  const { node, permissions } = session.shared.service;
-  const { statements } = node.schema();
+  const { permissions } = session.shared.service;
+  const { statements } = session.schema;
   const { code, message, fields } = toPgError(error, statements);
   if (code !== "23505" || fields.table !== query.table) return error;
   const { constraints, triggers } = partsOf(statements);

@@ -175,8 +175,8 @@ export class Session {
       (earlier: unknown) => earlier,
     );
     for (const portal of reading) if (portal.controller.signal.aborted) portal.close();
+    const error = shared.errorOf(first, this.#state.schema);
     transaction.fail();
-    const error = shared.errorOf(first);
     shared.counts.pg_errors_total++;
     if (error.code === "40001") shared.counts.pg_serialization_failures_total++;
     if (error.fields.severity === "FATAL") connection.close(error);

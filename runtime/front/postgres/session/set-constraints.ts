@@ -11,7 +11,7 @@ import type { SessionState } from "./state.ts";
 /** @throws PgError, ServiceError */
 export async function setConstraints(session: SessionState, defers: boolean): Promise<void> {
   const { transaction, pipeline, shared, caller } = session;
-  const { constraints, foreignKeys } = partsOf(shared.service.node.schema().statements);
+  const { constraints, foreignKeys } = partsOf(session.schema.statements);
   const { admin, write } = shared.service.permissions.principalOf(caller);
   const keys = foreignKeys.filter(
     ({ table, parent, actions }) =>

@@ -5,7 +5,7 @@ import type { Caller } from "../../../engine/service/permissions.ts";
 import { notSupported, PgError } from "../errors.ts";
 import type { Jobs } from "../offload/jobs.ts";
 import type { Shared } from "../server/shared.ts";
-import type { SessionFacts } from "../sql/statement.ts";
+import type { Origin, SessionFacts } from "../sql/statement.ts";
 import type { Who } from "../system-catalogs/messages.ts";
 import type { Connection } from "../wire/connection.ts";
 import { AdvisoryLocks } from "./advisory-locks.ts";
@@ -80,7 +80,12 @@ export class SessionState implements SessionFacts {
     const { user, database, processId } = this;
     const principal = this.shared.service.permissions.principalOf(this.caller);
     const session = { processId, now: new Date(this.transactionMs), settings: this.settings.all() };
-    return { user, database, principal, session };
+    return { user, database, principal, session, schema: this.transaction.draft?.statements };
+  }
+
+  /** With the changes of its transaction. */
+  get schema(): Origin["schema"] {
+    return this.transaction.draft ?? this.shared.service.node.schema();
   }
 
   get timeoutMs(): number | null {
@@ -146,8 +151,10 @@ export class SessionState implements SessionFacts {
     try {
       await this.pipeline.settle(true);
     } catch (error) {
+      // Only the draft has the names of its constraints.
+      const { draft } = this.transaction;
       this.transaction.rollback();
-      throw error;
+      throw draft === null ? error : this.shared.errorOf(error, draft);
     }
     await this.transaction.commit();
   }

@@ -15,16 +15,32 @@ import type { Statement } from "../../../engine/service/node-service.ts";
 import type { Caller } from "../../../engine/service/permissions.ts";
 import { PgError } from "../errors.ts";
 import { bytesIn } from "../offload/jobs.ts";
-import type { TransactionModes } from "../sql/statement.ts";
+import type { Origin, TransactionModes } from "../sql/statement.ts";
 import type { AdvisoryLocks } from "./advisory-locks.ts";
 import type { Changes, Settings } from "./settings.ts";
+import type { Migration } from "../../../engine/service/migration.ts";
+import { type DraftState, schemaStatement } from "../ddl/draft.ts";
 
 const maxSavepoints = 10_000;
 const maxActions = 10_000;
 
-interface Savepoint {
-  readonly name: string;
+type Drafted = DraftState & Origin["schema"];
+
+/** Below the version of any committed schema. */
+let draftVersion = -1;
+export const draftSchema = (statements: readonly string[]): Origin["schema"] => ({
+  statements,
+  version: --draftVersion,
+});
+
+/** How far the statements have got. `position` counts those of the migration if there is a draft. */
+interface Mark {
   readonly position: number;
+  readonly draft: Drafted | null;
+}
+
+interface Savepoint extends Mark {
+  readonly name: string;
   readonly advisory: number;
   readonly changes: Changes;
   readonly actions: number;
@@ -49,6 +65,9 @@ export class Transaction {
   /** The size of the notifications, and of the settings that savepoints keep. */
   #bytes = 0;
   #open: OpenTransaction | null = null;
+  /** Both are set from the first change of the schema on. */
+  #migration: Migration | null = null;
+  #draft: Drafted | null = null;
   #changesAtStart: Changes;
   #savepoints: Savepoint[] = [];
   #actions: (readonly [key: unknown, action: () => unknown])[] = [];
@@ -81,8 +100,18 @@ export class Transaction {
 
   /** Whether reads must go through `run` too. */
   get isLogging(): boolean {
+    if (this.#draft !== null) return true;
     if (this.#open === null && this.#isolation === "read committed") return false;
     return this.#statements.isLogging;
+  }
+
+  get draft(): Drafted | null {
+    return this.#draft;
+  }
+
+  setDraft(draft: Drafted): void {
+    this.#migration ??= this.#statements.migrate();
+    this.#draft = draft;
   }
 
   get #isolation(): Isolation {
@@ -154,16 +183,55 @@ export class Transaction {
   /** @param isLast commits in the same step, so that a transaction of one step cannot conflict. `commit` must follow. */
   run(statements: readonly Statement[], options: RunOptions, isLast: boolean): Promise<Ran> {
     assert(this.state !== "failed", "a failed block runs no statements");
+    if (this.#migration !== null)
+      return this.#migrate(this.#migration, statements, options, isLast);
     const open = this.#statements;
     if (!isLast) return open.run(statements, options);
     return open.commit(statements, options).finally(() => (this.#open = null));
   }
 
+  /** First gives the writer the part of the draft that no statement has needed yet. */
+  async #migrate(
+    migration: Migration,
+    statements: readonly Statement[],
+    options: RunOptions,
+    isLast: boolean,
+  ): Promise<Ran> {
+    const draft = this.#draft as Drafted;
+    const first = draft.unsent === null ? [] : [schemaStatement(draft.objects)];
+    const { results, error } = await migration.run([...first, ...statements], options, isLast);
+    if (results.length > 0) this.#draft &&= { ...draft, unsent: null };
+    if (isLast && error === null) {
+      this.#endMigration();
+      this.#open?.rollback();
+      this.#open = null;
+    }
+    return { results: results.slice(first.length), error };
+  }
+
+  #mark(): Mark {
+    return {
+      position: this.#migration?.log.entries.length ?? this.#statements.savepoint(),
+      draft: this.#draft,
+    };
+  }
+
+  #returnTo({ position, draft }: Mark): void {
+    this.#draft = draft;
+    if (draft !== null) return void this.#migration?.log.truncate(position);
+    this.#endMigration();
+    this.#open?.rollbackTo(position);
+  }
+
+  #endMigration(): void {
+    this.#migration?.end();
+    this.#migration = this.#draft = null;
+  }
+
   /** Runs a statement, and undoes it. */
   tryOut(statement: Statement, options: RunOptions): Promise<Ran> {
-    const open = this.#statements;
-    const position = open.savepoint();
-    return open.run([statement], options).finally(() => open.rollbackTo(position));
+    const mark = this.#mark();
+    return this.run([statement], options, false).finally(() => this.#returnTo(mark));
   }
 
   /** Whether `commit` must be preceded by a last `run`. */
@@ -200,13 +268,12 @@ export class Transaction {
     assert(this.state === "block", "savepoints are set in a block that has not failed");
     if (this.#savepoints.length >= maxSavepoints)
       throw new PgError("54000", `too many savepoints: the limit is ${maxSavepoints}`);
-    const position = this.#statements.savepoint();
     const { changes } = this.#settings;
     const isKept = changes === (this.#savepoints.at(-1)?.changes ?? changes);
     if (!isKept) this.#resize(this.#bytes + bytesIn([...changes.session, ...changes.local]));
     this.#savepoints.push({
       name,
-      position,
+      ...this.#mark(),
       advisory: this.advisory.position,
       changes,
       actions: this.#actions.length,
@@ -238,12 +305,13 @@ export class Transaction {
     return i;
   }
 
-  #undoAfter({ position, advisory }: Savepoint): void {
-    this.#open?.rollbackTo(position);
+  #undoAfter({ advisory, ...mark }: Savepoint): void {
+    this.#returnTo(mark);
     this.advisory.releaseFrom(advisory);
   }
 
   #dropStatements(): void {
+    this.#endMigration();
     this.#open?.rollback();
     this.advisory.releaseFrom(0);
     this.#open = null;

@@ -41,7 +41,7 @@ function sourceOf(
   let literalZone: string | undefined;
   return (declared) => {
     const principal = service.permissions.principalOf(session.caller);
-    const { statements, version } = service.node.schema();
+    const { statements, version } = session.schema;
     const { zone, intervals, bytea } = session.settings.timeStyle;
     const readable = principal.admin || principal.read.has("*") ? undefined : principal.read;
     const style = { zone, intervals, bytea, readable, literalZone: (literalZone ??= zone) };
@@ -54,7 +54,14 @@ function sourceOf(
         if (parsed === undefined)
           tree = new WeakRef((parsed = translator.parse(text)[0] as Parsed));
         try {
-          return translator.translate(parsed, declared, principal, allowance, style);
+          const { draft } = session.transaction;
+          return (draft ? translator.forDraft(draft) : translator).translate(
+            parsed,
+            declared,
+            principal,
+            allowance,
+            style,
+          );
         } catch (error) {
           throw parsed.whole === whole ? error : moved(error, whole, start);
         }

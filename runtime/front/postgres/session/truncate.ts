@@ -17,9 +17,9 @@ function hasRandomKeys({ sql, local }: SchemaObject): boolean {
 
 /** Adds its steps to the pipeline. @throws PgError */
 export async function truncate(session: SessionState, command: Truncate): Promise<void> {
-  const { pipeline, connection, shared } = session;
+  const { pipeline, connection } = session;
   session.checkWritable("TRUNCATE TABLE");
-  const { statements } = shared.service.node.schema();
+  const { statements } = session.schema;
   const { foreignKeys, triggers, sequences, objects } = partsOf(statements);
   const referencing = Map.groupBy(foreignKeys, ({ parent }) => foldCase(parent));
   const named = new Set(command.tables.map(foldCase));

@@ -5,8 +5,12 @@ import type { Command, Fetch, Isolation, TransactionModes } from "./statement.ts
 import { as, constantText, type Fields, kindOf, only, open, unsupported } from "./tree.ts";
 import { intervalText, microsIn, parseInterval } from "../../../base/sqlite/pg-values/intervals.ts";
 
+const ddl =
+  /^(?:Create(?:Enum|Seq|Schema|Extension)?|Alter(?:Table|Enum|Seq)|Index|View|Drop|Rename|Comment)Stmt$/;
+
 /** @returns null for any other statement @throws PgError */
 export function commandOf(tree: Node): Command | null {
+  if (ddl.test(kindOf(tree))) return { kind: "ddl", tree };
   if ("TransactionStmt" in tree) return transactionCommand(tree.TransactionStmt);
   if ("VariableSetStmt" in tree) return setCommand(tree.VariableSetStmt);
   if ("VariableShowStmt" in tree) {
@@ -131,6 +135,14 @@ function zoneText(node: Node): string | undefined {
 
 const prepareHint = "Use your driver's prepared statements.";
 const refusals: Readonly<Record<string, readonly [what: string, hint: string]>> = {
+  CreateTableAsStmt: [
+    "CREATE TABLE AS or a materialized view",
+    "Declare the columns, then use INSERT ... SELECT.",
+  ],
+  CreateFunctionStmt: ["CREATE FUNCTION", "Move the logic into the program."],
+  CreateTrigStmt: ["CREATE TRIGGER", "Write it in SQLite's SQL, and use patina schema apply."],
+  CreateDomainStmt: ["CREATE DOMAIN", "Use its base type with a CHECK."],
+  CreatedbStmt: ["CREATE DATABASE", "A node has one database, under any name."],
   MergeStmt: ["MERGE", "Use INSERT ... ON CONFLICT."],
   VacuumStmt: ["VACUUM or ANALYZE", "The node maintains its database itself."],
   PrepareStmt: ["PREPARE", prepareHint],
@@ -145,11 +157,6 @@ export function refusalOf(tree: Node): PgError {
   if (known !== undefined) return unsupported(...known);
   if (/Grant|Role/.test(kind)) {
     return unsupported("managing roles and privileges", "Rights belong to tokens: see api.tokens.");
-  }
-  if (/^(Create|Alter|Drop|Rename|Index|View|Comment|Define|Rule|Composite)/.test(kind)) {
-    const hint =
-      "Run migrations on a scratch PostgreSQL, then `pg_dump --schema-only | patina import` (docs/coming-from/postgresql.md). Or edit the schema files, then run `patina schema apply`.";
-    return unsupported("changing the schema over this connection", hint);
   }
   return unsupported(`this statement (${kind})`);
 }

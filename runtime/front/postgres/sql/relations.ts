@@ -13,7 +13,7 @@ import { ownPrefix } from "../../../../core/schema/schema-source.ts";
 import { PgError } from "../errors.ts";
 import { type Constraint, constraintsOf, type ForeignKey, objectsOf } from "../constraints.ts";
 import { convertedDefault } from "../types/declared-defaults.ts";
-import { enumAt, type EnumColumn, enumColumns, namesEnum } from "../types/enums.ts";
+import { enumAt, type EnumColumn, enumColumns, enumTypes, namesEnum } from "../types/enums.ts";
 import { modifierOfDeclared, type PgType, typeOfDeclared } from "../types/types.ts";
 import type { Type } from "./typed.ts";
 import {
@@ -22,6 +22,7 @@ import {
   type SequenceMap,
   sequencesOf,
 } from "../../../../core/schema/sequences.ts";
+import { hasDroppedDefault, hiddenKey } from "../schema-marks.ts";
 
 export type Right = "read" | "write";
 
@@ -93,7 +94,7 @@ export class Relations {
     );
     const withEnums = objectsOf(statements.filter(namesEnum));
     this.#enumColumns = enumColumns(this.#copy, constraintsOf(withEnums));
-    this.enums = [...new Set(this.#enumColumns.map(({ type }) => type))];
+    this.enums = enumTypes(this.#enumColumns, statements);
     const rows = this.#copy.prepare<[], Definition>(
       "SELECT name, type, sql FROM sqlite_schema WHERE type IN ('table', 'view')",
     );
@@ -186,7 +187,7 @@ export class Relations {
   }
 
   #describe({ name, type, sql }: Definition): Relation {
-    const infos = knownColumns(this.#copy, name);
+    const infos = knownColumns(this.#copy, name).filter((info) => info.name !== hiddenKey);
     const isView = type === "view";
     const isComputed = (info: Column): boolean =>
       isView && (/^(|NUM|BLOB)$/.test(info.type) || namesEnum(info.type));
@@ -219,6 +220,7 @@ export class Relations {
         columnType,
         modifier,
       );
+      const isDropped = hasDroppedDefault(sql, info.name);
       const serial = serials.find((one) => one.name === info.name);
       const next = serial && `(nextval(${quoteText(serial.sequence.name)}))`;
       const policy = policies.find((one) => one.name === info.name)?.policy;
@@ -241,8 +243,8 @@ export class Relations {
         )[0],
         isInPredicate: inPredicates.has(foldCase(info.name)),
         computed: info.hidden > 1 || isComputed(info),
-        default: isRowid ? "NULL" : (next ?? converted ?? defaultOf(info.dflt_value)),
-        convertsDefault: converted !== null,
+        default: isRowid || isDropped ? "NULL" : (next ?? converted ?? defaultOf(info.dflt_value)),
+        convertsDefault: converted !== null || isDropped,
         comparedAsStored:
           (isView && columnType !== "bool") || (isUsual && inIndexes.has(foldCase(info.name))),
         extreme: policy === "max" || policy === "min" ? policy : null,

@@ -40,6 +40,7 @@ export type Command =
   | { readonly kind: "listen"; readonly name: string }
   | { readonly kind: "notify"; readonly name: string; readonly payload: string }
   | { readonly kind: "setConstraints"; readonly defers: boolean }
+  | { readonly kind: "ddl"; readonly tree: Node }
   | Fetch
   | Truncate
   | LockTables

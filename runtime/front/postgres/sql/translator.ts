@@ -50,7 +50,8 @@ const maxCachedLength = 16 * 1024;
 const maxVariants = 16;
 
 export class Translator {
-  readonly #schema: () => Schema;
+  #schema: () => Schema;
+  #ofDraft: Translator | undefined;
   readonly #parsed = new Map<string, readonly Parsed[]>();
   #characters = 0;
   #translated = new WeakMap<Parsed, Map<string, Cached>>();
@@ -63,6 +64,13 @@ export class Translator {
   static async load(schema: () => Schema): Promise<Translator> {
     await loadModule();
     return new Translator(schema);
+  }
+
+  /** A translator for a schema that is not committed, until the next call. */
+  forDraft(schema: Schema): Translator {
+    this.#ofDraft ??= new Translator(this.#schema);
+    this.#ofDraft.#schema = () => schema;
+    return this.#ofDraft;
   }
 
   /** @throws PgError */
@@ -84,6 +92,8 @@ export class Translator {
     allowance = unlimited,
     style: StatementStyle = usualStyle,
   ): Translated {
+    const command = commandOf(parsed.tree);
+    if (command !== null) return command;
     const relations = this.#relations();
     const variants = this.#translated.get(parsed) ?? new Map<string, Cached>();
     const key = `${declared.join()} ${style.zone} ${style.literalZone} ${style.intervals} ${style.bytea} ${style.readable && JSON.stringify([...style.readable])}`;
@@ -195,8 +205,6 @@ function withPosition(parsed: Parsed, context: Context, relations: Relations): T
 }
 
 function translated({ tree, text }: Parsed, context: Context, relations: Relations): Translated {
-  const command = commandOf(tree);
-  if (command !== null) return command;
   if ("CopyStmt" in tree) {
     if (tree.CopyStmt.is_from) return copyIn(context, tree.CopyStmt);
     const options = copyOptions(tree.CopyStmt);

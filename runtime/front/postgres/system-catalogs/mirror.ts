@@ -7,7 +7,7 @@ import { isWord, quoteName, quoteText } from "../../../../core/sql/quoting.ts";
 import type { SchemaObject } from "../../../../core/schema/schema-source.ts";
 import { type Constraint, constraintsOf, objectsOf } from "../constraints.ts";
 import { postgresDefaults } from "../sql/defaults.ts";
-import { enumAt, type EnumColumn, enumColumns } from "../types/enums.ts";
+import { enumAt, type EnumColumn, enumColumns, enumTypes } from "../types/enums.ts";
 import { modifierOfDeclared, type PgType, typeOfDeclared } from "../types/types.ts";
 import {
   declaresSequence,
@@ -15,6 +15,7 @@ import {
   type Sequence,
   sequencesOf,
 } from "../../../../core/schema/sequences.ts";
+import { commentsIn, hasDroppedDefault, hiddenKey, isList, isNotNullCheck, listsIn } from "../schema-marks.ts";
 
 /** Alternatives: the first statement that PostgreSQL accepts counts. */
 export type Step = readonly string[];
@@ -49,11 +50,11 @@ export function mirrorOf(statements: readonly string[]): Step[] {
   const views: Step[] = [];
   const model = schemaCopy(statements);
   const enums = enumColumns(model, constraints);
-  for (const type of new Set(enums.map((column) => column.type))) steps.push(...enumSteps(type));
+  for (const type of enumTypes(enums, statements)) steps.push(...enumSteps(type));
   for (const object of objects) {
     const { kind, name } = object;
-    if (kind === "index" || kind === "trigger" || declaresSequence(object)) continue;
-    const relation = { name, columns: columnsOf(model, name, enums) };
+    if (kind === "index" || kind === "trigger" || declaresSequence(object) || isList(name)) continue;
+    const relation = { name, columns: columnsOf(model, object, enums) };
     relations.set(foldCase(name), relation);
     if (kind === "view") views.push(...viewSteps(relation, object));
     else steps.push(...tableSteps(relation, constraints));
@@ -64,21 +65,28 @@ export function mirrorOf(statements: readonly string[]): Step[] {
   // A foreign key needs its parent's key.
   const isLate = ({ kind }: Constraint): number => Number(kind === "fkey");
   for (const constraint of constraints.toSorted((a, b) => isLate(a) - isLate(b))) {
-    if (enums.some(({ check }) => check === constraint)) continue;
+    if (enums.some(({ check }) => check === constraint) || constraint.columns[0] === hiddenKey) continue;
     steps.push(constraintStep(constraint, relations));
   }
-  return [...steps, ...views];
+  const comments = [...listsIn(statements, "comments")].flatMap(([name, items]) =>
+    commentsIn(items).map(([kind, part, text]) => {
+      const [whole, own] = [quoteName(name), quoteName(part)];
+      const subject = kind === "COLUMN" ? `${whole}.${own}` : kind === "CONSTRAINT" ? `${own} ON ${whole}` : whole;
+      return [`COMMENT ON ${kind} ${subject} IS ${quoteText(text)}`];
+    }),
+  );
+  return [...steps, ...views, ...comments];
 }
 
-function columnsOf(model: Db, relation: string, enums: readonly EnumColumn[]): Column[] {
-  const rows = knownColumns(model, relation);
+function columnsOf(model: Db, { name: relation, sql }: SchemaObject, enums: readonly EnumColumn[]): Column[] {
+  const rows = knownColumns(model, relation).filter(({ name }) => name !== hiddenKey);
   const keyLength = rows.filter(({ pk }) => pk > 0).length;
   return rows.map(({ name, type: declared, notnull, dflt_value: defaultSql, pk }) => ({
     name,
     type: typeOfDeclared(declared),
     typeSql: typeSqlOf(declared, enumAt(enums, relation, name)),
     notNull: notnull === 1,
-    defaultSql,
+    defaultSql: hasDroppedDefault(sql, name) ? null : defaultSql,
     isIdentity: pk === 1 && keyLength === 1 && foldCase(declared) === "integer",
   }));
 }
@@ -210,6 +218,7 @@ function constraintStep(one: Constraint, relations: ReadonlyMap<string, Relation
     case "key":
       return [`${add} UNIQUE ${columns}`];
     case "check":
+      if (isNotNullCheck(one)) return [`ALTER TABLE ${tableName(one.table)} ALTER ${columns.slice(1, -1)} SET NOT NULL`];
       return [one.expression, inSqlite(one.expression, "bool")].map((is) => `${add} CHECK (${is})`);
     case "fkey": {
       const parent = `${tableName(one.parent)} ${list(one.parent, one.to)}`;
@@ -217,10 +226,10 @@ function constraintStep(one: Constraint, relations: ReadonlyMap<string, Relation
     }
     case "index":
       return [false, true].map((isWrapped) => {
-        const terms = one.terms.map(({ text, descending }, i) => {
+        const terms = one.terms.map(({ text, descending, opclass }, i) => {
           const column = one.columns[i] ?? null;
           const expression = `(${isWrapped ? inSqlite(text) : text})`;
-          return `${column === null ? expression : columnName(one.table, column)}${descending ? " DESC" : ""}`;
+          return `${column === null ? expression : columnName(one.table, column)}${opclass}${descending ? " DESC" : ""}`;
         });
         const where = one.where && ` WHERE ${isWrapped ? inSqlite(one.where, "bool") : one.where}`;
         const on = `${quoteName(one.name)} ON ${tableName(one.table)} (${terms.join(", ")})`;

@@ -9,6 +9,7 @@ import { enumName } from "../../../base/sqlite/pg-values/enums.ts";
 import { knownColumns } from "../../../base/sqlite/schema-copy.ts";
 import type { Constraint } from "../constraints.ts";
 import { type PgType, typeNamed } from "./types.ts";
+import { listsIn } from "../schema-marks.ts";
 
 export interface EnumColumn {
   readonly check: Constraint;
@@ -32,6 +33,17 @@ export function enumColumns(copy: Db, constraints: readonly Constraint[]): EnumC
   });
 }
 
+/** The types of these columns, and those that no column has. */
+export function enumTypes(columns: readonly EnumColumn[], statements: readonly string[]): PgType[] {
+  const unused = [...listsIn(statements, "enum")].filter(
+    ([name]) => !columns.some(({ check }) => check.name === name),
+  );
+  return [
+    ...new Set(columns.map(({ type }) => type)),
+    ...unused.map(([name, labels]) => typeNamed(enumName({ name, labels })) as PgType),
+  ];
+}
+
 export function enumAt(
   enums: readonly EnumColumn[],
   table: string,
@@ -43,7 +55,7 @@ export function enumAt(
 export const withArrays = (enums: readonly PgType[]): PgType[] =>
   enums.flatMap((type) => [type, type.array as PgType]);
 
-function labelsOf(expression: string): string[] | null {
+export function labelsOf(expression: string): string[] | null {
   const [, operator, ...list] = tokenize(expression);
   const shape = list.map((token) => (token.kind === "punctuation" ? token.text : token.kind));
   if (!isWord(operator, "IN") || !/^\(string(,string)*\)$/.test(shape.join(""))) return null;

@@ -138,7 +138,7 @@ export class Outbox {
     this.#begin("A").#int32(processId).#string(channel).#string(payload).#end();
   }
 
-  report(severity: "WARNING" | "ERROR" | "FATAL", error: PgError): void {
+  report(severity: "NOTICE" | "WARNING" | "ERROR" | "FATAL", error: PgError): void {
     const { code, message, fields } = error;
     const letters = {
       S: severity,

@@ -2,13 +2,8 @@
 import type * as Pg from "libpg-query";
 import { nameInSql } from "../../../../core/schema/schema-text.ts";
 import { quoteName } from "../../../../core/sql/quoting.ts";
-import { as, builtInName, constantText, strings } from "../../../front/postgres/sql/tree.ts";
-import {
-  fitting,
-  modifierOfDeclared,
-  type PgType,
-  typeOfDeclared,
-} from "../../../front/postgres/types/types.ts";
+import { as, builtInName, constantText, strings } from "../sql/tree.ts";
+import { fitting, modifierOfDeclared, type PgType, typeOfDeclared } from "../types/types.ts";
 
 export interface ColumnType {
   /** PostgreSQL's name, without its schema. */
@@ -59,7 +54,7 @@ export function columnType(dump: OwnTypes, { arrayBounds, ...scalar }: Pg.TypeNa
     return { name: `${name}[]`, family: "array", declared: array, isText: isLost };
   }
   const [qualified, name = ""] = [builtInName(scalar.names), strings(scalar.names).at(-1)];
-  const labels = dump.enums.get(qualified);
+  const labels = dump.enums.get(qualified) ?? dump.enums.get(qualified.replace(/^public\./, ""));
   if (labels !== undefined) return { name, family: "enum", declared: "ENUM TEXT", labels };
   const domain = dump.domains.get(qualified);
   if (domain !== undefined) return domain;
@@ -72,6 +67,21 @@ export function columnType(dump: OwnTypes, { arrayBounds, ...scalar }: Pg.TypeNa
   const declared =
     (declarations[name] ?? name.toUpperCase()) + (sizes.length > 0 ? `(${sizes.join(", ")})` : "");
   return { name, family, declared, scale: family.startsWith("time") ? sizes[0] : sizes[1] };
+}
+
+/** The type of a column that is declared in SQLite's SQL. */
+export function declaredType(sql: string): ColumnType {
+  const declared = sql.replace(/\/\*.*\*\//s, "").trim();
+  const { name } = typeOfDeclared(declared);
+  const sizes = /\((.*)\)/.exec(declared)?.[1]?.split(",") ?? [];
+  return columnType(
+    { enums: new Map(), domains: new Map() },
+    {
+      names: [{ String: { sval: name.replace("[]", "") } }],
+      typmods: sizes.map((sval) => ({ String: { sval } })),
+      ...(name.endsWith("[]") && { arrayBounds: [] }),
+    },
+  );
 }
 
 export function domainType(dump: OwnTypes, domain: Pg.CreateDomainStmt): ColumnType {

@@ -1,6 +1,6 @@
 /**
  * Translates the expressions of a schema, from a closed list. The listener's translator cannot serve: its SQL calls
- * `pg_` functions, and a schema must work in any SQLite. pg_dump writes out every cast, so few types need inferring.
+ * `pg_` functions, and a schema must work in any SQLite. A quoted constant takes the type of what it meets.
  */
 import type * as Pg from "libpg-query";
 import { quoteText } from "../../../../core/sql/quoting.ts";
@@ -8,7 +8,7 @@ import { parseInterval } from "../../../base/sqlite/pg-values/intervals.ts";
 import { decimalOf } from "../../../base/sqlite/pg-values/numbers.ts";
 import { bufferOf } from "../../../base/sqlite/pg-values/text-forms.ts";
 import { toSqlExact } from "../../../base/sqlite/sql-value.ts";
-import { currentTime, randomUuid, timeUuid } from "../../../front/postgres/sql/defaults.ts";
+import { currentTime, randomUuid, timeUuid } from "../sql/defaults.ts";
 import {
   as,
   builtInName,
@@ -18,9 +18,12 @@ import {
   strings,
   unsupported,
   unsupportedSyntax,
-} from "../../../front/postgres/sql/tree.ts";
-import { type ColumnType, columnType, readerOf } from "./column-types.ts";
+} from "../sql/tree.ts";
+import { type ColumnType, columnType, declaredType, readerOf } from "./column-types.ts";
 import type { Definitions } from "./definitions.ts";
+import { foldCase } from "../../../../core/schema/parse-schema.ts";
+import { checkedLabel } from "../../../base/sqlite/pg-values/enums.ts";
+import { PgError } from "../../../base/sqlite/pg-values/pg-error.ts";
 
 export interface Term {
   /** It can be an operand without further parentheses. */
@@ -54,7 +57,11 @@ export function translate(scope: Scope, node: Pg.Node | undefined): Term {
   if ("A_Const" in node) return constant(node);
   if ("ColumnRef" in node) {
     const name = strings(node.ColumnRef.fields).join(".");
-    return scope.columns.get(name) ?? refuse(`column ${name}`);
+    const column =
+      scope.columns.get(name) ??
+      scope.columns.entries().find(([key]) => foldCase(key) === foldCase(name))?.[1];
+    if (column === undefined) throw new PgError("42703", `column "${name}" does not exist`);
+    return column;
   }
   if ("TypeCast" in node) {
     const [term, type] = [
@@ -79,20 +86,18 @@ export function translate(scope: Scope, node: Pg.Node | undefined): Term {
     return bool(`${of(test.arg).sql} ${words.replace("UNKNOWN", "NULL")}`);
   }
   if ("CoalesceExpr" in node) {
-    const terms = (node.CoalesceExpr.args ?? []).map(of);
+    const terms = alike((node.CoalesceExpr.args ?? []).map(of));
     return oneOf(`coalesce(${list(terms)})`, terms);
   }
   if ("CaseExpr" in node) {
     const { arg, args = [], defresult } = node.CaseExpr;
-    const branches = args.map((one) => {
-      const { expr, result } = as(one, "CaseWhen") ?? {};
-      return { ...of(result), when: arg ? compare(of(arg), "=", of(expr)) : of(expr) };
-    });
-    const [text, other] = [
-      branches.map(({ when, sql }) => `WHEN ${when.sql} THEN ${sql}`),
-      of(defresult),
-    ];
-    return oneOf(`CASE ${text.join(" ")} ELSE ${other.sql} END`, [...branches, other]);
+    const branches = args.map((one) => as(one, "CaseWhen") ?? {});
+    const results = alike([...branches.map(({ result }) => result), defresult].map(of));
+    const text = branches.map(
+      ({ expr }, i) =>
+        `WHEN ${(arg ? compare(of(arg), "=", of(expr)) : of(expr)).sql} THEN ${results[i]?.sql}`,
+    );
+    return oneOf(`CASE ${text.join(" ")} ELSE ${results.at(-1)?.sql} END`, results);
   }
   if ("A_ArrayExpr" in node) {
     const texts = (node.A_ArrayExpr.elements ?? []).map(
@@ -129,10 +134,24 @@ function clock(family: string, scale: number | undefined, shifts: readonly strin
   return { sql: currentTime(family, scale, shifts), family, scale, shifts };
 }
 
+/** Gives a quoted constant a type. */
+function typed(term: Term, family = "text"): Term {
+  if (term.family !== "unknown") return term;
+  return /^(?:text|enum|array)$/.test(family)
+    ? { ...term, family }
+    : cast(term, declaredType(family.replace("timestamp", "$&tz")));
+}
+
+function alike<Terms extends Term[]>(terms: [...Terms]): Terms {
+  const known = terms.find(({ family }) => family !== "unknown" && family !== "null");
+  return terms.map((term) => typed(term, known?.family)) as Terms;
+}
+
 /** An expression that has the value of one of `terms`. */
 function oneOf(sql: string, terms: readonly Term[]): Term {
   const values = terms.filter(({ family }) => family !== "null");
   const families = [...new Set(values.map(({ family }) => family))];
+  if (families.toSorted().join() === "int,numeric") families.splice(0, 2, "numeric");
   if (families.length > 1) refuse(`mixing ${families.join(" and ")}`);
   return { sql, family: families[0] ?? "null", scale: Math.max(0, ...values.map(scaleOf)) };
 }
@@ -144,7 +163,9 @@ export function cast(term: Term, type: ColumnType): Term {
   if (from === "null") return term;
   if (literal !== undefined) {
     const reader = readerOf(type.declared);
-    const value = reader.fromText(literal) ?? "";
+    if (type.labels) checkedLabel({ name: type.name, labels: type.labels }, literal);
+    const isRounded = family === "int" && /^(?:numeric|float\d)$/.test(from);
+    const value = reader.fromText(isRounded ? Number(literal).toFixed(0) : literal) ?? "";
     const stored = family === "bool" ? String(Number(value) === 1) : sqlOf(toSqlExact(value));
     // A further cast starts from the value as this type has rounded it.
     const text = scale === undefined ? literal : reader.toText(value);
@@ -191,7 +212,8 @@ export function comparable({ sql, family }: Term, isOrdered: boolean): string {
     : refuse(`comparing values of type ${family}`);
 }
 
-function compare(left: Term, operator: string, right: Term): Term {
+function compare(first: Term, operator: string, second: Term): Term {
+  const [left, right] = alike([first, second]);
   if (![left, right].every((one) => isNumber(one) || one.family === "float4"))
     oneOf("", [left, right]);
   const [a, b] = [left, right].map((one) => comparable(one, /^[<>]=?$/.test(operator)));
@@ -200,22 +222,39 @@ function compare(left: Term, operator: string, right: Term): Term {
 
 function operation(scope: Scope, { kind, name, lexpr, rexpr }: Pg.A_Expr): Term {
   const operator = builtInName(name);
-  const left = translate(scope, lexpr ?? { A_Const: { ival: {} } });
-  if (kind === "AEXPR_OP_ANY" || kind === "AEXPR_OP_ALL") {
-    const isAny = kind === "AEXPR_OP_ANY";
-    const nodes = as(as(rexpr, "TypeCast")?.arg ?? rexpr, "A_ArrayExpr")?.elements;
+  const first = translate(scope, lexpr ?? { A_Const: { ival: {} } });
+  const nodes =
+    as(rexpr, "List")?.items ?? as(as(rexpr, "TypeCast")?.arg ?? rexpr, "A_ArrayExpr")?.elements;
+  const listed = (): Term[] =>
+    (nodes ?? []).map((one) => typed(translate(scope, one), first.family));
+  if (kind === "AEXPR_OP_ANY" || kind === "AEXPR_OP_ALL" || kind === "AEXPR_IN") {
+    const isAny = kind === "AEXPR_IN" ? operator === "=" : kind === "AEXPR_OP_ANY";
     if (nodes === undefined || operator !== (isAny ? "=" : "<>")) refuse("this ANY or ALL");
-    const items = nodes.map((one) => translate(scope, one));
-    for (const item of items) compare(left, operator, item);
-    return bool(`${left.sql} ${isAny ? "" : "NOT "}IN (${list(items)})`);
+    const items = listed();
+    for (const item of items) compare(first, operator, item);
+    return bool(`${first.sql} ${isAny ? "" : "NOT "}IN (${list(items)})`);
   }
-  const right = translate(scope, rexpr);
+  if (kind === "AEXPR_BETWEEN" || kind === "AEXPR_NOT_BETWEEN") {
+    const [operators, word] =
+      kind === "AEXPR_BETWEEN" ? [[">=", "<="], " AND "] : [["<", ">"], " OR "];
+    return bool(
+      listed()
+        .map((bound, i) => compare(first, operators[i] as string, bound).sql)
+        .join(word),
+    );
+  }
+  const second = translate(scope, rexpr);
+  const isMixed = operator === "||" || (first.shifts && /^[-+]$/.test(operator));
+  const [left, right] = isMixed
+    ? [typed(first), typed(second, first.shifts && "interval")]
+    : alike([first, second]);
+  if (kind === "AEXPR_NOT_DISTINCT") return compare(left, "IS NOT DISTINCT FROM", right);
   if (kind === "AEXPR_DISTINCT") return compare(left, "IS DISTINCT FROM", right);
   if (kind === "AEXPR_NULLIF") {
     compare(left, "=", right);
     return oneOf(`nullif(${list([left, right])})`, [left]);
   }
-  if (kind !== "AEXPR_OP") throw unsupportedSyntax(kind ?? "");
+  if (kind !== "AEXPR_OP" && kind !== "AEXPR_LIKE") throw unsupportedSyntax(kind ?? "");
   if (/^(?:[<>]=?|=|<>)$/.test(operator)) return compare(left, operator, right);
   if (/^[-+*/%]$/.test(operator) && isNumber(left) && isNumber(right))
     return arithmetic(left, operator, right);
@@ -301,7 +340,7 @@ function cardinality(array: string): string {
 function call(scope: Scope, node: Pg.FuncCall): Term {
   const { funcname, args = [] } = only(node, "funcname args funcformat agg_star");
   const name = builtInName(funcname);
-  const terms = args.map((one) => translate(scope, one));
+  const terms = args.map((one) => typed(translate(scope, one)));
   const [first = { sql: "*", family: "" }, second] = terms;
   const signature = `${name}(${terms.map(({ family }) => family).join(", ")})`;
   // Extensions define these in any schema.

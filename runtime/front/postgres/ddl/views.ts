@@ -1,6 +1,6 @@
 /** Translates a view that is one SELECT over tables and earlier views. */
 import type * as Pg from "libpg-query";
-import { as, only, open, strings, unsupported } from "../../../front/postgres/sql/tree.ts";
+import { as, only, open, strings, unsupported } from "../sql/tree.ts";
 import { identifier } from "./column-types.ts";
 import type { Definitions } from "./definitions.ts";
 import { comparable, type Scope, type Term, translate } from "./expressions.ts";
@@ -8,8 +8,13 @@ import { comparable, type Scope, type Term, translate } from "./expressions.ts";
 /** The columns of each table and view. */
 export type Relations = Map<string, Scope["columns"]>;
 
-/** Adds the view to `relations`. @throws PgError */
-export function viewText(dump: Definitions, relations: Relations, view: Pg.ViewStmt): string {
+/** Adds the view to `relations`. @param names those of its columns, unless the query gives them all @throws PgError */
+export function viewText(
+  dump: Definitions,
+  relations: Relations,
+  view: Pg.ViewStmt,
+  names: readonly string[] = [],
+): string {
   const columns = new Map<string, Term>();
   const of = (node: Pg.Node | undefined): Term => translate({ dump, place: "view", columns }, node);
   const source = (node: Pg.Node | undefined): string => {
@@ -40,11 +45,27 @@ export function viewText(dump: Definitions, relations: Relations, view: Pg.ViewS
   const select = open(view.query, "SelectStmt", `${clauses} limitOption op`);
   if (select.limitOption === "LIMIT_OPTION_WITH_TIES") throw unsupported("WITH TIES");
   const from = select.fromClause?.map(source);
-  const targets = (select.targetList ?? []).map((node) => {
-    const { name, val } = open(node, "ResTarget", "name val");
-    const column = strings(as(val, "ColumnRef")?.fields).at(-1);
-    return { ...of(val), name: name ?? column ?? "?column?", isComputed: column === undefined };
-  });
+  const targets = (select.targetList ?? [])
+    .flatMap((node) => {
+      const { name, val } = open(node, "ResTarget", "name val");
+      const fields = as(val, "ColumnRef")?.fields;
+      if (as(fields?.at(-1), "A_Star")) {
+        const prefix = strings(fields?.slice(0, -1))
+          .map((table) => `${table}.`)
+          .join("");
+        return [...columns].flatMap(([key, term]) =>
+          key.includes(".") && key.startsWith(prefix)
+            ? { ...term, name: key.slice(key.indexOf(".") + 1), isComputed: false }
+            : [],
+        );
+      }
+      const column = strings(fields).at(-1);
+      return { ...of(val), name: name ?? column ?? "?column?", isComputed: column === undefined };
+    })
+    .map((target, i) => ({ ...target, name: names[i] ?? target.name }));
+  const target = (node: Pg.Node | undefined): Term | undefined =>
+    targets.find(({ name }) => name === strings(as(node, "ColumnRef")?.fields).join("."));
+  for (const one of targets) if (!columns.has(one.name)) columns.set(one.name, one);
   const parts = {
     SELECT: targets.map(({ sql, name }) => `${sql} AS ${identifier(name)}`),
     FROM: from,
@@ -58,7 +79,7 @@ export function viewText(dump: Definitions, relations: Relations, view: Pg.ViewS
         sortby_nulls: nulls = "",
       } = open(one, "SortBy", "node sortby_dir sortby_nulls");
       const [order, usual] = way === "SORTBY_DESC" ? ["DESC", "FIRST"] : ["ASC", "LAST"];
-      return `${comparable(of(node), true)} ${order} NULLS ${/FIRST|LAST/.exec(nulls)?.[0] ?? usual}`;
+      return `${comparable(target(node) ?? of(node), true)} ${order} NULLS ${/FIRST|LAST/.exec(nulls)?.[0] ?? usual}`;
     }),
     LIMIT: select.limitCount && [of(select.limitCount).sql],
   };
@@ -70,7 +91,7 @@ export function viewText(dump: Definitions, relations: Relations, view: Pg.ViewS
   const untyped = targets.find(
     ({ isComputed, family, literal }) =>
       isComputed &&
-      family !== "text" &&
+      !/^(?:text|unknown)$/.test(family) &&
       (isSqliteOnly || (literal !== undefined && !/^(?:int|numeric|bool)$/.test(family))),
   );
   if (untyped !== undefined)

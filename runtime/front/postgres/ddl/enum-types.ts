@@ -1,0 +1,72 @@
+/** Enums. Each column repeats its type in a check (`types/enums.ts`), and a type without a column is a list. */
+import type * as Pg from "libpg-query";
+import { quoteName, quoteText } from "../../../../core/sql/quoting.ts";
+import { PgError } from "../errors.ts";
+import { listsIn } from "../schema-marks.ts";
+import { strings, unsupported } from "../sql/tree.ts";
+import { identifier } from "./column-types.ts";
+import type { Draft } from "./draft.ts";
+import { enumCheck } from "./table-text.ts";
+
+function labelsOf(draft: Draft, name: string): string[] {
+  const labels = draft.enums.get(name);
+  if (labels === undefined) throw new PgError("42704", `type "${name}" does not exist`);
+  return labels;
+}
+
+export function createEnum(draft: Draft, name: string, labels: string[]): void {
+  if (draft.enums.has(name) || /table|view/.test(draft.kindOf(name) ?? ""))
+    throw new PgError("42710", `type "${name}" already exists`);
+  if (labels.length === 0) throw unsupported("an enum without labels");
+  if (new Set(labels).size < labels.length)
+    throw new PgError("42710", `a label of "${name}" is used more than once`);
+  draft.enums.set(name, labels);
+}
+
+function redefine(draft: Draft, former: string, labels: string[], name = former): void {
+  for (const { table, column } of draft.enumColumns().filter((one) => one.name === former))
+    draft.editColumn(table, column, (clauses) =>
+      clauses.set("CHECK", enumCheck(column, labels), identifier(name)),
+    );
+  draft.enums.delete(former);
+  draft.enums.set(name, labels);
+}
+
+export function renameEnum(draft: Draft, former: string, name: string): void {
+  createEnum(draft, name, labelsOf(draft, former));
+  redefine(draft, former, labelsOf(draft, former), name);
+}
+
+export function alterEnum(draft: Draft, statement: Pg.AlterEnumStmt): void {
+  const { oldVal, newVal = "", newValNeighbor: other = oldVal, newValIsAfter = false } = statement;
+  const name = draft.unqualified(strings(statement.typeName));
+  const labels = labelsOf(draft, name);
+  const at = other === undefined ? labels.length : labels.indexOf(other);
+  if (labels.includes(newVal) && (at >= 0 || oldVal === undefined))
+    return draft.skip(
+      statement.skipIfNewValExists,
+      "42710",
+      `enum label "${newVal}" already exists`,
+    );
+  if (at < 0) throw new PgError("22023", `"${other}" is not an existing enum label`);
+  redefine(draft, name, labels.toSpliced(at + Number(newValIsAfter), 0, newVal));
+  if (oldVal === undefined) return;
+  for (const { table, column } of draft.enumColumns().filter((one) => one.name === name)) {
+    const sql = `UPDATE ${quoteName(table)} SET ${quoteName(column)} = ? WHERE ${quoteName(column)} = ?`;
+    draft.rewrite(table, { sql, parameters: [newVal, oldVal] });
+    draft.editColumn(table, column, (clauses) =>
+      clauses.set(
+        "DEFAULT",
+        clauses.find("DEFAULT")?.sql.replace(quoteText(oldVal), () => quoteText(newVal)) ?? null,
+      ),
+    );
+  }
+  redefine(draft, name, labels.with(at, newVal));
+}
+
+/** Call after each statement. */
+export function listUnusedEnums(draft: Draft): void {
+  const used = new Set(draft.enumColumns().map(({ name }) => name));
+  for (const name of [...listsIn(draft.statements, "enum").keys(), ...draft.enums.keys()])
+    draft.putList("enum", name, (!used.has(name) && draft.enums.get(name)) || []);
+}

@@ -1,0 +1,75 @@
+/** Runs a DDL statement: it edits the transaction's draft of the schema, and the writer runs what that needs of the rows. */
+import type { Node } from "libpg-query";
+import { OpError } from "../../../../core/crdt/op-values.ts";
+import { SchemaError } from "../../../../core/sql/sql-tokens.ts";
+import { unlimited } from "../../common/allowance.ts";
+import { partsOf } from "../constraints.ts";
+import { Draft, type DraftHost } from "../ddl/draft.ts";
+import { listUnusedEnums } from "../ddl/enum-types.ts";
+import { define } from "../ddl/statements.ts";
+import { notSupported, PgError } from "../errors.ts";
+import { as, unsupported } from "../sql/tree.ts";
+import type { SessionState } from "./state.ts";
+import { draftSchema } from "./transaction.ts";
+
+/** A node's migrations take turns. No client can name this lock, since it has three keys. */
+const schemaLock = { name: "pg_advisory_xact_lock", key: [0, 0, 0] };
+
+/** @returns the command tag @throws PgError, ServiceError */
+export async function runDdl(session: SessionState, tree: Node): Promise<string> {
+  const { transaction, pipeline, interrupt, settings, shared } = session;
+  session.checkWritable("DDL");
+  if (!shared.service.permissions.principalOf(session.caller).admin)
+    throw new PgError("42501", "permission denied for schema public", {
+      hint: "Changing the schema needs an admin token.",
+    });
+  if ((as(tree, "IndexStmt") ?? as(tree, "DropStmt"))?.concurrent && transaction.isBlock)
+    throw new PgError("25001", "CONCURRENTLY cannot run inside a transaction block");
+  await transaction.advisory.call(
+    schemaLock,
+    settings.milliseconds("lock_timeout"),
+    interrupt.arm(session.timeoutMs),
+  );
+  const before = transaction.draft ?? {
+    objects: partsOf(session.schema.statements).objects,
+    unsent: null,
+  };
+  const draft = new Draft(before, hostFor(session));
+  let tag: string;
+  try {
+    tag = define(draft, tree);
+  } catch (error) {
+    if (!(error instanceof OpError || error instanceof SchemaError)) throw error;
+    throw notSupported(error.message, "docs/schema.md has the rules for tables.");
+  }
+  listUnusedEnums(draft);
+  for (const note of draft.notes) session.warn("01000", note);
+  const { objects, unsent, steps } = draft;
+  if (objects === before.objects && steps.length === 0) return tag;
+  const schema = draftSchema(draft.statements);
+  transaction.setDraft({ ...schema, objects, unsent: null });
+  if (steps.length > 0) pipeline.add({ statements: () => steps, reply() {} });
+  await pipeline.settle(false);
+  transaction.setDraft({ ...schema, objects, unsent });
+  return tag;
+}
+
+function hostFor(session: SessionState): DraftHost {
+  const { shared, settings, caller, connection } = session;
+  return {
+    translate(tree, statements) {
+      const parsed = { tree, text: JSON.stringify(tree), whole: "", start: 0 };
+      const principal = shared.service.permissions.principalOf(caller);
+      const plan = shared.translator
+        .forDraft(draftSchema(statements))
+        .translate(parsed, [], principal, unlimited, settings.timeStyle);
+      if (plan.kind !== "query" || plan.parameters.length > 0)
+        throw unsupported("a parameter or a system catalog in a definition");
+      return { ...plan.bind([], session), columns: plan.columns };
+    },
+    notice(code, message) {
+      if (!/warning|error/.test(settings.get("client_min_messages") ?? ""))
+        connection.out.report("NOTICE", new PgError(code, message));
+    },
+  };
+}
