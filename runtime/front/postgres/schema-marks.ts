@@ -48,4 +48,7 @@ export function listsIn(statements: readonly string[], kind: ListKind): Map<stri
 export type Comment = readonly [kind: string, part: string, text: string];
 
 export const commentsIn = (items: readonly string[] = []): Comment[] =>
-  items.map((item) => (/^([A-Z]+)\t(.*?)\t(.*)$/s.exec(item)?.slice(1) ?? ["", "", ""]) as [string, string, string]);
+  items.map(
+    (item) =>
+      (/^([A-Z]+)\t(.*?)\t(.*)$/s.exec(item)?.slice(1) ?? ["", "", ""]) as [string, string, string],
+  );

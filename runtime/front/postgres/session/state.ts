@@ -80,7 +80,8 @@ export class SessionState implements SessionFacts {
     const { user, database, processId } = this;
     const principal = this.shared.service.permissions.principalOf(this.caller);
     const session = { processId, now: new Date(this.transactionMs), settings: this.settings.all() };
-    return { user, database, principal, session, schema: this.transaction.draft?.statements };
+    const { draft } = this.transaction;
+    return { user, database, principal, session, ...(draft && { schema: draft.statements }) };
   }
 
   /** With the changes of its transaction. */

@@ -15,7 +15,14 @@ import {
   type Sequence,
   sequencesOf,
 } from "../../../../core/schema/sequences.ts";
-import { commentsIn, hasDroppedDefault, hiddenKey, isList, isNotNullCheck, listsIn } from "../schema-marks.ts";
+import {
+  commentsIn,
+  hasDroppedDefault,
+  hiddenKey,
+  isList,
+  isNotNullCheck,
+  listsIn,
+} from "../schema-marks.ts";
 
 /** Alternatives: the first statement that PostgreSQL accepts counts. */
 export type Step = readonly string[];
@@ -53,7 +60,8 @@ export function mirrorOf(statements: readonly string[]): Step[] {
   for (const type of enumTypes(enums, statements)) steps.push(...enumSteps(type));
   for (const object of objects) {
     const { kind, name } = object;
-    if (kind === "index" || kind === "trigger" || declaresSequence(object) || isList(name)) continue;
+    if (kind === "index" || kind === "trigger" || declaresSequence(object) || isList(name))
+      continue;
     const relation = { name, columns: columnsOf(model, object, enums) };
     relations.set(foldCase(name), relation);
     if (kind === "view") views.push(...viewSteps(relation, object));
@@ -65,20 +73,30 @@ export function mirrorOf(statements: readonly string[]): Step[] {
   // A foreign key needs its parent's key.
   const isLate = ({ kind }: Constraint): number => Number(kind === "fkey");
   for (const constraint of constraints.toSorted((a, b) => isLate(a) - isLate(b))) {
-    if (enums.some(({ check }) => check === constraint) || constraint.columns[0] === hiddenKey) continue;
+    if (enums.some(({ check }) => check === constraint) || constraint.columns[0] === hiddenKey)
+      continue;
     steps.push(constraintStep(constraint, relations));
   }
   const comments = [...listsIn(statements, "comments")].flatMap(([name, items]) =>
     commentsIn(items).map(([kind, part, text]) => {
       const [whole, own] = [quoteName(name), quoteName(part)];
-      const subject = kind === "COLUMN" ? `${whole}.${own}` : kind === "CONSTRAINT" ? `${own} ON ${whole}` : whole;
+      const subject =
+        kind === "COLUMN"
+          ? `${whole}.${own}`
+          : kind === "CONSTRAINT"
+            ? `${own} ON ${whole}`
+            : whole;
       return [`COMMENT ON ${kind} ${subject} IS ${quoteText(text)}`];
     }),
   );
   return [...steps, ...views, ...comments];
 }
 
-function columnsOf(model: Db, { name: relation, sql }: SchemaObject, enums: readonly EnumColumn[]): Column[] {
+function columnsOf(
+  model: Db,
+  { name: relation, sql }: SchemaObject,
+  enums: readonly EnumColumn[],
+): Column[] {
   const rows = knownColumns(model, relation).filter(({ name }) => name !== hiddenKey);
   const keyLength = rows.filter(({ pk }) => pk > 0).length;
   return rows.map(({ name, type: declared, notnull, dflt_value: defaultSql, pk }) => ({
@@ -218,7 +236,8 @@ function constraintStep(one: Constraint, relations: ReadonlyMap<string, Relation
     case "key":
       return [`${add} UNIQUE ${columns}`];
     case "check":
-      if (isNotNullCheck(one)) return [`ALTER TABLE ${tableName(one.table)} ALTER ${columns.slice(1, -1)} SET NOT NULL`];
+      if (isNotNullCheck(one))
+        return [`ALTER TABLE ${tableName(one.table)} ALTER ${columns.slice(1, -1)} SET NOT NULL`];
       return [one.expression, inSqlite(one.expression, "bool")].map((is) => `${add} CHECK (${is})`);
     case "fkey": {
       const parent = `${tableName(one.parent)} ${list(one.parent, one.to)}`;
