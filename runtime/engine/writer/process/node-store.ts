@@ -56,6 +56,7 @@ import {
 import { InvariantError } from "../../../../core/base/assert.ts";
 import type { OperatorCommand } from "../../service/operator-command.ts";
 import { clusterDecides, destructiveChange, nothingToUndo, stalePlan } from "./command-refusals.ts";
+import type { ApplyOptions } from "../../store/schema/apply-schema.ts";
 
 /** The result of a command: the new schema, and the versions that carry the change to other nodes. */
 type Operated = Omit<Extract<StoreAnswer, { type: "schemaChanged" }>, "type">;
