@@ -155,7 +155,7 @@ export class Outbox {
       n: fields.constraint,
       R: fields.routine,
     };
-    this.#begin(severity === "WARNING" ? "N" : "E");
+    this.#begin(severity === "NOTICE" || severity === "WARNING" ? "N" : "E");
     for (const [letter, value] of Object.entries(letters))
       if (value !== undefined && value !== null) this.#string(`${letter}${value}`);
     this.raw("\0").#end();
