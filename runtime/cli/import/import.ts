@@ -92,7 +92,7 @@ export async function importFile(
       if (file !== undefined) {
         writeSchemaFile(file, dump);
         terminal.talk(`wrote the schema to ${file}`);
-        if (isPlan) return void (await schemaPlanCommand([file], flags, terminal));
+        if (isPlan) return void (await schemaPlanCommand([file], flags, terminal, true));
       }
     }
     // This may wait for another run, which may create what is missing.

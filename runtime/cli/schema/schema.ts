@@ -28,6 +28,7 @@ export async function schemaPlanCommand(
   paths: readonly string[],
   flags: SchemaFlags,
   terminal: Terminal,
+  isOfDump = false,
 ): Promise<ExitCode> {
   const files = filesOf(paths);
   const plan = await withNode(flags, (client) => client.planSchema(files));
@@ -40,6 +41,15 @@ export async function schemaPlanCommand(
     return exitCodes.ok;
   }
   for (const line of planLines(plan)) terminal.print(line);
+  // A dump does not say what its migrations wrote into the rows.
+  const unknown = plan.loses.filter((line) => /NOT NULL without a DEFAULT|such as NULL by/.test(line));
+  if (isOfDump && unknown.length > 0) {
+    const columns = unknown.map((line) => line.split(": ", 1).join()).join(", ");
+    terminal.print(
+      `the dump has no values for ${columns}: run the migration over the node's PostgreSQL listener, or write a DEFAULT in ${paths.join()} and run patina schema plan`,
+    );
+    return exitCodes.ok;
+  }
   const isDestructive = plan.loses.length > 0 || plan.anew.length > 0;
   const allow = isDestructive ? "--allow-destructive " : "";
   terminal.print(
