@@ -72,7 +72,7 @@ describe("the same answer as PostgreSQL", () => {
     SELECT s FROM a UNION SELECT k FROM b ORDER BY 1 USING ~>~
     SELECT DISTINCT ON (s) s, id FROM a ORDER BY s USING ~<~, id USING >
     SELECT 'now' = now(), ' NOW '::timestamp(0) = localtimestamp(0), 'now'::text::date = 'today', 'now'::time(1) = localtime(1), 'now' = current_time, 'now()'::timestamptz(2) = current_timestamp(2)
-    SELECT 'tomorrow 10:00'::timestamp - 'yesterday', 'epoch'::date, 'allballs'::time, 'allballs'::timetz, timestamp '2000-01-01' + time '0:00:01', time '1:00' + date '2000-01-01'
+    SELECT 'tomorrow 10:00'::timestamp - 'yesterday', 'epoch'::date, '-1.5 s'::interval(0), interval(1) '1 day 0.25 s', 'allballs'::time, 'allballs'::timetz, timestamp '2000-01-01' + time '0:00:01', time '1:00' + date '2000-01-01'
     INSERT INTO b (id, k) VALUES (30, 'a'), (31, 'new') ON CONFLICT ON CONSTRAINT b_k_key DO UPDATE SET i = 9 RETURNING id
     WITH w AS (SELECT id, i FROM a ORDER BY i, id LIMIT 2 FOR UPDATE) UPDATE a SET i = 999, id = -a.id FROM w WHERE w.id = a.id RETURNING w.*, a.i
     UPDATE a SET i = old.id + 1 FROM a old LEFT JOIN b z ON z.id = old.i WHERE old.id = a.id + 1 RETURNING old.i, a.i, to_json(z), k

@@ -225,6 +225,7 @@ const forms: Record<Type, readonly string[]> = {
     "(<interval> {+¦-} <interval>)",
     "(<interval> * {2¦-1})",
     "(- <interval>)",
+    "(<interval>)::interval({0¦3})",
   ],
   jsonb: [
     "(<jsonb> -> {'n'¦'o'¦0¦2})",

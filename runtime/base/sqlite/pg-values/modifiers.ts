@@ -3,6 +3,7 @@ import { textToNumber } from "../../../../core/sql/sqlite-number.ts";
 import { mapArrayText } from "./arrays.ts";
 import { formOf } from "./casts.ts";
 import { roundNumeric } from "./decimals.ts";
+import { intervalText, parseInterval } from "./intervals.ts";
 import { decimalOf, numericText, parseNumeric, toNumeric } from "./numbers.ts";
 import { notSupported, PgError, quoted } from "./pg-error.ts";
 import { left, unpadded } from "./strings.ts";
@@ -52,6 +53,10 @@ export function fit(value: Stored, type: string, modifier: Modifier): Stored {
   if (size === numericAffinity.size) return unconverted(textOf(value), type);
   if (scale !== null) return fitNumeric(value, size, scale);
   if (type === "time") return clockText(roundMicros(parseTime(textOf(value), "time").clock, size));
+  if (type === "interval") {
+    const interval = parseInterval(textOf(value));
+    return intervalText({ ...interval, micros: roundMicros(interval.micros, size) });
+  }
   if (type === "timetz")
     return textOf(value).replace(/^[\d:.]+/, (clock) => textOf(fit(clock, "time", modifier)));
   if (type.startsWith("timestamp")) {

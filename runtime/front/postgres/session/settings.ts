@@ -99,7 +99,11 @@ type Row = readonly [name: string, initial: string, parse?: Definition["parse"]]
 const reported: readonly Row[] = [
   ["application_name", "", (value) => value.replace(/[^ -~]/g, "?").slice(0, 63)],
   ["client_encoding", "UTF8", encodingName],
-  ["DateStyle", "ISO, MDY", only(/^iso(, *(mdy|dmy|ymd))?$/i, "Use ISO.", "ISO, MDY")],
+  [
+    "DateStyle",
+    "ISO, MDY",
+    only(/^((iso|mdy|dmy|ymd|us|(non)?euro(pean)?) *(, *|$)){1,2}$/i, "Use ISO.", "ISO, MDY"),
+  ],
   ["default_transaction_read_only", "off", flag],
   ["in_hot_standby", "off"],
   ["integer_datetimes", "on"],

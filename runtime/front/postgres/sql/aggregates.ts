@@ -35,7 +35,7 @@ const sortKey = (value: Expr): string =>
 function keyUsing(operator: string, value: Expr): string {
   if (operator === "<" || operator === ">") return sortKey(value);
   if (/^~[<>]~$/.test(operator) && texts.includes(value.type))
-    return `(${sortKey(value)} COLLATE BINARY)`;
+    return `${sortKey(value)} COLLATE BINARY`;
   throw new PgError("42809", `operator ${operator} is not a valid ordering operator`, {
     hint: "Use < or >, or for text ~<~ or ~>~.",
   });

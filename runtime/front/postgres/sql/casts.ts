@@ -210,6 +210,9 @@ export function cast(context: Context, value: Expr, name: TypeName): Expr {
   const [size, scale = 0] = (name.typmods ?? []).map((node) => Number(constantText(node)));
   const converted = convert(context, value, type);
   if (size === undefined) return { ...converted, typmod: -1 };
+  // An interval's first modifier is the mask of its fields, and its second the precision.
+  if (type === "interval" && size === 0x7fff)
+    return fitted(context, converted, { size: Math.min(scale, 6), scale: null });
   const modifier = modifierOf(type, size, scale);
   if (modifier === null) throw unsupported(`this modifier of type ${shown(type)}`, "Leave it out.");
   return { ...limited(context, converted, modifier), typmod: typmodOf(type, modifier) };

@@ -108,6 +108,13 @@ describe("indexes", () => {
       plan("SELECT u FROM users WHERE createdAt BETWEEN '2024-01-01' AND '2024-01-02'"),
     ).toMatch(/by_time \(createdAt>\? AND createdAt<\?/);
     expect(plan("SELECT * FROM pairs ORDER BY a DESC, b DESC LIMIT 1")).not.toMatch(/TEMP B-TREE/);
+    expect(
+      plan("SELECT name FROM users WHERE name ~<=~ 'm' ORDER BY 1 USING ~>~ LIMIT 1"),
+    ).not.toMatch(/SCAN|TEMP B-TREE/);
+    for (const column of ["id", "name"])
+      expect(plan(`UPDATE users SET ${column} = n FROM pairs WHERE b = id RETURNING a`)).toMatch(
+        /SEARCH #joined USING AUTOMATIC/,
+      );
   });
 });
 
