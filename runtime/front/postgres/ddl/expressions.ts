@@ -212,6 +212,16 @@ export function comparable({ sql, family }: Term, isOrdered: boolean): string {
     : refuse(`comparing values of type ${family}`);
 }
 
+/** `x = lower(x)` or `upper`. SQLite folds only ASCII, so as a check it accepts every row that PostgreSQL accepts. */
+function caseTest(scope: Scope, plain?: Pg.Node, folded?: Pg.Node): Term | null {
+  const { funcname, args } = as(folded, "FuncCall") ?? {};
+  const name = args?.length === 1 ? builtInName(funcname) : "";
+  if (scope.place !== "row" || !/^(?:lower|upper)$/.test(name)) return null;
+  const { sql, family } = translate(scope, plain);
+  const isSame = family === "text" && sql === translate(scope, args?.[0]).sql;
+  return isSame ? bool(`${sql} = ${name}(${sql})`) : null;
+}
+
 function compare(first: Term, operator: string, second: Term): Term {
   const [left, right] = alike([first, second]);
   if (![left, right].every((one) => isNumber(one) || one.family === "float4"))
@@ -222,6 +232,9 @@ function compare(first: Term, operator: string, second: Term): Term {
 
 function operation(scope: Scope, { kind, name, lexpr, rexpr }: Pg.A_Expr): Term {
   const operator = builtInName(name);
+  const isEquality = kind === "AEXPR_OP" && operator === "=";
+  const ofCase = isEquality && (caseTest(scope, lexpr, rexpr) ?? caseTest(scope, rexpr, lexpr));
+  if (ofCase) return ofCase;
   const first = translate(scope, lexpr ?? { A_Const: { ival: {} } });
   const nodes =
     as(rexpr, "List")?.items ?? as(as(rexpr, "TypeCast")?.arg ?? rexpr, "A_ArrayExpr")?.elements;
