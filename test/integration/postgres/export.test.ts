@@ -61,6 +61,16 @@ CREATE VIRTUAL TABLE search USING fts5 (name, content = pets);
 CREATE TABLE loose /* patina: local */ (id INT PRIMARY KEY, i INT, small INT2, short VARCHAR(2), price NUMERIC(4, 2), day DATE, flag BOOLEAN,
   nul TEXT, bytes TEXT, anything, doc JSONB, ip INET, list INT4[], ratio FLOAT4);`;
 
+const migration = `
+CREATE TYPE mood AS ENUM ('sad', 'ok');
+CREATE TABLE drafts (id serial PRIMARY KEY, title varchar(9) UNIQUE, mood mood DEFAULT 'ok', at timestamptz DEFAULT now());
+INSERT INTO drafts (title, at) VALUES ('a', NULL);
+ALTER TABLE drafts ADD shown boolean NOT NULL DEFAULT true;
+ALTER TABLE drafts ALTER shown DROP DEFAULT, ALTER title SET NOT NULL;
+ALTER TABLE drafts RENAME TO posts;
+CREATE TABLE visits (post integer REFERENCES posts ON DELETE CASCADE CHECK (post > 0));
+INSERT INTO visits SELECT id FROM posts;`;
+
 describe("export to PostgreSQL", {
   ...skipFor(postgresPrograms ? null : "needs PostgreSQL's server"),
   timeout: 300_000,
@@ -158,8 +168,12 @@ describe("export to PostgreSQL", {
     expect(existsSync(files.path("refused"))).toBe(false);
 
     await write(0, ["DELETE FROM loose"]);
+    psql("app", migration, nodePort);
     const { code, warnings, ask } = await exported(api, "merged");
     expect(code).toBe(1);
+    const facts =
+      "\\d posts\n\\d visits\nSELECT title, mood, shown FROM posts JOIN visits ON post = id";
+    expect(ask(facts)).toBe(load("migrated", migration)(facts));
     expect(warnings.join("\n")).toMatchInlineSnapshot(`
       "a check of table people will be NOT VALID: patina_conflicts lists 1 row
       a foreign key of table pets will be NOT VALID: patina_conflicts lists 1 row

@@ -25,7 +25,7 @@ export interface PostgresSchema {
 }
 
 /** The catalogs' own steps: they set the oids of enums, and show a view's source. */
-const onlyForCatalogs = /^(?:(?:RE)?SET ROLE|WITH |COMMENT ON VIEW .* IS 'CREATE)/is;
+const onlyForCatalogs = /^(?:(?:RE)?SET ROLE|WITH |COMMENT ON VIEW .* IS 'CREATE\s+VIEW)/is;
 /** How the catalogs wrap an expression in SQLite's SQL. Quoted text matches too, so that it is skipped. */
 const wrapped =
   /"[^"]*"|'[^']*'|( GENERATED ALWAYS AS \()?sqlite\('((?:[^']|'')*)', NULL::((?:"[^"]*"|\([^)]*\)|[^"()])+)\)(\) STORED)?/g;
