@@ -158,6 +158,13 @@ describe("a dump of the schema alone", () => {
     expect(await ours("SELECT open FROM teams")).toEqual([["t"], ["t"]]);
   });
 
+  test("proposes no command that would invent values", async () => {
+    const migrated = schemaOnly.replace("captain bigint NOT NULL", "$&, enabled boolean NOT NULL");
+    const output = await node.import(node.text(migrated), { schemaFile: node.newPath("sql") });
+    expect(output).toContain("the dump has no values for column teams.enabled");
+    expect(output).not.toContain("to apply");
+  });
+
   test("does not replace a file of the user's", async () => {
     const schemaFile = node.newPath("sql");
     writeFileSync(schemaFile, "-- mine");

@@ -275,12 +275,10 @@ test.each([
 });
 
 test.each([
-  "CREATE TABLE t (a int)",
-  "DROP INDEX i",
-  "ALTER TABLE users ADD b int",
-  "CREATE INDEX ON users (u)",
-])("%s points to the schema files", (sql) => {
-  expect(errorOf(sql).fields.hint).toContain("patina schema apply");
+  ["CREATE TABLE t AS SELECT 1", "INSERT ... SELECT"],
+  ["CREATE TRIGGER t AFTER INSERT ON users EXECUTE FUNCTION f()", "patina schema apply"],
+])("%s points to %s", (sql, hint) => {
+  expect(errorOf(sql).fields.hint).toContain(hint);
 });
 
 test("deep, huge and exploding statements are refused", () => {

@@ -1,0 +1,131 @@
+/** DDL over the connection, against the rest of a cluster. `npm run search:ddl` compares its forms with PostgreSQL. */
+import { appendFileSync } from "node:fs";
+import type pg from "pg";
+import { afterAll, expect, test } from "vitest";
+import { createToken } from "../../../runtime/engine/rights/token.ts";
+import { listeningCluster } from "./listening-cluster.ts";
+import { PatinaClient } from "../../../runtime/client/client.ts";
+
+const { cluster, connect } = await listeningCluster(`
+  CREATE TABLE filed (id INTEGER PRIMARY KEY, n INTEGER /* patina: counter */ NOT NULL DEFAULT 0, v TEXT UNIQUE);
+  CREATE TABLE near /* patina: regional */ (id INTEGER PRIMARY KEY, v TEXT)`);
+const http = new PatinaClient({ address: cluster.node(0).api });
+afterAll(() => {
+http.close();
+return cluster.dispose();});
+let [db, far] = [await connect(0), await connect(1)];
+
+const rows = async (text: string, client = db) => (await client.query({ text, rowMode: "array" })).rows.map((row) => row.map(String).join());
+const codeOf = (sql: string, client = db) => client.query(sql).then(() => "ok", (error: pg.DatabaseError) => error.code);
+async function expectEverywhere(sql: string, expected: string[]): Promise<void> {
+  await cluster.agree();
+  for (const client of [db, far]) await expect.poll(() => rows(sql, client), { timeout: 60_000 }).toEqual(expected);
+}
+
+test("a transaction uses the tables that it changes, and others see nothing before its commit", async () => {
+  const other = await connect(0);
+  await db.query("BEGIN; CREATE TABLE a (id serial PRIMARY KEY, name text, fax text)");
+  await db.query("INSERT INTO a (name, fax) VALUES ($1, '1')", ["Ada"]);
+  await db.query("ALTER TABLE a ADD low text; UPDATE a SET low = lower(name); ALTER TABLE a ALTER low SET NOT NULL");
+  expect(await codeOf("TABLE a", other)).toBe("42P01");
+  await other.query("INSERT INTO filed (id, v) VALUES (1, 'x')");
+  expect(await codeOf("SAVEPOINT s; ALTER TABLE a DROP name; INSERT INTO a (fax) VALUES ('2')")).toBe("23502");
+  await db.query({ name: "back", text: "ROLLBACK TO s" });
+  await db.query({ name: "ddl", text: "ALTER TABLE a DROP fax, ADD fax int, ADD tag uuid NOT NULL DEFAULT gen_random_uuid()" });
+  await db.query("ALTER TABLE a RENAME TO b; CREATE TABLE a (x int); INSERT INTO a VALUES (1), (1); COMMIT");
+  await expectEverywhere("SELECT name, low, fax, length(tag::text) FROM b", ["Ada,ada,null,36"]);
+  await expectEverywhere("TABLE a", ["1", "1"]);
+  expect(await rows("SELECT nextval('a_id_seq') > id FROM b")).toEqual(["true"]);
+});
+
+test.each([
+  ["ALTER TABLE a ADD UNIQUE (x)", "23505"],
+  ["ALTER TABLE a ADD y int NOT NULL", "23502"],
+  ["ALTER TABLE a ADD CHECK (x BETWEEN 2 AND 3)", "23514"],
+  ["ALTER TABLE a ADD y int DEFAULT -1 REFERENCES b", "23503"],
+  ["CREATE TABLE c (b int REFERENCES b DEFERRABLE INITIALLY DEFERRED); INSERT INTO c VALUES (-1)", "23503"],
+  ["ALTER TABLE b ALTER name TYPE varchar(2)", "22001"],
+  ["ALTER TABLE b ALTER name TYPE int", "42804"],
+  ["CREATE VIEW v AS SELECT * FROM b; ALTER TABLE b DROP name", "2BP01"],
+  ["CREATE INDEX ON b USING gin (name)", "0A000"],
+  ["ALTER TABLE near ALTER v TYPE int USING v::int", "0A000"],
+])("%s fails with %s, and changes nothing", async (sql, code) => {
+  const before = await http.schema();
+  expect(await codeOf(`DELETE FROM filed; ${sql}`)).toBe(code);
+  expect(await http.schema()).toEqual(before);
+  expect(await rows("SELECT v FROM filed")).toEqual(["x"]);
+});
+
+test("foreign keys act in a migration, and types, keys, enums and sequences change with their rows", async () => {
+  await db.query(`CREATE TYPE mood AS ENUM ('ok'); CREATE SEQUENCE s START 5`);
+  await db.query(`CREATE TABLE p (id int PRIMARY KEY, m mood DEFAULT 'ok', n int DEFAULT nextval('s'));
+    CREATE TABLE c (p int REFERENCES p ON DELETE CASCADE DEFERRABLE INITIALLY DEFERRED, v text);
+    INSERT INTO c VALUES (1, '01'), (2, '02'); INSERT INTO p VALUES (1), (2); DELETE FROM p WHERE id = 1;
+    ALTER TABLE c ALTER v TYPE int USING v::int * 2, ADD PRIMARY KEY (p); ALTER TYPE mood RENAME VALUE 'ok' TO 'fine'`);
+  await expectEverywhere("SELECT c.*, m, n >= 5 FROM c, p", ["2,4,fine,true"]);
+});
+
+test("a migration outlives the writer, and a live query sees only its commit", async () => {
+  const stop = new AbortController();
+  const live = http.subscribe("SELECT count(*) AS n FROM c", [], { signal: stop.signal });
+  const seen: string[] = [];
+  const reading = (async () => {
+    for await (const event of live) seen.push(JSON.stringify(event));
+  })();
+  await expect.poll(() => seen.length, { timeout: 60_000 }).toBeGreaterThan(0);
+  await db.query("BEGIN; ALTER TABLE c DROP v, DROP CONSTRAINT c_p_fkey; INSERT INTO c SELECT generate_series FROM generate_series(3, 778); SAVEPOINT s");
+  // A timeout kills the writer.
+  const endless = "SELECT count(*) FROM generate_series(1, 2000000000)";
+  expect(await codeOf(`SET LOCAL statement_timeout = 100; ${endless}`)).toBe("57014");
+  expect(seen.join()).not.toMatch(/[[:]777[\]}]/);
+  await db.query("ROLLBACK TO s; COMMIT");
+  await expect.poll(() => seen.join(), { timeout: 60_000 }).toMatch(/[[:]777[\]}]/);
+  stop.abort();
+  await reading.catch(() => {});
+});
+
+test("listeners hear of a migration's rows, and undo brings back what it dropped", async () => {
+  const heard: unknown[] = [];
+  await (await connect(0)).on("notification", ({ payload }) => heard.push(payload)).query("LISTEN filed");
+  await db.query("BEGIN; ALTER TABLE filed ADD gone int; INSERT INTO filed (id) VALUES (9); ALTER TABLE a ADD y int; ROLLBACK");
+  await db.query("ALTER TABLE filed ADD w int; UPDATE filed SET w = 1, n = n + 2; ALTER TABLE near ADD w int; ALTER TABLE b DROP name");
+  await expect.poll(() => heard, { timeout: 60_000 }).toEqual(['{"type":"update","key":[1]}']);
+  await http.undoSchema();
+  await expectEverywhere("SELECT name, n FROM b, filed", ["Ada,2"]);
+});
+
+test("migrations take turns on one node, and fail if another node's arrives", async () => {
+  await db.query("BEGIN; CREATE TABLE d (id int)");
+  const second = codeOf("CREATE TABLE d (id int)", await connect(0));
+  await db.query("COMMIT");
+  expect(await second).toBe("42P07");
+  await expectEverywhere("TABLE d", []);
+  await db.query("BEGIN; CREATE TABLE e (id int)");
+  await far.query("CREATE TABLE f (id int)");
+  await cluster.agree();
+  expect(await codeOf("COMMIT")).toBe("40001");
+});
+
+test("nodes that were apart merge their migrations, no value is invented, and a crash keeps only what was committed", async () => {
+  const twice = "CREATE TABLE twice (id int PRIMARY KEY); INSERT INTO twice VALUES";
+  await cluster.stop(1, "SIGKILL");
+  await db.query(`${twice} (1); ALTER TABLE filed ADD ok boolean DEFAULT true NOT NULL; ALTER TABLE filed ALTER ok DROP DEFAULT;
+    ALTER TABLE filed ALTER w SET NOT NULL`);
+  expect(await codeOf("INSERT INTO filed (id, w) VALUES (3, 3)")).toBe("23502");
+  await db.query("BEGIN; DELETE FROM twice; ALTER TABLE filed DROP ok; DROP TABLE a");
+  await cluster.stop(0, "SIGKILL");
+  await cluster.start(1);
+  far = await connect(1);
+  await far.query(`${twice} (2); INSERT INTO filed (id) VALUES (2)`);
+  await cluster.start(0);
+  db = await connect(0);
+  await expectEverywhere("SELECT id, ok, w FROM filed JOIN twice USING (id) ORDER BY id", ["1,true,1", "2,true,null"]);
+  expect((await http.query("SELECT * FROM patina_conflicts")).rows).toHaveLength(1);
+});
+
+test("DDL needs an admin token", async () => {
+  const { token, hash } = createToken();
+  appendFileSync(cluster.plan(0).configFile, `[[api.tokens]]\nname = "app"\nhash = "${hash}"\nread = ["*"]\nwrite = ["*"]\n`);
+  await http.reload();
+  expect(await codeOf("DROP TABLE a", await connect(0, token))).toBe("42501");
+});

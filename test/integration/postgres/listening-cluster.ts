@@ -1,0 +1,19 @@
+import { appendFileSync } from "node:fs";
+import pg from "pg";
+import { freePorts } from "../../../runtime/lab/cluster/free-ports.ts";
+import { LocalCluster } from "../../../runtime/lab/cluster/local-cluster.ts";
+
+/** Two real nodes, each with a PostgreSQL listener. */
+export async function listeningCluster(schema = "") {
+  const cluster = await LocalCluster.create({ nodes: 2, schema, settings: { "db.synchronous": "normal" } });
+  const ports = await freePorts(2);
+  ports.forEach((port, i) => appendFileSync(cluster.plan(i).configFile, `\n[[api.pg]]\naddr = "127.0.0.1:${port}"\n`));
+  await cluster.startAll();
+  const connect = async (node: number, password = ""): Promise<pg.Client> => {
+    const client = new pg.Client({ host: "127.0.0.1", port: ports[node], user: "app", password });
+    // Nodes are stopped under their clients.
+    await client.on("error", () => {}).connect();
+    return client;
+  };
+  return { cluster, connect };
+}
