@@ -120,7 +120,7 @@ test("nodes that were apart merge their migrations, no value is invented, and a 
   await cluster.start(0);
   db = await connect(0);
   await expectEverywhere("SELECT id, ok, w FROM filed JOIN twice USING (id) ORDER BY id", ["1,true,1", "2,true,null"]);
-  expect((await http.query("SELECT * FROM patina_conflicts")).rows).toHaveLength(1);
+  expect(await cluster.node(0).rows("SELECT * FROM patina_conflicts")).toHaveLength(1);
 });
 
 test("DDL needs an admin token", async () => {
