@@ -21,7 +21,7 @@ import {
   scriptReportOf,
 } from "./schema-service.ts";
 import { type CanaryRequest, canaryOrderOf } from "./canary-service.ts";
-import { answerKey } from "./answer-key.ts";
+import { answerKey } from "./request-fingerprint.ts";
 import { type CatalogCommand, catalogOff } from "./catalog-service.ts";
 import { ConcurrencyLimit } from "./concurrency-limit.ts";
 import { type HeldRight, HeldRights, whileHeld, withCurrentSchema } from "./held-rights.ts";

@@ -1,7 +1,7 @@
 /** Answers that the first release stored under idempotency keys. They stay readable until they expire after a day. */
 import { bytesEqual } from "../../../../core/crdt/value.ts";
 import type { Db, Statement } from "../../../base/sqlite/db.ts";
-import { firstAnswerKey } from "../../service/answer-key.ts";
+import { firstAnswerKey } from "../../service/request-fingerprint.ts";
 import type { Keyed } from "./kept-answers.ts";
 import { unpackResult } from "./packed-result.ts";
 import type { PlainResult } from "../../service/result.ts";

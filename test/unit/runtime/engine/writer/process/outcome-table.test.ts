@@ -2,7 +2,7 @@ import { serialize } from "node:v8";
 import Database from "better-sqlite3";
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { answerKey, firstAnswerKey } from "../../../../../../runtime/engine/service/answer-key.ts";
+import { answerKey, firstAnswerKey } from "../../../../../../runtime/engine/service/request-fingerprint.ts";
 import { OutcomeTable } from "../../../../../../runtime/engine/writer/process/outcome-table.ts";
 import {
   keptSeconds,
