@@ -14,26 +14,36 @@ import { unpackRelease } from "./sources.ts";
 const released = unpackRelease("fa794c8d");
 const dir = suiteFolder();
 
-test("an older node gets a migration's tables and rows, and writes to them", skipFor(released === null ? "needs git, tar and the commit fa794c8d" : null), async () => {
-  onTestFinished(() => rmSync(released as string, { recursive: true, force: true }));
-  const path = pathToFileURL(join(released as string, "runtime/lab/cluster/node-process.ts")).href;
-  const release = (await import(path)) as { NodeProcess: typeof NodeProcess };
-  const plans = await writeCluster({ dir, names: ["old", "new"], schema: "" });
-  const [port] = await freePorts(1);
-  appendFileSync(plans[1]!.configFile, `\n[api.pg]\naddr = "127.0.0.1:${port}"\n`);
-  const start = async (i: number, program: typeof NodeProcess): Promise<NodeProcess> => {
-    const node = await program.start({ ...plans[i]!, logFile: join(dir, `${i}.log`) });
-    onTestFinished(async () => void (await node.end("SIGKILL")));
-    return node;
-  };
-  const [old, current] = await Promise.all([start(0, release.NodeProcess), start(1, NodeProcess)]);
-  const db = new pg.Client({ host: "127.0.0.1", port, user: "app" });
-  await db.on("error", () => {}).connect();
-  await db.query(`CREATE TABLE a (id serial PRIMARY KEY, n text); INSERT INTO a VALUES (1, '07'); CREATE TYPE e AS ENUM ('x');
+test(
+  "an older node gets a migration's tables and rows, and writes to them",
+  skipFor(released === null ? "needs git, tar and the commit fa794c8d" : null),
+  async () => {
+    onTestFinished(() => rmSync(released as string, { recursive: true, force: true }));
+    const path = pathToFileURL(
+      join(released as string, "runtime/lab/cluster/node-process.ts"),
+    ).href;
+    const release = (await import(path)) as { NodeProcess: typeof NodeProcess };
+    const plans = await writeCluster({ dir, names: ["old", "new"], schema: "" });
+    const [port] = await freePorts(1);
+    appendFileSync(plans[1]!.configFile, `\n[api.pg]\naddr = "127.0.0.1:${port}"\n`);
+    const start = async (i: number, program: typeof NodeProcess): Promise<NodeProcess> => {
+      const node = await program.start({ ...plans[i]!, logFile: join(dir, `${i}.log`) });
+      onTestFinished(async () => void (await node.end("SIGKILL")));
+      return node;
+    };
+    const [old, current] = await Promise.all([
+      start(0, release.NodeProcess),
+      start(1, NodeProcess),
+    ]);
+    const db = new pg.Client({ host: "127.0.0.1", port, user: "app" });
+    await db.on("error", () => {}).connect();
+    await db.query(`CREATE TABLE a (id serial PRIMARY KEY, n text); INSERT INTO a VALUES (1, '07'); CREATE TYPE e AS ENUM ('x');
     ALTER TABLE a ADD ok boolean NOT NULL DEFAULT true, ALTER n TYPE int USING n::int + 1, ALTER n SET NOT NULL;
     ALTER TABLE a ALTER ok DROP DEFAULT; ALTER TABLE a RENAME TO b`);
-  const rowsAt = (node: NodeProcess) => expect.poll(async () => (await node.rows("SELECT * FROM b")).join("|"), { timeout: 60_000 });
-  await rowsAt(old).toBe("1,8,1");
-  await old.transact(["INSERT INTO b VALUES (2, 3, 0)"]);
-  await rowsAt(current).toBe("1,8,1|2,3,0");
-});
+    const rowsAt = (node: NodeProcess) =>
+      expect.poll(async () => (await node.rows("SELECT * FROM b")).join("|"), { timeout: 60_000 });
+    await rowsAt(old).toBe("1,8,1");
+    await old.transact(["INSERT INTO b VALUES (2, 3, 0)"]);
+    await rowsAt(current).toBe("1,8,1|2,3,0");
+  },
+);

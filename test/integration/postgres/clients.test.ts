@@ -46,7 +46,9 @@ test("node-postgres: values, arrays, errors and named statements", async () => {
     table: "kv",
     constraint: "kv_pkey",
   });
-  await expect(pool.query("CREATE TRIGGER t AFTER INSERT ON kv EXECUTE FUNCTION f()")).rejects.toMatchObject({
+  await expect(
+    pool.query("CREATE TRIGGER t AFTER INSERT ON kv EXECUTE FUNCTION f()"),
+  ).rejects.toMatchObject({
     code: "0A000",
     hint: expect.stringContaining("patina schema apply") as string,
   });

@@ -11,28 +11,44 @@ const { cluster, connect } = await listeningCluster(`
   CREATE TABLE near /* patina: regional */ (id INTEGER PRIMARY KEY, v TEXT)`);
 const http = new PatinaClient({ address: cluster.node(0).api });
 afterAll(() => {
-http.close();
-return cluster.dispose();});
+  http.close();
+  return cluster.dispose();
+});
 let [db, far] = [await connect(0), await connect(1)];
 
-const rows = async (text: string, client = db) => (await client.query({ text, rowMode: "array" })).rows.map((row) => row.map(String).join());
-const codeOf = (sql: string, client = db) => client.query(sql).then(() => "ok", (error: pg.DatabaseError) => error.code);
+const rows = async (text: string, client = db) =>
+  (await client.query({ text, rowMode: "array" })).rows.map((row) => row.map(String).join());
+const codeOf = (sql: string, client = db) =>
+  client.query(sql).then(
+    () => "ok",
+    (error: pg.DatabaseError) => error.code,
+  );
 async function expectEverywhere(sql: string, expected: string[]): Promise<void> {
   await cluster.agree();
-  for (const client of [db, far]) await expect.poll(() => rows(sql, client), { timeout: 60_000 }).toEqual(expected);
+  for (const client of [db, far])
+    await expect.poll(() => rows(sql, client), { timeout: 60_000 }).toEqual(expected);
 }
 
 test("a transaction uses the tables that it changes, and others see nothing before its commit", async () => {
   const other = await connect(0);
   await db.query("BEGIN; CREATE TABLE a (id serial PRIMARY KEY, name text, fax text)");
   await db.query("INSERT INTO a (name, fax) VALUES ($1, '1')", ["Ada"]);
-  await db.query("ALTER TABLE a ADD low text; UPDATE a SET low = lower(name); ALTER TABLE a ALTER low SET NOT NULL");
+  await db.query(
+    "ALTER TABLE a ADD low text; UPDATE a SET low = lower(name); ALTER TABLE a ALTER low SET NOT NULL",
+  );
   expect(await codeOf("TABLE a", other)).toBe("42P01");
   await other.query("INSERT INTO filed (id, v) VALUES (1, 'x')");
-  expect(await codeOf("SAVEPOINT s; ALTER TABLE a DROP name; INSERT INTO a (fax) VALUES ('2')")).toBe("23502");
+  expect(
+    await codeOf("SAVEPOINT s; ALTER TABLE a DROP name; INSERT INTO a (fax) VALUES ('2')"),
+  ).toBe("23502");
   await db.query({ name: "back", text: "ROLLBACK TO s" });
-  await db.query({ name: "ddl", text: "ALTER TABLE a DROP fax, ADD fax int, ADD tag uuid NOT NULL DEFAULT gen_random_uuid()" });
-  await db.query("ALTER TABLE a RENAME TO b; CREATE TABLE a (x int); INSERT INTO a VALUES (1), (1); COMMIT");
+  await db.query({
+    name: "ddl",
+    text: "ALTER TABLE a DROP fax, ADD fax int, ADD tag uuid NOT NULL DEFAULT gen_random_uuid()",
+  });
+  await db.query(
+    "ALTER TABLE a RENAME TO b; CREATE TABLE a (x int); INSERT INTO a VALUES (1), (1); COMMIT",
+  );
   await expectEverywhere("SELECT name, low, fax, length(tag::text) FROM b", ["Ada,ada,null,36"]);
   await expectEverywhere("TABLE a", ["1", "1"]);
   expect(await rows("SELECT nextval('a_id_seq') > id FROM b")).toEqual(["true"]);
@@ -43,7 +59,10 @@ test.each([
   ["ALTER TABLE a ADD y int NOT NULL", "23502"],
   ["ALTER TABLE a ADD CHECK (x BETWEEN 2 AND 3)", "23514"],
   ["ALTER TABLE a ADD y int DEFAULT -1 REFERENCES b", "23503"],
-  ["CREATE TABLE c (b int REFERENCES b DEFERRABLE INITIALLY DEFERRED); INSERT INTO c VALUES (-1)", "23503"],
+  [
+    "CREATE TABLE c (b int REFERENCES b DEFERRABLE INITIALLY DEFERRED); INSERT INTO c VALUES (-1)",
+    "23503",
+  ],
   ["ALTER TABLE b ALTER name TYPE varchar(2)", "22001"],
   ["ALTER TABLE b ALTER name TYPE int", "42804"],
   ["CREATE VIEW v AS SELECT * FROM b; ALTER TABLE b DROP name", "2BP01"],
@@ -73,7 +92,9 @@ test("a migration outlives the writer, and a live query sees only its commit", a
     for await (const event of live) seen.push(JSON.stringify(event));
   })();
   await expect.poll(() => seen.length, { timeout: 60_000 }).toBeGreaterThan(0);
-  await db.query("BEGIN; ALTER TABLE c DROP v, DROP CONSTRAINT c_p_fkey; INSERT INTO c SELECT generate_series FROM generate_series(3, 778); SAVEPOINT s");
+  await db.query(
+    "BEGIN; ALTER TABLE c DROP v, DROP CONSTRAINT c_p_fkey; INSERT INTO c SELECT generate_series FROM generate_series(3, 778); SAVEPOINT s",
+  );
   // A timeout kills the writer.
   const endless = "SELECT count(*) FROM generate_series(1, 2000000000)";
   expect(await codeOf(`SET LOCAL statement_timeout = 100; ${endless}`)).toBe("57014");
@@ -86,9 +107,15 @@ test("a migration outlives the writer, and a live query sees only its commit", a
 
 test("listeners hear of a migration's rows, and undo brings back what it dropped", async () => {
   const heard: unknown[] = [];
-  await (await connect(0)).on("notification", ({ payload }) => heard.push(payload)).query("LISTEN filed");
-  await db.query("BEGIN; ALTER TABLE filed ADD gone int; INSERT INTO filed (id) VALUES (9); ALTER TABLE a ADD y int; ROLLBACK");
-  await db.query("ALTER TABLE filed ADD w int; UPDATE filed SET w = 1, n = n + 2; ALTER TABLE near ADD w int; ALTER TABLE b DROP name");
+  await (await connect(0))
+    .on("notification", ({ payload }) => heard.push(payload))
+    .query("LISTEN filed");
+  await db.query(
+    "BEGIN; ALTER TABLE filed ADD gone int; INSERT INTO filed (id) VALUES (9); ALTER TABLE a ADD y int; ROLLBACK",
+  );
+  await db.query(
+    "ALTER TABLE filed ADD w int; UPDATE filed SET w = 1, n = n + 2; ALTER TABLE near ADD w int; ALTER TABLE b DROP name",
+  );
   await expect.poll(() => heard, { timeout: 60_000 }).toEqual(['{"type":"update","key":[1]}']);
   await http.undoSchema();
   await expectEverywhere("SELECT name, n FROM b, filed", ["Ada,2"]);
@@ -119,13 +146,19 @@ test("nodes that were apart merge their migrations, no value is invented, and a 
   await far.query(`${twice} (2); INSERT INTO filed (id) VALUES (2)`);
   await cluster.start(0);
   db = await connect(0);
-  await expectEverywhere("SELECT id, ok, w FROM filed JOIN twice USING (id) ORDER BY id", ["1,true,1", "2,true,null"]);
+  await expectEverywhere("SELECT id, ok, w FROM filed JOIN twice USING (id) ORDER BY id", [
+    "1,true,1",
+    "2,true,null",
+  ]);
   expect(await cluster.node(0).rows("SELECT * FROM patina_conflicts")).toHaveLength(1);
 });
 
 test("DDL needs an admin token", async () => {
   const { token, hash } = createToken();
-  appendFileSync(cluster.plan(0).configFile, `[[api.tokens]]\nname = "app"\nhash = "${hash}"\nread = ["*"]\nwrite = ["*"]\n`);
+  appendFileSync(
+    cluster.plan(0).configFile,
+    `[[api.tokens]]\nname = "app"\nhash = "${hash}"\nread = ["*"]\nwrite = ["*"]\n`,
+  );
   await http.reload();
   expect(await codeOf("DROP TABLE a", await connect(0, token))).toBe("42501");
 });

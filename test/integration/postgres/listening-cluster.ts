@@ -5,9 +5,15 @@ import { LocalCluster } from "../../../runtime/lab/cluster/local-cluster.ts";
 
 /** Two real nodes, each with a PostgreSQL listener. */
 export async function listeningCluster(schema = "") {
-  const cluster = await LocalCluster.create({ nodes: 2, schema, settings: { "db.synchronous": "normal" } });
+  const cluster = await LocalCluster.create({
+    nodes: 2,
+    schema,
+    settings: { "db.synchronous": "normal" },
+  });
   const ports = await freePorts(2);
-  ports.forEach((port, i) => appendFileSync(cluster.plan(i).configFile, `\n[[api.pg]]\naddr = "127.0.0.1:${port}"\n`));
+  ports.forEach((port, i) =>
+    appendFileSync(cluster.plan(i).configFile, `\n[[api.pg]]\naddr = "127.0.0.1:${port}"\n`),
+  );
   await cluster.startAll();
   const connect = async (node: number, password = ""): Promise<pg.Client> => {
     const client = new pg.Client({ host: "127.0.0.1", port: ports[node], user: "app", password });

@@ -15,7 +15,12 @@ const cascade = any("|CASCADE");
 const name = any("k|m|t_a_key|t_b_check|u_a_fkey|t_a_idx|u_pkey");
 const reference = sql`REFERENCES ${table} (id) ${any("|ON DELETE CASCADE|ON DELETE SET NULL|ON UPDATE CASCADE")}`;
 const definition = sql`${column} ${type} ${fc.oneof(any("|UNIQUE|NOT NULL"), sql`DEFAULT ${value} ${any("|NOT NULL")}`, reference)}`;
-const constraint = fc.oneof(sql`UNIQUE (${column})`, sql`CHECK (${column} <> '0')`, sql`FOREIGN KEY (${column}) ${reference}`, any("PRIMARY KEY (id)"));
+const constraint = fc.oneof(
+  sql`UNIQUE (${column})`,
+  sql`CHECK (${column} <> '0')`,
+  sql`FOREIGN KEY (${column}) ${reference}`,
+  any("PRIMARY KEY (id)"),
+);
 const alter = sql`ALTER TABLE ${table} ${fc.oneof(
   sql`ADD ${any("|IF NOT EXISTS")} ${definition}`,
   sql`ADD d ${type} DEFAULT '1' NOT NULL`,
@@ -23,7 +28,9 @@ const alter = sql`ALTER TABLE ${table} ${fc.oneof(
   sql`ALTER ${column} ${any("SET NOT NULL|DROP NOT NULL|DROP DEFAULT")}`,
   sql`ALTER ${column} SET DEFAULT ${value}`,
   sql`ALTER ${column} TYPE ${type}`,
-  fc.tuple(column, type).map(([c, to]) => `ALTER ${c} DROP DEFAULT, ALTER ${c} TYPE ${to} USING ${c}::text::${to}`),
+  fc
+    .tuple(column, type)
+    .map(([c, to]) => `ALTER ${c} DROP DEFAULT, ALTER ${c} TYPE ${to} USING ${c}::text::${to}`),
   sql`ADD ${any("|CONSTRAINT k")} ${constraint}`,
   sql`DROP CONSTRAINT ${name} ${cascade}`,
   sql`RENAME ${column} TO ${column}`,
@@ -54,6 +61,9 @@ export const setUp = `DROP TABLE IF EXISTS t, u, w CASCADE; DROP TYPE IF EXISTS 
 
 /** Transactions, each with its statements and its end. */
 export const history = fc.array(
-  fc.tuple(fc.array(fc.oneof(alter, alter, other, write), { minLength: 1, maxLength: 8 }), any("COMMIT|COMMIT|COMMIT|ROLLBACK")),
+  fc.tuple(
+    fc.array(fc.oneof(alter, alter, other, write), { minLength: 1, maxLength: 8 }),
+    any("COMMIT|COMMIT|COMMIT|ROLLBACK"),
+  ),
   { minLength: 6, maxLength: 6 },
 );

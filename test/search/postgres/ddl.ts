@@ -6,7 +6,9 @@ import { scriptOptions, wrongUse } from "../../script-options.ts";
 import { history, setUp } from "./ddl-histories.ts";
 
 const usage = "usage: npm run search:ddl -- [HOW MANY HISTORIES] [SEED, A NUMBER]";
-const [numRuns = 100, seed = 1] = scriptOptions(usage, { allowPositionals: true }).positionals.map(Number);
+const [numRuns = 100, seed = 1] = scriptOptions(usage, { allowPositionals: true }).positionals.map(
+  Number,
+);
 if (!(numRuns > 0 && Number.isInteger(seed))) wrongUse("both arguments are numbers", usage);
 
 const results = [
@@ -23,7 +25,11 @@ let lastMessage = "";
 /** The rows in any order, or the SQLSTATE. */
 const answerOf = (asked: Promise<{ rows: object[] }>): Promise<string> =>
   asked.then(
-    ({ rows }) => `[${rows.map((row) => Object.values(row).map(String).join()).toSorted().join("; ")}]`,
+    ({ rows }) =>
+      `[${rows
+        .map((row) => Object.values(row).map(String).join())
+        .toSorted()
+        .join("; ")}]`,
     ({ code, message }: { code: string; message: string }) => {
       lastMessage = message;
       return code;

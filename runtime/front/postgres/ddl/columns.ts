@@ -45,6 +45,8 @@ const textTypes = /^(?:citext|cidr|macaddr8?|xml|tsvector|hstore|ltree|bytea)$/;
 
 function typeNamed(draft: Draft, name: Pg.TypeName): ColumnType {
   const [type, scalar = ""] = [columnType(draft, name), strings(name.names).at(-1)];
+  if (/(?:CHAR|NUMERIC).*\((?:0|-|NaN)/.test(type.declared))
+    throw new PgError("22023", `the size of type ${scalar} must be at least 1`);
   if (!type.isText || textTypes.test(scalar) || draft.enums.has(scalar)) return type;
   throw new PgError("42704", `type "${scalar}" does not exist`, {
     hint: "docs/postgres.md lists the types.",

@@ -37,6 +37,7 @@ export function createTable(draft: Draft, statement: Pg.CreateStmt): void {
   );
   draft.unsent?.add(foldCase(name));
   addElements(draft, name, tableElts);
+  if (draft.columns(name).length === 0) throw unsupported("a table without columns");
   const parsed = parseSchema([draft.table(name).sql]);
   if (!parsed.ok) throw notSupported(parsed.error, "docs/schema.md has the rules for tables.");
 }

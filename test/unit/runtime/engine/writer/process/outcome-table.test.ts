@@ -2,14 +2,17 @@ import { serialize } from "node:v8";
 import Database from "better-sqlite3";
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { answerKey, firstAnswerKey } from "../../../../../../runtime/engine/service/request-fingerprint.ts";
+import {
+  answerKey,
+  firstAnswerKey,
+  requestFingerprint,
+} from "../../../../../../runtime/engine/service/request-fingerprint.ts";
 import { OutcomeTable } from "../../../../../../runtime/engine/writer/process/outcome-table.ts";
 import {
   keptSeconds,
   packResult,
   unpackResult,
 } from "../../../../../../runtime/engine/writer/process/packed-result.ts";
-import { requestFingerprint } from "../../../../../../runtime/engine/service/request-fingerprint.ts";
 import type { PlainResult } from "../../../../../../runtime/engine/service/result.ts";
 
 const dayMs = 24 * 3_600_000;
