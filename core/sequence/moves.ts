@@ -23,6 +23,10 @@ export function followMoves(
 ): Map<Address, Address> {
   const whereabouts = new Whereabouts(members);
   const { roster, electors, witnesses, pending, holders: before } = ranges;
+  // The node may outlive all others that know whose its former address was.
+  for (const [address, known] of roster.size > 0 ? before : [])
+    if (address !== self && known !== null && whereabouts.of(address, known) === self)
+      ranges.enrol([address]);
   const holders = new Map<Address, MemberKey | null>();
   const moves = new Map<Address, Address>();
   for (const address of new Set([self, ...roster, ...electors, ...witnesses, ...pending])) {

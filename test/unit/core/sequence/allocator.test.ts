@@ -314,3 +314,11 @@ test.each([
   node.step(10_000, { view, heard }, []);
   expect(ranges.pending.toSorted().join("")).toBe(pending);
 });
+
+test("SQ10: a node that is no witness vouches for its own former address (seed sweep/1634)", () => {
+  const cluster = movedTo("x", actorId("b".repeat(32)));
+  const view = { ...membersAt("ad", "xd"), forgotten: list("bc") };
+  cluster.run("xd", view, 10);
+  cluster.ranges("d").enrol(list("a"));
+  expect(cluster.claims("xd", view)).toBe(true);
+});
