@@ -114,8 +114,9 @@ export class Rebuilds implements Check {
       const { causalLength, key } = state;
       const length = now.get(name)?.causalLength ?? 0;
       for (const write of this.#sourcesOf(name, state)) {
-        if (this.#purged.has(write) || (length > causalLength && this.#superseded.has(write)))
-          continue;
+        // The delete that a write has lost to may have been purged since.
+        const hasLost = (length === 0 || length > causalLength) && this.#superseded.has(write);
+        if (this.#purged.has(write) || hasLost) continue;
         const { version, change, inserts } = write;
         // A delete needs no tombstone if the insert can no longer arrive, or was left out.
         const isOver =
