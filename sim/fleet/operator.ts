@@ -93,8 +93,11 @@ export class Operator {
     );
     if (gone !== undefined && !isInUse && rng.below(3) === 0)
       fleet.world.reusedAddresses.push(gone);
-    const added = old.map(() => this.#add(this.#isUnlucky(5) ? this.#backup : null));
-    if (this.#isUnlucky(4)) this.#cut(added, rng.below(3000));
+    const backups = old.map(() => (this.#isUnlucky(5) ? this.#backup : null));
+    const added = backups.map((backup) => this.#add(backup));
+    // Longer than a node with data waits for its seeds (RD02).
+    const leastMs = backups.some((backup) => backup !== null) ? 7000 : 0;
+    if (this.#isUnlucky(4)) this.#cut(added, leastMs + rng.below(3000));
     yield rng.below(500);
     yield* fleet.until(() => this.#parts.locks.survives(old), 2000);
     // Even an autoscaler keeps one host that is ready.

@@ -1,7 +1,7 @@
 /** Faults that show only when hosts come and go. No test is named, since the scenario itself must catch them. */
 import type { Mutant } from "./mutant.ts";
 
-const hunters = { sim: [{ scenario: "replaced-nodes", seeds: 200 }], tests: [] };
+const hunters = { sim: [{ scenario: "replaced-nodes", seeds: 1000 }], tests: [] };
 
 export const fleetMutants: readonly Mutant[] = [
   {
