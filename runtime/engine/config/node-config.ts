@@ -147,6 +147,8 @@ export interface PgConfig {
   readonly readonly: boolean;
   /** `sqlite` passes statements through untranslated. */
   readonly dialect: "postgres" | "sqlite";
+  /** Whether the system catalogs show the service catalogue's tables outside the schema `public`. */
+  readonly hideCatalog?: boolean;
   readonly tls: {
     readonly certFile: string;
     readonly keyFile: string;

@@ -41,12 +41,12 @@ function withPgPaths(value: unknown, folder: string): unknown {
 export function pgKeysAt(parent: unknown): readonly string[] {
   return parent === "tls"
     ? ["cert_file", "key_file", "ca_file", "verify_client"]
-    : ["addr", "readonly", "dialect", "tls"];
+    : ["addr", "readonly", "dialect", "hide_catalog", "tls"];
 }
 
-export function pgConfigOf({ tls, ...listener }: PgSetting): PgConfig {
+export function pgConfigOf({ tls, hide_catalog: hideCatalog, ...listener }: PgSetting): PgConfig {
   const ca = tls?.verify_client === true ? { clientCaFile: tls.ca_file } : {};
   const files =
     tls === undefined ? null : { certFile: tls.cert_file, keyFile: tls.key_file, ...ca };
-  return { ...listener, tls: files } as PgConfig;
+  return { ...listener, ...(hideCatalog && { hideCatalog }), tls: files } as PgConfig;
 }

@@ -144,6 +144,7 @@ const pgListener = v.strictObject(
     addr: hostPort,
     readonly: v.optional(flag, false),
     dialect: v.optional(choice("postgres", "sqlite"), "postgres"),
+    hide_catalog: v.optional(flag),
     tls: v.optional(pgTls),
   },
   'must be a table, such as { addr = "127.0.0.1:5432" }',
@@ -419,7 +420,8 @@ export const settings: Readonly<Record<string, Setting>> = {
     form: "tables",
     schema: oneOrMore(pgListener, v.array(pgListener)),
     initial: [],
-    about: "listeners for PostgreSQL clients, one table or a list: addr, readonly, dialect, tls",
+    about:
+      "listeners for PostgreSQL clients, one table or a list: addr, readonly, dialect, hide_catalog, tls",
   },
   "admin.path": {
     form: "text",

@@ -107,7 +107,7 @@ function settingOf(key: string, origin: string, complaints: ConfigErrors): Setti
 /** A single key of `api.pg`, which `mergePgKeys` puts into the table. */
 function pgKeySetting(key: string): Setting | undefined {
   if (!/^api\.pg\.(tls\.)?[a-z_]+$/.test(key)) return undefined;
-  const form = /\.(readonly|verify_client)$/.test(key) ? "flag" : "text";
+  const form = /\.(readonly|hide_catalog|verify_client)$/.test(key) ? "flag" : "text";
   return { ...(settings["api.pg"] as Setting), form };
 }
 

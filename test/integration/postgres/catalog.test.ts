@@ -243,11 +243,12 @@ describe("the catalog's process", () => {
   }
 
   test("follows the schema, and shows as text what only SQLite understands", async () => {
-    let schema = { version: 1, statements: ["CREATE TABLE old (k INTEGER PRIMARY KEY)"] };
-    const { ask } = open({ schema: () => schema });
+    let schema = { statements: ["CREATE TABLE old (k INTEGER PRIMARY KEY)"] };
+    const { catalog, ask } = open({ schema: () => schema });
     const relations =
       "SELECT relname FROM pg_class WHERE relnamespace = 2200 AND relkind IN ('r', 'v') ORDER BY 1";
     expect(await ask(relations)).toEqual(["old"]);
+    const [first, pid, oid] = [schema, catalog.pid, await ask("SELECT 'old'::regclass::oid")];
     expect(await ask("SELECT current_setting('is_superuser')")).toEqual(["off"]);
     const statements = [
       `CREATE TABLE [Odd "name] (a INT, b TEXT DEFAULT (hex(randomblob(4))) CHECK (json_valid(b)), n INT CHECK (n > 0),
@@ -259,7 +260,7 @@ describe("the catalog's process", () => {
       "CREATE VIEW dated AS SELECT k, julianday(b) AS day FROM child",
       "CREATE VIRTUAL TABLE words USING fts5(body)",
     ];
-    schema = { version: 2, statements };
+    schema = { statements };
     expect(await ask(relations)).toEqual(['Odd "name', "child", "counted", "dated", "words"]);
     const constraints =
       "SELECT conname, pg_get_constraintdef(oid) FROM pg_constraint WHERE connamespace = 2200 AND contype <> 'n' ORDER BY 1";
@@ -278,22 +279,24 @@ describe("the catalog's process", () => {
       "sqlite('n * 2'::text, NULL::bigint)",
     ]);
     expect(await ask("SELECT pg_typeof((SELECT n FROM counted))")).toEqual(["bigint"]);
+    schema = first;
+    expect([await ask("SELECT 'old'::regclass::oid"), catalog.pid]).toEqual([oid, pid]);
   });
 
   test("is ended by a query that overflows its stack, which gets an error", async () => {
-    const { catalog, ask } = open({ schema: () => ({ version: 1, statements: [] }) });
+    const { catalog, ask } = open({ schema: () => ({ statements: [] }) });
     await expect(ask("SELECT repeat('[', 100000)::jsonb")).rejects.toMatchObject({ code: "54001" });
     expect(catalog.pid).toBeNull();
   });
 
   test("is ended by a query that takes too long", async () => {
-    const { catalog, ask } = open({ schema: () => ({ version: 1, statements: [] }), queryMs: 50 });
+    const { catalog, ask } = open({ schema: () => ({ statements: [] }), queryMs: 50 });
     await expect(ask("SELECT pg_sleep(1000)")).rejects.toMatchObject({ code: "57014" });
     expect(catalog.pid).toBeNull();
   });
 
   test("is ended by a cancel, starts again, and ends when idle", async () => {
-    const schema = () => ({ version: 1, statements: [] });
+    const schema = () => ({ statements: [] });
     const { catalog, ask } = open({ schema, idleMs: 10, queryMs: 200_000 });
     const cancel = new AbortController();
     const [first, endless, last] = [

@@ -89,8 +89,19 @@ test("SET CONSTRAINTS ALL IMMEDIATE checks the deferred foreign keys", () =>
     BEGIN; INSERT INTO books VALUES (1, 77, ''), (2, NULL, ''); SAVEPOINT s
     SET CONSTRAINTS ALL IMMEDIATE => 23503
     ROLLBACK TO s; INSERT INTO authors VALUES (77, 'late'); SET CONSTRAINTS ALL IMMEDIATE
-    SAVEPOINT s; DELETE FROM authors => 0A000
+    SAVEPOINT s; DELETE FROM authors => 23503
     ROLLBACK TO s; SET CONSTRAINTS ALL DEFERRED; DELETE FROM books; COMMIT`));
+
+test("a foreign key that is set IMMEDIATE by name is checked after each write", () =>
+  expectAnswers(`
+    BEGIN; SAVEPOINT s; SET CONSTRAINTS nothing IMMEDIATE => 42704
+    ROLLBACK TO s; SET CONSTRAINTS books_pkey DEFERRED => 42809
+    ROLLBACK TO s; SET CONSTRAINTS books_author_id_fkey IMMEDIATE; INSERT INTO books VALUES (1, NULL, '')
+    UPDATE books SET author_id = 78 => 23503
+    ROLLBACK TO s; SET CONSTRAINTS ALL IMMEDIATE; SET CONSTRAINTS books_author_id_fkey DEFERRED
+    INSERT INTO books VALUES (1, 78, '')
+    SET CONSTRAINTS books_author_id_fkey IMMEDIATE => 23503
+    ROLLBACK`));
 
 test("a unique violation has the key's values where the statement gives them", async () => {
   const { ask, detail } = await connect();

@@ -14,6 +14,7 @@ import { type Encoding, encodings } from "../wire/encodings.ts";
 import { frontendTypes, violation } from "../wire/inbox.ts";
 import { plain } from "../wire/outbox.ts";
 import type { Portal } from "./portal.ts";
+import { checksAfterWrite } from "./set-constraints.ts";
 import type { SessionState } from "./state.ts";
 
 /** An INSERT with more values is no faster, and takes longer to inspect. */
@@ -98,7 +99,7 @@ export async function copyIn(session: SessionState, copy: CopyIn): Promise<void>
   if (parameters.length > 0)
     statements.push({ sql: insertOf(copy, parameters.length / columns.length), parameters });
   pipeline.add({
-    statements: () => statements,
+    statements: () => [...statements, ...checksAfterWrite(session, copy.table)],
     reply: (results) => {
       const rows = results.reduce((sum, { rowsAffected }) => sum + rowsAffected, 0);
       connection.out.commandComplete(`COPY ${rows}`);

@@ -142,7 +142,7 @@ async function carryOut(session: SessionState, command: Other): Promise<string> 
       session.set(command.name, command.value, command.local);
       return "SET";
     case "setConstraints":
-      await setConstraints(session, command.defers);
+      await setConstraints(session, command.names, command.defers);
       return "SET CONSTRAINTS";
     case "reset":
       if (command.name === null) settings.resetAll();

@@ -7,6 +7,7 @@ import { checkSize } from "../offload/jobs.ts";
 import type { Query } from "../sql/statement.ts";
 import { withDuplicateKey } from "./duplicate-key.ts";
 import { Portal, unbound } from "./portal.ts";
+import { checksAfterWrite } from "./set-constraints.ts";
 import type { SessionState } from "./state.ts";
 import { bindQuery, sourcesOf } from "./translation.ts";
 
@@ -42,7 +43,11 @@ export async function runQuery(
   if (writes || locks.length > 0 || !pipeline.isEmpty || isLogged) {
     pipeline.add({
       locks,
-      statements: () => afterwards(bindQuery(session, query, values), (one) => [one]),
+      statements: () =>
+        afterwards(bindQuery(session, query, values), (one) => [
+          one,
+          ...checksAfterWrite(session, query.table),
+        ]),
       reply: ([result]) => {
         const tag = `${verb === "INSERT" ? "INSERT 0" : verb} ${result?.rowsAffected}`;
         const rows = columns === null ? [] : (result?.answer?.rows ?? []);

@@ -39,11 +39,11 @@ export class Session {
     connection: Connection,
     caller: Caller,
     parameters: ReadonlyMap<string, string>,
-    { readonly, dialect }: PgConfig,
+    listener: PgConfig,
     shared: Shared,
   ) {
-    this.#state = new SessionState(connection, caller, parameters, readonly, shared);
-    this.#dialect = dialects[dialect];
+    this.#state = new SessionState(connection, caller, parameters, listener, shared);
+    this.#dialect = dialects[listener.dialect];
     for (const { code, message } of this.#state.settings.start(parameters))
       this.#state.warn(code, message);
   }

@@ -160,9 +160,6 @@ const definitions = new Map<string, Definition>(
   ]),
 );
 
-/** Holds the mode of SET CONSTRAINTS, which ends and is rolled back as SET LOCAL is. */
-export const constraintsMode = "patina.constraints";
-
 const maxCustom = 100;
 const maxValueLength = 10_000;
 

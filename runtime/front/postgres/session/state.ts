@@ -1,8 +1,9 @@
 /** The state of one client's session. `session.ts` drives it by the client's messages. */
 import { foldCase } from "../../../../core/schema/parse-schema.ts";
+import type { PgConfig } from "../../../engine/config/node-config.ts";
 import { holds } from "../../../engine/rights/authenticator.ts";
 import type { Caller } from "../../../engine/service/permissions.ts";
-import { notSupported, PgError } from "../errors.ts";
+import { PgError } from "../errors.ts";
 import type { Jobs } from "../offload/jobs.ts";
 import type { Shared } from "../server/shared.ts";
 import type { Origin, SessionFacts } from "../sql/statement.ts";
@@ -13,7 +14,7 @@ import { checkNotification, Listening } from "./channels.ts";
 import { Interrupt } from "./interrupt.ts";
 import { Pipeline } from "./pipeline.ts";
 import { Named, type Portal, type Prepared } from "./portal.ts";
-import { constraintsMode, Settings } from "./settings.ts";
+import { Settings } from "./settings.ts";
 import { Transaction } from "./transaction.ts";
 
 /** Each holds rows, and perhaps a reader's snapshot. */
@@ -39,12 +40,13 @@ export class SessionState implements SessionFacts {
   readonly currentValues = new Map<string, number | string>();
   statementMs: number | undefined;
   readonly #isListenerReadOnly: boolean;
+  readonly #hideCatalog: boolean;
 
   constructor(
     connection: Connection,
     caller: Caller,
     parameters: ReadonlyMap<string, string>,
-    readonly: boolean,
+    { readonly, hideCatalog = false }: PgConfig,
     shared: Shared,
   ) {
     this.connection = connection;
@@ -54,6 +56,7 @@ export class SessionState implements SessionFacts {
     this.database = parameters.get("database") || this.user;
     this.processId = shared.newProcessId();
     this.#isListenerReadOnly = readonly;
+    this.#hideCatalog = hideCatalog;
     this.settings = new Settings(this.user, readonly);
     connection.out.encoding = () => this.settings.encoding;
     const { service, channels } = shared;
@@ -81,7 +84,14 @@ export class SessionState implements SessionFacts {
     const principal = this.shared.service.permissions.principalOf(this.caller);
     const session = { processId, now: new Date(this.transactionMs), settings: this.settings.all() };
     const { draft } = this.transaction;
-    return { user, database, principal, session, ...(draft && { schema: draft.statements }) };
+    return {
+      user,
+      database,
+      principal,
+      session,
+      hideCatalog: this.#hideCatalog,
+      ...(draft && { schema: draft.statements }),
+    };
   }
 
   /** With the changes of its transaction. */
@@ -132,11 +142,6 @@ export class SessionState implements SessionFacts {
 
   /** @throws PgError */
   checkWritable(command: string): void {
-    if (this.settings.changes.local.get(constraintsMode) === "immediate")
-      throw notSupported(
-        `${command} after SET CONSTRAINTS ALL IMMEDIATE is not supported`,
-        "Send SET CONSTRAINTS ALL DEFERRED first.",
-      );
     if (!this.#isListenerReadOnly && !this.transaction.isReadOnly) return;
     const fields = this.#isListenerReadOnly ? { hint: "This listener has readonly = true." } : {};
     throw new PgError("25006", `cannot execute ${command} in a read-only transaction`, fields);

@@ -44,8 +44,8 @@ export function commandOf(tree: Node): Command | null {
   }
   if ("ConstraintsSetStmt" in tree) {
     const { constraints, deferred: defers = false } = tree.ConstraintsSetStmt;
-    if (constraints) throw unsupported("SET CONSTRAINTS with names", "Use SET CONSTRAINTS ALL.");
-    return { kind: "setConstraints", defers };
+    const names = constraints?.map((one) => ("RangeVar" in one && one.RangeVar.relname) || "");
+    return { kind: "setConstraints", defers, names: names ?? null };
   }
   if ("ListenStmt" in tree) return { kind: "listen", name: tree.ListenStmt.conditionname ?? "" };
   if ("UnlistenStmt" in tree) {

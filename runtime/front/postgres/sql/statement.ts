@@ -39,7 +39,11 @@ export type Command =
   | { readonly kind: "reset" | "deallocate" | "close" | "unlisten"; readonly name: string | null }
   | { readonly kind: "listen"; readonly name: string }
   | { readonly kind: "notify"; readonly name: string; readonly payload: string }
-  | { readonly kind: "setConstraints"; readonly defers: boolean }
+  | {
+      readonly kind: "setConstraints";
+      readonly defers: boolean;
+      readonly names: readonly string[] | null;
+    }
   | { readonly kind: "ddl"; readonly tree: Node }
   | Fetch
   | Truncate

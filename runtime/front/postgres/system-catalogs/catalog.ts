@@ -4,6 +4,7 @@
  */
 import { existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
+import { isDeepStrictEqual } from "node:util";
 import { programFolder } from "../../../base/program-folder.ts";
 import type { Calls } from "../../../base/process/rpc.ts";
 import { operator } from "../../../engine/rights/authenticator.ts";
@@ -23,12 +24,12 @@ export type { CatalogAnswer, CatalogField, CatalogRequest, Who } from "./message
 /** PGlite's `server_version`. Clients choose their catalog queries by it. */
 export const catalogVersion = "19.0";
 /** Changes with the version of PGlite, and with what `create` puts into the database. */
-export const imageName = "empty-0.6.4-1.tar.gz";
+export const imageName = "empty-0.6.4-2.tar.gz";
 /** The package comes with the empty database (packaging/build.mjs), which a small node lacks the memory to create. */
 const packagedImage = join(programFolder, "pg-catalog", imageName);
 
 export interface CatalogOptions {
-  readonly schema: () => Pick<SchemaInfo, "statements" | "version">;
+  readonly schema: () => Pick<SchemaInfo, "statements">;
   /** Where the empty database is kept between runs, unless the package has it. */
   readonly folder: string;
   /** The longest time that one query may take. */
@@ -49,8 +50,8 @@ const startMs = 120_000;
 export class PgCatalog {
   readonly #options: CatalogOptions;
   readonly #process: JobProcess<CatalogCalls>;
-  /** The version of the schema that the process has. */
-  #version: number | null = null;
+  /** The schema that the process has. */
+  #statements: readonly string[] = [];
 
   constructor(options: CatalogOptions) {
     this.#options = options;
@@ -79,8 +80,12 @@ export class PgCatalog {
     return this.#process.close();
   }
 
-  async #ask(question: CatalogQuestion, who: Who, signal?: AbortSignal): Promise<CatalogAnswer> {
-    await this.#open();
+  async #ask(
+    question: CatalogQuestion,
+    { schema, ...who }: Who,
+    signal?: AbortSignal,
+  ): Promise<CatalogAnswer> {
+    await this.#open(schema ?? this.#options.schema().statements);
     const answer = await this.#process.call(
       "a catalog query",
       this.#options.queryMs ?? 10_000,
@@ -93,21 +98,22 @@ export class PgCatalog {
     throw new PgError(answer.code, answer.message, answer.fields);
   }
 
-  /** Makes sure that a process with the current schema runs. */
-  async #open(): Promise<void> {
-    const { statements, version } = this.#options.schema();
-    if (this.pid !== null && this.#version === version) return;
+  /** Makes sure that a process with this schema runs. */
+  async #open(statements: readonly string[]): Promise<void> {
+    if (this.pid !== null && isDeepStrictEqual(this.#statements, statements)) return;
     const own = join(this.#options.folder, imageName);
     const image = existsSync(packagedImage) ? packagedImage : own;
-    const start = (step: (calls: Calls<CatalogCalls>) => Promise<string | null>) => {
+    const start = (step: (calls: Calls<CatalogCalls>) => Promise<string | null>) =>
+      this.#process.call("a start of the catalog", startMs, step);
+    let why: string | null = null;
+    if (!existsSync(image)) {
+      why = await start((calls) => calls.call("create", image));
+      // Creating the database takes three times the memory, which only the end of the process gives back.
       this.#process.stop();
-      return this.#process.call("a start of the catalog", startMs, step);
-    };
-    // Creating the database takes three times the memory, which only the end of the process gives back.
-    let why = existsSync(image) ? null : await start((calls) => calls.call("create", image));
+    }
     if (why === null) {
       why = await start((calls) => calls.call("open", image, statements));
-      this.#version = version;
+      this.#statements = statements;
       if (why === null) return;
       rmSync(own, { force: true });
     }

@@ -7,7 +7,9 @@ import { dirname } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import { PGlite } from "@electric-sql/pglite";
 import { quoteName } from "../../../../core/sql/quoting.ts";
+import { catalogSchema } from "../../../engine/catalog/schema.ts";
 import type { Principal } from "../../../engine/rights/authenticator.ts";
+import { objectsOf } from "../constraints.ts";
 import { Relations } from "../sql/relations.ts";
 import { withLengths } from "../types/binary-forms.ts";
 import { replaceSessionFunctions, revokeOtherFunctions } from "./functions.ts";
@@ -19,6 +21,12 @@ import { ownerOf } from "../../../../core/schema/sequences.ts";
 const settings = ["shared_buffers=1MB", "wal_buffers=64kB", "TimeZone=UTC", "temp_file_limit=16MB"];
 const options = {
   startParams: [...PGlite.defaultStartParams, ...settings.flatMap((setting) => ["-c", setting])],
+};
+const withoutParameters = {
+  parameterOids: [],
+  parameterFormats: [],
+  values: [],
+  resultFormats: [],
 };
 const maxAnswerBytes = 32 * 2 ** 20;
 /** When V8's stack overflows before PostgreSQL's own, PGlite reports nothing. The error ends the process. */
@@ -43,6 +51,8 @@ export async function createImage(image: string): Promise<void> {
     ${sqliteFunction};
     -- psql 15 and 16 list databases with this column, since renamed. A function of the row can be read like one.
     CREATE FUNCTION pg_catalog.daticulocale(pg_database) RETURNS text RETURN $1.datlocale;
+    ${replaceSessionFunctions};
+    ${revokeOtherFunctions};
     UPDATE pg_authid SET rolname = 'patina_system' WHERE rolsuper;
     DELETE FROM pg_database WHERE datistemplate`);
   await db.exec("CHECKPOINT");
@@ -73,22 +83,22 @@ export class CatalogDatabase {
   static async open(image: string, statements: readonly string[]): Promise<CatalogDatabase> {
     const loadDataDir = await openAsBlob(image, { type: "application/gzip" });
     const db = await PGlite.create({ ...options, loadDataDir });
-    await db.exec(`${replaceSessionFunctions}; SET ROLE patina`);
+    await db.exec("SET ROLE patina");
     for (const step of mirrorOf(statements)) {
       for (const sql of step) {
-        const refusal = await db.query(sql).then(
-          () => null,
-          (error: unknown) => error,
-        );
-        if (refusal === null) break;
+        const reply = await db.execProtocolRaw(messagesOf({ sql, ...withoutParameters }));
+        if (!("code" in answerOf(Buffer.from(reply), true))) break;
       }
     }
     await db.exec(`RESET ROLE;
       -- Without it, a rollback has no user to return to.
       SET SESSION AUTHORIZATION patina_system;
-      REVOKE CREATE ON SCHEMA public FROM patina;
-      ${revokeOtherFunctions}`);
+      REVOKE CREATE ON SCHEMA public FROM patina`);
     return new CatalogDatabase(db, statements);
+  }
+
+  close(): Promise<void> {
+    return this.#db.close();
   }
 
   async ask(question: CatalogQuestion, who: Who): Promise<CatalogAnswer | CatalogFailure> {
@@ -120,6 +130,7 @@ export class CatalogDatabase {
     if (!isDeepStrictEqual(client, this.#client)) {
       await this.#db.exec("ROLLBACK; BEGIN");
       await this.#restrict(client.principal);
+      if (client.hideCatalog) await this.#hideCatalog();
       await this.#rename(client);
       await this.#db.exec("SET TRANSACTION READ ONLY; SAVEPOINT question");
       this.#client = client;
@@ -161,6 +172,14 @@ export class CatalogDatabase {
       WHERE typtype = 'e' AND NOT EXISTS (SELECT FROM pg_attribute WHERE atttypid IN (pg_type.oid, typarray))`,
     );
     for (const { sql } of unused.rows) await this.#db.exec(sql);
+  }
+
+  /** Migration tools take every table in `public` for their own. Dropping these would also drop the views that use them. */
+  async #hideCatalog(): Promise<void> {
+    const moves = objectsOf([catalogSchema.text])
+      .filter(({ kind }) => kind === "table" || kind === "view")
+      .map(({ name }) => `ALTER TABLE IF EXISTS public.${name} SET SCHEMA patina_hidden`);
+    await this.#db.exec(`CREATE SCHEMA patina_hidden; ${moves.join(";")}`);
   }
 
   /** Gives the role and the database the client's names. ALTER cannot rename the current database. */

@@ -8,6 +8,9 @@ export interface Who {
   readonly database: string;
   readonly principal: Principal;
   readonly session: CatalogSession;
+  readonly hideCatalog?: boolean;
+  /** The schema as its transaction has changed it, if it has. */
+  readonly schema?: readonly string[] | undefined;
 }
 
 interface CatalogSession {
