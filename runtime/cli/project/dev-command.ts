@@ -1,6 +1,6 @@
 /** `patina dev`. */
 import type { AddCommand } from "../common/patina-command.ts";
-import { wholeNumber } from "../common/options.ts";
+import { repeated, wholeNumber } from "../common/options.ts";
 
 export const add: AddCommand = (program) => {
   program
@@ -23,8 +23,17 @@ export const add: AddCommand = (program) => {
       "--use <FILE>",
       "a module with merge policies; a missing schema file is made from its schema",
     )
+    .option(
+      "--set <KEY=VALUE>",
+      "override a setting of all nodes, or an address of the first; may be repeated",
+      repeated,
+    )
     .option("--allow-destructive", "apply changes that destroy data without asking")
     .outputOptions("print one JSON object with the addresses when the nodes are ready")
-    .examples("patina dev", "patina dev --nodes 3 --port 8080 db/schema.sql")
+    .examples(
+      "patina dev",
+      "patina dev --nodes 3 --port 8080 db/schema.sql",
+      "patina dev --set api.pg.addr=127.0.0.1:5432",
+    )
     .loads(async () => (await import("./dev.ts")).devCommand);
 };

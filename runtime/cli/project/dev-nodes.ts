@@ -9,11 +9,14 @@ import { NodeStartError } from "../../lab/cluster/node-process.ts";
 import { runningPid } from "../../node/pid-file.ts";
 import { CliError, exitCodes, systemReason, usageError } from "../common/exit-codes.ts";
 import { devFolder } from "../common/project-files.ts";
+import { listenerKeys, type NodeSettings, nodeSettings } from "./dev-listeners.ts";
 
 interface Saved {
   readonly nodes: number;
   /** For each node, its gossip port and its API port. */
   readonly ports: readonly number[];
+  /** For each node, a port for each of `listenerKeys`. Older releases have saved none. */
+  readonly listenerPorts?: readonly number[];
   /** Keeps out the nodes of another folder that have taken over a port. */
   readonly clusterId: number;
 }
@@ -25,7 +28,8 @@ export async function startNodes(wanted: {
   readonly nodes?: number;
   readonly port?: number;
   readonly use?: string;
-}): Promise<LocalCluster> {
+  readonly set?: readonly string[];
+}): Promise<{ cluster: LocalCluster; settings: NodeSettings[] }> {
   const pid = runningPid(join(devFolder, "n1.db"));
   if (pid !== null)
     throw usageError(
@@ -36,16 +40,23 @@ export async function startNodes(wanted: {
   const saved = readSaved();
   const count = wanted.nodes ?? saved.nodes;
   const ports = [...saved.ports];
-  for (let i = 0; i < 2 * count; i++) {
-    const port = ports[i];
-    if (i === 1 && wanted.port !== undefined) ports[i] = wanted.port;
-    else if (port === undefined || port === wanted.port || !(await isFree(port)))
-      ports[i] = await portBesides([...ports, wanted.port]);
+  const listenerPorts = [...(saved.listenerPorts ?? [])];
+  const perNode = listenerKeys.length;
+  for (const [list, length] of [
+    [ports, 2 * count],
+    [listenerPorts, perNode * count],
+  ] as const) {
+    for (let i = 0; i < length; i++) {
+      const port = list[i];
+      if (port === undefined || port === wanted.port || !(await isFree(port)))
+        list[i] = await portBesides([...ports, ...listenerPorts, wanted.port]);
+    }
   }
+  if (wanted.port !== undefined) ports[1] = wanted.port;
   try {
     mkdirSync(devFolder, { recursive: true, mode: 0o700 });
     writeFileSync(join(devFolder, ".gitignore"), "*\n");
-    writeFileSync(savedFile, JSON.stringify({ ...saved, nodes: count, ports }));
+    writeFileSync(savedFile, JSON.stringify({ ...saved, nodes: count, ports, listenerPorts }));
   } catch (error) {
     throw usageError(`cannot write to ${devFolder}: ${systemReason(error)}`);
   }
@@ -62,9 +73,13 @@ export async function startNodes(wanted: {
       ...(wanted.use && { "db.merge_modules": [resolve(wanted.use)] }),
     },
   });
+  const settings = cluster.plans.map(({ configFile }, i) =>
+    nodeSettings(configFile, listenerPorts.slice(perNode * i), wanted.set ?? [], i === 0),
+  );
+  cluster.argsOf = (i) => settings[i]?.args ?? [];
   try {
     await cluster.startAll();
-    return cluster;
+    return { cluster, settings };
   } catch (error) {
     await cluster.stopAll("SIGTERM");
     if (!(error instanceof NodeStartError)) throw error;

@@ -20,6 +20,7 @@ import { changeSchema } from "../schema/schema-change.ts";
 import { isOfCatalog, objectsOf } from "../schema/schema-model.ts";
 import type { Terminal } from "../common/terminal.ts";
 import { writeFiles } from "../tls/tls-files.ts";
+import { clientLines, type NodeSettings } from "./dev-listeners.ts";
 import { startGroup, startNodes } from "./dev-nodes.ts";
 import { devFolder, exampleTable } from "../common/project-files.ts";
 import { mergeSchema } from "./schema-merge.ts";
@@ -30,6 +31,7 @@ export interface DevFlags {
   readonly nodes?: number;
   readonly port?: number;
   readonly use?: string;
+  readonly set?: readonly string[];
   readonly allowDestructive?: true;
   readonly json?: true;
 }
@@ -64,7 +66,7 @@ export async function devCommand(
   if ("error" in initial) throw usageError(initial.error);
   terminal.progress("starting…");
   // Until the handlers are set, a signal ends this process, and the nodes follow when their input closes.
-  const cluster = await startNodes(flags);
+  const { cluster, settings } = await startNodes(flags);
   const { nodes } = cluster;
   const first = cluster.node(0);
   const client = new PatinaClient({ address: first.api });
@@ -97,7 +99,7 @@ export async function devCommand(
     if (await cluster.isReady()) await starting;
     let announce = (): void => {
       announce = () => {};
-      printAddresses(nodes, path, flags, terminal);
+      printAddresses(nodes, settings, path, flags, terminal);
     };
     for (let content = contentOf(path); !signal.aborted; ) {
       // The next save withdraws a question about this one.
@@ -187,6 +189,7 @@ function contentOf(path: string): Content {
 
 function printAddresses(
   nodes: readonly NodeProcess[],
+  settings: readonly NodeSettings[],
   path: string,
   flags: DevFlags,
   terminal: Terminal,
@@ -197,12 +200,18 @@ function printAddresses(
       "warning: PATINA_API_ADDR is set, so other commands will not find these nodes",
     );
   if (flags.json === true) {
-    const all = nodes.map(({ name, api, pid }) => ({ name, api, pid }));
+    const all = nodes.map(({ name, api, pid }, i) => ({
+      name,
+      api,
+      pid,
+      ...settings[i]?.listeners,
+    }));
     terminal.print(JSON.stringify({ console: ui, nodes: all }));
     return;
   }
   terminal.print(`console  ${terminal.paint("cyan", ui)}`);
   terminal.print(`API      ${nodes.map(({ api }) => api).join("  ")}`);
+  for (const line of clientLines(settings)) terminal.print(line);
   terminal.print(
     `Running ${plural(nodes.length, "node")} with data in ${devFolder}, and watching ${path}. Ctrl-C stops.`,
   );

@@ -4,8 +4,11 @@ import { once } from "node:events";
 import { renameSync, rmSync, writeFileSync } from "node:fs";
 import { createInterface } from "node:readline";
 import { expect, onTestFinished, test } from "vitest";
+import { freePorts } from "../../../runtime/lab/cluster/free-ports.ts";
 import { runningPid } from "../../../runtime/node/pid-file.ts";
 import { main, patina, temporaryFolder } from "../../support/patina-process.ts";
+
+type Addresses = Record<"api" | "postgres" | "consul" | "dns", string>;
 
 test("dev applies saves, keeps other tables and its data, and leaves no process behind", async () => {
   const folder = temporaryFolder();
@@ -22,7 +25,7 @@ test("dev applies saves, keeps other tables and its data, and leaves no process 
     onTestFinished(() => void child.kill("SIGKILL"));
     child.stderr.setEncoding("utf8").on("data", (text: string) => (log += text));
     const [line] = (await once(createInterface(child.stdout), "line")) as [string];
-    return { child, ...(JSON.parse(line) as { console: string; nodes: { api: string }[] }) };
+    return { child, ...(JSON.parse(line) as { console: string; nodes: Addresses[] }) };
   };
   const save = async (text: string, said: string): Promise<void> => {
     log = "";
@@ -33,7 +36,12 @@ test("dev applies saves, keeps other tables and its data, and leaves no process 
   const sql = async (text: string, ...flags: string[]) =>
     (await patina(["sql", "-y", "--json", "-e", text, ...flags], { cwd })).stdout;
 
-  const first = await start("--nodes", "3");
+  const postgres = `127.0.0.1:${(await freePorts(1))[0]}`;
+  const settings = ["--set", `api.pg.addr=${postgres}`, "--set", "catalog.datacenter=home"];
+  const first = await start("--nodes", "3", ...settings);
+  expect(first.nodes.map((node) => node.postgres === postgres)).toEqual([true, false, false]);
+  const datacenters = await fetch(`http://${first.nodes[2]?.consul}/v1/catalog/datacenters`);
+  expect(await datacenters.json()).toEqual(["home"]);
   expect(first.console).toBe(`${first.nodes[0]?.api}/ui/`);
   await save("CREATE TABLE a (id INTEGER PRIMARY KEY, x TEXT);", "applied schema.sql");
   await sql(
@@ -58,7 +66,10 @@ test("dev applies saves, keeps other tables and its data, and leaves no process 
 
   rmSync(folder.path(".patina-dev/voter-n1.db.bin"));
   // The second run is killed at the end of the test, and its node must follow.
-  expect((await start("--nodes", "1")).console).toBe(first.console);
+  expect(await start("--nodes", "1")).toMatchObject({
+    console: first.console,
+    nodes: [{ dns: first.nodes[0]?.dns }],
+  });
   expect(await sql(query)).toBe(row);
   expect(log).not.toMatch(/catalog_|warning/);
   await expect
