@@ -36,11 +36,11 @@ export const referenced = (draft: Draft, { to, parent }: ForeignKey): readonly (
 
 /** The keys and indexes that a foreign key can rest on. */
 function keysFor(draft: Draft, key: ForeignKey): Constraint[] {
-  const to = referenced(draft, key).toSorted().join();
+  const to = referenced(draft, key).map(String).toSorted().join();
   return draft.constraints(key.parent).filter((one) => {
     const isUnique =
       one.kind === "index" ? one.unique && one.where === null : /^p?key$/.test(one.kind);
-    return isUnique && same(one.columns.toSorted().join(), to);
+    return isUnique && same(one.columns.map(String).toSorted().join(), to);
   });
 }
 
