@@ -84,6 +84,12 @@ test("foreign keys act in a migration, and types, keys, enums and sequences chan
   await expectEverywhere("SELECT c.*, m, n >= 5 FROM c, p", ["2,4,fine,true"]);
 });
 
+test("a delete in a migration cascades through all levels of a tree", async () => {
+  await db.query(`CREATE TABLE tree (id int PRIMARY KEY, parent int REFERENCES tree ON DELETE CASCADE);
+    INSERT INTO tree VALUES (2, 1), (1, NULL), (3, 2), (4, 3), (5, NULL); ALTER TABLE tree ADD x int; DELETE FROM tree WHERE id = 1`);
+  await expectEverywhere("SELECT id FROM tree", ["5"]);
+});
+
 test("a migration outlives the writer, and a live query sees only its commit", async () => {
   const stop = new AbortController();
   const live = http.subscribe("SELECT count(*) AS n FROM c", [], { signal: stop.signal });

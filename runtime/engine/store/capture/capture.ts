@@ -197,6 +197,19 @@ export class Capture {
     for (const plan of plans) if (!this.#expectedStreams.has(plan)) this.#install(plan);
   }
 
+  /**
+   * Call before a transaction in which `follow` is called.
+   * @returns what to call if it rolls back, which brings back triggers whose functions have been replaced
+   */
+  mark(): () => void {
+    const before = [...this.#expectedStreams.keys()];
+    this.follow(before);
+    return () => {
+      this.follow(before.filter((plan) => this.#expectedStreams.has(plan)));
+      for (const plan of before) if (!this.#expectedStreams.has(plan)) this.#uninstall(plan);
+    };
+  }
+
   /** Also captures changes to the aside rows of these tables, which is rarely needed. Call between transactions. */
   reachAside(plans: readonly TablePlan[]): void {
     this.keysAside.follow(plans);

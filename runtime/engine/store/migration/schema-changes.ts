@@ -223,19 +223,14 @@ export class SchemaChanges {
     ];
     // Positions outlive a rollback.
     engine.db.exec(positionTableSql);
-    // A rollback would bring back triggers whose functions have been replaced.
-    this.#capture.follow([]);
-    try {
-      engine.enclose();
-    } finally {
-      installCapture(engine, this.#capture);
-    }
+    const dropStaleTriggers = this.#capture.mark();
+    engine.enclose();
     return (commits) => {
       engine.endEnclosing(commits);
       if (commits) return;
       forget();
       [engine.freed, this.#isUnfinished, this.#lacking] = [freed, isUnfinished, null];
-      this.#capture.follow([]);
+      dropStaleTriggers();
       this.#tables.afterRollback();
     };
   }

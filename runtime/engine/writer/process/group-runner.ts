@@ -24,7 +24,6 @@ import { Repeater } from "./repeater.ts";
 import { RowLocks } from "./row-locks.ts";
 import { ReplayRun, rehearsed } from "../../service/replay-run.ts";
 import { requestFingerprint } from "../../service/request-fingerprint.ts";
-import { changeSchemaSql } from "../../service/migration.ts";
 import { OpenMigration } from "./open-migration.ts";
 import { storeError } from "../../../base/sqlite/store-error.ts";
 import type { CommitOutcome } from "../../../../core/node/store.ts";
@@ -82,7 +81,7 @@ export class GroupRunner {
   readonly #limits = new WriteLimits();
   #logs = new OpenLogs();
   #kept: Kept | null = null;
-  #migration: (KeptRehearsal & Pick<Kept, "seed"> & { readonly open: OpenMigration }) | null = null;
+  #migration: OpenMigration | null = null;
   #lastGroup = 0;
   /** Null until a statement has to repeat. */
   #functions: RepeatableFunctions | null = null;
@@ -125,7 +124,7 @@ export class GroupRunner {
     this.#store.endRehearsal();
     this.#kept = null;
     if (this.#migration === null) return;
-    this.#migration.open.end(false);
+    this.#migration.end(false);
     this.#migration = null;
     this.#functions?.forgetSchema();
   }
@@ -229,37 +228,21 @@ export class GroupRunner {
   #migrate(group: number, attempt: Attempt): MemberOutcome {
     const { replay, limit } = attempt.member;
     assert(replay?.migration !== undefined, "a migration has a log");
-    const { after, costMs } = replay.migration;
+    const { after } = replay.migration;
     const { db, keys } = this.#store.engine;
     if (this.#migration?.seed !== after) this.endRehearsal();
     try {
       if (!this.#begin(group, attempt)) throw rehearsed;
       if (after !== null && this.#migration === null) throw incomplete;
-      const open = this.#migration?.open ?? new OpenMigration(this.#store);
-      this.#migration = { open, seed: undefined, costMs, answeredMs: 0, isMigration: true };
+      const open = (this.#migration ??= new OpenMigration(this.#store));
       const functions = (this.#functions ??= new RepeatableFunctions(db));
       attempt.replay = new ReplayRun(replay, keys);
-      const results = attempt.replay.run(
-        withoutSigns(attempt.member.statements),
-        functions,
-        (statement) => {
-          if (statement.sql !== changeSchemaSql) {
-            functions.prepare([statement]);
-            return open.run((transaction) => this.#execute(transaction, statement));
-          }
-          const fromMs = machineMs();
-          functions.begin(null);
-          open.changeSchema(statement.parameters as string[]);
-          return { rowsAffected: 0, seconds: keptSeconds(machineMs() - fromMs) };
-        },
+      const statements = withoutSigns(attempt.member.statements);
+      const results = open.run(attempt.replay, statements, functions, (...one) =>
+        this.#execute(...one),
       );
-      if (!replay.commits) {
-        const seed = attempt.replay.report(rehearsed.code, false).records.at(-1)?.seed;
-        const answeredMs = machineMs();
-        const spentMs = answeredMs - attempt.beganMs;
-        this.#migration = { ...this.#migration, seed, answeredMs, costMs: costMs + spentMs };
+      if (!replay.commits)
         return { type: "failed", code: rehearsed.code, error: rehearsed.message };
-      }
       open.finishRows();
       const { chunks } = open;
       if (limit !== undefined) {

@@ -12,8 +12,20 @@ import { asideCounts } from "../../store/database/counts.ts";
 import { SchemaRefusedError } from "../../store/schema/schema-refusal.ts";
 import type { SqliteStore } from "../../store/sqlite-store.ts";
 import { refuseChange } from "./schema-plan.ts";
+import { machineMs } from "../../../base/process/clock.ts";
+import { changeSchemaSql } from "../../service/migration.ts";
+import type { Statement, StatementResult } from "../../service/node-service.ts";
+import { type ReplayRun, rehearsed } from "../../service/replay-run.ts";
+import type { RepeatableFunctions } from "../../store/repeatable-functions.ts";
+import type { KeptRehearsal } from "../precedence.ts";
+import { keptSeconds } from "./packed-result.ts";
 
-export class OpenMigration {
+export class OpenMigration implements KeptRehearsal {
+  readonly isMigration = true;
+  costMs = 0;
+  answeredMs = 0;
+  /** That of its last statement. */
+  seed: string | undefined;
   readonly chunks: Chunk[] = [];
   readonly #store: SqliteStore;
   /** Commits or rolls back the enclosing transaction. */
@@ -26,8 +38,31 @@ export class OpenMigration {
     this.end = store.schemaChanges.enclose();
   }
 
-  /** Runs one statement. After an error here or below, the migration must be rolled back. */
-  run<T>(statement: (transaction: OpenTransaction) => T): T {
+  /** Runs one request. After an error here or in `finishRows`, the migration must be rolled back. */
+  run(
+    replay: ReplayRun,
+    statements: readonly Statement[],
+    functions: RepeatableFunctions,
+    execute: (transaction: OpenTransaction, statement: Statement) => StatementResult,
+  ): StatementResult[] {
+    const beganMs = machineMs();
+    const results = replay.run(statements, functions, (statement) => {
+      if (statement.sql !== changeSchemaSql) {
+        functions.prepare([statement]);
+        return this.#inRows((transaction) => execute(transaction, statement));
+      }
+      const fromMs = machineMs();
+      functions.begin(null);
+      this.#changeSchema(statement.parameters as string[]);
+      return { rowsAffected: 0, seconds: keptSeconds(machineMs() - fromMs) };
+    });
+    this.seed = replay.report(rehearsed.code, false).records.at(-1)?.seed;
+    this.answeredMs = machineMs();
+    this.costMs += this.answeredMs - beganMs;
+    return results;
+  }
+
+  #inRows<T>(statement: (transaction: OpenTransaction) => T): T {
     const { engine } = this.#store;
     let result: T | undefined;
     const failure = this.#store.rehearse((open) => {
@@ -50,7 +85,7 @@ export class OpenMigration {
     this.#take(this.#store.keepRehearsal(Date.now()));
   }
 
-  changeSchema(statements: readonly string[]): void {
+  #changeSchema(statements: readonly string[]): void {
     this.finishRows();
     const store = this.#store;
     const sources = statements.map((text) => ({ name: "migration", text }));
