@@ -8,12 +8,42 @@ const groups = {
   Types: ["interface", "type"],
 };
 
-/** The text of each page, by file name. */
-export function referencePages(entries: readonly Entry[]): Map<string, string> {
-  return new Map(entries.map((entry) => [`${entry.name}.md`, pageOf(entry, entries)]));
+/**
+ * Types that no entry point exports, and that only Patina's own parts pass to each other. Exports mention them, but the
+ * reference describes neither them nor the types that only they use.
+ */
+const internalTypes = new Set([
+  "AgreementApi",
+  "AgreementOrder",
+  "MakeOwnNode",
+  "MergeJournal",
+  "RanTask",
+  "SeededList",
+  "Spreading",
+  "SpreadingParts",
+]);
+
+/** The entry point on whose page a declaration is described, and the declaration as that entry point has it. */
+interface Home {
+  readonly entry: Entry;
+  readonly declaration: Declaration;
 }
 
-function pageOf(entry: Entry, entries: readonly Entry[]): string {
+/** The text of each page, by file name. */
+export function referencePages(entries: readonly Entry[]): Map<string, string> {
+  // An export is described at the first entry point that exports it, any other type at the first that mentions it.
+  const homes = new Map<string, Home>();
+  for (const entry of entries) {
+    for (const declaration of entry.declarations) {
+      const key = keyOf(declaration);
+      if (declaration.exportedAs.length > 0 && !homes.has(key))
+        homes.set(key, { entry, declaration });
+    }
+  }
+  return new Map(entries.map((entry) => [`${entry.name}.md`, pageOf(entry, homes)]));
+}
+
+function pageOf(entry: Entry, homes: Map<string, Home>): string {
   const { declarations, values } = entry;
   const byName = new Map(declarations.map((one) => [one.name, one]));
   const exported = declarations.filter(({ exportedAs }) => exportedAs.length > 0);
@@ -25,12 +55,13 @@ function pageOf(entry: Entry, entries: readonly Entry[]): string {
     .filter(({ members }) => members.length > 0);
 
   // Declarations that are shown on this page. Those that are not exported join as they are mentioned.
-  const shown = new Set(exported.filter((one) => homeOf(one, entries)?.entry === entry));
+  const shown = new Set(exported.filter((one) => homes.get(keyOf(one))?.entry === entry));
   function link(one: Declaration, text = nameOf(one)): string {
-    const home = homeOf(one, entries);
-    if (home === undefined) shown.add(one);
-    const page = home === undefined || home.entry === entry ? "" : `${home.entry.name}.md`;
-    return `[${text}](${page}#${anchorOf(home?.declaration ?? one, home?.entry ?? entry)})`;
+    const home = homes.get(keyOf(one)) ?? { entry, declaration: one };
+    homes.set(keyOf(one), home);
+    if (home.entry === entry) shown.add(home.declaration);
+    const page = home.entry === entry ? "" : `${home.entry.name}.md`;
+    return `[${text}](${page}#${anchorOf(home.declaration, home.entry)})`;
   }
 
   function describe(one: Declaration): string {
@@ -40,7 +71,7 @@ function pageOf(entry: Entry, entries: readonly Entry[]): string {
       .filter((other) => other !== one && !isInternal(other, one));
     const isTypeOnly = !groups.Types.includes(one.kind) && !values.includes(nameOf(one));
     const [, ...aliases] = one.exportedAs;
-    const code = one.code
+    const code = withoutReadonly(one.code)
       .replace(/^ +(#private;|private .*)\n/gm, "")
       .replace(/^ +/gm, (indent) => indent.replaceAll("    ", "  "))
       .replace(/\b[A-Z]\w*_\d\b/g, (word) => byName.get(word)?.exportedAs[0] ?? word);
@@ -59,7 +90,8 @@ function pageOf(entry: Entry, entries: readonly Entry[]): string {
   /** A class that no entry point exports is internal, unless an export inherits from it. */
   function isInternal(one: Declaration, user: Declaration): boolean {
     const isBase = user.code.includes(` extends ${one.name} `);
-    return one.kind === "class" && !isBase && homeOf(one, entries) === undefined;
+    if (isBase || homes.has(keyOf(one))) return false;
+    return one.kind === "class" || internalTypes.has(one.name);
   }
 
   const texts = new Map<Declaration, string>();
@@ -69,12 +101,12 @@ function pageOf(entry: Entry, entries: readonly Entry[]): string {
     paragraphs(`## ${title}`, ...members.flatMap((one) => texts.get(one) ?? []));
   const index = sections.map(({ title, members }) => {
     const links = members.flatMap((one) => one.exportedAs.map((name) => link(one, name)));
-    return `**${title}:** ${links.join(", ")}`;
+    return `**${title}:** ${[...new Set(links)].join(", ")}`;
   });
   return `${paragraphs(
     "<!-- Generated from the docstrings by `npm run docs:reference`. Do not edit. -->",
     `# ${entry.specifier}`,
-    `The exports of \`${entry.specifier}\`. [Patina as a library](../library.md) lists the entry points and their guides.`,
+    "Properties are read-only unless marked as writable. [Patina as a library](../library.md) lists the entry points and their guides.",
     ...index,
     ...sections.map(({ title, members }) => section(title, members)),
     section(
@@ -96,19 +128,19 @@ function anchorOf(one: Declaration, { values }: Entry): string {
   return isSecond ? `${anchor}-1` : anchor;
 }
 
-/** The first entry point that exports a declaration. Type names are ignored, since entry points rename types. */
-function homeOf(one: Declaration, entries: readonly Entry[]) {
-  const shapeOf = ({ code }: Declaration): string => code.replace(/\b[A-Z]\w*/g, "");
-  for (const entry of entries) {
-    const declaration = entry.declarations.find(
-      (other) =>
-        other.exportedAs.length > 0 &&
-        other.docstring === one.docstring &&
-        shapeOf(other) === shapeOf(one),
-    );
-    if (declaration !== undefined) return { entry, declaration };
-  }
-  return undefined;
+/**
+ * Identifies a declaration across entry points. They rename types, so names count only where there is no docstring, and
+ * without the number that API Extractor adds.
+ */
+function keyOf({ docstring, code }: Declaration): string {
+  return docstring + code.replace(docstring === "" ? /_\d\b/g : /\b[A-Z]\w*/g, "");
+}
+
+/** Nearly every property is read-only, so the pages mark the others, except in the patterns of `Extract` and `extends`. */
+function withoutReadonly(code: string): string {
+  return code
+    .replace(/^ +\w+\??: (?!"|infer ).*/gm, "$& // writable")
+    .replace(/^( +)readonly (?=\w+\??: )/gm, "$1");
 }
 
 function markdownOf(docstring: string): string {

@@ -35,6 +35,7 @@ import type {
   NetOptions,
   NetReport,
   PeerSnapshot,
+  Started,
 } from "../engine/replication/net-messages.ts";
 import { NetThread } from "./net-thread.ts";
 import {
@@ -84,8 +85,6 @@ export interface LocalNodeOptions {
 
 /** The API worker processes. They have their own readers and are notified of changes. */
 type OtherFronts = Pick<ApiWorkers, "readers" | "settled">;
-
-export type Started = Extract<NetReport, { type: "started" }>;
 
 /** A reader that has been idle this long is stopped: it costs about 30 MB. */
 const readerIdleMs = 300_000;

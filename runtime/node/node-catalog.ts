@@ -2,7 +2,8 @@
 import type { Catalog } from "../engine/catalog/catalog.ts";
 import type { NodeConfig } from "../engine/config/node-config.ts";
 import type { Logger } from "../engine/observe/logger.ts";
-import type { LocalNode, Started } from "./local-node.ts";
+import type { Started } from "../engine/replication/net-messages.ts";
+import type { LocalNode } from "./local-node.ts";
 
 /** @throws ConfigError */
 export async function openCatalog(

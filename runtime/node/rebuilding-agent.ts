@@ -10,14 +10,14 @@ import type { NodeConfig } from "../engine/config/node-config.ts";
 import { configuredSchema } from "../engine/catalog/schema.ts";
 import { checkedTls } from "../engine/config/tls-files.ts";
 import type { Logger } from "../engine/observe/logger.ts";
-import type { PeerSnapshot } from "../engine/replication/net-messages.ts";
+import type { PeerSnapshot, Started } from "../engine/replication/net-messages.ts";
 import { removeDatabase } from "../engine/writer/rebuild/database-files.ts";
 import type { Installed } from "../engine/writer/rebuild/install-snapshot.ts";
 import type { RebuildStep } from "../engine/writer/rebuild/rebuild-worker.ts";
 import type { Proof, Trust } from "../engine/writer/rebuild/verify-snapshot.ts";
 import { signingKeyOf } from "../engine/writer/signing-key.ts";
 import type { Agent } from "./agent.ts";
-import type { LocalNode, Started } from "./local-node.ts";
+import type { LocalNode } from "./local-node.ts";
 import { writePid } from "./pid-file.ts";
 
 /** A snapshot that did not fit the schema files is tried again after this long: the files may have changed. */

@@ -152,22 +152,25 @@ export interface MainCalls {
   metIssuer(name: string, address: string): void;
 }
 
+/** What a node reports once it has opened its database and listens for peers. */
+export type Started = {
+  readonly type: "started";
+  readonly actorId: string;
+  readonly nodeId: string;
+  readonly address: Address;
+  readonly listening: string;
+  readonly schema: StoredSchema;
+  /** Whether opening changed the database's schema. */
+  readonly schemaGrew: boolean;
+  /** Why the node has switched to a fresh actor; null if it has not. */
+  readonly freshAuthor: string | null;
+  /** The region whose rows of regional tables the node holds. */
+  readonly region: string;
+};
+
 export type NetReport =
   | Call<MainCalls>
-  | {
-      readonly type: "started";
-      readonly actorId: string;
-      readonly nodeId: string;
-      readonly address: Address;
-      readonly listening: string;
-      readonly schema: StoredSchema;
-      /** Whether opening changed the database's schema. */
-      readonly schemaGrew: boolean;
-      /** Why the node has switched to a fresh actor; null if it has not. */
-      readonly freshAuthor: string | null;
-      /** The region whose rows of regional tables the node holds. */
-      readonly region: string;
-    }
+  | Started
   /** The cluster's schema has changed, and this node has applied it. */
   | { readonly type: "schema"; readonly schema: StoredSchema }
   /** The node writes as a different author from now on. */

@@ -31,12 +31,12 @@ const groups = [
   },
   {
     title: "Commands that ask a running node",
-    link: "[connecting to a node](#commands-that-ask-a-running-node)",
+    link: "[connection options](#commands-that-ask-a-running-node)",
     command: new PatinaCommand().nodeOptions(),
   },
   {
     title: "Commands that read a node's configuration",
-    link: "[reading the configuration](#commands-that-read-a-nodes-configuration)",
+    link: "[configuration options](#commands-that-read-a-nodes-configuration)",
     command: new PatinaCommand().configOptions(),
   },
 ] as const;
@@ -66,7 +66,7 @@ export function commandLinePage(): string {
   return [
     "# The command line",
     "`patina --help` and `patina COMMAND --help` print the same texts. In a clone, run `npx patina`.",
-    table(["command", ""], leavesOf(program).map(indexRow)),
+    table(["", "commands"], indexRows(program)),
     "## Exit codes",
     `| code | meaning |\n| ---: | --- |\n${codes.join("\n")}`,
     "## Options that many commands have",
@@ -92,32 +92,63 @@ function leavesOf(command: Command, above = ""): { name: string; command: Comman
 
 type Leaf = ReturnType<typeof leavesOf>[number];
 
-const indexRow = ({ name, command }: Leaf): string[] => [
-  `[\`${name}\`](#patina-${name.replace(" ", "-")})`,
-  command.description(),
-];
+const linkTo = ({ name }: Leaf): string => `[\`${name}\`](#patina-${name.replaceAll(" ", "-")})`;
 
-function section({ name, command }: Leaf): string[] {
+/** The commands under the headings of `patina --help`. */
+function indexRows(program: Command): string[][] {
+  const headingOf = (command: Command): string =>
+    command.parent === program ? command.helpGroup() : headingOf(command.parent as Command);
+  const byHeading = Map.groupBy(leavesOf(program), ({ command }) => headingOf(command));
+  return [...byHeading].map(([heading, leaves]) => [
+    heading.replace(/:$/, ""),
+    leaves.map(linkTo).join(", "),
+  ]);
+}
+
+function sharedGroups(command: Command) {
   const flags = new Set(command.options.map(({ long }) => long));
-  const shared = groups.filter(({ command: group }) =>
-    group.options.every(({ long }) => flags.has(long)),
+  return groups.filter(({ command: group }) => group.options.every(({ long }) => flags.has(long)));
+}
+
+function ownRows(command: Command): string[][] {
+  const shared = sharedGroups(command).flatMap(({ command: group }) => group.options);
+  return optionRows(
+    command,
+    shared.map(({ long }) => long ?? ""),
   );
-  const links = shared.map(({ link }) => link).filter((link) => link !== "");
-  const examples = examplesOf(command).map((example) => `- \`${example}\``);
+}
+
+/** If an earlier command has several of the same options, one row refers to it. */
+function rowsAfter(earlier: readonly Leaf[], command: Command): string[][] {
+  const rows = ownRows(command);
+  for (const other of earlier) {
+    const theirs = new Set(ownRows(other.command).map(String));
+    const same = rows.filter((row) => theirs.has(String(row)));
+    if (same.length < 2) continue;
+    const reference = [same.map(([flags]) => flags).join(", "), `as for ${linkTo(other)}`];
+    return [...rows.filter((row) => !same.includes(row)), reference];
+  }
+  return rows;
+}
+
+function section({ name, command }: Leaf, at: number, leaves: readonly Leaf[]): string[] {
+  const links = sharedGroups(command)
+    .map(({ link }) => link)
+    .filter((link) => link !== "");
+  const examples = examplesOf(command)
+    .filter((example, _, all) => all.length > 1 || example !== `patina ${name}`)
+    .map((example) => `- \`${example}\``);
   const words = command.registeredArguments.map((argument) => {
     const word = `${argument.name()}${argument.variadic ? "..." : ""}`;
     return [`\`${argument.required ? `<${word}>` : `[${word}]`}\``, argument.description];
   });
-  const own = optionRows(
-    command,
-    shared.flatMap(({ command: group }) => group.options.map(({ long }) => long ?? "")),
-  );
+  const own = rowsAfter(leaves.slice(0, at), command);
   return [
     `## patina ${name}`,
     command.description(),
     examples.join("\n"),
     words.length + own.length === 0 ? "" : table(["", ""], [...words, ...own]),
-    links.length === 0 ? "" : `Also takes the options for ${links.join(", ")}.`,
+    links.length === 0 ? "" : `Takes the ${links.join(" and the ")}.`,
   ];
 }
 
