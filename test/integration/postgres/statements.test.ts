@@ -185,3 +185,14 @@ test("an advisory lock's key can be a table", async () => {
     "42P01",
   ]);
 });
+
+test("DO runs one DDL statement and ignores a duplicate, and nothing else", () => {
+  const guarded = (sql: string) =>
+    `DO $$ BEGIN ${sql}; EXCEPTION WHEN duplicate_object THEN null; END $$`;
+  return expectAnswers(`
+    BEGIN; ${guarded("CREATE TYPE hue AS ENUM ('red')")}; ${guarded("CREATE TYPE hue AS ENUM ('blue')")}
+    SELECT 'blue'::hue => 22P02
+    ROLLBACK; ${guarded("DROP TABLE nothing_here")} => 42P01
+    ${guarded("DROP TABLE kv; DROP TABLE books")} => 0A000
+    ${guarded("DELETE FROM kv")} => 0A000`);
+});

@@ -54,6 +54,14 @@ export async function runDdl(session: SessionState, tree: Node): Promise<string>
   return tag;
 }
 
+/** A duplicate is found before the transaction's draft changes, so there is nothing to undo. */
+export async function runGuardedDdl(session: SessionState, tree: Node): Promise<string> {
+  await runDdl(session, tree).catch((error: unknown) => {
+    if (!(error instanceof PgError && error.code === "42710")) throw error;
+  });
+  return "DO";
+}
+
 function hostFor(session: SessionState): DraftHost {
   const { shared, settings, caller, connection } = session;
   return {

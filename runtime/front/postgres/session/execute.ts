@@ -12,7 +12,7 @@ import { runQuery } from "./queries.ts";
 import { setConstraints } from "./set-constraints.ts";
 import type { SessionState } from "./state.ts";
 import { truncate } from "./truncate.ts";
-import { runDdl } from "./ddl.ts";
+import { runDdl, runGuardedDdl } from "./ddl.ts";
 
 /** Answers now, or adds a step to the pipeline. @param maxRows 0 for all @throws PgError, ServiceError */
 export async function execute(
@@ -104,7 +104,7 @@ async function carryOut(session: SessionState, command: Other): Promise<string> 
   const { transaction, settings, listening, statements } = session;
   switch (command.kind) {
     case "ddl":
-      return runDdl(session, command.tree);
+      return (command.isGuarded ? runGuardedDdl : runDdl)(session, command.tree);
     case "begin":
       if (transaction.isBlock) session.warn("25001", "there is already a transaction in progress");
       transaction.begin(command.modes);

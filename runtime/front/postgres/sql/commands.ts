@@ -2,6 +2,7 @@
 import type { Node } from "libpg-query";
 import { PgError } from "../errors.ts";
 import type { Command, Fetch, Isolation, TransactionModes } from "./statement.ts";
+import { guardedStatement } from "./do-block.ts";
 import { as, constantText, type Fields, kindOf, only, open, unsupported } from "./tree.ts";
 import { intervalText, microsIn, parseInterval } from "../../../base/sqlite/pg-values/intervals.ts";
 
@@ -11,6 +12,8 @@ const ddl =
 /** @returns null for any other statement @throws PgError */
 export function commandOf(tree: Node): Command | null {
   if (ddl.test(kindOf(tree))) return { kind: "ddl", tree };
+  const guarded = "DoStmt" in tree && guardedStatement(tree.DoStmt);
+  if (guarded && ddl.test(kindOf(guarded))) return { kind: "ddl", tree: guarded, isGuarded: true };
   if ("TransactionStmt" in tree) return transactionCommand(tree.TransactionStmt);
   if ("VariableSetStmt" in tree) return setCommand(tree.VariableSetStmt);
   if ("VariableShowStmt" in tree) {

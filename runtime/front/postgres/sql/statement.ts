@@ -44,7 +44,8 @@ export type Command =
       readonly defers: boolean;
       readonly names: readonly string[] | null;
     }
-  | { readonly kind: "ddl"; readonly tree: Node }
+  /** `isGuarded`: it stands in a DO that ignores `duplicate_object`. */
+  | { readonly kind: "ddl"; readonly tree: Node; readonly isGuarded?: true }
   | Fetch
   | Truncate
   | LockTables
