@@ -75,8 +75,6 @@ export const cannotRun: Readonly<Record<string, string>> = {
   "docs/coming-from/consul.md: consul kv export -http-addr=127.0.0.1:8500 > kv.json":
     "it needs Consul; test/integration/consul/sync.test.ts does the same",
   "docs/coming-from/postgresql.md: pg_dump shop -f shop.sql": dumps,
-  "docs/coming-from/postgresql.md: pg_dump --schema-only scratch | patina import --schema-file schema.sql":
-    dumps,
   "docs/live-queries.md: curl -sN http://127.0.0.1:8080/v1/subscriptions -H 'content-type: application/json' \\":
     goesOn,
   'docs/live-queries.md: curl -sN "http://127.0.0.1:8080/v1/subscriptions/$ID?from=3"': goesOn,

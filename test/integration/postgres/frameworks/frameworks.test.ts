@@ -1,18 +1,19 @@
 /**
  * Frameworks with default settings and models print on two nodes what they print on PostgreSQL. Each program has three
- * parts: `migrate` runs on PostgreSQL, whose dump is then imported; `first` runs on one node and `second` on the other.
+ * parts: `migrate` and `first` run on one node, and `second` on the other.
  * A step prints one line, `name: result` or `name: failed: message`, without generated keys or the current time.
  */
-import { execFile, spawnSync } from "node:child_process";
-import { cpSync, existsSync, symlinkSync } from "node:fs";
+import { execFile, spawn, spawnSync } from "node:child_process";
+import { once } from "node:events";
+import { cpSync, existsSync, mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import { promisify } from "node:util";
 import { beforeAll, expect, onTestFinished, test } from "vitest";
 import { freePorts } from "../../../../runtime/lab/cluster/free-ports.ts";
 import { LocalCluster } from "../../../../runtime/lab/cluster/local-cluster.ts";
 import { suiteFolder, testFolder } from "../../../support/folders.ts";
-import { skipFor } from "../../../support/needs.ts";
-import { patina } from "../../../support/patina-process.ts";
+import { findProgram, skipFor } from "../../../support/needs.ts";
+import { main } from "../../../support/patina-process.ts";
 import { postgresPrograms, startPostgres } from "./scratch-postgres.ts";
 
 interface Framework {
@@ -27,9 +28,9 @@ interface Framework {
 const libraries = join(import.meta.dirname, "../../../../node_modules/.cache/programs");
 const nodeModules = join(libraries, "node/node_modules");
 
-const inPython = (name: string): Framework => ({
+const inPython = (name: string, module = name): Framework => ({
   folder: name,
-  needs: [`python3 with ${name} and psycopg`, `python3 -c 'import ${name}, psycopg'`],
+  needs: [`python3 with ${module} and psycopg`, `python3 -c 'import ${module}, psycopg'`],
   command: "python3 main.py",
 });
 
@@ -41,7 +42,7 @@ const inNode = (name: string): Framework => ({
 
 const frameworks: Readonly<Record<string, Framework>> = {
   Django: inPython("django"),
-  SQLAlchemy: inPython("sqlalchemy"),
+  SQLAlchemy: inPython("sqlalchemy", "alembic"),
   ActiveRecord: {
     folder: "active-record",
     needs: [
@@ -71,6 +72,9 @@ const frameworks: Readonly<Record<string, Framework>> = {
   },
 };
 
+/** These reach their schema by a history of migrations, which has rows from its first step on. */
+const withHistory = ["Django", "ActiveRecord", "SQLAlchemy", "Knex", "Prisma"];
+
 const env = {
   ...Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith("PG"))),
   PATH: [postgresPrograms ?? [], process.env["PATH"]].flat().join(delimiter),
@@ -86,7 +90,6 @@ const env = {
 };
 
 function missing({ folder, needs: [what, probe] }: Framework): string | null {
-  if (postgresPrograms === null) return "needs PostgreSQL's server";
   const cwd = join(import.meta.dirname, folder);
   return spawnSync("sh", ["-c", probe], { cwd, env }).status === 0 ? null : `needs ${what}`;
 }
@@ -138,29 +141,85 @@ function shellFor({ folder }: Framework, database: string, cwd: string) {
 for (const [name, framework] of Object.entries(frameworks)) {
   test(
     `${name} prints on two nodes what it prints on PostgreSQL`,
-    skipFor(missing(framework)),
+    skipFor(postgresPrograms === null ? "needs PostgreSQL's server" : missing(framework)),
     async () => {
       const { build = "true", command } = framework;
-      const cwd = testFolder();
-      const run = shellFor(framework, name, cwd);
-      await run(`${build} && createdb && ${command} migrate && pg_dump -f dump.sql`);
-      const onPostgres = await run(`${command} first && ${command} second`);
-      expect(onPostgres.length).toBeGreaterThan(10);
+      const run = shellFor(framework, name, testFolder());
+      const describe = `psql -XAt -v ON_ERROR_STOP=1 -f "${import.meta.dirname}/describe.sql"`;
+      // Starting the second node's system catalogs takes seconds, so only the histories do.
+      const isLate = withHistory.includes(name);
+      const early = `${command} migrate && ${command} first && ${isLate ? "true" : describe}`;
+      const late = `${isLate ? describe : "true"} && ${command} second`;
+      const [onPostgres, { cluster, ports }] = await Promise.all([
+        run(`${build} && createdb && ${early} && ${late}`),
+        twoNodes(),
+      ]);
+      expect(onPostgres.length).toBeGreaterThan(20);
       expect(onPostgres.join("\n")).not.toContain(": failed: ");
 
-      const { cluster, ports } = await twoNodes();
-      const imported = await patina(
-        ["import", "dump.sql", "--create", "--config", cluster.plan(0).configFile],
-        { cwd },
-      );
-      expect(imported.status, imported.stderr).toBe(0);
-      const onNodes: string[] = [];
-      for (const [i, part] of ["first", "second"].entries()) {
-        onNodes.push(...(await run(`${command} ${part}`, ports[i])));
-        await cluster.agree(60_000);
-      }
-
+      const onNodes = await run(early, ports[0]);
+      await cluster.agree(60_000);
+      onNodes.push(...(await run(late, ports[1])));
+      await cluster.agree(60_000);
       expect(onNodes).toEqual(onPostgres);
     },
   );
 }
+
+/** Runs `patina dev` until it has printed its addresses. */
+async function startDev(cwd: string) {
+  const child = spawn(process.execPath, [main, "dev"], { cwd });
+  const exited = once(child, "exit");
+  const stop = async (): Promise<void> => {
+    child.kill("SIGINT");
+    await exited;
+  };
+  onTestFinished(stop);
+  let output = "";
+  for (const stream of [child.stdout, child.stderr])
+    stream.setEncoding("utf8").on("data", (text: string) => (output += text));
+  await expect.poll(() => output).toContain("Ctrl-C");
+  return { output, stop };
+}
+
+const django = inPython("django");
+
+test(
+  "a new Django project goes from patina dev to its admin page without PostgreSQL",
+  skipFor(missing(django)),
+  async () => {
+    const cwd = testFolder();
+    const run = shellFor(django, "app", cwd);
+    mkdirSync(join(cwd, ".patina-dev"));
+    symlinkSync(catalogFolder, join(cwd, ".patina-dev/n1.db-pg-catalog"));
+    const first = await startDev(cwd);
+    const port = Number(/psql .*:(\d+)/.exec(first.output)?.[1]);
+    const tables = await run(
+      `python3 -m django startproject mysite . && grep -v blog settings.py >> mysite/settings.py &&
+    python3 manage.py inspectdb && python3 manage.py migrate &&
+    DJANGO_SUPERUSER_PASSWORD=secret python3 manage.py createsuperuser --no-input --username root --email root@example.org`,
+      port,
+    );
+    expect(tables.join()).not.toContain("catalog_");
+    await first.stop();
+
+    // The migrations' tables outlast a restart, and an edit of the schema file.
+    writeFileSync(join(cwd, "schema.sql"), "CREATE TABLE notes (id INTEGER PRIMARY KEY);");
+    const { output } = await startDev(cwd);
+    expect(output).toContain("applied schema.sql");
+    expect(await run("python3 manage.py shell -v 0 < log_in.py", port)).toEqual([
+      "Site administration | Django site admin",
+    ]);
+
+    const clients = {
+      psql: ["-Xc 'TABLE auth_user'", "root@"],
+      consul: ["", "n1"],
+      dig: ["+short", "127.0.0.1"],
+    };
+    for (const [program, [flags, answer]] of Object.entries(clients)) {
+      const printed = new RegExp(`  (${program} .*)`).exec(output)?.[1];
+      if (findProgram(program) !== null)
+        expect((await run(`${printed} ${flags}`, port)).join()).toContain(answer);
+    }
+  },
+);

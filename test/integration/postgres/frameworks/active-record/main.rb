@@ -27,12 +27,19 @@ def create(name)
   Author.create!(name: name, posts: posts).reload.slice(:name, :active, :posts_count)
 end
 
+ActiveRecord::Migration.verbose = false # It would print durations.
 migrations = ActiveRecord::Base.connection.migration_context
 
 case ARGV[0]
 when "migrate"
-  migrations.migrate
-  create("seed")
+  migrations.migrate(1)
+  Class.new(ActiveRecord::Base) { self.table_name = "articles" }
+    .create!(author_id: Author.create!(full_name: "Old", fax: "555").id, price: 1.5)
+  step("migrate") { migrations.migrate.map(&:name) }
+  step("one step back") { [migrations.rollback.map(&:name), Author.pluck(:fax)] }
+  step("forward again") { migrations.migrate.map(&:name) }
+  Author.reset_column_information
+  step("seed") { create("seed") }
 when "first"
   step("no pending migration") { migrations.needs_migration? }
   step("migration lock") { migrations.migrate }
@@ -41,6 +48,8 @@ when "first"
   step("update") { Post.update_all("likes = likes + 1, price = price * 1.19") }
 else
   posts = Post.order(:title)
+  step("migrated rows") { Author.order(:name).pluck(:name, :active, :handle) }
+  ActiveRecord::SchemaDumper.dump
   step("create more") { create("bob") }
   step("edit") do
     post = posts.first

@@ -11,7 +11,7 @@ def manage(*args, **options):
     return out.getvalue()
 
 
-if sys.argv[1] == "migrate":
+if not os.path.exists("mysite"):
     os.system("python3 -m django startproject mysite . && cat settings.py >> mysite/settings.py")
 os.environ.update(DJANGO_SETTINGS_MODULE="mysite.settings", DJANGO_SUPERUSER_PASSWORD="secret")
 django.setup()
@@ -89,15 +89,19 @@ def take_job():
 
 
 if sys.argv[1] == "migrate":
-    manage("makemigrations", "blog")
-    manage("migrate")
-    create("seed")
+    step("migrate", lambda: manage("migrate"))
+    step("one step back", lambda: (manage("migrate", "blog", "0006"), [a.fax for a in Author.objects.raw("SELECT * FROM blog_author")]))
+    step("forward again", lambda: manage("migrate"))
+    step("seed", lambda: create("seed"))
 elif sys.argv[1] == "first":
     step("no pending migration", lambda: manage("migrate"))
     step("createsuperuser", lambda: manage("createsuperuser", username="root", email="", interactive=False))
     step("create", lambda: create("ann"))
     step("update", lambda: posts.update(likes=F("likes") + 1, price=F("price") * Decimal("1.19")))
 else:
+    step("migrated rows", lambda: Author.objects.order_by("name").values_list("name", "active", "handle"))
+    step("makemigrations", lambda: manage("makemigrations", dry_run=True))
+    print(manage("inspectdb"))
     step("create more", lambda: create("bob"))
     step("log in", log_in)
     step("admin's list", lambda: re.findall(r">(\w+ \d)</a></th>", browser.get("/admin/blog/post/?q=ANN").text))

@@ -1,8 +1,8 @@
 import knex from "knex";
 import { part, postsOf, shown, step, url } from "./steps.mjs";
 
-const db = knex({ client: "pg", connection: url });
-const migrate = () => db.migrate.latest({ loadExtensions: [".mjs"] });
+const db = knex({ client: "pg", connection: url, migrations: { loadExtensions: [".mjs"] } });
+const migrate = () => db.migrate.latest();
 
 const create = (name) =>
   db.transaction(async (tx) => {
@@ -16,13 +16,24 @@ const create = (name) =>
   });
 
 if (part === "migrate") {
-  await migrate();
+  await db.migrate.up();
+  const [{ id }] = await db("authors").insert({ full_name: "Old", fax: "555" }, "id");
+  await db("articles").insert({ author_id: id, title: "old" });
+  await step("migrate", migrate);
+  await step("one step back", async () => [
+    await db.migrate.down(),
+    await db("authors").pluck("fax"),
+  ]);
+  await step("forward again", migrate);
   await create("seed");
 } else if (part === "first") {
   await step("no pending migration", migrate);
   await step("create", () => create("ann"));
   await step("update", () => db("posts").increment("likes"));
 } else {
+  await step("migrated rows", () =>
+    db("authors").select("name", "active", "handle").orderBy("name"),
+  );
   await step("create more", () => create("bob"));
   await step("concurrent edits", async () => {
     const like = (tx) =>

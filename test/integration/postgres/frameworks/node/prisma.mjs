@@ -1,13 +1,13 @@
 import { execFileSync } from "node:child_process";
+import { existsSync } from "node:fs";
 import { PrismaPg } from "@prisma/adapter-pg";
 import { part, postsOf, shown, step, url } from "./steps.mjs";
 
+const prisma = (...args) => execFileSync("node_modules/.bin/prisma", args, { encoding: "utf8" });
+
 if (part === "migrate") {
-  // `prisma db push` needs the native engine, even for PostgreSQL.
-  const prisma = (command) => execFileSync("node_modules/.bin/prisma", command.split(" "));
-  const input = prisma("migrate diff --from-empty --to-schema-datamodel schema.prisma --script");
-  execFileSync("psql", ["-X", "-v", "ON_ERROR_STOP=1"], { input });
-  prisma("generate");
+  console.log(prisma("migrate", "deploy"));
+  if (!existsSync("generated")) prisma("generate");
 }
 const { PrismaClient } = await import(`${process.cwd()}/generated/index.js`);
 const db = new PrismaClient({ adapter: new PrismaPg({ connectionString: url }) });
@@ -26,6 +26,10 @@ if (part === "migrate") {
     db.post.updateMany({ data: { likes: { increment: 1 }, price: { multiply: 1.19 } } }),
   );
 } else {
+  await step("no pending migration", () => prisma("migrate", "deploy"));
+  await step("migrated rows", () =>
+    db.author.findMany({ omit: { id: true, created: true }, orderBy: { name: "asc" } }),
+  );
   await step("create more", () => create("bob"));
   await step("edit", () =>
     db.$transaction(async (tx) => {

@@ -2,7 +2,9 @@ import enum, os, sys, uuid
 from datetime import datetime
 from decimal import Decimal
 
-from sqlalchemy import JSON, ForeignKey, Numeric, String, create_engine, func, inspect, select, update
+from alembic import command
+from alembic.config import Config
+from sqlalchemy import JSON, ForeignKey, Numeric, String, create_engine, func, inspect, select, text, true, update
 from sqlalchemy.dialects.postgresql import insert
 from sqlalchemy.exc import IntegrityError
 from sqlalchemy.orm import DeclarativeBase, Mapped, Session, joinedload, mapped_column, relationship
@@ -17,6 +19,8 @@ class Base(DeclarativeBase):
 class Author(Base):
     __tablename__ = "author"
     name: Mapped[str] = mapped_column(String(50), unique=True)
+    active: Mapped[bool] = mapped_column(server_default=true())
+    handle: Mapped[str] = mapped_column(default="")
     token: Mapped[uuid.UUID] = mapped_column(server_default=func.gen_random_uuid())
     created: Mapped[datetime] = mapped_column(server_default=func.now())
     posts: Mapped[list["Post"]] = relationship(back_populates="author", cascade="all, delete-orphan")
@@ -36,6 +40,8 @@ class Post(Base):
 
 engine = create_engine(os.environ["DATABASE_URL"])
 db = Session(engine)
+alembic = Config()
+alembic.set_main_option("script_location", "migrations")
 titles = select(Post.title).order_by(Post.title)
 
 
@@ -75,7 +81,11 @@ def duplicate():
 
 
 if sys.argv[1] == "migrate":
-    Base.metadata.create_all(engine)
+    command.upgrade(alembic, "r1")
+    command.upgrade(alembic, "head")
+    command.downgrade(alembic, "-1")
+    step("one step back", lambda: db.execute(text("SELECT name, fax FROM author")).all())
+    command.upgrade(alembic, "head")
     step("seed", lambda: create("seed"))
 elif sys.argv[1] == "first":
     step("no pending migration", lambda: Base.metadata.create_all(engine))
@@ -83,6 +93,9 @@ elif sys.argv[1] == "first":
     step("create", lambda: create("ann"))
     step("update", lambda: db.execute(update(Post).values(likes=Post.likes + 1, price=Post.price * Decimal("1.19"))).rowcount)
 else:
+    step("migrated rows", lambda: db.execute(select(Author.name, Author.active, Author.handle).order_by(Author.name)).all())
+    command.current(alembic)
+    command.check(alembic)
     step("create more", lambda: create("bob"))
     step("edit", edit)
     step("unique violation", duplicate)

@@ -5,6 +5,7 @@ class Author(models.Model):
     name = models.CharField(max_length=50, unique=True)
     active = models.BooleanField(default=True)
     address = models.GenericIPAddressField(null=True)
+    handle = models.CharField(max_length=50, default="")
 
     def __str__(self):
         return self.name
@@ -12,6 +13,7 @@ class Author(models.Model):
 
 class Post(models.Model):
     author = models.ForeignKey(Author, models.CASCADE)
+    editor = models.ForeignKey("auth.User", models.SET_NULL, "+", null=True, blank=True)
     readers = models.ManyToManyField("auth.User", blank=True)
     title = models.CharField(max_length=200)
     status = models.CharField(max_length=10, choices=models.TextChoices("Status", "draft live"), default="draft")
@@ -20,6 +22,9 @@ class Post(models.Model):
     meta = models.JSONField(default=dict, blank=True)
     published = models.DateTimeField(db_index=True)
     created = models.DateTimeField(auto_now_add=True)
+
+    class Meta:
+        unique_together = [("author", "title")]
 
     def __str__(self):
         return self.title

@@ -1,0 +1,8 @@
+from alembic import context
+
+from __main__ import Base, engine
+
+with engine.connect() as connection:
+    context.configure(connection, target_metadata=Base.metadata)
+    with context.begin_transaction():
+        context.run_migrations()
