@@ -40,6 +40,7 @@ export class Peers {
   /** Members of a release without sequences. They own nothing, and do not vote. */
   readonly older = new Set<Address>();
   view: MemberView;
+  #greeted: readonly Address[] = [];
 
   constructor(ranges: Ranges, rng: Rng, view: MemberView) {
     this.ranges = ranges;
@@ -62,8 +63,10 @@ export class Peers {
   /** Tells newcomers what is granted (SQ11). They get the rows at once, and may outlive all others before they vote. */
   #greet({ up }: MemberView): void {
     const { granted, witnesses } = this.ranges;
-    if (granted.isEmpty || up === this.view.up) return;
-    const known = new Set([...this.view.up, ...witnesses]);
+    const before = this.#greeted;
+    this.#greeted = up;
+    if (granted.isEmpty || up === before) return;
+    const known = new Set([...before, ...witnesses]);
     for (const to of up)
       if (!known.has(to) && (up.length <= greeters || this.rng.below(up.length) < greeters))
         this.send(to, { kind: "lent", id: 0, ranges: [], granted: granted.ranges() });

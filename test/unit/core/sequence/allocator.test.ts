@@ -322,3 +322,10 @@ test("SQ10: a node that is no witness vouches for its own former address (seed s
   cluster.ranges("d").enrol(list("a"));
   expect(cluster.claims("xd", view)).toBe(true);
 });
+
+test("SQ11: a node that restarts tells the newcomers in its first view (seed sweep/8947)", () => {
+  const { ranges, rng, view: before } = (new Cluster("ab").nodes.get("b") as Allocator).peers;
+  const view = { ...before, up: list("ac") };
+  const { sends } = new Allocator(ranges, rng, view).step(0, { view, heard: [] }, []);
+  expect(sends).toMatchObject([["c", { granted: ranges.granted.ranges() }]]);
+});
