@@ -8,10 +8,15 @@ import type { Db } from "../../../base/sqlite/db.ts";
 import { keyOf } from "../../../base/sqlite/table-info.ts";
 import { tokenize } from "../../../../core/sql/sql-tokens.ts";
 import { statementOf } from "../schema/constraints.ts";
+import { foldCase } from "../../../../core/schema/parse-schema.ts";
+import { effectsIn } from "../tables/reentrant-tables.ts";
 import { type ReferenceRow, referenceRows } from "./references.ts";
 
 export class ForeignKeyTriggers {
   readonly #db: Db;
+  readonly #effects: ReadonlyMap<string, readonly string[]>;
+  /** The keys that have no triggers yet. Creating one takes time in proportion to the whole schema. */
+  readonly #unenforced: Set<readonly ReferenceRow[]>;
   readonly #triggers: string[] = [];
   /** For each key, a query for a child row that has one of the values in `patina_orphan`, and still no parent. */
   readonly #checks: { readonly sql: string; readonly isDeferred: boolean }[] = [];
@@ -21,9 +26,23 @@ export class ForeignKeyTriggers {
     const rows = [...referenceRows(db).values()].flat();
     const keys = [...Map.groupBy(rows, ({ id, child }) => `${id} ${child}`).values()];
     const width = Math.max(1, ...keys.map(({ length }) => length));
-    const values = Array.from({ length: width }, (_, i) => `v${i}`);
-    db.exec(`CREATE TEMP TABLE patina_orphan (key, ${values.join()})`);
-    for (const key of keys) this.#enforce(key, values.slice(0, key.length).join());
+    db.exec(`CREATE TEMP TABLE patina_orphan (key, ${valueColumns(width)})`);
+    this.#unenforced = new Set(keys);
+    this.#effects = effectsIn(db);
+  }
+
+  /** Call before each statement. Enforces the keys of all tables that it may change. */
+  prepare(sql: string): void {
+    const tokens = tokenize(sql);
+    if (isWord(tokens[0], "SELECT")) return;
+    const names = new Set(tokens.flatMap((token) => ("name" in token ? foldCase(token.name) : [])));
+    for (const name of names) for (const next of this.#effects.get(name) ?? []) names.add(next);
+    for (const key of this.#unenforced) {
+      const { child, parent } = key[0] as ReferenceRow;
+      if (!names.has(foldCase(child)) && !names.has(foldCase(parent))) continue;
+      this.#unenforced.delete(key);
+      this.#enforce(key, valueColumns(key.length));
+    }
   }
 
   /** Call after each statement. @throws OpError */
@@ -88,6 +107,8 @@ export class ForeignKeyTriggers {
     this.#triggers.push(name);
   }
 }
+
+const valueColumns = (length: number): string => Array.from({ length }, (_, i) => `v${i}`).join();
 
 /** No pragma tells this. SQLite numbers a table's foreign keys from the last in its own text. */
 function isDeferred(db: Db, { child, id }: ReferenceRow): boolean {

@@ -89,8 +89,8 @@ export function referenceRows(db: Db): ReadonlyMap<string, readonly ReferenceRow
       `SELECT l.name AS child, f.id, f."table" AS parent, f."from", f."to",
          f.on_update AS onUpdate, f.on_delete AS onDelete,
          (SELECT dflt_value FROM pragma_table_xinfo(l.name) AS x WHERE x.name = f."from" COLLATE NOCASE) AS "default"
-       FROM pragma_table_list AS l, pragma_foreign_key_list(l.name) AS f
-       WHERE l.schema = 'main' AND l.name NOT LIKE 'patina\\_%' ESCAPE '\\' ORDER BY l.name, f.id, f.seq`,
+       FROM main.sqlite_schema AS l, pragma_foreign_key_list(l.name) AS f
+       WHERE l.type = 'table' AND l.name NOT LIKE 'patina\\_%' ESCAPE '\\' ORDER BY l.name, f.id, f.seq`,
     )
     .all() as ReferenceRow[];
   return Map.groupBy(rows, ({ parent }) => foldCase(parent));

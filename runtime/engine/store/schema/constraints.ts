@@ -33,7 +33,9 @@ export interface BrokenQuery {
 /** Whether the schema has constraints that apply to local transactions but not to merges. */
 export function hasConstraints(db: Db, schemas: readonly TableSchema[]): boolean {
   const references = db
-    .prepare("SELECT 1 FROM pragma_table_list AS l, pragma_foreign_key_list(l.name) LIMIT 1")
+    .prepare(
+      "SELECT 1 FROM main.sqlite_schema AS l, pragma_foreign_key_list(l.name) WHERE l.type = 'table' LIMIT 1",
+    )
     .get();
   if (references !== undefined) return true;
   return schemas.some(({ constraints }) => constraints.some(({ kind }) => kind === "check"));

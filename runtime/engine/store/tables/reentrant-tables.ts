@@ -48,6 +48,15 @@ export function tablesFiringTriggers(db: Db): ReadonlySet<string> {
   return stirring;
 }
 
+/** For each table or view, those that its triggers and foreign-key actions may change. */
+export function effectsIn(db: Db): ReadonlyMap<string, readonly string[]> {
+  const fired = triggersOf(db).flatMap(({ table, names }) =>
+    names.map((to) => [table, to] as const),
+  );
+  const pairs = Map.groupBy([...actionsOf(db), ...fired], ([from]) => from);
+  return new Map(Array.from(pairs, ([from, all]) => [from, all.map(([, to]) => to)]));
+}
+
 function reaches(all: Effects, from: ReadonlySet<string>, table: string): boolean {
   const seen = new Set(from);
   for (const name of seen) for (const next of all.get(name) ?? []) seen.add(next);
@@ -56,10 +65,11 @@ function reaches(all: Effects, from: ReadonlySet<string>, table: string): boolea
 
 /** Foreign keys that change rows when the row that they refer to changes. */
 export function actionsOf(db: Db): (readonly [parent: string, child: string])[] {
+  // pragma_table_list would compile every view, and that of conflicts reads all tables.
   const rows = db
     .prepare(
-      `SELECT DISTINCT f."table", l.name FROM pragma_table_list AS l, pragma_foreign_key_list(l.name) AS f
-       WHERE l.schema = 'main' AND NOT (f.on_update IN ('NO ACTION', 'RESTRICT') AND f.on_delete IN ('NO ACTION', 'RESTRICT'))`,
+      `SELECT DISTINCT f."table", l.name FROM main.sqlite_schema AS l, pragma_foreign_key_list(l.name) AS f
+       WHERE l.type = 'table' AND NOT (f.on_update IN ('NO ACTION', 'RESTRICT') AND f.on_delete IN ('NO ACTION', 'RESTRICT'))`,
     )
     .raw()
     .all() as [string, string][];

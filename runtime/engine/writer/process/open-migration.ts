@@ -49,7 +49,7 @@ export class OpenMigration implements KeptRehearsal {
     const results = replay.run(statements, functions, (statement) => {
       if (statement.sql !== changeSchemaSql) {
         functions.prepare([statement]);
-        return this.#inRows((transaction) => execute(transaction, statement));
+        return this.#inRows(statement.sql, (transaction) => execute(transaction, statement));
       }
       const fromMs = machineMs();
       functions.begin(null);
@@ -62,11 +62,12 @@ export class OpenMigration implements KeptRehearsal {
     return results;
   }
 
-  #inRows<T>(statement: (transaction: OpenTransaction) => T): T {
+  #inRows<T>(sql: string, statement: (transaction: OpenTransaction) => T): T {
     const { engine } = this.#store;
     let result: T | undefined;
     const failure = this.#store.rehearse((open) => {
       this.#rows ??= { keys: new ForeignKeyTriggers(engine.db), transaction: open() };
+      this.#rows.keys.prepare(sql);
       engine.guardsMirror = true;
       result = statement(this.#rows.transaction);
       this.#rows.transaction.flush();
