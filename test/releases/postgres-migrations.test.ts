@@ -23,7 +23,12 @@ test(
       join(released as string, "runtime/lab/cluster/node-process.ts"),
     ).href;
     const release = (await import(path)) as { NodeProcess: typeof NodeProcess };
-    const plans = await writeCluster({ dir, names: ["old", "new"], schema: "" });
+    const plans = await writeCluster({
+      dir,
+      names: ["old", "new"],
+      schema: "",
+      settings: { "catalog.enabled": true },
+    });
     const [port] = await freePorts(1);
     appendFileSync(plans[1]!.configFile, `\n[api.pg]\naddr = "127.0.0.1:${port}"\n`);
     const start = async (i: number, program: typeof NodeProcess): Promise<NodeProcess> => {
@@ -45,5 +50,13 @@ test(
     await rowsAt(old).toBe("1,8,1");
     await old.transact(["INSERT INTO b VALUES (2, 3, 0)"]);
     await rowsAt(current).toBe("1,8,1|2,3,0");
+
+    // The older node is ranked, but does not get a table that its next schema change would ask to drop.
+    const ranked = "SELECT node FROM catalog_distances WHERE rtt_ms NOTNULL ORDER BY rtt_ms";
+    await expect.poll(() => current.rows(ranked)).toEqual([["new"], ["old"]]);
+    await expect(old.rows(ranked)).rejects.toThrow("no such table");
+    await old.end("SIGKILL");
+    const upgraded = await start(0, NodeProcess);
+    await expect.poll(() => upgraded.rows(ranked)).toEqual([["old"], ["new"]]);
   },
 );

@@ -21,8 +21,11 @@ export const isOfCatalog = (object?: { readonly name: string }): boolean =>
 export function withoutCatalog<T extends { readonly name: string }>(
   objects: readonly T[],
 ): readonly T[] {
-  const others = objects.filter((object) => !isOfCatalog(object));
-  return objects.length - others.length === namesOfCatalog().size ? others : objects;
+  // Release 0.3.0 lacks this table.
+  const names = new Set(["catalog_distances", ...objects.map(({ name }) => name)]);
+  return names.isSupersetOf(namesOfCatalog())
+    ? objects.filter((one) => !isOfCatalog(one))
+    : objects;
 }
 
 export function sameName(a: string, b: string): boolean {

@@ -22,6 +22,7 @@ import type { StoredRow } from "./own/stored.ts";
 import type { NodeRecord } from "./records.ts";
 import { CatalogState } from "./state/catalog-state.ts";
 import { Distances } from "./state/distances.ts";
+import { DistancesTable } from "./state/distances-table.ts";
 import { MembersTable } from "./state/members-table.ts";
 import { TableFollower } from "./state/table-follower.ts";
 import { TableReader } from "./state/table-reader.ts";
@@ -55,6 +56,7 @@ export class Catalog {
   readonly reader: TableReader;
   readonly #follower: TableFollower;
   readonly #members: MembersTable;
+  readonly #distancesTable: DistancesTable;
   readonly #unsubscribe: () => void;
   readonly #log: Logger;
   /** Null until the node is ready. */
@@ -76,6 +78,14 @@ export class Catalog {
     this.distances = new Distances(node, self);
     this.#follower = new TableFollower(node, this.reader, this.state, log);
     this.#members = new MembersTable(node, this.reader, this.state.members, log);
+    this.#distancesTable = new DistancesTable({
+      self,
+      nodes: () => [...this.state.nodes.values()].flatMap(({ record }) => record ?? []),
+      measured: () => this.distances.measured,
+      reader: this.reader,
+      write: (statements) => commit(node, statements, { isOwn: true }),
+      log,
+    });
     const seen = (member: MemberInfo): void => {
       this.state.setMember(member);
       this.state.publish();
@@ -127,6 +137,7 @@ export class Catalog {
       readyPollMs,
     ).unref();
     await this.#catchUp();
+    await this.#distancesTable.keep();
   }
 
   /** Registers what the definition files say now. @returns whether that changed anything @throws ConfigError */
@@ -232,6 +243,7 @@ export class Catalog {
     this.#keeper?.close();
     this.#unsubscribe();
     this.#members.close();
+    this.#distancesTable.close();
     this.checks.close();
     this.#probes.close();
     this.registry.rows.close();

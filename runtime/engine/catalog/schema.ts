@@ -79,6 +79,14 @@ CREATE TABLE catalog_members /* patina: local */ (
   state TEXT NOT NULL
 ) STRICT;
 
+CREATE TABLE catalog_distances /* patina: local */ (
+  node          TEXT NOT NULL PRIMARY KEY,
+  region        TEXT NOT NULL,
+  region_rank   INTEGER NOT NULL,
+  region_rtt_ms INTEGER,
+  rtt_ms        INTEGER
+) STRICT;
+
 CREATE TABLE catalog_registrations /* patina: local */ (
   kind         TEXT NOT NULL,
   id           TEXT NOT NULL,

@@ -3,6 +3,7 @@
  * arrive by merge like any others, and are applied right after that merge, before anything else.
  */
 import { type Canary, heldBy, type HeldTables } from "../../../../core/schema/canary.ts";
+import { foldCase } from "../../../../core/schema/parse-schema.ts";
 import { goneIn, type SchemaRow, schemaTable } from "../../../../core/schema/schema-rows.ts";
 import { opOf, rowsToRecord, rowsToWrite } from "../../../../core/schema/schema-to-rows.ts";
 import { withIdentities } from "../../../../core/schema/schema-names.ts";
@@ -37,6 +38,12 @@ export interface SchemaWrites {
 
 /** The quarantine reason for a version of the cluster's schema on a node that has no schema table yet. */
 const whyWaiting = `no table ${schemaTable} here`;
+
+/**
+ * A built-in local table that release 0.3.0 lacks. It stays out of the cluster's schema until another object refers to
+ * it: a schema change at a node of that release would ask to drop it.
+ */
+const addedBuiltIn = "catalog_distances";
 
 export class ClusterSchema {
   readonly #engine: Engine;
@@ -186,6 +193,12 @@ export class ClusterSchema {
     isOld: boolean,
   ): SchemaWrites {
     const rows = this.rows();
+    const isShared = ({ name }: SchemaObject): boolean =>
+      name !== addedBuiltIn ||
+      !this.#builtIn.some((object) => object.name === name) ||
+      rows.some(({ id }) => id === name) ||
+      next.some((other) => other.name !== name && foldCase(other.sql).includes(name));
+    [before, next] = [before.filter(isShared), next.filter(isShared)];
     const found = rowsToRecord(rows, before, next);
     return {
       found: found.map((row) => opOf(row, undefined)),
