@@ -60,7 +60,11 @@ function projectsOf(suite: Suite): TestProjectInlineConfiguration[] {
 export default defineConfig({
   plugins: [builtPrograms()],
   // The examples import the package by its name.
-  resolve: { alias: { "patina/sim": join(root, "packaging/exports/sim.ts") } },
+  resolve: {
+    alias: [
+      { find: /^patina\/(sim|testing)$/, replacement: join(root, "packaging/exports/$1.ts") },
+    ],
+  },
   test: {
     projects: [...projectsOf("quick"), ...projectsOf("long")],
     // Fixes the seed of every random test.

@@ -1,4 +1,5 @@
 /** `patina demo`. */
+import { Option } from "commander";
 import type { AddCommand } from "../common/patina-command.ts";
 import { wholeNumber } from "../common/options.ts";
 
@@ -16,8 +17,14 @@ export const add: AddCommand = (program) => {
     )
     .option("--dir <DIR>", "folder for the trace, the scenario and the nodes' files", "patina-demo")
     .option("--seed <S>", "any text; the same seed gives the same run", "demo")
-    .option("--once", "exit after checking that all nodes hold the same data")
+    .addOption(
+      new Option(
+        "--proxy",
+        "instead, route requests in three regions while instances and links fail",
+      ).conflicts(["nodes", "seed"]),
+    )
+    .option("--once", "exit at the end, and leave no nodes running")
     .outputOptions()
-    .examples("patina demo", "patina demo --once --nodes 5")
+    .examples("patina demo", "patina demo --once --nodes 5", "patina demo --proxy")
     .loads(async () => (await import("./demo.ts")).demoCommand);
 };

@@ -3,15 +3,14 @@
  * SQLite file per node. It writes through different nodes, kills and restarts one, and then checks that all hold the
  * same rows.
  */
-import { existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { LocalCluster } from "../../lab/cluster/local-cluster.ts";
-import { until, WaitTimeout } from "../../lab/cluster/until.ts";
-import { runningPid } from "../../node/pid-file.ts";
-import { type NodeProcess, NodeStartError } from "../../lab/cluster/node-process.ts";
-import { CliError, exitCodes, usageError } from "../common/exit-codes.ts";
+import { until } from "../../lab/cluster/until.ts";
+import type { NodeProcess } from "../../lab/cluster/node-process.ts";
+import { CliError, exitCodes } from "../common/exit-codes.ts";
 import { formatCount, formatDuration, median, plural } from "../common/format.ts";
 import type { Terminal } from "../common/terminal.ts";
+import { demoError, prepareFolder } from "./demo-folder.ts";
 
 /** More processes than this would only be slow on one machine. */
 const maxProcesses = 10;
@@ -56,8 +55,6 @@ const firstRows = 30;
 /** Rows written while one node is down. */
 const missedRows = 50;
 const agreeWithinMs = 30_000;
-/** A file that marks a folder as a demo's, so that no other folder is ever removed. */
-const markerName = "patina-demo";
 
 export class DemoCluster {
   readonly #terminal: Terminal;
@@ -77,14 +74,17 @@ export class DemoCluster {
   /** Starts the cluster, writes to it, kills and restarts a node, and checks that all agree. @throws CliError */
   async prove(): Promise<ClusterStory> {
     try {
-      this.#cluster = await this.#prepare();
+      const dir = this.#dir;
+      prepareFolder(dir);
+      this.#cluster = await LocalCluster.create({
+        dir,
+        nodes: this.#count,
+        schema,
+        cluster: "demo",
+      });
       return await this.#run(this.#cluster);
     } catch (error) {
-      if (error instanceof NodeStartError)
-        throw new CliError(exitCodes.failure, `node ${error.node} did not start: ${error.message}`);
-      if (error instanceof WaitTimeout)
-        throw new CliError(exitCodes.timeout, `${error.message}; the logs are in ${this.#dir}`);
-      throw error;
+      throw demoError(error, this.#dir);
     }
   }
 
@@ -123,34 +123,6 @@ export class DemoCluster {
   #say(text: string): void {
     this.#terminal.clearProgress();
     this.#terminal.talk(`  ${text}`);
-  }
-
-  async #prepare(): Promise<LocalCluster> {
-    const dir = this.#dir;
-    const marker = join(dir, markerName);
-    if (existsSync(dir)) {
-      if (!existsSync(marker) && readdirSync(dir).length > 0) {
-        throw usageError(
-          `--dir: ${dir} was not created by a demo; choose another folder, or move it away`,
-        );
-      }
-      for (const name of readdirSync(dir).filter((file) => file.endsWith(".pid"))) {
-        const pid = runningPid(join(dir, name.slice(0, -".pid".length)));
-        if (pid === null) continue;
-        throw usageError(
-          `--dir: a node of another demo is still running there (process ${pid}); stop it, ` +
-            "or choose another folder",
-        );
-      }
-      rmSync(dir, { recursive: true });
-    }
-    mkdirSync(dir, { recursive: true });
-    writeFileSync(
-      marker,
-      "The nodes of `patina demo`. The next demo with this folder removes it.\n",
-    );
-    writeFileSync(join(dir, ".gitignore"), "*\n");
-    return await LocalCluster.create({ dir, nodes: this.#count, schema, cluster: "demo" });
   }
 
   async #startAll(cluster: LocalCluster): Promise<void> {

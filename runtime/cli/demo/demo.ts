@@ -2,15 +2,17 @@
  * `patina demo`, also `npm start`. Runs the partition experiment `split-heal` in the simulator, narrates it and draws
  * it at the end. Then starts a cluster of real processes.
  */
-import { mkdirSync, writeFileSync } from "node:fs";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { RunResult } from "../../../sim/measure/result.ts";
 import { createRun } from "../../../sim/run/run.ts";
 import type { Run } from "../../../sim/run/run.ts";
 import type { Scenario } from "../../../sim/scenario/scenario.ts";
 import { clusterText, DemoCluster } from "./demo-cluster.ts";
+import { createFolder } from "./demo-folder.ts";
+import { proxyDemo } from "./proxy-demo.ts";
 import { demoText, groupText } from "./demo-text.ts";
-import { exitCodes, systemReason, usageError } from "../common/exit-codes.ts";
+import { exitCodes } from "../common/exit-codes.ts";
 import type { ExitCode } from "../common/exit-codes.ts";
 import { formatCount, formatDuration, plural } from "../common/format.ts";
 import { OutputFile, assertWritable } from "../common/output-file.ts";
@@ -23,6 +25,7 @@ export interface DemoFlags {
   readonly nodes?: number;
   readonly dir: string;
   readonly seed: string;
+  readonly proxy?: true;
   readonly once?: true;
   readonly json?: true;
 }
@@ -48,6 +51,7 @@ const sampleEveryUs = 250_000;
  * written.
  */
 export async function demoCommand(flags: DemoFlags, terminal: Terminal): Promise<ExitCode> {
+  if (flags.proxy) return await proxyDemo(flags, terminal, untilInterrupted());
   const story = runSimulation(flags, terminal);
   const { json = false, once = false } = flags;
   if (!json)
@@ -85,11 +89,7 @@ function runSimulation(flags: DemoFlags, terminal: Terminal): DemoStory {
   );
   const traceFile = join(flags.dir, "split-heal.ndjson.gz");
   const scenarioFile = join(flags.dir, "split-heal.json");
-  try {
-    mkdirSync(flags.dir, { recursive: true });
-  } catch (error) {
-    throw usageError(`--dir: cannot create ${flags.dir}: ${systemReason(error)}`);
-  }
+  createFolder(flags.dir);
   assertWritable("--dir", traceFile);
   assertWritable("--dir", scenarioFile);
   writeFileSync(scenarioFile, `${JSON.stringify(scenario, null, 2)}\n`);

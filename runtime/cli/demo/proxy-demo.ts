@@ -1,0 +1,181 @@
+/** `patina demo --proxy`: sends requests through the example's proxies while instances and regions fail. */
+import { basename, join, relative } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { programFolder } from "../../base/program-folder.ts";
+import { until } from "../../lab/cluster/until.ts";
+import { CliError, type ExitCode, exitCodes } from "../common/exit-codes.ts";
+import { formatDuration } from "../common/format.ts";
+import { padded } from "../common/table.ts";
+import type { Terminal } from "../common/terminal.ts";
+import { demoError, prepareFolder } from "./demo-folder.ts";
+import { type Edge, ProxyRegions, regions, roundTripMs } from "./proxy-regions.ts";
+
+interface Step {
+  readonly title: string;
+  readonly act: (world: ProxyRegions) => unknown;
+  /** The routes that each proxy should come to have, nearest first. */
+  readonly routes: readonly string[];
+}
+
+const firstRoutes = [
+  "london-1 virginia-1 oregon-1",
+  "virginia-1 oregon-1 london-1",
+  "oregon-1 virginia-1 london-1",
+];
+const steps: readonly Step[] = [
+  { title: "Every region has a healthy instance", act: () => {}, routes: firstRoutes },
+  {
+    title: "The instance london-1 dies",
+    act: (world) => world.kill("london-1"),
+    routes: ["virginia-1 oregon-1", "virginia-1 oregon-1", "oregon-1 virginia-1"],
+  },
+  {
+    title: "Virginia is cut off from the other regions",
+    act: (world) => world.cutOff("virginia"),
+    routes: ["oregon-1", "virginia-1", "oregon-1"],
+  },
+  {
+    title: "A new instance, london-2, is deployed while Virginia is cut off",
+    act: (world) => world.deploy("london", "london-2"),
+    routes: ["london-2 oregon-1", "virginia-1", "oregon-1 london-2"],
+  },
+  {
+    title: "The cut is healed",
+    act: (world) => world.cutOff(null),
+    routes: firstRoutes.map((routes) => routes.replace("london-1", "london-2")),
+  },
+];
+
+const requestsPerSec = 20;
+const postEvery = 10;
+/** A step goes on for this many requests after the last proxy knows, to show the new routes in use. */
+const lastRequests = 10;
+
+/** What one proxy did during one step. */
+interface Tally {
+  readonly proxy: string;
+  /** From the event until the proxy's routes were right; null if they were right before. */
+  knewMs: number | null;
+  /** By instance. */
+  readonly answered: Record<string, number>;
+  sent: number;
+  failed: number;
+}
+
+export async function proxyDemo(
+  flags: { readonly dir: string; readonly once?: true; readonly json?: true },
+  terminal: Terminal,
+  interrupted: Promise<null>,
+): Promise<ExitCode> {
+  const dir = join(flags.dir, "proxy");
+  prepareFolder(dir);
+  const print = (text: string) => flags.json ?? terminal.print(text);
+  const world = await ProxyRegions.create(dir);
+  let isInterrupted = false;
+  void interrupted.then(() => (isInterrupted = true));
+  const wait = (holds: () => boolean) =>
+    until(
+      "the proxies' routes",
+      () => {
+        if (isInterrupted || world.failure !== null)
+          throw new CliError(exitCodes.failure, `${world.failure}; the logs are in ${dir}`);
+        return holds();
+      },
+      { everyMs: 5 },
+    );
+  try {
+    print(introduction);
+    terminal.progress("starting three nodes…");
+    await world.start();
+    await Promise.all(regions.map((region) => world.deploy(region, `${region}-1`)));
+    terminal.progress("measuring round trips…");
+    const isRanked = ({ proxy }: Edge) => proxy.routes.every(({ rank }, i) => rank === i);
+    await wait(() =>
+      world.edges.every((edge, i) => isRanked(edge) && routesOf(edge) === firstRoutes[i]),
+    );
+    const results = [];
+    for (const step of steps) {
+      print(`\n${terminal.paint("bold", step.title)}`);
+      terminal.progress("  sending requests until the proxies know…");
+      const proxies = await play(world, step, wait);
+      print(terminal.paint("dim", line("proxy in", "knew after", "failed", "answered by")));
+      for (const tally of proxies) print(tallyLine(tally));
+      results.push({ title: step.title, proxies });
+    }
+    if (flags.json) terminal.print(JSON.stringify({ steps: results }));
+    print(summary(results.flatMap(({ proxies }) => proxies)));
+    if (flags.once) return exitCodes.ok;
+    const { url, api } = world.edges[0] as Edge;
+    print(`  try   curl ${url}
+  ask   npx patina query --api-addr ${new URL(api).host} "SELECT * FROM catalog_distances"
+  look  ${api}/ui/\n\nThe nodes and proxies run until you press Ctrl-C.`);
+    await interrupted;
+  } catch (error) {
+    if (!isInterrupted) throw demoError(error, dir);
+  } finally {
+    terminal.clearProgress();
+    await world.stop();
+  }
+  return exitCodes.ok;
+}
+
+const routesOf = ({ proxy }: Edge): string => proxy.routes.map(({ id }) => id).join(" ");
+
+async function play(
+  world: ProxyRegions,
+  step: Step,
+  wait: (holds: () => boolean) => Promise<void>,
+): Promise<Tally[]> {
+  const watched = world.edges.map((edge, i) => {
+    const tally: Tally = { proxy: edge.region, knewMs: null, answered: {}, sent: 0, failed: 0 };
+    return { url: edge.url, tally, knows: () => routesOf(edge) === step.routes[i] };
+  });
+  const requests: Promise<void>[] = [];
+  const sendAll = () => requests.push(...watched.map(({ url, tally }) => send(url, tally)));
+  const startMs = performance.now();
+  const learning = watched.map(async ({ tally, knows }) => {
+    if (knows()) return;
+    await wait(knows);
+    tally.knewMs = performance.now() - startMs;
+  });
+  const timer = setInterval(sendAll, 1000 / requestsPerSec);
+  await Promise.all([step.act(world), ...learning]).finally(() => clearInterval(timer));
+  for (let i = 0; i < lastRequests; i++) await sleep(1000 / requestsPerSec).then(sendAll);
+  await Promise.all(requests);
+  return watched.map(({ tally }) => tally);
+}
+
+async function send(url: string, tally: Tally): Promise<void> {
+  try {
+    const answer = await fetch(url, { method: ++tally.sent % postEvery === 0 ? "POST" : "GET" });
+    const id = (await answer.text()).trim();
+    if (answer.ok) tally.answered[id] = (tally.answered[id] ?? 0) + 1;
+    else tally.failed++;
+  } catch {
+    tally.failed++;
+  }
+}
+
+const introduction = `Three regions on this machine, each with a real node, a proxy and a web service:
+
+  london ── ${roundTripMs(0, 1)} ms ── virginia ── ${roundTripMs(1, 2)} ms ── oregon      (round trips)
+
+Each proxy follows one live query on its own node, and sends ${requestsPerSec} requests a second
+to the nearest healthy instance. Until it knows of a failure, a GET is retried
+at the next instance, and a POST (1 request in ${postEvery}) fails.`;
+
+const line = (...cells: string[]): string =>
+  `  ${padded(cells, [8, 10, 9], ["left", "right", "right"]).join("   ")}`;
+
+function tallyLine({ proxy, knewMs, answered, sent, failed }: Tally): string {
+  const instances = Object.entries(answered).map(([id, count]) => `${id} (${count})`);
+  const knew = knewMs === null ? "-" : formatDuration(knewMs);
+  return line(proxy, knew, `${failed} of ${sent}`, instances.join(", "));
+}
+
+function summary(tallies: readonly Tally[]): string {
+  const sum = (key: "sent" | "failed") => tallies.reduce((n, tally) => n + tally[key], 0);
+  const root = join(programFolder, basename(programFolder) === "dist" ? ".." : ".");
+  return `\n${sum("failed")} of ${sum("sent")} requests failed. Every proxy routes to its own region again.\n
+  read  ${relative(".", join(root, "experiments/examples/proxy/proxy.ts"))}`;
+}

@@ -1,0 +1,123 @@
+/** Three regions on 127.0.0.1. Each has a real node, the example's proxy, and instances of a web service. */
+import { once } from "node:events";
+import { createServer, type Server } from "node:http";
+import type { AddressInfo } from "node:net";
+import { EdgeProxy } from "../../../experiments/examples/proxy/proxy.ts";
+import { PatinaClient } from "../../client/client.ts";
+import { LocalCluster } from "../../lab/cluster/local-cluster.ts";
+import { UdpNetwork } from "../../lab/cluster/udp-network.ts";
+
+export const regions = ["london", "virginia", "oregon"] as const;
+export type Region = (typeof regions)[number];
+
+/** The regions lie on a line, at these round trips from the first. */
+const placesMs = [0, 80, 140];
+export const roundTripMs = (from: number, to: number): number =>
+  Math.abs((placesMs[from] ?? 0) - (placesMs[to] ?? 0));
+
+export interface Edge {
+  readonly region: Region;
+  readonly api: string;
+  readonly url: string;
+  readonly client: PatinaClient;
+  readonly proxy: EdgeProxy;
+}
+
+export class ProxyRegions {
+  readonly edges: Edge[] = [];
+  /** Why a proxy has stopped following its node. */
+  #failure: string | null = null;
+  readonly #network: UdpNetwork;
+  readonly #cluster: LocalCluster;
+  readonly #instances = new Map<string, Server>();
+  #cutOff: Region | null = null;
+
+  private constructor(network: UdpNetwork, cluster: LocalCluster) {
+    this.#network = network;
+    this.#cluster = cluster;
+  }
+
+  static async create(dir: string): Promise<ProxyRegions> {
+    const network = await UdpNetwork.open(regions.length, "demo");
+    network.weather((from, to) => {
+      const ms = roundTripMs(from, to) / 2;
+      return { loss: 0, delayMs: [ms, ms] };
+    });
+    // The links carry no TCP.
+    const settings = {
+      "catalog.enabled": true,
+      "gossip.transport": "quic",
+      "gossip.profile": "fast",
+    };
+    const cluster = await LocalCluster.create({
+      dir,
+      nodes: regions,
+      schema: "",
+      network,
+      settings,
+    });
+    cluster.argsOf = (i) => ["--set", `gossip.region=${regions[i]}`];
+    return new ProxyRegions(network, cluster);
+  }
+
+  get failure(): string | null {
+    return this.#cluster.unexpectedExit ?? this.#failure;
+  }
+
+  async start(): Promise<void> {
+    await this.#cluster.startAll();
+    await this.#cluster.meet();
+    for (const [i, region] of regions.entries()) {
+      const { api } = this.#cluster.node(i);
+      const [client, proxy] = [new PatinaClient({ address: api }), new EdgeProxy()];
+      proxy.timeoutMs = 1000;
+      proxy.follow(client, "web").catch((error: Error) => (this.#failure ??= error.message));
+      const url = `http://127.0.0.1:${await listen(proxy.server)}`;
+      this.edges.push({ region, api, url, client, proxy });
+    }
+  }
+
+  /** Starts an instance that answers with its id, and registers it at its region's node. */
+  async deploy(region: Region, id: string): Promise<void> {
+    const to = regions.indexOf(region);
+    // HTTP does not pass through the links, so the instance applies their delay and cut. `Host` names the proxy.
+    const server = createServer(({ headers }, response) => {
+      const from = this.edges.findIndex(({ url }) => url === `http://${headers.host}`);
+      if (from === -1 || from === to) response.end(`${id}\n`);
+      else if (this.#cutOff !== region && this.#cutOff !== regions[from])
+        setTimeout(() => response.end(`${id}\n`), roundTripMs(from, to));
+    });
+    this.#instances.set(id, server);
+    const port = await listen(server);
+    const check = { http: `http://127.0.0.1:${port}/health`, interval: "1s" };
+    const service = { name: "web", id, port, check };
+    await this.edges[to]?.client.changeServices("register", { service });
+  }
+
+  /** Tells no node: the health check has to find out. */
+  kill(id: string): void {
+    this.#instances.get(id)?.close().closeAllConnections();
+  }
+
+  /** @param region null heals the cut */
+  cutOff(region: Region | null): void {
+    this.#cutOff = region;
+    const sides = Map.groupBy(regions.keys(), (i) => regions[i] === region);
+    this.#network.cut([...sides.values()]);
+  }
+
+  async stop(): Promise<void> {
+    for (const { client, proxy } of this.edges) {
+      client.close();
+      proxy.server.close().closeAllConnections();
+    }
+    for (const id of this.#instances.keys()) this.kill(id);
+    await this.#cluster.stopAll("SIGKILL");
+    await this.#network.close();
+  }
+}
+
+async function listen(server: Server): Promise<number> {
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  return (server.address() as AddressInfo).port;
+}

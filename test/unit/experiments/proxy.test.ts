@@ -1,0 +1,43 @@
+/** The example's proxy over HTTP. Its own test, on simulated nodes, runs here too. */
+import { once } from "node:events";
+import { createServer, type RequestListener, type Server } from "node:http";
+import type { AddressInfo } from "node:net";
+import { expect, onTestFinished, test } from "vitest";
+import "../../../experiments/examples/proxy/proxy.test.ts";
+import { EdgeProxy } from "../../../experiments/examples/proxy/proxy.ts";
+
+async function listen(server: Server): Promise<number> {
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  onTestFinished(() => server.close().closeAllConnections());
+  return (server.address() as AddressInfo).port;
+}
+
+async function proxyTo(...instances: RequestListener[]) {
+  const proxy = new EdgeProxy();
+  const ports = await Promise.all(instances.map((one) => listen(createServer(one))));
+  proxy.routes = ports.map((port, rank) => ({ id: "web", address: "127.0.0.1", port, rank }));
+  const url = `http://127.0.0.1:${await listen(proxy.server)}`;
+  return (init?: RequestInit) => fetch(url, init);
+}
+
+const echo: RequestListener = (request, response) => void request.pipe(response);
+
+test("a body passes through the proxy in both directions", async () => {
+  const [ask, body] = [await proxyTo(echo), "x".repeat(200_000)];
+  expect(await (await ask({ method: "PUT", body })).text()).toBe(body);
+});
+
+test("a read tries the next instance, and a write is sent once", async () => {
+  const ask = await proxyTo(({ socket }) => void socket.destroy(), echo);
+  expect((await ask()).status).toBe(200);
+  expect((await ask({ method: "POST", body: "x" })).status).toBe(502);
+});
+
+test("without an instance the status is 503", async () => {
+  expect((await (await proxyTo())()).status).toBe(503);
+});
+
+test("an answer that breaks off does not look complete", async () => {
+  const ask = await proxyTo((_, response) => void response.write("x", () => response.destroy()));
+  await expect(ask().then((answer) => answer.text())).rejects.toThrow(/terminated|fetch failed/);
+});
