@@ -160,16 +160,17 @@ const introduction = `Three regions on this machine, each with a real node, a pr
 
   london ── ${roundTripMs(0, 1)} ms ── virginia ── ${roundTripMs(1, 2)} ms ── oregon      (round trips)
 
-Each proxy follows one live query on its own node, and sends ${requestsPerSec} requests a second
-to the nearest healthy instance. Until it knows of a failure, a GET is retried
-at the next instance, and a POST (1 request in ${postEvery}) fails.`;
+Each proxy follows one live query on its own node, and routes to the nearest
+healthy instance. It gets ${requestsPerSec} requests a second, 1 in ${postEvery} a POST. Until it knows
+of a failure, a GET is retried at the next instance, and a POST fails.
+Health checks run every second, and gossip.profile is "fast".`;
 
 const line = (...cells: string[]): string =>
   `  ${padded(cells, [8, 10, 9], ["left", "right", "right"]).join("   ")}`;
 
 function tallyLine({ proxy, knewMs, answered, sent, failed }: Tally): string {
   const instances = Object.entries(answered).map(([id, count]) => `${id} (${count})`);
-  const knew = knewMs === null ? "-" : formatDuration(knewMs);
+  const knew = knewMs === null ? "no change" : formatDuration(knewMs);
   return line(proxy, knew, `${failed} of ${sent}`, instances.join(", "));
 }
 

@@ -50,8 +50,8 @@ test("the demo reports what was cut, how far the sides drifted, and that all agr
 
   // The README shows what it prints, to the letter.
   const shown = examplesOf("README.md").filter(({ language }) => language === "text");
-  const lines = shown.slice(0, 2).flatMap(({ text }) => text.split("\n"));
-  expect(lines.length).toBeGreaterThan(15);
+  const lines = shown.flatMap(({ text }) => text.split("\n"));
+  expect(lines.length).toBeGreaterThan(14);
   const printed = new Set(`${stderr}\n${stdout}`.split("\n"));
   expect(lines.filter((line) => !printed.has(line))).toEqual([]);
 });
