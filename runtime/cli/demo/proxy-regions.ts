@@ -11,7 +11,7 @@ export const regions = ["london", "virginia", "oregon"] as const;
 export type Region = (typeof regions)[number];
 
 /** The regions lie on a line, at these round trips from the first. */
-const placesMs = [0, 80, 140];
+const placesMs = [0, 90, 140];
 export const roundTripMs = (from: number, to: number): number =>
   Math.abs((placesMs[from] ?? 0) - (placesMs[to] ?? 0));
 
