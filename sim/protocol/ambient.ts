@@ -54,6 +54,8 @@ interface Ambient {
    * where that cannot be done.
    */
   runTurn: ((work: () => void) => RealWait | null) | null;
+  /** Why the host cannot provide `runTurn`, and what to do. */
+  whyNoAwait: string | null;
 }
 
-export const ambient: Ambient = { sources: null, runTurn: null };
+export const ambient: Ambient = { sources: null, runTurn: null, whyNoAwait: null };

@@ -41,7 +41,8 @@ export class Turns {
   awaits(): void {
     this.#usesAwait = true;
     if (ambient.runTurn !== null) return;
-    const remedy = "under Node.js, write await allowAwait(() => runScenario(…))";
+    const remedy =
+      ambient.whyNoAwait ?? "under Node.js, write await allowAwait(() => runScenario(…))";
     throw new ScenarioError("", `uses await, which this run does not allow; ${remedy}`);
   }
 }

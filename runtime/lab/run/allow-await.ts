@@ -17,7 +17,7 @@ interface Turn {
 let turn: Turn | null = null;
 
 /** The only way that Node.js has to empty the queue synchronously. Its documentation deprecates it (DEP0134). */
-const drain = Reflect.get(process, "_tickCallback") as () => void;
+const drainName = "_tickCallback";
 
 /** Node's types of resources that call back in real time. Those of `crypto` also serve its synchronous functions. */
 const realPattern = /^(Timeout|Immediate|FSREQ|GETADDRINFO|TCP|UDP|PROCESS|WORKER)/;
@@ -61,13 +61,19 @@ export function allowAwait<T>(work: () => T): Promise<T> {
 }
 
 function withTurns<T>(work: () => T): T {
+  const drain = Reflect.get(process, drainName) as (() => void) | undefined;
+  ambient.whyNoAwait = drain
+    ? null
+    : `Node.js ${process.versions.node} lacks process.${drainName}, so use Node.js 24 or 26`;
+  // Protocols without `await` still run.
+  if (drain === undefined) return work();
   // A test runner's listener would take a protocol's rejection for an error of the test file.
   const listeners = process.listeners("unhandledRejection");
   const foreign: unknown[] = [];
   const rejected = (reason: unknown): void => void (turn?.rejections ?? foreign).push(reason);
   process.removeAllListeners("unhandledRejection").on("unhandledRejection", rejected);
   const hook = createHook(watching).enable();
-  ambient.runTurn = runTurn;
+  ambient.runTurn = (handler) => runTurn(handler, drain);
   try {
     return work();
   } finally {
@@ -79,7 +85,7 @@ function withTurns<T>(work: () => T): T {
   }
 }
 
-function runTurn(work: () => void): RealWait | null {
+function runTurn(work: () => void, drain: () => void): RealWait | null {
   // What is queued already, as by a progress report, is not the handler's.
   const { sources } = ambient;
   ambient.sources = turn = null;

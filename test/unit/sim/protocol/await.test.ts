@@ -2,7 +2,7 @@
 import { createHash, hkdfSync } from "node:crypto";
 import { readFile } from "node:fs/promises";
 import { scheduler, setTimeout as sleep } from "node:timers/promises";
-import { describe, expect, test } from "vitest";
+import { describe, expect, onTestFinished, test } from "vitest";
 import {
   allowAwait,
   createRun,
@@ -170,6 +170,18 @@ describe("async handlers", () => {
   test("may use synchronous cryptography", async () => {
     const work = () => hkdfSync("sha256", createHash("sha256").digest(), "", "", 8);
     expect((await ask(work)).violations).toEqual([]);
+  });
+
+  test("a Node.js without process._tickCallback refuses await, and runs other protocols", async () => {
+    const drain: unknown = Reflect.get(process, "_tickCallback");
+    Reflect.set(process, "_tickCallback", undefined);
+    onTestFinished(() => {
+      Reflect.set(process, "_tickCallback", drain);
+      return allowAwait(() => {});
+    });
+    expect((await run({ protocol: () => ({ start() {} }) })).violations).toEqual([]);
+    const { violations } = await run({ protocol: (node) => ({ start: () => node.sleep(1) }) });
+    expect(violations[0]?.detail).toContain("lacks process._tickCallback");
   });
 
   test("an endless loop of awaits is aborted, and leaves nothing behind", async () => {
