@@ -19,6 +19,20 @@ export function schemaCopy(statements: readonly string[]): Db {
   return copy;
 }
 
+/** SQLite's message for a statement that cannot be prepared in an empty database, or null. */
+export function prepareError(sql: string): string | null {
+  const db = new Database(":memory:");
+  try {
+    addPgFunctions(db);
+    db.prepare(sql);
+    return null;
+  } catch (error) {
+    return (error as Error).message;
+  } finally {
+    db.close();
+  }
+}
+
 /** @returns false if this build of SQLite could not run one of the statements, which then created nothing. */
 export function createSchema(copy: Connection, statements: readonly string[]): boolean {
   addPgFunctions(copy);

@@ -2,7 +2,7 @@
  * Turns CREATE, ALTER and DROP into the complete schema that the cluster's API takes. The statements run on an empty
  * copy in memory, so SQLite itself checks them, and carries a new name into indexes, views, triggers and foreign keys.
  */
-import { DatabaseSync } from "node:sqlite";
+import Database from "better-sqlite3";
 import { OpError } from "../../../core/crdt/op-values.ts";
 import { foldCase } from "../../../core/schema/parse-schema.ts";
 import { withIds } from "../../../core/schema/schema-text.ts";
@@ -52,7 +52,7 @@ export function withoutPlace(refusal: string, files: readonly SchemaSource[]): s
 export class SchemaDraft {
   /** The statements that the draft started from. */
   readonly base: readonly string[];
-  readonly #db = new DatabaseSync(":memory:");
+  readonly #db = new Database(":memory:");
   readonly #isComplete: boolean;
   #objects: Drafted[] = [];
   /** Names given up by a drop or rename. The cluster matches by name, so reusing one would keep the old rows. */
@@ -87,9 +87,7 @@ export class SchemaDraft {
   run(sql: string): void {
     // An object that the copy lacks would count as dropped.
     if (!this.#isComplete)
-      throw refused(
-        "the schema needs a newer SQLite than that of Node.js; use patina schema apply",
-      );
+      throw refused("the schema needs a newer release of Patina; use patina schema apply");
     this.#db.exec("SAVEPOINT one");
     try {
       const verb = firstWord(sql);
@@ -99,8 +97,8 @@ export class SchemaDraft {
       else throw refused("a schema change can contain only CREATE, ALTER and DROP");
     } catch (error) {
       this.#db.exec("ROLLBACK TO one");
-      if ((error as NodeJS.ErrnoException).code !== "ERR_SQLITE_ERROR") throw error;
-      throw new OpError("SQLITE_ERROR", (error as Error).message);
+      if (!(error instanceof Database.SqliteError)) throw error;
+      throw new OpError("SQLITE_ERROR", error.message);
     } finally {
       this.#db.exec("RELEASE one");
     }
@@ -192,7 +190,9 @@ export class SchemaDraft {
 
   /** The statements in the copy, by folded name. */
   #stored(): Map<string, string> {
-    const rows = this.#db.prepare("SELECT name, sql FROM sqlite_schema").all();
+    const rows = this.#db
+      .prepare<[], Record<string, unknown>>("SELECT name, sql FROM sqlite_schema")
+      .all();
     return new Map(rows.map(({ name, sql }) => [foldCase(String(name)), String(sql)]));
   }
 }

@@ -2,7 +2,6 @@
  * Carries the edits of a schema file over to the cluster's schema, as a three-way merge. Whatever was not edited stays
  * as the cluster has it, so a save neither drops nor undoes what the shell or an import has changed.
  */
-import { DatabaseSync } from "node:sqlite";
 import { foldCase } from "../../../core/schema/parse-schema.ts";
 import {
   constraintKey,
@@ -13,6 +12,7 @@ import {
   takeApart,
 } from "../../../core/schema/schema-text.ts";
 import { oneLine } from "../../../core/sql/sql-tokens.ts";
+import { prepareError } from "../../base/sqlite/schema-copy.ts";
 import type { SchemaFile } from "../../client/client.ts";
 import {
   formatRefusal,
@@ -181,17 +181,10 @@ function partItem(value: TablePart): Item<TablePart> {
 function checked(file: SchemaFile): readonly SchemaObject[] {
   const split = splitSchema([file]);
   if (!split.ok) throw new CliError(exitCodes.schemaRefused, formatRefusal(split.refusal));
-  using db = new DatabaseSync(":memory:");
   for (const { kind, sql, source, line } of split.objects) {
-    try {
-      if (kind === "table") db.prepare(sql);
-    } catch (error) {
-      throw errorAt(
-        { text: sql, source, line, at: 0 },
-        exitCodes.schemaRefused,
-        (error as Error).message,
-      );
-    }
+    const error = kind === "table" ? prepareError(sql) : null;
+    if (error !== null)
+      throw errorAt({ text: sql, source, line, at: 0 }, exitCodes.schemaRefused, error);
   }
   return split.objects;
 }

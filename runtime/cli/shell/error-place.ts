@@ -1,8 +1,8 @@
 /** Points at the place of an error in a statement. The API reports only SQLite's message, which quotes a token. */
-import { DatabaseSync } from "node:sqlite";
 import stringWidth from "string-width";
 import { foldCase } from "../../../core/schema/parse-schema.ts";
 import { SchemaError, type Token, tokenize } from "../../../core/sql/sql-tokens.ts";
+import { prepareError } from "../../base/sqlite/schema-copy.ts";
 import { shownLine } from "../../engine/observe/terminal-escape.ts";
 import { CliError, type ExitCode } from "../common/exit-codes.ts";
 import type { Statement } from "./statements.ts";
@@ -78,15 +78,7 @@ function firstFailing(
   length: number,
   message: string,
 ): number | null {
-  using db = new DatabaseSync(":memory:");
-  const fails = ({ at }: Token): boolean => {
-    try {
-      db.prepare(sql.slice(0, at + length));
-      return false;
-    } catch (error) {
-      return (error as Error).message === message;
-    }
-  };
+  const fails = ({ at }: Token): boolean => prepareError(sql.slice(0, at + length)) === message;
   let [low, high] = [0, candidates.length - 1];
   while (low < high) {
     const middle = (low + high) >> 1;
