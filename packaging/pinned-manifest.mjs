@@ -14,7 +14,7 @@ import {
   utimesSync,
   writeFileSync,
 } from "node:fs";
-import { join } from "node:path";
+import { join, posix } from "node:path";
 import { fileURLToPath } from "node:url";
 
 const root = join(import.meta.dirname, "..");
@@ -29,7 +29,7 @@ const lookEveryMs = 100;
  */
 export function pinVersions() {
   const { packages, ...lock } = JSON.parse(readFileSync(join(root, "package-lock.json"), "utf8"));
-  const needed = Object.entries(packages).filter(([path, { dev }]) => path !== "" && dev !== true);
+  const needed = neededOf(packages);
   const {
     scripts: _s,
     devDependencies: _d,
@@ -51,6 +51,29 @@ export function pinVersions() {
   write(shrinkwrap, { ...lock, packages: { "": itself, ...Object.fromEntries(needed) } });
   write(`${manifest}.new`, own);
   renameSync(`${manifest}.new`, manifest);
+}
+
+/**
+ * The entries of the lock file that an installation needs. Their `dev` flags do not tell: a tool such
+ * as the compiler loses its flag if a dependency names it as an optional peer.
+ */
+function neededOf(packages) {
+  const paths = new Set([""]);
+  for (const path of paths) {
+    const { dependencies, optionalDependencies, peerDependencies, peerDependenciesMeta } =
+      packages[path];
+    const peers = Object.keys(peerDependencies ?? {}).filter(
+      (name) => !peerDependenciesMeta?.[name]?.optional,
+    );
+    for (const name of [...Object.keys({ ...dependencies, ...optionalDependencies }), ...peers]) {
+      const folders = path.split("/");
+      const found = [...folders.keys(), folders.length]
+        .map((depth) => posix.join(...folders.slice(0, depth), "node_modules", name))
+        .findLast((candidate) => candidate in packages);
+      if (found !== undefined) paths.add(found);
+    }
+  }
+  return Object.entries(packages).filter(([path]) => path !== "" && paths.has(path));
 }
 
 export function putBack() {

@@ -1,4 +1,7 @@
-/** The package: packed, put into an empty folder beside nothing but what it says that it needs, and run there. */
+/**
+ * The package: packed, put into an empty folder beside nothing but what it says that it needs, and run there. It runs on
+ * the oldest supported Node.js if that is installed, since all other tests use the newest.
+ */
 import { execFile, spawn } from "node:child_process";
 import { once } from "node:events";
 import {
@@ -19,6 +22,7 @@ import type { Command } from "commander";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { buildProgram } from "../../../runtime/cli/program.ts";
 import { writeCluster } from "../../../runtime/lab/cluster/cluster-files.ts";
+import { skipFor } from "../../support/needs.ts";
 import { kvSchema } from "../../support/node-process.ts";
 import { idsModule, triedCommands } from "./package-commands.ts";
 
@@ -27,12 +31,15 @@ const run = promisify(execFile);
 const folder = mkdtempSync(join(tmpdir(), "patina-package-"));
 const installed = join(folder, "node_modules/patina");
 const program = join(installed, "packaging/patina.mjs");
-const { dependencies } = JSON.parse(readFileSync(join(root, "package.json"), "utf8")) as {
+const { dependencies, engines } = JSON.parse(readFileSync(join(root, "package.json"), "utf8")) as {
   dependencies: Record<string, string>;
+  engines: { node: string };
 };
+const oldestNode = join(root, "node_modules/.cache/programs/oldest-node/node");
+const nodePath = existsSync(oldestNode) ? oldestNode : process.execPath;
 
 const node = async (...args: string[]): Promise<string> => {
-  const { stdout } = await run(process.execPath, args, { cwd: folder });
+  const { stdout } = await run(nodePath, args, { cwd: folder });
   return stdout;
 };
 
@@ -96,6 +103,14 @@ beforeAll(async () => {
 afterAll(() => rmSync(folder, { recursive: true, force: true }));
 
 describe("the package", () => {
+  test(
+    "is tested on the oldest Node.js that it allows",
+    skipFor(nodePath === oldestNode ? null : "needs the oldest Node.js from .ci/install-programs"),
+    async () => {
+      expect(`>=${await node("-p", "process.versions.node")}`).toBe(`${engines.node}.0\n`);
+    },
+  );
+
   // The same program as in `cli/demo.test.ts`; whether the package has all of it, the next test finds.
   test("a real cluster of installed nodes survives a kill", async () => {
     const where = ["--nodes", "2", "--seed", "other", "--dir", join(folder, "demo")];
@@ -127,7 +142,7 @@ describe("the package", () => {
     writeFileSync(at("tokens.toml"), `inherit = false\n[[api.tokens]]\n${token}\n`);
     writeFileSync(at("more.sql"), `${kvSchema}\nCREATE TABLE more (id INTEGER PRIMARY KEY);`);
     const args = [program, "agent", "-c", plan?.configFile ?? "", "--json", "--until-stdin-ends"];
-    const agent = spawn(process.execPath, args, { stdio: ["pipe", "pipe", "ignore"] });
+    const agent = spawn(nodePath, args, { stdio: ["pipe", "pipe", "ignore"] });
     await once(agent.stdout, "data");
     const shard = ["--shard", "1/1", "--out", at("shards")];
     await node(program, "experiment", "run", "06", "--quick", ...shard);
@@ -148,6 +163,19 @@ describe("the package", () => {
       const said = await node(program, ...name.split(" "), ...words).catch(saidBy);
       expect(said, name).toContain(says);
     }
+    // The SQLite in Node.js 24.10 does not know this syntax.
+    const alter =
+      "CREATE TABLE late (id INTEGER PRIMARY KEY, v TEXT DEFAULT ''); ALTER TABLE late ALTER v SET NOT NULL";
+    await node(
+      program,
+      "sql",
+      "-c",
+      plan?.configFile ?? "",
+      "--yes",
+      "--allow-destructive",
+      "-e",
+      alter,
+    );
     agent.stdin.end();
     const names = leavesOf(buildProgram(() => {})).filter((name) => name !== "agent");
     expect(names.filter((name) => name !== "demo" && !Object.hasOwn(tried, name))).toEqual([]);
@@ -156,12 +184,16 @@ describe("the package", () => {
   test("asks for the versions with which it was tested", () => {
     const read = (path: string): Lock => JSON.parse(readFileSync(path, "utf8")) as Lock;
     const { packages } = read(join(root, "package-lock.json"));
-    const needed = Object.entries(packages).filter(([, { dev }]) => dev !== true);
+    const needed = Object.entries(packages).filter(
+      ([path, { dev }]) => dev !== true && !path.includes("typescript"),
+    );
     const wrapped = read(join(installed, "npm-shrinkwrap.json")).packages;
     const own = JSON.parse(readFileSync(join(installed, "package.json"), "utf8")) as {
       dependencies: Record<string, string>;
       scripts?: object;
     };
+    expect(Object.keys(wrapped)).toEqual(needed.map(([path]) => path));
+    expect(own.dependencies).not.toHaveProperty("typescript");
     expect(own.scripts).toBeUndefined();
     for (const [path, { version, optional }] of needed.slice(1)) {
       expect(wrapped[path]?.version, path).toBe(version);
