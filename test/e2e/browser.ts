@@ -2,7 +2,7 @@
  * One Chromium, one server and a few recorded traces for all tests of the page. Each test gets a
  * page of its own, and fails if anything was complained about on its console.
  */
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { gzipSync } from "node:zlib";
@@ -18,6 +18,7 @@ import { type ReplayServer, startReplayServer } from "../../runtime/cli/replay/s
 import { createRun } from "../../sim/run/run.ts";
 import { parseScenario } from "../../sim/scenario/parse.ts";
 import type { Scenario } from "../../sim/scenario/scenario.ts";
+import { findProgram } from "../support/needs.ts";
 
 /** A short split: five nodes, cut from 2 s to 5 s, written to until 6 s. */
 export const splitScenario = {
@@ -119,9 +120,25 @@ export async function startWorld(): Promise<World> {
   };
 }
 
+/** The Chromium from npm is built for one platform. */
+const usesPackaged =
+  process.platform === "linux" && process.arch === "x64" && !process.env["CHROME_PATH"];
+const installed = [
+  process.env["CHROME_PATH"],
+  ...["google-chrome", "chromium", "chromium-browser"].map(findProgram),
+  "/Applications/Google Chrome.app/Contents/MacOS/Google Chrome",
+  "/Applications/Chromium.app/Contents/MacOS/Chromium",
+  "C:/Program Files/Google/Chrome/Application/chrome.exe",
+].find((path) => path && existsSync(path));
+
+export const hasBrowser = usesPackaged || installed !== undefined;
+export const noBrowser = "needs Chrome or Chromium: install it, or set CHROME_PATH";
+
 export async function launch(): Promise<Browser> {
+  const executablePath = usesPackaged ? await chromium.executablePath() : installed;
+  if (!executablePath) throw new Error(noBrowser);
   return await playwright.launch({
-    executablePath: await chromium.executablePath(),
+    executablePath,
     headless: true,
     args: [
       "--no-sandbox",

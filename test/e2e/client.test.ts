@@ -6,11 +6,11 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Browser, Page } from "playwright-core";
 import { build } from "vite";
-import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
+import { afterAll, beforeAll, beforeEach, describe, expect, onTestFinished, test } from "vitest";
 import { kv, type Served, server } from "../integration/http/served.ts";
 import { PatinaClient } from "../../runtime/client/client.ts";
 import { CutNode } from "../integration/client/cut-node.ts";
-import { launch } from "./browser.ts";
+import { hasBrowser, noBrowser, launch } from "./browser.ts";
 import { eventually } from "./case.ts";
 import type { ClientPage } from "./pages/client.ts";
 import type { ReactPage } from "./pages/react.ts";
@@ -60,8 +60,9 @@ describe("in a browser", () => {
   const start = server({ corsOrigins: ["*"] }, [kv, services]);
   let browser: Browser | undefined;
   beforeAll(async () => {
-    browser = await launch();
+    if (hasBrowser) browser = await launch();
   });
+  beforeEach(({ skip }) => skip(!hasBrowser, noBrowser));
   afterAll(async () => await browser?.close());
 
   /** @param input its script */

@@ -3,13 +3,13 @@ import { appendFileSync, readFileSync } from "node:fs";
 import { createServer, request } from "node:http";
 import { type AddressInfo, connect } from "node:net";
 import type { BrowserContextOptions, Locator, Page } from "playwright-core";
-import { afterAll, describe, expect, onTestFinished, test } from "vitest";
+import { afterAll, beforeEach, describe, expect, onTestFinished, test } from "vitest";
 import { PatinaClient } from "../../runtime/client/client.ts";
 import { ensureBundle } from "../../runtime/front/http/pages/bundle.ts";
 import { createToken } from "../../runtime/engine/rights/token.ts";
 import { LocalCluster } from "../../runtime/lab/cluster/local-cluster.ts";
 import { patina } from "../support/patina-process.ts";
-import { launch, whenOpen } from "./browser.ts";
+import { hasBrowser, noBrowser, launch, whenOpen } from "./browser.ts";
 import { eventually } from "./case.ts";
 
 const markup = "<img src=x onerror=alert(1)>";
@@ -61,10 +61,11 @@ const proxy = createServer((asked, answer) => {
 });
 await new Promise<void>((resolve) => proxy.listen(0, "127.0.0.1", resolve));
 const address = `http://127.0.0.1:${(proxy.address() as AddressInfo).port}/db/ui/`;
-const browser = await launch();
+const browser = hasBrowser ? await launch() : null;
+beforeEach(({ skip }) => skip(!hasBrowser, noBrowser));
 
 afterAll(async () => {
-  await browser.close();
+  await browser?.close();
   client.close();
   proxy.closeAllConnections();
   proxy.close();
@@ -77,7 +78,10 @@ async function open(
   token = admin.token,
   options: BrowserContextOptions = {},
 ): Promise<Page> {
-  const page = await browser.newPage({ viewport: { width: 1280, height: 800 }, ...options });
+  const page = await (browser ?? expect.fail(noBrowser)).newPage({
+    viewport: { width: 1280, height: 800 },
+    ...options,
+  });
   page.setDefaultTimeout(90_000);
   const complaints: string[] = [];
   page.on("pageerror", (error) => complaints.push(String(error.stack)));

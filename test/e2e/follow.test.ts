@@ -1,11 +1,11 @@
 /** A page of another origin follows a query of a node: by EventSource, by WebSocket and by fetch. */
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
-import { afterAll, describe, expect, test } from "vitest";
+import { afterAll, beforeEach, describe, expect, test } from "vitest";
 import { createToken } from "../../runtime/engine/rights/token.ts";
 import { overHttp1, posted, type Served, server } from "../integration/http/served.ts";
 import { eventually } from "./case.ts";
-import { launch } from "./browser.ts";
+import { hasBrowser, noBrowser, launch } from "./browser.ts";
 
 const secret = createToken();
 const token = { name: "page", hash: secret.hash, read: ["kv"], write: ["kv"], admin: false };
@@ -18,10 +18,11 @@ const site = createServer((_request, response) => {
 });
 await new Promise<void>((resolve) => site.listen(0, "127.0.0.1", resolve));
 const origin = `http://127.0.0.1:${(site.address() as AddressInfo).port}`;
-const browser = await launch();
+const browser = hasBrowser ? await launch() : null;
+beforeEach(({ skip }) => skip(!hasBrowser, noBrowser));
 
 afterAll(async () => {
-  await browser.close();
+  await browser?.close();
   site.closeAllConnections();
   site.close();
 });
@@ -30,7 +31,7 @@ afterAll(async () => {
 type Heard = Record<"events" | "messages" | "fetched", string[]>;
 
 async function follow({ url }: Served) {
-  const page = await browser.newPage();
+  const page = await (browser ?? expect.fail(noBrowser)).newPage();
   page.setDefaultTimeout(90_000);
   await page.goto(origin);
   await page.evaluate(

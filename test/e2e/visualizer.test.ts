@@ -1,6 +1,6 @@
 /** The visualizer in a real browser. One browser for all: the cases are told in files of their own. */
-import { afterAll, beforeAll } from "vitest";
-import { startWorld, type World } from "./browser.ts";
+import { afterAll, beforeAll, beforeEach } from "vitest";
+import { hasBrowser, noBrowser, startWorld, type World } from "./browser.ts";
 import { dataCases } from "./cases/data.ts";
 import { everyoneCases } from "./cases/everyone.ts";
 import { exportCases } from "./cases/exports.ts";
@@ -18,8 +18,9 @@ import { viewCases } from "./cases/views.ts";
 let world: World | undefined;
 
 beforeAll(async () => {
-  world = await startWorld();
+  if (hasBrowser) world = await startWorld();
 });
+beforeEach(({ skip }) => skip(!hasBrowser, noBrowser));
 
 afterAll(async () => {
   await world?.close();
