@@ -8,7 +8,7 @@ function linesOf(module: TestModule): string[] {
     const result = test.result();
     const name = `${file} > ${test.fullName}`;
     if (result.state !== "skipped") return `${result.state} ${name}`;
-    return `skipped ${name} (${result.note ?? test.meta().skipReason ?? "no reason given"})`;
+    return `skipped ${name}\t(${result.note ?? test.meta().skipReason ?? "no reason given"})`;
   });
   // A file that cannot be loaded, or whose hook throws, has no failed test.
   const isCounted = module.ok() || lines.some((line) => line.startsWith("failed"));

@@ -64,7 +64,7 @@ test("for a node with systemd's copies, the command says that it still uses the 
   try {
     mkdirSync(copies, { recursive: true });
   } catch (error) {
-    skip(`only root may write there: ${String(error)}`);
+    skip(`needs root to write there: ${String(error)}`);
   }
   onTestFinished(() => rmSync(copies, { recursive: true, force: true }));
   const dir = folder.path("copied");
