@@ -36,6 +36,7 @@ export const add: AddCommand = (program) => {
         "update",
       ),
     )
+    .option("--allow-partial", "exit with 0 even if the rows of some tables are left out")
     .option("--again", "add rows without a key even if an earlier run has imported them")
     .option(
       "--fire-triggers",

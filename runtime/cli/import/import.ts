@@ -102,6 +102,14 @@ export async function importFile(
     const run = { input, source, flags, terminal, signal };
     if (flags.dryRun === true) await dryRun(run, format, missing);
     else await load(run, node, journal, missing);
+    const { leftOutData = [] } = source;
+    if (leftOutData.length > 0 && flags.allowPartial !== true && flags.dryRun !== true) {
+      const advice = "the rest is imported, and --allow-partial accepts that";
+      throw new CliError(
+        exitCodes.failure,
+        `left out the data of ${leftOutData.join(", ")}; ${advice}`,
+      );
+    }
   } finally {
     clearInterval(reading);
     terminal.clearProgress();

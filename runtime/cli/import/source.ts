@@ -20,6 +20,7 @@ export interface ImportFlags extends NodeFlags {
   readonly dryRun?: true;
   readonly onConflict?: OnConflict;
   readonly again?: true;
+  readonly allowPartial?: true;
   readonly fireTriggers?: true;
   readonly format?: Format;
   readonly encoding?: string;
@@ -81,12 +82,16 @@ export interface Dump {
   /** What was left out or has another meaning, a sentence each. */
   readonly notes: readonly string[];
   readonly hasData: boolean;
+  /** As in `Source`. */
+  readonly leftOutData: readonly string[];
   /** The arguments of `setval`, by sequence. */
   readonly positions: ReadonlyMap<string, { readonly value: bigint; readonly isUsed: boolean }>;
 }
 
 export interface Source {
   readonly dump?: Dump | undefined;
+  /** The tables and other objects whose data cannot be imported. */
+  readonly leftOutData?: readonly string[];
   /** Where the sequences of an export stood. */
   readonly positions?: Dump["positions"];
   /** Where the rows go, if the file is one table. */

@@ -27,6 +27,12 @@ const numbers = (n: number): string =>
   `(WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < ${n}) SELECT i FROM n)`;
 
 describe("--create", () => {
+  test("fails if it leaves out a virtual table with data of its own", async () => {
+    const path = node.database(`CREATE TABLE beside (id INTEGER PRIMARY KEY);
+      CREATE VIRTUAL TABLE bare USING fts5(v, content=''); INSERT INTO bare VALUES ('a');`);
+    await expect(node.import(path)).rejects.toThrow("left out the data of bare;");
+  });
+
   test("rewrites what a replicated table cannot have, says so, and adds nothing in a second run", async () => {
     const path = node.database(`
       CREATE TABLE [a b] (id INTEGER, kind TEXT DEFAULT "x" CHECK (kind IN ("x", "y")) NOT NULL ON CONFLICT IGNORE,

@@ -34,7 +34,7 @@ let postgres: PGlite;
 let printed: string;
 
 beforeAll(async () => {
-  printed = await node.import(node.text(copy));
+  printed = await node.import(node.text(copy), { create: true, allowPartial: true });
   await client.connect();
   postgres = await PGlite.create();
   await postgres.exec(
@@ -94,6 +94,21 @@ test.each([
   expect(await outcomes(sql)).toEqual([code, code]);
 });
 
+test("fails if data is left out, but not for an empty table or one that was not asked for", async () => {
+  const tables =
+    "CREATE TABLE public.kept (id int PRIMARY KEY);\nCREATE TABLE other.lost (id int);\nINSERT INTO public.kept VALUES (1);";
+  const run = (data: string, flags = {}) =>
+    node.import(node.text(dumpOf(`${tables}\n${data}`)), { create: true, ...flags });
+  const insert = "INSERT INTO other.lost VALUES (1);";
+  for (const data of [insert, "COPY other.lost (id) FROM stdin;\n1\n\\."])
+    await expect(run(data)).rejects.toThrow("left out the data of other.lost;");
+  await expect(run("SELECT pg_catalog.lo_create('1');")).rejects.toThrow("of large objects;");
+  expect(await ours("SELECT id FROM kept")).toEqual([["1"]]);
+  await run("COPY other.lost (id) FROM stdin;\n\\.");
+  await run(insert, { table: "kept" });
+  await ours("DROP TABLE kept");
+});
+
 test("names everything that it leaves out", () => {
   expect(
     printed.split("\n").filter((line) => /^left out|kept as|ASCII|rownum/.test(line)),
@@ -132,7 +147,9 @@ test.each([
     ),
   ],
 ])("reads the same rows from %s", async (_, content) => {
-  expect(await node.import(node.text(content), {})).toMatch(/imported 0 rows.*; 14 already there/);
+  expect(await node.import(node.text(content), { allowPartial: true })).toMatch(
+    /imported 0 rows.*; 14 already there/,
+  );
 });
 
 describe("a dump of the schema alone", () => {

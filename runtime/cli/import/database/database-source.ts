@@ -64,7 +64,10 @@ export async function openDatabase(
     if (statSync(path).size % (db.pragma("page_size", { simple: true }) as number) !== 0) {
       throw new CliError(exitCodes.failure, `cannot read ${input.name}: the file is cut short`);
     }
-    return { ...(await sourceOf(db, model, cluster, opening)), dump, close };
+    const source = await sourceOf(db, model, cluster, opening);
+    // --table asks for a part.
+    const { leftOutData = [] } = opening.flags.table === undefined ? (dump ?? source) : source;
+    return { ...source, leftOutData, dump, close };
   } catch (error) {
     close();
     throw readError(input.name, error);
@@ -83,7 +86,11 @@ async function sourceOf(
   { input, flags, client }: Opening,
 ): Promise<Source> {
   const { program, objects } = userObjectsOf(db);
-  const { schema, copies, omissions } = new SchemaRewrite(db, model, picked(objects, flags.table));
+  const { schema, copies, omissions, leftOutData } = new SchemaRewrite(
+    db,
+    model,
+    picked(objects, flags.table),
+  );
   if (copies.length === 0 && schema.length === 0) {
     throw new CliError(exitCodes.failure, [`${input.name} has no tables`, ...omissions].join("\n"));
   }
@@ -113,6 +120,7 @@ async function sourceOf(
   return {
     facts: program === "SQLite" ? [] : [["database of", program]],
     notes: flags.create === true ? omissions : [],
+    leftOutData,
     schema,
     positions: positionsOf(db),
     isRepeatable: tables.every(({ target }) => target.key.length > 0),

@@ -42,6 +42,8 @@ export class SchemaRewrite {
   /** The objects that the cluster lacks. */
   readonly schema: SchemaObject[] = [];
   readonly copies: Copy[] = [];
+  /** Virtual tables that were left out, and whose data no other table is known to hold. */
+  readonly leftOutData: string[] = [];
   /** What was left out, and why. */
   readonly omissions: string[] = [];
   readonly #source: Db;
@@ -212,12 +214,16 @@ export class SchemaRewrite {
       return split.ok ? split.objects : [];
     };
     const [object] = parse(found);
-    if (object === undefined) return isNew ? [found] : [];
+    if (object === undefined) {
+      if (!/USING\s+(dbstat|fts3tokenize)\b/i.test(sql)) this.leftOutData.push(name);
+      return isNew ? [found] : [];
+    }
     const { shows, content, module } = readVirtual(object);
     const feeds = new VirtualTriggers([object, ...triggers.flatMap(parse)]).feeds(foldCase(name));
     const isKept = feeds.length > 0 || (content !== null && keyOf(this.#model, content).length > 0);
     if (shows || isKept) return isNew ? [found] : [];
     if (/[(,]\s*content\s*=/i.test(sql)) {
+      if (/content\s*=\s*(''|"")/i.test(sql)) this.leftOutData.push(name);
       this.omissions.push(
         `left out ${name}: no trigger fills it, and the cluster cannot follow its content= option`,
       );

@@ -32,6 +32,7 @@ export class DumpDefinitions extends Definitions {
   readonly positions = new Map<string, { readonly value: bigint; readonly isUsed: boolean }>();
   /** The indexes and keys of partitions that are parts of their parent's. */
   readonly attached = new Set<string>();
+  readonly leftOutData = new Set<string>();
   hasData = false;
   /** @throws CliError */
   static async read(input: Input): Promise<DumpDefinitions> {
@@ -39,9 +40,10 @@ export class DumpDefinitions extends Definitions {
     const statements: [Pg.Node, Piece][] = [];
     await eachPiece(input, (piece) => {
       if (piece.kind !== "definition") found.hasData = true;
-      else if (/^SELECT pg_catalog\.lo(?:_|write)|^[A-Z ]+ LARGE OBJECT /.test(piece.text))
+      else if (/^SELECT pg_catalog\.lo(?:_|write)|^[A-Z ]+ LARGE OBJECT /.test(piece.text)) {
         found.leaveOut("large objects", "move them to bytea columns first");
-      else {
+        found.leftOutData.add("large objects");
+      } else {
         const tree = treeOf(input, piece);
         if (tree !== undefined) statements.push([tree, piece]);
       }

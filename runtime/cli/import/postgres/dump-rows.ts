@@ -38,13 +38,16 @@ export async function copyRows(
 ): Promise<void> {
   let sink: Sink | null = null;
   let current = "";
+  let table = "";
   const turnTo = (relation: Pg.RangeVar | undefined, names: string[] | undefined): void => {
-    const key = JSON.stringify([dump.nameOf(relation), names]);
+    table = dump.nameOf(relation);
+    const key = JSON.stringify([table, names]);
     if (key !== current) [current, sink] = [key, sinkOf(dump, db, model, relation, names)];
   };
   await eachPiece(input, (piece) => {
     const { kind, text, line } = piece;
     try {
+      if (kind === "row" && sink === null) dump.leftOutData.add(table);
       if (kind === "row") sink?.write(sink.reader.decode({ line, data: Buffer.from(text) }));
       const tree = kind === "data" ? treeOf(input, piece) : undefined;
       if (tree === undefined) return;
@@ -62,7 +65,10 @@ export async function copyRows(
         relation,
         cols?.map((one) => as(one, "ResTarget")?.name ?? ""),
       );
-      if (sink === null) return;
+      if (sink === null) {
+        dump.leftOutData.add(table);
+        return;
+      }
       for (const row of open(selectStmt, "SelectStmt", "valuesLists limitOption op").valuesLists ??
         [])
         sink.write(valuesOf(sink, as(row, "List")?.items ?? []));

@@ -41,7 +41,8 @@ export async function restoreDump(input: Input, path: string, model: Db): Promis
     if (dump.hasData) await copyRows(input, dump, db, model);
     db.exec("COMMIT");
     const { hasData, positions } = dump;
-    return { schema, notes: [...dump.notes, ...omissions], hasData, positions };
+    const leftOutData = [...dump.leftOutData];
+    return { schema, leftOutData, notes: [...dump.notes, ...omissions], hasData, positions };
   } finally {
     db.close();
     empty.close();
