@@ -3,6 +3,7 @@
  * the outcome of the last reload.
  */
 import { readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { commandLineOf } from "../base/process/process-table.ts";
 
 /** The outcome of a reload. */
 export interface ReloadOutcome {
@@ -34,11 +35,8 @@ export function runningPid(dbPath: string): number | null {
 
 /** Pids are reused, so on systems that expose a process's command line it must also be an agent's. */
 function isRunning(pid: number): boolean {
-  try {
-    return readFileSync(`/proc/${pid}/cmdline`, "utf8").split("\0").includes("agent");
-  } catch {
-    if (process.platform === "linux") return false;
-  }
+  const words = commandLineOf(pid);
+  if (words !== null) return words.includes("agent");
   try {
     process.kill(pid, 0);
     return true;

@@ -1,5 +1,5 @@
 /** Starts a child process of this program and exchanges frames with it over a pipe. */
-import { type ChildProcess, spawn, spawnSync } from "node:child_process";
+import type { ChildProcess } from "node:child_process";
 import { readFileSync } from "node:fs";
 import type { Socket } from "node:net";
 import { fileURLToPath } from "node:url";
@@ -9,6 +9,7 @@ import { childOptions, childEnvironment } from "./v8-options.ts";
 import { lowerPriority, ownSession } from "./priority.ts";
 import { parentDescriptor } from "./parent-pipe.ts";
 import { type Call, Calls, type Reply } from "./rpc.ts";
+import { spawnTied, tieMethod } from "./spawn-tied.ts";
 
 /** Signals a process of this node. It is no error if the process has already exited. */
 export function signal(pid: number, name: NodeJS.Signals): void {
@@ -45,24 +46,6 @@ export interface ChildOptions<Out> {
   ended(code: number | null, signal: string | null, failed: string | null): void;
 }
 
-const endsWithParent = ["setpriv", "--pdeathsig", "KILL", "--"] as const;
-let launched: readonly string[] | null = null;
-
-/**
- * A child that is busy in a SQLite statement does not notice that its parent has died. On Linux the kernel can kill it
- * (prctl(2), PR_SET_PDEATHSIG) if util-linux's `setpriv` is installed and allowed to run. `setpriv` also sets
- * capabilities, even if to none, and a service manager may forbid that.
- */
-export function launcher(): readonly string[] {
-  if (launched === null) {
-    const [program, ...words] = endsWithParent;
-    const { status } = spawnSync(program, [...words, program, "--help"], { stdio: "ignore" });
-    // `status` is null if the program is not installed.
-    launched = status === 0 ? endsWithParent : [];
-  }
-  return launched;
-}
-
 export class Child<In, Out> {
   readonly #process: ChildProcess;
   readonly #pipe: FramePipe<Out>;
@@ -71,14 +54,13 @@ export class Child<In, Out> {
 
   constructor(options: ChildOptions<Out>) {
     const words = [
-      ...launcher(),
       process.execPath,
       ...childOptions,
       ...(options.v8Options ?? []),
       fileURLToPath(options.script),
     ];
     const sockets = options.takesSockets === true ? (["ipc"] as const) : [];
-    this.#process = spawn(words[0] as string, words.slice(1), {
+    this.#process = spawnTied(words, {
       stdio: ["ignore", "inherit", "inherit", "pipe", ...sockets],
       env: childEnvironment(process.env),
       detached: ownSession,
@@ -131,11 +113,11 @@ export class Child<In, Out> {
 
   /** Stops the child until `resume`. Does nothing where a stopped child would outlive its parent. */
   pause(): void {
-    if (launcher().length > 0) this.#process.kill("SIGSTOP");
+    if (tieMethod() !== null) this.#process.kill("SIGSTOP");
   }
 
   resume(): void {
-    if (launcher().length > 0) this.#process.kill("SIGCONT");
+    if (tieMethod() !== null) this.#process.kill("SIGCONT");
   }
 
   kill(): void {

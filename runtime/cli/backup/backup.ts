@@ -4,6 +4,7 @@
  */
 import { accessSync, constants, existsSync, readdirSync, statSync } from "node:fs";
 import { dirname, join, resolve, sep } from "node:path";
+import { hasProc } from "../../base/process/process-table.ts";
 import { isAddress } from "../../engine/config/backup-place.ts";
 import { runningPid } from "../../node/pid-file.ts";
 import type { PatinaClient } from "../../client/client.ts";
@@ -121,7 +122,7 @@ function isWritable(folder: string): boolean {
 
 /** Whether the process sees the same folder at this path. This can be checked only on Linux. */
 function seesFolder(pid: number, folder: string): boolean {
-  if (process.platform !== "linux") return true;
+  if (!hasProc) return true;
   try {
     const [here, there] = [statSync(folder), statSync(`/proc/${pid}/root${folder}`)];
     return here.dev === there.dev && here.ino === there.ino;

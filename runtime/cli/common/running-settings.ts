@@ -11,6 +11,7 @@ import {
   statSync,
 } from "node:fs";
 import { resolve } from "node:path";
+import { hasProc } from "../../base/process/process-table.ts";
 import { type ConfigSources, usualFilesFor } from "../../engine/config/load-config.ts";
 
 /**
@@ -20,7 +21,7 @@ import { type ConfigSources, usualFilesFor } from "../../engine/config/load-conf
  */
 export function orOfRunningNode(own: ConfigSources): ConfigSources {
   const wanted = firstFile(own.file, own.cwd);
-  if (process.platform !== "linux" || wanted === null || own.set.length > 0) return own;
+  if (!hasProc || wanted === null || own.set.length > 0) return own;
   if (settingsIn(own.env).length > 0) return own;
   const nodes = readdirSync("/proc")
     .filter((name) => /^\d+$/.test(name) && Number(name) !== process.pid)

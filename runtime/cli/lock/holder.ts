@@ -1,5 +1,4 @@
 /** The process that holds the lock of `patina lock`, and runs its command. */
-import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { constants } from "node:os";
 import {
@@ -9,7 +8,7 @@ import {
   PatinaClient,
   type PatinaError,
 } from "../../client/client.ts";
-import { launcher } from "../../base/process/child.ts";
+import { spawnTied } from "../../base/process/spawn-tied.ts";
 import { passedSignals, stopProcesses, trackSessions, trySignal } from "./processes.ts";
 
 export interface Job {
@@ -51,9 +50,8 @@ async function run({ name, command, graceMs }: Job, lock: Lock): Promise<number>
   const { token } = lock;
   const signal = AbortSignal.any([lock.signal, cancelled.signal]);
   signal.throwIfAborted();
-  const [program = "", ...args] = [...launcher(), ...command];
   const env = { ...process.env, PATINA_LOCK_NAME: name, PATINA_LOCK_TOKEN: String(token) };
-  const child = spawn(program, args, { env, stdio: "inherit", detached: true });
+  const child = spawnTied(command, { env, stdio: "inherit", detached: true });
   pid = child.pid;
   void report({ token, pid });
   if (pid !== undefined) sessions.add(pid);

@@ -1,7 +1,8 @@
 /** Signals a command that leads a session of its own, and the processes that it has started. */
-import { accessSync, constants, readdirSync, readFileSync, statSync } from "node:fs";
+import { accessSync, constants, statSync } from "node:fs";
 import { resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import { livingProcesses } from "../../base/process/process-table.ts";
 
 export const passedSignals = [
   "SIGINT",
@@ -55,8 +56,8 @@ export async function stopProcesses(sessions: Set<number>, graceMs: number): Pro
  * @returns their process groups. timeout(1), for one, starts a group.
  */
 export function trackSessions(sessions: Set<number>): number[] {
-  if (process.platform !== "linux") return [...sessions].filter((id) => trySignal(-id, 0));
-  const all = readdirSync("/proc").map(Number).filter(Boolean).flatMap(statOf);
+  const all = livingProcesses();
+  if (all === null) return [...sessions].filter((id) => trySignal(-id, 0));
   const sessionOf = new Map(all.map(({ pid, session }) => [pid, session]));
   for (const known of sessions)
     for (const { parent, session } of all)
@@ -64,17 +65,4 @@ export function trackSessions(sessions: Set<number>): number[] {
   const living = new Set(sessionOf.values());
   for (const known of sessions) if (!living.has(known)) sessions.delete(known);
   return [...new Set(all.filter(({ session }) => sessions.has(session)).map(({ group }) => group))];
-}
-
-/** See proc_pid_stat(5). Empty if the process has ended. */
-function statOf(pid: number): Record<"pid" | "parent" | "group" | "session", number>[] {
-  try {
-    const text = readFileSync(`/proc/${pid}/stat`, "latin1");
-    const [state, parent, group, session] = text.slice(text.lastIndexOf(")") + 2).split(" ");
-    // A process that is being reaped shows no group.
-    if (state === "Z" || !(Number(group) > 1)) return [];
-    return [{ pid, parent: Number(parent), group: Number(group), session: Number(session) }];
-  } catch {
-    return [];
-  }
 }

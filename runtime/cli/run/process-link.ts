@@ -1,12 +1,12 @@
 /** The nodes of a run as processes on this machine. */
-import { type ChildProcess, spawn } from "node:child_process";
+import type { ChildProcess } from "node:child_process";
 import { existsSync, mkdirSync, rmSync } from "node:fs";
 import { getCompileCacheDir } from "node:module";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { address } from "../../../core/base/ids.ts";
 import type { Scenario } from "../../../sim/scenario/scenario.ts";
-import { launcher } from "../../base/process/child.ts";
+import { spawnTied } from "../../base/process/spawn-tied.ts";
 import { machineMs } from "../../base/process/clock.ts";
 import { makeAuthority, makeNodeCertificate } from "../../engine/security/certificates.ts";
 import { freePorts } from "../../lab/cluster/free-ports.ts";
@@ -120,9 +120,8 @@ class ProcessLink implements Link {
   }
 
   #spawn(): ChildProcess {
-    const [program, ...words] = [...launcher(), process.execPath, fileURLToPath(script), this.#use];
     // What a module prints goes to standard error, so that it does not spoil --json.
-    const child = spawn(program, words, {
+    const child = spawnTied([process.execPath, fileURLToPath(script), this.#use], {
       stdio: ["ignore", 2, 2, "ipc"],
       env: { ...process.env, NODE_COMPILE_CACHE: getCompileCacheDir() },
       serialization: "advanced",

@@ -29,7 +29,7 @@ describe("several addresses", () => {
   const start = server();
 
   test("all of them answer", async () => {
-    const served = await start({ addrs: ["127.0.0.1:0", "127.0.0.2:0", "[::1]:0"] });
+    const served = await start({ addrs: ["127.0.0.1:0", "127.0.0.1:0", "[::1]:0"] });
     expect(served.api.addresses).toHaveLength(3);
     for (const address of served.api.addresses) {
       expect((await fetch(`http://${address}/livez`)).status).toBe(200);
@@ -40,7 +40,7 @@ describe("several addresses", () => {
     const served = await start();
     const node = new SmallNode([kv]);
     const metrics = new NodeMetrics();
-    const config = { ...defaultConfig, addrs: ["127.0.0.3:0", served.address] };
+    const config = { ...defaultConfig, addrs: ["127.0.0.1:0", served.address] };
     const service = serviceOf(node, config, metrics);
     const failed = startApi({ service, config, log: silentLog, metrics });
     await expect(failed).rejects.toThrow(ListenError);

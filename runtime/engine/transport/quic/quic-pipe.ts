@@ -131,7 +131,8 @@ export class QuicPipe implements Pipe {
 
   /**
    * `local` must be the address that the connection was created with. A packet's real source is ignored, as packets are
-   * authenticated.
+   * authenticated. So quiche sees a single path, which must stay so: with several, a peer that retires connection ids
+   * could send it into an endless loop (CVE-2025-7054).
    */
   begin(
     connection: QuicheConnection,
