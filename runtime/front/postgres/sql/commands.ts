@@ -2,7 +2,7 @@
 import type { Node } from "libpg-query";
 import { PgError } from "../errors.ts";
 import type { Command, Fetch, Isolation, TransactionModes } from "./statement.ts";
-import { guardedStatement } from "./do-block.ts";
+import { guardedStatement } from "../ddl/do-block.ts";
 import { as, constantText, type Fields, kindOf, only, open, unsupported } from "./tree.ts";
 import { intervalText, microsIn, parseInterval } from "../../../base/sqlite/pg-values/intervals.ts";
 

@@ -1,7 +1,7 @@
 /** The one use of DO that migration tools have: CREATE TYPE and ADD CONSTRAINT lack IF NOT EXISTS, so they catch the error. */
 import type { DoStmt, Node } from "libpg-query";
-import { parse } from "./parse.ts";
-import { as } from "./tree.ts";
+import { parse } from "../sql/parse.ts";
+import { as } from "../sql/tree.ts";
 
 const head = /^\s*begin\s/i;
 const tail = /\bexception\s+when\s+duplicate_object\s+then\s+null\s*;\s*end\s*(?:;\s*)?$/i;
