@@ -157,7 +157,9 @@ async function applySave({ client, path, content, flags, ask, terminal }: Save):
   ] as const) {
     const news = all.filter((one) => !mentioned.has(why + one));
     for (const one of news) mentioned.add(why + one);
-    if (news.length > 0) terminal.talk(`${why}: ${news.join(", ")} (see patina schema show)`);
+    const more = news.length > 5 ? ` and ${news.length - 5} more` : "";
+    if (news.length > 0)
+      terminal.talk(`${why}: ${news.slice(0, 5).join(", ")}${more} (see patina schema show)`);
   }
   if (changed) terminal.talk(terminal.paintTalk("green", `applied ${path}`));
   else if (text !== applied && own.length > 0) terminal.talk(`${path}: nothing to change`);
