@@ -3,6 +3,7 @@ import { BaseSequencer, type TestSpecification } from "vitest/node";
 
 /** Begun last, one of them would run on alone. Those that wait much stand beside those that compute. */
 export const longest = [
+  "test/integration/postgres/frameworks/frameworks",
   "test/e2e/visualizer",
   "test/integration/sim/stores",
   "test/integration/cluster/nemesis",
