@@ -21,6 +21,9 @@ import { TransactionLog } from "./transaction-log.ts";
 /** The text of the statement whose parameters are the cluster's next schema. It is valid only in a migration. */
 export const changeSchemaSql = "CHANGE SCHEMA";
 
+/** Rewriting one large table can take all the time that a transaction has for running again. */
+const minReplays = 10;
+
 /** What the transaction was before. */
 interface Start {
   readonly id: number;
@@ -70,7 +73,7 @@ export class Migration {
         await numbers;
         if (numbers !== null || report.isIncomplete) continue;
         if (report.end === "conflict") throw conflict("update");
-        this.log.replayed(report.replayMs);
+        this.log.replayed(report.replayMs, minReplays);
         report.records.forEach((record, i) => {
           const [statement, ms] = [
             statements[i] as Statement,

@@ -91,8 +91,9 @@ export class TransactionLog {
     }
   }
 
-  replayed(ms: number): void {
-    this.#replayedMs += ms;
+  /** @param minRuns so many runs are allowed, however long each takes */
+  replayed(ms: number, minRuns = 0): void {
+    this.#replayedMs += minRuns === 0 ? ms : Math.min(ms, this.#room.limits.allReplaysMs / minRuns);
   }
 
   add(entry: LogEntry): void {

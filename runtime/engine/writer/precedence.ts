@@ -25,7 +25,9 @@ export function yieldsAtMs(
   sinceMs: number,
 ): number {
   const { pauseMs, allMs } = migrationWaits;
-  if (isMigration) return Math.min(answeredMs + pauseMs, sinceMs + Math.max(costMs, allMs));
+  // Frameworks read the system catalogs between statements, which can take seconds.
+  if (isMigration)
+    return Math.min(answeredMs + Math.max(costMs, pauseMs), sinceMs + Math.max(costMs, allMs));
   return Math.min(
     answeredMs + Math.min(costMs, maxPauseMs),
     sinceMs + Math.max(costMs, Math.min(waitPerCost * costMs, shortWaitMs)),

@@ -107,7 +107,9 @@ export class StoreServer {
     try {
       const { results, committed } = this.#opened().groups.run(Date.now(), group, members);
       clearTimeout(this.#idle);
-      const idleMs = this.kept?.isMigration ? migrationWaits.allMs : keptIdleMs;
+      const idleMs = this.kept?.isMigration
+        ? Math.max(this.kept.costMs, migrationWaits.allMs)
+        : keptIdleMs;
       if (this.kept !== null) this.#idle = setTimeout(() => this.#endRehearsal(), idleMs).unref();
       if (members[0]?.replay?.migration && results[0]?.type === "committed")
         results[0] = { ...results[0], schema: this.#opened().schema() };

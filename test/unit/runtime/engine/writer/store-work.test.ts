@@ -1,6 +1,7 @@
 /** What waits for the writer process, and what becomes of it when the process ends. */
 import { describe, expect, test } from "vitest";
 import { type Job, JobQueue } from "../../../../../runtime/engine/writer/client/job-queue.ts";
+import { yieldsAtMs } from "../../../../../runtime/engine/writer/precedence.ts";
 import { recover } from "../../../../../runtime/engine/writer/recovery.ts";
 import type { PlainResult, PlainStatement } from "../../../../../runtime/engine/service/result.ts";
 import {
@@ -126,6 +127,13 @@ test.each([
     expect(mergedMs).toBe(atMs);
   },
 );
+
+test.each([
+  [100, 1000],
+  [3000, 3000],
+])("a merge waits for an idle migration that has taken %i ms for %i ms", (costMs, atMs) => {
+  expect(yieldsAtMs({ costMs, answeredMs: 0, isMigration: true }, 0)).toBe(atMs);
+});
 
 describe("after the writer process exits", () => {
   const result: PlainResult = { type: "committed", version: 7, results: [], seconds: 0 };
