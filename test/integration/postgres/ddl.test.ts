@@ -67,6 +67,10 @@ test.each([
   ["ALTER TABLE b ALTER name TYPE int", "42804"],
   ["CREATE VIEW v AS SELECT * FROM b; ALTER TABLE b DROP name", "2BP01"],
   ["CREATE INDEX ON b USING gin (name)", "0A000"],
+  ["ALTER TABLE b ALTER name TYPE text USING low, ALTER low TYPE text USING name", "0A000"],
+  ["CREATE TABLE c (j jsonb); CREATE INDEX ON c ((j ->> 'a'))", "0A000"],
+  ["CREATE TABLE c (a timestamp, b timestamp CHECK (b > a + '1 day'))", "0A000"],
+  ["CREATE TABLE c (price money)", "0A000"],
   ["ALTER TABLE near ALTER v TYPE int USING v::int", "0A000"],
 ])("%s fails with %s, and changes nothing", async (sql, code) => {
   const before = await http.schema();
@@ -82,6 +86,23 @@ test("foreign keys act in a migration, and types, keys, enums and sequences chan
     INSERT INTO c VALUES (1, '01'), (2, '02'); INSERT INTO p VALUES (1), (2); DELETE FROM p WHERE id = 1;
     ALTER TABLE c ALTER v TYPE int USING v::int * 2, ADD PRIMARY KEY (p); ALTER TYPE mood RENAME VALUE 'ok' TO 'fine'`);
   await expectEverywhere("SELECT c.*, m, n >= 5 FROM c, p", ["2,4,fine,true"]);
+});
+
+test("constants in defaults and checks are read in the session's time zone", async () => {
+  await db.query(`BEGIN; SET LOCAL TimeZone = 'Europe/Paris';
+    CREATE TABLE times (zoned timestamptz DEFAULT '2020-01-01' CHECK (zoned = '2020-01-01'),
+      plain timestamp DEFAULT '2020-01-01' CHECK (plain IN ('2020-01-01')));
+    INSERT INTO times DEFAULT VALUES`);
+  const stored = await rows("SELECT zoned::text, plain::text FROM times");
+  await db.query("ROLLBACK");
+  expect(stored).toEqual(["2020-01-01 00:00:00+01,2020-01-01 00:00:00"]);
+});
+
+test("a default of now() becomes CURRENT_DATE when its column becomes a date", async () => {
+  await db.query(
+    "CREATE TABLE days (d timestamptz DEFAULT now()); ALTER TABLE days ALTER d TYPE date",
+  );
+  expect(JSON.stringify(await http.schema())).toContain("DATE DEFAULT CURRENT_DATE");
 });
 
 test("a delete in a migration cascades through all levels of a tree", async () => {

@@ -13,6 +13,8 @@ export interface ColumnType {
   readonly family: string;
   /** The decimal places of a `numeric` or a time. */
   readonly scale?: number | undefined;
+  /** It is a timestamp without time zone. */
+  readonly isLocal?: boolean | undefined;
   readonly labels?: readonly string[];
   /** Those of a domain, the innermost first. */
   readonly constraints?: readonly Pg.Constraint[];
@@ -66,7 +68,8 @@ export function columnType(dump: OwnTypes, { arrayBounds, ...scalar }: Pg.TypeNa
     name === "interval" ? [] : (scalar.typmods ?? []).map((one) => Number(constantText(one)));
   const declared =
     (declarations[name] ?? name.toUpperCase()) + (sizes.length > 0 ? `(${sizes.join(", ")})` : "");
-  return { name, family, declared, scale: family.startsWith("time") ? sizes[0] : sizes[1] };
+  const scale = family.startsWith("time") ? sizes[0] : sizes[1];
+  return { name, family, declared, scale, isLocal: name === "timestamp" };
 }
 
 /** The type of a column that is declared in SQLite's SQL. */

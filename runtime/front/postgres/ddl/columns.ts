@@ -5,6 +5,7 @@ import { quoteName } from "../../../../core/sql/quoting.ts";
 import { constantOf } from "../../../engine/store/schema/expression-defaults.ts";
 import { PgError } from "../errors.ts";
 import { droppedDefault, hiddenKey } from "../schema-marks.ts";
+import { currentTime } from "../sql/defaults.ts";
 import { as, builtInName, shapeOf, strings, unsupported } from "../sql/tree.ts";
 import { modifierOfDeclared } from "../types/types.ts";
 import { type ColumnType, columnType, identifier, readerOf } from "./column-types.ts";
@@ -42,12 +43,15 @@ const serialTypes = new Map(
 );
 /** These are kept as text, with a warning. */
 const textTypes = /^(?:citext|cidr|macaddr8?|xml|tsvector|hstore|ltree|bytea)$/;
+const missingTypes =
+  /^(?:money|(?:var)?bit|point|line|lseg|box|path|polygon|circle|tsquery|(?:int[48]|num|ts|tstz|date)(?:multi)?range)$/;
 
 function typeNamed(draft: Draft, name: Pg.TypeName): ColumnType {
   const [type, scalar = ""] = [columnType(draft, name), strings(name.names).at(-1)];
   if (/(?:CHAR|NUMERIC).*\((?:0|-|NaN)/.test(type.declared))
     throw new PgError("22023", `the size of type ${scalar} must be at least 1`);
   if (!type.isText || textTypes.test(scalar) || draft.enums.has(scalar)) return type;
+  if (missingTypes.test(scalar)) throw unsupported(`type ${scalar}`);
   throw new PgError("42704", `type "${scalar}" does not exist`, {
     hint: "docs/postgres.md lists the types.",
   });
@@ -261,6 +265,8 @@ function convertedDefault(
       "42804",
       `default for column "${column}" cannot be cast automatically to type ${to.name}`,
     );
+  if (to.family === "date" && defaultOf(clauses) === `(${currentTime("timestamp", from.scale)})`)
+    return `DEFAULT ${currentTime("date")}`;
   if (value === undefined)
     return from.family === to.family
       ? sql

@@ -31,6 +31,8 @@ export class Definitions {
   readonly notes = new Set<string>();
   /** The one schema that is imported. */
   schema = "public";
+  /** The session's TimeZone. A dump gives the offset of each time. */
+  zone: string | undefined;
 
   leaveOut(what: string, why?: string): void {
     this.notes.add(`left out ${what}${why === undefined ? "" : `: ${why}`}`);

@@ -36,6 +36,7 @@ export interface DraftState {
 }
 
 export interface DraftHost {
+  readonly zone: string;
   /** Translates a query for a schema. @throws PgError */
   translate(tree: Pg.Node, statements: readonly string[]): Statement & Pick<Query, "columns">;
   notice(code: string, message: string): void;
@@ -67,6 +68,7 @@ export class Draft extends Definitions implements DraftState {
     this.objects = objects;
     this.unsent = unsent && new Set(unsent);
     this.host = host;
+    this.zone = host.zone;
     for (const [name, labels] of listsIn(this.statements, "enum")) this.enums.set(name, labels);
     for (const { name, labels } of this.enumColumns()) this.enums.set(name, labels);
   }
@@ -158,8 +160,8 @@ export class Draft extends Definitions implements DraftState {
   scope(table: string, place: Scope["place"] = "row"): Scope {
     const columns = takeApart(this.table(table).sql).parts.flatMap(({ column, sql }) => {
       if (column === null || column === hiddenKey) return [];
-      const { family, scale } = this.typeOf(table, column, new Clauses(sql));
-      return [[column, { sql: identifier(column), family, scale }] as const];
+      const { family, scale, isLocal } = this.typeOf(table, column, new Clauses(sql));
+      return [[column, { sql: identifier(column), family, scale, isLocal }] as const];
     });
     return { dump: this, place, columns: new Map(columns) };
   }

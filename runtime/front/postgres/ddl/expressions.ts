@@ -7,6 +7,7 @@ import { quoteText } from "../../../../core/sql/quoting.ts";
 import { parseInterval } from "../../../base/sqlite/pg-values/intervals.ts";
 import { decimalOf } from "../../../base/sqlite/pg-values/numbers.ts";
 import { bufferOf } from "../../../base/sqlite/pg-values/text-forms.ts";
+import { parseInstant, zonedText } from "../../../base/sqlite/pg-values/times.ts";
 import { toSqlExact } from "../../../base/sqlite/sql-value.ts";
 import { currentTime, randomUuid, timeUuid } from "../sql/defaults.ts";
 import {
@@ -30,10 +31,13 @@ export interface Term {
   readonly sql: string;
   /** As in `ColumnType`. */
   readonly family: string;
+  readonly isLocal?: boolean | undefined;
   /** The decimal places of a `numeric`, if they are known. */
   readonly scale?: number | undefined;
   /** The text of a constant. */
   readonly literal?: string | undefined;
+  /** The time zone in which a constant was written. */
+  readonly zone?: string | undefined;
   /** Present if this is the current time, moved by these modifiers of SQLite. */
   readonly shifts?: readonly string[];
 }
@@ -48,13 +52,14 @@ export interface Scope {
 const bool = (sql: string): Term => ({ sql: `(${sql})`, family: "bool" });
 const list = (terms: readonly Term[]): string => terms.map(({ sql }) => sql).join(", ");
 const isNumber = ({ family }: Term): boolean => /^(?:int|numeric|float8)$/.test(family);
+const isComparison = (operator: string): boolean => /^(?:[<>]=?|=|<>)$/.test(operator);
 const scaleOf = ({ family, scale }: Term): number => (family === "int" ? 0 : (scale ?? Number.NaN));
 
 /** @throws PgError that names what has no translation */
 export function translate(scope: Scope, node: Pg.Node | undefined): Term {
   const of = (one: Pg.Node | undefined): Term => translate(scope, one);
   if (node === undefined || as(node, "A_Const")?.isnull) return { sql: "NULL", family: "null" };
-  if ("A_Const" in node) return constant(node);
+  if ("A_Const" in node) return { ...constant(node), zone: scope.dump.zone };
   if ("ColumnRef" in node) {
     const name = strings(node.ColumnRef.fields).join(".");
     const column =
@@ -113,7 +118,10 @@ export function translate(scope: Scope, node: Pg.Node | undefined): Term {
 }
 
 function refuse(what: string): never {
-  throw unsupported(what);
+  throw unsupported(
+    what,
+    "Defaults, checks, indexes and views take fewer expressions than queries: see docs/coming-from/postgresql.md.",
+  );
 }
 
 function constant(node: { A_Const: Pg.A_Const }): Term {
@@ -135,16 +143,16 @@ function clock(family: string, scale: number | undefined, shifts: readonly strin
 }
 
 /** Gives a quoted constant a type. */
-function typed(term: Term, family = "text"): Term {
+function typed(term: Term, family = "text", isLocal = false): Term {
   if (term.family !== "unknown") return term;
   return /^(?:text|enum|array)$/.test(family)
     ? { ...term, family }
-    : cast(term, declaredType(family.replace("timestamp", "$&tz")));
+    : cast(term, declaredType(isLocal ? family : family.replace("timestamp", "$&tz")));
 }
 
 function alike<Terms extends Term[]>(terms: [...Terms]): Terms {
   const known = terms.find(({ family }) => family !== "unknown" && family !== "null");
-  return terms.map((term) => typed(term, known?.family)) as Terms;
+  return terms.map((term) => typed(term, known?.family, known?.isLocal)) as Terms;
 }
 
 /** An expression that has the value of one of `terms`. */
@@ -153,15 +161,24 @@ function oneOf(sql: string, terms: readonly Term[]): Term {
   const families = [...new Set(values.map(({ family }) => family))];
   if (families.toSorted().join() === "int,numeric") families.splice(0, 2, "numeric");
   if (families.length > 1) refuse(`mixing ${families.join(" and ")}`);
-  return { sql, family: families[0] ?? "null", scale: Math.max(0, ...values.map(scaleOf)) };
+  return {
+    sql,
+    family: families[0] ?? "null",
+    scale: Math.max(0, ...values.map(scaleOf)),
+    isLocal: values[0]?.isLocal,
+  };
 }
 
 /** The value as a column of this type stores it. @throws PgError */
 export function cast(term: Term, type: ColumnType): Term {
-  const { sql, family: from, literal, shifts } = term;
-  const { family, scale } = type;
+  const { sql, family: from, zone, shifts } = term;
+  const { family, scale, isLocal } = type;
   if (from === "null") return term;
-  if (literal !== undefined) {
+  if (term.literal !== undefined) {
+    const literal =
+      zone && type.name === "timestamptz"
+        ? zonedText(parseInstant(term.literal, "timestamp with time zone", zone), zone)
+        : term.literal;
     const reader = readerOf(type.declared);
     if (type.labels) checkedLabel({ name: type.name, labels: type.labels }, literal);
     const isRounded = family === "int" && /^(?:numeric|float\d)$/.test(from);
@@ -169,7 +186,14 @@ export function cast(term: Term, type: ColumnType): Term {
     const stored = family === "bool" ? String(Number(value) === 1) : sqlOf(toSqlExact(value));
     // A further cast starts from the value as this type has rounded it.
     const text = scale === undefined ? literal : reader.toText(value);
-    return { sql: stored, family, literal: text, scale: scale ?? decimalOf(text)?.scale };
+    return {
+      sql: stored,
+      family,
+      isLocal,
+      zone,
+      literal: text,
+      scale: scale ?? decimalOf(text)?.scale,
+    };
   }
   if (shifts !== undefined && from === "date" && family === "timestamp")
     return clock(family, 0, [...shifts, "start of day"]);
@@ -239,7 +263,7 @@ function operation(scope: Scope, { kind, name, lexpr, rexpr }: Pg.A_Expr): Term 
   const nodes =
     as(rexpr, "List")?.items ?? as(as(rexpr, "TypeCast")?.arg ?? rexpr, "A_ArrayExpr")?.elements;
   const listed = (): Term[] =>
-    (nodes ?? []).map((one) => typed(translate(scope, one), first.family));
+    (nodes ?? []).map((one) => typed(translate(scope, one), first.family, first.isLocal));
   if (kind === "AEXPR_OP_ANY" || kind === "AEXPR_OP_ALL" || kind === "AEXPR_IN") {
     const isAny = kind === "AEXPR_IN" ? operator === "=" : kind === "AEXPR_OP_ANY";
     if (nodes === undefined || operator !== (isAny ? "=" : "<>")) refuse("this ANY or ALL");
@@ -256,6 +280,14 @@ function operation(scope: Scope, { kind, name, lexpr, rexpr }: Pg.A_Expr): Term 
         .join(word),
     );
   }
+  // The operands of other operators may differ in type, so a constant would be misread.
+  if (
+    kind === "AEXPR_OP" &&
+    /^(?:json|date|time)/.test(first.family) &&
+    !first.shifts &&
+    !isComparison(operator)
+  )
+    refuse(`operator ${operator} on ${first.family}`);
   const second = translate(scope, rexpr);
   const isMixed = operator === "||" || (first.shifts && /^[-+]$/.test(operator));
   const [left, right] = isMixed
@@ -268,7 +300,7 @@ function operation(scope: Scope, { kind, name, lexpr, rexpr }: Pg.A_Expr): Term 
     return oneOf(`nullif(${list([left, right])})`, [left]);
   }
   if (kind !== "AEXPR_OP" && kind !== "AEXPR_LIKE") throw unsupportedSyntax(kind ?? "");
-  if (/^(?:[<>]=?|=|<>)$/.test(operator)) return compare(left, operator, right);
+  if (isComparison(operator)) return compare(left, operator, right);
   if (/^[-+*/%]$/.test(operator) && isNumber(left) && isNumber(right))
     return arithmetic(left, operator, right);
   if (operator === "||" && [left, right].every(({ family }) => /^(?:text|int|uuid)$/.test(family)))

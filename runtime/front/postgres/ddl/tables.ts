@@ -3,7 +3,7 @@ import type * as Pg from "libpg-query";
 import { foldCase, parseSchema } from "../../../../core/schema/parse-schema.ts";
 import { notSupported, PgError } from "../errors.ts";
 import { hiddenKey } from "../schema-marks.ts";
-import { as, constantText, strings, unsupported } from "../sql/tree.ts";
+import { as, constantText, strings, unsupported, walk } from "../sql/tree.ts";
 import { identifier } from "./column-types.ts";
 import { addColumn, changeDefault, changeType, claimColumn } from "./columns.ts";
 import { addElement, type Table } from "./definitions.ts";
@@ -96,6 +96,7 @@ export function alterTable(
   const commands = cmds
     .flatMap((node) => as(node, "AlterTableCmd") ?? [])
     .filter(({ subtype = "" }) => !withoutEffect.test(subtype));
+  refuseConvertedInputs(commands);
   const addsKey = commands.some(({ def }) => as(def, "Constraint")?.contype === "CONSTR_PRIMARY");
   let replacesKey = false;
   for (const command of commands.toSorted((a, b) => passOf(a) - passOf(b))) {
@@ -106,6 +107,24 @@ export function alterTable(
       replacesKey = true;
     } else alter(draft, table, command, replacesKey);
     draft.apply(table);
+  }
+}
+
+/** In PostgreSQL every USING reads the old row. Here the columns are converted one after another. */
+function refuseConvertedInputs(commands: readonly Pg.AlterTableCmd[]): void {
+  const converted: string[] = [];
+  for (const { subtype, name = "", def } of commands) {
+    if (subtype !== "AT_AlterColumnType") continue;
+    walk(def, (key, value) => {
+      if (key !== "ColumnRef") return;
+      const read = strings((value as Pg.ColumnRef).fields).at(-1);
+      if (converted.some((one) => same(read, one)))
+        throw unsupported(
+          `reading "${read}" in USING after the same statement has changed its type`,
+          `Change "${name}" first, or copy "${read}" to a new column.`,
+        );
+    });
+    converted.push(name);
   }
 }
 

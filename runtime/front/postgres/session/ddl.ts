@@ -65,6 +65,7 @@ export async function runGuardedDdl(session: SessionState, tree: Node): Promise<
 function hostFor(session: SessionState): DraftHost {
   const { shared, settings, caller, connection } = session;
   return {
+    zone: settings.timeStyle.zone,
     translate(tree, statements) {
       const parsed = { tree, text: JSON.stringify(tree), whole: "", start: 0 };
       const principal = shared.service.permissions.principalOf(caller);
