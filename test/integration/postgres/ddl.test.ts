@@ -156,7 +156,8 @@ test("migrations take turns on one node, and fail if another node's arrives", as
   await expectEverywhere("TABLE d", []);
   await db.query("BEGIN; CREATE TABLE e (id int)");
   await far.query("CREATE TABLE f (id int)");
-  await cluster.agree();
+  const other = await connect(0);
+  await expect.poll(() => codeOf("TABLE f", other), { timeout: 60_000 }).toBe("ok");
   expect(await codeOf("COMMIT")).toBe("40001");
 });
 
