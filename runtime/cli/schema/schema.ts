@@ -42,7 +42,9 @@ export async function schemaPlanCommand(
   }
   for (const line of planLines(plan)) terminal.print(line);
   // A dump does not say what its migrations wrote into the rows.
-  const unknown = plan.loses.filter((line) => /NOT NULL without a DEFAULT|such as NULL by/.test(line));
+  const unknown = plan.loses.filter((line) =>
+    /NOT NULL without a DEFAULT|such as NULL by/.test(line),
+  );
   if (isOfDump && unknown.length > 0) {
     const columns = unknown.map((line) => line.split(": ", 1).join()).join(", ");
     terminal.print(
