@@ -139,31 +139,31 @@ function shellFor({ folder }: Framework, database: string, cwd: string) {
 }
 
 for (const [name, framework] of Object.entries(frameworks)) {
-  test(
-    `${name} prints on two nodes what it prints on PostgreSQL`,
-    skipFor(postgresPrograms === null ? "needs PostgreSQL's server" : missing(framework)),
-    async () => {
-      const { build = "true", command } = framework;
-      const run = shellFor(framework, name, testFolder());
-      const describe = `psql -XAt -v ON_ERROR_STOP=1 -f "${import.meta.dirname}/describe.sql"`;
-      // Starting the second node's system catalogs takes seconds, so only the histories do.
-      const isLate = withHistory.includes(name);
-      const early = `${command} migrate && ${command} first && ${isLate ? "true" : describe}`;
-      const late = `${isLate ? describe : "true"} && ${command} second`;
-      const [onPostgres, { cluster, ports }] = await Promise.all([
-        run(`${build} && createdb && ${early} && ${late}`),
-        twoNodes(),
-      ]);
-      expect(onPostgres.length).toBeGreaterThan(20);
-      expect(onPostgres.join("\n")).not.toContain(": failed: ");
+  test(`${name} prints on two nodes what it prints on PostgreSQL`, // Django's history alone takes minutes on a busy machine.
+  {
+    timeout: 900_000,
+    ...skipFor(postgresPrograms === null ? "needs PostgreSQL's server" : missing(framework)),
+  }, async () => {
+    const { build = "true", command } = framework;
+    const run = shellFor(framework, name, testFolder());
+    const describe = `psql -XAt -v ON_ERROR_STOP=1 -f "${import.meta.dirname}/describe.sql"`;
+    // Starting the second node's system catalogs takes seconds, so only the histories do.
+    const isLate = withHistory.includes(name);
+    const early = `${command} migrate && ${command} first && ${isLate ? "true" : describe}`;
+    const late = `${isLate ? describe : "true"} && ${command} second`;
+    const [onPostgres, { cluster, ports }] = await Promise.all([
+      run(`${build} && createdb && ${early} && ${late}`),
+      twoNodes(),
+    ]);
+    expect(onPostgres.length).toBeGreaterThan(20);
+    expect(onPostgres.join("\n")).not.toContain(": failed: ");
 
-      const onNodes = await run(early, ports[0]);
-      await cluster.agree(60_000);
-      onNodes.push(...(await run(late, ports[1])));
-      await cluster.agree(60_000);
-      expect(onNodes).toEqual(onPostgres);
-    },
-  );
+    const onNodes = await run(early, ports[0]);
+    await cluster.agree(60_000);
+    onNodes.push(...(await run(late, ports[1])));
+    await cluster.agree(60_000);
+    expect(onNodes).toEqual(onPostgres);
+  });
 }
 
 /** Runs `patina dev` until it has printed its addresses. */
