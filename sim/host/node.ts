@@ -140,6 +140,9 @@ export class SimNode extends Host {
       name: this.name,
     });
     const store = completeStore(opened.store, this.region);
+    // As `patina restore` does (CT18).
+    if (this.#isRebuilt && this.isRestored && store.collection.agreed !== null)
+      store.keepCollection({ ...store.collection, agreed: null });
     this.countBoot();
     this.#isRebuilt = false;
     this.store = store;

@@ -8,6 +8,7 @@ test.each([
   ["SW39: a host that is rebuilt and moves is not left listed as down", "292", 4],
   ["CT16: a delete holds after both sides have purged", "mutant-7", 3],
   ["CT17: a transaction that a lost host has sent in part does not stop purging", "mutant-8", 3],
+  ["CT18: a backup taken during a round does not delete a newer row", "sweep/9760", 4],
 ])("%s (seed %s)", (_title, seed, nodes) => {
   const scenario = buildScenario(findBuiltIn("replaced-nodes") as BuiltIn, nodes);
   expect(runScenario(scenario, { seed })).toMatchObject({ ok: true, violations: [] });

@@ -15,6 +15,7 @@ import { formatBytes } from "../common/format.ts";
 import type { Terminal } from "../common/terminal.ts";
 import Database from "better-sqlite3";
 import { newLineage } from "../../../core/lineage/lineage.ts";
+import { dropAgreement } from "../../engine/store/database/collected.ts";
 import { markRestored } from "../../engine/store/database/complete.ts";
 import { writeLineage } from "../../engine/store/database/lineage-table.ts";
 
@@ -58,6 +59,7 @@ function markForJoining(path: string, isForAnyCluster: boolean): void {
   const db = new Database(path, { fileMustExist: true });
   try {
     markRestored(db);
+    dropAgreement(db);
     if (isForAnyCluster) writeLineage(db, newLineage);
   } finally {
     db.close();

@@ -80,3 +80,14 @@ export class Collected {
     }
   }
 }
+
+/**
+ * Call on a restored backup (CT18). Its agreement would admit rows of the round's era, while it still has the tombstones
+ * that the others have forgotten. Without it, the node is rebuilt if the round has succeeded.
+ */
+export function dropAgreement(db: Db): void {
+  if (
+    db.prepare("SELECT 1 FROM sqlite_schema WHERE name = 'patina_collection'").get() !== undefined
+  )
+    db.exec("UPDATE patina_collection SET state = json_set(state, '$.agreed', NULL)");
+}

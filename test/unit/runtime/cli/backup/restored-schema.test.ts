@@ -53,6 +53,18 @@ describe("the schema of a restored node", () => {
     return store;
   }
 
+  test("CT18: a backup taken during a round is restored without its agreement", async () => {
+    const source = start("a", "a", whole);
+    const before = { ...source.collection, era: 1_809_639_027_672_301 };
+    source.keepCollection({
+      ...before,
+      agreed: { round: before.era + 1, stable: [], members: [] },
+    });
+    backupDatabase(at("a"), at("backup"));
+    await restoreCommand(at("backup"), flagsOf("new"), terminal);
+    expect(start("b", "new", whole).collection).toEqual(before);
+  });
+
   test.each([[[]], [["-- nothing yet"]]])("SC16: stays whole with the files %j", async (schema) => {
     original(whole);
     await restoreCommand(at("backup"), flagsOf("new"), terminal);
