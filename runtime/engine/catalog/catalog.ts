@@ -81,7 +81,7 @@ export class Catalog {
     this.#distancesTable = new DistancesTable({
       self,
       nodes: () => [...this.state.nodes.values()].flatMap(({ record }) => record ?? []),
-      measured: () => this.distances.measured,
+      measured: () => this.distances.measure(),
       reader: this.reader,
       write: (statements) => commit(node, statements, { isOwn: true }),
       log,

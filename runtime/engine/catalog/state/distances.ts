@@ -32,16 +32,21 @@ export class Distances {
   get measured(): Measured {
     const nowMs = performance.now();
     if (this.#measured !== null && nowMs - this.#measuredAtMs < keptMs) return this.#measured;
+    this.#measuredAtMs = nowMs;
+    return (this.#measured = this.measure());
+  }
+
+  /** The round trips now, without touching the cache of the answers. */
+  measure(): Measured {
     const members = this.#node.members().filter(({ rttMs }) => rttMs !== null);
     const regions = [...Map.groupBy(members, ({ region }) => region)].map(([region, all]) => {
       const sorted = all.map(({ rttMs }) => rttMs ?? 0).sort((a, b) => a - b);
       return [region, sorted[sorted.length >> 1] ?? 0] as const;
     });
-    this.#measuredAtMs = nowMs;
-    return (this.#measured = {
+    return {
       members: new Map(members.map(({ addr, rttMs }) => [addr, rttMs ?? 0])),
       regions: new Map(regions),
-    });
+    };
   }
 
   /** A rank for sorting regions: the origin's own first, then by round trip, then those that were never measured. */
