@@ -3,7 +3,7 @@
  * cut by moving their plugs to bridges of their own. A second pair of plugs joins each with the tests,
  * so that the API can be asked amid a cut. Loss and delay by netem, where the kernel has it.
  */
-import { execFileSync } from "node:child_process";
+import { execFileSync, spawnSync } from "node:child_process";
 import { existsSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { NodePlace } from "../../../runtime/lab/cluster/cluster-files.ts";
@@ -79,7 +79,8 @@ function sweep(): void {
     if (pid !== undefined && !existsSync(`/proc/${pid}`)) removeNamespace(name);
   }
   for (const [, plug = "", pid] of ip("-o", "link").matchAll(/: (pt(\d+)m\d+)@/g)) {
-    if (!existsSync(`/proc/${pid}`)) ip("link", "del", plug);
+    // It may vanish meanwhile, with the namespace of its other end.
+    if (!existsSync(`/proc/${pid}`)) spawnSync("ip", ["link", "del", plug]);
   }
 }
 
