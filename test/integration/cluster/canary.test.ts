@@ -55,7 +55,7 @@ test("CN01, CN02: a write to a canary table is applied on one node first, and on
   });
   await cluster.agree();
   expect(await kv(again)()).toHaveLength(2);
-  expect((await clientOf(again).status()).canaries).toEqual([]);
+  await expect.poll(async () => (await clientOf(again).status()).canaries).toEqual([]);
 });
 
 function clientOf(node: NodeProcess): PatinaClient {
