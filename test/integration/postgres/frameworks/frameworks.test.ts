@@ -139,8 +139,8 @@ function shellFor({ folder }: Framework, database: string, cwd: string) {
 }
 
 for (const [name, framework] of Object.entries(frameworks)) {
-  test(`${name} prints on two nodes what it prints on PostgreSQL`, // Django's history alone takes minutes on a busy machine.
-  {
+  test(`${name} prints on two nodes what it prints on PostgreSQL`, {
+    // Django's history alone takes minutes on a busy machine.
     timeout: 900_000,
     ...skipFor(postgresPrograms === null ? "needs PostgreSQL's server" : missing(framework)),
   }, async () => {
