@@ -24,7 +24,9 @@ async function play(...answers: Answer[]) {
   });
   const live = client.subscribe("SELECT a, b FROM t")[Symbol.asyncIterator]();
   const rows = async () => (await live.next()).value?.rows;
-  return { asked, rows, live, client };
+  // Call once the lines have been read: fetch discards those of a broken connection.
+  const cut = () => listener.closeAllConnections();
+  return { asked, rows, live, client, cut };
 }
 
 const begin =
@@ -33,22 +35,14 @@ const begin =
     response.writeHead(200, { "corro-query-id": id }).flushHeaders();
     for (const line of lines) response.write(`${JSON.stringify(line)}\n`);
   };
-const cut =
-  (answer: Answer): Answer =>
-  (response) => {
-    answer(response);
-    setTimeout(() => response.destroy(), 50);
-  };
 const columns = { columns: ["a", "b"] };
 const eoq = (change: number) => ({ eoq: { time: 0.1, change_id: change } });
 
 test("a broken stream resumes after the last change", async () => {
-  const { asked, rows } = await play(
-    cut(
-      begin("x", columns, { row: [1, ["one", 1]] }, eoq(4), {
-        change: ["insert", 2, ["two", 2], 5],
-      }),
-    ),
+  const { asked, rows, cut } = await play(
+    begin("x", columns, { row: [1, ["one", 1]] }, eoq(4), {
+      change: ["insert", 2, ["two", 2], 5],
+    }),
     begin("x", { change: ["update", 1, ["one", 9], 6] }, { change: ["delete", 2, ["two", 2], 7] }),
   );
   expect(await rows()).toEqual([["one", 1]]);
@@ -56,6 +50,7 @@ test("a broken stream resumes after the last change", async () => {
     ["one", 1],
     ["two", 2],
   ]);
+  cut();
   expect(await rows()).toEqual([["one", 9]]);
   expect(asked).toEqual(["POST /v1/subscriptions null", "GET /v1/subscriptions/x 5"]);
 });
@@ -72,8 +67,8 @@ test.each<[string, Answer]>([
   ["tells a change too late", begin("x", { change: ["insert", 3, ["three", 3], 7] })],
   ["tells of a row that is unknown", begin("x", { change: ["delete", 3, ["three", 3], 5] })],
 ])("a node that %s is asked anew, and only the difference is told", async (_, answer) => {
-  const { asked, live, rows } = await play(
-    cut(begin("x", columns, { row: [1, ["one", 1]] }, { row: [2, ["two", 2]] }, eoq(4))),
+  const { asked, live, rows, cut } = await play(
+    begin("x", columns, { row: [1, ["one", 1]] }, { row: [2, ["two", 2]] }, eoq(4)),
     answer,
     begin("y", columns, { row: [7, ["two", 2]] }, { row: [8, ["three", 3]] }, eoq(0)),
   );
@@ -81,6 +76,7 @@ test.each<[string, Answer]>([
     ["one", 1],
     ["two", 2],
   ]);
+  cut();
   const { value } = await live.next();
   expect(value?.rows).toEqual([
     ["two", 2],
