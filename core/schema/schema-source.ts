@@ -65,16 +65,23 @@ export type SplitSchema =
 /** Names with this prefix are reserved for Patina. */
 export const ownPrefix = "patina_";
 
+/**
+ * The name of a constraint that marks a built-in local table which earlier releases lack. Users may have taken its name,
+ * so it yields to any other object, and holds nothing that the node cannot compute again.
+ */
+export const yieldingMark = "built_into_patina";
+export const yieldsName = ({ sql }: { readonly sql: string }): boolean =>
+  sql.includes(` CONSTRAINT ${yieldingMark} `);
+
 export function splitSchema(sources: readonly SchemaSource[]): SplitSchema {
-  const objects: SchemaObject[] = [];
   const seen = new Map<string, SchemaObject>();
   for (const source of sources) {
     try {
       for (const object of objectsOf(source)) {
         const folded = foldCase(object.name);
         const twin = seen.get(folded);
-        if (twin !== undefined && source.builtIn === true) continue;
-        if (twin !== undefined) {
+        if (twin !== undefined && (source.builtIn === true || yieldsName(object))) continue;
+        if (twin !== undefined && !yieldsName(twin)) {
           const where = `${twin.source}:${twin.line}`;
           return refused(
             object,
@@ -82,7 +89,6 @@ export function splitSchema(sources: readonly SchemaSource[]): SplitSchema {
           );
         }
         seen.set(folded, object);
-        objects.push(object);
       }
     } catch (error) {
       if (!(error instanceof SchemaError)) throw error;
@@ -90,7 +96,7 @@ export function splitSchema(sources: readonly SchemaSource[]): SplitSchema {
       return { ok: false, refusal: { source: source.name, line, why: error.message } };
     }
   }
-  return { ok: true, objects: withoutShadows(objects) };
+  return { ok: true, objects: withoutShadows([...seen.values()]) };
 }
 
 /** The objects of a schema that a node has accepted. */

@@ -34,7 +34,7 @@ import { usageError } from "../common/exit-codes.ts";
 import { ignoreInGit, isInRepository } from "../common/git-ignore.ts";
 import { tokenFileName } from "../common/project-files.ts";
 import type { Terminal } from "../common/terminal.ts";
-import { isOfCatalog, objectsOf } from "../schema/schema-model.ts";
+import { ownStatements } from "../schema/schema-model.ts";
 import { readTextFile, writeFiles } from "../tls/tls-files.ts";
 import { makeJoinToken } from "./join-token.ts";
 
@@ -124,7 +124,7 @@ export async function joinCluster(
   }
   write({ "ca.pem": ca, "node.key": own.key, "node.pem": cert });
   if (authorityKey !== undefined) write({ "ca.key": authorityKey });
-  const schema = welcome.schema.filter((sql) => !isOfCatalog(objectsOf([sql])[0]));
+  const schema = ownStatements(welcome.schema);
 
   write({ [pathOf("schema", db.path)]: schema.map((sql) => `${sql}\n;\n`).join("") });
   if (reseedId !== null) await makeEmpty(db.path, reseedId);

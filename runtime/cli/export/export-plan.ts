@@ -11,7 +11,8 @@ import { readTrigger } from "../../base/sqlite/text/trigger-text.ts";
 import { readVirtual } from "../../base/sqlite/text/virtual-table.ts";
 import { VirtualTriggers } from "../../base/sqlite/text/virtual-triggers.ts";
 import { CliError, exitCodes, usageError } from "../common/exit-codes.ts";
-import { objectsOf, sameName, withoutCatalog } from "../schema/schema-model.ts";
+import { withoutCatalog } from "../../engine/catalog/schema.ts";
+import { objectsOf, sameName } from "../schema/schema-model.ts";
 
 export interface ExportedTable {
   readonly name: string;

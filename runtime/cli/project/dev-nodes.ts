@@ -2,13 +2,17 @@
 import { randomInt } from "node:crypto";
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
+import { foldCase } from "../../../core/schema/parse-schema.ts";
+import { type SchemaObject, storedObjects } from "../../../core/schema/schema-source.ts";
 import type { PatinaClient } from "../../client/client.ts";
+import { catalogIn, catalogNames, withoutCatalog } from "../../engine/catalog/schema.ts";
 import { freePorts, isFree } from "../../lab/cluster/free-ports.ts";
 import { LocalCluster } from "../../lab/cluster/local-cluster.ts";
 import { NodeStartError } from "../../lab/cluster/node-process.ts";
 import { runningPid } from "../../node/pid-file.ts";
 import { CliError, exitCodes, systemReason, usageError } from "../common/exit-codes.ts";
 import { devFolder } from "../common/project-files.ts";
+import { storedSchema } from "../schema/stored-schema.ts";
 import { listenerKeys, type NodeSettings, nodeSettings } from "./dev-listeners.ts";
 
 interface Saved {
@@ -22,6 +26,20 @@ interface Saved {
 }
 
 const savedFile = join(devFolder, "nodes.json");
+const firstDatabase = join(devFolder, "n1.db");
+
+/** A name of the catalogue that the project uses itself, in its schema file or its data. */
+export function takenName(schema: string): string | undefined {
+  let stored: readonly SchemaObject[] = [];
+  try {
+    stored = storedObjects(storedSchema(firstDatabase));
+  } catch {
+    // The node creates a missing file, and reports a damaged one.
+  }
+  if (catalogIn(stored).length > 0) return undefined;
+  const own = [...stored, ...withoutCatalog(storedObjects([schema]))];
+  return own.find(({ name }) => catalogNames().has(foldCase(name)))?.name;
+}
 
 /** Starts all nodes or none. @throws CliError */
 export async function startNodes(wanted: {
@@ -29,8 +47,9 @@ export async function startNodes(wanted: {
   readonly port?: number;
   readonly use?: string;
   readonly set?: readonly string[];
+  readonly hasCatalog: boolean;
 }): Promise<{ cluster: LocalCluster; settings: NodeSettings[] }> {
-  const pid = runningPid(join(devFolder, "n1.db"));
+  const pid = runningPid(firstDatabase);
   if (pid !== null)
     throw usageError(
       `patina dev is already running in this folder (its first node is process ${pid})`,
@@ -69,7 +88,7 @@ export async function startNodes(wanted: {
     ports,
     settings: {
       "gossip.cluster_id": saved.clusterId,
-      "catalog.enabled": true,
+      "catalog.enabled": wanted.hasCatalog,
       ...(wanted.use && { "db.merge_modules": [resolve(wanted.use)] }),
     },
   });

@@ -17,11 +17,11 @@ import { plural } from "../common/format.ts";
 import { isAddressGiven } from "../common/find-node.ts";
 import { askOnce } from "../shell/prompt.ts";
 import { changeSchema } from "../schema/schema-change.ts";
-import { isOfCatalog, objectsOf } from "../schema/schema-model.ts";
+import { ownStatements } from "../schema/schema-model.ts";
 import type { Terminal } from "../common/terminal.ts";
 import { writeFiles } from "../tls/tls-files.ts";
 import { clientLines, type NodeSettings } from "./dev-listeners.ts";
-import { startGroup, startNodes } from "./dev-nodes.ts";
+import { startGroup, startNodes, takenName } from "./dev-nodes.ts";
 import { devFolder, exampleTable } from "../common/project-files.ts";
 import { mergeSchema } from "./schema-merge.ts";
 import { loadDefault } from "../../engine/config/user-module.ts";
@@ -64,9 +64,15 @@ export async function devCommand(
   }
   const initial = contentOf(path);
   if ("error" in initial) throw usageError(initial.error);
+  const taken = takenName(initial.text);
+  const hasCatalog = taken === undefined;
+  if (!hasCatalog)
+    terminal.complain(
+      `warning: the service catalogue and locks are off; to get them, rename ${taken}`,
+    );
   terminal.progress("starting…");
   // Until the handlers are set, a signal ends this process, and the nodes follow when their input closes.
-  const { cluster, settings } = await startNodes(flags);
+  const { cluster, settings } = await startNodes({ ...flags, hasCatalog });
   const { nodes } = cluster;
   const first = cluster.node(0);
   const client = new PatinaClient({ address: first.api });
@@ -93,7 +99,7 @@ export async function devCommand(
   try {
     for (let i = 0; i < maxReadyPolls && !signal.aborted && !(await cluster.isReady()); i++)
       await sleep(pollMs);
-    const starting = startGroup(client).catch((error: Error) => {
+    const starting = (hasCatalog ? startGroup(client) : Promise.resolve()).catch((error: Error) => {
       if (!signal.aborted) terminal.complain(`warning: locks are unavailable: ${error.message}`);
     });
     if (await cluster.isReady()) await starting;
@@ -145,7 +151,7 @@ async function applySave({ client, path, content, flags, ask, terminal }: Save):
   const { text } = content;
   const applied = existsSync(appliedFile) ? readFileSync(appliedFile, "utf8") : "";
   const base = await client.schema();
-  const own = base.filter((sql) => !isOfCatalog(objectsOf([sql])[0]));
+  const own = ownStatements(base);
   const { files, kept, dropped } = mergeSchema(applied, { name: path, text }, own);
   const consent = { yes: true, allowDestructive: flags.allowDestructive === true, ask };
   const changed = await changeSchema(client, { base, files }, consent, terminal);

@@ -1,5 +1,5 @@
 import { foldCase } from "../../../core/schema/parse-schema.ts";
-import { catalogSchema } from "../../engine/catalog/schema.ts";
+import { withoutCatalog } from "../../engine/catalog/schema.ts";
 import { type SchemaObject, splitSchema } from "../../../core/schema/schema-source.ts";
 import { CliError, exitCodes } from "../common/exit-codes.ts";
 
@@ -10,22 +10,10 @@ export function objectsOf(statements: readonly string[]): readonly SchemaObject[
   return split.objects;
 }
 
-let catalogNames: ReadonlySet<string> | undefined;
-const namesOfCatalog = () =>
-  (catalogNames ??= new Set(objectsOf([catalogSchema.text]).map(({ name }) => name)));
-
-export const isOfCatalog = (object?: { readonly name: string }): boolean =>
-  namesOfCatalog().has(object?.name ?? "");
-
-/** Leaves out the service catalogue. Unless all its objects are there, such names are the user's. */
-export function withoutCatalog<T extends { readonly name: string }>(
-  objects: readonly T[],
-): readonly T[] {
-  // Release 0.3.0 lacks this table.
-  const names = new Set(["catalog_distances", ...objects.map(({ name }) => name)]);
-  return names.isSupersetOf(namesOfCatalog())
-    ? objects.filter((one) => !isOfCatalog(one))
-    : objects;
+/** A node's statements, except those of the service catalogue. */
+export function ownStatements(statements: readonly string[]): string[] {
+  const named = statements.map((sql) => ({ name: objectsOf([sql])[0]?.name ?? "", sql }));
+  return withoutCatalog(named).map(({ sql }) => sql);
 }
 
 export function sameName(a: string, b: string): boolean {

@@ -6,7 +6,7 @@ import type { SchemaSource } from "../../../core/schema/schema-source.ts";
 import { CliError, type ExitCode, exitCodes } from "../common/exit-codes.ts";
 import type { Terminal } from "../common/terminal.ts";
 import { isDevNode, type NodeFlags, withNode } from "../common/find-node.ts";
-import { isOfCatalog, objectsOf } from "./schema-model.ts";
+import { ownStatements } from "./schema-model.ts";
 
 export interface SchemaFlags extends NodeFlags {
   readonly json?: true;
@@ -107,9 +107,7 @@ export async function schemaAdoptCommand(
 /** @throws CliError */
 export async function schemaShowCommand(flags: SchemaFlags, terminal: Terminal): Promise<ExitCode> {
   const all = await withNode(flags, (client) => client.schema());
-  const statements = isDevNode(flags)
-    ? all.filter((sql) => !isOfCatalog(objectsOf([sql])[0]))
-    : all;
+  const statements = isDevNode(flags) ? ownStatements(all) : all;
   if (flags.json === true) terminal.print(JSON.stringify({ statements }));
   else for (const sql of statements) terminal.print(`${sql};`);
   return exitCodes.ok;

@@ -9,7 +9,8 @@ import { SqliteStore } from "../../engine/store/sqlite-store.ts";
 import { CliError, type ExitCode, exitCodes } from "../common/exit-codes.ts";
 import type { Terminal } from "../common/terminal.ts";
 import { isDevNode, type NodeFlags, withNode } from "../common/find-node.ts";
-import { isOfCatalog } from "./schema-model.ts";
+import { catalogIn } from "../../engine/catalog/schema.ts";
+import { objectsOf } from "./schema-model.ts";
 import { tablesOf, typesOf } from "./table-types.ts";
 
 export interface TypesFlags extends NodeFlags {
@@ -38,7 +39,10 @@ export async function typesCommand(
       ? ofFiles(paths)
       : await withNode(flags, async (client) => await client.query(columnsSql).all());
   const isDev = paths.length === 0 && isDevNode(flags);
-  const tables = tablesOf(rows).filter((table) => !isDev || !isOfCatalog(table));
+  const hidden = isDev
+    ? catalogIn(objectsOf(await withNode(flags, (client) => client.schema())))
+    : [];
+  const tables = tablesOf(rows).filter((table) => !hidden.some(({ name }) => name === table.name));
   if (flags.json === true) terminal.print(JSON.stringify({ tables }));
   else terminal.print(typesOf(tables, flags.bigint === true));
   return exitCodes.ok;

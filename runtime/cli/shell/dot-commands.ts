@@ -5,7 +5,7 @@ import { type Command, CommanderError } from "commander";
 import { nearest } from "../../../core/base/nearest.ts";
 import { ownValue } from "../../../core/base/own-value.ts";
 import { foldCase } from "../../../core/schema/parse-schema.ts";
-import { catalogSchema } from "../../engine/catalog/schema.ts";
+import { catalogIn } from "../../engine/catalog/schema.ts";
 import { type PatinaClient, PatinaError } from "../../client/client.ts";
 import { objectText } from "../../client/wire/row-writer.ts";
 import { shownLine } from "../../engine/observe/terminal-escape.ts";
@@ -243,7 +243,7 @@ async function listed(
   if (extra !== undefined || pattern.startsWith("--")) throw usageError("the only option is --all");
   const hidesCatalog = words.length === 0 && Boolean((await client.status()).catalog);
   const builtIn = new Set(
-    hidesCatalog ? objectsOf([catalogSchema.text]).map(({ name }) => name) : [],
+    hidesCatalog ? catalogIn(objectsOf(await client.schema())).map(({ name }) => name) : [],
   );
   const all = (await read(client)).filter(({ name }) => !builtIn.has(name));
   if (words.includes("--all") || foldCase(pattern).startsWith(ownPrefix)) {

@@ -1,7 +1,12 @@
 /** The catalogue's tables. A node with `[catalog]` adds them to whatever schema it is given. */
 import type { NodeConfig } from "../config/node-config.ts";
 import { readSchemaFiles } from "../config/schema-files.ts";
-import type { SchemaSource } from "../../../core/schema/schema-source.ts";
+import {
+  type SchemaSource,
+  storedObjects,
+  yieldingMark,
+  yieldsName,
+} from "../../../core/schema/schema-source.ts";
 
 /** A node's schema files, and the catalogue's tables if it has them. @throws ConfigError */
 export function configuredSchema({
@@ -9,6 +14,32 @@ export function configuredSchema({
   catalog,
 }: Pick<NodeConfig, "db" | "catalog">): SchemaSource[] {
   return [...readSchemaFiles(db.schemaPaths), ...(catalog ? [catalogSchema] : [])];
+}
+
+interface Defined {
+  readonly name: string;
+  readonly sql: string;
+}
+
+let fixedNames: ReadonlySet<string> | undefined;
+
+/** The names that the catalogue cannot do without. */
+export function catalogNames(): ReadonlySet<string> {
+  return (fixedNames ??= new Set(
+    storedObjects([catalogSchema.text]).flatMap((one) => (yieldsName(one) ? [] : one.name)),
+  ));
+}
+
+/** The catalogue's part of a schema. Unless all its objects are there, such names are the user's. */
+export function catalogIn<T extends Defined>(objects: readonly T[]): readonly T[] {
+  const names = catalogNames();
+  if (!names.isSubsetOf(new Set(objects.map(({ name }) => name)))) return [];
+  return objects.filter((one) => names.has(one.name) || yieldsName(one));
+}
+
+export function withoutCatalog<T extends Defined>(objects: readonly T[]): readonly T[] {
+  const builtIn = catalogIn(objects);
+  return objects.filter((one) => !builtIn.includes(one));
 }
 
 export const catalogSchema: SchemaSource = {
@@ -80,7 +111,7 @@ CREATE TABLE catalog_members /* patina: local */ (
 ) STRICT;
 
 CREATE TABLE catalog_distances /* patina: local */ (
-  node          TEXT NOT NULL PRIMARY KEY,
+  node          TEXT NOT NULL CONSTRAINT ${yieldingMark} PRIMARY KEY,
   region        TEXT NOT NULL,
   region_rank   INTEGER NOT NULL,
   region_rtt_ms INTEGER,

@@ -76,3 +76,27 @@ test("dev applies saves, keeps other tables and its data, and leaves no process 
     .poll(async () => (await patina(["agreement", "status"], { cwd })).stdout)
     .toMatch(/n1 .* leader.*locks\/ service\//s);
 });
+
+test("dev runs without the catalogue if the project's file or data has one of its names", async () => {
+  const folder = temporaryFolder();
+  const cwd = folder.path("");
+  onTestFinished(() => folder.remove());
+  for (const [id, schema] of [
+    "CREATE TABLE Catalog_Nodes (id INTEGER PRIMARY KEY);",
+    "",
+  ].entries()) {
+    writeFileSync(folder.path("schema.sql"), schema);
+    const child = spawn(process.execPath, [main, "dev", "--json"], { cwd });
+    onTestFinished(() => void child.kill("SIGKILL"));
+    const warning = once(createInterface(child.stderr), "line");
+    await once(createInterface(child.stdout), "line");
+    expect(String(await warning)).toContain("rename Catalog_Nodes");
+    const sql = `INSERT INTO catalog_nodes VALUES (${id}); SELECT count(*) AS n FROM catalog_nodes`;
+    expect((await patina(["sql", "--json", "-e", sql], { cwd })).stdout).toContain(
+      `{"n":${id + 1}}`,
+    );
+    expect((await patina(["schema", "show"], { cwd })).stdout).toContain("Catalog_Nodes");
+    child.kill("SIGINT");
+    await once(child, "exit");
+  }
+});

@@ -6,7 +6,7 @@ import { foldCase } from "../../../../core/schema/parse-schema.ts";
 import { exportedPositions } from "../../../../core/schema/sequences.ts";
 import type { Db } from "../../../base/sqlite/db.ts";
 import { type ObjectKind, ownPrefix } from "../../../../core/schema/schema-source.ts";
-import { withoutCatalog } from "../../schema/schema-model.ts";
+import { withoutCatalog } from "../../../engine/catalog/schema.ts";
 import type { Input } from "../input.ts";
 import type { Dump } from "../source.ts";
 

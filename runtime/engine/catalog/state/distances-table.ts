@@ -1,5 +1,6 @@
 /** Keeps the local table `catalog_distances`: the round trips of `distances.ts`, damped so that jitter changes no row. */
 import { isDeepStrictEqual } from "node:util";
+import { yieldsName } from "../../../../core/schema/schema-source.ts";
 import type { Logger } from "../../observe/logger.ts";
 import type { Statement } from "../../service/node-service.ts";
 import type { NodeRecord } from "../records.ts";
@@ -80,7 +81,12 @@ export class DistancesTable {
 
   #changes(): Statement[] {
     const { reader, self } = this.#parts;
-    const all = reader.snapshot(() => reader.all<Row>(`SELECT ${columns} FROM catalog_distances`));
+    const all = reader.snapshot(() => {
+      const definition = "SELECT sql FROM sqlite_schema WHERE name = 'catalog_distances'";
+      if (!reader.all<{ sql: string }>(definition).some(yieldsName))
+        throw new Error("the schema has taken this name; see docs/catalog.md");
+      return reader.all<Row>(`SELECT ${columns} FROM catalog_distances`);
+    });
     const stored = new Map(all.map((row) => [row.node, { ...row }]));
     // A restart keeps the order, unless the rows are from another node's backup or the node has changed its region.
     const own = stored.get(self.name);

@@ -11,6 +11,7 @@ import { makeConflictsView, upgradeInternalObjects } from "../schema/aside-table
 import { settleAll } from "../merge/row-places.ts";
 import { changeLocalTables } from "./local-tables.ts";
 import { RemadeTables } from "./remade-tables.ts";
+import { dropYielding } from "../schema/yielding-tables.ts";
 import { renameStored } from "../schema/rename-stored.ts";
 import { renewTriggers } from "../schema/renew-triggers.ts";
 import type { SchemaSource } from "../../../../core/schema/schema-source.ts";
@@ -41,6 +42,7 @@ export class TableChanges {
     const engine = this.#engine;
     const before = engine.plans;
     const changed = this.reshape(() => {
+      if (sources !== null) dropYielding(engine.db, sources);
       const renamed = sources !== null && renameStored(engine, sources);
       if (renamed) this.#reload();
       const made = upgradeInternalObjects(engine) || renamed;

@@ -24,6 +24,7 @@ import {
   type StoredObject,
   storedObjects,
 } from "./stored-objects.ts";
+import { yieldsTo } from "./yielding-tables.ts";
 import { keptTables } from "./kept-tables.ts";
 import { refuseMisspelt } from "./misspelt-policies.ts";
 import { keyOfUnfit } from "./unfit-rows.ts";
@@ -130,9 +131,12 @@ export function applySchema(
   const split = splitSchema(sources);
   if (!split.ok) throw new SchemaRefusedError(split.refusal);
   if (checksPolicies === true) refuseMisspelt(storedStatements(engine.db), split.objects);
-  const kept = lacking === undefined ? null : keptTables(split.objects, storedSchema(engine.db));
+  const stored = storedSchema(engine.db);
+  const staying = mayDrop === undefined ? stored.filter(({ kind }) => kind === "table") : [];
+  const wanted = split.objects.filter((object) => !yieldsTo(object, staying));
+  const kept = lacking === undefined ? null : keptTables(wanted, stored);
   if (kept !== null) lacking?.(kept.lacking);
-  const objects = [...(kept?.objects ?? split.objects)];
+  const objects = [...(kept?.objects ?? wanted)];
   if (own === true || hasSchemaTable(engine.db)) objects.push(ownTable);
   const applying = new Applying(engine, objects, unfit, mayDrop !== undefined);
   return applying.run();

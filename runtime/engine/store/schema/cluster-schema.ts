@@ -14,8 +14,10 @@ import {
   type SchemaObject,
   type SchemaSource,
   splitSchema,
+  yieldsName,
 } from "../../../../core/schema/schema-source.ts";
 import { type ApplyOptions } from "./apply-schema.ts";
+import { yieldsTo } from "./yielding-tables.ts";
 import { SchemaRefusedError } from "./schema-refusal.ts";
 import {
   type ClusterSource,
@@ -38,12 +40,6 @@ export interface SchemaWrites {
 
 /** The quarantine reason for a version of the cluster's schema on a node that has no schema table yet. */
 const whyWaiting = `no table ${schemaTable} here`;
-
-/**
- * A built-in local table that release 0.3.0 lacks. It stays out of the cluster's schema until another object refers to
- * it: a schema change at a node of that release would ask to drop it.
- */
-const addedBuiltIn = "catalog_distances";
 
 export class ClusterSchema {
   readonly #engine: Engine;
@@ -169,14 +165,11 @@ export class ClusterSchema {
   ): SchemaSource[] {
     const split = splitSchema(files);
     if (!split.ok) throw new SchemaRefusedError(split.refusal);
-    const { objects } = split;
-    const settled = withIdentities(
-      this.rows(),
-      storedSchema(this.#engine.db),
-      objects,
-      isOld,
-      anew,
-    );
+    const stored = storedSchema(this.#engine.db);
+    // A user's local table that the files omit is to be dropped, not converted to the built-in one.
+    const localTables = stored.filter(({ local }) => local);
+    const objects = split.objects.filter((object) => !yieldsTo(object, localTables));
+    const settled = withIdentities(this.rows(), stored, objects, isOld, anew);
     return settled.map(({ sql }, i) => {
       const { source, line, local } = objects[i] as SchemaObject;
       // Blank lines keep the line numbers for error messages. The `patina: local` comment may have come before the
@@ -193,10 +186,11 @@ export class ClusterSchema {
     isOld: boolean,
   ): SchemaWrites {
     const rows = this.rows();
-    const isShared = ({ name }: SchemaObject): boolean =>
-      name !== addedBuiltIn ||
-      !this.#builtIn.some((object) => object.name === name) ||
-      rows.some(({ id }) => id === name) ||
+    // A table that older nodes lack stays private until an object refers to it: their next change would ask to drop it.
+    const isShared = ({ name, sql }: SchemaObject): boolean =>
+      !yieldsName({ sql }) ||
+      before.some((other) => foldCase(other.name) === name && !yieldsName(other)) ||
+      rows.some(({ id }) => foldCase(id) === name) ||
       next.some((other) => other.name !== name && foldCase(other.sql).includes(name));
     [before, next] = [before.filter(isShared), next.filter(isShared)];
     const found = rowsToRecord(rows, before, next);

@@ -30,7 +30,12 @@ import {
 import { oneLine } from "../../../../core/sql/sql-tokens.ts";
 import type { Db } from "../../../base/sqlite/db.ts";
 import { hasSchemaTable } from "./stored-objects.ts";
-import type { SchemaObject, SchemaSource } from "../../../../core/schema/schema-source.ts";
+import {
+  type SchemaObject,
+  type SchemaSource,
+  yieldsName,
+} from "../../../../core/schema/schema-source.ts";
+import { yieldsTo } from "./yielding-tables.ts";
 
 /** The table with the types that its readers expect, since a peer can write any. A key that is not text names nothing. */
 export const typedSchemaTable = `(SELECT kind, owner, id, CAST(name AS TEXT) AS name, CAST(sql AS TEXT) AS sql,
@@ -105,12 +110,12 @@ export function clusterSources(
   const had = new Map(stored.filter(holdsRows).map((object) => [keyOf(object), object]));
   const objects = cluster.objects.map((object) => {
     const old = had.get(keyOf(object));
-    return object.kind === "table" && old !== undefined
+    return object.kind === "table" && old !== undefined && !yieldsName(old)
       ? withLocalParts(object, old, rows)
       : object;
   });
   const names = new Set((files ?? stored).map(({ name }) => foldCase(name)));
-  const added = builtIn.filter(({ name }) => !names.has(foldCase(name)));
+  const added = builtIn.filter((one) => !names.has(foldCase(one.name)) && !yieldsTo(one, stored));
   const own = [...(files ?? stored), ...added].filter(
     (object) => !cluster.known.has(keyOf(object, ids)),
   );

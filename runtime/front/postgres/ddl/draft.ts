@@ -13,10 +13,10 @@ import {
 } from "../../../../core/schema/schema-text.ts";
 import { declaresSequence, type Sequence, sequencesOf } from "../../../../core/schema/sequences.ts";
 import { quoteName, quoteText } from "../../../../core/sql/quoting.ts";
-import { catalogSchema } from "../../../engine/catalog/schema.ts";
+import { catalogIn } from "../../../engine/catalog/schema.ts";
 import { changeSchemaSql } from "../../../engine/service/migration.ts";
 import type { Statement } from "../../../engine/service/node-service.ts";
-import { type Constraint, constraintsOf, objectsOf } from "../constraints.ts";
+import { type Constraint, constraintsOf } from "../constraints.ts";
 import { notSupported, PgError } from "../errors.ts";
 import { hiddenKey, isList, type ListKind, listName, listsIn, listText } from "../schema-marks.ts";
 import { parse } from "../sql/parse.ts";
@@ -54,7 +54,6 @@ export function schemaStatement(objects: readonly SchemaObject[]): Statement {
 }
 
 const parsedConstraints = new WeakMap<SchemaObject, Constraint[]>();
-const builtIn = new Set(objectsOf([catalogSchema.text]).map(({ name }) => name));
 const maxNameBytes = 63;
 
 export class Draft extends Definitions implements DraftState {
@@ -229,7 +228,7 @@ export class Draft extends Definitions implements DraftState {
   }
 
   refuseBuiltIn(name: string): void {
-    if (builtIn.has(foldCase(name)) && this.find("catalog_keys"))
+    if (catalogIn(this.objects).some((one) => one.name === foldCase(name)))
       throw new PgError("42501", `permission denied: "${name}" belongs to the service catalogue`);
   }
 

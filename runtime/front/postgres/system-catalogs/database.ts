@@ -7,7 +7,7 @@ import { dirname } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import { PGlite } from "@electric-sql/pglite";
 import { quoteName } from "../../../../core/sql/quoting.ts";
-import { catalogSchema } from "../../../engine/catalog/schema.ts";
+import { catalogIn } from "../../../engine/catalog/schema.ts";
 import type { Principal } from "../../../engine/rights/authenticator.ts";
 import { objectsOf } from "../constraints.ts";
 import { Relations } from "../sql/relations.ts";
@@ -72,11 +72,13 @@ export async function createImage(image: string): Promise<void> {
 export class CatalogDatabase {
   readonly #db: PGlite;
   readonly #relations: Relations;
+  readonly #statements: readonly string[];
   /** The client for which the open transaction has changed names and privileges. */
   #client: Omit<Who, "session"> | null = null;
 
   private constructor(db: PGlite, statements: readonly string[]) {
     this.#db = db;
+    this.#statements = statements;
     this.#relations = new Relations(statements, () => []);
   }
 
@@ -176,7 +178,7 @@ export class CatalogDatabase {
 
   /** Migration tools take every table in `public` for their own. Dropping these would also drop the views that use them. */
   async #hideCatalog(): Promise<void> {
-    const moves = objectsOf([catalogSchema.text])
+    const moves = catalogIn(objectsOf(this.#statements))
       .filter(({ kind }) => kind === "table" || kind === "view")
       .map(({ name }) => `ALTER TABLE IF EXISTS public.${name} SET SCHEMA patina_hidden`);
     await this.#db.exec(`CREATE SCHEMA patina_hidden; ${moves.join(";")}`);

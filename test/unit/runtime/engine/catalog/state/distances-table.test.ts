@@ -1,6 +1,6 @@
 import { expect, onTestFinished, test, vi } from "vitest";
-import { objectsOf, withoutCatalog } from "../../../../../../runtime/cli/schema/schema-model.ts";
-import { catalogSchema } from "../../../../../../runtime/engine/catalog/schema.ts";
+import { objectsOf } from "../../../../../../runtime/cli/schema/schema-model.ts";
+import { catalogSchema, withoutCatalog } from "../../../../../../runtime/engine/catalog/schema.ts";
 import { member, smallCatalog, smallSelf } from "../../../../../support/small-catalog.ts";
 
 const regions = { a: "iad", b: "ams", c: "syd", d: "gru" };
