@@ -21,6 +21,12 @@ const maxSeedsAsked = 5;
 /** How many members a joiner is sent when the reply budget is used up: enough for it to ask others. */
 const sampleMembers = 32;
 
+/**
+ * In a large cluster a node's turn to ping comes only every few minutes. It draws lots this often instead of waiting that
+ * long: all nodes begin to wait at the same moment, and a partition may raise the rate meanwhile.
+ */
+const maxReconnectGapMs = 2000;
+
 const records = new Writer(4096);
 
 export class Joiner {
@@ -160,18 +166,26 @@ export class Joiner {
 
   /** Sets the timer for the next ping of a member that is down or a seed that is away, if there is any. */
   ensureReconnect(now: Now, out: Effect[]): void {
-    const { roster, config, timingRng } = this.#context;
+    const { roster, timingRng } = this.#context;
     if (roster.downs === 0 && this.#seeds.length + this.#known.length === 0) return;
     if (this.#context.dueMs(timerReconnect) < Infinity || this.#context.leaving) return;
     if (roster.downs === 0 && (this.#joining || !this.#anyAway(now))) return;
-    const most = roster.downs > 0 && this.#context.sparesSilent ? roster.downs : Infinity;
-    const meanMs = (1000 * roster.size) / Math.min(most, config.reconnectsPerSec);
-    this.#context.arm(timerReconnect, now, meanMs * (0.5 + timingRng.unit()), out);
+    const gapMs = Math.min(this.#meanReconnectMs, maxReconnectGapMs);
+    this.#context.arm(timerReconnect, now, gapMs * (0.5 + timingRng.unit()), out);
+  }
+
+  /** The mean time between this node's pings, for its share of the cluster's rate. */
+  get #meanReconnectMs(): number {
+    const { roster, config, sparesSilent } = this.#context;
+    const most = roster.downs > 0 && sparesSilent ? roster.downs : Infinity;
+    return (1000 * roster.size) / Math.min(most, config.reconnectsPerSec);
   }
 
   /** Pings one down member or absent seed, picked at random. */
   reconnect(now: Now, out: Effect[]): void {
     const { roster, timingRng, pace } = this.#context;
+    const chance = maxReconnectGapMs / this.#meanReconnectMs;
+    if (chance < 1 && timingRng.unit() >= chance) return;
     const seeds = this.#joining ? [] : this.#away(now);
     const candidates = roster.downs + seeds.length;
     if (candidates === 0 || !pace.allows("reconnect")) return;

@@ -141,7 +141,7 @@ function claims({ lines }: Summary, size: Size): Claim[] {
           : `While member lists converge after cuts of ${Math.min(...cuts)} to ` +
             `${Math.max(...cuts)} s, running members are declared down in ${early} of ` +
             `${sum(({ healedMs }) => healedMs.n)} runs, and only in the first ` +
-            `${Math.ceil(latest)} ms, before an answer could arrive.`,
+            `${Math.ceil(latest)} ms (the prediction is 50 ms, before an answer could arrive).`,
       holds: latest < 50,
     },
   ];

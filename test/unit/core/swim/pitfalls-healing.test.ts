@@ -16,6 +16,20 @@ describe("pitfall 2: a partition that was long enough stays for ever", () => {
     expect(calmWithin(lab, 10)).toBeLessThan(10);
   });
 
+  test("SW21, SW35: a member that died earlier does not delay the end of a partition", () => {
+    const lab = new SwimLab({ seed: "dead-before", nodes: 200 });
+    lab.start();
+    lab.crash(199);
+    lab.runUntil(20_000);
+    const cut = lab.partition([range(0, 100), range(100, 200)]);
+    const isSplit = () =>
+      [...lab.running()].every(({ membership }) => membership.stats().down >= 100);
+    expect(lab.runUntilTrue(isSplit, 200_000)).toBeGreaterThan(0);
+    lab.runUntil(lab.nowMs + 5000);
+    lab.heal(cut);
+    expect(calmWithin(lab, 10)).toBeLessThan(10);
+  });
+
   test("SW18: no member is taken for dead when the sides meet", () => {
     for (const seed of ["a", "b", "c"]) {
       const lab = new SwimLab({ seed: `pitfall-2-${seed}`, nodes: 60, loss: 0.05 });
