@@ -60,7 +60,7 @@ export class ViewBar {
       { class: "chips", role: "group", "aria-label": "Planes shown" },
       ...this.#planes,
     );
-    this.#observer = new Select("Eyes", (value) => app.set({ observer: Number(value) }));
+    this.#observer = new Select("Seen by", (value) => app.set({ observer: Number(value) }));
     this.#layout = new Segments(
       "Layout",
       layouts.map((value) => ({ value, text: value })),
@@ -142,7 +142,7 @@ export class ViewBar {
     if (state.observer >= 0 && !observers.includes(state.observer)) observers.push(state.observer);
     this.#observer.update(
       [
-        { value: "-1", text: "nobody’s" },
+        { value: "-1", text: "no node" },
         ...observers.map((n) => ({ value: String(n), text: nodeName(loaded.trace, n) })),
       ],
       String(state.observer),

@@ -104,7 +104,7 @@ export function viewCases(here: Here): void {
           expect((await linkOf(page)).get("layout") ?? "ring").toBe(layout);
         }
         await page.getByRole("button", { name: "tree", exact: true }).click();
-        await page.getByLabel("Eyes").selectOption({ label: "n0" });
+        await page.getByLabel("Seen by").selectOption({ label: "n0" });
         const link = await linkOf(page);
         expect([link.get("eyes"), link.get("tree")]).toEqual(["0", "1"]);
       },
