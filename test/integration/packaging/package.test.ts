@@ -176,6 +176,13 @@ describe("the package", () => {
       "-e",
       alter,
     );
+    writeFileSync(
+      at("later.sql"),
+      `BEGIN; ${alter.replaceAll("late", "later")}; INSERT INTO later VALUES (1, "a"); COMMIT;`,
+    );
+    await node(program, "import", at("later.sql"), "--create", "-c", plan?.configFile ?? "");
+    const shown = await node(program, "schema", "show", "-c", plan?.configFile ?? "");
+    expect(shown).toMatch(/TABLE later [^;]*DEFAULT '' NOT NULL/);
     agent.stdin.end();
     const names = leavesOf(buildProgram(() => {})).filter((name) => name !== "agent");
     expect(names.filter((name) => name !== "demo" && !Object.hasOwn(tried, name))).toEqual([]);

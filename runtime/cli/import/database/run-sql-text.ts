@@ -1,8 +1,11 @@
 /**
  * Runs SQL text in a scratch database, which is then imported like any other. So the text may do all that SQLite does,
  * in any order, and nothing reaches the cluster unless all of it runs. It can reach no other file.
+ *
+ * It uses Node.js's SQLite, because the store's has no authorizer, and refuses the double-quoted strings of old scripts.
  */
 import { constants, DatabaseSync } from "node:sqlite";
+import Database from "better-sqlite3";
 import { foldCase } from "../../../../core/schema/parse-schema.ts";
 import type { Db } from "../../../base/sqlite/db.ts";
 import { columnsOf } from "../../../base/sqlite/table-info.ts";
@@ -13,7 +16,7 @@ import { type SqlStatement, StatementSplitter } from "../../../../core/sql/sql-s
 
 /** `.dump` creates virtual tables with `writable_schema`, and those read the last two. Other pragmas do nothing. */
 const allowedPragmas = new Set(
-  "foreign_keys defer_foreign_keys recursive_triggers ignore_check_constraints writable_schema data_version page_size".split(
+  "locking_mode foreign_keys defer_foreign_keys recursive_triggers ignore_check_constraints writable_schema data_version page_size".split(
     " ",
   ),
 );
@@ -44,6 +47,7 @@ export async function runSqlText(input: Input, path: string, node: Db): Promise<
   const borrowed = new Set<string>();
   let refusal: string | null = null;
   let beganAt = 0;
+  let isPartlyCommitted = false;
   const authorize = (action: number, subject: string | null): number => {
     const name = foldCase(subject ?? "");
     if (action === constants.SQLITE_PRAGMA && !allowedPragmas.has(name)) {
@@ -65,9 +69,12 @@ export async function runSqlText(input: Input, path: string, node: Db): Promise<
     if (sql.includes("\0")) throw fail("the statement contains a NUL character");
     if (verb === "VACUUM" && /\bINTO\b/i.test(sql)) throw fail(otherFiles);
     if (verb === "VACUUM" || skipped.has(verb)) return;
-    if (!db.isTransaction) beganAt = line;
+    if (!db.isTransaction) [beganAt, isPartlyCommitted] = [line, false];
+    if (isPartlyCommitted && (verb === "ROLLBACK" || verb === "RELEASE"))
+      throw fail(`${verb} after this transaction's ALTER TABLE needs a newer Node.js`);
     try {
-      db.exec(sql);
+      if (verb === "ALTER") isPartlyCommitted = alter(db, path, sql) || isPartlyCommitted;
+      else db.exec(sql);
     } catch (error) {
       const { message } = error as Error;
       const [, table = ""] = /^no such table: (?:main\.)?(.*)$/s.exec(message) ?? [];
@@ -93,6 +100,34 @@ export async function runSqlText(input: Input, path: string, node: Db): Promise<
   } finally {
     db.close();
   }
+}
+
+/**
+ * The SQLite of an older Node.js lacks forms of ALTER TABLE, so the store's has the last word.
+ * @returns whether that took a commit
+ */
+function alter(db: DatabaseSync, path: string, sql: string): boolean {
+  try {
+    db.exec(sql);
+    return false;
+  } catch (error) {
+    // Another connection would not see temporary objects.
+    const hasTemporary = db.prepare("SELECT 1 FROM sqlite_temp_schema").get() !== undefined;
+    if (hasTemporary || !(error as Error).message.endsWith("syntax error")) throw error;
+  }
+  const { isTransaction } = db;
+  // A read ends the exclusive lock.
+  db.exec(
+    `${isTransaction ? "COMMIT;" : ""} PRAGMA locking_mode = NORMAL; SELECT 1 FROM sqlite_schema`,
+  );
+  const newer = new Database(path);
+  try {
+    newer.prepare(sql).run();
+  } finally {
+    newer.close();
+  }
+  db.exec(`PRAGMA locking_mode = EXCLUSIVE; ${isTransaction ? "BEGIN" : ""}`);
+  return true;
 }
 
 function dialectHint({ head }: Input): string {
