@@ -39,7 +39,7 @@ export class EdgeProxy {
   timeoutMs = 10_000;
   #turn = 0;
 
-  /** Keeps the routes current until the client is closed. The client reconnects by itself. */
+  /** Keeps the routes current until the client is closed. After the first rows, it reconnects by itself. */
   async follow(client: PatinaClient, service: string): Promise<void> {
     for await (const { rows } of client.subscribe(routesSql, [service]).objects<Route>())
       this.routes = rows;
@@ -52,6 +52,8 @@ export class EdgeProxy {
     for (const route of isRepeatable(request) ? routes : routes.slice(0, 1)) {
       const answer = await this.#forward(request, route, left.signal).catch(() => null);
       if (answer === null) continue;
+      // Node.js frames the body as this client needs it: HTTP/1.0 has no chunks.
+      delete answer.headers["transfer-encoding"];
       response.writeHead(answer.statusCode ?? 502, endToEnd(answer.headers));
       // If either side breaks off, so does the other.
       return void pipeline(answer, response, () => {});

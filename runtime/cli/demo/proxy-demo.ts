@@ -163,7 +163,8 @@ const introduction = `Three regions on this machine, each with a real node, a pr
 Each proxy follows one live query on its own node, and routes to the nearest
 healthy instance. It gets ${requestsPerSec} requests a second, 1 in ${postEvery} a POST. Until it knows
 of a failure, a GET is retried at the next instance, and a POST fails.
-Health checks run every second, and gossip.profile is "fast".`;
+Health checks run every second, and failure detection has its "fast" profile.
+A node that is cut off doubts itself first, so it is the last to know.`;
 
 const line = (...cells: string[]): string =>
   `  ${padded(cells, [8, 10, 9], ["left", "right", "right"]).join("   ")}`;

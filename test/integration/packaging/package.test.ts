@@ -5,6 +5,7 @@
 import { execFile, spawn } from "node:child_process";
 import { once } from "node:events";
 import {
+  cpSync,
   existsSync,
   mkdirSync,
   mkdtempSync,
@@ -17,11 +18,13 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
+import { createInterface } from "node:readline";
 import { promisify } from "node:util";
 import type { Command } from "commander";
-import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { buildProgram } from "../../../runtime/cli/program.ts";
 import { writeCluster } from "../../../runtime/lab/cluster/cluster-files.ts";
+import { freePorts } from "../../../runtime/lab/cluster/free-ports.ts";
 import { skipFor } from "../../support/needs.ts";
 import { kvSchema } from "../../support/node-process.ts";
 import { idsModule, triedCommands } from "./package-commands.ts";
@@ -132,6 +135,18 @@ describe("the package", () => {
     );
     expect(out).toMatch(/cut off from.*\n.*\n.*\n  virginia .* \d+ +virginia-1 \(\d+\)\n/);
     expect(out).toContain("patina/experiments/examples/proxy/proxy.ts");
+  });
+
+  test("a copy of the proxy waits for a node that has not started", async () => {
+    cpSync(join(installed, "experiments/examples/proxy"), join(folder, "proxy"), {
+      recursive: true,
+    });
+    const [port, absent] = await freePorts(2);
+    const env = { ...process.env, PATINA_API_ADDR: `127.0.0.1:${absent}` };
+    const child = spawn(nodePath, ["proxy/main.ts", "web", `${port}`], { env, cwd: folder });
+    onTestFinished(() => void child.kill());
+    for await (const line of createInterface(child.stderr)) if (line.endsWith("retrying")) break;
+    expect((await fetch(`http://127.0.0.1:${port}`)).status).toBe(503);
   });
 
   test("every command does its work", async () => {

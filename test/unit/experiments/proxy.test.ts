@@ -1,7 +1,8 @@
 /** The example's proxy over HTTP. Its own test, on simulated nodes, runs here too. */
 import { once } from "node:events";
 import { createServer, type RequestListener, type Server } from "node:http";
-import type { AddressInfo } from "node:net";
+import { type AddressInfo, connect } from "node:net";
+import { text } from "node:stream/consumers";
 import { expect, onTestFinished, test } from "vitest";
 import "../../../experiments/examples/proxy/proxy.test.ts";
 import { EdgeProxy } from "../../../experiments/examples/proxy/proxy.ts";
@@ -17,7 +18,9 @@ async function proxyTo(...instances: RequestListener[]) {
   const ports = await Promise.all(instances.map((one) => listen(createServer(one))));
   proxy.routes = ports.map((port, rank) => ({ id: "web", address: "127.0.0.1", port, rank }));
   const url = `http://127.0.0.1:${await listen(proxy.server)}`;
-  return (init?: RequestInit) => fetch(url, init);
+  return Object.assign((init?: RequestInit) => fetch(url, init), {
+    port: Number(new URL(url).port),
+  });
 }
 
 const echo: RequestListener = (request, response) => void request.pipe(response);
@@ -40,4 +43,13 @@ test("without an instance the status is 503", async () => {
 test("an answer that breaks off does not look complete", async () => {
   const ask = await proxyTo((_, response) => void response.write("x", () => response.destroy()));
   await expect(ask().then((answer) => answer.text())).rejects.toThrow(/terminated|fetch failed/);
+});
+
+test("a client of HTTP/1.0 gets no chunks", async () => {
+  const { port } = await proxyTo(
+    (_, response) => void response.write("a", () => response.end("b")),
+  );
+  const socket = connect(port, "127.0.0.1");
+  socket.write("GET / HTTP/1.0\r\n\r\n");
+  expect(await text(socket)).toMatch(/\r\n\r\nab$/);
 });

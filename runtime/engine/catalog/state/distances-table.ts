@@ -13,6 +13,9 @@ const jitter = { fraction: 0.2, ms: 5 };
 /** Queues and pauses only lengthen a round trip. So a fall counts at once, and a rise once it has lasted this long. */
 const riseAfterMs = 30_000;
 const columns = "node, region, region_rank, region_rtt_ms, rtt_ms";
+/** Unlike REPLACE, this keeps the row's place in a live query. */
+const upsert = `INSERT INTO catalog_distances (${columns}) VALUES (?, ?, ?, ?, ?) ON CONFLICT DO UPDATE SET
+  region = excluded.region, region_rank = excluded.region_rank, region_rtt_ms = excluded.region_rtt_ms, rtt_ms = excluded.rtt_ms`;
 
 interface Row {
   readonly node: string;
@@ -96,9 +99,8 @@ export class DistancesTable {
     }
     const changes: Statement[] = [];
     for (const row of this.#rows()) {
-      const sql = `REPLACE INTO catalog_distances (${columns}) VALUES (?, ?, ?, ?, ?)`;
       if (!isDeepStrictEqual(row, stored.get(row.node)))
-        changes.push({ sql, parameters: Object.values(row) });
+        changes.push({ sql: upsert, parameters: Object.values(row) });
       stored.delete(row.node);
     }
     for (const node of stored.keys())
