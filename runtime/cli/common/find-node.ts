@@ -72,7 +72,7 @@ function givenAuthority({ apiCa }: NodeFlags): string | undefined {
   return file === undefined ? undefined : readOption("--api-ca", file);
 }
 
-function givenAddress({ apiAddr }: NodeFlags): string | undefined {
+export function givenAddress({ apiAddr }: NodeFlags): string | undefined {
   return apiAddr ?? fromEnvironment("PATINA_API_ADDR");
 }
 
@@ -156,7 +156,10 @@ export async function withNode<T>(
   try {
     return await work(client);
   } catch (error) {
-    throw error instanceof PatinaError ? cliErrorOf(error) : error;
+    if (!(error instanceof PatinaError)) throw error;
+    const failure = cliErrorOf(error);
+    if (error.mayHaveRun) failure.message += "; the request may have taken effect";
+    throw failure;
   } finally {
     client.close();
   }

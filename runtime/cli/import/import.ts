@@ -103,11 +103,15 @@ export async function importFile(
     if (flags.dryRun === true) await dryRun(run, format, missing);
     else await load(run, node, journal, missing);
     const { leftOutData = [] } = source;
-    if (leftOutData.length > 0 && flags.allowPartial !== true && flags.dryRun !== true) {
+    if (leftOutData.length > 0 && flags.allowPartial !== true) {
       const advice = "the rest is imported, and --allow-partial accepts that";
-      throw new CliError(
-        exitCodes.failure,
-        `left out the data of ${leftOutData.join(", ")}; ${advice}`,
+      if (flags.dryRun !== true)
+        throw new CliError(
+          exitCodes.failure,
+          `left out the data of ${leftOutData.join(", ")}; ${advice}`,
+        );
+      terminal.complain(
+        "data is left out, so the import will exit with 1 unless given --allow-partial",
       );
     }
   } finally {

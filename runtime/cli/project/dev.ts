@@ -14,7 +14,7 @@ import {
   usageError,
 } from "../common/exit-codes.ts";
 import { plural } from "../common/format.ts";
-import { isAddressGiven } from "../common/find-node.ts";
+import { givenAddress } from "../common/find-node.ts";
 import { askOnce } from "../shell/prompt.ts";
 import { changeSchema } from "../schema/schema-change.ts";
 import { ownStatements } from "../schema/schema-model.ts";
@@ -203,7 +203,8 @@ function printAddresses(
   terminal: Terminal,
 ): void {
   const ui = `${nodes[0]?.api}/ui/`;
-  if (isAddressGiven({}))
+  const given = givenAddress({});
+  if (given !== undefined && !nodes.some(({ api }) => api.endsWith(given)))
     terminal.complain(
       "warning: PATINA_API_ADDR is set, so other commands will not find these nodes",
     );
