@@ -7,6 +7,7 @@
 import { compareHlc, formatHlc } from "../../core/clock/hlc.ts";
 import { encodeKeyText, keyText } from "../../core/crdt/key.ts";
 import { idOf } from "../../core/crdt/schema.ts";
+import { knownTo } from "../../core/node/receipts.ts";
 import type { CarriedOver } from "../../core/node/write-unseen.ts";
 import type { Chunk, RowState, Store } from "../../core/node/store.ts";
 import { VersionSet } from "../../core/sync/version-set.ts";
@@ -110,6 +111,9 @@ export class Rebuilds implements Check {
 
   #findLost(node: SimNode, ours: ReadonlyMap<string, RowState>, rebuilt: Store): void {
     const [isHeld, now] = [heldBy(rebuilt), statesOf(rebuilt)];
+    // A node that returns with a version skips it if there is a receipt (CT12).
+    const isKnown: IsHeld = (one) =>
+      isHeld(one) || knownTo(rebuilt, [one]).has(one.actor, one.version);
     for (const [name, state] of ours) {
       const { causalLength, key } = state;
       const length = now.get(name)?.causalLength ?? 0;
@@ -120,7 +124,7 @@ export class Rebuilds implements Check {
         const { version, change, inserts } = write;
         // A delete needs no tombstone if the insert can no longer arrive, or was left out.
         const isOver =
-          length > 0 || inserts.length === 0 || inserts.some((one) => one.some(isHeld));
+          length > 0 || inserts.length === 0 || inserts.some((one) => one.some(isKnown));
         if (
           causalLength % 2 === 0 &&
           length % 2 === 0 &&
