@@ -182,6 +182,7 @@ export class LifeCycle {
       const [refusal] = membership.aliveCount > 0 ? [] : readiness.refusals(absent, false);
       if (refusal !== undefined || why !== null) return refusal ?? why;
       this.#arrival = null;
+      if (peerHoldings.reports.values().some((one) => !one.isIncomplete)) membership.trustPeers();
     }
     const why = this.join.look(nowMs);
     // What the present members write from now on is load, however much it is.

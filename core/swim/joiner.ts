@@ -30,6 +30,8 @@ const maxReconnectGapMs = 2000;
 const records = new Writer(4096);
 
 export class Joiner {
+  /** Whether the peers are known to be the cluster, although no seed has answered. */
+  trustsPeers = false;
   readonly #context: Context;
   readonly #claims: Claims;
   readonly #prober: Prober;
@@ -99,7 +101,7 @@ export class Joiner {
     const { config, timingRng, writer, roster } = this.#context;
     const chosen = [...this.#some(this.#seeds), ...this.#some(this.#known)];
     // A seed that has left never answers. The members that brought that news are of its cluster.
-    if (roster.peers > 0 && chosen.some((seed) => this.#hasLeft(seed)))
+    if (roster.peers > 0 && (this.trustsPeers || chosen.some((seed) => this.#hasLeft(seed))))
       chosen.push(this.#context.directory.addressOf(roster.peerAt(timingRng.below(roster.peers))));
     chosen.push(...this.#some(this.#moved()));
     beginMessage(writer, "join");

@@ -268,6 +268,11 @@ export class Membership {
     return this.#joiner.joining;
   }
 
+  /** Lets a joining node ask any living member. Call when it has got the cluster's data: all its seeds may be gone. */
+  trustPeers(): void {
+    this.#joiner.trustsPeers = true;
+  }
+
   /** Whether the node was asked to leave. */
   get leaving(): boolean {
     return this.#context.leaving;

@@ -9,6 +9,12 @@ test.each([
   ["CT16: a delete holds after both sides have purged", "mutant-7", 3],
   ["CT17: a transaction that a lost host has sent in part does not stop purging", "mutant-8", 3],
   ["CT18: a backup taken during a round does not delete a newer row", "sweep/9760", 4],
+  [
+    "SW20: a node whose seeds are all gone joins through the peers that gave it the data",
+    "sweep/768",
+    4,
+  ],
+  ["CT12: a delete needs no tombstone if its insert has a receipt", "sweep/1029", 3],
 ])("%s (seed %s)", (_title, seed, nodes) => {
   const scenario = buildScenario(findBuiltIn("replaced-nodes") as BuiltIn, nodes);
   expect(runScenario(scenario, { seed })).toMatchObject({ ok: true, violations: [] });
