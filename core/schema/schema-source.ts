@@ -67,11 +67,12 @@ export const ownPrefix = "patina_";
 
 /**
  * The name of a constraint that marks a built-in local table which earlier releases lack. Users may have taken its name,
- * so it yields to any other object, and holds nothing that the node cannot compute again.
+ * so it yields to any other object, and holds nothing that the node cannot compute again. A copy under another
+ * name is the user's.
  */
 export const yieldingMark = "built_into_patina";
 export const yieldsName = ({ sql }: { readonly sql: string }): boolean =>
-  sql.includes(` CONSTRAINT ${yieldingMark} `);
+  sql.includes(` CONSTRAINT ${yieldingMark} `) && /\bcatalog_distances\b/.test(sql);
 
 export function splitSchema(sources: readonly SchemaSource[]): SplitSchema {
   const seen = new Map<string, SchemaObject>();

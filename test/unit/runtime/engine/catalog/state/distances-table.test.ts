@@ -69,3 +69,8 @@ test("an export leaves out a catalogue with or without the table", () => {
   expect(withoutCatalog(all)).toEqual([]);
   expect(withoutCatalog(all.filter(({ name }) => name !== "catalog_distances"))).toEqual([]);
 });
+
+test("an export keeps a user's copy of the table's definition", () => {
+  const all = objectsOf([catalogSchema.text.replace("catalog_distances", "mine")]);
+  expect(withoutCatalog(all).map(({ name }) => name)).toEqual(["mine"]);
+});
