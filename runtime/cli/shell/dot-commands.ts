@@ -5,7 +5,7 @@ import { type Command, CommanderError } from "commander";
 import { nearest } from "../../../core/base/nearest.ts";
 import { ownValue } from "../../../core/base/own-value.ts";
 import { foldCase } from "../../../core/schema/parse-schema.ts";
-import { catalogIn } from "../../engine/catalog/schema.ts";
+import { catalogNames, withoutCatalog } from "../../engine/catalog/schema.ts";
 import { type PatinaClient, PatinaError } from "../../client/client.ts";
 import { objectText } from "../../client/wire/row-writer.ts";
 import { shownLine } from "../../engine/observe/terminal-escape.ts";
@@ -242,10 +242,9 @@ async function listed(
   const [pattern = "%", extra] = words.filter((word) => word !== "--all");
   if (extra !== undefined || pattern.startsWith("--")) throw usageError("the only option is --all");
   const hidesCatalog = words.length === 0 && Boolean((await client.status()).catalog);
-  const builtIn = new Set(
-    hidesCatalog ? catalogIn(objectsOf(await client.schema())).map(({ name }) => name) : [],
-  );
-  const all = (await read(client)).filter(({ name }) => !builtIn.has(name));
+  let all = await read(client);
+  // A token may see only a part of the catalogue.
+  if (hidesCatalog) all = withoutCatalog(all).filter(({ name }) => !catalogNames().has(name));
   if (words.includes("--all") || foldCase(pattern).startsWith(ownPrefix)) {
     const own = `SELECT type AS kind, name, tbl_name AS "table", sql FROM sqlite_schema
       WHERE name GLOB 'patina_*' AND type <> 'trigger' AND sql NOTNULL`;
