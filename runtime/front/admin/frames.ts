@@ -1,7 +1,7 @@
 /** Framing on the admin socket: a 4-byte big-endian length, then that many bytes of JSON. */
 const lengthBytes = 4;
-/** The size limit of a command, in bytes. */
-const maxFrameBytes = 1024 * 1024;
+/** The longest command has about 100 bytes, and parsed JSON can take a hundred times its length. */
+const maxFrameBytes = 16 * 1024;
 
 export class FrameError extends Error {
   override name = "FrameError";

@@ -102,13 +102,13 @@ describe("the admin socket", () => {
   });
 
   test.each([
-    ["a command of nobody", "Dance", "the commands are: Ping, Reload"],
+    ["an unknown command", "Dance", "the commands are: Ping, Reload"],
     ["a name of JavaScript", "toString", "unknown command"],
-    ["one of Corrosion for which there is no use", { Cluster: { SetId: 3 } }, "gossip.cluster_id"],
+    ["an unsupported command of Corrosion", { Cluster: { SetId: 3 } }, "gossip.cluster_id"],
     ["no command", { Cluster: {} }, "unknown command"],
     ["a list", [1], "unknown command"],
     ["half an argument", { Actor: { Version: { version: 1 } } }, "requires actor_id (a UUID)"],
-    ["a subscription that there is not", { Subs: { Info: { id: "x", hash: null } } }, "unknown"],
+    ["an unknown subscription", { Subs: { Info: { id: "x", hash: null } } }, "unknown"],
   ])("says what is wrong with %s", async (_, command, said) => {
     const { path } = await served();
     expect(await ask(path, command)).toEqual([error(said)]);

@@ -30,7 +30,7 @@ describe("a node serves others within its memory limit (needs Linux's /proc)", n
     ["http /v1/openapi.json", 100, 1],
     ["dns packet", 10, 10],
     ["metrics /metrics", 10, 1200],
-    ["admin command", 10, 1],
+    ["admin command", 200, 10],
   ])("%s, on %i connections %i times, unread", async (name, connections, repeats, given) => {
     const form = forms.find((one) => `${one.listener} ${one.name}`.startsWith(name))!;
     const shape = given ?? form.shapes[0]!;

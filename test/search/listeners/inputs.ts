@@ -272,7 +272,7 @@ const rows: Readonly<Record<ListenerName, readonly Row[]>> = {
   udp: [["packet", 65_000, packets, packet], fixed("service", question("web.service.consul"))],
   metrics: [...head("/metrics"), get("/metrics")],
   admin: [
-    ["command", 1e6, json, framed],
+    ["command", 16_000, json, framed],
     fixed("ping", framed('"Ping"')),
     fixed("members", framed('{"Cluster":"Members"}')),
   ],
