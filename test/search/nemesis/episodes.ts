@@ -216,7 +216,10 @@ async function apart(stage: Stage, forgets: boolean): Promise<void> {
     app.undoable = [];
   }
   const writing = draw.one([away, [draw.one(away)]]);
-  for (const node of away) if (!writing.includes(node)) await fleet.stop(node);
+  for (const node of away.filter((one) => !writing.includes(one))) {
+    const hasNeighbour = writing.some((one) => stage.regions[one] === stage.regions[node]);
+    await (hasNeighbour ? fleet.stop(node) : fleet.stopApartFromRegion(node));
+  }
   await app.writeOn(writing, known);
   await app.writeOn(centre);
   for (const [i, node] of away.entries()) {

@@ -37,6 +37,8 @@ export class Fleet {
   readonly network: UdpNetwork;
   /** The URL of Consul's API on each node; none without the catalogue. */
   consulUrls: readonly string[] = [];
+  /** Errors in the nodes' logs that the manual predicts. */
+  readonly expectedErrors = new Set<string>();
   readonly #plan: FleetPlan;
   readonly #cluster: LocalCluster;
 
@@ -100,6 +102,14 @@ export class Fleet {
 
   stop(node: number, signal?: NodeJS.Signals): Promise<void> {
     return this.#cluster.stop(node, signal);
+  }
+
+  /** Nobody can take the node's regional writes, and it says so (guarantee 7). */
+  async stopApartFromRegion(node: number): Promise<void> {
+    const { length } = this.#cluster.log(node);
+    await this.stop(node);
+    const error = /^.*could not hand over.*/m.exec(this.#cluster.log(node).slice(length));
+    if (error !== null) this.expectedErrors.add(error[0]);
   }
 
   async close(): Promise<void> {

@@ -166,7 +166,7 @@ async function examine({ fleet, reseedId }: Stage): Promise<void> {
     // On a busy machine the watchdog reports a node that is only slow. After a reseed, voters report their void files.
     const expected =
       reseedId === null ? /is not responding/ : /is not responding|predates a reseed/;
-    const alarm = alarms.find((line) => !expected.test(line));
+    const alarm = alarms.find((line) => !expected.test(line) && !fleet.expectedErrors.has(line));
     if (alarm !== undefined) throw new Error(`n${node} logged: ${alarm}`);
     const said = await fleet
       .command(node, "doctor", "--deep", "--json")
