@@ -26,7 +26,7 @@ import {
   leaderOf,
   sendCollect,
 } from "./context.ts";
-import { Follower } from "./follower.ts";
+import { Follower, partMs } from "./follower.ts";
 import { Leader } from "./leader.ts";
 import { LeftBehind, leftOutMs } from "./left-behind.ts";
 import { latestOf, Seniority } from "./seniority.ts";
@@ -339,7 +339,7 @@ export class Collector {
     const { round } = this.#follower;
     const isLevel = kept.agreed === 0 || kept.agreed === round || told.agreed === kept.agreed;
     const took = told.closing === round && isLevel ? round : 0;
-    const upTo = Math.max(told.era, told.agreed, took);
+    const upTo = Math.max(told.era, this.#mayGoAhead(now, from, told) ? 0 : told.agreed, took);
     const isNew = this.#admission.told(from, this.#epochOf(from), upTo);
     // The sender claims a later era, which is not confirmed yet.
     if (told.era > kept.value.era) return;
@@ -355,8 +355,24 @@ export class Collector {
     const { agreed } = this.#kept.value;
     if (agreed === null || told.about !== agreed.round) return false;
     if (Math.max(told.agreed, told.closing, told.era) >= agreed.round) return false;
-    const nodeId = this.#options.members.identityOf(from)?.nodeId;
-    return agreed.members.some((member) => member.address === from && member.nodeId === nodeId);
+    return this.#isAmong(agreed.members, from);
+  }
+
+  /**
+   * Whether the sender may yet forget tombstones in a round that does not wait for this node, whose agreement came with
+   * an image (CT19). Once one of its members has left the round, that cannot happen.
+   */
+  #mayGoAhead(now: Now, from: Address, told: Standing): boolean {
+    const { mayBeImage = false, collection } = this.#options;
+    const { agreed } = collection;
+    if (!mayBeImage || agreed === null || now.monoMs - this.#startedMs > partMs) return false;
+    if (agreed.round !== this.#kept.agreed || agreed.round !== told.agreed) return false;
+    return told.closing === agreed.round || !this.#isAmong(agreed.members, from);
+  }
+
+  #isAmong(members: readonly Participant[], address: Address): boolean {
+    const nodeId = this.#options.members.identityOf(address)?.nodeId;
+    return members.some((member) => member.address === address && member.nodeId === nodeId);
   }
 
   /** Notes that others have agreed to a round without this node. If that lasts, they have left it behind. */

@@ -47,6 +47,8 @@ export interface CollectorOptions extends CollectConfig {
   readonly collection: Collection;
   /** Whether the database was empty when this node started. */
   readonly beganEmpty: boolean;
+  /** Whether the database may be an image of another node's disk, or an older one of its own. */
+  readonly mayBeImage?: boolean;
   /** See `ReplicaOptions`. */
   readonly beganMs: number;
   /** Called when a member's data is accepted from now on, so it is time to sync with it. */

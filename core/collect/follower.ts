@@ -25,7 +25,7 @@ import {
 } from "./context.ts";
 
 /** A member leaves a round that has not ended after this long. */
-const partMs = 30_000;
+export const partMs = 30_000;
 
 type Order<T extends CollectOrder["type"]> = Extract<CollectOrder, { type: T }>;
 

@@ -158,6 +158,7 @@ export class Replica {
       collection: options.collection ?? nothingCollected,
       ...config.collect,
       beganEmpty: holdings.length === 0,
+      mayBeImage: doubt !== "none",
       beganMs: options.beganMs ?? 0,
       admitted: (now, peer, out) => this.#all.sync.admitted(now, peer, out),
     });

@@ -141,3 +141,32 @@ test("CT15: members collect without one that an operator has forgotten, and rebu
   };
   expect([rebuilt(), rebuilt({ kind: "forget", atMs: 20_000, node: 3 })]).toEqual([false, true]);
 });
+
+test.each([8, 12, 35, ...Array.from({ length: deep(6) }, (_, i) => 100 + i)])(
+  "CT19: a disk image that starts during a round deletes no newer row (seed %i)",
+  (seed) => {
+    // The paused member keeps the round open until the copy has met the others.
+    const atMs = 3060 + ((seed * 37) % 200);
+    const mix = { insert: 4, update: 1, delete: 4 };
+    const parsed = parseScenario(
+      {
+        nodes: 3,
+        durationMs: 5950,
+        start: "warm",
+        network: { latencyMs: { min: 20, max: 60 } },
+        workload: [{ kind: "random", ratePerSec: 60, keys: 80, toMs: 5900, mix }],
+        faults: [
+          { kind: "join", atMs, copyOf: seed % 2 },
+          { kind: "pause", atMs: atMs - ((seed * 13) % 60), node: 2 },
+          { kind: "resume", atMs: atMs + 500 + (seed % 4) * 200, node: 2 },
+        ],
+        collect: { everyMs: 3000, forgetAfterMs: 5000 },
+      },
+      "image",
+    );
+    if (!parsed.ok) throw new Error(parsed.error);
+    const run = createRun(parsed.scenario, { seed: String(seed) });
+    run.step(Infinity);
+    expect(run.result()).toMatchObject({ ok: true, violations: [] });
+  },
+);
