@@ -14,6 +14,11 @@ const suspiciousShare = 1 / 3;
 const suspiciousLosses = 3;
 const firstRetryMs = 1000;
 const lastRetryMs = 600_000;
+/**
+ * How long a size must hold before probes become frequent again. A full link can look like a black hole, and still let
+ * probes through. If each of them reset the interval, probes and resent packets would take a third of that link.
+ */
+const heldMs = 60_000;
 
 export interface PathCounts {
   readonly sentBytes: number;
@@ -41,7 +46,11 @@ export class PathLength {
 
   /** @returns the size of the probe to send now; null if none is due. */
   takeProbe(nowMs: number): number | null {
-    if (this.packetBytes >= this.#agreed || nowMs < this.#probeAtMs) return null;
+    if (this.packetBytes >= this.#agreed) {
+      if (nowMs >= this.#probeAtMs + heldMs) this.#retryMs = firstRetryMs;
+      return null;
+    }
+    if (nowMs < this.#probeAtMs) return null;
     this.#probeAtMs = nowMs + this.#retryMs;
     this.#retryMs = Math.min(this.#retryMs * 2, lastRetryMs);
     return this.#agreed;
@@ -49,7 +58,6 @@ export class PathLength {
 
   probeArrived(): void {
     this.packetBytes = this.#agreed;
-    this.#retryMs = firstRetryMs;
     this.#forgetLosses();
   }
 

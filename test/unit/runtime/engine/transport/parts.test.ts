@@ -321,8 +321,23 @@ describe("the length of packets", () => {
     expect([path.timedOut(), path.timedOut(), path.timedOut()]).toEqual([false, false, true]);
     path.shrink();
     const seconds = [5, 6, 7, 8, 9, 10, 11, 12];
-    expect(seconds.filter((s) => path.takeProbe(s * 1000) !== null)).toEqual([5, 6, 8, 12]);
+    expect(seconds.filter((s) => path.takeProbe(s * 1000) !== null)).toEqual([5, 7, 11]);
     expect(path.packetBytes).toBe(1200);
+  });
+
+  test("is probed ever more rarely while it keeps falling back, and often again once it has held", () => {
+    const path = confirmed();
+    const probesFrom = (first: number) =>
+      Array.from({ length: 20 }, (_, s) => first + s).filter((s) => {
+        path.shrink();
+        const isDue = path.takeProbe(s * 1000) !== null;
+        if (isDue) path.probeArrived();
+        return isDue;
+      });
+    expect(probesFrom(5)).toEqual([5, 7, 11, 19]);
+    path.probeArrived();
+    expect(path.takeProbe(99_000)).toBeNull();
+    expect(probesFrom(100)).toEqual([100, 101, 103, 107, 115]);
   });
 
   test("stays when pings are lost, or few of the long packets", () => {
