@@ -14,6 +14,12 @@ const filePollMs = 5;
 /** Unmeasured load before that on the shared core, since code is compiled late. */
 const warmUp = { perSec: 200, seconds: 10 };
 
+interface ClusterSetup {
+  readonly network?: UdpNetwork;
+  readonly under?: readonly string[];
+  readonly settings?: Readonly<Record<string, number>>;
+}
+
 interface Member {
   readonly name: string;
   readonly state: string;
@@ -25,9 +31,9 @@ interface Member {
 async function withCluster<Result>(
   nodes: number,
   work: (cluster: LocalCluster) => Promise<Result>,
-  { network, under = [] }: { network?: UdpNetwork; under?: readonly string[] } = {},
+  { network, under = [], settings = {} }: ClusterSetup = {},
 ): Promise<Result> {
-  await using cluster = await LocalCluster.create({ nodes, schema, network });
+  await using cluster = await LocalCluster.create({ nodes, schema, network, settings });
   cluster.launch = { under };
   await cluster.startAll();
   await cluster.meet();
@@ -165,7 +171,8 @@ export async function realLink(transactions: number): Promise<Measured> {
     return { ms, used: network.carriedBytes / 1000 / transactions };
   };
   try {
-    return await withCluster(2, measure, { network });
+    // One of loopback's packets of 16 kB would fill the link's queue.
+    return await withCluster(2, measure, { network, settings: { "gossip.max_mtu": 1350 } });
   } finally {
     await network.close();
   }
