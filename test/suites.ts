@@ -55,6 +55,7 @@ export const exceptions: Readonly<Record<string, Suite>> = {
   "unit/runtime/engine/transport/quic/path": "long",
   "unit/runtime/engine/transport/quic/round-trip": "long",
   "unit/runtime/engine/writer/process/schema-plan": "long",
+  "unit/runtime/engine/writer/rebuild/local-tables": "long",
   "unit/runtime/engine/writer/rebuild/returning-nodes": "long",
   "unit/runtime/front/http/body/request-growth": "long",
   "unit/runtime/lab/testing": "long",

@@ -174,7 +174,12 @@ export function recreate(
 }
 
 /** @param sources the first has the rows; the others have more columns for them, found by primary key or else by rowid */
-function fill(db: Db, object: SchemaObject, sources: readonly SavedLocal[]): MadeUp[] {
+export function fill(
+  db: Db,
+  object: Declared,
+  sources: readonly SavedLocal[],
+  onConflict: "ABORT" | "IGNORE" = "ABORT",
+): MadeUp[] {
   const declared = new Map(
     [...declaredColumns(object)].map(([id, one]) => [one.name, { id, ...one }]),
   );
@@ -214,7 +219,7 @@ function fill(db: Db, object: SchemaObject, sources: readonly SavedLocal[]): Mad
   for (const { copy } of /\bAUTOINCREMENT\b/i.test(object.sql) ? sources : [])
     restoreCounter(db, object.name, copy);
   db.exec(
-    `INSERT OR ABORT INTO ${quoteName(object.name)} (${[...values.keys()].join()}) SELECT ${[...values.values()].join()} FROM ${from}`,
+    `INSERT OR ${onConflict} INTO ${quoteName(object.name)} (${[...values.keys()].join()}) SELECT ${[...values.values()].join()} FROM ${from}`,
   );
   return madeUp.filter(({ count }) => count > 0);
 }

@@ -86,11 +86,11 @@ export function regionalTables({ lost }: UndoRecord): readonly string[] {
   return lost.filter(({ regional }) => regional).map(({ table }) => table);
 }
 
-/** The local tables that have saved rows in a database, oldest first. @param schema the database, if it is attached */
-export function savedLocalTables(db: Db, schema = "main") {
-  const has = `SELECT 1 FROM ${schema}.sqlite_schema WHERE name = 'patina_undo'`;
+/** The local tables that have saved rows in a database, oldest first. */
+export function savedLocalTables(db: Db) {
+  const has = "SELECT 1 FROM main.sqlite_schema WHERE name = 'patina_undo'";
   if (db.prepare(has).get() === undefined) return [];
-  const all = `SELECT n, record FROM ${schema}.patina_undo WHERE record IS NOT NULL ORDER BY n`;
+  const all = "SELECT n, record FROM main.patina_undo WHERE record IS NOT NULL ORDER BY n";
   return (db.prepare(all).raw().all() as [number, string][]).flatMap(([n, text]) => {
     const record = JSON.parse(text) as UndoRecord;
     return (record.local ?? []).map((name, i) => {

@@ -16,6 +16,7 @@ import { openStoreFile } from "../../store/open-file.ts";
 import type { SqliteStore } from "../../store/sqlite-store.ts";
 import { takeFreshActor } from "../process/author-key.ts";
 import { carryLocal } from "./carry-local.ts";
+import { FormerTables } from "./former-tables.ts";
 import type { SigningKey } from "../signing-key.ts";
 import { databaseSuffixes, finishInstall, nextOf, removeDatabase } from "./database-files.ts";
 import { removeDownloadNote } from "./download-note.ts";
@@ -98,8 +99,9 @@ export function installSnapshot(
   const isTaken = isDue && takeWaiting(backup, into);
   into.saveEpoch(from.epoch);
   into.engine.numbers.inherit(from.engine.numbers);
+  const former = new FormerTables(from.engine.db, into.engine.db);
   from.close();
-  carryLocal(path, into.engine.db);
+  carryLocal(path, former, into.engine.db);
   if (signing !== null && voided) dropVoidAuthors(into, voided, signing.clusterId);
   into.close();
   const aside = held

@@ -115,6 +115,23 @@ test("CT05: a local table keeps its AUTOINCREMENT counter", () => {
   db.close();
 });
 
+test("CT05: without a common history, local tables and columns are matched by name, in any case", () => {
+  const folder = testFolder();
+  const [path, snapshot] = [join(folder, "own.db"), join(folder, "own.db.snapshot")];
+  const local = (table: string) => [kv, `CREATE TABLE /* patina: local */ ${table}`];
+  const own = new SqliteStore({ path, actor: other.actor, schema: local("job (n)") });
+  own.commitSql(t0, ["INSERT INTO job VALUES (50)"]);
+  own.close();
+  const schema = local("Job (N)");
+  const given = new SqliteStore({ path: join(folder, "giver.db"), actor: giver.actor, schema });
+  given.file.backupTo(snapshot);
+  given.close();
+  installSnapshot(path, snapshot, null);
+  const db = new Database(path);
+  expect(db.prepare("SELECT * FROM job").raw().all()).toEqual([[50]]);
+  db.close();
+});
+
 test("CT05: a table that became local while the node was away starts empty", () => {
   const folder = testFolder();
   const [path, snapshot] = [join(folder, "own.db"), join(folder, "own.db.snapshot")];
