@@ -170,6 +170,15 @@ export class UndoRecords {
     });
   }
 
+  /** Lists local tables as saved by a change, unless it has a record. The caller fills their copies. */
+  adoptLocal(id: string, tables: readonly Declared[]): void {
+    if (this.all().some((record) => record.id === id)) return;
+    this.note(id);
+    const before = tables.map(({ kind, name, local, sql }) => ({ kind, name, local, sql }));
+    const local = tables.map(({ name }) => name);
+    this.#write({ id, before, after: [], lost: [], local, isShared: true });
+  }
+
   /** For `ApplyOptions.leaving`: saves what this node wrote and the change's author lacked, and values that are converted. */
   rowKeeper(
     steps: readonly SchemaStep[],

@@ -41,6 +41,7 @@ export class FormerTables {
   readonly #present: Ids;
   /** Without a common history, as on a new node, equal tables may have different ids. */
   readonly #matchesNames: boolean;
+  readonly #lastMissed: SchemaStep | undefined;
 
   constructor(former: Db, snapshot: Db) {
     const own = localTablesOf(former).map((was) => {
@@ -61,6 +62,25 @@ export class FormerTables {
     this.#present = new Map(localTablesOf(snapshot).map((one) => [one.name, this.#idOf(one)]));
     const known = new Set(stepsOf(former).map(({ id }) => id));
     this.#matchesNames = !this.#steps.some(({ id }) => known.has(id));
+    this.#lastMissed = this.#steps.findLast(({ id, undoes }) => undoes === null && !known.has(id));
+  }
+
+  /**
+   * The tables whose rows an undo may need, by the change that saves them. The snapshot cannot be relied on to list
+   * them: a verified one has no undo data.
+   */
+  toSave(snapshot: Db): Map<string, Declared[]> {
+    const kept = [...localTablesOf(snapshot), ...savedLocalTables(snapshot).map(({ was }) => was)]
+      .filter(({ kind }) => kind === "table")
+      .flatMap((table) => this.sourcesOf(table))
+      .filter(({ columns, supplies }) => supplies.size === columns.length)
+      .map(({ name }) => name);
+    const found = new Map<string, Declared[]>();
+    for (const { was, name, savedBy } of this.#tables.toReversed()) {
+      const id = savedBy ?? (kept.includes(name) ? undefined : this.#lastMissed?.id);
+      if (id !== undefined) found.set(id, [...(found.get(id) ?? []), was]);
+    }
+    return found;
   }
 
   /** The table itself comes first, and then its saved rows, newest first. */

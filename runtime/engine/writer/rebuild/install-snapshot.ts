@@ -7,6 +7,7 @@ import { carryOver } from "../../../../core/node/carry-over.ts";
 import { copyMode } from "../../store/copies/backup-access.ts";
 import { storedStatements } from "../../store/file/stored-statements.ts";
 import { openReader } from "../../store/local/reader.ts";
+import { UndoRecords } from "../../store/migration/schema-undo.ts";
 import { readSchemaRows } from "../../store/schema/cluster-sources.ts";
 import { hasSchemaTable } from "../../store/schema/stored-objects.ts";
 import { keepLeftOut } from "../../store/database/left-out-table.ts";
@@ -101,6 +102,8 @@ export function installSnapshot(
   into.engine.numbers.inherit(from.engine.numbers);
   const former = new FormerTables(from.engine.db, into.engine.db);
   from.close();
+  const undo = new UndoRecords(into.engine);
+  for (const [id, tables] of former.toSave(into.engine.db)) undo.adoptLocal(id, tables);
   carryLocal(path, former, into.engine.db);
   if (signing !== null && voided) dropVoidAuthors(into, voided, signing.clusterId);
   into.close();

@@ -4,6 +4,7 @@ import { describe, expect, onTestFinished, test } from "vitest";
 import { actorId } from "../../../../../../core/base/ids.ts";
 import { NodeStore } from "../../../../../../runtime/engine/writer/process/node-store.ts";
 import { installSnapshot } from "../../../../../../runtime/engine/writer/rebuild/install-snapshot.ts";
+import { rebuild } from "../../../../../../runtime/engine/writer/rebuild/verify-snapshot.ts";
 import { testFolder } from "../../../../../support/folders.ts";
 import { ask, sql, sync } from "../../store/stores.ts";
 
@@ -30,6 +31,13 @@ function open(path: string, name: string): NodeStore {
   return new NodeStore({ path, actor: actorId(name.repeat(32)), schema: [] }, () => {});
 }
 
+async function verify(author: NodeStore, snapshot: string): Promise<void> {
+  const { sqlite } = open(snapshot, "d");
+  const proof = await rebuild(author.sqlite, sqlite, () => Promise.resolve(null));
+  sqlite.close();
+  expect(proof).toEqual({ type: "proven" });
+}
+
 function contents({ sqlite }: NodeStore): unknown {
   const names = ask(
     sqlite,
@@ -41,11 +49,12 @@ function contents({ sqlite }: NodeStore): unknown {
 }
 
 describe.each([
-  ["id INTEGER PRIMARY KEY AUTOINCREMENT", "", /./],
+  ["plain", "id INTEGER PRIMARY KEY AUTOINCREMENT", "", /./],
+  ["verified", "id INTEGER PRIMARY KEY AUTOINCREMENT", "", /./],
   // The kind of key matters where saved values must find their rows.
-  ["id ANY PRIMARY KEY", "STRICT, WITHOUT ROWID", /restored column/],
-  ["id INTEGER", "", /restored column/],
-])("with %s", (key, options, chosen) => {
+  ["plain", "id ANY PRIMARY KEY", "STRICT, WITHOUT ROWID", /restored column/],
+  ["plain", "id INTEGER", "", /restored column/],
+])("from a %s snapshot, with %s", (kind, key, options, chosen) => {
   function change(author: NodeStore, step: string, peers: NodeStore[]): void {
     const tables = step
       .split(";")
@@ -61,7 +70,7 @@ describe.each([
   }
 
   /** The node misses the steps from `from` to `to`, and is then rebuilt. */
-  function compare(steps: readonly string[], from: number, to: number): void {
+  async function compare(steps: readonly string[], from: number, to: number) {
     const folder = testFolder();
     const [path, snapshot] = [join(folder, "state.db"), join(folder, "snapshot.db")];
     const [author, witness] = [open(":memory:", "a"), open(":memory:", "b")];
@@ -77,7 +86,8 @@ describe.each([
       change(author, step, i >= from && i <= to ? [witness] : [witness, node]);
       if (i === to) {
         node.sqlite.close();
-        author.sqlite.file.backupTo(snapshot);
+        if (kind === "plain") author.sqlite.file.backupTo(snapshot);
+        else await verify(author, snapshot);
         installSnapshot(path, snapshot, null);
         node = open(path, "c");
       }
@@ -87,8 +97,9 @@ describe.each([
   }
 
   const cases = Object.entries(histories).filter(([title]) => chosen.test(title));
-  test.each(cases)("CT05: a rebuild follows %s", (_, steps) => {
+  test.each(cases)("CT05: a rebuild follows %s", async (_, steps) => {
     expect.hasAssertions();
-    for (const to of steps.keys()) for (let from = 0; from <= to; from++) compare(steps, from, to);
+    for (const to of steps.keys())
+      for (let from = 0; from <= to; from++) await compare(steps, from, to);
   });
 });
