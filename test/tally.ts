@@ -1,4 +1,7 @@
-/** A reporter for `.ci/run`: appends each test's outcome and name to the file PATINA_TEST_REPORT. */
+/**
+ * A reporter for `.ci/run`. It appends the outcome of each test and the duration of each file to the file
+ * PATINA_TEST_REPORT. It does so as each file ends, so that a run that is cut short leaves a report.
+ */
 import { appendFileSync } from "node:fs";
 import type { Reporter, TestModule } from "vitest/node";
 
@@ -15,12 +18,30 @@ function linesOf(module: TestModule): string[] {
   return isCounted ? lines : [...lines, `failed ${file}`];
 }
 
+/** Includes loading the file, which is most of the time of a short one. */
+function durationOf(module: TestModule): string {
+  const { setupDuration, collectDuration, duration } = module.diagnostic();
+  const seconds = (setupDuration + collectDuration + duration) / 1000;
+  return `took ${seconds.toFixed(1).padStart(6)} s  ${module.relativeModuleId}`;
+}
+
+function append(lines: readonly string[]): void {
+  const path = process.env["PATINA_TEST_REPORT"];
+  if (path === undefined) return;
+  appendFileSync(path, lines.map((line) => `${line.replaceAll("\n", " ")}\n`).join(""));
+}
+
 export default class Tally implements Reporter {
+  readonly #ended = new Set<string>();
+
+  onTestModuleEnd(module: TestModule): void {
+    this.#ended.add(module.id);
+    append([...linesOf(module), durationOf(module)]);
+  }
+
   onTestRunEnd(modules: readonly TestModule[], errors: readonly { message: string }[]): void {
-    const path = process.env["PATINA_TEST_REPORT"];
-    if (path === undefined) return;
-    const unhandled = errors.map(({ message }) => `failed with an unhandled error: ${message}`);
-    const lines = [...modules.flatMap(linesOf), ...unhandled];
-    appendFileSync(path, lines.map((line) => `${line.replaceAll("\n", " ")}\n`).join(""));
+    // A file whose worker died has not ended.
+    append(modules.filter(({ id }) => !this.#ended.has(id)).flatMap(linesOf));
+    append(errors.map(({ message }) => `failed with an unhandled error: ${message}`));
   }
 }
