@@ -21,11 +21,18 @@ import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import * as second from "./programs/0de9324.ts";
 import * as first from "./programs/3340753.ts";
 import * as third from "./programs/3bc6da54.ts";
+import * as fifth from "./programs/4683c439.ts";
 import * as fourth from "./programs/fa794c8d.ts";
 import { recorded, recordedSurface, root, type Surface, surfaceOf } from "./surface.ts";
 import { type Exports, typeBreaks } from "./type-breaks.ts";
 
-const programs = { "3340753": first, "0de9324": second, "3bc6da54": third, fa794c8d: fourth };
+const programs = {
+  "3340753": first,
+  "0de9324": second,
+  "3bc6da54": third,
+  fa794c8d: fourth,
+  "4683c439": fifth,
+};
 const releases = Object.keys(programs);
 
 /**

@@ -1,24 +1,19 @@
-/** A store of the last release beside today's: they must merge each other's versions to the same state. */
+/** Stores of the last releases beside today's: they must merge each other's versions to the same state. */
 import { rmSync } from "node:fs";
 import { createRequire } from "node:module";
-import { afterAll, expect, onTestFinished, test } from "vitest";
+import { afterAll, describe, expect, onTestFinished, test } from "vitest";
 import tags from "../../experiments/examples/tags.ts";
 import { actorId } from "../../core/base/ids.ts";
 import type { SqliteStore } from "../../runtime/engine/store/sqlite-store.ts";
 import { fullState, rows, sql, storeMaker, sync, t0 } from "../unit/runtime/engine/store/stores.ts";
-import { type Release, releases, unpackRelease } from "./sources.ts";
+import { releases, unpackRelease } from "./sources.ts";
 import { installPolicies } from "../../core/crdt/custom-policy.ts";
 
-const dir = unpackRelease(releases.at(-1) as Release);
-afterAll(() => {
-  if (dir !== null) rmSync(dir, { recursive: true });
-});
 const open = storeMaker();
+const load = createRequire(import.meta.url);
 
-function openReleased(schema: readonly string[] = []): SqliteStore {
-  const released = createRequire(import.meta.url)(
-    `${dir}/runtime/engine/store/sqlite-store.ts`,
-  ) as {
+function openReleased(dir: string | null, schema: readonly string[] = []): SqliteStore {
+  const released = load(`${dir}/runtime/engine/store/sqlite-store.ts`) as {
     SqliteStore: typeof SqliteStore;
   };
   const store = new released.SqliteStore({
@@ -34,92 +29,99 @@ function syncAll(...stores: SqliteStore[]): void {
   for (const from of stores) for (const to of stores) if (from !== to) sync(from, to);
 }
 
-test.skipIf(dir === null)(
-  "CR28: a released node merges counting upserts and whole rows alike",
-  () => {
-    const [a, b, old] = [open("a", []), open("b", []), openReleased()];
-    const text = `CREATE TABLE t /* patina: whole rows */ (
+describe.each(releases.slice(releases.indexOf("fa794c8d")))("release %s", (release) => {
+  const dir = unpackRelease(release);
+  afterAll(() => {
+    if (dir !== null) rmSync(dir, { recursive: true });
+  });
+
+  test.skipIf(dir === null)(
+    "CR28: a released node merges counting upserts and whole rows alike",
+    () => {
+      const [a, b, old] = [open("a", []), open("b", []), openReleased(dir)];
+      const text = `CREATE TABLE t /* patina: whole rows */ (
     k TEXT, j INT, n INTEGER COUNTER NOT NULL DEFAULT 0, x, y, PRIMARY KEY (k, j))`;
-    a.changeSchema(t0, [{ name: "s.sql", text }]);
-    syncAll(a, b, old);
-    const count =
-      "INSERT INTO t (k, j, n) VALUES ('k', 1, 1), ('k', 2, 11) ON CONFLICT DO UPDATE SET n = n + 1";
-    for (const store of [a, b]) sql(store, count);
-    syncAll(a, b, old);
-    sql(old, "UPDATE t SET x = 'earlier', n = n + 1");
-    sql(a, "UPDATE t SET y = 'later'");
-    syncAll(a, b, old);
-    expect(rows(old, "t")).toEqual([
-      ["k", 1, 3, null, "later"],
-      ["k", 2, 13, null, "later"],
-    ]);
-    expect(fullState(old)).toEqual(fullState(a));
-    expect(old.check()).toEqual([]);
-  },
-);
-
-test.skipIf(dir === null)(
-  "a released node accepts sequences, and merges their keys and floors",
-  () => {
-    const [a, b, old] = [open("a", []), open("b", []), openReleased()];
-    const text = `CREATE VIEW s /* patina: sequence */ AS SELECT 7 AS start;
-    CREATE TABLE t (id SERIAL PRIMARY KEY, n INT4 ALWAYS IDENTITY CONSTRAINT s NOT NULL)`;
-    a.changeSchema(t0, [{ name: "s.sql", text }]);
-    sql(a, "INSERT INTO t DEFAULT VALUES", "SELECT setval('t_id_seq', 40), setval('s', 50)");
-    sync(a, old);
-    sync(old, b);
-    sql(b, "INSERT INTO t DEFAULT VALUES");
-    syncAll(b, a, old);
-    expect(rows(old, "t").flat()).toEqual([1, 7, 41, 51]);
-    expect(fullState(old)).toEqual(fullState(a));
-    expect(old.cluster.left).toEqual([]);
-  },
-);
-
-test.skipIf(dir === null)("SC21: a released node has the same rows after a new default", () => {
-  const [a, old] = [open("a", []), openReleased()];
-  for (const [i, more] of ["", ", w INT", ", w INT DEFAULT 1", ", w INT DEFAULT 2"].entries()) {
-    const text = `CREATE TABLE t (k INT PRIMARY KEY, v${more})`;
-    a.changeSchema(t0 + i, [{ name: "s.sql", text }], { mayDrop: () => true });
-    sync(a, old);
-    sql(old, `INSERT INTO t (k) VALUES (${i})`);
-    sync(old, a);
-  }
-  for (const store of [a, old])
-    expect(rows(store, "t").map((row) => row[2])).toEqual([null, null, 1, 2]);
-});
-
-test.skipIf(dir === null)("CR30: a released node merges resets, and counts beside them", () => {
-  const [a, b, old] = [open("a", []), open("b", []), openReleased()];
-  const text = "CREATE TABLE t (k INT PRIMARY KEY, n INTEGER COUNTER NOT NULL DEFAULT 0)";
-  a.changeSchema(t0, [{ name: "s.sql", text }]);
-  sql(a, "INSERT INTO t VALUES (1, 5)", "UPDATE t SET n = n + 15");
-  syncAll(a, b, old);
-  for (const store of [a, b]) sql(store, "UPDATE t SET n = 0", "UPDATE t SET n = n + 1");
-  sql(old, "UPDATE t SET n = n + 100");
-  syncAll(a, b, old);
-  expect(rows(old, "t")).toEqual([[1, 102]]);
-  expect([fullState(old), old.check()]).toEqual([fullState(a), []]);
-});
-
-test.skipIf(dir === null).each(["its own files", "the cluster's schema"])(
-  "CR33: a released node that follows %s quarantines writes under a custom policy, and passes them on",
-  (source) => {
-    installPolicies(tags.policies);
-    const [joined = ""] = tags.schema;
-    const plain = joined.replace(/\/\*.*\*\//, "");
-    const isOwn = source === "its own files";
-    const [a, b] = [open("a", isOwn ? [joined] : []), open("b", isOwn ? [joined] : [])];
-    const old = openReleased(isOwn ? [plain] : []);
-    for (const text of isOwn ? [] : [plain, joined]) {
-      a.changeSchema(t0, [{ name: "s.sql", text }], { mayDrop: () => true });
+      a.changeSchema(t0, [{ name: "s.sql", text }]);
       syncAll(a, b, old);
+      const count =
+        "INSERT INTO t (k, j, n) VALUES ('k', 1, 1), ('k', 2, 11) ON CONFLICT DO UPDATE SET n = n + 1";
+      for (const store of [a, b]) sql(store, count);
+      syncAll(a, b, old);
+      sql(old, "UPDATE t SET x = 'earlier', n = n + 1");
+      sql(a, "UPDATE t SET y = 'later'");
+      syncAll(a, b, old);
+      expect(rows(old, "t")).toEqual([
+        ["k", 1, 3, null, "later"],
+        ["k", 2, 13, null, "later"],
+      ]);
+      expect(fullState(old)).toEqual(fullState(a));
+      expect(old.check()).toEqual([]);
+    },
+  );
+
+  test.skipIf(dir === null)(
+    "a released node accepts sequences, and merges their keys and floors",
+    () => {
+      const [a, b, old] = [open("a", []), open("b", []), openReleased(dir)];
+      const text = `CREATE VIEW s /* patina: sequence */ AS SELECT 7 AS start;
+    CREATE TABLE t (id SERIAL PRIMARY KEY, n INT4 ALWAYS IDENTITY CONSTRAINT s NOT NULL)`;
+      a.changeSchema(t0, [{ name: "s.sql", text }]);
+      sql(a, "INSERT INTO t DEFAULT VALUES", "SELECT setval('t_id_seq', 40), setval('s', 50)");
+      sync(a, old);
+      sync(old, b);
+      sql(b, "INSERT INTO t DEFAULT VALUES");
+      syncAll(b, a, old);
+      expect(rows(old, "t").flat()).toEqual([1, 7, 41, 51]);
+      expect(fullState(old)).toEqual(fullState(a));
+      expect(old.cluster.left).toEqual([]);
+    },
+  );
+
+  test.skipIf(dir === null)("SC21: a released node has the same rows after a new default", () => {
+    const [a, old] = [open("a", []), openReleased(dir)];
+    for (const [i, more] of ["", ", w INT", ", w INT DEFAULT 1", ", w INT DEFAULT 2"].entries()) {
+      const text = `CREATE TABLE t (k INT PRIMARY KEY, v${more})`;
+      a.changeSchema(t0 + i, [{ name: "s.sql", text }], { mayDrop: () => true });
+      sync(a, old);
+      sql(old, `INSERT INTO t (k) VALUES (${i})`);
+      sync(old, a);
     }
-    sql(a, `INSERT INTO photo VALUES (1, '{"a":"red"}')`);
-    sync(a, old);
-    sync(old, b);
-    expect(rows(old, "photo")).toEqual([]);
-    expect(old.counts().quarantined).toBe(1);
-    expect(rows(b, "photo")).toEqual([[1, '{"a":"red"}']]);
-  },
-);
+    for (const store of [a, old])
+      expect(rows(store, "t").map((row) => row[2])).toEqual([null, null, 1, 2]);
+  });
+
+  test.skipIf(dir === null)("CR30: a released node merges resets, and counts beside them", () => {
+    const [a, b, old] = [open("a", []), open("b", []), openReleased(dir)];
+    const text = "CREATE TABLE t (k INT PRIMARY KEY, n INTEGER COUNTER NOT NULL DEFAULT 0)";
+    a.changeSchema(t0, [{ name: "s.sql", text }]);
+    sql(a, "INSERT INTO t VALUES (1, 5)", "UPDATE t SET n = n + 15");
+    syncAll(a, b, old);
+    for (const store of [a, b]) sql(store, "UPDATE t SET n = 0", "UPDATE t SET n = n + 1");
+    sql(old, "UPDATE t SET n = n + 100");
+    syncAll(a, b, old);
+    expect(rows(old, "t")).toEqual([[1, 102]]);
+    expect([fullState(old), old.check()]).toEqual([fullState(a), []]);
+  });
+
+  test.skipIf(dir === null).each(["its own files", "the cluster's schema"])(
+    "CR33: a released node that follows %s quarantines writes under a policy that it lacks, and passes them on",
+    (source) => {
+      installPolicies(tags.policies);
+      const [joined = ""] = tags.schema;
+      const plain = joined.replace(/\/\*.*\*\//, "");
+      const isOwn = source === "its own files";
+      const [a, b] = [open("a", isOwn ? [joined] : []), open("b", isOwn ? [joined] : [])];
+      const old = openReleased(dir, isOwn ? [plain] : []);
+      for (const text of isOwn ? [] : [plain, joined]) {
+        a.changeSchema(t0, [{ name: "s.sql", text }], { mayDrop: () => true });
+        syncAll(a, b, old);
+      }
+      sql(a, `INSERT INTO photo VALUES (1, '{"a":"red"}')`);
+      sync(a, old);
+      sync(old, b);
+      expect(rows(old, "photo")).toEqual([]);
+      expect(old.counts().quarantined).toBe(1);
+      expect(rows(b, "photo")).toEqual([[1, '{"a":"red"}']]);
+    },
+  );
+});

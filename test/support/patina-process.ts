@@ -13,12 +13,16 @@ export interface Finished {
 
 export const main = fileURLToPath(new URL("../../runtime/cli/main.ts", import.meta.url));
 
-export function patina(
-  args: readonly string[],
-  options: { readonly cwd?: string; readonly env?: NodeJS.ProcessEnv } = {},
-): Promise<Finished> {
+interface RunOptions {
+  readonly cwd?: string;
+  readonly env?: NodeJS.ProcessEnv;
+  /** That of a release, to run instead of today's. */
+  readonly program?: string;
+}
+
+export function patina(args: readonly string[], options: RunOptions = {}): Promise<Finished> {
   return new Promise((resolve, reject) => {
-    const child = spawn(process.execPath, [main, ...args], {
+    const child = spawn(process.execPath, [options.program ?? main, ...args], {
       cwd: options.cwd,
       env: { ...process.env, ...options.env },
       stdio: ["ignore", "pipe", "pipe"],

@@ -1,38 +1,40 @@
-/** Nodes that compute their routes, beside released ones that learn a tree. */
+/** Today's nodes beside released ones. Those of fa794c8d learn a tree, and later ones compute their routes. */
 import { rmSync } from "node:fs";
 import { join } from "node:path";
-import { afterAll, expect, test } from "vitest";
+import { afterAll, describe, expect, test } from "vitest";
 import { unpackRelease } from "../../releases/sources.ts";
 import { skipFor } from "../../support/needs.ts";
 import { kvSchema, plannedCluster } from "../../support/node-process.ts";
 
-const released = unpackRelease("fa794c8d");
-afterAll(() => {
-  if (released !== null) rmSync(released, { recursive: true, force: true });
-});
+describe.each(["fa794c8d", "4683c439"] as const)("release %s", (release) => {
+  const released = unpackRelease(release);
+  afterAll(() => {
+    if (released !== null) rmSync(released, { recursive: true, force: true });
+  });
 
-test(
-  "GO18: small and large writes of every node reach all, in two regions with an older node in each",
-  skipFor(released === null ? "needs git, tar and the commit fa794c8d" : null),
-  async () => {
-    const cluster = await plannedCluster({ nodes: 4, schema: kvSchema });
-    const older = { program: join(released as string, "runtime/cli/main.ts") };
-    cluster.argsOf = (i) => ["--set", `gossip.region=r${i % 2}`];
-    await Promise.all(
-      [0, 1, 2, 3].map((i) => cluster.start(i, [], i < 2 ? older : cluster.launch)),
-    );
-    await expect.poll(() => cluster.isReady(), { timeout: 60_000 }).toBe(true);
-    for (const node of cluster.nodes) {
-      for (const bytes of [10, 1500, 50_000]) {
-        await node.transact([
-          [
-            "INSERT INTO kv (k, v) VALUES (?, hex(randomblob(?)))",
-            [`${node.name}/${bytes}`, bytes],
-          ],
-        ]);
+  test(
+    "GO18: small and large writes of every node reach all, in two regions with an older node in each",
+    skipFor(released === null ? `needs git, tar and the commit ${release}` : null),
+    async () => {
+      const cluster = await plannedCluster({ nodes: 4, schema: kvSchema });
+      const older = { program: join(released as string, "runtime/cli/main.ts") };
+      cluster.argsOf = (i) => ["--set", `gossip.region=r${i % 2}`];
+      await Promise.all(
+        [0, 1, 2, 3].map((i) => cluster.start(i, [], i < 2 ? older : cluster.launch)),
+      );
+      await expect.poll(() => cluster.isReady(), { timeout: 60_000 }).toBe(true);
+      for (const node of cluster.nodes) {
+        for (const bytes of [10, 1500, 50_000]) {
+          await node.transact([
+            [
+              "INSERT INTO kv (k, v) VALUES (?, hex(randomblob(?)))",
+              [`${node.name}/${bytes}`, bytes],
+            ],
+          ]);
+        }
       }
-    }
-    await cluster.agree();
-    for (const node of cluster.nodes) expect((await node.status()).db.rows).toBe(12);
-  },
-);
+      await cluster.agree();
+      for (const node of cluster.nodes) expect((await node.status()).db.rows).toBe(12);
+    },
+  );
+});
