@@ -1,7 +1,6 @@
 /** A node of the last release without DDL follows a migration. */
-import { appendFileSync, rmSync } from "node:fs";
+import { appendFileSync } from "node:fs";
 import { join } from "node:path";
-import { pathToFileURL } from "node:url";
 import pg from "pg";
 import { expect, onTestFinished, test } from "vitest";
 import { writeCluster } from "../../runtime/lab/cluster/cluster-files.ts";
@@ -9,20 +8,15 @@ import { freePorts } from "../../runtime/lab/cluster/free-ports.ts";
 import { NodeProcess } from "../../runtime/lab/cluster/node-process.ts";
 import { suiteFolder } from "../support/folders.ts";
 import { skipFor } from "../support/needs.ts";
-import { unpackRelease } from "./sources.ts";
+import { releasedProgram } from "./sources.ts";
 
-const released = unpackRelease("fa794c8d");
+const released = await releasedProgram("fa794c8d");
 const dir = suiteFolder();
 
 test(
   "an older node gets a migration's tables and rows, and writes to them",
   skipFor(released === null ? "needs git, tar and the commit fa794c8d" : null),
   async () => {
-    onTestFinished(() => rmSync(released as string, { recursive: true, force: true }));
-    const path = pathToFileURL(
-      join(released as string, "runtime/lab/cluster/node-process.ts"),
-    ).href;
-    const release = (await import(path)) as { NodeProcess: typeof NodeProcess };
     const plans = await writeCluster({
       dir,
       names: ["old", "new"],
@@ -31,15 +25,16 @@ test(
     });
     const [port] = await freePorts(1);
     appendFileSync(plans[1]!.configFile, `\n[api.pg]\naddr = "127.0.0.1:${port}"\n`);
-    const start = async (i: number, program: typeof NodeProcess): Promise<NodeProcess> => {
-      const node = await program.start({ ...plans[i]!, logFile: join(dir, `${i}.log`) });
+    const start = async (i: number, program?: string): Promise<NodeProcess> => {
+      const node = await NodeProcess.start({
+        ...plans[i]!,
+        program,
+        logFile: join(dir, `${i}.log`),
+      });
       onTestFinished(async () => void (await node.end("SIGKILL")));
       return node;
     };
-    const [old, current] = await Promise.all([
-      start(0, release.NodeProcess),
-      start(1, NodeProcess),
-    ]);
+    const [old, current] = await Promise.all([start(0, released as string), start(1)]);
     const db = new pg.Client({ host: "127.0.0.1", port, user: "app" });
     await db.on("error", () => {}).connect();
     await db.query(`CREATE TABLE a (id serial PRIMARY KEY, n text); INSERT INTO a VALUES (1, '07'); CREATE TYPE e AS ENUM ('x');
@@ -56,7 +51,7 @@ test(
     await expect.poll(() => current.rows(ranked)).toEqual([["new"], ["old"]]);
     await expect(old.rows(ranked)).rejects.toThrow("no such table");
     await old.end("SIGKILL");
-    const upgraded = await start(0, NodeProcess);
+    const upgraded = await start(0);
     await expect.poll(() => upgraded.rows(ranked)).toEqual([["old"], ["new"]]);
   },
 );

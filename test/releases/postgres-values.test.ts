@@ -1,22 +1,18 @@
 /** A PostgreSQL client of release 0.3.0 gets the same answers from a node of that release and from today's beside it. */
-import { appendFileSync, rmSync } from "node:fs";
+import { appendFileSync } from "node:fs";
 import { join } from "node:path";
-import { pathToFileURL } from "node:url";
 import pg from "pg";
-import { afterAll, expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
 import { writeCluster } from "../../runtime/lab/cluster/cluster-files.ts";
 import { freePorts } from "../../runtime/lab/cluster/free-ports.ts";
 import { NodeProcess } from "../../runtime/lab/cluster/node-process.ts";
 import { suiteFolder } from "../support/folders.ts";
 import { skipFor } from "../support/needs.ts";
-import { unpackRelease } from "./sources.ts";
+import { releasedProgram } from "./sources.ts";
 
 const release = "3bc6da54";
-const released = unpackRelease(release);
+const released = await releasedProgram(release);
 const dir = suiteFolder();
-afterAll(() => {
-  if (released !== null) rmSync(released, { recursive: true, force: true });
-});
 
 const schema = `
 CREATE TABLE kind (code CHAR(4) PRIMARY KEY NOT NULL);
@@ -25,14 +21,17 @@ CREATE TABLE item (id BIGINT PRIMARY KEY NOT NULL, code CHAR(4) REFERENCES kind,
 type Ask = (text: string) => Promise<string>;
 
 async function oldAndNew(): Promise<[Ask, Ask]> {
-  const path = pathToFileURL(join(released as string, "runtime/cluster/node-process.ts")).href;
-  const old = (await import(path)) as { NodeProcess: typeof NodeProcess };
   const plans = await writeCluster({ dir, names: ["old", "new"], schema });
   const ports = await freePorts(2);
-  const start = async (i: number, program: typeof NodeProcess): Promise<Ask> => {
+  const start = async (i: number, program?: string): Promise<Ask> => {
     const { name, configFile } = plans[i]!;
     appendFileSync(configFile, `\n[api.pg]\naddr = "127.0.0.1:${ports[i]}"\n`);
-    const node = await program.start({ name, configFile, logFile: join(dir, `${name}.log`) });
+    const node = await NodeProcess.start({
+      name,
+      configFile,
+      program,
+      logFile: join(dir, `${name}.log`),
+    });
     onTestFinished(async () => void (await node.end("SIGKILL")));
     const client = new pg.Client({
       host: "127.0.0.1",
@@ -43,7 +42,7 @@ async function oldAndNew(): Promise<[Ask, Ask]> {
     await client.on("error", () => {}).connect();
     return async (text) => (await client.query({ text, rowMode: "array" })).rows.join("|");
   };
-  return [await start(0, old.NodeProcess), await start(1, NodeProcess)];
+  return [await start(0, released as string), await start(1)];
 }
 
 test(

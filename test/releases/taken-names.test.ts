@@ -10,7 +10,7 @@ import { NodeProcess } from "../../runtime/lab/cluster/node-process.ts";
 import { suiteFolder } from "../support/folders.ts";
 import { skipFor } from "../support/needs.ts";
 import { patina } from "../support/patina-process.ts";
-import { unpackRelease } from "./sources.ts";
+import { releasedProgram, unpackRelease } from "./sources.ts";
 
 const released = unpackRelease("fa794c8d");
 const folder = suiteFolder();
@@ -43,8 +43,12 @@ describe(
         const schema = other + (from === "files" ? sql : "");
         const settings = { "catalog.enabled": true };
         const plans = await writeCluster({ dir, names: ["a", "b"], schema, settings });
-        const start = async (i: number, program = NodeProcess) => {
-          const node = await program.start({ ...plans[i]!, logFile: join(dir, `${i}.log`) });
+        const start = async (i: number, program?: string) => {
+          const node = await NodeProcess.start({
+            ...plans[i]!,
+            program,
+            logFile: join(dir, `${i}.log`),
+          });
           onTestFinished(async () => void (await node.end("SIGKILL")));
           return node;
         };
@@ -64,7 +68,7 @@ describe(
             (await node.rows("SELECT node FROM catalog_distances ORDER BY 1")).flat(),
           );
 
-        const old = await start(0, (await load("runtime/lab/cluster/node-process.ts")).NodeProcess);
+        const old = await start(0, (await releasedProgram("fa794c8d")) as string);
         if (from === "cluster") await apply(old, other + sql);
         if (kind !== "view")
           await old.transact(["INSERT INTO catalog_distances (node) VALUES ('mine')"]);

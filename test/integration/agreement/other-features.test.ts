@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { Client } from "pg";
 import { expect, onTestFinished, test } from "vitest";
 import { freePorts } from "../../../runtime/lab/cluster/free-ports.ts";
-import { unpackRelease } from "../../releases/sources.ts";
+import { releasedProgram } from "../../releases/sources.ts";
 import { agreementCluster, withConsulApi } from "../../support/agreement-cluster.ts";
 import { needsLinux } from "../../support/needs.ts";
 import { kvSchema, plannedCluster } from "../../support/node-process.ts";
@@ -124,16 +124,12 @@ test("voters in three regions keep their votes through a restore, collection and
 test("init names a node of 0.3.0, which carries the mirror, and whose writes to it are undone", async ({
   skip,
 }) => {
-  const release = unpackRelease("3bc6da54");
+  const release = await releasedProgram("3bc6da54");
   if (release === null) return skip("this clone lacks the release's commit");
-  onTestFinished(() => rmSync(release, { recursive: true }));
   const group = await withConsulApi(await plannedCluster({ nodes: 2 }));
   const { cluster, order } = group;
   const { call, put, get, mirror } = clientsOf(group);
-  await Promise.all([
-    cluster.start(0),
-    cluster.start(1, [], { program: join(release, "runtime/cli/main.ts") }),
-  ]);
+  await Promise.all([cluster.start(0), cluster.start(1, [], { program: release })]);
   await expect.poll(() => cluster.isReady()).toBe(true);
   const init = { order: "init", voters: ["n0"], prefixes: ["locks/"] };
   await Promise.all([
@@ -158,16 +154,12 @@ test("init names a node of 0.3.0, which carries the mirror, and whose writes to 
 test("AG19: a voter of fa794c8d follows and leads, and a mirror that it wrote is recovered only on request", async ({
   skip,
 }) => {
-  const release = unpackRelease("fa794c8d");
+  const release = await releasedProgram("fa794c8d");
   if (release === null) return skip("this clone lacks the release's commit");
-  onTestFinished(() => rmSync(release, { recursive: true }));
   const group = await withConsulApi(await plannedCluster({ nodes: 2 }));
   const { cluster, order } = group;
   const { put, get, acquire, mirror, run } = clientsOf(group);
-  await Promise.all([
-    cluster.start(0),
-    cluster.start(1, [], { program: join(release, "runtime/cli/main.ts") }),
-  ]);
+  await Promise.all([cluster.start(0), cluster.start(1, [], { program: release })]);
   await expect.poll(() => cluster.isReady()).toBe(true);
   await order({ order: "init", voters: ["n0"], prefixes: ["locks/"] });
   expect(await acquire(1, "locks/a")).toBe(true);

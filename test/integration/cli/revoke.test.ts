@@ -1,11 +1,9 @@
 /** `patina members revoke` on real nodes. */
-import { rmSync } from "node:fs";
-import { join } from "node:path";
-import { afterAll, expect, test } from "vitest";
+import { expect, test } from "vitest";
 import { removeDatabase } from "../../../runtime/engine/writer/rebuild/database-files.ts";
 import { LocalCluster } from "../../../runtime/lab/cluster/local-cluster.ts";
 import { until } from "../../../runtime/lab/cluster/until.ts";
-import { unpackRelease } from "../../releases/sources.ts";
+import { releasedProgram } from "../../releases/sources.ts";
 import { skipFor } from "../../support/needs.ts";
 import { patina } from "../../support/patina-process.ts";
 
@@ -13,8 +11,7 @@ const schema = "CREATE TABLE kv (k TEXT PRIMARY KEY, n INTEGER COUNTER NOT NULL 
 const plan = { nodes: 3, schema, settings: { "gossip.profile": "fast" } };
 const [asked, other, thief] = [0, 1, 2];
 const timeout = 240_000;
-const older = unpackRelease("fa794c8d");
-afterAll(() => void (older !== null && rmSync(older, { recursive: true })));
+const older = await releasedProgram("fa794c8d");
 
 function tools(cluster: LocalCluster) {
   const run = (i: number, ...args: string[]) =>
@@ -81,7 +78,7 @@ test("RV04: a node of fa794c8d is named, passes nothing on, and is rebuilt when 
 }, async () => {
   await using cluster = await LocalCluster.create(plan);
   const { revoke, write, has } = tools(cluster);
-  await cluster.start(other, [], { program: join(older as string, "runtime/cli/main.ts") });
+  await cluster.start(other, [], { program: older as string });
   await cluster.startAll();
   await cluster.meet();
   expect((await revoke("n2", "--dir", ".")).stderr).toContain("an older release runs on n1");

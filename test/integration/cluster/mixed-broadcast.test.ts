@@ -1,23 +1,18 @@
 /** Today's nodes beside released ones. Those of fa794c8d learn a tree, and later ones compute their routes. */
-import { rmSync } from "node:fs";
-import { join } from "node:path";
-import { afterAll, describe, expect, test } from "vitest";
-import { unpackRelease } from "../../releases/sources.ts";
+import { describe, expect, test } from "vitest";
+import { releasedProgram } from "../../releases/sources.ts";
 import { skipFor } from "../../support/needs.ts";
 import { kvSchema, plannedCluster } from "../../support/node-process.ts";
 
-describe.each(["fa794c8d", "4683c439"] as const)("release %s", (release) => {
-  const released = unpackRelease(release);
-  afterAll(() => {
-    if (released !== null) rmSync(released, { recursive: true, force: true });
-  });
+describe.each(["fa794c8d", "4683c439"] as const)("release %s", async (release) => {
+  const released = await releasedProgram(release);
 
   test(
     "GO18: small and large writes of every node reach all, in two regions with an older node in each",
     skipFor(released === null ? `needs git, tar and the commit ${release}` : null),
     async () => {
       const cluster = await plannedCluster({ nodes: 4, schema: kvSchema });
-      const older = { program: join(released as string, "runtime/cli/main.ts") };
+      const older = { program: released as string };
       cluster.argsOf = (i) => ["--set", `gossip.region=r${i % 2}`];
       await Promise.all(
         [0, 1, 2, 3].map((i) => cluster.start(i, [], i < 2 ? older : cluster.launch)),

@@ -1,15 +1,15 @@
 /** Certificates that no issuer made, and how their nodes change over to renewal. */
 import { execFileSync } from "node:child_process";
-import { appendFileSync, rmSync, writeFileSync } from "node:fs";
+import { appendFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { expect, onTestFinished, test, vi } from "vitest";
+import { expect, test, vi } from "vitest";
 import { readCertificate } from "../../../runtime/engine/security/certificate-info.ts";
 import {
   type KeyAndCertificate,
   makeAuthority,
   makeNodeCertificate,
 } from "../../../runtime/engine/security/certificates.ts";
-import { unpackRelease } from "../../releases/sources.ts";
+import { releasedProgram } from "../../releases/sources.ts";
 import { needs } from "../../support/needs.ts";
 import { type Host, hostMaker, kvTable, patience } from "./hosts.ts";
 
@@ -78,8 +78,7 @@ test(
 );
 
 test("a node of fa794c8d works with peers that have changed over to renewal", async ({ skip }) => {
-  const old = unpackRelease("fa794c8d") ?? skip("needs the commit fa794c8d");
-  onTestFinished(() => rmSync(old, { recursive: true }));
+  const old = (await releasedProgram("fa794c8d")) ?? skip("needs the commit fa794c8d");
   const [a, b, c] = [await newHost(), await newHost(), await newHost()];
   const nowMs = Date.now();
   const authority = await makeAuthority({ cluster: "old", nowMs });
@@ -94,7 +93,7 @@ test("a node of fa794c8d works with peers that have changed over to renewal", as
   await Promise.all([
     a.start(["--set", "issuer.key_file=ca.key"]),
     b.start(["--set", "gossip.auto_renew=true"]),
-    c.start([], {}, join(old, "runtime/cli/main.ts")),
+    c.start([], {}, old),
   ]);
   await expect.poll(() => b.metric("certificate_renewals_total"), patience).toBe(1);
   expect(readCertificate(b.read("node.pem"))).toMatchObject({

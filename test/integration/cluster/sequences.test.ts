@@ -1,13 +1,13 @@
 /** The keys of SERIAL columns on real nodes. */
-import { copyFileSync, rmSync, writeFileSync } from "node:fs";
+import { copyFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import pg from "pg";
-import { afterAll, expect, test } from "vitest";
+import { expect, test } from "vitest";
 import { removeDatabase } from "../../../runtime/engine/writer/rebuild/database-files.ts";
 import type { LocalCluster } from "../../../runtime/lab/cluster/local-cluster.ts";
 import { freePorts } from "../../../runtime/lab/cluster/free-ports.ts";
 import { UdpNetwork } from "../../../runtime/lab/cluster/udp-network.ts";
-import { unpackRelease } from "../../releases/sources.ts";
+import { releasedProgram } from "../../releases/sources.ts";
 import { skipFor } from "../../support/needs.ts";
 import { kvSchema, plannedCluster, startedCluster } from "../../support/node-process.ts";
 import { patina } from "../../support/patina-process.ts";
@@ -205,17 +205,14 @@ test("SQ07: a transaction over PostgreSQL's protocol waits for numbers, or is to
   await client.end();
 });
 
-const released = unpackRelease("3bc6da54");
-afterAll(() => {
-  if (released !== null) rmSync(released, { recursive: true, force: true });
-});
+const released = await releasedProgram("3bc6da54");
 
 test(
   "SQ02: a node of 0.3.0 does not block claims",
   skipFor(released === null ? "needs git, tar and the commit of 0.3.0" : null),
   async () => {
     const cluster = await plannedCluster({ schema: kvSchema });
-    const program = join(released as string, "runtime/cli/main.ts");
+    const program = released as string;
     await Promise.all([cluster.start(0, [], { program }), cluster.start(1), cluster.start(2)]);
     await cluster.meet();
     const file = join(cluster.dir, "next.sql");

@@ -1,18 +1,15 @@
 /** A cluster that release 0.4.0 has founded is upgraded host by host. Each test builds on those before it. */
-import { cpSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterAll, describe, expect, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import tags from "../../../experiments/examples/tags.ts";
-import { unpackRelease } from "../../releases/sources.ts";
+import { releasedProgram } from "../../releases/sources.ts";
 import { skipFor } from "../../support/needs.ts";
 import { patina } from "../../support/patina-process.ts";
 import { type Host, hostMaker, kvTable } from "./hosts.ts";
 
-const released = unpackRelease("4683c439");
-afterAll(() => {
-  if (released !== null) rmSync(released, { recursive: true, force: true });
-});
-const program = join(released ?? "", "runtime/cli/main.ts");
+const released = await releasedProgram("4683c439");
+const program = released ?? "";
 
 const newHost = hostMaker();
 const founder = await newHost();
