@@ -12,6 +12,7 @@ import { promisify } from "node:util";
 import type { Plugin } from "vitest/config";
 import { bundledName, scriptUrl } from "../packaging/script-names.ts";
 import { bundleFolder, ensureBundle } from "../runtime/front/http/pages/bundle.ts";
+import { catalogImageFolder } from "./support/catalog-image.ts";
 
 const root = join(import.meta.dirname, "..");
 const folder = join(tmpdir(), `patina-built-${process.pid}`);
@@ -28,8 +29,13 @@ async function build(): Promise<string> {
   for (const name of ["docs", "experiments", "node_modules"]) {
     symlinkSync(join(root, name), join(folder, name));
   }
-  await Promise.all([ensureBundle(), promisify(execFile)(process.execPath, [bundler, dist])]);
+  const [catalogImage] = await Promise.all([
+    catalogImageFolder(),
+    ensureBundle(),
+    promisify(execFile)(process.execPath, [bundler, dist]),
+  ]);
   symlinkSync(bundleFolder, join(dist, "visualizer/dist"));
+  symlinkSync(catalogImage, join(dist, "pg-catalog"));
   return dist;
 }
 

@@ -1,6 +1,6 @@
 /** The system catalogs as tools read them, on a real node; and the life of the process that answers. */
 import { execFile } from "node:child_process";
-import { appendFileSync, globSync, readFileSync } from "node:fs";
+import { appendFileSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { Kysely, PostgresDialect } from "kysely";
@@ -225,9 +225,8 @@ describe("through a listener", () => {
 describe("the catalog's process", () => {
   const who = { ...noClient, user: "none" };
   function open(options: Omit<CatalogOptions, "folder">) {
-    // The node's empty database, if it has made one by now.
-    const [folder = "catalog"] = globSync("**/*-pg-catalog", { cwd: cluster.dir });
-    const catalog = new PgCatalog({ ...options, folder: join(cluster.dir, folder) });
+    // The first test creates the empty database there.
+    const catalog = new PgCatalog({ ...options, folder: join(cluster.dir, "catalog") });
     onTestFinished(() => catalog.close());
     const ask = async (sql: string, signal?: AbortSignal): Promise<string[]> => {
       const request = {

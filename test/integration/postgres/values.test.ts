@@ -1,4 +1,5 @@
 /** Compares the codecs and the SQL functions with PostgreSQL's own (PGlite), on generated values. */
+import { cpSync } from "node:fs";
 import fc from "fast-check";
 import { afterAll, expect, test } from "vitest";
 import type { Value } from "../../../core/crdt/value.ts";
@@ -11,9 +12,11 @@ import { PgError } from "../../../runtime/front/postgres/errors.ts";
 import { type TypeName, typeOfOid, types } from "../../../runtime/front/postgres/types/types.ts";
 import { fromSqlExact, toSqlExact } from "../../../runtime/base/sqlite/sql-value.ts";
 import { deep } from "../../depth.ts";
+import { catalogImageFolder } from "../../support/catalog-image.ts";
 import { suiteFolder } from "../../support/folders.ts";
 
 const folder = suiteFolder();
+cpSync(await catalogImageFolder(), folder, { recursive: true });
 const postgres = new PgCatalog({ schema: () => ({ statements: [], version: 0 }), folder });
 afterAll(() => postgres.close());
 

@@ -5,7 +5,7 @@
  */
 import { execFile, spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
-import { cpSync, existsSync, mkdirSync, symlinkSync, writeFileSync } from "node:fs";
+import { cpSync, existsSync, symlinkSync, writeFileSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import { promisify } from "node:util";
 import { beforeAll, expect, onTestFinished, test } from "vitest";
@@ -95,7 +95,6 @@ function missing({ folder, needs: [what, probe] }: Framework): string | null {
 }
 
 const postgresFolder = suiteFolder();
-const catalogFolder = suiteFolder();
 let postgresPort = 0;
 
 beforeAll(async () => {
@@ -112,9 +111,6 @@ async function twoNodes(): Promise<{ cluster: LocalCluster; ports: number[] }> {
   onTestFinished(() => cluster.dispose());
   const ports = await freePorts(2);
   cluster.argsOf = (i) => ["--set", `api.pg.addr=127.0.0.1:${ports[i]}`];
-  // Otherwise each node would spend seconds on creating the empty database of the system catalogs.
-  for (const { name } of cluster.plans)
-    symlinkSync(catalogFolder, join(cluster.dir, `${name}.db-pg-catalog`));
   await cluster.startAll();
   await cluster.meet(60_000);
   return { cluster, ports };
@@ -190,8 +186,6 @@ test(
   async () => {
     const cwd = testFolder();
     const run = shellFor(django, "app", cwd);
-    mkdirSync(join(cwd, ".patina-dev"));
-    symlinkSync(catalogFolder, join(cwd, ".patina-dev/n1.db-pg-catalog"));
     const first = await startDev(cwd);
     const port = Number(/psql .*:(\d+)/.exec(first.output)?.[1]);
     const tables = await run(
