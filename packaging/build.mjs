@@ -20,7 +20,8 @@ for (const tool of Object.values(tools)) {
   process.exit(1);
 }
 rmSync(dist, { recursive: true, force: true });
-run("tsc", "-p", "packaging/tsconfig.json");
+// `npm run check` checks the types, which takes far longer than writing their declarations.
+run("tsc", "-p", "packaging/tsconfig.json", "--noCheck");
 const page = join(dist, "visualizer/dist");
 run("vite", "build", "visualizer", "--outDir", page, "--emptyOutDir", "--logLevel", "error");
 const { bundle } = await import("./bundle.mjs");

@@ -1,8 +1,9 @@
 /** Runs and type-checks the manual's complete programs in a folder. */
 import { execFile } from "node:child_process";
-import { writeFileSync } from "node:fs";
+import { globSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
+import { API, type Project } from "typescript/unstable/sync";
 import { root } from "./examples.ts";
 
 /** Makes a program import the package from its sources, and use the node at `address`. */
@@ -22,14 +23,28 @@ export async function outputOf(
   return (await promisify(execFile)(program, args, { cwd: folder, env })).stdout;
 }
 
-/** What the compiler reports about the folder's programs. */
-export function typeErrors(folder: string): Promise<string> {
+/** What the compiler reports about the folder's programs. `tsc` would also check all the sources that they import. */
+export function typeErrors(folder: string): string[] {
   const project = {
     extends: join(root, "tsconfig.base.json"),
     compilerOptions: { types: ["node"] },
     include: ["*.ts", join(root, "runtime/**/*.d.ts")],
   };
-  writeFileSync(join(folder, "tsconfig.json"), JSON.stringify(project));
-  const checked = outputOf(folder, process.execPath, join(root, "node_modules/typescript/bin/tsc"));
-  return checked.catch((error: Error & { stdout: string }) => error.stdout || error.message);
+  const config = join(folder, "tsconfig.json");
+  writeFileSync(config, JSON.stringify(project));
+  const api = new API({ cwd: folder });
+  try {
+    const [{ program }] = api.updateSnapshot({ openProjects: [config] }).getProjects() as [Project];
+    const inFiles = globSync("*.ts", { cwd: folder }).flatMap((name) => [
+      ...program.getSyntacticDiagnostics(join(folder, name)),
+      ...program.getSemanticDiagnostics(join(folder, name)),
+    ]);
+    const inProject = [
+      ...program.getConfigFileParsingDiagnostics(),
+      ...program.getProgramDiagnostics(),
+    ];
+    return [...inProject, ...inFiles].map(({ fileName = config, text }) => `${fileName}: ${text}`);
+  } finally {
+    api.close();
+  }
 }

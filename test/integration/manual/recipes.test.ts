@@ -58,9 +58,9 @@ describe("TypeScript", () => {
     expect(await outputOf(folder, process.execPath, `${name}.ts`)).toBe(shown);
   });
 
-  test("the programs compile with strict types", async () => {
+  test("the programs compile with strict types", () => {
     for (const [name, part] of Object.entries(programs)) save(part, `${name}.ts`);
-    expect(await typeErrors(folder)).toBe("");
+    expect(typeErrors(folder)).toEqual([]);
   });
 });
 

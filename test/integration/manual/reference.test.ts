@@ -68,8 +68,10 @@ describe("examples", () => {
     expect(await outputOf(folder, process.execPath, file)).toBe(shown.join(""));
   });
 
-  test("the examples compile with strict types", async () => {
+  test("the examples compile with strict types, and a mistaken one does not", () => {
     expect(examples.length).toBeGreaterThan(10);
-    expect(await typeErrors(folder)).toBe("");
+    const mistaken = 'import { PatinaClient } from "patina/client"; new PatinaClient(7);';
+    writeFileSync(join(folder, "mistaken.ts"), inClone(mistaken, ""));
+    expect(typeErrors(folder)).toEqual([expect.stringMatching(/mistaken\.ts: .*(number|7)/)]);
   });
 });

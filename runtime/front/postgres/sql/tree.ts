@@ -2,9 +2,10 @@
 import type { Node } from "libpg-query";
 import { notSupported, PgError } from "../errors.ts";
 
-type KindsOf<N> = N extends unknown ? keyof N : never;
-export type Kind = KindsOf<Node>;
-export type Fields<K extends Kind> = Extract<Node, Record<K, unknown>>[K];
+/** A table, since searching the hundreds of kinds at each use takes the type checker seconds. */
+type FieldsByKind = { [N in Node as keyof N]: N[keyof N] };
+export type Kind = keyof FieldsByKind;
+export type Fields<K extends Kind> = FieldsByKind[K];
 
 export function kindOf(node: Node): Kind {
   return Object.keys(node)[0] as Kind;
