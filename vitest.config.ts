@@ -44,6 +44,16 @@ const native = process.argv.includes("run")
 // The workers keep what they have stripped of types there too.
 process.env["NODE_COMPILE_CACHE"] = compileCache;
 
+/**
+ * SQLite allocates and frees small blocks by the million. With longer free lists and a heap that grows in large steps,
+ * opening a store takes a fifth less CPU time. Only for the shared workers, since others measure memory.
+ */
+const fastAllocator = {
+  GLIBC_TUNABLES: ["tcache_count=4000", "top_pad=16777216", "hugetlb=1"]
+    .map((setting) => `glibc.malloc.${setting}`)
+    .join(":"),
+};
+
 const files = globSync("test/**/*.test.ts", { cwd: root });
 
 function projectsOf(suite: Suite): TestProjectInlineConfiguration[] {
@@ -52,7 +62,10 @@ function projectsOf(suite: Suite): TestProjectInlineConfiguration[] {
   const shared = own.filter((file) => together.includes(file));
   const alone = own.filter((file) => !together.includes(file));
   return [
-    { extends: true, test: { name: suite, env, include: shared, isolate: false } },
+    {
+      extends: true,
+      test: { name: suite, env: { ...env, ...fastAllocator }, include: shared, isolate: false },
+    },
     { extends: true, test: { name: `${suite}-alone`, env, include: alone } },
   ];
 }
@@ -67,8 +80,8 @@ export default defineConfig({
   },
   test: {
     projects: [...projectsOf("quick"), ...projectsOf("long")],
-    // Fixes the seed of every random test.
-    setupFiles: ["test/depth.ts"],
+    // The first fixes the seed of every random test.
+    setupFiles: ["test/depth.ts", "test/usual-allocator.ts"],
     // These limits only end a test that hangs: a slow or busy machine must not reach them.
     testTimeout: 300_000 * Math.max(1, depth),
     hookTimeout: 300_000,
