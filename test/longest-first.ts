@@ -5,6 +5,12 @@ import { BaseSequencer, type TestSpecification } from "vitest/node";
 export const longest = [
   "test/integration/postgres/frameworks/frameworks",
   "test/e2e/visualizer",
+  "test/releases/taken-names",
+  "test/releases/exports",
+  "test/releases/postgres-migrations",
+  "test/releases/postgres-values",
+  "test/integration/cluster/agent",
+  "test/e2e/client",
   "test/integration/sim/stores",
   "test/integration/cluster/nemesis",
   "test/property/store/thresholds",
