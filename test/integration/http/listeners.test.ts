@@ -182,7 +182,9 @@ describe("TLS", () => {
 
   test("plain HTTP at its port ends without an answer, and harms nothing", async () => {
     const served = await startTls();
-    await expect(overHttp1(served, { path: "/livez" })).rejects.toThrow();
+    await expect(overHttp1(served, { path: "/livez" })).rejects.toMatchObject({
+      code: "ECONNRESET",
+    });
     const client = new PatinaClient({ address: `https://${served.address}`, ca: authority.cert });
     expect((await client.status()).name).toBe("small");
     client.close();

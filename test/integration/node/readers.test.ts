@@ -237,7 +237,7 @@ test("a signal cancels an abandoned query", async () => {
   });
   await new Promise((resolve) => setTimeout(resolve, 100));
   gone.abort();
-  await expect(asked).rejects.toThrow();
+  await expect(asked).rejects.toThrow("the query was cancelled because its client has left");
   expect(await all(readers, "SELECT 1", 60_000)).toEqual([[1]]);
 });
 

@@ -297,7 +297,8 @@ describe("live queries", () => {
 
   test("LQ07: deliver a write before the others have adopted a new schema", async () => {
     const { write, follow, store } = started();
-    for (let i = 0; i < 200; i++) await follow(`SELECT v FROM big WHERE id = ${i}`);
+    const others: Subscriber[] = [];
+    for (let i = 0; i < 200; i++) others.push(await follow(`SELECT v FROM big WHERE id = ${i}`));
     const client = await follow("SELECT n FROM probe");
     const adoptions = vi.spyOn(SubscribedQuery.prototype, "adopt");
     onTestFinished(() => adoptions.mockRestore());
@@ -306,6 +307,9 @@ describe("live queries", () => {
     while (client.change === 0) await new Promise((resolve) => setImmediate(resolve));
     expect(adoptions.mock.calls.length).toBeLessThan(200);
     await expect.poll(() => adoptions.mock.calls.length).toBe(201);
+    expect(cellsOf(client)).toEqual(["[1]"]);
+    write(`INSERT INTO big ${upTo(200)} SELECT x - 1, 1, x FROM c`);
+    await expect.poll(() => others.map(cellsOf)).toEqual(others.map((_, i) => [`[${i + 1}]`]));
   });
 
   test("LQ07: deliver a write before a crowd of new subscriptions has begun", async () => {
@@ -334,13 +338,17 @@ describe("live queries", () => {
   test.each(["SELECT up FROM named", "SELECT length(group_concat(up)) FROM named"])(
     "LQ07: %s is left to a reader once its few rows are wide",
     async (sql) => {
-      const { write, follow } = started();
+      const { write, follow, store } = started();
       const client = await follow(sql);
       const runs = vi.spyOn(SubscribedQuery.prototype, "runLater");
       onTestFinished(() => runs.mockRestore());
       write(`INSERT INTO named ${upTo(4)} SELECT x, 1, 'a' || hex(zeroblob(2500000)) FROM c`);
       await expect.poll(() => client.change).toBeGreaterThan(0);
       expect(runs).toHaveBeenCalled();
+      const expected = store.engine.db.prepare(sql).raw().safeIntegers(false).all();
+      // A failure must not print megabytes.
+      const isDelivered = () => `[${cellsOf(client).join()}]` === JSON.stringify(expected);
+      await expect.poll(isDelivered).toBe(true);
     },
   );
 
