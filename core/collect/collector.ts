@@ -133,6 +133,18 @@ export class Collector {
     this.#ask(now, (others[this.#questions++ % others.length] as Participant).address, out);
   }
 
+  /** Whether a member that is out of reach may still return with its versions as they are (CT03). */
+  awaitsMember(now: Now): boolean {
+    const { members, forgetAfterMs } = this.#options;
+    const all = members.members();
+    // Without collection, a member that is down counts for as long as membership lists it.
+    const isAwaited = ({ state }: (typeof all)[number]): boolean =>
+      state === "suspect" || (state === "down" && forgetAfterMs === 0);
+    if (members.joining || all.some(isAwaited)) return true;
+    const present = all.filter(({ state }) => state === "alive");
+    return this.#leader.whyWait(now, present) !== null;
+  }
+
   /** Call when the store has dropped its region. */
   leftRegion(): void {
     this.#kept.leftRegion();

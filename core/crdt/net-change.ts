@@ -180,7 +180,14 @@ function changedCells(rules: TableRules, before: Row, after: RowOutcome, actor: 
     }
     cells.add(i, value, false, cellWrite(rules, i, value, before));
   }
+  if (cells.totals !== null && cells.sent.length === rules.dataColumns.length)
+    cells.sent = cells.sent.map(markedAsUpdate);
   return cells;
+}
+
+/** With all columns written, an author's first increment would pass for an insert. */
+function markedAsUpdate(cell: CellWrite): CellWrite {
+  return "add" in cell && cell.add === cell.total ? { ...cell, isUpdate: true } : cell;
 }
 
 /**

@@ -92,7 +92,8 @@ function cellsThatCount(rules: TableRules, cells: RowChange["cells"]): RowChange
   });
 }
 
-function prepareKey(rules: TableRules, sent: readonly Value[]): readonly Value[] | string {
+/** @returns the normalised key, or why it does not fit the table. @throws WireError */
+export function prepareKey(rules: TableRules, sent: readonly Value[]): readonly Value[] | string {
   const { keyColumns, keyAffinities } = rules;
   if (sent.length !== keyColumns.length) {
     return `the primary key of ${rules.name} has ${keyColumns.length} columns here, not ${sent.length}`;

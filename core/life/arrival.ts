@@ -68,7 +68,7 @@ export class Arrival {
     const isFirst = known === 0 || (this.hasOnlyBackup && !isFetching);
     if (this.#isNobodyElseLeft(nowMs, facts) || (isFirst && this.#mayFound(nowMs, facts)))
       return null;
-    if (isFetching) return catchingUp(facts.missing, known);
+    if (isFetching) return catchingUp(facts.missing, known, peerHoldings.ledger.stagedVersions);
     const waits = `${transientStates.joining}: no node with the cluster's data has answered`;
     if (facts.absent.length === 0) return waits;
     const remedy = isFirst
@@ -140,7 +140,7 @@ function whyShortOf(
   const total = holdings.ledger.heldVersions + missing;
   return missing <= (idleMs < stuckMs ? 0 : total * negligibleShare)
     ? null
-    : catchingUp(missing, total);
+    : catchingUp(missing, total, holdings.ledger.stagedVersions);
 }
 
 function some(addresses: readonly Address[]): string {

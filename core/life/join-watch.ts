@@ -108,6 +108,7 @@ export class JoinWatch {
       isReseeded,
       told: isRegionSilent && nowMs - this.#beganMs < regionHasMs ? 0 : catchUp.peers,
       missing: catchUp.missing() + (regional?.catchUp.missing() ?? 0),
+      staged: replica.ledger.stagedVersions + (regional?.ledger.stagedVersions ?? 0),
       total: catchUp.total + (regional?.catchUp.total ?? 0),
     };
   }

@@ -214,7 +214,9 @@ export class LifeCycle {
       if (ahead.wasEmpty && holdings === peerHoldings && this.state.phase === "ready")
         this.#arrival = new Arrival(nowMs, this.#replica);
       holdings.ahead = { ...ahead, wasEmpty: false };
-      return isAlive(ahead.peer) ? catchingUp(missing, ledger.heldVersions + missing) : null;
+      return isAlive(ahead.peer)
+        ? catchingUp(missing, ledger.heldVersions + missing, ledger.stagedVersions)
+        : null;
     }
     this.#aheadSinceMs = null;
     return null;

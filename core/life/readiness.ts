@@ -23,6 +23,7 @@ export interface Surroundings {
   readonly told: number;
   readonly missing: number;
   readonly total: number;
+  readonly staged?: number;
 }
 
 /** If every seed refuses the connection, a node that may be the first starts after this long. */
@@ -41,8 +42,10 @@ export type Unreached =
   | { readonly kind: "closed" | "silent" }
   | { readonly kind: "refused" | "otherCluster"; readonly why: string };
 
-export function catchingUp(missing: number, total: number): string {
-  return `${transientStates.catchingUp}: it has fetched ${total - missing} of ${total} versions; ${missing} are missing`;
+/** @param staged how many of the missing versions have arrived, and wait for the others */
+export function catchingUp(missing: number, total: number, staged = 0): string {
+  const left = staged === 0 ? missing : Math.max(1, missing - staged);
+  return `${transientStates.catchingUp}: it has fetched ${total - left} of ${total} versions; ${left} are missing`;
 }
 
 export class Readiness {
@@ -133,7 +136,7 @@ export class Readiness {
       this.#settled = true;
       return null;
     }
-    if (missing > 0) return catchingUp(missing, total);
+    if (missing > 0) return catchingUp(missing, total, around.staged);
     return `${transientStates.joining}: ${told} of ${wanted} peers have reported their versions`;
   }
 }

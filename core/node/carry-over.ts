@@ -14,9 +14,11 @@ import {
 import { copyRegion, copyVersions, regionalVersions } from "./copy-region.ts";
 import { knownTo } from "./receipts.ts";
 import { markOf, type RegionMark } from "./region.ts";
-import type { Chunk, Store } from "./store.ts";
+import type { Chunk, Store, VersionRange } from "./store.ts";
 import { type CarriedOver, type UnseenOptions, writeUnseen } from "./write-unseen.ts";
 import type { VoidVersions } from "../revoke/void-versions.ts";
+import { runStore } from "./run-store.ts";
+import { servedBy } from "./unseen-versions.ts";
 
 const nothing: CarriedOver = { versions: [], leftOut: [] };
 
@@ -46,10 +48,15 @@ export function carryOver(
     const taint = voided?.among(all.ranges()) ?? new VersionSet();
     const versions = all.without(taint);
     const revoked = new Set(taint.ranges().map(({ actor }) => actor));
-    if (!asTheyAre) return writeUnseen(from, into, wallMs, { ...how, versions, seal, revoked });
-    // A marker may rest on a void version, while another member has the content.
-    copyVersions(from, into, wallMs, versions.without(held).ranges(), revoked.size === 0);
-    return nothing;
+    const missing = versions.without(held).ranges();
+    if (asTheyAre && revoked.size === 0) {
+      copyVersions(from, into, wallMs, missing);
+      return nothing;
+    }
+    // What builds on a void version cannot be taken as it is, and neither can its author's later versions.
+    if (asTheyAre && copyInOrder(from, into, wallMs, missing, how.author !== undefined))
+      return nothing;
+    return writeUnseen(from, into, wallMs, { ...how, versions, seal, revoked });
   };
   const ofRegion = VersionSet.of(regional);
   // Shared versions come first, since the regional rows may need a schema that only this node has.
@@ -68,6 +75,27 @@ export function carryOver(
   const asTheyAre = (isUnrelated || isLevel) && ownAgreed(into.collection, mark) === 0;
   const { versions, leftOut } = carry(ofRegion, asTheyAre, { author: into.regionalActor });
   return { versions: [...shared.versions, ...versions], leftOut: [...shared.leftOut, ...leftOut] };
+}
+
+/**
+ * Copies versions unchanged, as far as they are in order without the void ones. Markers stay behind: one may rest on a
+ * void version, while another member has the content.
+ * @returns whether all contents were copied
+ */
+function copyInOrder(
+  from: Store,
+  into: Store,
+  wallMs: number,
+  versions: readonly VersionRange[],
+  isRegional: boolean,
+): boolean {
+  const scope = isRegional ? { region: into.region } : {};
+  const request = { type: "receive", via: "sync", overwritten: [], ...scope } as const;
+  for (const { chunks } of servedBy(from, versions)) runStore(into, wallMs, { ...request, chunks });
+  const stuck = VersionSet.of(into.gate?.staged() ?? []).common(VersionSet.of(versions));
+  const discarded = [...new Set(stuck.ranges().map(({ actor }) => actor))];
+  runStore(into, wallMs, { ...request, chunks: [], discarded });
+  return discarded.length === 0;
 }
 
 /** Whether neither store has forgotten, or is about to forget, a tombstone that the other may need. */

@@ -60,17 +60,20 @@ export function copyVersions(
   into: Store,
   wallMs: number,
   versions: readonly VersionRange[],
-  withMarkers = true,
 ): void {
   const overwritten: VersionRange[] = [];
-  for (let wants: readonly Want[] = versions; wants.length > 0; ) {
+  // Quarantined versions come last and in their order, so that none overtakes one that it stays behind (OR05).
+  const all = VersionSet.of(versions);
+  const waiting = from.waitingVersions().filter((range) => all.hasAll(range));
+  const applied = all.without(VersionSet.of(waiting)).ranges();
+  for (let wants: readonly Want[] = [...applied, ...waiting]; wants.length > 0; ) {
     const served = from.serve(wants, from.copyBytes ?? windowBytes);
     if (served.chunks.length > 0) into.receive(wallMs, served.chunks, []);
     for (const range of served.overwritten) overwritten.push(range);
     wants = served.rest;
   }
   // Markers come last, since they count as held only together with the versions that have overwritten them.
-  if (withMarkers && overwritten.length > 0) into.receive(wallMs, [], overwritten);
+  if (overwritten.length > 0) into.receive(wallMs, [], overwritten);
 }
 
 /** Copies rows that arrived by repair, and so belong to no version. */

@@ -7,12 +7,12 @@ import type { MessageKind } from "../wire/kinds.ts";
 import type { Collection } from "./collection.ts";
 import type {
   Chunk,
-  ReceiveOutcome,
+  Delivery,
   RangeDigest,
+  ReceiveOutcome,
   RowState,
   Served,
   StoreSummary,
-  VersionRange,
   Want,
 } from "./store.ts";
 
@@ -159,12 +159,7 @@ export type StoreRequest = StoreOrder & {
 };
 
 type StoreOrder =
-  | {
-      readonly type: "receive";
-      readonly chunks: readonly Chunk[];
-      readonly overwritten: readonly VersionRange[];
-      readonly via: "gossip" | "sync";
-    }
+  | ({ readonly type: "receive"; readonly via: "gossip" | "sync" } & Delivery)
   | { readonly type: "serve"; readonly wants: readonly Want[]; readonly maxBytes: number }
   | { readonly type: "tableDigests" }
   | {

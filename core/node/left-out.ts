@@ -11,7 +11,8 @@ export type LeftOutReason =
   | "maybe deleted"
   | "newer row"
   | "counter"
-  | "schema changed";
+  | "schema changed"
+  | "earlier write lost";
 
 /** Values by column name. */
 export type NamedValues = Map<string, Value>;
@@ -112,7 +113,10 @@ export class LeftOutList {
   }
 
   /** Adds a row of the cluster's schema to the entry of its version. */
-  addSchema({ actor, hlc, version }: UnseenVersion, { table, key, cells }: RowChange): void {
+  addSchema(
+    { actor, hlc, version }: Omit<UnseenVersion, "rows">,
+    { table, key, cells }: RowChange,
+  ): void {
     const name = `schema ${actor} ${version}`;
     const entry = this.#entries.get(name) ?? {
       table,

@@ -24,7 +24,11 @@ export function queueSizes(broadcast: BroadcastStats, sync: SyncStats): QueueSiz
     { name: "serving", size: sync.serving, max: maxServing },
     { name: "markerGroups", size: sync.markerGroups, max: maxMarkerGroups },
     // Marker groups are trimmed after each answer. The ranges that they wait for come on top, hence the factor 2.
-    { name: "markerRanges", size: sync.markerRanges, max: 2 * maxMarkerRanges },
+    {
+      name: "markerRanges",
+      size: sync.markerRanges,
+      max: 2 * (sync.markerRangesMax ?? maxMarkerRanges),
+    },
     { name: "urgent", size: sync.urgent, max: maxUrgent },
     { name: "down", size: sync.down, max: maxDown },
   ];

@@ -27,12 +27,14 @@ import { IdSource, machineOf, machines } from "./ids.ts";
 import type { QueueSize } from "./queue-sizes.ts";
 import { markOf, type RegionMark, regionalAuthor } from "./region.ts";
 import type { ActorHoldings, Chunk, StoreSummary } from "./store.ts";
+import type { Authors } from "../sync/stalls.ts";
 
 export interface RegionOptions {
   readonly self: Address;
   readonly name: string;
   /** The members of the whole cluster. */
   readonly members: Members & Peers;
+  readonly authors: Authors;
   readonly author: ActorId;
   readonly holdings: readonly ActorHoldings[];
   readonly state: StateView;
@@ -83,6 +85,7 @@ export class RegionalGroup {
     this.#group = new ReplicationGroup({
       self,
       members: this.#members,
+      authors: options.authors,
       ledger: this.ledger,
       state,
       ids,

@@ -31,7 +31,8 @@ import type { QueueSize } from "./queue-sizes.ts";
 import { isOfRegion, markOf } from "./region.ts";
 import { RegionalGroup } from "./regional-group.ts";
 import { type Collection, nothingCollected } from "./collection.ts";
-import type { ActorHoldings, StoreSummary } from "./store.ts";
+import type { ActorHoldings, StoreSummary, VersionRange } from "./store.ts";
+import { KnownAuthors } from "./known-authors.ts";
 
 /** What a `Replica` starts from: its identity, its store's state and its settings. */
 export interface ReplicaOptions {
@@ -40,6 +41,8 @@ export interface ReplicaOptions {
   readonly actor: ActorId;
   /** The versions that the store holds, read at the same moment as `summary`. */
   readonly holdings: readonly ActorHoldings[];
+  /** The store's staged versions (`VersionGate.staged`). If left out, they are fetched again. */
+  readonly staged?: readonly VersionRange[];
   readonly summary: StoreSummary;
   readonly config: GivenConfig;
   readonly rng: Rng;
@@ -104,6 +107,7 @@ export class Replica {
   /** The group for the tables that all members share. */
   readonly #all: ReplicationGroup;
   readonly #authorWatch: AuthorWatch;
+  readonly #authors: KnownAuthors;
   readonly #collector: Collector;
   readonly #options: Pick<ReplicaOptions, "rng" | "chunks" | "moves"> & {
     readonly config: ReplicaConfig;
@@ -134,7 +138,9 @@ export class Replica {
     const ids = new IdSource(machines.replica);
     this.#authorWatch = new AuthorWatch(doubt, actor, this.membership, this.ledger, ids);
     const state = new StateView(summary, hashOfHex(options.schema ?? noSchema));
+    this.#authors = new KnownAuthors(this.membership);
     this.#all = new ReplicationGroup({
+      authors: this.#authors,
       self: self.address,
       members: this.membership,
       ledger: this.ledger,
@@ -162,7 +168,13 @@ export class Replica {
       beganMs: options.beganMs ?? 0,
       admitted: (now, peer, out) => this.#all.sync.admitted(now, peer, out),
     });
+    this.#authors.collector = this.#collector;
     if (summary.regional !== undefined) this.#enterRegion(self.region, summary, regional, moves);
+    // Each ledger takes those of its own authors.
+    for (const range of options.staged ?? []) {
+      this.ledger.stage(range);
+      this.#region?.ledger.stage(range);
+    }
   }
 
   /** The author of this node's versions. */
@@ -457,6 +469,7 @@ export class Replica {
       self,
       name,
       members: this.membership,
+      authors: this.#authors,
       author: this.#actor,
       holdings,
       state,
@@ -512,6 +525,7 @@ export class Replica {
       const effect = out[i] as Effect;
       if (effect.type !== "notify") continue;
       const { notice } = effect;
+      this.#authors.membersChanged();
       if (notice.type === "member") {
         this.retired.memberChanged(now, notice, out);
         this.#collector.memberChanged(now, notice, out);

@@ -23,6 +23,7 @@ import type { Chunk } from "./store.ts";
 export interface GroupOptions {
   readonly self: Address;
   readonly members: Members & Peers;
+  readonly authors: SyncOptions["authors"];
   readonly ledger: Ledger;
   readonly state: StateView;
   readonly ids: IdSource;
@@ -54,6 +55,7 @@ export class ReplicationGroup {
       inbox: this.#inbox,
       state,
       members,
+      authors: options.authors,
       authorWatch,
       batching: this.#batching,
       config: config.sync,

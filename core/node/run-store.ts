@@ -19,13 +19,18 @@ export function runStore(store: GivenStore, wallMs: number, request: StoreReques
   if (region !== undefined && region !== store.region) return tooLate(store, region, request);
   switch (request.type) {
     case "receive": {
-      const outcome = store.receive(wallMs, request.chunks, request.overwritten);
-      const { versions, late, farFuture, summary } = outcome;
+      const outcome =
+        store.gate?.receive(store, wallMs, request) ??
+        store.receive(wallMs, request.chunks, request.overwritten);
+      const { versions, late, unlisted = 0, unstaged = [], farFuture, summary } = outcome;
       const received = { type: "receive", versions, farFuture, summary } as const;
-      return late === undefined ? received : { ...received, late };
+      return late === undefined ? received : { ...received, late, unlisted, unstaged };
     }
-    case "serve":
-      return { type: "serve", ...store.serve(request.wants, request.maxBytes) };
+    case "serve": {
+      const { wants, maxBytes } = request;
+      const served = store.gate?.serve(store, wants, maxBytes) ?? store.serve(wants, maxBytes);
+      return { type: "serve", ...served };
+    }
     case "tableDigests":
       return {
         type: "tableDigests",

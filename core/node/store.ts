@@ -115,6 +115,7 @@ export type VersionOutcome =
       readonly won: number;
       readonly lost: number;
     }
+  /** Chunks are missing. Or, if `have` equals `of`, the version is complete and staged (`VersionGate`). */
   | {
       readonly type: "buffered";
       readonly actor: ActorId;
@@ -142,14 +143,64 @@ export type VersionOutcome =
 /** The result of `Store.receive`: an outcome for each version, and the store's state afterwards. */
 export interface ReceiveOutcome {
   readonly versions: readonly VersionOutcome[];
-  /** Quarantined versions that were applied now, because the schema has changed. For traces. */
+  /** Versions that had been quarantined or staged, and were merged now. For traces. */
   readonly late?: readonly VersionOutcome[];
+  /** How many more versions were applied than `late` has room for. */
+  readonly unlisted?: number;
+  /** The authors whose versions have left the stage. */
+  readonly unstaged?: readonly Unstaged[];
   /**
    * How many stamps were ahead of the wall clock by more than the drift bound. They were merged, but did not advance
    * the clock.
    */
   readonly farFuture: number;
   readonly summary: StoreSummary;
+}
+
+/** What a store holds of an author after some of its versions have left the stage. */
+export interface Unstaged {
+  readonly actor: ActorId;
+  readonly held: readonly (readonly [from: number, to: number])[];
+  /** Whether other versions of the author are still staged. */
+  readonly hasMore: boolean;
+}
+
+/** What the protocol hands to a store at one time. */
+export interface Delivery {
+  readonly chunks: readonly Chunk[];
+  readonly overwritten: readonly VersionRange[];
+  /** Versions that, with those held, make up a peer's whole state. The staged ones are applied with the markers. */
+  readonly vouched?: readonly VersionRange[];
+  /** Authors whose staged versions can never be applied. They are listed and dropped. */
+  readonly abandoned?: readonly ActorId[];
+  /** Revoked authors, whose staged versions are dropped without being listed. */
+  readonly discarded?: readonly ActorId[];
+  /** Set if the versions write regional tables. */
+  readonly region?: string;
+}
+
+/** One author's staged versions, and what the first of them waits for. */
+export interface WaitingWrites {
+  readonly actor: ActorId;
+  readonly versions: number;
+  /** When the first of them arrived, by the wall clock. */
+  readonly sinceMs: number;
+  readonly cause: "version" | "row" | "schema" | "migration";
+  /** For operators, such as "version 7" or "table seats". */
+  readonly what: string;
+}
+
+/**
+ * Applies each author's versions in order. One that arrives too early is *staged*: stored, but neither applied nor counted
+ * as held. `runStore` goes through the gate, whereas `Store.receive` itself merges in any order.
+ */
+export interface VersionGate {
+  receive(store: GivenStore, wallMs: number, delivery: Delivery): ReceiveOutcome;
+  /** Like `Store.serve`, but with the oldest versions first. */
+  serve(store: GivenStore, wants: readonly Want[], maxBytes: number): Served;
+  staged(): readonly VersionRange[];
+  /** The longest wait first. */
+  waiting(): readonly WaitingWrites[];
 }
 
 /** The result of `Store.serve`: what to send to a peer that asked for versions. */
@@ -187,6 +238,8 @@ export interface RangeDigest {
 export interface Store {
   /** Payload bytes to read at a time when this store is copied into another. Tests lower it. */
   readonly copyBytes?: number;
+  /** A store without a gate shows versions in the order of their arrival. */
+  readonly gate?: VersionGate;
   readonly actor: ActorId;
   /**
    * The author of this store's writes to regional tables (`region.ts`). A transaction writes only regional tables, or

@@ -20,6 +20,7 @@ import { knownTo, mayBeReceipt, receiptFor } from "./receipts.ts";
 import { rowNameOf, type UnseenRow, UnseenRows } from "./unseen-rows.ts";
 import type { Chunk, Store, StoreSummary, VersionRange } from "./store.ts";
 import { readUnseen, tableOf, type UnseenVersion } from "./unseen-versions.ts";
+import { bracket } from "../order/brackets.ts";
 
 const lastCounter = 0xffff;
 /** Peers hold a version in memory while they apply it. */
@@ -69,13 +70,20 @@ export function writeUnseen(
   const again: CarriedOver["versions"][number][] = [];
   const dealtWith = VersionSet.of(missing.ranges());
   let last: Hlc | null = null;
+  const store = (chunks: readonly Chunk[]): void => {
+    again.push({ chunks, summary: into.receive(wallMs, chunks, []).summary });
+  };
+  // Overwritten changes are not written again, so only all versions together make a state that existed (OR03).
+  const writeBracket = (): void => {
+    if (unseen.length > 1) store([seal(bracket(actor, again.length + 1, wallMs))]);
+  };
   const write = (hlc: Hlc, changes: readonly RowChange[]): void => {
+    if (again.length === 0) writeBracket();
     last = last !== null && compareHlc(hlc, last) <= 0 ? after(last) : hlc;
     const head = { actor, version: again.length + 1, hlc: last };
     const payloads = encodeChunks(changes, targetChunkBytes);
     const count = payloads.length;
-    const chunks = payloads.map((payload, index) => seal({ ...head, index, count, payload }));
-    again.push({ chunks, summary: into.receive(wallMs, chunks, []).summary });
+    store(payloads.map((payload, index) => seal({ ...head, index, count, payload })));
   };
   for (const [at, one] of unseen.entries()) {
     const { hlc, version } = one;
@@ -103,6 +111,7 @@ export function writeUnseen(
       sorting.leftOut.add(name, rows.get(name, change), now, change, "maybe deleted");
     }
   }
+  if (again.length > 0) writeBracket();
   const authors = new Set(unseen.map((one) => one.actor));
   // The receipts of an earlier rebuild stay as they are.
   const receipts = dealtWith

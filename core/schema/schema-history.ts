@@ -140,14 +140,6 @@ function isHeads(value: unknown): value is Rest["held"] {
   return typeof value === "object" && value !== null && Object.values(value).every(Number.isFinite);
 }
 
-/** Why a version waits if `needsCopies` is true for one of its rows. */
-export const missingCopiesReason =
-  "the rows that were copied for a change of the schema have not all arrived";
-
-export function needsCopies(change: RowChange): boolean {
-  return restIn(change).copies;
-}
-
 /** Whether the row records a schema change that recreates tables or columns. */
 export function recreatesTables(change: RowChange): boolean {
   return restIn(change).anew.length > 0;

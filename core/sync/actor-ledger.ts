@@ -1,6 +1,6 @@
 /**
  * A node's record of one author's versions: held in full, held in part, or in flight (being written by the store,
- * requested from a peer, or waiting as markers). Everything is stored as ranges, so an absurdly high version number
+ * requested from a peer, staged, or waiting as markers). Everything is stored as ranges, so an absurdly high version number
  * costs no memory.
  */
 import { assert } from "../base/assert.ts";
@@ -49,6 +49,9 @@ export class ActorLedger {
   #asked: IntervalSet | null = null;
   #marked: IntervalSet | null = null;
   #refused: IntervalSet | null = null;
+  #staged: IntervalSet | null = null;
+  /** Versions that this node has given up. It fetches them again only from a peer that holds them. */
+  abandoned: IntervalSet | null = null;
 
   constructor(actor: ActorId) {
     this.actor = actor;
@@ -64,6 +67,16 @@ export class ActorLedger {
       }
     }
     return head;
+  }
+
+  /** The complete versions that the store may not apply yet; null if there are none. */
+  get staged(): IntervalSet | null {
+    return this.#staged;
+  }
+
+  /** How many versions are not held, up to the highest of which anything has arrived. */
+  get behind(): number {
+    return Math.max(this.head, this.#staged?.max ?? 0) - this.held.count;
   }
 
   partial(version: number): PartialVersion | undefined {
@@ -91,7 +104,7 @@ export class ActorLedger {
   }
 
   verdict(version: number, index: number, count: number): Verdict {
-    if (this.held.has(version)) return "known";
+    if (this.held.has(version) || this.#staged?.has(version) === true) return "known";
     const part = this.partial(version);
     if (part !== undefined) {
       if (part.count !== count) return "conflict";
@@ -108,6 +121,7 @@ export class ActorLedger {
     addRange(this.hash, this.seed, from, to);
     this.setPending(from, to, false);
     this.setMarked(from, to, false);
+    this.setStaged(from, to, false);
     for (const part of this.partialsWithin(from, to)) this.#partials?.delete(part.version);
     if (this.#partials !== null && this.#partials.size === 0) this.#partials = null;
   }
@@ -157,6 +171,15 @@ export class ActorLedger {
     this.#marked = withRange(this.#marked, from, to, on);
   }
 
+  setStaged(from: number, to: number, on: boolean): void {
+    this.#staged = withRange(this.#staged, from, to, on);
+  }
+
+  abandonStaged(): void {
+    this.abandoned ??= new IntervalSet();
+    if (this.#staged !== null) this.abandoned.addAll(this.#staged);
+  }
+
   /** Marks a version that the store could not read. It is not requested again until `forgive`. */
   setRefused(version: number): void {
     this.#refused = withRange(this.#refused, version, version, true);
@@ -187,9 +210,10 @@ export class ActorLedger {
     return subtract(ranges, part.asked);
   }
 
-  /** Versions held in part, or on their way into the store. */
+  /** Versions held in part, staged, or on their way into the store. */
   coming(): Interval[] {
     const coming = this.#pending?.clone() ?? new IntervalSet();
+    if (this.#staged !== null) coming.addAll(this.#staged);
     for (const { version, have, pending } of this.partials()) {
       if (!have.isEmpty || !pending.isEmpty) coming.add(version);
     }
@@ -211,6 +235,7 @@ export class ActorLedger {
   #without(ranges: Interval[]): Interval[] {
     let left = ranges;
     if (this.#pending !== null) left = subtract(left, this.#pending);
+    if (this.#staged !== null) left = subtract(left, this.#staged);
     if (this.#asked !== null) left = subtract(left, this.#asked);
     if (this.#marked !== null) left = subtract(left, this.#marked);
     if (this.#refused !== null) left = subtract(left, this.#refused);

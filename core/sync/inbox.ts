@@ -41,6 +41,14 @@ interface Batch {
   readonly via: Via;
   readonly chunks: readonly Chunk[];
   readonly overwritten: readonly VersionRange[];
+  readonly orders: StageOrders | null;
+}
+
+/** What the store is to do with staged versions; see `Delivery`. */
+interface StageOrders {
+  readonly vouched: VersionRange[];
+  readonly abandoned: ActorId[];
+  readonly discarded: ActorId[];
 }
 
 export class Inbox {
@@ -51,6 +59,7 @@ export class Inbox {
   #gossip: Chunk[] = [];
   #sync: Chunk[] = [];
   #release: VersionRange[] = [];
+  #orders: StageOrders | null = null;
   #bytes = 0;
   #dropped = 0;
   #batch: Batch | null = null;
@@ -83,6 +92,11 @@ export class Inbox {
   /** Whether the store failed recently. Nothing is accepted until `retryAtMs`. */
   get failing(): boolean {
     return this.#failing;
+  }
+
+  /** Whether staged versions are about to be dropped. Nothing may be released meanwhile, since it may rest on them. */
+  get isDropping(): boolean {
+    return droppedBy(this.#orders).length + droppedBy(this.#batch?.orders ?? null).length > 0;
   }
 
   get retryAtMs(): number {
@@ -128,16 +142,39 @@ export class Inbox {
     this.#sync.push(chunk);
   }
 
-  /** Hands markers to the store with its next call. The caller guarantees the preconditions of `Store.receive`. */
-  release(overwritten: readonly VersionRange[]): void {
-    const voided = this.#ledger.voided?.among(overwritten);
-    const valid = voided ? VersionSet.of(overwritten).without(voided).ranges() : overwritten;
-    for (const range of valid) {
+  /** Hands markers and vouched versions to the store with its next call. The caller guarantees what `Delivery` asks. */
+  release(overwritten: readonly VersionRange[], vouched = none): void {
+    assert(!this.isDropping, "nothing is released while staged versions are being dropped");
+    for (const range of this.#valid(vouched)) this.#nextOrders.vouched.push(range);
+    for (const range of this.#valid(overwritten)) {
       const ledger = this.#ledger.get(range.actor);
       assert(ledger !== undefined, "a marker's actor is in the ledger");
       ledger.setPending(range.from, range.to, true);
       this.#release.push(range);
     }
+  }
+
+  /** Has the store drop the author's staged versions with its next call. */
+  drop(actor: ActorId, how: "abandoned" | "discarded"): void {
+    this.#nextOrders[how].push(actor);
+  }
+
+  /** Makes a call to the store even without chunks, in which it looks at its staged versions again. */
+  revisitStage(): void {
+    this.#orders = this.#nextOrders;
+  }
+
+  get #nextOrders(): StageOrders {
+    return (this.#orders ??= { vouched: [], abandoned: [], discarded: [] });
+  }
+
+  get #hasSyncWork(): boolean {
+    return this.#sync.length > 0 || this.#release.length > 0 || this.#orders !== null;
+  }
+
+  #valid(ranges: readonly VersionRange[]): readonly VersionRange[] {
+    const voided = this.#ledger.voided?.among(ranges);
+    return voided ? VersionSet.of(ranges).without(voided).ranges() : ranges;
   }
 
   /** Sends the next batch to the store, unless it is busy or failing. */
@@ -147,21 +184,24 @@ export class Inbox {
       this.#dropped = 0;
     }
     if (this.#batch !== null || this.#failing) return;
-    if (this.size === 0 && this.#release.length === 0) return;
+    if (this.#gossip.length === 0 && !this.#hasSyncWork) return;
     const via = this.#nextVia();
     const queue = via === "gossip" ? this.#gossip : this.#sync;
-    const chunks = inAuthorsOrder(this.#cut(queue, via));
+    const chunks = this.#cut(queue, via);
     let overwritten = none;
-    if (via === "sync" && this.#release.length > 0) {
+    let orders: StageOrders | null = null;
+    if (via === "sync") {
+      orders = this.#orders;
+      this.#orders = null;
       overwritten = this.#release;
       this.#release = [];
     }
     this.#lastVia = via;
-    this.#batch = { id: this.#ids.next(), via, chunks, overwritten };
+    this.#batch = { id: this.#ids.next(), via, chunks, overwritten, orders };
     out.push({
       type: "store",
       id: this.#batch.id,
-      request: { type: "receive", chunks, overwritten, via },
+      request: { type: "receive", chunks, overwritten, via, ...orders },
     });
   }
 
@@ -185,10 +225,15 @@ export class Inbox {
       held += this.#ledger.hold(range.actor, range.from, range.to);
     }
     held += this.#book(batch, response.versions);
+    for (const { actor, held: ranges, hasMore } of response.unstaged ?? []) {
+      if (this.#ledger.open(actor) === null) continue;
+      for (const [from, to] of ranges) held += this.#ledger.hold(actor, from, to);
+      if (!hasMore) this.#ledger.unstage(actor);
+    }
     return {
       via: batch.via,
       held,
-      outcomes: response.versions,
+      outcomes: response.late ? [...response.versions, ...response.late] : response.versions,
       released: batch.overwritten,
       summary: response.summary,
     };
@@ -201,7 +246,7 @@ export class Inbox {
   /** Broadcast and sync take turns, so that a large sync does not delay fresh writes, nor the reverse. */
   #nextVia(): Via {
     if (this.#gossip.length === 0) return "sync";
-    if (this.#sync.length === 0 && this.#release.length === 0) return "gossip";
+    if (!this.#hasSyncWork) return "gossip";
     return this.#lastVia === "gossip" ? "sync" : "gossip";
   }
 
@@ -238,6 +283,8 @@ export class Inbox {
         held += ledger.hold(actor, version, version);
         whole++;
       }
+      if (type === "buffered" && outcome.have === outcome.of)
+        ledger.stage({ actor, from: version, to: version });
       if (type === "rejected") rejected ??= new Map();
       if (rejected === null) continue;
       const key = keyOf(outcome);
@@ -250,6 +297,7 @@ export class Inbox {
     for (const chunk of batch.chunks) {
       if (rejected?.has(keyOf(chunk)) === true) continue;
       const { actor, version, index, count } = chunk;
+      if (ledger.get(actor)?.staged?.has(version) === true) continue;
       if (count > 1) ledger.holdChunk(actor, version, index, count);
       else held += ledger.hold(actor, version, version);
     }
@@ -286,6 +334,9 @@ export class Inbox {
     for (const { actor, from, to } of [...batch.overwritten, ...this.#release]) {
       this.#ledger.get(actor)?.setPending(from, to, false);
     }
+    // The store may have dropped staged versions before it failed. Those that it still has are found when they come again.
+    for (const actor of droppedBy(batch.orders)) this.#ledger.unstage(actor);
+    this.#orders = null;
     this.#gossip = [];
     this.#sync = [];
     this.#release = [];
@@ -293,22 +344,8 @@ export class Inbox {
   }
 }
 
-/**
- * Sorts each author's versions oldest first, since peers send the newest first. The store then writes neighbouring rows
- * in sequence, and can keep their clocks and the versions as ranges.
- */
-function inAuthorsOrder(chunks: readonly Chunk[]): readonly Chunk[] {
-  for (let i = 1; i < chunks.length; i++) {
-    if (compareVersions(chunks[i - 1] as Chunk, chunks[i] as Chunk) > 0) {
-      return chunks.toSorted(compareVersions);
-    }
-  }
-  return chunks;
-}
-
-function compareVersions(left: Chunk, right: Chunk): number {
-  if (left.actor === right.actor) return left.version - right.version;
-  return left.actor < right.actor ? -1 : 1;
+function droppedBy(orders: StageOrders | null): readonly ActorId[] {
+  return orders === null ? [] : [...orders.abandoned, ...orders.discarded];
 }
 
 function keyOf({ actor, version }: { readonly actor: ActorId; readonly version: number }): string {

@@ -1,16 +1,16 @@
 /**
  * A replica's record of which versions it holds, lacks or is receiving, per author. It keeps a 64-bit hash of the
  * holdings, per bucket of authors and in total, so one comparison shows whether two nodes hold the same. The ledger
- * mirrors the store: it changes when the store has answered, in the order of the store's operations. Holdings never
- * shrink.
+ * mirrors the store: it changes when the store has answered, in the order of the store's operations. A version that is
+ * held in full stays held.
  */
 import { assert } from "../base/assert.ts";
 import type { Lanes } from "../base/hash.ts";
 import { type ActorId, compareIds } from "../base/ids.ts";
 import type { Interval } from "../base/interval-set.ts";
 import { isOfRegion, type RegionMark } from "../node/region.ts";
-import type { ActorHoldings } from "../node/store.ts";
-import { ActorLedger, maxVersion, type Verdict } from "./actor-ledger.ts";
+import type { ActorHoldings, VersionRange } from "../node/store.ts";
+import { ActorLedger, maxVersion, type PartialVersion, type Verdict } from "./actor-ledger.ts";
 import { addRange } from "./set-hash.ts";
 import type { VoidVersions } from "../revoke/void-versions.ts";
 
@@ -36,6 +36,7 @@ export class Ledger {
   /** Versions that are never taken. Absent unless a member is revoked. */
   voided?: Pick<VoidVersions, "has" | "among"> | undefined;
   readonly #actors = new Map<ActorId, ActorLedger>();
+  readonly #staging = new Set<ActorLedger>();
   #sorted: ActorLedger[] | null = [];
   readonly #total: Lanes = { hi: 0, lo: 0 };
   readonly #buckets = new Int32Array(bucketCount * 2);
@@ -86,6 +87,17 @@ export class Ledger {
   /** How many versions are held whole. */
   get heldVersions(): number {
     return this.#heldVersions;
+  }
+
+  /** The authors that have staged versions. */
+  get staging(): ReadonlySet<ActorLedger> {
+    return this.#staging;
+  }
+
+  get stagedVersions(): number {
+    let count = 0;
+    for (const { staged } of this.#staging) count += staged?.count ?? 0;
+    return count;
   }
 
   get(actor: ActorId): ActorLedger | undefined {
@@ -196,7 +208,7 @@ export class Ledger {
   holdChunk(actor: ActorId, version: number, index: number, count: number): void {
     const ledger = this.open(actor);
     assert(ledger !== null, "a held version was pending, so its actor is in the ledger");
-    if (ledger.held.has(version)) return;
+    if (ledger.held.has(version) || ledger.staged?.has(version) === true) return;
     if (this.#haveChunks(ledger, version, count, index, index)) this.#remember();
   }
 
@@ -207,7 +219,28 @@ export class Ledger {
     ledger.setRefused(version);
     this.#refused = true;
     const part = ledger.partial(version);
-    if (part === undefined) return;
+    if (part !== undefined) this.#dropPartial(ledger, part);
+  }
+
+  /** Records that the store has staged these versions, in place of any parts that it had of them. */
+  stage({ actor, from, to }: VersionRange): void {
+    const ledger = this.open(actor);
+    if (ledger === null) return;
+    ledger.setPending(from, to, false);
+    for (const part of ledger.partialsWithin(from, to)) this.#dropPartial(ledger, part);
+    for (const [low, high] of ledger.lacking(from, to)) ledger.setStaged(low, high, true);
+    if (ledger.staged !== null) this.#staging.add(ledger);
+  }
+
+  /** Records that none of the author's versions is staged any more. */
+  unstage(actor: ActorId): void {
+    const ledger = this.#actors.get(actor);
+    if (ledger === undefined) return;
+    ledger.setStaged(1, maxVersion, false);
+    this.#staging.delete(ledger);
+  }
+
+  #dropPartial(ledger: ActorLedger, part: PartialVersion): void {
     this.#toggle(ledger, part.hash.hi, part.hash.lo);
     ledger.dropPartial(part);
     this.#partials--;
@@ -258,6 +291,7 @@ export class Ledger {
     }
     const { hi, lo } = ledger.hash;
     ledger.hold(from, to);
+    if (this.#staging.size > 0 && ledger.staged === null) this.#staging.delete(ledger);
     this.#toggle(ledger, hi ^ ledger.hash.hi, lo ^ ledger.hash.lo);
     this.#partials += ledger.partialCount - before;
     this.#heldVersions += to - from + 1;

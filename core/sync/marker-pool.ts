@@ -10,12 +10,16 @@
  * start with all, and repeatedly remove those that wait for a version that is neither held nor a marker of a remaining
  * group. This is sound because each cell of a marker is beaten by a larger stamp in its peer's holdings. Stamps cannot
  * rise for ever along markers, so every such chain ends in a version held with its content.
+ *
+ * A staged version counts like a held one here, and is applied together with the markers: the peer's holdings are a whole
+ * state, so the peer *vouches* for it (OR04). A listing that names staged versions makes a group even without markers.
  */
 import { assert } from "../base/assert.ts";
 import type { Address } from "../base/ids.ts";
-import { IntervalSet } from "../base/interval-set.ts";
+import { type Interval, IntervalSet } from "../base/interval-set.ts";
 import type { VersionRange } from "../node/store.ts";
 import type { ActorLedger } from "./actor-ledger.ts";
+import type { Authors } from "./stalls.ts";
 
 /** A set of version numbers for each author. */
 export type Ranges = Map<ActorLedger, IntervalSet>;
@@ -25,17 +29,42 @@ export interface MarkerGroup {
   readonly markers: Ranges;
   /** The versions that must be held first. Null until the peer has listed its holdings after its last marker. */
   lacks: Ranges | null;
+  /** Whether the peer applies versions in any order, so that its holdings need not be a whole state. */
+  isUnordered: boolean;
   /** Monotonic time of the last change. */
   touchedMs: number;
 }
 
+/** What the store must apply in one transaction. */
+export interface Release {
+  /** A range may span staged versions, which keep their content (BK28). */
+  readonly overwritten: VersionRange[];
+  readonly vouched: VersionRange[];
+}
+
+/**
+ * How long a group that may not be whole waits for what it lacks, by the state of the author in question (OR07). An
+ * author that is alive has all its versions, and one that is gone never brings them.
+ */
+const patienceMs = { alive: Infinity, suspect: 20_000, down: 20_000, left: 2000 };
+/** The most groups without markers. Overflow policy: a new one replaces the newest. */
+const maxBareGroups = 6;
+
 /** The most marker groups at a time. Overflow policy: the oldest is dropped, and its markers are requested again. */
 export const maxMarkerGroups = 16;
-/** The most version ranges in all groups together. The overflow policy is that of `maxMarkerGroups`. */
+/**
+ * The most version ranges in all groups together, plus one for each range of staged versions: markers and contents may
+ * alternate. The overflow policy is that of `maxMarkerGroups`.
+ */
 export const maxMarkerRanges = 262_144;
 
 export class MarkerPool {
+  readonly #authors: Pick<Authors, "memberOf">;
   #groups: MarkerGroup[] = [];
+
+  constructor(authors: Pick<Authors, "memberOf">) {
+    this.#authors = authors;
+  }
 
   get groupCount(): number {
     return this.#groups.length;
@@ -58,11 +87,7 @@ export class MarkerPool {
 
   /** Adds markers that `peer` served; none may be held, pending or marked. Call `trim` afterwards. */
   add(monoMs: number, peer: Address, ledger: ActorLedger, from: number, to: number): void {
-    let group = this.#openOf(peer);
-    if (group === undefined) {
-      group = { peer, markers: new Map(), lacks: null, touchedMs: monoMs };
-      this.#groups.push(group);
-    }
+    const group = this.#openOf(peer) ?? this.#open(monoMs, peer);
     group.touchedMs = monoMs;
     let set = group.markers.get(ledger);
     if (set === undefined) {
@@ -74,9 +99,10 @@ export class MarkerPool {
   }
 
   /** Brings the pool back within its bounds; returns how many groups were dropped. */
-  trim(): number {
+  trim(staging: Iterable<ActorLedger> = []): number {
+    const maxRanges = maxRangesBeside(staging);
     let dropped = 0;
-    while (this.#groups.length > maxMarkerGroups || this.rangeCount > maxMarkerRanges) {
+    while (this.#groups.length > maxMarkerGroups || this.rangeCount > maxRanges) {
       this.#dropOldest();
       dropped++;
     }
@@ -84,9 +110,10 @@ export class MarkerPool {
   }
 
   /** Closes the group after `peer` listed its holdings. `lacks` is the part of them that this node does not hold. */
-  close(monoMs: number, peer: Address, lacks: Ranges): void {
-    const group = this.#openOf(peer);
+  close(monoMs: number, peer: Address, lacks: Ranges, isUnordered = false): void {
+    const group = this.#openOf(peer) ?? this.#openBare(monoMs, peer, lacks);
     if (group === undefined) return;
+    group.isUnordered = isUnordered;
     const copy: Ranges = new Map();
     for (const [ledger, set] of lacks) copy.set(ledger, set.clone());
     group.lacks = copy;
@@ -96,32 +123,75 @@ export class MarkerPool {
   /** Removes versions that are now held from the groups. Content that arrived after all supersedes its marker. */
   settle(monoMs: number): void {
     for (const group of this.#groups) {
-      const less = shrink(group.markers) || (group.lacks !== null && shrink(group.lacks));
-      if (less) group.touchedMs = monoMs;
+      if (shrink(group.markers)) group.touchedMs = monoMs;
+      if (group.lacks !== null && shrink(group.lacks)) group.touchedMs = monoMs;
     }
-    if (this.#groups.some((group) => group.markers.size === 0)) {
-      this.#groups = this.#groups.filter((group) => group.markers.size > 0);
+    this.#groups = this.#groups.filter(
+      ({ markers, lacks }) => markers.size > 0 || (lacks !== null && hasStaged(lacks)),
+    );
+  }
+
+  /** Call when requested versions were staged. That is progress too, and a long catch-up must not expire its markers. */
+  progressed(monoMs: number, isPulling: (peer: Address) => boolean): void {
+    for (const group of this.#groups) if (isPulling(group.peer)) group.touchedMs = monoMs;
+  }
+
+  /** Takes out all that may be released together; those markers are no longer marked. */
+  release(monoMs: number): Release {
+    const released: Release = { overwritten: [], vouched: [] };
+    const groups = this.#releasable(monoMs);
+    const markers = union(groups.map((group) => group.markers));
+    const whole = union([markers]);
+    for (const group of groups) {
+      const lacks = group.lacks as Ranges;
+      for (const [ledger, set] of lacks) {
+        if (this.#isDoubtful(monoMs, group, ledger, markers)) continue;
+        const versions = whole.get(ledger) ?? new IntervalSet();
+        versions.addAll(set);
+        // Also those that fill the gaps of a peer of an earlier release.
+        for (const [from, to] of ledger.staged?.within(1, set.max ?? 1) ?? [])
+          versions.add(from, to);
+        whole.set(ledger, versions);
+        lacks.delete(ledger);
+      }
+      if (lacks.size === 0) this.#drop(group);
+    }
+    for (const [ledger, versions] of whole) {
+      const { actor, staged } = ledger;
+      for (const [from, to] of versions.ranges()) {
+        const range = { actor, from, to };
+        if (markers.get(ledger)?.hasAny(from, to) === true) released.overwritten.push(range);
+        if (staged?.hasAny(from, to) === true) released.vouched.push(range);
+      }
+    }
+    return released;
+  }
+
+  #releasable(monoMs: number): MarkerGroup[] {
+    let candidates = this.#groups.filter((group) => group.lacks !== null);
+    for (;;) {
+      const markers = union(candidates.map((group) => group.markers));
+      const left = candidates.filter((group) => {
+        for (const [ledger, set] of group.lacks as Ranges) {
+          if (!set.ranges().every((range) => isCovered(ledger, range, markers))) return false;
+          // Markers may rest on any version of the group, so it cannot be released in part.
+          if (group.markers.size > 0 && this.#isDoubtful(monoMs, group, ledger, markers))
+            return false;
+        }
+        return true;
+      });
+      if (left.length === candidates.length) return left;
+      candidates = left;
     }
   }
 
-  /** Takes out all groups that may be released together; their markers are no longer marked. */
-  release(): VersionRange[] {
-    let candidates = this.#groups.filter((group) => group.lacks !== null);
-    if (candidates.length === 0) return [];
-    for (;;) {
-      const covered = union(candidates);
-      const left = candidates.filter((group) => isCovered(group.lacks as Ranges, covered));
-      if (left.length === candidates.length) break;
-      candidates = left;
-    }
-    const released: VersionRange[] = [];
-    for (const [{ actor }, set] of union(candidates)) {
-      for (const [from, to] of set.ranges()) released.push({ actor, from, to });
-    }
-    const gone = new Set(candidates);
-    for (const group of candidates) unmark(group);
-    this.#groups = this.#groups.filter((group) => !gone.has(group));
-    return released;
+  /** Whether the peer may show this author's versions out of order, and it is too early to follow it (OR07). */
+  #isDoubtful(monoMs: number, group: MarkerGroup, ledger: ActorLedger, markers: Ranges): boolean {
+    const hasGap = !isCovered(ledger, [1, group.lacks?.get(ledger)?.max ?? 1], markers);
+    if (!hasGap && (!group.isUnordered || group.markers.size > 0)) return false;
+    const author = this.#authors.memberOf(ledger.actor);
+    if (author?.address === group.peer) return false;
+    return monoMs - group.touchedMs < patienceMs[author?.state ?? "left"];
   }
 
   /** Drops the open group of a peer that can no longer list its holdings. Its closed groups may still be released. */
@@ -144,6 +214,21 @@ export class MarkerPool {
     const old = this.#groups.filter((group) => group.touchedMs < beforeMs);
     for (const group of old) this.#drop(group);
     return old.length;
+  }
+
+  #open(monoMs: number, peer: Address): MarkerGroup {
+    const group = { peer, markers: new Map(), lacks: null, isUnordered: false, touchedMs: monoMs };
+    this.#groups.push(group);
+    return group;
+  }
+
+  /** Opens a group without markers, if the listing names staged versions. */
+  #openBare(monoMs: number, peer: Address, lacks: Ranges): MarkerGroup | undefined {
+    if (!hasStaged(lacks)) return undefined;
+    const bare = this.#groups.filter(({ markers }) => markers.size === 0);
+    // The older ones stay: they are the first to be complete, and have waited longest.
+    if (bare.length >= maxBareGroups) this.#drop(bare.at(-1) as MarkerGroup);
+    return this.#groups.length < maxMarkerGroups ? this.#open(monoMs, peer) : undefined;
   }
 
   #openOf(peer: Address): MarkerGroup | undefined {
@@ -185,9 +270,20 @@ function shrink(ranges: Ranges): boolean {
   return less;
 }
 
-function union(groups: readonly MarkerGroup[]): Ranges {
+export function maxRangesBeside(staging: Iterable<ActorLedger>): number {
+  let ranges = maxMarkerRanges;
+  for (const { staged } of staging) ranges += staged?.size ?? 0;
+  return ranges;
+}
+
+function hasStaged(ranges: Ranges): boolean {
+  for (const [{ staged }, set] of ranges) if (staged?.meets(set) === true) return true;
+  return false;
+}
+
+function union(parts: readonly Ranges[]): Ranges {
   const all: Ranges = new Map();
-  for (const { markers } of groups) {
+  for (const markers of parts) {
     for (const [ledger, set] of markers) {
       const known = all.get(ledger);
       if (known === undefined) all.set(ledger, set.clone());
@@ -197,11 +293,11 @@ function union(groups: readonly MarkerGroup[]): Ranges {
   return all;
 }
 
-function isCovered(lacks: Ranges, covered: Ranges): boolean {
-  for (const [ledger, set] of lacks) {
-    const markers = covered.get(ledger);
-    if (markers === undefined) return false;
-    for (const [from, to] of set.ranges()) if (!markers.hasAll(from, to)) return false;
-  }
-  return true;
+/** Whether each of these versions is held, staged or a marker. */
+function isCovered(ledger: ActorLedger, [from, to]: Interval, markers: Ranges): boolean {
+  const marked = markers.get(ledger);
+  return ledger
+    .lacking(from, to)
+    .flatMap((range) => ledger.staged?.gaps(...range) ?? [range])
+    .every((range) => marked?.hasAll(...range) === true);
 }

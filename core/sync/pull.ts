@@ -28,6 +28,8 @@ export class Pull {
   urgent: boolean;
   /** The versions that the peer holds in full and this node does not. */
   offered: Ranges = new Map();
+  /** The versions that the peer has listed as stranded, and that are new to this node. */
+  stranded: Ranges = new Map();
   readonly parts: PartOffer[] = [];
   readonly requests: OpenRequest[] = [];
   nextPage = 0;
@@ -75,6 +77,7 @@ export class Pull {
     this.token = token;
     this.stage = "telling";
     this.offered = new Map();
+    this.stranded = new Map();
     this.parts.length = 0;
     this.nextPage = 0;
     this.incomplete = false;
@@ -114,6 +117,12 @@ export class Pull {
         set.add(low, high);
         this.#offeredRanges++;
       }
+    }
+    if (entry.stranded !== undefined) {
+      const stranded = IntervalSet.of(entry.stranded);
+      if (ledger.abandoned !== null) stranded.removeAll(ledger.abandoned);
+      this.stranded.set(ledger, stranded);
+      this.#offeredRanges += stranded.size;
     }
     for (const { version, count, have } of entry.partial) {
       if (ledger.held.has(version)) continue;

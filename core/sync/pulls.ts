@@ -19,6 +19,7 @@ import { bucketBits, type Ledger } from "./ledger.ts";
 import type { MarkerPool } from "./marker-pool.ts";
 import { type OpenRequest, Pull } from "./pull.ts";
 import { type AskedWant, choosePartWants, chooseWants, unask, wireWants } from "./wants.ts";
+import type { Stalls } from "./stalls.ts";
 
 /** Maximum listings of holdings in one pull: a peer that changes faster than it is read is left alone for a while. */
 const maxRounds = 8;
@@ -40,6 +41,7 @@ export class Pulls {
   readonly #ledger: Ledger;
   readonly #inbox: Inbox;
   readonly #markers: MarkerPool;
+  readonly #stalls: Stalls;
   readonly #config: SyncConfig;
   readonly #batching: BatchDelay;
   /** The running pulls. The array is replaced, never mutated, so that it can be iterated during changes. */
@@ -58,6 +60,7 @@ export class Pulls {
     ledger: Ledger,
     inbox: Inbox,
     markers: MarkerPool,
+    stalls: Stalls,
     config: SyncConfig,
     rng: Rng,
     batching: BatchDelay,
@@ -67,6 +70,7 @@ export class Pulls {
     this.catchUp = new CatchUp(ledger);
     this.#inbox = inbox;
     this.#markers = markers;
+    this.#stalls = stalls;
     this.#config = config;
     // A random start, so that an answer meant for an earlier run of this node, which may have held more, is not
     // accepted.
@@ -132,7 +136,13 @@ export class Pulls {
     pull.stage = "fetching";
     pull.told = message.holdings;
     pull.rounds++;
-    if (!pull.incomplete) this.#markers.close(now.monoMs, from, pull.offered);
+    if (!pull.incomplete) {
+      this.#markers.close(now.monoMs, from, pull.offered, message.isUnordered);
+      this.#stalls.told(from, pull.offered);
+    }
+    // Only now, since the peer does not vouch for these.
+    for (const [ledger, versions] of pull.stranded)
+      for (const [low, high] of versions.ranges()) pull.offerRange(ledger, low, high);
     const { graceVersions, graceMs } = this.#config;
     const onTheirWay = graceVersions + this.#batching.delayedVersions(now);
     // Even an urgent pull leaves batches their time. What sync fetches is not forwarded, so the nodes further down the
@@ -337,7 +347,7 @@ export class Pulls {
         }
       }
     }
-    const dropped = this.#markers.trim();
+    const dropped = this.#markers.trim(this.#ledger.staging);
     if (dropped > 0) notify({ type: "overflow", queue: "markers", count: dropped }, out);
   }
 

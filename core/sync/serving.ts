@@ -55,15 +55,24 @@ export class Serving {
     return this.#open.size;
   }
 
-  /** Lists the holdings of all actors in the buckets that differ. */
-  ask(from: Address, message: Of<"ask">, out: Effect[]): void {
+  /** Lists the holdings of all actors in the buckets that differ, and the staged versions of the `stranded` ones. */
+  ask(
+    from: Address,
+    message: Of<"ask">,
+    out: Effect[],
+    stranded: readonly ActorLedger[] = [],
+  ): void {
     const bits = 31 - Math.clz32(message.buckets.length / 2);
     const own = this.#ledger.bucketHashes(bits);
     let page = 0;
     for (const actor of this.#ledger.actors()) {
       const at = this.#ledger.bucketOf(actor, bits) * 2;
-      if (own[at] === message.buckets[at] && own[at + 1] === message.buckets[at + 1]) continue;
-      this.#tellActor(actor);
+      const isEqual = own[at] === message.buckets[at] && own[at + 1] === message.buckets[at + 1];
+      if (!isEqual) this.#tellActor(actor);
+      if (actor.staged !== null && stranded.includes(actor)) {
+        const ranges = actor.staged.ranges().slice(0, maxRangesPerEntry);
+        this.#page.add({ actor: actor.actor, held: [], partial: [], stranded: ranges });
+      }
       if (this.#page.bytes < pageBytes) continue;
       sendTell(from, this.#page.finish(message.token, page++, false, this.#ledger.hash), out);
     }
@@ -101,7 +110,8 @@ export class Serving {
   #heldOf(wants: readonly Want[]): Want[] {
     const held: Want[] = [];
     for (const want of wants) {
-      const head = this.#ledger.get(want.actor)?.head ?? 0;
+      const ledger = this.#ledger.get(want.actor);
+      const head = Math.max(ledger?.head ?? 0, ledger?.staged?.max ?? 0);
       if (want.from > head) continue;
       held.push(want.to <= head ? want : { ...want, to: head });
     }

@@ -28,7 +28,7 @@ import type { CatchUp } from "./catch-up.ts";
 import { Contacts, type Members } from "./contacts.ts";
 import type { Inbox, Received } from "./inbox.ts";
 import type { Ledger } from "./ledger.ts";
-import { MarkerPool } from "./marker-pool.ts";
+import { MarkerPool, maxRangesBeside } from "./marker-pool.ts";
 import { OtherSchemas } from "./other-schemas.ts";
 import { Outlier } from "./outlier.ts";
 import { PeerHoldings } from "./peer-holdings.ts";
@@ -36,6 +36,7 @@ import { Pulls } from "./pulls.ts";
 import { Repair } from "./repair.ts";
 import { Serving } from "./serving.ts";
 import type { StateView } from "./state-view.ts";
+import { type Authors, Stalls } from "./stalls.ts";
 
 /** An unreadable version is requested again after this long, in case this node or the peer has been upgraded. */
 const forgiveAfterMs = 10_000;
@@ -48,6 +49,7 @@ export interface SyncOptions {
   readonly inbox: Inbox;
   readonly state: StateView;
   readonly members: Members;
+  readonly authors: Authors;
   readonly config: SyncConfig;
   readonly rng: Rng;
   readonly batching: BatchDelay;
@@ -61,7 +63,9 @@ export class Sync {
   readonly #state: StateView;
   readonly #config: SyncConfig;
   readonly #contacts: Contacts;
-  readonly #markers = new MarkerPool();
+  readonly #markers: MarkerPool;
+  readonly #stalls: Stalls;
+  readonly #batching: BatchDelay;
   readonly #pulls: Pulls;
   readonly #serving: Serving;
   readonly #repair: Repair;
@@ -73,7 +77,7 @@ export class Sync {
   #forgivenMs = 0;
 
   constructor(options: SyncOptions) {
-    const { self, ledger, inbox, state, members, config, rng } = options;
+    const { self, ledger, inbox, state, members, authors, config, rng } = options;
     const ids = new IdSource(machines.sync);
     this.#ledger = ledger;
     this.#authorWatch = options.authorWatch;
@@ -81,10 +85,14 @@ export class Sync {
     this.#state = state;
     this.#config = config;
     this.#contacts = new Contacts(self, config, rng.fork("contacts"), members);
+    this.#batching = options.batching;
+    this.#markers = new MarkerPool(authors);
+    this.#stalls = new Stalls(ledger, members, authors, config, rng.fork("stalls").uint32());
     this.#pulls = new Pulls(
       ledger,
       inbox,
       this.#markers,
+      this.#stalls,
       config,
       rng.fork("pulls"),
       options.batching,
@@ -103,6 +111,10 @@ export class Sync {
 
   start(now: Now, out: Effect[]): void {
     this.#digestTimer.arm(now.monoMs, this.#contacts.nextDelayMs(), out);
+    if (this.#ledger.staging.size === 0) return;
+    // The process may have ended between a merge and that of the versions which had waited for it.
+    this.#inbox.revisitStage();
+    this.#work(now, out);
   }
 
   timer(now: Now, token: number, out: Effect[]): void {
@@ -147,6 +159,8 @@ export class Sync {
       this.#digestTimer.armBy(now.monoMs, this.#config.digestIntervalMs, out);
       if (received.via === "sync") this.#contacts.news();
     }
+    if (received?.via === "sync" && received.outcomes.some(({ type }) => type === "buffered"))
+      this.#markers.progressed(now.monoMs, (peer) => this.#pulls.isPulling(peer));
     if (received === null || received.via === "sync" || this.#busy) this.#work(now, out);
     else this.#inbox.flush(out);
   }
@@ -181,6 +195,7 @@ export class Sync {
 
   memberChanged(now: Now, about: Address, state: MemberState, out: Effect[]): void {
     this.#contacts.memberChanged(about, state);
+    this.#stalls.memberChanged(now);
     this.peerHoldings.memberChanged(about, state);
     if (state === "down" || state === "left") this.#gone(now, about);
     this.#work(now, out);
@@ -214,14 +229,15 @@ export class Sync {
       serving: this.#serving.size,
       markerGroups: this.#markers.groupCount,
       markerRanges: this.#markers.rangeCount,
+      markerRangesMax: maxRangesBeside(this.#ledger.staging),
       urgent: this.#contacts.urgentCount,
       down: this.#contacts.downCount,
     };
   }
 
-  /** Whether there are pulls or markers that a broadcast version could affect. */
+  /** Whether there are pulls, markers or staged versions that a broadcast version could affect. */
   get #busy(): boolean {
-    return this.#pulls.size > 0 || this.#markers.groupCount > 0;
+    return this.#pulls.size > 0 || this.#markers.groupCount > 0 || this.#ledger.staging.size > 0;
   }
 
   #dispatch(now: Now, from: Address, message: SyncMessage, out: Effect[]): string | null {
@@ -229,11 +245,13 @@ export class Sync {
       case "digest":
         this.peerHoldings.heard(from, message.holdings);
         this.#compare(now, from, message, out);
+        if (message.hasStranded) this.#pulls.begin(now, from, null, true, out);
         return null;
       case "ask": {
         this.peerHoldings.heard(from, message.holdings);
         const token = this.peerHoldings.answerToken(from, message.token);
-        if (token !== null) this.#serving.ask(from, { ...message, token }, out);
+        if (token !== null)
+          this.#serving.ask(from, { ...message, token }, out, this.#stalls.stranded());
         // The requesting peer may hold versions that this node lacks.
         if (!this.#ledger.hasHeld(message.holdings)) {
           this.#pulls.begin(now, from, message.holdings, false, out);
@@ -302,6 +320,7 @@ export class Sync {
     this.#pulls.expire(now);
     this.#pulls.pump(now, out);
     this.#releaseMarkers(now);
+    this.#endStalls(now, out);
     this.#closeEnded(out);
     const gapPeer = this.#contacts.takeGap(now);
     if (gapPeer !== null) this.#pulls.begin(now, gapPeer, null, true, out);
@@ -321,7 +340,7 @@ export class Sync {
   #armWork(now: Now, out: Effect[]): void {
     let due = Math.min(this.#contacts.nextDueMs(), this.#repair.nextDueMs());
     if (this.#inbox.failing) due = Math.min(due, this.#inbox.retryAtMs);
-    else due = Math.min(due, this.#pulls.nextDueMs());
+    else due = Math.min(due, this.#pulls.nextDueMs(), this.#stalls.nextDueMs());
     if (this.#markers.groupCount > 0) due = Math.min(due, now.monoMs + 1000);
     if (due === Infinity) return;
     this.#workTimer.armBy(now.monoMs, Math.max(0, due - now.monoMs), out);
@@ -337,12 +356,34 @@ export class Sync {
   #releaseMarkers(now: Now): void {
     if (this.#markers.groupCount === 0) return;
     this.#markers.settle(now.monoMs);
-    if (!this.#inbox.failing) this.#inbox.release(this.#markers.release());
+    if (!this.#inbox.failing && !this.#inbox.isDropping) {
+      const { overwritten, vouched } = this.#markers.release(now.monoMs);
+      this.#inbox.release(overwritten, vouched);
+    }
     const expired = this.#markers.expire(now.monoMs - this.#config.markerTimeoutMs);
     if (expired === 0) return;
     // Another peer may hold these versions in full.
     const peer = this.#contacts.randomAlive(null);
     if (peer !== null) this.#contacts.soon(peer);
+  }
+
+  #endStalls(now: Now, out: Effect[]): void {
+    const { staging, voided } = this.#ledger;
+    this.#stalls.update(now, staging.size === 0 ? 0 : this.#batching.delayMs(now));
+    if (staging.size === 0 || this.#inbox.failing) return;
+    const isDropping = this.#inbox.isDropping;
+    for (const { actor, staged } of isDropping ? [] : staging)
+      if (voided?.has(actor, staged?.max ?? 0) === true) this.#inbox.drop(actor, "discarded");
+    const isBusy = this.#inbox.isDropping || this.#pulls.openRequests > 0;
+    const { peers, abandoned } = this.#stalls.takeDue(now, isBusy);
+    for (const peer of peers) {
+      this.#pulls.begin(now, peer, null, false, out);
+      if (this.#stalls.stranded().length > 0) this.#sendDigest(peer, null, out);
+    }
+    for (const author of abandoned) {
+      author.abandonStaged();
+      this.#inbox.drop(author.actor, "abandoned");
+    }
   }
 
   #closeEnded(out: Effect[]): void {
@@ -375,6 +416,7 @@ export class Sync {
       quarantined: this.#state.quarantined,
       reply: as === "reply",
       news: as === "news",
+      ...(this.#stalls.stranded().length > 0 && { hasStranded: true }),
     };
     const bytes = encodeDigest(digest);
     out.push({ type: "send", to, plane: "sync", reliable: false, kind: "syncDigest", bytes });
@@ -394,6 +436,7 @@ export interface SyncStats {
   readonly serving: number;
   readonly markerGroups: number;
   readonly markerRanges: number;
+  readonly markerRangesMax?: number;
   readonly urgent: number;
   readonly down: number;
 }

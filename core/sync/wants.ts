@@ -1,6 +1,6 @@
 /**
  * Chooses what to request from a peer next: offered versions that are neither held nor on their way, each author's
- * newest first. A request takes at most one slice, so that several peers share the work.
+ * oldest first. A request takes at most one slice, so that several peers share the work.
  */
 import type { Interval } from "../base/interval-set.ts";
 import type { Want } from "../node/store.ts";
@@ -51,22 +51,19 @@ export function chooseWants(
   for (const [ledger, set] of offered) {
     if (left <= 0 || wants.length >= maxWants - 1) break;
     let quota = Math.min(perActor, left);
-    // Iterates backwards, so that a removal does not shift the ranges still to be visited.
-    for (let i = set.size - 1; i >= 0 && quota > 0; i--) {
+    const done: Interval[] = [];
+    for (let i = 0; i < set.size && quota > 0 && wants.length < maxWants - 1; i++) {
       const [low, high] = set.rangeAt(i);
-      for (const [from, to] of ledger.held.within(low, high)) set.remove(from, to);
-      const wanting = ledger.wanting(low, high);
-      for (let k = wanting.length - 1; k >= 0 && quota > 0; k--) {
-        const [first, to] = wanting[k] as Interval;
-        const from = Math.max(first, to - quota + 1);
-        const taken = takeRange(books, ledger, from, to, wants, monoMs);
-        for (const [a, b] of taken) set.remove(a, b);
+      for (const range of ledger.held.within(low, high)) done.push(range);
+      for (const [from, last] of ledger.wanting(low, high)) {
+        if (quota <= 0 || wants.length >= maxWants - 1) break;
+        const to = Math.min(last, from + quota - 1);
+        done.push(...takeRange(books, ledger, from, to, wants, monoMs));
         quota -= to - from + 1;
         left -= to - from + 1;
-        if (wants.length >= maxWants - 1) break;
       }
-      if (wants.length >= maxWants - 1) break;
     }
+    for (const [from, to] of done) set.remove(from, to);
     if (set.isEmpty) offered.delete(ledger);
   }
   return wants;

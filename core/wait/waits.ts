@@ -88,9 +88,9 @@ export class Waits {
   readonly #replica: Replica;
   readonly #join: WaitsOptions["join"];
   readonly #waits = new Map<number, Wait>();
-  /** Waits for a single version. */
+  /** Waits for a version and its author's earlier ones, of which some may be held back (OR05). */
   readonly #versions: VersionWaits<Wait | OfPeer>;
-  /** Waits for all of an author's versions up to a given one. */
+  /** Waits for all of an author's versions up to a given one to be applied. */
   readonly #pasts: VersionWaits<OfPeer>;
   #nextId: number;
   #sweeps = false;
@@ -101,7 +101,7 @@ export class Waits {
     // Peers keep the questions of this node's former process. Their answers must not match a new wait.
     this.#nextId = 1 + rng.uint32();
     this.#versions = new VersionWaits((actor, version) => {
-      const isHeld = replica.booksOf(actor)?.held.has(version) === true;
+      const isHeld = replica.booksOf(actor)?.held.hasAll(1, Math.max(1, version)) === true;
       return isHeld && !isQuarantined(actor, version, version);
     });
     this.#pasts = new VersionWaits((actor, version) => {

@@ -36,6 +36,9 @@ export interface CellSet {
  */
 const labelPrefix = "merge ";
 
+/** Stands for an amount that equals the total, in an increment with `isUpdate`. */
+const updateAmount = "update";
+
 /** An increment of a `counter` column. */
 export interface CellAdd {
   readonly column: string;
@@ -46,6 +49,11 @@ export interface CellAdd {
    * an older one.
    */
   readonly total: Value;
+  /**
+   * Set where an update would otherwise look like the insert of an upsert (OR02). A word then travels in place of the
+   * amount, which earlier releases accept: they merge only the total.
+   */
+  readonly isUpdate?: true;
 }
 
 export interface RowChange {
@@ -59,6 +67,8 @@ export interface RowChange {
 }
 
 const format = 1;
+/** The payload of a version without changes. */
+export const emptyPayload = Uint8Array.of(format);
 const sameTable = 0;
 const nextTable = 1;
 /** The tag of an incremented cell. It follows the tags of `values.ts`. */
@@ -104,7 +114,7 @@ export class ChunkEncoder {
       writeColumn(cell.column);
       if ("add" in cell) {
         writer.u8(addTag);
-        writeValue(writer, cell.add);
+        writeValue(writer, cell.isUpdate === true ? updateAmount : cell.add);
         writeValue(writer, cell.total);
       } else {
         if (cell.policy !== undefined) {
@@ -284,6 +294,7 @@ function readCell(r: Reader): CellWrite {
   const tag = r.u8();
   if (tag !== addTag) return { column, value: readTagged(r, tag) };
   const [add, total] = [readValue(r), readValue(r)];
+  if (add === updateAmount) return { column, add: total, total, isUpdate: true };
   if (typeof add !== "string" || !add.startsWith(labelPrefix)) return { column, add, total };
   return { column, value: total, policy: add.slice(labelPrefix.length, maxNameBytes) };
 }

@@ -28,6 +28,8 @@ export interface Digest {
   readonly reply: boolean;
   /** Whether the sender's new versions came by sync, so that no broadcast will bring them. */
   readonly news: boolean;
+  /** Whether the sender has stranded versions, which its holdings do not show. */
+  readonly hasStranded?: true;
 }
 
 /** What a peer holds of an actor. One actor may span several entries. */
@@ -40,6 +42,8 @@ export interface HoldingsEntry {
     readonly count: number;
     readonly have: readonly Interval[];
   }[];
+  /** Staged versions that no member seems to hold (OR06). */
+  readonly stranded?: readonly Interval[];
 }
 
 export type SyncMessage =
@@ -56,6 +60,8 @@ export type SyncMessage =
       readonly token: number;
       readonly page: number;
       readonly last: boolean;
+      /** Set on the last page of a peer that applies versions in any order, as releases up to 0.4.0 do. */
+      readonly isUnordered?: true;
       /** The hash of all that the peer holds, as of this page. */
       readonly holdings: WireHash;
       readonly entries: readonly HoldingsEntry[];
@@ -89,12 +95,16 @@ export const versionBound = 2 ** 48;
 /** 2^6 buckets at the most. */
 const maxBucketBits = 6;
 
+/** The byte that marks the last page of a listing. Earlier releases take any but 0 for that. */
+const lastPage = { unordered: 1, ordered: 2 };
+
 const writer = new Writer(64 * 1024);
 const noSeal = new Uint8Array(0);
 
 export function encodeDigest(digest: Digest): Uint8Array {
   beginMessage(writer, "syncDigest");
-  writer.u8((digest.reply ? 1 : 0) | (digest.quarantined ? 2 : 0) | (digest.news ? 4 : 0));
+  const { reply, quarantined, news, hasStranded } = digest;
+  writer.u8((reply ? 1 : 0) | (quarantined ? 2 : 0) | (news ? 4 : 0) | (hasStranded ? 8 : 0));
   writeHash(writer, digest.holdings);
   writeHash(writer, digest.state);
   writeHash(writer, digest.schema);
@@ -137,6 +147,7 @@ export class HoldingsPageWriter {
       w.varint(count);
       writeRanges(w, have, 0);
     }
+    if (entry.stranded !== undefined) writeRanges(w, entry.stranded, 1);
     this.#body.bytes(w.finish());
     this.#count++;
   }
@@ -147,7 +158,7 @@ export class HoldingsPageWriter {
     writer.u8(1);
     writer.varint(token);
     writer.varint(page);
-    writer.u8(last ? 1 : 0);
+    writer.u8(last ? lastPage.ordered : 0);
     writeHash(writer, holdings);
     writer.varint(this.#count);
     writer.raw(this.#body.finish());
@@ -272,7 +283,7 @@ function readSummary(r: Reader): SyncMessage {
   }
   if (part !== 1) throw new WireError("message is neither a request nor a reply");
   const page = r.varint();
-  const last = r.u8() !== 0;
+  const end = r.u8();
   const holdings = readHash(r);
   // Each entry takes at least 19 bytes: a length, an id and two counts.
   const count = r.count(19, maxEntriesPerPage);
@@ -282,7 +293,8 @@ function readSummary(r: Reader): SyncMessage {
     entries.push(readEntry(r));
     r.leave(outer);
   }
-  return { type: "tell", token, page, last, holdings, entries };
+  const tell = { type: "tell", token, page, last: end !== 0, holdings, entries } as const;
+  return end === lastPage.unordered ? { ...tell, isUnordered: true } : tell;
 }
 
 function readEntry(r: Reader): HoldingsEntry {
@@ -296,7 +308,8 @@ function readEntry(r: Reader): HoldingsEntry {
     if (chunks < 1 || chunks > maxChunksPerVersion) throw new WireError("invalid chunk count");
     partial.push({ version, count: chunks, have: readRanges(r, 0, chunks - 1) });
   }
-  return { actor, held, partial };
+  if (r.remaining === 0) return { actor, held, partial };
+  return { actor, held, partial, stranded: readRanges(r, 1, versionBound) };
 }
 
 function readChunks(r: Reader, read: (r: Reader) => Chunk): SyncMessage {
@@ -331,7 +344,8 @@ export const syncDecoders: DecoderTable<SyncMessage> = decoderTable<SyncMessage>
     const schema = readHash(r);
     const quarantined = (flags & 2) !== 0;
     const [reply, news] = [(flags & 1) !== 0, (flags & 4) !== 0];
-    return { type: "digest", holdings, state, schema, quarantined, reply, news };
+    const digest = { type: "digest", holdings, state, schema, quarantined, reply, news } as const;
+    return (flags & 8) === 0 ? digest : { ...digest, hasStranded: true };
   },
   syncSummary: readSummary,
   syncRequest: (r) => ({

@@ -121,7 +121,7 @@ export class Fleet {
 
   #stored(node: number, request: StoreRequest, response: StoreResponse): void {
     if (request.type !== "receive" || response.type !== "receive") return;
-    for (const { type, actor, version } of response.versions) {
+    for (const { type, actor, version } of [...response.versions, ...(response.late ?? [])]) {
       if (type !== "applied") continue;
       const write = this.#byVersion.get(`${actor}/${version}`);
       if (write === undefined) continue;

@@ -69,6 +69,7 @@ export function statusReport(net: NetStatus, main: MainStatus): NodeStatus {
       walBytes: store?.walBytes ?? 0,
       conflicts: store?.conflicts ?? 0,
       leftOut: store?.leftOut ?? 0,
+      waiting: store?.waiting ?? [],
       quarantined: store?.quarantined ?? 0,
       writes: store?.writes ?? [],
       failed: store?.failed ?? 0,

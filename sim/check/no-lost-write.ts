@@ -32,7 +32,7 @@ export class NoLostWrite implements Check {
   stored(node: SimNode, request: StoreRequest, response: StoreResponse): void {
     if (request.type !== "receive" || response.type !== "receive") return;
     const unsafe = this.#unsafeOf(node);
-    for (const outcome of response.versions) {
+    for (const outcome of [...response.versions, ...(response.late ?? [])]) {
       if (outcome.type !== "applied" && outcome.type !== "quarantined") continue;
       unsafe.push({ actor: outcome.actor, from: outcome.version, to: outcome.version });
     }

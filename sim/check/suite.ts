@@ -18,6 +18,7 @@ import { Snapshots } from "./snapshots.ts";
 import { VersionReuse } from "./version-reuse.ts";
 import { WaitsCheck } from "./waits.ts";
 import { WholeVersions } from "./whole-versions.ts";
+import { WriteOrder } from "./write-order.ts";
 
 export interface Suite {
   readonly checks: readonly Check[];
@@ -48,6 +49,7 @@ export function createSuite(
     bounds: () => new Bounds(context),
     bookkeeping: () => new Bookkeeping(context),
     "whole-versions": () => new WholeVersions(context),
+    "write-order": () => new WriteOrder(context),
     converge: () => new Converge(context),
     "equal-tables": () => new EqualTables(context),
     snapshots: () => new Snapshots(context),

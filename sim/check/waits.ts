@@ -95,9 +95,13 @@ export class WaitsCheck implements Check {
   ): string | null {
     const { actor, version } = request;
     const own = this.#heldBy(node, "applied");
-    if (request.peers === null) return own.has(actor, version) ? null : "it is not applied here";
+    const withEarlier = { actor, from: 1, to: Math.max(1, version) };
+    if (request.peers === null) {
+      if (!own.has(actor, version)) return "it is not applied here";
+      return this.#heldBy(node).hasAll(withEarlier) ? null : "earlier versions are missing here";
+    }
     const lacking = peers.filter(({ node: peer, author }) => {
-      return peer.actor === author && !this.#heldBy(peer).has(actor, version);
+      return peer.actor === author && !this.#heldBy(peer).hasAll(withEarlier);
     });
     const holders = this.#othersOf(node).length - lacking.length;
     if (holders < applied) return `${holders} other nodes hold it, not ${applied}`;

@@ -9,8 +9,9 @@ import { markOf } from "../../core/node/region.ts";
 import { VersionSet } from "../../core/sync/version-set.ts";
 import type { SimNode } from "../host/node.ts";
 import type { Check, CheckContext } from "../host/check.ts";
-import type { VersionRecord } from "../host/history.ts";
+import type { History, VersionRecord } from "../host/history.ts";
 import { modelRows, type Rows, rowText, sameRow, storedRows } from "./model.ts";
+import type { Store } from "../../core/node/store.ts";
 
 /** The most extra checks per run, and the history size above which extra checks cost too much. */
 const maxCloseLooks = 100;
@@ -60,17 +61,9 @@ export class WholeVersions implements Check {
     const { store } = node;
     // Quarantined versions count as held, but do not show in the tables.
     if (store === null || store.quarantined > 0 || this.#context.rotted) return;
-    // Skips a node that a tombstone collection has left behind and that does not know it yet.
-    const { era, agreed } = store.collection;
     const { history } = this.#context;
-    if (era < history.era && agreed?.round !== history.era) return;
-    const mark = markOf(store.region);
-    const regionEra = history.regionEras.get(mark) ?? 0;
-    if (
-      ownEra(store.collection, mark) < regionEra &&
-      ownAgreed(store.collection, mark) !== regionEra
-    )
-      return;
+    const eras = erasOf(history, store);
+    if (eras === null) return;
     const holdings = store.holdings();
     const holdingsText = JSON.stringify(holdings);
     const { hash } = store.summary();
@@ -81,7 +74,6 @@ export class WholeVersions implements Check {
     const isHeld = (v: VersionRecord): boolean => held.has(v.actor, v.version);
     const model = new Map(modelRows(store.tables, this.#context.history.rows, isHeld));
     const stored = new Map(storedRows(store.tables, (table) => store.rows(table)));
-    const eras = history.erasUpTo(agreed?.round ?? era);
     for (const { name, purgedIn } of history.rows)
       if (!purgedIn.every((one) => eras.has(one)))
         for (const rows of [model, stored]) rows.delete(name);
@@ -99,6 +91,17 @@ export class WholeVersions implements Check {
     }
     this.#known = { holdings: holdingsText, hash };
   }
+}
+
+/** The eras that a store has been through. Null if a round has left it behind, which it may not know yet. */
+export function erasOf(history: History, { collection, region }: Store): Set<number> | null {
+  const { era, agreed } = collection;
+  if (era < history.era && agreed?.round !== history.era) return null;
+  const mark = markOf(region);
+  const regionEra = history.regionEras.get(mark) ?? 0;
+  if (ownEra(collection, mark) < regionEra && ownAgreed(collection, mark) !== regionEra)
+    return null;
+  return history.erasUpTo(agreed?.round ?? era);
 }
 
 export function firstDifference(model: Rows, stored: Rows): string | null {

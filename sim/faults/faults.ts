@@ -14,7 +14,7 @@ import { endedBy } from "../scenario/timeline.ts";
 import type { Partitions } from "./partitions.ts";
 import { SwarmNemesis } from "./swarm.ts";
 import { Triggers, watcherOf } from "./triggers.ts";
-import { schemaEdit } from "../store/schema-edits.ts";
+import { migrationSteps, schemaEdit } from "../store/schema-edits.ts";
 import type { SimWorld } from "../world/world.ts";
 
 export interface ActiveFault {
@@ -218,7 +218,7 @@ export class Faults {
         this.#world.deploy(node, fault.schema);
         return true;
       case "alter":
-        if (!node.alter(schemaEdit(fault.change))) return false;
+        if (!alter(node, fault.change)) return false;
         this.#recordInstant(fault);
         this.#world.writeAltered(fault.change);
         return true;
@@ -472,4 +472,11 @@ interface Rotting {
 function rot(node: SimNode): boolean {
   const store = node.store as unknown as Partial<Rotting>;
   return typeof store.rot === "function" && store.rot();
+}
+
+/** One schema change in four is a migration. */
+function alter(node: SimNode, change: number): boolean {
+  const edit = schemaEdit(change);
+  if (change % 4 !== 2) return node.alter(edit);
+  return node.runMigration(edit, (tables) => migrationSteps(tables, change));
 }

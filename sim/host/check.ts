@@ -34,6 +34,7 @@ export const builtInChecks = [
   "pacing",
   "fleet",
   "region-detours",
+  "write-order",
 ] as const;
 
 export type BuiltInCheck = (typeof builtInChecks)[number];

@@ -8,7 +8,7 @@ import type { Effect, Event, FreshAuthor } from "../../core/node/event.ts";
 import type { Replica } from "../../core/node/replica.ts";
 import { runStore } from "../../core/node/run-store.ts";
 import { nothingCollected } from "../../core/node/collection.ts";
-import type { CommitOutcome, StoreSummary } from "../../core/node/store.ts";
+import type { CommitOutcome, Op, Store, StoreSummary } from "../../core/node/store.ts";
 import { writeAgain } from "../../core/node/write-again.ts";
 import { sampleMembers } from "../../core/swim/remembered-members.ts";
 import type { Identity } from "../../core/swim/identity.ts";
@@ -32,6 +32,7 @@ import { runTask, type Task } from "./task.ts";
 import { NodeWaits } from "./waits.ts";
 import type { WallClock } from "./wall-clock.ts";
 import type { World } from "./world-port.ts";
+import { bracket } from "../../core/order/brackets.ts";
 
 /** Tombstones removed per checkpoint. */
 const forgottenAtOnce = 16;
@@ -346,6 +347,21 @@ export class SimNode extends Host {
   /** Changes the cluster's schema from this node, as an operator would. @returns false if nothing was changed */
   alter(edit: SchemaEdit): boolean {
     return this.#runOperatorCommand((store, wallMs) => store.alter(wallMs, edit));
+  }
+
+  /** Like `alter`, as a migration whose further steps write rows of the new tables. */
+  runMigration(edit: SchemaEdit, steps: (tables: Store["tables"]) => readonly Op[][]): boolean {
+    const writeBracket = (store: SimStore, wallMs: number): CommitOutcome => {
+      const head = store.holdings().find(({ actor }) => actor === store.actor)?.head ?? 0;
+      const chunks = [bracket(store.actor, head + 1, wallMs)];
+      return { type: "committed", chunks, summary: store.receive(wallMs, chunks, []).summary };
+    };
+    if (!this.#runOperatorCommand(writeBracket)) return false;
+    this.alter(edit);
+    for (const ops of steps(this.store?.tables ?? []))
+      this.#runOperatorCommand((store, wallMs) => store.commit(wallMs, ops));
+    this.#runOperatorCommand(writeBracket);
+    return true;
   }
 
   /** Makes this node apply canary changes first, and all others `seconds` later. 0 turns the delay off. */

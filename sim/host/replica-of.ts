@@ -19,6 +19,7 @@ export function replicaOf(
     self: node.identity,
     actor: node.actor,
     holdings: store.holdings(),
+    staged: store.gate?.staged() ?? [],
     summary: node.summary,
     config,
     schema: schemaHash(store.tables),

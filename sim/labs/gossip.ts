@@ -134,7 +134,7 @@ class Watch implements Check {
 
   stored(_node: SimNode, request: StoreRequest, response: StoreResponse): void {
     if (request.type !== "receive" || response.type !== "receive") return;
-    for (const { type, actor, version } of response.versions) {
+    for (const { type, actor, version } of [...response.versions, ...(response.late ?? [])]) {
       if (type !== "applied") continue;
       const key = keyOf(actor, version);
       this.#lastUs.set(key, this.#run.nowUs);

@@ -5,7 +5,6 @@ import { parseSchema } from "../../core/schema/parse-schema.ts";
 import { releaseRow, type SentValue, transferRow } from "../../core/crdt/row-transfer.ts";
 import { encodeKeyText, normaliseKey } from "../../core/crdt/key.ts";
 import {
-  needsCopies,
   nextStep,
   opOfStep,
   type SchemaStep,
@@ -138,12 +137,6 @@ export function latestIn(state: MemoryState, changes: readonly RowChange[]): Hlc
       .toSorted(compareHlc)
       .at(-1) ?? null
   );
-}
-
-/** Whether the version is a schema change that needs its author's earlier versions, and some are missing (SC13). */
-export function lacksCopies({ log, version, chunks }: StoredVersion): boolean {
-  if (version === 1 || [...log.held.gaps(1, version - 1)].length === 0) return false;
-  return chunks.some(({ payload }) => decodeChanges(payload).some(needsCopies));
 }
 
 function schemaRows(state: MemoryState): SchemaRow[] {

@@ -1,7 +1,7 @@
 /** All replicated tables in memory: their rows and digests, and the reads on them. */
 import { assert } from "../../core/base/assert.ts";
 import { notedLength } from "../../core/crdt/fingerprint.ts";
-import { keyBytes, keyText } from "../../core/crdt/key.ts";
+import { encodeKeyText, keyBytes, keyText } from "../../core/crdt/key.ts";
 import { mergeChange, piecesOf, type PreparedChange } from "../../core/crdt/merge.ts";
 import type { Origin } from "../../core/crdt/origin.ts";
 import { parseSchema } from "../../core/schema/parse-schema.ts";
@@ -134,6 +134,16 @@ export class MemoryState {
     };
   }
 
+  get rules(): Rules {
+    return this.#rules;
+  }
+
+  /** The row's causal length; 0 if there is neither the row nor a tombstone that still counts. */
+  lengthOf(table: string, key: readonly Value[]): number {
+    const row = this.#byId.get(table)?.find(encodeKeyText(key));
+    return row === undefined || this.#isStable(row) ? 0 : row.causalLength;
+  }
+
   /** Whether any table is or ever was regional. */
   get hasRegional(): boolean {
     return this.#regional !== null;
@@ -188,6 +198,7 @@ export class MemoryState {
    * @param but skips changes to rows whose tombstones another store has forgotten
    * @param isRegional whether the version's author writes only regional tables
    * @param whyHeld tests whether its changes are held back; null if none can be
+   * @param whyBehind tests whether it must stay behind a quarantined version; null if there is none
    */
   apply(
     origin: Origin,
@@ -195,8 +206,9 @@ export class MemoryState {
     but: Forgotten | null,
     isRegional: boolean,
     whyHeld: WhyHeld | null,
+    whyBehind: (() => string | null) | null,
   ): Applied {
-    if (this.#regional !== null || whyHeld !== null) {
+    if (this.#regional !== null || whyHeld !== null || whyBehind !== null) {
       for (const chunk of chunks) {
         const changes = preparedChanges(this.#rules, chunk);
         if (typeof changes === "string") return { type: "quarantined", why: changes };
@@ -209,6 +221,8 @@ export class MemoryState {
         }
       }
     }
+    const behind = whyBehind?.() ?? null;
+    if (behind !== null) return { type: "quarantined", why: behind };
     const applied = { type: "applied" as const, won: 0, lost: 0 };
     if (chunks.length === 1) {
       const changes = preparedChanges(this.#rules, chunks[0] as Chunk);

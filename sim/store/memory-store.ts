@@ -14,7 +14,6 @@ import type { PreparedChange } from "../../core/crdt/merge.ts";
 import type { NetChange } from "../../core/crdt/net-change.ts";
 import { OpError } from "../../core/crdt/op-values.ts";
 import { Origin } from "../../core/crdt/origin.ts";
-import { missingCopiesReason } from "../../core/schema/schema-history.ts";
 import { schemaTable } from "../../core/schema/schema-rows.ts";
 import { changeOfOp } from "../../core/schema/schema-to-rows.ts";
 import type { TableSchema } from "../../core/crdt/schema.ts";
@@ -56,7 +55,6 @@ import { type Applied, MemoryState } from "./memory-state.ts";
 import {
   addSchemaTable,
   followSchema,
-  lacksCopies,
   latestIn,
   schemaChanges,
   schemaDigest,
@@ -68,6 +66,9 @@ import { rotOneCell } from "./rot.ts";
 import { serveVersions } from "./serve.ts";
 import { type BrokenCheck, brokenIn, type Check, Transaction } from "./transaction.ts";
 import { someLiving, StoredVersion, VersionLog } from "./version-log.ts";
+import { Gate } from "../../core/order/gate.ts";
+import { HeldBack, inReleaseOrder, tablesOf } from "../../core/order/held-back.ts";
+import { MemoryOrder } from "./memory-order.ts";
 
 export interface MemoryStoreOptions {
   readonly actor: ActorId;
@@ -85,6 +86,8 @@ export interface MemoryStoreOptions {
 }
 
 export class MemoryStore implements Store {
+  readonly gate: Gate;
+  readonly #order: MemoryOrder;
   readonly #options: MemoryStoreOptions;
   #clock: HybridClock;
   readonly #checks: readonly Check[];
@@ -117,6 +120,8 @@ export class MemoryStore implements Store {
     this.#checks = options.checks ?? [];
     this.#statements = options.schema;
     this.#state = new MemoryState(options.schema, options.checks !== undefined);
+    this.#order = new MemoryOrder(this.#state, this.#logs);
+    this.gate = new Gate(this.#order);
     this.#own = this.#logOf(options.actor);
     this.#inserts.set(options.actor, new Map());
   }
@@ -215,10 +220,6 @@ export class MemoryStore implements Store {
   get #isSchemaBehind(): boolean {
     if (this.#followed === 0 && !this.#quarantined.some((one) => one.quarantined === whyWaiting))
       return false;
-    if (
-      this.#quarantined.some((one) => one.quarantined === missingCopiesReason && !lacksCopies(one))
-    )
-      return true;
     return schemaDigest(this.#state) !== this.#schemaDigest || this.#followed === 0;
   }
 
@@ -260,10 +261,10 @@ export class MemoryStore implements Store {
   enterRegion(region: string): void {
     const isGone = (log: VersionLog): boolean => this.#region.has(log);
     for (const log of this.#logs.values()) if (isGone(log)) this.#logs.delete(log.actor);
-    for (const list of [this.#dead, this.#quarantined]) {
-      const left = list.filter(({ log }) => !isGone(log));
-      list.splice(0, list.length, ...left);
-    }
+    this.gate.leaveRegion(this.region);
+    this.#dead.splice(0, Infinity, ...this.#dead.filter(({ log }) => !isGone(log)));
+    for (const stored of this.#takeQuarantined())
+      if (!isGone(stored.log)) this.#quarantine(stored, stored.quarantined ?? "");
     const unsafe = this.#unsafe.filter((log) => !isGone(log));
     this.#unsafe.splice(0, this.#unsafe.length, ...unsafe);
     this.#state.clearRegional();
@@ -324,10 +325,7 @@ export class MemoryStore implements Store {
     const stored = new StoredVersion(log, hlc, version, chunks, this.#dead);
     try {
       const applied = this.#apply(stored, chunks);
-      if (applied.type === "quarantined") {
-        stored.quarantined = applied.why;
-        this.#quarantined.push(stored);
-      }
+      if (applied.type === "quarantined") this.#quarantine(stored, applied.why);
       this.#keep(stored);
       const isOwn = log === this.#own || (this.#state.hasRegional && actor === this.regionalActor);
       // The version is a rewrite of an earlier one. Its new rows are recorded as arrivals.
@@ -346,8 +344,6 @@ export class MemoryStore implements Store {
   }
 
   #apply(stored: StoredVersion, chunks: readonly Chunk[]): Applied {
-    if (this.#state.tables.has(schemaTable) && lacksCopies(stored))
-      return { type: "quarantined", why: missingCopiesReason };
     const isRegional = this.#state.hasRegional && this.#region.has(stored);
     const source = this.#source;
     const isApplied =
@@ -356,7 +352,22 @@ export class MemoryStore implements Store {
     const mayHold = !isApplied && !this.#inserts.has(stored.actor);
     const whyHeld = mayHold ? this.#canaries.whyHeld(stored.hlc) : null;
     const forgotten = source === null ? null : source.#state.forgotten;
-    return this.#state.apply(stored, chunks, forgotten, isRegional, whyHeld);
+    const { heldBack } = this.#order;
+    const whyBehind =
+      mayHold && !heldBack.isEmpty ? () => heldBack.whyBehind(this.#order, chunks) : null;
+    return this.#state.apply(stored, chunks, forgotten, isRegional, whyHeld, whyBehind);
+  }
+
+  #quarantine(stored: StoredVersion, why: string): void {
+    stored.quarantined = why;
+    this.#quarantined.push(stored);
+    this.#order.heldBack.add(stored, tablesOf(stored.chunks), why);
+  }
+
+  /** Empties the quarantine. @returns its versions */
+  #takeQuarantined(): StoredVersion[] {
+    this.#order.heldBack = new HeldBack();
+    return inReleaseOrder(this.#quarantined.splice(0));
   }
 
   #keep(stored: StoredVersion): void {
@@ -438,6 +449,7 @@ export class MemoryStore implements Store {
   keepCollection(collection: Collection): void {
     const isNewEra = differInEra(collection, this.#collection);
     this.#collection = collection;
+    this.gate.reset();
     if (isNewEra) this.#beginEra();
     this.checkpoint();
   }
@@ -454,7 +466,11 @@ export class MemoryStore implements Store {
   }
 
   waitingVersions(): readonly VersionRange[] {
-    return this.#quarantined.map(({ actor, version }) => ({ actor, from: version, to: version }));
+    return inReleaseOrder(this.#quarantined).map(({ actor, version }) => ({
+      actor,
+      from: version,
+      to: version,
+    }));
   }
 
   asCopyOf(source: Store, work: () => void): void {
@@ -503,13 +519,11 @@ export class MemoryStore implements Store {
   }
 
   #releaseQuarantined(wallMs: number, batch: Batch): void {
-    const waiting = this.#quarantined.splice(0).sort(compareVersions);
-    for (const stored of waiting) {
+    for (const stored of this.#takeQuarantined()) {
       const { actor, version, chunks } = stored;
       const applied = this.#apply(stored, chunks);
       if (applied.type === "quarantined") {
-        stored.quarantined = applied.why;
-        this.#quarantined.push(stored);
+        this.#quarantine(stored, applied.why);
         continue;
       }
       stored.quarantined = null;
@@ -570,6 +584,8 @@ export class MemoryStore implements Store {
     );
     for (const { partials } of this.#logs.values())
       for (const { chunks } of partials.values()) store.receive(wallMs, [...chunks.values()], []);
+    for (const [actor, versions] of this.#order.staged)
+      store.#order.staged.set(actor, new Map(versions));
     store.#clock = new HybridClock(this.#clock.save(), this.#options.driftMs);
     return store;
   }
@@ -584,16 +600,11 @@ export class MemoryStore implements Store {
     const store = new MemoryStore({ ...this.#options, actor, schema, region: this.region });
     store.nodeName = this.#canaries.name;
     const { forgotten } = this.#state;
-    const heldBack: Chunk[] = [];
     store.#source = this;
     for (const log of this.#logs.values()) {
       const { chunks, overwritten } = log.contents(lostOf(log), hidden);
-      const others: Chunk[] = [];
-      for (const chunk of chunks) {
-        const why = log.versions.get(chunk.version)?.quarantined ?? "";
-        (heldFor(why) === null ? others : heldBack).push(chunk);
-      }
-      store.receive(wallMs, others, overwritten);
+      const isApplied = ({ version }: Chunk) => log.versions.get(version)?.quarantined === null;
+      store.receive(wallMs, chunks.filter(isApplied), overwritten);
     }
     store.#source = null;
     store.#collection = this.#collection;
@@ -602,6 +613,9 @@ export class MemoryStore implements Store {
     store.#state.arrivals = this.#state.arrivals.slice();
     store.#state.forgotten = forgotten?.clone() ?? null;
     // Last, since the canary's order must hold them again, and CT02 must apply once they are released.
+    const heldBack = inReleaseOrder(this.#quarantined)
+      .filter(({ log, version }) => !lostOf(log).has(version))
+      .flatMap(({ chunks }) => chunks);
     if (heldBack.length > 0) store.receive(wallMs, heldBack, []);
     store.checkpoint();
     return store;
@@ -622,9 +636,4 @@ export class MemoryStore implements Store {
     if (log.unsafe.isEmpty) this.#unsafe.push(log);
     log.unsafe.add(from, to);
   }
-}
-
-function compareVersions(a: Origin, b: Origin): number {
-  if (a.actor !== b.actor) return a.actor < b.actor ? -1 : 1;
-  return a.version - b.version;
 }

@@ -85,6 +85,18 @@ export function alteredOps(tables: readonly TableSchema[], n: number): Op[] {
   });
 }
 
+/** Two transactions like `alteredOps`, on different rows. Their values show a check which of them a node has applied. */
+export function migrationSteps(tables: readonly TableSchema[], n: number): Op[][] {
+  const shared = tables.filter(({ regional }) => regional !== true);
+  return [0, 1].map((step) =>
+    alteredOps(shared, n + step).map(([, table, row]): Op => {
+      const own = Object.keys(row).filter(isOwn);
+      const marks = Object.fromEntries(own.map((column) => [column, -1 - 2 * n - step]));
+      return ["upsert", table, { ...row, ...marks }];
+    }),
+  );
+}
+
 function isOwn(name: string): boolean {
   return names.includes(name);
 }

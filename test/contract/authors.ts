@@ -2,8 +2,17 @@
 import { actorId, type ActorId } from "../../core/base/ids.ts";
 import type { Hlc } from "../../core/clock/hlc.ts";
 import type { Value } from "../../core/crdt/value.ts";
-import type { Chunk, CommitOutcome, Op, Store, VersionOutcome } from "../../core/node/store.ts";
+import type {
+  Chunk,
+  CommitOutcome,
+  Delivery,
+  Op,
+  ReceiveOutcome,
+  Store,
+  VersionOutcome,
+} from "../../core/node/store.ts";
 import { encodeChunks, type CellWrite, type RowChange } from "../../core/wire/changes.ts";
+import { runStore } from "../../core/node/run-store.ts";
 
 /** Actor ids that sort as their letters do. */
 export const alice = actorId("a".repeat(32));
@@ -82,6 +91,17 @@ export function receive(
   ...chunks: readonly Chunk[]
 ): readonly VersionOutcome[] {
   return store.receive(wallMs, chunks, []).versions;
+}
+
+/** Hands chunks to a store as the protocol does: through its gate. */
+export function deliver(
+  store: Store,
+  chunks: readonly Chunk[],
+  more: Partial<Delivery> = {},
+  wallMs = t0,
+): ReceiveOutcome {
+  const request = { type: "receive", via: "sync", chunks, overwritten: [], ...more } as const;
+  return runStore(store, wallMs, request) as ReceiveOutcome;
 }
 
 export function rows(store: Store, table = "kv"): (readonly Value[])[] {

@@ -53,10 +53,10 @@ export function schemaContract(tested: StoreUnderTest): void {
       expect(receive(store, t0, ...first)).toMatchObject([{ type: "known" }]);
     });
 
-    test("BK29: it blocks nothing else", () => {
+    test("BK29: it blocks no other author", () => {
       const store = open();
       receive(store, t0, ...unknown().flat());
-      receive(store, t0, ...version(bob, 3, stamp(3), [kvChange("d", 1, { v: "d", n: 4 })]));
+      receive(store, t0, ...version(carol, 1, stamp(3), [kvChange("d", 1, { v: "d", n: 4 })]));
       commit(store, t0, ["insert", "kv", { k: "mine" }]);
       expect(rows(store)).toHaveLength(2);
     });

@@ -17,6 +17,7 @@ import { regionContract } from "./region-contract.ts";
 import { repairContract } from "./repair-contract.ts";
 import { schemaContract } from "./schema-contract.ts";
 import { sealContract } from "./seal-contract.ts";
+import { orderContract } from "./order-contract.ts";
 
 /** How the suite gets at an implementation. Every store that it opens, it closes. */
 export interface StoreUnderTest {
@@ -47,6 +48,7 @@ export function storeContract(name: string, tested: StoreUnderTest): void {
     logContract(tested);
     repairContract(tested);
     schemaContract(tested);
+    orderContract(tested);
     sealContract(tested);
     casesContract(tested);
     collectContract(tested);

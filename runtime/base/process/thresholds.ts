@@ -75,6 +75,9 @@ const values = {
   mergeChanges: [1000, 1, 3, 8],
   /** The same for the bytes of those changes, and for the bytes of the rows that they change. */
   mergeBytes: [2 * MiB, 1, 200],
+  /** The bytes of staged versions that are merged at a time, and that share a row of the stage. */
+  stageBatchBytes: [MiB, 1, 300],
+  stageSegmentBytes: [16 * KiB, 1, 300],
   /** From this many changes in a merge on, capture is switched off for the merged tables. */
   silenceAtChanges: [4096, 1, 6],
   /** A version with more payload is decoded once to check it and once more to merge it. */

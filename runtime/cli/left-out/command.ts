@@ -9,15 +9,13 @@ const orders = {
 export const add: AddCommand = (program) => {
   const leftOut = program
     .command("left-out")
-    .description(
-      "Shows or applies the writes that a rebuilt node could not bring into the cluster.",
-    )
+    .description("Shows or applies the writes that could not be brought into the cluster.")
     .enablePositionalOptions()
     .examples("patina left-out", "patina left-out apply 3 4");
 
   leftOut
     .command("list", { isDefault: true })
-    .description("Lists the writes that a rebuilt node left out, with their values.")
+    .description("Lists the writes that were left out, with their values.")
     .nodeOptions()
     .outputOptions()
     .examples("patina left-out list")

@@ -51,10 +51,10 @@ export async function statementsFor(client: PatinaClient, entry: Entry): Promise
     const update = `UPDATE ${table} SET ${sets.join(", ")} ${where}`;
     return sets.length === 0 ? [] : [[update, parametersOf([...values, ...key])]];
   }
-  if (isAdded) throw refused(`no such row in ${entry.table}`);
+  if (isAdded || entry.row === null) throw refused(`no such row in ${entry.table}`);
   // A column that was dropped since is an error only if the entry wrote it.
   const wanted = new Set([...found.columns, ...values.map(({ name }) => name)]);
-  const row = cellsOf(entry.row ?? entry.key).filter(({ name }) => wanted.has(name));
+  const row = cellsOf(entry.row).filter(({ name }) => wanted.has(name));
   const [names, texts] = [row.map(({ name }) => quoteName(name)), row.map(({ sql }) => sql)];
   const insert = `INSERT INTO ${table} (${names.join(", ")}) VALUES (${texts.join(", ")})`;
   return [[insert, parametersOf(row)]];

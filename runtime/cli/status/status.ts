@@ -94,6 +94,10 @@ function statusLines(status: Status): string[] {
     ...(status.schema_differences ?? []).map((one) => ["  differs", one]),
     ...(status.schema_trouble ?? []).map((one) => ["  files", one]),
     ["gaps", String(status.gaps)],
+    ...(db.waiting ?? []).map(({ actor_id, versions, waits_for, since_ms }) => [
+      "  waiting",
+      `${plural(versions, "version")} of ${actor_id.slice(0, 8)}, since ${new Date(since_ms).toISOString().slice(0, 19)}Z, for ${waits_for}`,
+    ]),
     ["lag", `${formatDuration(status.p99_lag * 1000)} (99th percentile)`],
     ["queue", `${status.queue_size} changes to apply`],
     ...busy.map(({ name, size, max }) => [`  ${name}`, `${size} entries; the limit is ${max}`]),
@@ -104,9 +108,7 @@ function statusLines(status: Status): string[] {
     ["conflicts", `${db.conflicts}, quarantined versions ${db.quarantined}`],
     ...(db.quarantined_for ?? []).map((lack) => ["  wait for", lack]),
     ...(db.failed ? [["  failed to merge", `${db.failed}: see patina quarantine`]] : []),
-    ...(leftOut === 0
-      ? []
-      : [["left out", `${plural(leftOut, "write")} at a rebuild: see patina left-out`]]),
+    ...(leftOut === 0 ? [] : [["left out", `${plural(leftOut, "write")}: see patina left-out`]]),
     ...(status.canaries ?? []).map(({ table, first, held }) => [
       "canary",
       `${table}, first on ${first.join(", ")}; ${formatCount(held)} versions held back here`,

@@ -90,8 +90,18 @@ export interface Status {
     readonly wal_bytes: number;
     readonly rows: number;
     readonly conflicts: number;
-    /** Entries of `patina_left_out`: writes that a rebuild could not bring in. Absent on older nodes. */
+    /** Entries of `patina_left_out`: writes that could not be applied. Absent on older nodes. */
     readonly left_out?: number;
+    /** Versions that have arrived and wait for an earlier write, by author, the longest wait first. Absent on older nodes. */
+    readonly waiting?: readonly {
+      readonly actor_id: string;
+      readonly versions: number;
+      readonly cause: "version" | "row" | "schema" | "migration";
+      /** Such as "version 7" or "table seats". */
+      readonly waits_for: string;
+      /** In ms since 1970. */
+      readonly since_ms: number;
+    }[];
     readonly quarantined: number;
     /** What the schema lacks to apply the quarantined versions. Absent on older nodes. */
     readonly quarantined_for?: readonly string[];

@@ -14,6 +14,7 @@ import type { NodeStatus } from "../service/node-service.ts";
 import type { CatalogStatus } from "../service/catalog-service.ts";
 import { counterHelp } from "./counter-help.ts";
 import { RequestCounts } from "./request-counts.ts";
+import type { WaitingWrites } from "../../../core/node/store.ts";
 
 const nanosecondsPerSecond = 1e9;
 /** The sampling interval for event loop delay, in ms. Each sample wakes the process. */
@@ -189,7 +190,7 @@ export class NodeMetrics {
     );
     this.#set(
       "patina_db_left_out",
-      "Writes that this node could not bring into the cluster when it was rebuilt.",
+      "Writes that were left out by a rebuild, or because an earlier write was lost.",
       db.leftOut ?? 0,
     );
     this.#set(
@@ -212,6 +213,7 @@ export class NodeMetrics {
       "actor",
     ]);
     for (const [actor, version] of Object.entries(status.heads)) heads.set({ actor }, version);
+    this.#takeWaiting(db.waiting ?? []);
     this.#takeLag(lag);
     if (status.catalog) this.#takeCatalog(status.catalog);
     this.#takeQueues(status.queues);
@@ -223,6 +225,28 @@ export class NodeMetrics {
     );
     const { version, name, actorId, region, schema } = status;
     info.set({ version, name, actor: actorId, region, schema: schema.hash }, 1);
+  }
+
+  #takeWaiting(waiting: readonly WaitingWrites[]): void {
+    const versions = this.#labelled(
+      "patina_waiting_versions",
+      "Versions that have arrived and wait for an earlier write.",
+      ["cause"],
+    );
+    const seconds = this.#labelled(
+      "patina_waiting_seconds",
+      "How long the oldest of the waiting versions has waited.",
+      ["cause"],
+    );
+    const nowMs = Date.now();
+    for (const cause of ["version", "row", "schema", "migration"]) {
+      const waits = waiting.filter((one) => one.cause === cause);
+      versions.set(
+        { cause },
+        waits.reduce((sum, one) => sum + one.versions, 0),
+      );
+      seconds.set({ cause }, Math.max(0, nowMs - (waits[0]?.sinceMs ?? nowMs)) / 1000);
+    }
   }
 
   #takeLag(lag: NodeStatus["lag"]): void {

@@ -17,6 +17,7 @@ import type { ReleasedErrorCode } from "./released-codes.ts";
 import type { OperatorCommand } from "./operator-command.ts";
 import type { CurrentValues } from "../../base/sqlite/current-values.ts";
 import type { RevokeAnswer, RevokeRequest } from "../../client/wire/revocation.ts";
+import type { WaitingWrites } from "../../../core/node/store.ts";
 
 /** Bound parameters: by position for plain `?`, or by name with the prefix that SQLite shows (`:a`, `@a`, `$a`, `?1`). */
 export type Parameters = readonly Value[] | Readonly<Record<string, Value>>;
@@ -388,6 +389,8 @@ export interface NodeStatus {
       readonly local: number;
       readonly peer: number;
     }[];
+    /** The writes that have arrived and wait for an earlier one, by author. */
+    readonly waiting?: readonly WaitingWrites[];
     readonly quarantined: number;
     /** The tables and columns that the quarantined versions need. */
     readonly quarantinedFor: readonly string[];

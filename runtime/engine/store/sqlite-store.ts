@@ -12,15 +12,16 @@ import type {
   CommitOutcome,
   GivenStore,
   Op,
+  OwnInserts,
   RangeDigest,
   ReceiveOutcome,
   RowState,
   Served,
   Store,
   StoreSummary,
+  VersionGate,
   VersionRange,
   Want,
-  OwnInserts,
 } from "../../../core/node/store.ts";
 import { targetChunkBytes } from "../../../core/wire/limits.ts";
 import { type ApplyOptions, installCapture } from "./schema/apply-schema.ts";
@@ -82,6 +83,8 @@ import type { CheckpointOptions, WalCheckpoint } from "./database/upkeep.ts";
 import { GuardedWork } from "./guarded-work.ts";
 import { StoreFile } from "./store-file.ts";
 import { thresholds as ofProcess } from "../../base/process/thresholds.ts";
+import { Gate } from "../../../core/order/gate.ts";
+import { SqliteOrderPort } from "./order-port.ts";
 
 /**
  * A node's database without the network. It records local transactions as versions, and merges those of other stores.
@@ -113,6 +116,8 @@ export class SqliteStore implements Store {
   readonly #dead: DeadRows;
   readonly #conflicts: ConflictList;
   readonly #work: GuardedWork;
+  readonly #order: SqliteOrderPort;
+  readonly #gate: Gate;
   readonly file: StoreFile;
   readonly opening: Opening;
   /** Whether opening changed the schema of an existing database. */
@@ -181,6 +186,8 @@ export class SqliteStore implements Store {
         this.#tables,
         this.#cluster,
       );
+      this.#order = new SqliteOrderPort(this.#engine, this.#work, this.schemaChanges);
+      this.#gate = new Gate(this.#order);
       this.#dead = new DeadRows(this.#engine);
       this.#conflicts = new ConflictList(this.#engine, this.#work);
       this.opening = this.#start({ ...options, synchronous });
@@ -278,6 +285,10 @@ export class SqliteStore implements Store {
     return this.#engine;
   }
 
+  get gate(): VersionGate {
+    return this.#gate;
+  }
+
   get copyBytes(): number {
     return this.#engine.thresholds.snapshotVerifyBytes;
   }
@@ -299,6 +310,7 @@ export class SqliteStore implements Store {
   }
 
   enterRegion(region: string): void {
+    this.#work.guard(() => this.#gate.leaveRegion(this.region));
     this.schemaChanges.forgetRegion();
     this.#work.guard(() => enterRegion(this.#engine, this.#tables, region));
     installCapture(this.#engine, this.#capture);
@@ -461,6 +473,11 @@ export class SqliteStore implements Store {
     this.#work.guard(() => this.#engine.checkpoint(upTo));
   }
 
+  /** Takes writes off the list of those left out, if they have been applied after all. */
+  unlistApplied(): void {
+    this.#work.guard(() => this.#order.unlistApplied(this));
+  }
+
   /** Writes buffered clocks and versions to their tables. The store does so by itself when there are many. */
   fold(): void {
     this.#work.guard(() => this.#engine.foldNow());
@@ -481,6 +498,7 @@ export class SqliteStore implements Store {
       });
       engine.checkpoint();
     });
+    this.#gate.reset();
   }
 
   ownInserts(versions: readonly VersionRange[]): OwnInserts {

@@ -6,7 +6,13 @@
 import type { ActorId, NodeId } from "../../../core/base/ids.ts";
 import type { StoreRequest, StoreResponse } from "../../../core/node/event.ts";
 import type { Collection } from "../../../core/node/collection.ts";
-import type { ActorHoldings, Chunk, StoreSummary } from "../../../core/node/store.ts";
+import type {
+  ActorHoldings,
+  Chunk,
+  StoreSummary,
+  VersionRange,
+  WaitingWrites,
+} from "../../../core/node/store.ts";
 import type { AllocatorInput, AllocatorOutput } from "../../../core/sequence/allocator.ts";
 import type { SocketKey } from "../../base/process/private-socket.ts";
 import type { Value } from "../../../core/crdt/value.ts";
@@ -185,6 +191,7 @@ export interface StoreInfo {
   readonly leftOut: number;
   readonly tombstones: number;
   readonly writes: readonly RowsWritten[];
+  readonly waiting: readonly WaitingWrites[];
   readonly quarantined: number;
   /** What the schema lacks for the quarantined versions. */
   readonly quarantinedFor: readonly string[];
@@ -230,6 +237,7 @@ export type StoreAnswer =
       readonly history: History;
       /** Why the node continues under a fresh actor or node id; null if it does not. */
       readonly renewal: { readonly why: string; readonly what: "actor" | "node" } | null;
+      readonly staged: readonly VersionRange[];
       readonly holdings: readonly ActorHoldings[];
       readonly summary: StoreSummary;
       readonly collection: Collection;

@@ -14,6 +14,7 @@ import { snapshotMutants, waitMutants } from "./list-waits.ts";
 import { clockMutants, wireMutants } from "./list-wire-clock.ts";
 import type { Mutant } from "./mutant.ts";
 import { revokeMutants } from "./list-revoke.ts";
+import { orderMutants } from "./list-order.ts";
 
 export const mutants: readonly Mutant[] = [
   ...mergeMutants,
@@ -26,6 +27,7 @@ export const mutants: readonly Mutant[] = [
   ...revokeMutants,
   ...bookMutants,
   ...syncMutants,
+  ...orderMutants,
   ...gossipMutants,
   ...regionMutants,
   ...waitMutants,

@@ -66,6 +66,7 @@ const checkNames: Readonly<Record<BuiltInCheck, true>> = {
   pacing: true,
   fleet: true,
   "region-detours": true,
+  "write-order": true,
 };
 
 function readArguments() {

@@ -250,7 +250,9 @@ const json: Readonly<Record<string, object>> = {
 
 const builtIns = [
   ...regionScenarios,
-  ...nemesisScenarios.filter(({ name }) => name === "catalog" || name === "replaced-nodes"),
+  ...nemesisScenarios.filter(({ name }) =>
+    ["catalog", "replaced-nodes", "everything"].includes(name),
+  ),
   ...fleetScenarios.filter(({ name }) => name === "restart-storm"),
 ];
 

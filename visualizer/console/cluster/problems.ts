@@ -94,6 +94,12 @@ export function problemsOf({ status, members, tables, subscriptions }: NodeState
       `${count(db.quarantined - failed, "version waits", "versions wait")} for a schema that ${name} lacks.`,
       `Missing: ${list(db.quarantined_for ?? [])}.`,
     );
+  for (const { actor_id, versions, waits_for, since_ms } of db.waiting ?? [])
+    if (Date.now() - since_ms > usualLagSeconds * 1000)
+      warn(
+        `${count(versions, "version")} of ${actor_id.slice(0, 8)} cannot be applied without ${waits_for}.`,
+        "If their node is lost for good, run patina members forget.",
+      );
   const withAside = tables.filter(({ aside }) => aside > 0);
   const aside = withAside.reduce((sum, table) => sum + table.aside, 0);
   if (aside > 0)
@@ -108,7 +114,7 @@ export function problemsOf({ status, members, tables, subscriptions }: NodeState
     );
   if (db.left_out)
     warn(
-      `A rebuild left out ${count(db.left_out, "write")}.`,
+      `${count(db.left_out, "write was", "writes were")} left out.`,
       "Apply or discard them with patina left-out.",
     );
   for (const { table, held } of status.canaries ?? [])

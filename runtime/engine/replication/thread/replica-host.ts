@@ -7,7 +7,6 @@ import type { ActorId, Address } from "../../../../core/base/ids.ts";
 import { formatHlc, type Hlc } from "../../../../core/clock/hlc.ts";
 import { heldFor } from "../../../../core/schema/canary.ts";
 import { isCopyStamp } from "../../../../core/crdt/copy-stamp.ts";
-import { missingCopiesReason } from "../../../../core/schema/schema-history.ts";
 import type { AuthorDoubt } from "../../../../core/node/author-watch.ts";
 import type { ReplicaConfig } from "../../../../core/node/config.ts";
 import type {
@@ -29,7 +28,7 @@ import { RareEvents } from "../../../../core/trace/rare-events.ts";
 import { kindOf } from "../../../../core/wire/envelope.ts";
 import { Contention } from "../../transport/contention.ts";
 import type { LiveEvent, LiveState } from "../../observe/live-trace.ts";
-import { failedPrefix } from "../../store/database/isolation.ts";
+import { behindFailure, failedPrefix } from "../../store/database/isolation.ts";
 import type { HeldVersion } from "../../store/merge/quarantine.ts";
 import type { Opened } from "../../writer/client/store-client.ts";
 import { ClockWatch } from "./monitoring/clock-watch.ts";
@@ -96,6 +95,8 @@ export interface HostCounters {
   collections: number;
 }
 
+const maxStagedStamps = 4096;
+
 export class ReplicaHost {
   readonly replica: Replica;
   readonly lag = new LagWindow();
@@ -124,6 +125,8 @@ export class ReplicaHost {
   readonly #timers: DueTimers;
   readonly #contention = new Contention();
   readonly #refused = new RefusedVersions();
+  /** The stamps of versions that were staged lately, so that their wait counts as lag. */
+  readonly #stagedStamps = new Map<string, Hlc | undefined>();
   readonly #rareEvents: RareEvents;
   #schemaHash: string;
   readonly #now = { monoMs: 0, wallMs: 0 };
@@ -140,6 +143,7 @@ export class ReplicaHost {
       self: identity,
       actor: opened.actor,
       holdings: opened.holdings,
+      staged: opened.staged,
       summary: opened.summary,
       config,
       rng: new SystemRng(),
@@ -330,7 +334,10 @@ export class ReplicaHost {
     const nowMs = performance.now();
     const stamps = new Map<string, Hlc>();
     for (const { actor, version, hlc } of request.chunks) stamps.set(`${actor}/${version}`, hlc);
-    const moved = new Set<ActorId>(request.overwritten.map(({ actor }) => actor));
+    const moved = new Set<ActorId>(
+      [...request.overwritten, ...(response.unstaged ?? [])].map(({ actor }) => actor),
+    );
+    counters.appliedVersions += response.unlisted ?? 0;
     counters.farFutureStamps += response.farFuture;
     this.received += response.versions.length;
     for (const outcome of [...response.versions, ...(response.late ?? [])]) {
@@ -342,9 +349,11 @@ export class ReplicaHost {
           counters.lostCells += outcome.lost;
           moved.add(actor);
           const stamp = stamps.get(`${actor}/${version}`);
-          if (stamp !== undefined && !isCopyStamp(stamp, wallMs)) {
-            this.lag.add(nowMs, actor, wallMs - stamp.ms);
-            if (request.via === "gossip") this.clocks.add(nowMs, wallMs, actor, stamp);
+          const written = stamp ?? this.#stagedStamps.get(`${actor}/${version}`);
+          if (written !== undefined && !isCopyStamp(written, wallMs)) {
+            this.lag.add(nowMs, actor, wallMs - written.ms);
+            if (request.via === "gossip" && stamp !== undefined)
+              this.clocks.add(nowMs, wallMs, actor, stamp);
           }
           if (this.tracing) {
             const { won, lost } = outcome;
@@ -353,6 +362,7 @@ export class ReplicaHost {
           break;
         }
         case "buffered":
+          if (outcome.have === outcome.of) this.#noteStaged(`${actor}/${version}`, stamps);
           if (this.tracing) {
             const { have, of } = outcome;
             this.#options.trace({ k: "buffer", actor, version, have, of });
@@ -364,7 +374,7 @@ export class ReplicaHost {
           const hasFailed = outcome.why.startsWith(failedPrefix);
           const isPlanned =
             (isCopy && !hasFailed) ||
-            outcome.why === missingCopiesReason ||
+            outcome.why === behindFailure ||
             heldFor(outcome.why) !== null;
           if (!isPlanned && !hasFailed) counters.quarantinedVersions++;
           this.#options.quarantined({ actor, version }, isPlanned ? null : outcome.why);
@@ -380,6 +390,11 @@ export class ReplicaHost {
       }
     }
     for (const actor of moved) this.#reportApplied(actor);
+  }
+
+  #noteStaged(key: string, stamps: ReadonlyMap<string, Hlc>): void {
+    if (this.#stagedStamps.size >= maxStagedStamps) this.#stagedStamps.clear();
+    this.#stagedStamps.set(key, stamps.get(key));
   }
 
   #reportApplied(actor: ActorId): void {
@@ -423,16 +438,15 @@ export class ReplicaHost {
     return this.replica.waiting ? { ...state, waiting: 1 } : state;
   }
 
-  /** The highest version held of each author, and how many lower ones are missing. */
+  /** The highest version held of each author, and how many known versions are not held. */
   books(): { readonly heads: Record<string, number>; readonly gaps: number } {
     const heads: Record<string, number> = {};
     let gaps = 0;
     const { ledger: all, regional } = this.replica;
     for (const ledger of [...all.actors(), ...(regional?.ledger.actors() ?? [])]) {
       const { head } = ledger;
-      if (head === 0) continue;
-      heads[ledger.actor] = head;
-      gaps += missing(ledger.lacking(1, head));
+      if (head > 0) heads[ledger.actor] = head;
+      gaps += ledger.behind;
     }
     return { heads, gaps };
   }
@@ -445,12 +459,6 @@ export class ReplicaHost {
 
   /** Versions of one author known to be missing. */
   behind(actor: ActorId): number {
-    const ledger = this.replica.booksOf(actor);
-    if (ledger === undefined || ledger.head === 0) return 0;
-    return missing(ledger.lacking(1, ledger.head));
+    return this.replica.booksOf(actor)?.behind ?? 0;
   }
-}
-
-function missing(ranges: readonly (readonly [number, number])[]): number {
-  return ranges.reduce((sum, [from, to]) => sum + to - from + 1, 0);
 }

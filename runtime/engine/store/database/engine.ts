@@ -41,6 +41,7 @@ import type { Thresholds } from "../../../base/process/thresholds.ts";
 import { mark } from "../../../base/process/marks.ts";
 import { Sequences } from "../sequences/sequences.ts";
 import { StoreError } from "../../../base/sqlite/store-error.ts";
+import type { HeldBack } from "../../../../core/order/held-back.ts";
 
 export interface StoreIdentity {
   readonly actor: ActorId;
@@ -110,6 +111,10 @@ export class Engine {
   gone: ReadonlySet<string> = new Set();
   /** Canary tables whose versions this node holds back. */
   held: HeldTables = new Map();
+  /** What the quarantined versions hold back; null until it is read from the file (`merge/quarantine.ts`). */
+  heldBack: HeldBack | null = null;
+  /** The tables that each quarantined version writes, by `versionKey`, so that it is not decoded again for that. */
+  readonly quarantinedTables = new Map<string, readonly string[]>();
   /** The wall clock at the last merge request; 0 if there was none. */
   nowMs = 0;
   /** The change capture; null if changes are not captured. */
@@ -596,6 +601,7 @@ export class Engine {
     this.#nextId = state.nextId;
     this.normalised = state.normalised;
     this.#farSeen = state.farSeen;
+    this.heldBack = null;
     this.live.clear();
     this.origins.clear();
     this.log.clearTail();

@@ -29,6 +29,8 @@ const maxListed = 2048;
 export const failedPrefix = "merge failed in Patina ";
 const failedHere = `${failedPrefix}${packageJson.version}: `;
 export const exitReason = `${failedHere}the writer process exited ${maxExits} times`;
+/** The reason of versions that stay behind one whose merge failed. They have not failed themselves. */
+export const behindFailure = "an earlier version that failed to merge";
 
 export function versionKey({
   actor,

@@ -17,6 +17,7 @@
  * - `patina_actor`: authors, each with the ranges of versions held and a checksum of both; the checksum is NULL in
  *   rows written before layout 4.
  * - `patina_part`: chunks of versions that are not complete yet.
+ * - `patina_stage`: complete versions that wait for earlier ones (`stage-table.ts`).
  * - `seal`, in `patina_log`, `patina_chunk` and `patina_part`: the author's signature of a chunk; NULL if unsigned.
  * - `patina_credential`: authors' keys, each with proof of its owner.
  * - `patina_quarantine`: versions that wait for a schema that knows them, or for the release of a canary table.
@@ -36,7 +37,8 @@
  * - `patina_complete`: whether it has held all of the cluster's data (`complete.ts`).
  * - `patina_ranges`: the numbers that sequences may give on this node (`number-pool.ts`).
  * - `patina_position`: how far this node has counted in each sequence (`positions.ts`).
- * - `patina_left_out`: writes that a rebuild could not bring into the cluster (`left-out-table.ts`).
+ * - `patina_left_out`: writes that could not be brought into the cluster. `patina_abandoned` names the versions of those
+ *   that came from the stage (`left-out-table.ts`).
  * - `patina_rival`: for some tables, the rows that aside rows conflict with (`rivals.ts`).
  * - `patina_span`: clocks of many consecutive rows as one row (`clock-ranges.ts`). `n`: their table.
  */
@@ -48,6 +50,7 @@ import { arrivalLogTable } from "../log/arrival-log.ts";
 import { insertLogTable } from "../log/insert-log.ts";
 import { RefCounts } from "../log/ref-counts.ts";
 import { leftOutTableSql } from "./left-out-table.ts";
+import { stageTableSql } from "./stage-table.ts";
 
 /** "Ptna": identifies a Patina database to `file` and SQLite tools. */
 export const applicationId = 0x50746e61;
@@ -87,7 +90,7 @@ const tableOf5 = `CREATE TABLE patina_span (
 `;
 
 /** Tables that earlier releases of the same layout lack, and ignore. */
-export const laterTables = `${arrivalLogTable}\n${leftOutTableSql}`;
+export const laterTables = `${arrivalLogTable}\n${leftOutTableSql}\n${stageTableSql}`;
 
 export const layout = `
 CREATE TABLE patina_state (

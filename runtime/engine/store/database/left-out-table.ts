@@ -1,25 +1,66 @@
-/** `patina_left_out`: the writes that this node could not bring into the cluster when it was rebuilt. */
+/** `patina_left_out`: the writes that this node could not bring into the cluster when it was rebuilt, or gave up waiting for. */
 import type { Value } from "../../../../core/crdt/value.ts";
 import type { LeftOut, NamedValues } from "../../../../core/node/left-out.ts";
 import type { Db, StatementCache } from "../../../base/sqlite/db.ts";
 import { leftOutColumns, leftOutTable } from "../../../base/sqlite/text/left-out-columns.ts";
+import type { Chunk, VersionRange } from "../../../../core/node/store.ts";
+import { abandonedReason } from "../../../../core/order/abandoned.ts";
+import { VersionSet } from "../../../../core/sync/version-set.ts";
 
-export const leftOutTableSql = `CREATE TABLE IF NOT EXISTS ${leftOutTable} (id INTEGER PRIMARY KEY, ${leftOutColumns});`;
+export const leftOutTableSql = `CREATE TABLE IF NOT EXISTS ${leftOutTable} (id INTEGER PRIMARY KEY, ${leftOutColumns});
+CREATE TABLE IF NOT EXISTS patina_abandoned (entry INTEGER PRIMARY KEY, actor TEXT NOT NULL, version INTEGER NOT NULL);`;
+
+const insertSql = `INSERT INTO ${leftOutTable} VALUES (?, ?, ?, ?, ?, ?, ?, ?)`;
 
 /** Replaces the entries that came with a snapshot (its sender's) with those of the `former` database and new ones. */
 export function keepLeftOut(db: Db, former: Db, entries: readonly LeftOut[]): void {
-  const insert = db.prepare(`INSERT INTO ${leftOutTable} VALUES (?, ?, ?, ?, ?, ?, ?, ?)`);
+  const insert = db.prepare(insertSql);
+  const copy = (table: string, into: typeof insert): void => {
+    db.exec(`DELETE FROM ${table}`);
+    const kept = former.prepare(`SELECT * FROM ${table}`).raw().safeIntegers();
+    for (const row of kept.iterate()) into.run(row);
+  };
   db.transaction(() => {
-    db.exec(`DELETE FROM ${leftOutTable}`);
-    const kept = former.prepare(`SELECT * FROM ${leftOutTable}`).raw().safeIntegers();
-    for (const row of kept.iterate()) insert.run(row);
-    for (const { table, key, action, values, row, reason, writtenMs } of entries) {
-      const whole = row === null ? null : objectText(new Map([...key, ...row]));
-      // The stamp comes from a peer, so it may not be a valid date.
-      const at = new Date(writtenMs).toJSON() as string | null;
-      insert.run(null, table, objectText(key), action, objectText(values), whole, reason, at);
-    }
+    copy(leftOutTable, insert);
+    copy("patina_abandoned", db.prepare("INSERT INTO patina_abandoned VALUES (?, ?, ?)"));
+    for (const entry of entries) insert.run(rowOf(entry));
   })();
+}
+
+/** Lists writes of a staged version that is given up. */
+export function addAbandoned(
+  statements: StatementCache,
+  { actor, version }: Pick<Chunk, "actor" | "version">,
+  entries: readonly LeftOut[],
+): void {
+  for (const entry of entries) {
+    // The id may be that of an entry which an operator has removed.
+    const { lastInsertRowid: id } = statements.get(insertSql).run(rowOf(entry));
+    statements.get("REPLACE INTO patina_abandoned VALUES (?, ?, ?)").run(id, actor, version);
+  }
+}
+
+export function abandonedVersions(statements: StatementCache): VersionSet {
+  const all = `SELECT DISTINCT actor, version AS "from", version AS "to" FROM patina_abandoned`;
+  return VersionSet.of(statements.get(all).iterate() as Iterable<VersionRange>);
+}
+
+export function removeAbandoned(
+  statements: StatementCache,
+  { actor, from, to }: VersionRange,
+): void {
+  const those = "FROM patina_abandoned WHERE actor = ? AND version BETWEEN ? AND ?";
+  statements
+    .get(`DELETE FROM ${leftOutTable} WHERE reason = ? AND id IN (SELECT entry ${those})`)
+    .run(abandonedReason, actor, from, to);
+  statements.get(`DELETE ${those}`).run(actor, from, to);
+}
+
+function rowOf({ table, key, action, values, row, reason, writtenMs }: LeftOut): (string | null)[] {
+  const whole = row === null ? null : objectText(new Map([...key, ...row]));
+  // The stamp comes from a peer, so it may not be a valid date.
+  const at = new Date(writtenMs).toJSON() as string | null;
+  return [null, table, objectText(key), action, objectText(values), whole, reason, at];
 }
 
 export function countLeftOut(statements: StatementCache): number {

@@ -6,7 +6,6 @@
 import { isHeld, whyHeld } from "../../../../core/schema/canary.ts";
 import { piecesOf, type PreparedChange } from "../../../../core/crdt/merge.ts";
 import { prepareChange } from "../../../../core/crdt/prepare.ts";
-import { needsCopies, missingCopiesReason } from "../../../../core/schema/schema-history.ts";
 import type { TableRules } from "../../../../core/crdt/table-rules.ts";
 import { whyNotWritten } from "../../../../core/node/region.ts";
 import type { Chunk } from "../../../../core/node/store.ts";
@@ -53,8 +52,6 @@ export function prepareVersion(engine: Engine, chunks: ChunkList): PreparedVersi
         const change = prepareChange(rules, sent, gone);
         if (typeof change === "string") return { type: "quarantined", why: change };
         if (change === null) continue;
-        if (needsCopies(sent) && !holdsAllBefore(engine, first))
-          return { type: "quarantined", why: missingCopiesReason };
         const why = region.isKept ? whyNotWritten(change.rules.schema, isRegional) : null;
         if (why !== null) return { type: "quarantined", why };
         const { id } = change.rules;
@@ -68,14 +65,6 @@ export function prepareVersion(engine: Engine, chunks: ChunkList): PreparedVersi
     return { type: "rejected", why: error.message };
   }
   return { type: "applicable", changes: kept, bytes };
-}
-
-/** Whether the store holds every earlier version of this one's author. */
-export function holdsAllBefore(
-  engine: Engine,
-  { actor, version }: Pick<Chunk, "actor" | "version">,
-): boolean {
-  return (engine.actors.find(actor)?.complete ?? 0) >= version - 1;
 }
 
 interface Gathered {

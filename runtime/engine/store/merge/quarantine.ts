@@ -2,29 +2,28 @@
  * Quarantined versions. They wait for a schema with their tables and columns, for the release of a canary table, or, if
  * their merge failed, for a retry.
  */
-import { type ActorId, compareIds } from "../../../../core/base/ids.ts";
+import type { ActorId } from "../../../../core/base/ids.ts";
 import { heldFor, heldPattern, isHeld, whyHeld } from "../../../../core/schema/canary.ts";
 import { isCopyStamp } from "../../../../core/crdt/copy-stamp.ts";
-import { missingCopiesReason } from "../../../../core/schema/schema-history.ts";
-import type { ReceiveOutcome, VersionOutcome } from "../../../../core/node/store.ts";
+import type { Chunk, ReceiveOutcome, VersionOutcome } from "../../../../core/node/store.ts";
 import type { Db } from "../../../base/sqlite/db.ts";
 import type { Engine } from "../database/engine.ts";
-import { failedPrefix, versionKey } from "../database/isolation.ts";
-import { VersionMerge, prepareVersion } from "./merge-versions.ts";
+import { behindFailure, failedPrefix, versionKey } from "../database/isolation.ts";
+import { type PreparedVersion, prepareVersion, VersionMerge } from "./merge-versions.ts";
 import { type ChunkList, chunksOnDemand } from "../log/chunk-list.ts";
 import type { LogOrigin } from "../log/log-origin.ts";
+import { HeldBack, inReleaseOrder, tablesOf } from "../../../../core/order/held-back.ts";
+import { EngineTables } from "./table-view.ts";
 
 export interface HeldVersion {
   readonly actor: ActorId;
   readonly version: number;
 }
 
+/** In an order in which another store can receive them, and hold back the same. */
 export function quarantinedVersions(engine: Engine): HeldVersion[] {
   const ids = engine.statements.pluck("SELECT id FROM patina_quarantine").all() as number[];
-  return ids.map((id) => {
-    const { actor, version } = engine.origins.get(id);
-    return { actor, version };
-  });
+  return originsOf(engine, ids).map(({ actor, version }) => ({ actor, version }));
 }
 
 /** What quarantined versions need from the schema, most frequent first: "no column c in table t here". */
@@ -87,7 +86,7 @@ export function isSomeDue(engine: Engine): boolean {
 }
 
 /**
- * Applies the quarantined versions that no longer need to wait, ordered by author and version.
+ * Applies the quarantined versions that no longer need to wait.
  * @param wallMs null if the time is unknown; their stamps were already observed on arrival.
  * @param only try only the versions that a canary table no longer holds back
  */
@@ -97,11 +96,11 @@ export function releaseQuarantined(
   only = false,
 ): ReceiveOutcome {
   if (wallMs !== null) engine.nowMs = wallMs;
-  const tables = [...engine.held.keys()];
   const ids = waitingIds(engine).filter((id) => {
     if (!only) return true;
-    const { hlc } = engine.origins.get(id);
-    return tables.some((table) => !isHeld(engine.held, table, hlc, engine.nowMs));
+    const origin = engine.origins.get(id);
+    const tables = tablesWrittenBy(engine, origin);
+    return !tables.some((table) => isHeld(engine.held, table, origin.hlc, engine.nowMs));
   });
   if (ids.length === 0) return { versions: [], farFuture: 0, summary: engine.summary() };
   const waiting = new Map(originsOf(engine, ids).map((origin) => [versionKey(origin), origin.id]));
@@ -114,6 +113,7 @@ export function releaseQuarantined(
       .filter((id) => isWaiting.get(id) === 1);
     engine.begin();
     try {
+      engine.heldBack = null;
       if (failure !== null) for (const id of some) setReason(engine, id, failure);
       const versions = failure === null ? releaseSome(engine, wallMs, some) : [];
       engine.commit(true);
@@ -133,7 +133,7 @@ function setReason(engine: Engine, id: number, why: string): void {
 }
 
 function originsOf(engine: Engine, ids: readonly number[]): LogOrigin[] {
-  return ids.map((id) => engine.origins.get(id)).sort(compareVersions);
+  return inReleaseOrder(ids.map((id) => engine.origins.get(id)));
 }
 
 /** Applies the rows copied for a schema change, inside the transaction that creates their tables. */
@@ -143,10 +143,52 @@ export function releaseCopies(engine: Engine): VersionOutcome[] {
   return ids.length === 0 ? [] : releaseSome(engine, null, ids);
 }
 
-/** Schema changes that are still waiting for their copied rows. */
-export function lackingCopies(engine: Engine): HeldVersion[] {
-  const waiting = engine.statements.pluck("SELECT id FROM patina_quarantine WHERE why = ?");
-  return (waiting.all(missingCopiesReason) as number[]).map((id) => engine.origins.get(id));
+/** What the quarantined versions hold back. Call before a transaction adds to them. */
+export function heldBackIn(engine: Engine): HeldBack {
+  return engine.heldBack ?? loadHeldBack(engine, new Set());
+}
+
+function loadHeldBack(engine: Engine, except: ReadonlySet<number>): HeldBack {
+  const all = engine.statements.get("SELECT id, why FROM patina_quarantine").raw();
+  const heldBack = new HeldBack();
+  for (const [id, why] of all.all() as [number, string][])
+    if (!except.has(id)) holdBack(engine, heldBack, engine.origins.get(id), why);
+  engine.heldBack = heldBack;
+  return heldBack;
+}
+
+/** Records a quarantined version. @param chunks its content, if that is not in the log yet */
+export function holdBack(
+  engine: Engine,
+  heldBack: HeldBack,
+  origin: LogOrigin,
+  why: string,
+  chunks?: ChunkList,
+): void {
+  const inherited = why.startsWith(failedPrefix) ? behindFailure : why;
+  heldBack.add(origin, tablesWrittenBy(engine, origin, chunks), inherited);
+}
+
+function tablesWrittenBy(engine: Engine, origin: LogOrigin, chunks?: ChunkList): readonly string[] {
+  const key = versionKey(origin);
+  const tables = engine.quarantinedTables.get(key) ?? tablesOf(chunks ?? contentOf(engine, origin));
+  engine.quarantinedTables.set(key, tables);
+  return tables;
+}
+
+/** Like `prepareVersion`, but a version may also have to stay behind a quarantined one (OR05). */
+export function prepareInOrder(
+  engine: Engine,
+  merging: VersionMerge,
+  chunks: ChunkList,
+): PreparedVersion {
+  const prepared = prepareVersion(engine, chunks);
+  const heldBack = heldBackIn(engine);
+  if (prepared.type !== "applicable" || heldBack.isEmpty) return prepared;
+  // As with canary tables, a node holds back neither its own versions nor what a snapshot's source has applied.
+  if (engine.roots !== null || engine.isOwn(chunks.at(0) as Chunk)) return prepared;
+  const why = heldBack.whyBehind(new EngineTables(engine, merging), chunks);
+  return why === null ? prepared : { type: "quarantined", why };
 }
 
 function releaseSome(
@@ -155,6 +197,7 @@ function releaseSome(
   ids: readonly number[],
 ): VersionOutcome[] {
   const versions: VersionOutcome[] = [];
+  loadHeldBack(engine, new Set(ids));
   const waiting = originsOf(engine, ids);
   const merging = new VersionMerge(engine);
   const released = waiting.filter((origin) => release(engine, wallMs, origin, merging, versions));
@@ -178,8 +221,9 @@ function release(
 ): boolean {
   const { actor, version } = origin;
   const chunks = contentOf(engine, origin);
-  const prepared = prepareVersion(engine, chunks);
+  const prepared = prepareInOrder(engine, merging, chunks);
   if (prepared.type !== "applicable") {
+    holdBack(engine, heldBackIn(engine), origin, prepared.why);
     setReason(engine, origin.id, prepared.why);
     return false;
   }
@@ -188,6 +232,7 @@ function release(
   });
   if (wallMs !== null) engine.observe(wallMs, origin.hlc);
   engine.statements.get("DELETE FROM patina_quarantine WHERE id = ?").run(origin.id);
+  engine.quarantinedTables.delete(versionKey(origin));
   return true;
 }
 
@@ -196,8 +241,4 @@ function contentOf(engine: Engine, { id, actor, version, hlc }: LogOrigin): Chun
   const logged = { id, version, hlc, count };
   const log = engine.actors.findOrAdd(actor);
   return chunksOnDemand(count, (index) => engine.log.chunk(log, logged, index));
-}
-
-function compareVersions(a: LogOrigin, b: LogOrigin): number {
-  return compareIds(a.actor, b.actor) || a.version - b.version;
 }

@@ -18,7 +18,8 @@ import { livePieces, type LogOrigin } from "../log/log-origin.ts";
 import { type ChunkList, chunksOnDemand } from "../log/chunk-list.ts";
 import { versionKey } from "../database/isolation.ts";
 import { deleteParts, readPart, writeParts } from "./parts.ts";
-import { VersionMerge, type PreparedVersion, prepareVersion } from "./merge-versions.ts";
+import { VersionMerge, type PreparedVersion } from "./merge-versions.ts";
+import { heldBackIn, holdBack, prepareInOrder } from "./quarantine.ts";
 
 /** A version that this call applied or quarantined. */
 interface Accepted {
@@ -205,7 +206,7 @@ class Receiving {
     const { actor, version, hlc } = first;
     const prepared: PreparedVersion =
       this.#failure === null
-        ? prepareVersion(engine, chunks)
+        ? prepareInOrder(engine, this.#merging, chunks)
         : { type: "quarantined", why: this.#failure };
     if (prepared.type === "rejected") {
       deleteParts(engine, log, version, chunks.length);
@@ -219,6 +220,7 @@ class Receiving {
     if (engine.observe(this.#wallMs, hlc, engine.isOwn(log))) this.#farFuture++;
     this.#accepted.push({ log, origin, chunks, type: prepared.type });
     if (prepared.type === "quarantined") {
+      holdBack(engine, heldBackIn(engine), origin, prepared.why, chunks);
       this.#outcomes.push({ type: "quarantined", actor, version, why: prepared.why });
       engine.statements
         .get("INSERT INTO patina_quarantine VALUES (?, ?)")

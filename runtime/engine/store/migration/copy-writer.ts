@@ -23,6 +23,7 @@ import { targetChunkBytes } from "../../../../core/wire/limits.ts";
 import type { Engine } from "../database/engine.ts";
 import { RowBatch } from "../merge/row-batch.ts";
 import type { TablePlan } from "../tables/table-plan.ts";
+import { bracket } from "../../../../core/order/brackets.ts";
 
 /** Some values of a row, including its key, by column id (the name that versions use). */
 export type Values = ReadonlyMap<string, Value>;
@@ -33,10 +34,26 @@ export class CopyWriter {
   readonly #engine: Engine;
   readonly #wallMs: number;
   readonly #heads = new Map<ActorId, number>();
+  #brackets: "none" | "wanted" | "open" = "none";
 
   constructor(engine: Engine, wallMs: number) {
     this.#engine = engine;
     this.#wallMs = wallMs;
+  }
+
+  /** Peers are to apply the next versions together, up to `endWhole`. Without copies that needs no brackets. */
+  beginWhole(): void {
+    this.#brackets = "wanted";
+  }
+
+  endWhole(): void {
+    if (this.#brackets === "open") this.addBracket();
+    this.#brackets = "none";
+  }
+
+  addBracket(): void {
+    const { actor } = this.#engine.identity;
+    this.#push(bracket(actor, this.#nextVersion(actor), this.#wallMs));
   }
 
   /** Adds one version. The table need not exist yet: the version waits for it. */
@@ -82,14 +99,26 @@ export class CopyWriter {
   }
 
   #add(actor: ActorId, hlc: Hlc, changes: readonly RowChange[]): void {
-    const { actors, sealer } = this.#engine;
-    const version = (this.#heads.get(actor) ?? actors.find(actor)?.head ?? 0) + 1;
-    this.#heads.set(actor, version);
-    const payloads = encodeChunks(changes, targetChunkBytes);
-    for (const [index, payload] of payloads.entries()) {
-      const chunk = { actor, version, index, count: payloads.length, hlc, payload };
-      this.chunks.push(sealer === null ? chunk : { ...chunk, seal: sealer.seal(chunk) });
+    const isShared = actor === this.#engine.identity.actor;
+    if (this.#brackets === "wanted" && isShared && changes[0]?.table !== schemaTable) {
+      this.addBracket();
+      this.#brackets = "open";
     }
+    const version = this.#nextVersion(actor);
+    const payloads = encodeChunks(changes, targetChunkBytes);
+    for (const [index, payload] of payloads.entries())
+      this.#push({ actor, version, index, count: payloads.length, hlc, payload });
+  }
+
+  #nextVersion(actor: ActorId): number {
+    const version = (this.#heads.get(actor) ?? this.#engine.actors.find(actor)?.head ?? 0) + 1;
+    this.#heads.set(actor, version);
+    return version;
+  }
+
+  #push(chunk: Chunk): void {
+    const { sealer } = this.#engine;
+    this.chunks.push(sealer === null ? chunk : { ...chunk, seal: sealer.seal(chunk) });
   }
 }
 

@@ -6,7 +6,6 @@
  * it kept, and copies the result to the new table, or to that table's successor.
  */
 import * as v from "valibot";
-import type { ActorId } from "../../../../core/base/ids.ts";
 import type { Row } from "../../../../core/crdt/row.ts";
 import { type SchemaStep, stepsIn } from "../../../../core/schema/schema-history.ts";
 import { lateKind, type SchemaRow, schemaTable } from "../../../../core/schema/schema-rows.ts";
@@ -171,12 +170,6 @@ export class LateRows {
     for (const batch of waitingRows(this.#engine)) {
       const former = FormerTable.find(this.#engine, batch.owner, batch.name);
       if (former === null) continue;
-      const [author, version] = batch.id.split("/");
-      if ((this.#engine.actors.find(author as ActorId)?.complete ?? 0) < Number(version)) {
-        // Retry once the author's earlier versions have arrived.
-        this.#mayCarry = true;
-        continue;
-      }
       yield* this.#copyBatch(wallMs, batch, former.targetIn(steps), (states, target) =>
         former.merged(states, target, steps),
       );

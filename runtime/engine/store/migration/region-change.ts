@@ -76,6 +76,7 @@ function forgetVersions(engine: Engine): void {
     db.prepare("UPDATE patina_log SET live = 0 WHERE id = ?").run(id);
     live.begin(id, 0);
   }
+  engine.heldBack = null;
   live.fold();
   log.shrink();
   for (const author of actors.logs) {

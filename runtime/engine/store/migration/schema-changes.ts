@@ -12,7 +12,6 @@ import {
   activeChanges,
   stepsIn,
   tablesDigest,
-  missingCopiesReason,
 } from "../../../../core/schema/schema-history.ts";
 import { restoredIds } from "../../../../core/schema/schema-names.ts";
 import { droppedBy, restoredBy } from "../../../../core/schema/schema-undo.ts";
@@ -30,14 +29,7 @@ import type { Capture } from "../capture/capture.ts";
 import type { Engine } from "../database/engine.ts";
 import { storedSchema } from "../file/stored-statements.ts";
 import { StoreError } from "../../../base/sqlite/store-error.ts";
-import { holdsAllBefore } from "../merge/merge-versions.ts";
-import {
-  type HeldVersion,
-  isSomeDue,
-  lackingCopies,
-  releaseCopies,
-  releaseQuarantined,
-} from "../merge/quarantine.ts";
+import { isSomeDue, releaseCopies, releaseQuarantined } from "../merge/quarantine.ts";
 import { receiveVersions } from "../merge/receive.ts";
 import { type ApplyOptions, installCapture } from "../schema/apply-schema.ts";
 import { SchemaRefusedError } from "../schema/schema-refusal.ts";
@@ -98,8 +90,6 @@ export class SchemaChanges {
   followed = 0;
   /** Whether an undo may have arrived that lacks rows written by this node. */
   #mayRestore = true;
-  /** Schema changes that are waiting for their copied rows; null if not looked up yet. */
-  #lacking: readonly HeldVersion[] | null = null;
   #isUnfinished = false;
   /** Copies that the last `apply` has applied with their tables. */
   #filled: readonly VersionOutcome[] = [];
@@ -229,10 +219,18 @@ export class SchemaChanges {
       engine.endEnclosing(commits);
       if (commits) return;
       forget();
-      [engine.freed, this.#isUnfinished, this.#lacking] = [freed, isUnfinished, null];
+      engine.freed = freed;
+      this.#isUnfinished = isUnfinished;
       dropStaleTriggers();
       this.#tables.afterRollback();
     };
+  }
+
+  /** Writes a bracket: peers apply the versions between two of them together (OR03). Call within `enclose`. */
+  writeBracket(wallMs: number): CommitOutcome {
+    const writer = new CopyWriter(this.#engine, wallMs);
+    writer.addBracket();
+    return this.#receiveOwn(wallMs, writer.chunks);
   }
 
   /** Writes one slice of a backfill. @returns also what is left, or null */
@@ -271,10 +269,13 @@ export class SchemaChanges {
     const writer = new CopyWriter(this.#engine, wallMs);
     this.#store.guard(() => {
       writer.recordSchema(found);
+      // A migration has brackets of its own.
+      if (!this.#engine.isEnclosed) writer.beginWhole();
       copy(writer);
     });
     if (writer.chunks.length === 0) return this.#write(wallMs, [...ops, opOfStep(step)]);
     writer.writeSchema([...ops, opOfStep({ ...step, copies: true })]);
+    writer.endWhole();
     return this.#followOwn(wallMs, this.#receiveOwn(wallMs, writer.chunks));
   }
 
@@ -453,8 +454,7 @@ export class SchemaChanges {
    */
   followAfter(wallMs: number, outcome: ReceiveOutcome): ReceiveOutcome {
     const cluster = this.#cluster;
-    if (!cluster.isBehind && !cluster.isAwaited(outcome) && !this.#hasAllCopies(outcome))
-      return outcome;
+    if (!cluster.isBehind && !cluster.isAwaited(outcome)) return outcome;
     const late = new Map<string, VersionOutcome>(
       this.follow(wallMs).map((one) => [`${one.actor} ${one.version}`, one]),
     );
@@ -467,14 +467,6 @@ export class SchemaChanges {
     return { ...outcome, versions, late: [...late.values()], summary: this.#engine.summary() };
   }
 
-  /** Whether a change that waited for its copies has them now. */
-  #hasAllCopies({ versions }: ReceiveOutcome): boolean {
-    if (versions.some((one) => one.type === "quarantined" && one.why === missingCopiesReason))
-      this.#lacking = null;
-    this.#lacking ??= this.#store.guard(() => lackingCopies(this.#engine));
-    return this.#lacking.some((version) => holdsAllBefore(this.#engine, version));
-  }
-
   /** Catches up with the cluster's schema. @returns the versions this released from quarantine. */
   follow(wallMs: number | null): readonly VersionOutcome[] {
     const applied: VersionOutcome[] = [];
@@ -483,7 +475,6 @@ export class SchemaChanges {
       applied.push(...this.#store.merge(() => releaseQuarantined(this.#engine, wallMs)).versions);
     };
     this.followed++;
-    this.#lacking = null;
     this.#store.guard(() =>
       this.#cluster.makeTable((sources, options) => this.#tables.apply(sources, options)),
     );

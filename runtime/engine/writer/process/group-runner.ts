@@ -243,7 +243,7 @@ export class GroupRunner {
       );
       if (!replay.commits)
         return { type: "failed", code: rehearsed.code, error: rehearsed.message };
-      open.finishRows();
+      open.finish();
       const { chunks } = open;
       if (limit !== undefined) {
         this.#limits.admit(machineMs(), limit);

@@ -99,6 +99,7 @@ export class Maintenance {
     const { lateError } = this.#store.engine;
     this.#store.engine.lateError = null;
     if (lateError !== null) throw lateError;
+    if (dirty) this.#store.unlistApplied();
     if (isCutOff !== undefined) this.#retain(nowMs, isCutOff);
     if (this.#unsaved && nowMs - this.#savedMs >= saveEveryMs) {
       this.#savedMs = nowMs;

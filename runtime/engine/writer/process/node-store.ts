@@ -113,6 +113,7 @@ export class NodeStore {
       leftOut: countLeftOut(this.sqlite.engine.statements),
       tombstones,
       writes: [...plans].map(([table, { id }]) => ({ table, ...writes.of(id) })),
+      waiting: this.sqlite.gate.waiting(),
       quarantined,
       quarantinedFor: quarantined === 0 ? [] : missingInSchema(this.sqlite.engine),
       failed: countFailed(db),

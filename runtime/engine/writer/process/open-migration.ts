@@ -1,7 +1,7 @@
 /**
  * A migration (`service/migration.ts`) in the writer. Each of its schema changes is an ordinary change of the cluster's
  * schema, and the statements between two of them are an ordinary local transaction. One SQLite transaction encloses them
- * all, so nobody sees a version before the last has been written.
+ * all, so nobody sees a version before the last has been written. Brackets make other nodes apply them in one transaction too.
  */
 import { OpError } from "../../../../core/crdt/op-values.ts";
 import type { Chunk } from "../../../../core/node/store.ts";
@@ -38,7 +38,7 @@ export class OpenMigration implements KeptRehearsal {
     this.end = store.schemaChanges.enclose();
   }
 
-  /** Runs one request. After an error here or in `finishRows`, the migration must be rolled back. */
+  /** Runs one request. After an error here or in `finish`, the migration must be rolled back. */
   run(
     replay: ReplayRun,
     statements: readonly Statement[],
@@ -46,6 +46,7 @@ export class OpenMigration implements KeptRehearsal {
     execute: (transaction: OpenTransaction, statement: Statement) => StatementResult,
   ): StatementResult[] {
     const beganMs = machineMs();
+    if (this.chunks.length === 0) this.#writeBracket();
     const results = replay.run(statements, functions, (statement) => {
       if (statement.sql !== changeSchemaSql) {
         functions.prepare([statement]);
@@ -77,8 +78,18 @@ export class OpenMigration implements KeptRehearsal {
     return result as T;
   }
 
+  /** Writes the last versions. Call before the commit. */
+  finish(): void {
+    this.#finishRows();
+    this.#writeBracket();
+  }
+
+  #writeBracket(): void {
+    this.#take(this.#store.schemaChanges.writeBracket(Date.now()));
+  }
+
   /** Turns the statements since the last schema change into a version. */
-  finishRows(): void {
+  #finishRows(): void {
     if (this.#rows === null) return;
     this.#rows.transaction.finish();
     this.#rows.keys.finish();
@@ -87,7 +98,7 @@ export class OpenMigration implements KeptRehearsal {
   }
 
   #changeSchema(statements: readonly string[]): void {
-    this.finishRows();
+    this.#finishRows();
     const store = this.#store;
     const sources = statements.map((text) => ({ name: "migration", text }));
     const countAside = (): number =>
@@ -97,7 +108,7 @@ export class OpenMigration implements KeptRehearsal {
     const [left, aside] = [store.cluster.left, countAside()];
     try {
       refuseChange(store, sources);
-      // Other nodes wait for the rows that were written to make this change possible.
+      // Nodes of 0.4.0 and earlier must be told to wait for the rows that were written to make this change possible.
       this.#take(
         store.changeSchema(Date.now(), sources, { mayDrop: () => true, isBackfilled: true }),
       );

@@ -334,6 +334,7 @@ export class StoreServer {
       history: historyOf(store.engine),
       renewal: renewal === null ? null : { ...renewal, why: why ?? renewal.why },
       holdings,
+      staged: store.gate.staged(),
       summary: store.summary(),
       collection: store.collection,
       isComplete: readIsComplete(store.engine.db),

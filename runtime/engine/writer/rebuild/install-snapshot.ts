@@ -26,6 +26,7 @@ import type { Proof } from "./verify-snapshot.ts";
 import { carryRevocations, dropVoidAuthors } from "./carry-revocations.ts";
 import { type ActorId, rebuiltNodeId } from "../../../../core/base/ids.ts";
 import { randomHexId } from "../../../base/process/random.ts";
+import { isBracket } from "../../../../core/order/brackets.ts";
 
 export interface Installed {
   /** The number of versions carried over, which only this node had. */
@@ -117,7 +118,7 @@ export function installSnapshot(
   finishInstall(path);
   if (isTaken) removeDatabase(backup);
   return {
-    written: versions.length,
+    written: versions.filter(({ chunks }) => !chunks.some(isBracket)).length,
     leftOut: leftOut.length,
     aside,
     regionLeft: isDue && !isTaken ? backup : null,

@@ -41,6 +41,9 @@ export function statusBody(status: NodeStatus): Required<Status> {
       rows: db.rows,
       conflicts: db.conflicts,
       left_out: db.leftOut ?? 0,
+      waiting: (db.waiting ?? []).map(({ actor, versions, cause, what, sinceMs }) => {
+        return { actor_id: actor, versions, cause, waits_for: what, since_ms: sinceMs };
+      }),
       quarantined: db.quarantined,
       quarantined_for: db.quarantinedFor,
       failed: db.failed,

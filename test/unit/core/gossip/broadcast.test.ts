@@ -266,7 +266,7 @@ describe("tree", () => {
     for (const bytes of [...parts, push(2)])
       cluster.handle(0, { type: "message", from: identityOf(1).address, plane: "gossip", bytes });
     cluster.run(1);
-    expect(batches).toEqual([[1], [1, 2], [1], [1]]);
+    expect(batches).toEqual([[1], [2, 1], [1], [1]]);
   });
 
   test("GO07: neighbours get batched announcements, without messages that they already know", () => {

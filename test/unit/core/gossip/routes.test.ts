@@ -1,7 +1,7 @@
 /** The computed routes: by themselves, between replicas, and across a simulated world. */
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { type Phase, phases, type Plan } from "../../../../bench/world/plan.ts";
+import { type Phase, phases, type Plan, writesOf } from "../../../../bench/world/plan.ts";
 import { simulate } from "../../../../bench/world/simulated.ts";
 import { type Address, address } from "../../../../core/base/ids.ts";
 import { lanGossip } from "../../../../core/gossip/config.ts";
@@ -148,17 +148,24 @@ describe("sixteen simulated nodes in eight regions", () => {
     },
   );
 
-  test("GO11, GO22: a write of 4 MB reaches each node about once, and delays no small one", () => {
+  /** The last node makes the large write, and its own small ones wait behind that (OR01). */
+  const ofOthers = (of: Plan, ms: readonly number[]) =>
+    writesOf(of, {}).flatMap(({ node }, i) =>
+      node === of.regions.length - 1 ? [] : (ms[i] ?? NaN),
+    );
+
+  test("GO11, GO22: a write of 4 MB reaches each node about once, and delays no other node's small one", () => {
     const { ms, largeMs, bytes } = simulate(plan, phases["4MB"] as Phase, "a");
-    expect(Math.max(...ms)).toBeLessThan(longestMs + 25);
+    expect(Math.max(...ofOthers(plan, ms))).toBeLessThan(longestMs + 25);
+    expect(Math.max(...ms)).toBeLessThan(5000);
     expect(largeMs).toBeLessThan(5000);
     expect(bytes / 15).toBeLessThan(5_500_000);
   });
 
-  test("GO22: on a slow link, small writes overtake a large one", () => {
+  test("GO22: on a slow link, other nodes' small writes overtake a large one", () => {
     const slow = { ...plan, regions: ["iad", "iad", "iad", "iad"], bytesPerSec: 500_000 };
     const { ms, largeMs } = simulate(slow, { largeRows: 1000 }, "a");
     expect(largeMs).toBeGreaterThan(3000);
-    expect(Math.max(...ms)).toBeLessThan(100);
+    expect(Math.max(...ofOthers(slow, ms))).toBeLessThan(100);
   });
 });

@@ -71,6 +71,7 @@ export class ClusterNode {
         self: { ...this.identity, epoch },
         actor: this.identity.actor,
         holdings: this.store.holdings(),
+        staged: this.store.gate.staged(),
         summary: this.store.summary(),
         beganMs: options.beganMs?.(n) ?? 0,
         config,

@@ -169,7 +169,7 @@ describe("comparing", () => {
 });
 
 describe("fetching", () => {
-  test("SY04: missing versions are requested, newest first, and nothing else", () => {
+  test("SY04: missing versions are requested, oldest first, and nothing else", () => {
     const cluster = silent({ nodes: 2 });
     cluster.run(1000);
     for (let i = 0; i < 600; i++) cluster.put(0, `k${i}`);
@@ -178,9 +178,9 @@ describe("fetching", () => {
     expect(cluster.agrees).toBe(true);
     const wants = messages(cluster, "request", since).flatMap(({ message }) => message.wants);
     expect(wants.map(({ from, to }) => [from, to])).toEqual([
-      [345, 600],
-      [89, 344],
-      [1, 88],
+      [1, 256],
+      [257, 512],
+      [513, 600],
     ]);
     expect(cluster.node(1).replica.stats().sync.duplicates).toBe(0);
   });

@@ -73,21 +73,6 @@ describe("the inbox", () => {
     expect(second?.request.via).toBe("gossip");
   });
 
-  test("BK10: the store is given an author's versions in their order, and the chunks of each as they came", () => {
-    const bob = actorId("b0".repeat(16));
-    const came = [chunk(9), chunk(7, 1, 3), { ...chunk(8), actor: bob }, chunk(7, 0, 3), chunk(8)];
-    for (const one of came) inbox.take(one, "sync");
-    const [call] = flush();
-    const told = call?.request.chunks.map(({ actor, version, index }) => [actor, version, index]);
-    expect(told).toEqual([
-      [alice, 7, 1],
-      [alice, 7, 0],
-      [alice, 8, 0],
-      [alice, 9, 0],
-      [bob, 8, 0],
-    ]);
-  });
-
   test("BK10: versions from broadcast and from sync take turns", () => {
     for (let v = 1; v <= 3000; v++) inbox.take(chunk(v), "sync");
     const vias: string[] = [];

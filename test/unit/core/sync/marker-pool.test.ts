@@ -15,7 +15,7 @@ describe("markers that wait", () => {
 
   beforeEach(() => {
     ledger = new Ledger([]);
-    pool = new MarkerPool();
+    pool = new MarkerPool({ memberOf: () => undefined });
   });
 
   function books(actor: ActorId): ActorLedger {
@@ -44,18 +44,18 @@ describe("markers that wait", () => {
     pool.add(0, p, books(alice), 1, 9);
     hold(alice, 10, 10);
     expect(pool.hasOpen(p)).toBe(true);
-    expect(pool.release()).toEqual([]);
+    expect(pool.release(0).overwritten).toEqual([]);
   });
 
   test("SY08: a closed group is released when all that the peer held is held or its own marker", () => {
     pool.add(0, p, books(alice), 1, 9);
     pool.close(0, p, lacks([alice, 1, 10], [bob, 1, 2]));
     expect(pool.hasOpen(p)).toBe(false);
-    expect(pool.release()).toEqual([]);
+    expect(pool.release(0).overwritten).toEqual([]);
     hold(alice, 10, 10);
-    expect(pool.release()).toEqual([]);
+    expect(pool.release(0).overwritten).toEqual([]);
     hold(bob, 1, 2);
-    expect(pool.release()).toEqual([{ actor: alice, from: 1, to: 9 }]);
+    expect(pool.release(0).overwritten).toEqual([{ actor: alice, from: 1, to: 9 }]);
     expect(pool.groupCount).toBe(0);
     expect(books(alice).wanting(1, 9)).toEqual([[1, 9]]);
   });
@@ -72,20 +72,20 @@ describe("markers that wait", () => {
     pool.add(0, p, books(alice), 5, 6);
     expect(pool.groupCount).toBe(2);
     hold(alice, 4, 4);
-    expect(pool.release()).toEqual([{ actor: alice, from: 1, to: 3 }]);
+    expect(pool.release(0).overwritten).toEqual([{ actor: alice, from: 1, to: 3 }]);
     pool.close(0, p, lacks([alice, 1, 7]));
-    expect(pool.release()).toEqual([]);
+    expect(pool.release(0).overwritten).toEqual([]);
   });
 
   test("SY09: groups that wait for one another's markers are released together", () => {
     // p overwrote alice's 1 by her 2; q overwrote her 2 by her 3, which is held here.
     pool.add(0, p, books(alice), 1, 1);
     pool.close(0, p, lacks([alice, 1, 2]));
-    expect(pool.release()).toEqual([]);
+    expect(pool.release(0).overwritten).toEqual([]);
     pool.add(0, q, books(alice), 2, 2);
     hold(alice, 3, 3);
     pool.close(0, q, lacks([alice, 2, 3]));
-    expect(pool.release()).toEqual([{ actor: alice, from: 1, to: 2 }]);
+    expect(pool.release(0).overwritten).toEqual([{ actor: alice, from: 1, to: 2 }]);
   });
 
   test("SY09: a group that lacks other versions also blocks the groups that need its markers", () => {
@@ -95,16 +95,16 @@ describe("markers that wait", () => {
     pool.close(0, q, lacks([alice, 2, 2], [bob, 1, 1]));
     pool.add(0, r, books(bob), 5, 5);
     pool.close(0, r, lacks([bob, 5, 5]));
-    expect(pool.release()).toEqual([{ actor: bob, from: 5, to: 5 }]);
+    expect(pool.release(2000).overwritten).toEqual([{ actor: bob, from: 5, to: 5 }]);
     hold(bob, 1, 1);
-    expect(pool.release()).toEqual([{ actor: alice, from: 1, to: 2 }]);
+    expect(pool.release(0).overwritten).toEqual([{ actor: alice, from: 1, to: 2 }]);
   });
 
   test("SY10: content that comes after all supersedes its marker", () => {
     pool.add(0, p, books(alice), 1, 3);
     hold(alice, 2, 2);
     pool.close(0, p, lacks([alice, 1, 3]));
-    expect(pool.release()).toEqual([
+    expect(pool.release(0).overwritten).toEqual([
       { actor: alice, from: 1, to: 1 },
       { actor: alice, from: 3, to: 3 },
     ]);

@@ -7,7 +7,7 @@
  * Unsigned data is handled here too: row states (repair) are rejected, since nothing proves their author, and markers
  * need a witness (`marker-witness.ts`).
  */
-import type { Address } from "../../../../../core/base/ids.ts";
+import type { ActorId, Address } from "../../../../../core/base/ids.ts";
 import type { Chunk } from "../../../../../core/node/store.ts";
 import { decodeMessage, kindOf, regionalHeadBytes } from "../../../../../core/wire/envelope.ts";
 import { gossipDecoders, maxGossipBytes } from "../../../../../core/wire/gossip-messages.ts";
@@ -37,6 +37,8 @@ export interface GateOptions {
   readonly unproven: (from: Peer) => void;
   /** Whether a version signed under a former authority may be accepted from this peer. */
   readonly mayTake: (from: Peer, author: Author, version: number) => boolean;
+  /** Whether this peer wrote the versions of this author. */
+  readonly isAuthor: (from: Peer, actor: ActorId) => boolean;
   /** For logs, metrics and alarms: `count` chunks or messages from this peer were rejected. */
   readonly rejected: (from: Peer, why: string, count: number) => void;
   /** The number of other members believed to be up, in this node's region or in all. */
@@ -219,14 +221,12 @@ export class SignatureGate {
     if (decoded.type !== "message" || decoded.message.type !== "done") return bytes;
     const { id, failed, overwritten, rest } = decoded.message;
     if (overwritten.length === 0) return bytes;
-    const { nowMs, others } = this.#options;
-    const believed = this.#witnesses.hear(
-      nowMs(),
-      from.address,
-      overwritten,
-      others(head !== null),
-    );
-    return encodeDone(id, failed, believed, rest);
+    const { nowMs, others, isAuthor } = this.#options;
+    // An author needs no witness: it could as well have kept the version to itself.
+    const own = overwritten.filter(({ actor }) => isAuthor(from, actor));
+    const said = overwritten.filter(({ actor }) => !isAuthor(from, actor));
+    const believed = this.#witnesses.hear(nowMs(), from.address, said, others(head !== null));
+    return encodeDone(id, failed, [...own, ...believed], rest);
   }
 
   #reject(from: Peer, why: string, count: number): void {

@@ -86,6 +86,7 @@ export class Signing {
       rejected,
       others,
       mayTake: (from, author, version) => pasts.mayTake(from, author, version),
+      isAuthor: (from, actor) => this.nameOf(actor) === from.name,
       credentials: this.#waits,
       unproven: options.unproven,
     });

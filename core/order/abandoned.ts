@@ -1,0 +1,61 @@
+/** Describes the writes of a version that can never be applied, for the list of writes that were left out (OR06). */
+import { isCopyStamp } from "../crdt/copy-stamp.ts";
+import type { TableRules } from "../crdt/table-rules.ts";
+import { type LeftOut, LeftOutList, type NamedValues } from "../node/left-out.ts";
+import type { Chunk } from "../node/store.ts";
+import { schemaTable } from "../schema/schema-rows.ts";
+import { decodeChanges, type RowChange } from "../wire/changes.ts";
+import { WireError } from "../wire/wire-error.ts";
+import { isPartial } from "./births.ts";
+import type { TableView } from "./port.ts";
+
+export const abandonedReason = "earlier write lost";
+
+/** The entries follow from the chunk and the schema alone, so all nodes list the same. */
+export function abandonedWrites(tables: TableView, chunk: Chunk, wallMs: number): LeftOut[] {
+  // No client wrote a copy.
+  if (isCopyStamp(chunk.hlc, wallMs)) return [];
+  const schemaRows = new LeftOutList();
+  const writes = changesOf(chunk).flatMap((change) => {
+    if (change.table !== schemaTable) return entriesOf(tables.rulesOf(change.table), change);
+    schemaRows.addSchema(chunk, change);
+    return [];
+  });
+  return [...schemaRows.entries, ...writes].map((entry) => {
+    return { ...entry, reason: abandonedReason, writtenMs: chunk.hlc.ms };
+  });
+}
+
+type Entry = Omit<LeftOut, "reason" | "writtenMs">;
+
+function entriesOf(rules: TableRules | undefined, change: RowChange): Entry[] {
+  const table = rules?.name ?? change.table;
+  const key = new Map(
+    change.key.map((value, i) => [rules?.keyColumns[i]?.name ?? String(i + 1), value]),
+  );
+  const values: NamedValues = new Map();
+  if (change.causalLength % 2 === 0) return [{ table, key, action: "delete", values, row: null }];
+  const increments: NamedValues = new Map();
+  for (const cell of change.cells) {
+    const name = rules?.dataColumns[rules.position(cell.column) ?? -1]?.name ?? cell.column;
+    if ("add" in cell) increments.set(name, cell.add);
+    else values.set(name, cell.value);
+  }
+  const row = rules === undefined || isPartial(rules, change) ? null : values;
+  const entries: Entry[] = [];
+  if (values.size > 0 || row !== null || increments.size === 0)
+    entries.push({ table, key, action: "write", values, row });
+  if (increments.size > 0)
+    entries.push({ table, key, action: "add", values: increments, row: null });
+  return entries;
+}
+
+/** A version behind a gap has never been decoded. */
+function changesOf({ payload }: Chunk): RowChange[] {
+  try {
+    return decodeChanges(payload);
+  } catch (error) {
+    if (error instanceof WireError) return [];
+    throw error;
+  }
+}

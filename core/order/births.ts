@@ -1,0 +1,76 @@
+/** Tells changes that can create their row from those that need it (OR02). */
+import { encodeKeyText } from "../crdt/key.ts";
+import type { TableRules } from "../crdt/table-rules.ts";
+import type { Value } from "../crdt/value.ts";
+import type { RowChange } from "../wire/changes.ts";
+import type { TableView } from "./port.ts";
+import { prepareKey } from "../crdt/prepare.ts";
+
+/** The most rows that a `Births` remembers. An update of a further row waits until a peer vouches for it (OR04). */
+const maxBirths = 65_536;
+
+/**
+ * Whether the change would leave a column with a value that nobody wrote, if it were the first of its row. Versions do
+ * not mark inserts, so this is also true of an insert under an older schema.
+ */
+export function isPartial(rules: TableRules, { causalLength, cells }: RowChange): boolean {
+  if (causalLength % 2 === 0) return false;
+  if (cells.length < rules.dataColumns.length) return true;
+  let written = 0;
+  for (const cell of cells) {
+    if ("add" in cell && (cell.isUpdate === true || cell.add !== cell.total)) return true;
+    if (rules.position(cell.column) !== undefined) written++;
+  }
+  return written < rules.dataColumns.length;
+}
+
+/** Those of the changes to one table whose row the store lacks, or has only in an earlier life. @throws WireError */
+export function withoutRow(
+  tables: TableView,
+  rules: TableRules,
+  changes: readonly RowChange[],
+): RowChange[] {
+  // A key that does not fit is for the merge to refuse.
+  const fitting: RowChange[] = [];
+  const keys: (readonly Value[])[] = [];
+  for (const change of changes) {
+    const key = prepareKey(rules, change.key);
+    if (typeof key === "string") continue;
+    fitting.push(change);
+    keys.push(key);
+  }
+  if (keys.length === 0) return [];
+  const lengths = tables.lengthsOf(rules, keys);
+  return fitting.filter(({ causalLength }, i) => (lengths[i] as number) < causalLength);
+}
+
+/** Rows whose inserts are accepted, but not in the tables. */
+export class Births {
+  /** Most batches are never searched, so rows are indexed on demand. */
+  #unindexed: RowChange[] = [];
+  readonly #names = new Set<string>();
+
+  add(change: RowChange): void {
+    if (this.#unindexed.length + this.#names.size >= maxBirths) return;
+    const { table, key, causalLength } = change;
+    // Without the cells, which may be large.
+    this.#unindexed.push({ table, key, causalLength, cells: noCells });
+  }
+
+  addAll(other: Births): void {
+    for (const change of other.#unindexed) this.add(change);
+    for (const name of other.#names) if (this.#names.size < maxBirths) this.#names.add(name);
+  }
+
+  has(change: RowChange): boolean {
+    for (const one of this.#unindexed) if (!one.key.includes(null)) this.#names.add(nameOf(one));
+    this.#unindexed = [];
+    return this.#names.size > 0 && this.#names.has(nameOf(change));
+  }
+}
+
+const noCells: RowChange["cells"] = [];
+
+function nameOf({ table, key, causalLength }: RowChange): string {
+  return `${table}\0${causalLength}\0${encodeKeyText(key)}`;
+}

@@ -1,0 +1,19 @@
+/**
+ * Versions that must be applied together, such as the steps of a migration, stand between two *brackets* (OR03). A
+ * bracket is a version without changes. Earlier releases store and forward it like any other, which they would not do
+ * with a new flag.
+ */
+import type { Chunk } from "../node/store.ts";
+import { emptyPayload } from "../wire/changes.ts";
+import type { ActorId } from "../base/ids.ts";
+import { copyStamp } from "../crdt/copy-stamp.ts";
+
+/** Its stamp is that of a copy, so it moves no clock. The counter comes from the far end, which a clock does not reach. */
+export function bracket(actor: ActorId, version: number, wallMs: number): Chunk {
+  const hlc = copyStamp({ ms: Math.floor(wallMs), counter: 0xffff - (version % 0x8000) });
+  return { actor, version, index: 0, count: 1, hlc, payload: emptyPayload };
+}
+
+export function isBracket({ count, payload }: Chunk): boolean {
+  return count === 1 && payload.length === 1 && payload[0] === emptyPayload[0];
+}

@@ -1,0 +1,175 @@
+/** One request's passage through the gate: merges each author's versions as far as they are in order, and stages the rest. */
+import { Heap } from "../base/heap.ts";
+import type { ActorId } from "../base/ids.ts";
+import { compareHlc } from "../clock/hlc.ts";
+import type { Chunk, VersionRange } from "../node/store.ts";
+import { WireError } from "../wire/wire-error.ts";
+import type { Arrivals } from "./arrivals.ts";
+import { isBracket } from "./brackets.ts";
+import type { MergeBatch } from "./merge-batch.ts";
+import { Inspection, isUnmet, type Need } from "./needs.ts";
+import type { OrderPort } from "./port.ts";
+import type { Stage } from "./stage.ts";
+
+/** What an author's next version was last found to need. */
+export type Needs = Map<ActorId, { readonly version: number; readonly need: Need }>;
+
+export class Intake {
+  readonly #port: OrderPort;
+  readonly #stage: Stage;
+  readonly #needs: Needs;
+  readonly #arrivals: Arrivals;
+  readonly #batch: MergeBatch;
+  /** Each author's last version that went into the batch. */
+  readonly #admitted = new Map<ActorId, number>();
+
+  constructor(port: OrderPort, stage: Stage, needs: Needs, arrivals: Arrivals, batch: MergeBatch) {
+    this.#port = port;
+    this.#stage = stage;
+    this.#needs = needs;
+    this.#arrivals = arrivals;
+    this.#batch = batch;
+  }
+
+  /** Merges all versions of these authors that need nothing more (OR01 to OR03). */
+  advance(authors: readonly ActorId[]): void {
+    // One author's version may be what another's needs.
+    for (let left = authors; left.length > 0; ) {
+      let hasMoved = false;
+      for (const actor of left) while (this.#admitNext(actor)) hasMoved = true;
+      left = hasMoved ? left.filter((actor) => this.#needs.has(actor)) : [];
+    }
+    this.#batch.flush();
+    this.#admitted.clear();
+  }
+
+  /** Stages the arrivals that were not merged. */
+  stageRest(wallMs: number): void {
+    const rest: Chunk[][] = [];
+    for (const versions of this.#arrivals.complete.values())
+      for (const [, fresh] of [...versions].sort(([a], [b]) => a - b)) rest.push(fresh);
+    this.#arrivals.complete.clear();
+    if (rest.length === 0) return;
+    this.#stage.add(wallMs, this.#allChunksOf(rest));
+    for (const [first] of rest) {
+      const { actor, version, count } = first as Chunk;
+      this.#batch.versions.push({ type: "buffered", actor, version, have: count, of: count });
+    }
+  }
+
+  /** Merges the staged versions among `vouched` and the markers in one transaction, whatever they seem to need (OR04). */
+  applyVouched(vouched: readonly VersionRange[], overwritten: readonly VersionRange[]): void {
+    // In the order of their stamps, so that the store quarantines an insert before it gets the row's updates (OR05).
+    const heads = new Heap<{ chunk: Chunk; readonly rest: Iterator<Chunk, undefined> }>((a, b) =>
+      compareHlc(a.chunk.hlc, b.chunk.hlc),
+    );
+    for (const { actor, from, to } of vouched) {
+      const rest = this.#stage.chunks(actor, from, to);
+      const { value: chunk } = rest.next();
+      if (chunk !== undefined) heads.push({ chunk, rest });
+    }
+    if (heads.size === 0) {
+      this.#batch.flush(overwritten);
+      return;
+    }
+    this.#port.atomically(() => {
+      for (let head = heads.pop(); head !== undefined; head = heads.pop()) {
+        this.#batch.add(head.chunk);
+        const { value: chunk } = head.rest.next();
+        if (chunk === undefined) continue;
+        head.chunk = chunk;
+        heads.push(head);
+      }
+      this.#batch.flush(overwritten);
+    });
+  }
+
+  /** Admits the author's next version, or all between two brackets. @returns false if they must wait */
+  #admitNext(actor: ActorId): boolean {
+    const from = nextVersion(this.#port, actor, this.#admitted.get(actor));
+    const known = this.#needs.get(actor);
+    const before = known?.version === from ? known.need : null;
+    if (before !== null && isUnmet(this.#port, this.#batch, before)) return false;
+    if (known !== undefined) this.#needs.delete(actor);
+    const first = this.#firstChunk(actor, from);
+    if (first === undefined) return false;
+    const to = isBracket(first) ? this.#closingBracket(actor, from, before) : from;
+    if (to === null) return false;
+    const inspection = this.#inspect(actor, from, to);
+    if (inspection === null) return false;
+    const { need } = inspection;
+    if (need !== null) {
+      this.#needs.set(actor, { version: from, need });
+      return false;
+    }
+    if (from === to) {
+      this.#merge(actor, from);
+      this.#batch.note(inspection);
+    } else {
+      this.#port.atomically(() => {
+        for (let version = from; version <= to; version++) this.#merge(actor, version);
+        this.#batch.flush();
+      });
+    }
+    this.#admitted.set(actor, to);
+    return true;
+  }
+
+  /** Null if it has not arrived, or a version before it has not. */
+  #closingBracket(actor: ActorId, opening: number, before: Need | null): number | null {
+    for (let version = before?.type === "bracket" ? before.from : opening + 1; ; version++) {
+      const chunk = this.#firstChunk(actor, version);
+      if (chunk === undefined) {
+        this.#needs.set(actor, { version: opening, need: { type: "bracket", from: version } });
+        return null;
+      }
+      if (isBracket(chunk)) return version;
+    }
+  }
+
+  /** Null if a version cannot be decoded. It is then given to the store, which rejects it. */
+  #inspect(actor: ActorId, from: number, to: number): Inspection | null {
+    const inspection = new Inspection(this.#port, this.#batch);
+    for (let version = from; version <= to; version++) {
+      const fresh = this.#arrivals.complete.get(actor)?.get(version);
+      const chunks =
+        fresh === undefined
+          ? this.#stage.chunks(actor, version, version)
+          : this.#arrivals.chunksOf(fresh);
+      try {
+        for (const chunk of chunks) inspection.read(chunk);
+      } catch (error) {
+        if (!(error instanceof WireError)) throw error;
+        this.#merge(actor, version);
+        return null;
+      }
+    }
+    return inspection;
+  }
+
+  /** Any chunk of the version; undefined unless it is complete. */
+  #firstChunk(actor: ActorId, version: number): Chunk | undefined {
+    const fresh = this.#arrivals.complete.get(actor)?.get(version);
+    if (fresh !== undefined) return fresh[0];
+    return this.#stage.has(actor, version) ? this.#stage.chunk(actor, version, 0) : undefined;
+  }
+
+  #merge(actor: ActorId, version: number): void {
+    const arrived = this.#arrivals.complete.get(actor);
+    const chunks = arrived?.get(version) ?? this.#stage.chunks(actor, version, version);
+    for (const chunk of chunks) this.#batch.add(chunk);
+    arrived?.delete(version);
+  }
+
+  *#allChunksOf(versions: readonly Chunk[][]): Generator<Chunk> {
+    for (const fresh of versions) yield* this.#arrivals.chunksOf(fresh);
+  }
+}
+
+/** The author's first version after `after` that is not held. A database of an earlier release may hold later ones. */
+export function nextVersion(port: OrderPort, actor: ActorId, after = 0): number {
+  const held = port.heldOf(actor);
+  const head = held?.max ?? 0;
+  if (held === undefined || after >= head) return after + 1;
+  return held.count === head ? head + 1 : (held.gaps(after + 1, head)[0]?.[0] ?? head + 1);
+}

@@ -1,0 +1,151 @@
+/**
+ * Sees to it that staged versions do not wait for ever. While an author's versions are staged and none is applied, the
+ * node asks peers for their holdings: these either have what is missing, or vouch for the versions (OR04). If no member
+ * holds them and their author is gone, they are *stranded*: the node offers them to its peers, and then gives them up (OR06).
+ */
+import type { ActorId, Address } from "../base/ids.ts";
+import type { MemberState, Now } from "../node/event.ts";
+import type { ActorLedger } from "./actor-ledger.ts";
+import type { SyncConfig } from "./config.ts";
+import type { Members } from "./contacts.ts";
+import type { Ledger } from "./ledger.ts";
+import type { Ranges } from "./marker-pool.ts";
+
+/** What membership and collection know about who may still bring a version. */
+export interface Authors {
+  /** The other member that writes as this author; undefined if none does any more. */
+  memberOf(actor: ActorId): { readonly address: Address; readonly state: MemberState } | undefined;
+  /** Whether the cluster still waits for a member that is out of reach. */
+  awaitsMember(now: Now): boolean;
+}
+
+/** This many peers, or all, must have nothing of the author that this node lacks. Digests would have found any other. */
+const denialsNeeded = 8;
+/** For this many digest intervals stranded versions are offered, so that every member lists the same. */
+const offeredIntervals = 4;
+/** The most peers that are asked at one time. One listing serves all authors. */
+const maxAsked = 2;
+
+interface Stall {
+  /** How many of the author's versions were held when the stall began. */
+  readonly held: number;
+  dueMs: number;
+  pauseMs: number;
+  polls: number;
+  /** The peers whose last listing had nothing new of the author. */
+  readonly denials: Set<Address>;
+  /** Since when nobody is known who could end the wait; Infinity while somebody is. */
+  hopelessMs: number;
+}
+
+/** What the node should do now. */
+export interface Due {
+  readonly peers: Address[];
+  readonly abandoned: ActorLedger[];
+}
+
+export class Stalls {
+  readonly #ledger: Ledger;
+  readonly #members: Members;
+  readonly #authors: Authors;
+  readonly #config: SyncConfig;
+  readonly #stalls = new Map<ActorLedger, Stall>();
+  /** Peers are asked in turn, from a random one on. */
+  #turn: number;
+
+  constructor(
+    ledger: Ledger,
+    members: Members,
+    authors: Authors,
+    config: SyncConfig,
+    turn: number,
+  ) {
+    this.#ledger = ledger;
+    this.#members = members;
+    this.#authors = authors;
+    this.#config = config;
+    this.#turn = turn;
+  }
+
+  /** The authors whose staged versions no peer is known to hold. */
+  stranded(): ActorLedger[] {
+    return [...this.#stalls].flatMap(([author, { denials }]) =>
+      denials.size > 0 && !this.#isAlive(author) ? author : [],
+    );
+  }
+
+  /** Call when the store has answered. @param delayMs how long broadcast holds versions back for a batch */
+  update(now: Now, delayMs: number): void {
+    const { staging } = this.#ledger;
+    for (const author of this.#stalls.keys()) if (!staging.has(author)) this.#stalls.delete(author);
+    for (const author of staging) {
+      const held = author.held.count;
+      if (this.#stalls.get(author)?.held === held) continue;
+      // A version that was overtaken is probably on its way. Other waits may need a peer's word.
+      const hasGap = author.staged?.has(held + 1) !== true;
+      const pauseMs = (hasGap ? this.#config.gapDelayMs : this.#config.hintIntervalMs) + delayMs;
+      const dueMs = now.monoMs + pauseMs;
+      const denials = new Set<Address>();
+      this.#stalls.set(author, { held, dueMs, pauseMs, polls: 0, denials, hopelessMs: Infinity });
+    }
+  }
+
+  /** Call when a peer has listed its holdings. @param offered those that this node lacks */
+  told(peer: Address, offered: Ranges): void {
+    for (const [author, stall] of this.#stalls) {
+      if (offered.has(author)) {
+        stall.denials.clear();
+        stall.hopelessMs = Infinity;
+      } else if (stall.denials.size < denialsNeeded) stall.denials.add(peer);
+    }
+  }
+
+  /** A member that returns may bring what is missing, and one that is retired never will. */
+  memberChanged(now: Now): void {
+    for (const stall of this.#stalls.values()) {
+      stall.pauseMs = this.#config.gapDelayMs;
+      stall.dueMs = Math.min(stall.dueMs, now.monoMs + stall.pauseMs);
+    }
+  }
+
+  nextDueMs(): number {
+    let dueMs = Infinity;
+    for (const stall of this.#stalls.values()) dueMs = Math.min(dueMs, stall.dueMs);
+    return dueMs;
+  }
+
+  /** @param isFetching whether requested versions are on their way, which may be what is missing */
+  takeDue(now: Now, isFetching: boolean): Due {
+    const due: Due = { peers: [], abandoned: [] };
+    const { gapDelayMs, digestIntervalMaxMs } = this.#config;
+    for (const [author, stall] of this.#stalls) {
+      if (now.monoMs < stall.dueMs) continue;
+      const hasHope = this.#isAlive(author) || this.#authors.awaitsMember(now);
+      // A member that has been away must be asked too.
+      if (!hasHope && stall.hopelessMs === Infinity) stall.denials.clear();
+      stall.hopelessMs = hasHope ? Infinity : Math.min(stall.hopelessMs, now.monoMs);
+      stall.pauseMs = hasHope ? Math.min(1.5 * stall.pauseMs, digestIntervalMaxMs) : gapDelayMs;
+      stall.dueMs = now.monoMs + Math.max(1, stall.pauseMs) * (this.#members.pace ?? 1);
+      if (!isFetching && this.#isLost(now, stall)) due.abandoned.push(author);
+      else if (due.peers.length < maxAsked && this.#members.aliveCount > 0)
+        due.peers.push(this.#peerFor(author, stall));
+    }
+    return due;
+  }
+
+  #isLost(now: Now, { denials, hopelessMs }: Stall): boolean {
+    const isDenied = denials.size >= Math.min(denialsNeeded, this.#members.aliveCount);
+    return isDenied && now.monoMs - hopelessMs >= offeredIntervals * this.#config.digestIntervalMs;
+  }
+
+  #isAlive({ actor }: ActorLedger): boolean {
+    return this.#authors.memberOf(actor)?.state === "alive";
+  }
+
+  /** The author certainly has all that its versions need, but may be out of this node's reach. */
+  #peerFor({ actor }: ActorLedger, stall: Stall): Address {
+    const member = this.#authors.memberOf(actor);
+    if (stall.polls++ % 2 === 0 && member?.state === "alive") return member.address;
+    return this.#members.aliveAt(this.#turn++ % this.#members.aliveCount);
+  }
+}

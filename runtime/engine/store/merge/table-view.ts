@@ -1,0 +1,42 @@
+/** The replicated tables, as the rules of order look at them. */
+import { encodeKeyText } from "../../../../core/crdt/key.ts";
+import type { TableRules } from "../../../../core/crdt/table-rules.ts";
+import type { Value } from "../../../../core/crdt/value.ts";
+import type { TableView } from "../../../../core/order/port.ts";
+import { causalLengthOf, tombstoneOf } from "../clocks/clock-cell.ts";
+import { readClocks, readRowids } from "../database/clock-table.ts";
+import type { Engine } from "../database/engine.ts";
+import type { TablePlan } from "../tables/table-plan.ts";
+import type { VersionMerge } from "./merge-versions.ts";
+
+export class EngineTables implements TableView {
+  readonly #engine: Engine;
+  readonly #merging: VersionMerge | null;
+
+  /** @param merging a merge in progress, whose rows count too */
+  constructor(engine: Engine, merging: VersionMerge | null = null) {
+    this.#engine = engine;
+    this.#merging = merging;
+  }
+
+  rulesOf(table: string): TableRules | undefined {
+    return this.#engine.rules.get(table);
+  }
+
+  isDropped(table: string): boolean {
+    return this.#engine.gone.has(table);
+  }
+
+  lengthsOf({ id }: TableRules, keys: readonly (readonly Value[])[]): number[] {
+    this.#merging?.flush();
+    const { byId, statements, collected, origins } = this.#engine;
+    const plan = byId.get(id) as TablePlan;
+    const rowKeys = keys.map((key) => plan.rowKey(key, encodeKeyText(key)));
+    const rowids = plan.rowids === null ? null : readRowids(statements, plan, keys);
+    return readClocks(statements, plan, rowKeys, keys, rowids).map((clock) => {
+      const deletedBy = clock !== null && collected.any ? tombstoneOf(clock) : 0;
+      const isForgotten = deletedBy > 0 && collected.isStable(origins.get(deletedBy));
+      return isForgotten ? 0 : causalLengthOf(clock);
+    });
+  }
+}

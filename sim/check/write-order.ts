@@ -1,0 +1,205 @@
+/**
+ * Checks that a node shows only states that the authors had (OR01 to OR03). It compares the rows that a client can read
+ * with the transactions that clients have committed, and never asks which versions a node holds:
+ * - A value that only one author wrote proves that the node shows that transaction.
+ * - A row that a transaction would have changed proves that the node lacks it.
+ *
+ * No author may have a transaction of the second kind before one of the first, nor both kinds in one migration.
+ */
+import type { ActorId } from "../../core/base/ids.ts";
+import { normalise } from "../../core/crdt/affinity.ts";
+import {
+  type ColumnSchema,
+  declaredPolicy,
+  idOf,
+  type TableSchema,
+} from "../../core/crdt/schema.ts";
+import { type Value, valuesEqual } from "../../core/crdt/value.ts";
+import type { StoreRequest } from "../../core/node/event.ts";
+import { isOfRegion, markOf } from "../../core/node/region.ts";
+import type { Chunk } from "../../core/node/store.ts";
+import { isBracket } from "../../core/order/brackets.ts";
+import type { Check, CheckContext } from "../host/check.ts";
+import { laterThan, type VersionRecord, type Write } from "../host/history.ts";
+import type { SimNode } from "../host/node.ts";
+import type { SimStore } from "../store/store-factory.ts";
+import { rowText, storedRows } from "./model.ts";
+import { erasOf } from "./whole-versions.ts";
+
+/** A look costs about one step for each write so far. Every merge earns this many steps, so long runs look less often. */
+const stepsPerMerge = 24;
+const initialSteps = 20_000;
+
+/** What the rows of one node prove of one author. */
+interface Evidence {
+  shown?: { readonly version: VersionRecord; readonly row: string };
+  lacking?: { readonly version: VersionRecord; readonly row: string };
+}
+
+export class WriteOrder implements Check {
+  readonly #context: CheckContext;
+  /** Each author's open bracket, and the first version of the migration that a version belongs to. */
+  readonly #open = new Map<ActorId, number>();
+  readonly #beginnings = new Map<VersionRecord, number>();
+  /** By table, the columns that it has had on all nodes at all times. A change that leaves one out is no insert. */
+  readonly #constant = new Map<string, readonly string[]>();
+  readonly #seen = new WeakSet<TableSchema>();
+  #writes = 0;
+  #steps = initialSteps;
+
+  constructor(context: CheckContext) {
+    this.#context = context;
+  }
+
+  committed(node: SimNode, chunks: readonly Chunk[]): void {
+    const first = chunks[0] as Chunk;
+    const version = this.#context.history.get(first.actor, first.version) as VersionRecord;
+    this.#writes += version.rows.length;
+    this.#noteColumns(node);
+    if (isBracket(first) && !this.#open.delete(first.actor))
+      this.#open.set(first.actor, first.version);
+    const beginning = this.#open.get(first.actor);
+    if (beginning !== undefined) this.#beginnings.set(version, beginning);
+  }
+
+  booted(node: SimNode): void {
+    this.#noteColumns(node);
+  }
+
+  stored(node: SimNode, request: StoreRequest): void {
+    if (request.type !== "receive") return;
+    this.#noteColumns(node);
+    this.#steps += stepsPerMerge;
+    if (this.#steps < this.#writes) return;
+    this.#steps -= this.#writes;
+    this.#look(node);
+  }
+
+  atEnd(): void {
+    for (const node of this.#context.nodes) this.#look(node);
+  }
+
+  #noteColumns({ store }: SimNode): void {
+    for (const table of store?.tables ?? []) {
+      if (this.#seen.has(table)) continue;
+      this.#seen.add(table);
+      const columns = table.dataColumns.map((i) => table.columns[i] as ColumnSchema);
+      const ids = columns.filter((column) => declaredPolicy(column) === "lww").map(idOf);
+      const before = this.#constant.get(idOf(table)) ?? ids;
+      this.#constant.set(
+        idOf(table),
+        before.filter((id) => ids.includes(id)),
+      );
+    }
+  }
+
+  #look({ store, n }: SimNode): void {
+    const { history, rotted } = this.#context;
+    if (store?.gate === undefined || rotted) return;
+    const eras = erasOf(history, store);
+    if (eras === null) return;
+    const tables = this.#orderedTables(store);
+    const rows = storedRows([...tables.values()], (table) => store.rows(table));
+    const mark = markOf(store.region);
+    const evidence = new Map<ActorId, Evidence>();
+    for (const { name, table: id, writes: all, purgedIn } of history.rows) {
+      const table = tables.get(id);
+      if (table === undefined || !purgedIn.every((era) => eras.has(era))) continue;
+      const writes = table.regional
+        ? all.filter(({ version }) => isOfRegion(version.actor, mark))
+        : all;
+      const values = rows.get(name);
+      if (values === undefined) {
+        noteAbsentRow(evidence, name, writes);
+        continue;
+      }
+      for (const i of table.dataColumns) {
+        const column = table.columns[i] as ColumnSchema;
+        if (declaredPolicy(column) !== "lww") continue;
+        const sources = writes.filter((write) => this.#gives(write, column, values[i] as Value));
+        if (sources.length > 0) noteCell(evidence, name, idOf(column), writes, sources);
+        else {
+          const detail = `shows ${rowText(values)} in row ${name}, but nobody wrote that ${column.name}`;
+          this.#context.report("write-order", n, detail);
+        }
+      }
+    }
+    for (const { shown, lacking } of evidence.values()) {
+      if (shown === undefined || lacking === undefined) continue;
+      const { actor, version } = lacking.version;
+      if ((this.#beginnings.get(lacking.version) ?? version) > shown.version.version) continue;
+      const detail = `shows version ${shown.version.version} of ${actor.slice(0, 8)} in row ${shown.row}, but row ${lacking.row} lacks version ${version}`;
+      this.#context.report("write-order", n, detail);
+    }
+  }
+
+  /** Whether the write leaves this value in the cell: it sets it, or writes the whole row of a schema without the column. */
+  #gives(write: Write, column: ColumnSchema, value: Value): boolean {
+    const cell = cellOf(write, idOf(column));
+    if (cell !== undefined)
+      return "value" in cell && valuesEqual(normalise(cell.value, column.affinity), value);
+    if (write.row.causalLength % 2 === 0) return false;
+    const isDefault =
+      column.defaultExpression !== undefined || valuesEqual(column.defaultValue, value);
+    const constant = this.#constant.get(write.row.table) ?? [];
+    return isDefault && constant.every((id) => cellOf(write, id) !== undefined);
+  }
+
+  /** The tables that no quarantined version writes (OR05), by id. */
+  #orderedTables(store: SimStore): Map<string, TableSchema> {
+    const tables = new Map(store.tables.map((table) => [idOf(table), table]));
+    for (const { actor, from } of store.waitingVersions())
+      for (const { table } of this.#context.history.get(actor, from)?.rows ?? [])
+        tables.delete(table);
+    return tables;
+  }
+}
+
+/** A row that is absent lacks every write that no delete overrides. */
+function noteAbsentRow(all: Map<ActorId, Evidence>, row: string, writes: readonly Write[]): void {
+  let deleted = 0;
+  for (const { row: change } of writes)
+    if (change.causalLength % 2 === 0) deleted = Math.max(deleted, change.causalLength);
+  for (const write of writes) if (write.row.causalLength > deleted) noteLacking(all, row, write);
+}
+
+/** @param sources the writes that the cell's value may come from, in the order of their commits */
+function noteCell(
+  all: Map<ActorId, Evidence>,
+  row: string,
+  column: string,
+  writes: readonly Write[],
+  sources: readonly Write[],
+): void {
+  const { version } = sources[0] as Write;
+  if (sources.every((source) => source.version.actor === version.actor)) {
+    const evidence = evidenceOf(all, version);
+    if (version.version > (evidence.shown?.version.version ?? 0)) evidence.shown = { version, row };
+  }
+  const best = sources.reduce((a, b) => (overrides(b, a, column) ? b : a));
+  for (const write of writes) if (overrides(write, best, column)) noteLacking(all, row, write);
+}
+
+function noteLacking(all: Map<ActorId, Evidence>, row: string, { version }: Write): void {
+  const evidence = evidenceOf(all, version);
+  if (version.version < (evidence.lacking?.version.version ?? Infinity))
+    evidence.lacking = { version, row };
+}
+
+function evidenceOf(all: Map<ActorId, Evidence>, { actor }: VersionRecord): Evidence {
+  const evidence = all.get(actor) ?? {};
+  all.set(actor, evidence);
+  return evidence;
+}
+
+/** Whether a node that has merged both writes no longer shows the value that `other` left in the column. */
+function overrides(write: Write, other: Write, column: string): boolean {
+  if (write.row.causalLength !== other.row.causalLength)
+    return write.row.causalLength > other.row.causalLength;
+  if (cellOf(write, column) === undefined) return false;
+  return cellOf(other, column) === undefined || laterThan(write.version, other.version);
+}
+
+function cellOf({ row }: Write, column: string) {
+  return row.cells.find((cell) => cell.column === column);
+}
