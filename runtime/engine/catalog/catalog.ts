@@ -76,7 +76,7 @@ export class Catalog {
     this.registry = new Registry({ self: recordOf(self, config), node, state: this.state, log });
     this.checks = new CheckRunner(this.registry, this.#probes.probe, log);
     this.distances = new Distances(node, self);
-    this.#follower = new TableFollower(node, this.reader, this.state, log);
+    this.#follower = new TableFollower(node, new TableReader(path, log), this.state, log);
     this.#members = new MembersTable(node, this.reader, this.state.members, log);
     this.#distancesTable = new DistancesTable({
       self,

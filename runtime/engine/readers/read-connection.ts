@@ -19,6 +19,12 @@ interface Open {
   schemaVersion: number;
 }
 
+/** Each fold records the next log id. Rows after that are not packed yet. */
+const lastCommit = `SELECT max(
+  ifnull((SELECT max(id) FROM patina_log), 0),
+  (SELECT next_id - 1 FROM patina_state)
+)`;
+
 export class ReadConnection {
   readonly #path: string;
   readonly #cacheKiB: number;
@@ -57,6 +63,11 @@ export class ReadConnection {
   end(): void {
     // An error during a query may already have ended the transaction.
     if (this.#open?.db.inTransaction === true) this.#open.commit.run();
+  }
+
+  /** The last commit that the open snapshot contains, as the store's reports of changes number them. */
+  get commit(): number {
+    return this.prepare(lastCommit).pluck().safeIntegers(false).get() as number;
   }
 
   /** Prepares a statement. Call within a snapshot. */

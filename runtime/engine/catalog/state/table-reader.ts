@@ -44,6 +44,16 @@ export class TableReader {
     }
   }
 
+  /** Like `snapshot`, over several turns of the event loop. `work` gets the number of the snapshot's last commit. */
+  async longSnapshot<T>(work: (commit: number) => Promise<T>): Promise<T> {
+    this.#connection.begin();
+    try {
+      return await work(this.#connection.commit);
+    } finally {
+      this.#connection.end();
+    }
+  }
+
   /** Within a snapshot, like the methods below. */
   all<T>(sql: string, ...parameters: readonly string[]): T[] {
     return this.#connection.prepare(sql).all(...parameters) as T[];
@@ -72,7 +82,7 @@ export class TableReader {
       Row<"service" | "tags" | "address" | "meta" | "tagged_addresses" | "registration"> &
         Record<"port" | "passing" | "warning" | "override", number>
     >(instanceSql, node, id);
-    // An update that arrives before its insert shows a row without a service.
+    // Releases up to 0.4.0 may have stored an update without its insert, and so without a service.
     if (row === undefined || row.service === "") return null;
     const place = { table: "catalog_instances", node, id };
     if (![row.port, row.passing, row.warning].every(isUint16)) {

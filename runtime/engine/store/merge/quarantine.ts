@@ -203,6 +203,8 @@ function releaseSome(
   const released = waiting.filter((origin) => release(engine, wallMs, origin, merging, versions));
   merging.flush();
   engine.settle();
+  // Listeners tell commits apart by the last log id, and these versions have had theirs since they arrived.
+  if (released.length > 0) engine.nextId();
   // Starts reference counting for these versions. The pieces they won are added at the next fold.
   const count = engine.statements.get("UPDATE patina_log SET live = 0 WHERE id = ?");
   for (const { id } of released) {

@@ -37,12 +37,6 @@ export interface PreparedQuery {
   readonly statement: Prepared;
 }
 
-/** The log's last row is either stored by itself or packed with others. */
-const lastCommit = `SELECT max(
-  ifnull((SELECT max(id) FROM patina_log), 0),
-  ifnull((SELECT last FROM patina_pack ORDER BY id DESC LIMIT 1), 0)
-)`;
-
 export type NamedValues = Readonly<Record<string, SqlValue>>;
 
 export class QueryRunner {
@@ -91,7 +85,7 @@ export class QueryRunner {
 
   /** The last commit in the current snapshot, numbered as in `NodeService.onChange`. */
   get commit(): number {
-    return this.#connection.prepare(lastCommit).pluck().safeIntegers(false).get() as number;
+    return this.#connection.commit;
   }
 
   close(): void {
