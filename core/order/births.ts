@@ -48,24 +48,33 @@ export function withoutRow(
 export class Births {
   /** Most batches are never searched, so rows are indexed on demand. */
   #unindexed: RowChange[] = [];
-  readonly #names = new Set<string>();
+  #names: Set<string> | null = null;
 
   add(change: RowChange): void {
-    if (this.#unindexed.length + this.#names.size >= maxBirths) return;
+    if (this.#isFull) return;
     const { table, key, causalLength } = change;
     // Without the cells, which may be large.
     this.#unindexed.push({ table, key, causalLength, cells: noCells });
   }
 
   addAll(other: Births): void {
-    for (const change of other.#unindexed) this.add(change);
-    for (const name of other.#names) if (this.#names.size < maxBirths) this.#names.add(name);
+    for (const change of other.#unindexed) if (!this.#isFull) this.#unindexed.push(change);
+    for (const name of other.#names ?? []) if (!this.#isFull) this.#index(name);
   }
 
   has(change: RowChange): boolean {
-    for (const one of this.#unindexed) if (!one.key.includes(null)) this.#names.add(nameOf(one));
+    for (const one of this.#unindexed) if (!one.key.includes(null)) this.#index(nameOf(one));
     this.#unindexed = [];
-    return this.#names.size > 0 && this.#names.has(nameOf(change));
+    return !change.key.includes(null) && this.#names?.has(nameOf(change)) === true;
+  }
+
+  get #isFull(): boolean {
+    return this.#unindexed.length + (this.#names?.size ?? 0) >= maxBirths;
+  }
+
+  #index(name: string): void {
+    this.#names ??= new Set();
+    this.#names.add(name);
   }
 }
 

@@ -10,9 +10,13 @@ import type { MergeBatch } from "./merge-batch.ts";
 import { Inspection, isUnmet, type Need } from "./needs.ts";
 import type { OrderPort } from "./port.ts";
 import type { Stage } from "./stage.ts";
+import { Lookahead } from "./lookahead.ts";
 
 /** What an author's next version was last found to need. */
 export type Needs = Map<ActorId, { readonly version: number; readonly need: Need }>;
+
+/** A larger version has enough rows for a lookup of its own, and would take much memory if it were kept decoded. */
+const smallBytes = 512;
 
 export class Intake {
   readonly #port: OrderPort;
@@ -20,6 +24,7 @@ export class Intake {
   readonly #needs: Needs;
   readonly #arrivals: Arrivals;
   readonly #batch: MergeBatch;
+  readonly #ahead: Lookahead | null;
   /** Each author's last version that went into the batch. */
   readonly #admitted = new Map<ActorId, number>();
 
@@ -29,6 +34,13 @@ export class Intake {
     this.#needs = needs;
     this.#arrivals = arrivals;
     this.#batch = batch;
+    const small: Chunk[] = [];
+    for (const [actor, versions] of arrivals.complete) {
+      if (!versions.has(nextVersion(port, actor))) continue;
+      for (const [chunk] of versions.values())
+        if (chunk?.count === 1 && chunk.payload.length <= smallBytes) small.push(chunk);
+    }
+    this.#ahead = small.length > 1 ? new Lookahead(port, small) : null;
   }
 
   /** Merges all versions of these authors that need nothing more (OR01 to OR03). */
@@ -137,7 +149,7 @@ export class Intake {
           ? this.#stage.chunks(actor, version, version)
           : this.#arrivals.chunksOf(fresh);
       try {
-        for (const chunk of chunks) inspection.read(chunk);
+        for (const chunk of chunks) inspection.read(chunk, this.#ahead);
       } catch (error) {
         if (!(error instanceof WireError)) throw error;
         this.#merge(actor, version);

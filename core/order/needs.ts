@@ -6,6 +6,7 @@ import { decodeChanges, type RowChange } from "../wire/changes.ts";
 import { Births, isPartial, withoutRow } from "./births.ts";
 import type { MergeBatch } from "./merge-batch.ts";
 import type { OrderPort } from "./port.ts";
+import type { Lookahead } from "./lookahead.ts";
 
 export type Need =
   /** The closing bracket, which is not before version `from`. */
@@ -36,15 +37,17 @@ export class Inspection {
   }
 
   /** @throws WireError */
-  read({ payload }: Chunk): void {
+  read(chunk: Chunk, ahead: Lookahead | null): void {
     let updates: Map<TableRules, RowChange[]> | null = null;
-    for (const change of decodeChanges(payload)) {
+    for (const change of ahead?.changesOf(chunk) ?? decodeChanges(chunk.payload)) {
       const rules = this.#rulesFor(change);
       if (rules === undefined || change.causalLength % 2 === 0) continue;
       if (!isPartial(rules, change)) {
         this.births.add(change);
         continue;
       }
+      if (ahead?.hasRow(change) === true) continue;
+      if (ahead !== null && this.#batch.inserts(change)) continue;
       updates ??= new Map();
       const others = updates.get(rules);
       if (others === undefined) updates.set(rules, [change]);

@@ -251,7 +251,8 @@ export class MarkerPool {
 
 function unmark(group: MarkerGroup): void {
   for (const [ledger, set] of group.markers) {
-    for (const [from, to] of set.ranges()) ledger.setMarked(from, to, false);
+    // From the end, since each removal moves the ranges after it.
+    for (const [from, to] of set.ranges().toReversed()) ledger.setMarked(from, to, false);
   }
 }
 

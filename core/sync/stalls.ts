@@ -10,6 +10,7 @@ import type { SyncConfig } from "./config.ts";
 import type { Members } from "./contacts.ts";
 import type { Ledger } from "./ledger.ts";
 import type { Ranges } from "./marker-pool.ts";
+import { isBeingPushed } from "./wants.ts";
 
 /** What membership and collection know about who may still bring a version. */
 export interface Authors {
@@ -25,6 +26,8 @@ const denialsNeeded = 8;
 const offeredIntervals = 4;
 /** The most peers that are asked at one time. One listing serves all authors. */
 const maxAsked = 2;
+/** If all members wait for the same, about this many ask the author at a time. The others learn from them. */
+const maxAskingAuthor = 16;
 
 interface Stall {
   /** How many of the author's versions were held when the stall began. */
@@ -81,9 +84,10 @@ export class Stalls {
     for (const author of staging) {
       const held = author.held.count;
       if (this.#stalls.get(author)?.held === held) continue;
-      // A version that was overtaken is probably on its way. Other waits may need a peer's word.
+      // A gap is first asked about by SY12. Other waits may need a peer's word.
       const hasGap = author.staged?.has(held + 1) !== true;
-      const pauseMs = (hasGap ? this.#config.gapDelayMs : this.#config.hintIntervalMs) + delayMs;
+      const pauseMs =
+        (hasGap ? 2 * this.#config.gapDelayMs : this.#config.hintIntervalMs) + delayMs;
       const dueMs = now.monoMs + pauseMs;
       const denials = new Set<Address>();
       this.#stalls.set(author, { held, dueMs, pauseMs, polls: 0, denials, hopelessMs: Infinity });
@@ -127,7 +131,11 @@ export class Stalls {
       stall.pauseMs = hasHope ? Math.min(1.5 * stall.pauseMs, digestIntervalMaxMs) : gapDelayMs;
       stall.dueMs = now.monoMs + Math.max(1, stall.pauseMs) * (this.#members.pace ?? 1);
       if (!isFetching && this.#isLost(now, stall)) due.abandoned.push(author);
-      else if (due.peers.length < maxAsked && this.#members.aliveCount > 0)
+      else if (
+        due.peers.length < maxAsked &&
+        this.#members.aliveCount > 0 &&
+        !isArriving(author, now)
+      )
         due.peers.push(this.#peerFor(author, stall));
     }
     return due;
@@ -145,7 +153,14 @@ export class Stalls {
   /** The author certainly has all that its versions need, but may be out of this node's reach. */
   #peerFor({ actor }: ActorLedger, stall: Stall): Address {
     const member = this.#authors.memberOf(actor);
-    if (stall.polls++ % 2 === 0 && member?.state === "alive") return member.address;
-    return this.#members.aliveAt(this.#turn++ % this.#members.aliveCount);
+    const { aliveCount } = this.#members;
+    const isChosen = this.#turn % Math.ceil(aliveCount / maxAskingAuthor) === 0;
+    if (stall.polls++ % 2 === 0 && isChosen && member?.state === "alive") return member.address;
+    return this.#members.aliveAt(this.#turn++ % aliveCount);
   }
+}
+
+/** Whether broadcast is bringing a large version of the author. Questions would only add to the load of its links. */
+function isArriving(author: ActorLedger, { monoMs }: Now): boolean {
+  return author.partials().some((part) => isBeingPushed(part, monoMs));
 }

@@ -129,7 +129,10 @@ export function choosePartWants(books: Ledger, offers: PartOffer[], monoMs: numb
   return wants;
 }
 
-function isBeingPushed({ pushedUntilMs = -Infinity }: PartialVersion, monoMs: number): boolean {
+export function isBeingPushed(
+  { pushedUntilMs = -Infinity }: PartialVersion,
+  monoMs: number,
+): boolean {
   return monoMs < pushedUntilMs;
 }
 

@@ -25,6 +25,7 @@ import type { SimNode } from "../host/node.ts";
 import type { SimStore } from "../store/store-factory.ts";
 import { rowText, storedRows } from "./model.ts";
 import { erasOf } from "./whole-versions.ts";
+import { waitingProblem } from "./waiting.ts";
 
 /** A look costs about one step for each write so far. Every merge earns this many steps, so long runs look less often. */
 const stepsPerMerge = 24;
@@ -77,6 +78,8 @@ export class WriteOrder implements Check {
 
   atEnd(): void {
     for (const node of this.#context.nodes) this.#look(node);
+    const problem = this.#context.sides ? null : waitingProblem(this.#context.nodes);
+    if (problem !== null) this.#context.report("write-order", null, problem);
   }
 
   #noteColumns({ store }: SimNode): void {

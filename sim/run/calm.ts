@@ -8,11 +8,13 @@ import { membershipProblems } from "../check/membership.ts";
 import { regionalProblem } from "../check/regional.ts";
 import type { SimNode } from "../host/node.ts";
 import type { SimWorld } from "../world/world.ts";
+import { waitingProblem } from "../check/waiting.ts";
 
 export function isCalm(world: SimWorld): boolean {
   const { nodes } = world;
   if (nodes.some((node) => node.leaving) || sameDataSinceUs(world) < 0) return false;
-  return world.sides !== null || membershipProblems(nodes, 1).length === 0;
+  if (world.sides !== null) return true;
+  return waitingProblem(nodes) === null && membershipProblems(nodes, 1).length === 0;
 }
 
 /** Since when the live nodes of each side have held the same data; −1 if they do not, or a version is still on its way. */

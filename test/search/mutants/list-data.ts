@@ -156,8 +156,8 @@ export const syncMutants: readonly Mutant[] = [
   {
     name: "sync-counts-markers-at-once",
     file: "core/sync/marker-pool.ts",
-    find: "const left = candidates.filter((group) => isCovered(group.lacks as Ranges, covered));",
-    replace: "const left = candidates;",
+    find: "if (left.length === candidates.length) return left;",
+    replace: "return candidates;",
     fault: "an overwritten version counts as held before what overwrote it is here",
     sim: [{ scenario: "lost-disks", seeds: 40 }, ...cuts],
     tests: syncTests,

@@ -31,7 +31,7 @@ export const revokeMutants: readonly Mutant[] = [
   {
     name: "revoke-void-marker-taken",
     file: "core/sync/inbox.ts",
-    find: "const range of valid",
+    find: "const range of this.#valid(overwritten)",
     replace: "const range of overwritten",
     fault: "markers of void versions taint a node",
     ...caught,

@@ -29,7 +29,7 @@ describe("canary tables", () => {
     return outcome.chunks;
   };
 
-  test("CN01: canary nodes apply a version, and all others hold back exactly that version", () => {
+  test("CN01, OR05: canary nodes apply a version, and all others hold it back with its author's later ones of the same tables", () => {
     const [a, b, c] = [open("a"), open("b"), open("c")];
     const old = sql(c, "INSERT INTO kv VALUES ('old', '1')");
     a.receive(t0, old, []);
@@ -37,18 +37,20 @@ describe("canary tables", () => {
     for (const store of [b, c]) store.receive(t0, started, []);
     // What was written before the order comes late.
     b.receive(t0, old, []);
-    const mixed = sql(c, "INSERT INTO kv VALUES ('new', '1')", "INSERT INTO other VALUES (1)");
+    const canary = sql(c, "INSERT INTO kv VALUES ('new', '0')");
     const plain = sql(c, "INSERT INTO other VALUES (2)");
-    for (const store of [a, b]) store.receive(t0, [...mixed, ...plain], []);
+    const mixed = sql(c, "UPDATE kv SET v = '1'", "INSERT INTO other VALUES (1)");
+    const behind = sql(c, "DELETE FROM other WHERE rowid = 2");
+    for (const store of [a, b]) store.receive(t0, [...canary, ...plain, ...mixed, ...behind], []);
     const all = [
       ["new", "1"],
       ["old", "1"],
     ];
     expect([a, b, c].map((store) => rows(store, "kv"))).toEqual([all, [["old", "1"]], all]);
-    expect([a, b].map((store) => rows(store, "other"))).toEqual([[[1], [2]], [[2]]]);
+    expect([a, b].map((store) => rows(store, "other"))).toEqual([[[1]], [[2]]]);
     expect([a, b].map(canariesOf)).toEqual([
       [{ table: "kv", first: ["a"], held: 0 }],
-      [{ table: "kv", first: ["a"], held: 1 }],
+      [{ table: "kv", first: ["a"], held: 3 }],
     ]);
     expect(b.counts().quarantined).toBe(0);
     expect(b.holdings()).toEqual(a.holdings());
@@ -116,7 +118,8 @@ describe("canary tables", () => {
       ["soon", t0 + 20_000],
       ["next year", t0 + 3e10],
     ] as const) {
-      const outcome = a.commit(ms, [["insert", "kv", { k }]]);
+      const author = k === "soon" ? a : open("c");
+      const outcome = author.commit(ms, [["insert", "kv", { k }]]);
       if (outcome.type === "committed") b.receive(t0, outcome.chunks, []);
     }
     expect(rows(b, "kv")).toEqual([["next year", null]]);

@@ -8,6 +8,7 @@ import { writeUnseen } from "../../../../../../core/node/write-unseen.ts";
 import { NodeStore } from "../../../../../../runtime/engine/writer/process/node-store.ts";
 import { testFolder } from "../../../../../support/folders.ts";
 import { ask, fullState, sql, sync } from "../stores.ts";
+import { deliver } from "../../../../../contract/authors.ts";
 
 const destructive = { destructive: true };
 const files = (text: string) => [{ name: "s.sql", text }];
@@ -174,7 +175,7 @@ test("SC13: a reader sees all rows at every moment, in whatever order the versio
     INSERT INTO t SELECT x, 'k' || x, 'v' FROM c`;
   const { a, b } = pair(keyed("id"), [fill], open("b", path));
   const [first, ...rest] = apply(a, keyed("k")).versions.flatMap(({ chunks }) => chunks);
-  for (const chunk of rest.toReversed()) b.sqlite.receive(Date.now(), [chunk], []);
+  for (const chunk of rest.toReversed()) deliver(b.sqlite, [chunk], {}, Date.now());
   b.sqlite.abandon();
 
   const { sqlite } = open("b", path);
@@ -187,7 +188,7 @@ test("SC13: a reader sees all rows at every moment, in whatever order the versio
     committed(id);
   };
   expect(sqlite.tables[0]?.keyColumns).toEqual([0]);
-  sqlite.receive(Date.now(), [first as Chunk], []);
+  deliver(sqlite, [first as Chunk], {}, Date.now());
   changes.committed = committed;
   reader.close();
   expect([...seen]).toEqual([5000]);

@@ -6,6 +6,7 @@ import type { Backfill } from "../../../../../../runtime/engine/store/migration/
 import type { SqliteStore } from "../../../../../../runtime/engine/store/sqlite-store.ts";
 import { NodeStore } from "../../../../../../runtime/engine/writer/process/node-store.ts";
 import { ask, fullState, sql, storeMaker, sync, trySql } from "../stores.ts";
+import { deliver } from "../../../../../contract/authors.ts";
 
 const open = storeMaker();
 /** A table that is rewritten gets another number. */
@@ -93,7 +94,7 @@ describe.each([
     const { versions } = node.changeSchema(next, {}, "done");
     expect(versions).toHaveLength(1);
     // The change overtakes the backfill.
-    b.receive(Date.now(), versions[0]?.chunks ?? [], []);
+    deliver(b, versions[0]?.chunks ?? [], {}, Date.now());
     sql(a, "INSERT INTO t (id) VALUES (99)");
     expectInPlace();
     for (const store of [a, b])
