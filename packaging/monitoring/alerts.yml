@@ -78,7 +78,7 @@ groups:
         expr: patina_db_left_out > 0
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} has writes that a rebuild left out"
+          summary: "{{ $labels.instance }} has writes that were left out"
           description: >-
             They were acknowledged, but are in no table. Read them with `patina left-out`, and apply or discard each.
       - alert: PatinaConflicts

@@ -54,7 +54,10 @@ export function orderContract(tested: StoreUnderTest): void {
     });
 
     test("OR01, OR03: in any order of chunks, a store shows a state that the author had outside its migrations", () => {
-      const op = fc.tuple(fc.constantFrom("upsert", "update", "delete"), fc.constantFrom(..."abc"));
+      const op = fc.tuple(
+        fc.constantFrom("upsert", "update", "delete"),
+        fc.constantFrom("a", "b", "c"),
+      );
       const transaction = fc.array(op, { minLength: 1, maxLength: 3 });
       const steps = fc.array(fc.array(transaction, { minLength: 1, maxLength: 2 }), {
         maxLength: 8,

@@ -33,7 +33,13 @@ interface Claims {
 
 export class MarkerWitnesses {
   readonly #claims = new Map<ActorId, Map<Address, Claims>>();
+  readonly #overflowed: (() => void) | undefined;
   #size = 0;
+
+  /** @param overflowed called when all claims are forgotten */
+  constructor(overflowed?: () => void) {
+    this.#overflowed = overflowed;
+  }
 
   /**
    * Records a peer's markers and returns the parts that can be believed.
@@ -49,6 +55,7 @@ export class MarkerWitnesses {
     if (this.#size > maxRanges) {
       this.#claims.clear();
       this.#size = 0;
+      this.#overflowed?.();
     }
     return said.flatMap((range) => this.#recordRange(nowMs, peer, range));
   }

@@ -23,13 +23,14 @@ export interface Progress {
   readonly member: number;
   /** Whether that group is finished and the store is running one of the node's own commands. */
   readonly job: boolean;
-  /** When that work began, by `machineMs`. For jobs, when the first one after a group began. */
+  /** When that work began, by `machineMs`. For jobs, when the first one after a group began, or a recent merge. */
   readonly sinceMs: number;
 }
 
 /** Group, member, job flag, start time and pid, as 64-bit floats. */
 const fieldCount = 5;
 const bytes = fieldCount * 8;
+const renewAfterMs = 250;
 
 export class ProgressWriter implements MergeJournal {
   readonly interrupted: Merging | null;
@@ -59,6 +60,9 @@ export class ProgressWriter implements MergeJournal {
   }
 
   merging(merging: Merging | null): void {
+    // A long catch-up is one command of many merges. The watchdog must see that it moves.
+    if (this.#fields[2] === 1 && machineMs() - (this.#fields[3] as number) >= renewAfterMs)
+      this.#write();
     const line = merging === null ? "" : [merging.exits, ...merging.versions].join(" ");
     try {
       writeSync(this.#file, `${line}\n`, bytes, "latin1");

@@ -34,6 +34,11 @@ export function makeSigning(
         "a peer has not sent an author's credential; its versions will be fetched again";
       parts.reports.rareLog("warn", message, { from: address, name });
     },
+    tooManyMarkers: () => {
+      const message =
+        "too many overwritten versions wait for a second peer to confirm them; if this node does not catch up, start their author or another node that has them";
+      parts.reports.rareLog("warn", message, {});
+    },
     others: (ofRegion = false) => {
       if (ofRegion) return parts.host?.replica.regional?.peers ?? 0;
       const swim = parts.host?.replica.membership.stats();

@@ -35,6 +35,8 @@ export interface GateOptions {
   readonly credentials: CredentialWaits;
   /** For the log: a message was dropped because a credential that it needs has not arrived. */
   readonly unproven: (from: Peer) => void;
+  /** For the log: more markers wait for a witness than the gate remembers. */
+  readonly tooManyMarkers?: (() => void) | undefined;
   /** Whether a version signed under a former authority may be accepted from this peer. */
   readonly mayTake: (from: Peer, author: Author, version: number) => boolean;
   /** Whether this peer wrote the versions of this author. */
@@ -94,13 +96,14 @@ export class SignatureGate {
   readonly #options: GateOptions;
   readonly #lanes = new Map<string, Lane>();
   readonly #conduct = new Map<Address, Conduct>();
-  readonly #witnesses = new MarkerWitnesses();
+  readonly #witnesses: MarkerWitnesses;
   #rejected = 0;
   #overflowed = 0;
   #waiting = 0;
 
   constructor(options: GateOptions) {
     this.#options = options;
+    this.#witnesses = new MarkerWitnesses(options.tooManyMarkers);
   }
 
   stats(): GateStats {

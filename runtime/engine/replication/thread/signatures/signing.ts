@@ -26,7 +26,7 @@ import { SealCheck, type SealCheckOptions, type SealCounts } from "../../../secu
 export interface SigningOptions
   extends AuthorsOptions,
     PastsOptions,
-    Pick<GateOptions, "deliver" | "rejected" | "unproven">,
+    Pick<GateOptions, "deliver" | "rejected" | "unproven" | "tooManyMarkers">,
     Pick<SealCheckOptions, "regionalOf"> {
   /** The credentials stored in the database, including this node's own. */
   readonly credentials: readonly Uint8Array[];
@@ -89,6 +89,7 @@ export class Signing {
       isAuthor: (from, actor) => this.nameOf(actor) === from.name,
       credentials: this.#waits,
       unproven: options.unproven,
+      tooManyMarkers: options.tooManyMarkers,
     });
   }
 
