@@ -333,6 +333,15 @@ describe("markers", () => {
     expect(delivered.map(believed)).toEqual([[], [[5, 9]]]);
   });
 
+  test("an author is believed at once about its own versions, and another known member is not", async () => {
+    const { sealing, delivered, settled } = host([alice, bob]);
+    sealing.message({ ...peer, name: "alice" }, "sync", done(1, 4));
+    await settled();
+    sealing.message({ ...other, name: "bob" }, "sync", done(5, 9));
+    await settled();
+    expect(delivered.map(believed)).toEqual([[], [[5, 9]]]);
+  });
+
   test("in a cluster of two there is nobody else to ask", async () => {
     const { sealing, delivered, settled } = host([], 1);
     sealing.message(peer, "sync", done(1, 9));
