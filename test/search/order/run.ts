@@ -1,0 +1,50 @@
+/** Sends the steps of one run to a node, for as long as that node keeps its author id. */
+import type { TransactionAnswer } from "../../../runtime/lab/cluster/node-process.ts";
+import type { Judge } from "../../../bench/order/judge.ts";
+import { post } from "../../../bench/order/readers.ts";
+import { type Step, stepsOf } from "../../../bench/order/script.ts";
+
+const largeBytes = 50_000;
+
+export class Run {
+  readonly name: string;
+  readonly author: string;
+  /** The number of the last step that was acknowledged. */
+  acknowledged = 0;
+  /** When that was, by `performance.now()`. */
+  acknowledgedMs = 0;
+  readonly #judge: Judge;
+  readonly #steps: Generator<Step, never>;
+  /** Sent again until it is acknowledged, so that the run goes on across a crash of its node. */
+  #pending: Step | null = null;
+
+  constructor(name: string, author: string, judge: Judge) {
+    this.name = name;
+    this.author = author;
+    this.#judge = judge;
+    this.#steps = stepsOf(name, largeBytes);
+  }
+
+  /** Sends the next step. Calls must not overlap. @returns null unless it was acknowledged */
+  async step(url: string, signal: AbortSignal): Promise<TransactionAnswer | null> {
+    if (this.#pending === null) {
+      this.#pending = this.#steps.next().value;
+      this.#judge.sent(this.name, this.#pending);
+    }
+    const headers = {
+      "idempotency-key": `order/${this.name}/${this.acknowledged}`,
+      "x-patina-actor": this.author,
+    };
+    try {
+      const response = await post(url, [this.#pending.sql], { headers, signal });
+      const answer = (await response.json()) as TransactionAnswer;
+      if (!response.ok || answer.actor_id !== this.author) return null;
+      this.#pending = null;
+      this.acknowledged++;
+      this.acknowledgedMs = performance.now();
+      return answer;
+    } catch {
+      return null;
+    }
+  }
+}
