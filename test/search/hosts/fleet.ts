@@ -6,14 +6,17 @@ import type { LocalCluster } from "../../../runtime/lab/cluster/local-cluster.ts
 import type { Draw } from "../../../sim/random-schema/draw.ts";
 import { until } from "../../support/chaos/until.ts";
 import { patina } from "../../support/patina-process.ts";
+import type { OrderCheck } from "../order/order-check.ts";
 import { allRows, Clients, post } from "./clients.ts";
 import type { Rows } from "./history.ts";
 
 const env = { [thresholdsVariable]: JSON.stringify({ collectAtTombstones: 5 }) };
+const orderPauseMs = 300;
 
 export class Fleet {
   readonly cluster: LocalCluster;
   readonly clients: Clients;
+  readonly order: OrderCheck;
   /** The hosts that clients use, oldest first. */
   hosts: number[] = [];
   /** How many hosts there have been. */
@@ -25,13 +28,19 @@ export class Fleet {
   readonly purges = new Map<number, number>();
   readonly #leftOut = new Set<string>();
 
-  constructor(cluster: LocalCluster, draw: Draw) {
+  constructor(cluster: LocalCluster, draw: Draw, order: OrderCheck) {
     this.cluster = cluster;
+    this.order = order;
     this.clients = new Clients(draw, () => this.hosts.map((i) => cluster.plan(i)));
   }
 
   until(amiss: () => Promise<string | null>): Promise<void> {
     return until(amiss, () => this.cluster.unexpectedExit ?? this.clients.wrong);
+  }
+
+  /** Runs all clients for as long as `work` takes. */
+  underLoad(work: () => Promise<unknown>): Promise<void> {
+    return this.order.during(orderPauseMs, () => this.clients.during(work));
   }
 
   /** Clients try the new hosts from now on. */
@@ -44,10 +53,15 @@ export class Fleet {
   async start(i: number, seeds = this.hosts, program?: string): Promise<void> {
     const list = seeds.map((seed) => this.cluster.plan(seed).dialled).join(",");
     const reseed = this.reseedId === null ? [] : ["--set", `gossip.reseed_id=${this.reseedId}`];
-    await this.cluster.start(i, ["--set", `gossip.bootstrap=${list}`, ...reseed], {
-      env,
-      ...(program && { program }),
-    });
+    if (program !== undefined) this.order.older.add(i);
+    await this.cluster.start(
+      i,
+      ["--set", `gossip.bootstrap=${list}`, ...reseed, ...this.order.argsOf(i)],
+      {
+        env,
+        ...(program && { program }),
+      },
+    );
   }
 
   async ready(hosts = this.hosts): Promise<void> {
@@ -136,6 +150,7 @@ export class Fleet {
       clients.history.begin(rows);
       return null;
     });
+    await this.order.settle();
   }
 
   /** Notes what would be lost with the host: its count of purges, and the writes that it left out. */

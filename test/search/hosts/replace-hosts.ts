@@ -6,6 +6,8 @@ import { LocalCluster } from "../../../runtime/lab/cluster/local-cluster.ts";
 import { createRng } from "../../../sim/kernel/rng.ts";
 import { Draw } from "../../../sim/random-schema/draw.ts";
 import { type Release, unpackRelease } from "../../releases/sources.ts";
+import { OrderCheck } from "../order/order-check.ts";
+import { orderSchema } from "../../../bench/order/script.ts";
 import { schema } from "./clients.ts";
 import { arrivals, departures, init, reseed } from "./episodes.ts";
 import { Fleet } from "./fleet.ts";
@@ -28,8 +30,9 @@ const calmMs = 3000;
 export async function replaceHosts(plan: HostsPlan) {
   const { seed, ms, dir, tell } = plan;
   const nodes = 5 + 2 * Math.ceil(ms / calmMs);
-  const cluster = await LocalCluster.create({ dir, nodes, schema, settings });
-  const fleet = new Fleet(cluster, new Draw(createRng(`${seed} clients`)));
+  const cluster = await LocalCluster.create({ dir, nodes, schema: schema + orderSchema, settings });
+  const order = await OrderCheck.open(cluster, { nodes: () => fleet.hosts });
+  const fleet: Fleet = new Fleet(cluster, new Draw(createRng(`${seed} clients`)), order);
   const draw = new Draw(createRng(seed));
   const untilMs = performance.now() + ms;
   let wrong: string | null = null;
@@ -40,10 +43,17 @@ export async function replaceHosts(plan: HostsPlan) {
   } catch (error) {
     wrong = (error as Error).message;
   }
+  order.close();
   await (wrong === null ? cluster.dispose() : cluster.stopAll("SIGKILL"));
   if (wrong !== null) tell(`logs and databases are kept in ${dir}`);
   const purges = [...fleet.purges.values()].reduce((sum, n) => sum + n, 0);
-  return { ...fleet.clients.counts, replaced: fleet.used - fleet.hosts.length, purges, wrong };
+  return {
+    ...fleet.clients.counts,
+    replaced: fleet.used - fleet.hosts.length,
+    purges,
+    order: order.counts,
+    wrong,
+  };
 }
 
 async function begin(fleet: Fleet, { from, tell }: HostsPlan): Promise<void> {
@@ -52,7 +62,7 @@ async function begin(fleet: Fleet, { from, tell }: HostsPlan): Promise<void> {
   try {
     const program = release && join(release, "runtime/cli/main.ts");
     const hosts = fleet.allocate(3);
-    await fleet.clients.during(async () => {
+    await fleet.underLoad(async () => {
       await Promise.all(hosts.map((i) => fleet.start(i, hosts, program)));
       await fleet.appoint(init);
     });
@@ -60,11 +70,12 @@ async function begin(fleet: Fleet, { from, tell }: HostsPlan): Promise<void> {
     await fleet.backUp(0);
     for (const i of release === undefined ? [] : hosts) {
       tell(`n${i} is upgraded`);
-      await fleet.clients.during(async () => {
+      await fleet.underLoad(async () => {
         await sleep(calmMs);
         await fleet.cluster.stop(i);
         await fleet.start(i);
         await fleet.ready();
+        await fleet.order.upgraded(i);
       });
       await fleet.check();
     }
@@ -83,13 +94,16 @@ async function episode(fleet: Fleet, draw: Draw, tell: HostsPlan["tell"]): Promi
   const before = [...fleet.hosts];
   const arrival = draw.one(["empty", "empty", "empty", "restored", "stranger"] as const);
   const departure = draw.one(["stopped", "left", "crashed"] as const);
+  const migrates = draw.chance(50);
   tell(
     `hosts ${fleet.hosts.join(", ")}: the next are ${arrival}, and then the oldest have ${departure}`,
   );
-  await fleet.clients.during(async () => {
+  await fleet.underLoad(async () => {
     await sleep(calmMs);
     await arrivals[arrival](fleet, draw);
     await fleet.ready();
+    // Its host goes next, perhaps while the migration spreads.
+    if (migrates) await fleet.order.migrate(fleet.hosts[0] as number);
     await departures[departure](fleet, fleet.hosts.slice(0, -3));
     await fleet.appoint();
   });

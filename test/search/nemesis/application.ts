@@ -15,6 +15,9 @@ interface Undoable {
   readonly witnesses: Set<number>;
 }
 
+/** About one deployment. */
+const orderSteps = 6;
+
 export class Application {
   readonly model: Model;
   readonly writes: Writes;
@@ -49,6 +52,8 @@ export class Application {
       const writes = nodes.map((node) => this.writes.any(node, this.#draw.one(tables)));
       await Promise.all(nodes.map((node, i) => this.commit(node, writes[i] as Write)));
       await Promise.all(nodes.map(async (node) => this.services?.change(node)));
+      // In bursts, because nodes meet only while nobody writes.
+      await Promise.all(nodes.map((node) => this.#fleet.order.write(node, orderSteps)));
     }
   }
 
@@ -105,6 +110,7 @@ export class Application {
       });
     }
     await this.services?.check(fleet.all);
+    await fleet.order.settle();
   }
 
   /** Applies a change on one of these nodes, which have met, and waits until all of them have it. */

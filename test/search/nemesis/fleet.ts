@@ -8,6 +8,7 @@ import { UdpNetwork } from "../../../runtime/lab/cluster/udp-network.ts";
 import { withConsulApi } from "../../support/agreement-cluster.ts";
 import { patienceMs, until } from "../../support/chaos/until.ts";
 import { patina } from "../../support/patina-process.ts";
+import { OrderCheck } from "../order/order-check.ts";
 
 export interface FleetPlan {
   readonly dir: string;
@@ -35,6 +36,7 @@ export interface Answer {
 export class Fleet {
   readonly all: readonly number[];
   readonly network: UdpNetwork;
+  readonly order: OrderCheck;
   /** The URL of Consul's API on each node; none without the catalogue. */
   consulUrls: readonly string[] = [];
   /** Errors in the nodes' logs that the manual predicts. */
@@ -42,9 +44,15 @@ export class Fleet {
   readonly #plan: FleetPlan;
   readonly #cluster: LocalCluster;
 
-  private constructor(plan: FleetPlan, network: UdpNetwork, cluster: LocalCluster) {
+  private constructor(
+    plan: FleetPlan,
+    network: UdpNetwork,
+    cluster: LocalCluster,
+    order: OrderCheck,
+  ) {
     this.all = [...cluster.plans.keys()];
     this.network = network;
+    this.order = order;
     this.#plan = plan;
     this.#cluster = cluster;
   }
@@ -68,7 +76,7 @@ export class Fleet {
         .replace("[gossip]", `[gossip]\nregion = "${plan.regions[node]}"`);
       writeFileSync(configFile, text);
     }
-    const fleet = new Fleet(plan, network, cluster);
+    const fleet = new Fleet(plan, network, cluster, await OrderCheck.open(cluster));
     if (plan.hasCatalog) fleet.consulUrls = fleet.all.map((await withConsulApi(cluster)).consul);
     return fleet;
   }
@@ -92,7 +100,8 @@ export class Fleet {
       release === undefined
         ? { env: { ...this.#plan.env(), PATINA__DB__FORGET_AFTER_MINUTES: "1" } }
         : { program: join(release, "runtime/cli/main.ts") };
-    await this.#cluster.start(node, [], launch);
+    if (release !== undefined) this.order.older.add(node);
+    await this.#cluster.start(node, release === undefined ? this.order.argsOf(node) : [], launch);
   }
 
   /** Replaces the schema file that the node reads at its next start. */
@@ -113,6 +122,7 @@ export class Fleet {
   }
 
   async close(): Promise<void> {
+    this.order.close();
     await this.#cluster.stopAll("SIGKILL");
     await this.network.close();
   }

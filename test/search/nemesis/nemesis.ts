@@ -2,7 +2,7 @@
  * A nemesis that draws from all features together, on five real nodes in two regions. Each cluster lives for some
  * episodes: signed or not, with the usual thresholds or small ones, and new or upgraded from a release. After each
  * episode every node must show exactly what the model has, and list the living service instances. The history of
- * locks and agreed keys must be linearizable.
+ * locks and agreed keys must be linearizable, and no node may show another's writes out of order.
  */
 import { readFileSync, rmSync } from "node:fs";
 import { marksVariable } from "../../../runtime/base/process/marks.ts";
@@ -14,6 +14,7 @@ import {
 import { Draw } from "../../../sim/random-schema/draw.ts";
 import { createRng } from "../../../sim/kernel/rng.ts";
 import { type Release, releases, unpackRelease } from "../../releases/sources.ts";
+import type { OrderCheck } from "../order/order-check.ts";
 import { AgreedLoad, agreedPrefix } from "../soak/agreed-load.ts";
 import { Application } from "./application.ts";
 import { type Episode, episodes, type Stage } from "./episodes.ts";
@@ -37,6 +38,7 @@ export interface ClusterLife {
 export interface LifeResult {
   readonly acknowledged: number;
   readonly episodes: readonly string[];
+  readonly order: OrderCheck["counts"];
   /** Null when all is well. */
   readonly wrong: string | null;
 }
@@ -104,6 +106,9 @@ export async function runLife(life: ClusterLife): Promise<LifeResult> {
       await app.check();
       done.push(episode);
     }
+    // Only now, because the episodes would drop its tables, or undo it.
+    await fleet.order.migrate(0);
+    await fleet.order.settle();
     await examine(stage);
   } catch (error) {
     wrong = (error as Error).message;
@@ -111,7 +116,7 @@ export async function runLife(life: ClusterLife): Promise<LifeResult> {
   await fleet.close();
   if (wrong === null) rmSync(dir, { recursive: true });
   else tell(`logs and databases are kept in ${dir}`);
-  return { acknowledged: app.acknowledged, episodes: done, wrong };
+  return { acknowledged: app.acknowledged, episodes: done, order: fleet.order.counts, wrong };
 }
 
 /** Starts the cluster from schema files, and gives it a schema of its own. @returns whether it was upgraded */
@@ -140,6 +145,7 @@ async function begin({ fleet, app, draw, tell }: Stage, from: Release | null): P
       await fleet.stop(node, draw.one(["SIGTERM", "SIGKILL"]));
       await app.writeOn(fleet.all.filter((other) => other !== node));
       await fleet.start(node, { schema });
+      await fleet.order.upgraded(node);
       await app.check();
     }
   } finally {

@@ -6,7 +6,8 @@ import { keyColumns, keyKinds, objectsOf, type Table } from "./tables.ts";
 
 const objectsSql = String.raw`SELECT name FROM sqlite_schema
   WHERE name NOT LIKE 'patina\_%' ESCAPE '\' AND name NOT LIKE 'sqlite\_%' ESCAPE '\'
-    AND name NOT LIKE '\_\_corro%' ESCAPE '\' AND name NOT GLOB 'catalog_*' AND name != 'beats'`;
+    AND name NOT LIKE '\_\_corro%' ESCAPE '\' AND name NOT GLOB 'catalog_*' AND name != 'beats'
+    AND name NOT GLOB 'order_*'`;
 
 /** The first difference, or null. */
 export async function differenceOn(

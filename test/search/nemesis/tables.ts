@@ -1,4 +1,5 @@
 /** The tables that the nemesis draws, and the schema file that declares them. */
+import { orderSchema } from "../../../bench/order/script.ts";
 
 export type Value = number | string | null;
 
@@ -49,7 +50,7 @@ const beats =
   "CREATE TABLE beats (beat INTEGER NOT NULL, node INTEGER NOT NULL, PRIMARY KEY (beat, node));";
 
 export function schemaFile(tables: readonly Table[]): string {
-  return `${[beats, ...tables.flatMap(statementsOf)].join("\n")}\n`;
+  return `${[beats, orderSchema, ...tables.flatMap(statementsOf)].join("\n")}\n`;
 }
 
 export function keyColumns(table: Table): string[] {

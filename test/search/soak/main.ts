@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { nodeMarks } from "../../../runtime/base/process/marks.ts";
 import { whyNoNamespaces } from "../../support/chaos/namespaces.ts";
 import { runLife } from "../nemesis/nemesis.ts";
+import type { OrderCheck } from "../order/order-check.ts";
 import { scriptOptions, wrongUse } from "../../script-options.ts";
 import { runSoak, type SoakNetwork } from "./soak.ts";
 import { replaceHosts } from "../hosts/replace-hosts.ts";
@@ -73,6 +74,7 @@ async function features(): Promise<boolean> {
       );
       return false;
     }
+    tell(orderText(life.order));
     episodes.push(...life.episodes);
     acknowledged += life.acknowledged;
   }
@@ -101,6 +103,7 @@ async function faults(network: SoakNetwork): Promise<boolean> {
   say(
     `${result.random.done} transactions of random SQL, ${result.random.refused} refused; ${result.acknowledged} writes acknowledged, ${result.retried} of them at a second try, ${result.refused} refused; ${result.agreed.answered} agreed requests answered, ${result.agreed.unknown} with unknown outcome; ${counts.join(", ")}`,
   );
+  say(orderText(result.order));
   const again = `npm run soak -- --only faults --minutes ${shareMs / 60_000} --seed ${seed} --nodes ${nodes} --network ${network} --pause ${pause} --write-every ${writeEvery}`;
   say(
     result.wrong === null
@@ -116,6 +119,7 @@ async function hosts(): Promise<boolean> {
   say(
     `${result.replaced} hosts replaced; ${result.acknowledged} writes acknowledged, ${result.refused} refused, ${result.unknown} with unknown outcome; ${result.locks} locks; ${result.purges} purges`,
   );
+  say(orderText(result.order));
   const again = `npm run soak -- --only hosts --minutes ${shareMs / 60_000} --seed ${seed}${from ? ` --from ${from}` : ""}`;
   say(
     result.wrong === null
@@ -123,6 +127,11 @@ async function hosts(): Promise<boolean> {
       : `✗ ${result.wrong}\n  the same episodes again: ${again}`,
   );
   return result.wrong === null;
+}
+
+function orderText(counts: OrderCheck["counts"]): string {
+  const { writes, queries, files, live, waits, minVersions, migrated } = counts;
+  return `the order of ${writes} writes was judged by ${queries} queries, ${files} reads of files, ${live} live results, ${waits} waits and ${minVersions} reads of a version; migrations by ${migrated} reads`;
 }
 
 function isNetwork(text: string): text is SoakNetwork {

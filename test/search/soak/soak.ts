@@ -6,7 +6,7 @@
  * reach each other again, and every write that was acknowledged must be on every node, with equal state
  * hashes; each database must pass the check of every row, and the files must show equal tables. Services
  * register throughout, and the catalogue must list exactly the living ones. Clients take locks throughout, and their
- * history must be linearizable.
+ * history must be linearizable. No node may show another's writes out of order.
  */
 import { readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
@@ -28,6 +28,8 @@ import { SmallDisk, whyNoSmallDisk } from "../../support/chaos/small-disk.ts";
 import { UdpNetwork } from "../../../runtime/lab/cluster/udp-network.ts";
 import { until } from "../../support/chaos/until.ts";
 import { Services } from "../nemesis/services.ts";
+import { OrderCheck } from "../order/order-check.ts";
+import { orderSchema } from "../../../bench/order/script.ts";
 import { patina } from "../../support/patina-process.ts";
 import { startGroup } from "../../support/agreement-cluster.ts";
 import { AgreedLoad, agreedPrefix } from "./agreed-load.ts";
@@ -61,6 +63,7 @@ export interface SoakResult {
   readonly random: { readonly done: number; readonly refused: number };
   /** Requests for agreed keys. */
   readonly agreed: { readonly answered: number; readonly unknown: number };
+  readonly order: OrderCheck["counts"];
   readonly faults: Readonly<Record<Fault, number>>;
   /** Null when all is well; else what is wrong. */
   readonly wrong: string | null;
@@ -87,14 +90,19 @@ export type Fault = NodeFault | NetworkFault | typeof schemaFault;
 const randomPauseMs = 20;
 /** Slow enough that no check counts as flapping: a kill would lose its delayed recovery. */
 const servicePauseMs = 1000;
+const orderPauseMs = 500;
+const schema = loadSchema + orderSchema;
 
 export async function runSoak(plan: SoakPlan): Promise<SoakResult> {
   const network = await networkOf(plan);
   const { dir, nodes } = plan;
   // Nodes in namespaces are asked from outside; the proxies carry UDP alone.
   const settings = { "api.open": true, "catalog.enabled": true };
-  const cluster = await LocalCluster.create({ dir, nodes, schema: loadSchema, settings, network });
+  const cluster = await LocalCluster.create({ dir, nodes, schema, settings, network });
   const soak = new Soak(plan, network, cluster);
+  const order = await OrderCheck.open(cluster, { dbPath: (i) => soak.dbPath(i) });
+  const { argsOf } = cluster;
+  cluster.argsOf = (i) => [...argsOf(i), ...order.argsOf(i)];
   let wrong: string | null = "it did not come to an end";
   try {
     const { consul } = await startGroup(cluster, { prefixes: [agreedPrefix] });
@@ -103,10 +111,12 @@ export async function runSoak(plan: SoakPlan): Promise<SoakResult> {
         cluster.plans.map((_, i) => consul(i)),
         plan.seed,
       ),
+      order,
     );
-    wrong = await soak.verdict();
-    return { ...soak.counts, wrong };
+    wrong = await soak.verdict(order);
+    return { ...soak.counts, order: order.counts, wrong };
   } finally {
+    order.close();
     await soak.end();
     await network?.close();
     if (wrong === null) rmSync(plan.dir, { recursive: true, force: true });
@@ -155,14 +165,14 @@ class Soak {
       () => {},
     );
     this.#growing = new GrowingSchema(plan.seed);
-    this.#files = new SchemaFiles(plan.dir, loadSchema, this.#growing, plan.nodes);
+    this.#files = new SchemaFiles(plan.dir, schema, this.#growing, plan.nodes);
     const none = [...nodeFaults, ...networkFaults, schemaFault].map((kind) => [kind, 0]);
     this.#faults = Object.fromEntries(none) as Record<Fault, number>;
     this.#disk = whyNoSmallDisk() === null ? new SmallDisk(join(plan.dir, "disk")) : null;
     this.#longPauseLeft = plan.longPauseMs !== undefined;
   }
 
-  get counts(): Omit<SoakResult, "wrong"> {
+  get counts(): Omit<SoakResult, "order" | "wrong"> {
     const { acknowledged = 0, refused = 0, retried = 0 } = this.#load ?? {};
     const random = { done: this.#writers?.done ?? 0, refused: this.#writers?.refused ?? 0 };
     const agreed = this.#agreed?.counts ?? { answered: 0, unknown: 0 };
@@ -170,7 +180,7 @@ class Soak {
   }
 
   /** Writes and faults side by side, until the time is over and the last fault with it. */
-  async run(agreed: AgreedLoad): Promise<void> {
+  async run(agreed: AgreedLoad, order: OrderCheck): Promise<void> {
     this.#agreed = agreed;
     agreed.start(100);
     const untilMs = performance.now() + this.#plan.ms;
@@ -184,12 +194,14 @@ class Soak {
       // The disk of the first node is full now and then.
       mayAnswer: (node) => (node === 0 ? ["disk_full", "store_failed"] : []),
     });
-    await Promise.all([
-      this.#nodeFaults(untilMs),
-      this.#networkFaults(untilMs),
-      this.#schemaChanges(untilMs),
-      ...this.#cluster.plans.map((_, i) => this.#serviceChanges(i, untilMs)),
-    ]);
+    await order.during(orderPauseMs, () =>
+      Promise.all([
+        this.#nodeFaults(untilMs),
+        this.#networkFaults(untilMs),
+        this.#schemaChanges(untilMs),
+        ...this.#cluster.plans.map((_, i) => this.#serviceChanges(i, untilMs)),
+      ]),
+    );
     this.#network?.heal();
     await Promise.all([this.#load.stop(), this.#writers.stop(), agreed.stop()]);
     if (this.#failure === null) this.#wrong = await agreed.verdict();
@@ -279,11 +291,14 @@ class Soak {
   }
 
   /** What is wrong, or null: all acknowledged writes on all nodes, equal hashes, every row as it should be. */
-  async verdict(): Promise<string | null> {
+  async verdict(order: OrderCheck): Promise<string | null> {
     const load = this.#load;
     const wrong = this.#failure;
     if (wrong !== null || load === null) return wrong ?? "nothing was written";
     try {
+      // Only now, because nodes refuse changed schema files after a migration.
+      await order.migrate(1);
+      await order.settle();
       await this.#cluster.agree();
     } catch (error) {
       return (error as Error).message;
@@ -322,9 +337,9 @@ class Soak {
 
   #compareFiles(): string | null {
     let first: FileLook | null = null;
-    for (const [i, { name, dbPath }] of this.#cluster.plans.entries()) {
+    for (const [i, { name }] of this.#cluster.plans.entries()) {
       // What is kept was counted already, and is large.
-      const look = readFileContents(this.#smallDiskPath(i) ?? dbPath, (table) => table !== "kept");
+      const look = readFileContents(this.dbPath(i), (table) => table !== "kept");
       if (look.damage.length > 0) return `${name}: SQLite finds ${look.damage.join("; ")}`;
       const difference = first === null ? null : firstDifference(first, look);
       if (difference !== null) return `${name} shows other tables than n0: ${difference}`;
@@ -346,6 +361,10 @@ class Soak {
   #note(kind: Fault, what: string): void {
     this.#faults[kind]++;
     this.#plan.tell(`${kind} ${what}`);
+  }
+
+  dbPath(i: number): string {
+    return this.#smallDiskPath(i) ?? this.#cluster.plan(i).dbPath;
   }
 
   /** The first node's database is on a disk that can be filled. */
