@@ -20,6 +20,7 @@ const benches: Readonly<Record<string, () => Promise<Bench>>> = {
   net: () => import("./cluster/net.ts"),
   cluster: () => import("./cluster/main.ts"),
   once: () => import("./cluster/once.ts"),
+  order: () => import("./order/main.ts"),
   postgres: () => import("./cluster/postgres.ts"),
   regions: () => import("./cluster/regions.ts"),
   schema: () => import("./cluster/schema.ts"),

@@ -23,6 +23,8 @@ interface CorrosionOptions {
   readonly mode?: string | undefined;
   /** Further lines of the section `gossip`. */
   readonly settings?: string;
+  /** Must include `benchSchema`, which is the default. */
+  readonly schema?: string;
 }
 
 const startMs = 30_000;
@@ -36,12 +38,16 @@ export async function startCorrosion(
   dir: string,
   seeds: readonly string[] = [],
   gossip?: string,
-  { mode = process.env["CORROSION_BROADCAST"], settings = "" }: CorrosionOptions = {},
+  {
+    mode = process.env["CORROSION_BROADCAST"],
+    settings = "",
+    schema = benchSchema,
+  }: CorrosionOptions = {},
 ): Promise<CorrosionNode> {
   const [postgresPort = 0, apiPort, gossipPort] = await freePorts(3);
   gossip ??= `127.0.0.1:${gossipPort}`;
   mkdirSync(join(dir, "schema"), { recursive: true });
-  writeFileSync(join(dir, "schema", "bench.sql"), benchSchema);
+  writeFileSync(join(dir, "schema", "bench.sql"), schema);
   const config = [
     '[db]\npath = "./state.db"\nschema_paths = ["./schema"]',
     `[api]\naddr = "127.0.0.1:${apiPort}"\npg.addr = "127.0.0.1:${postgresPort}"`,

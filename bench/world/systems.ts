@@ -23,7 +23,7 @@ export type System = (
 /** What Patina uses on long paths. On loopback it would send packets of 16 kB. */
 const packetBytes = 1350;
 
-export function patina(program: string): System {
+export function patina(program: string, schema = benchSchema): System {
   return async (dir, regions, network) => {
     const settings = {
       "db.synchronous": "normal",
@@ -32,7 +32,7 @@ export function patina(program: string): System {
     const cluster = await LocalCluster.create({
       dir,
       nodes: regions.length,
-      schema: benchSchema,
+      schema,
       settings,
       network,
     });
@@ -44,7 +44,7 @@ export function patina(program: string): System {
   };
 }
 
-export function corrosion(mode: CorrosionMode): System {
+export function corrosion(mode: CorrosionMode, schema = benchSchema): System {
   return async (dir, regions, network) => {
     const listening = (await freePorts(2 * regions.length)).map((port) => `127.0.0.1:${port}`);
     const dialling = listening.splice(regions.length);
@@ -55,6 +55,7 @@ export function corrosion(mode: CorrosionMode): System {
       const home = join(dir, `n${i}`);
       const node = await startCorrosion(home, external.slice(0, i), listening[i], {
         mode,
+        schema,
         settings,
       });
       return { ...node, dbPath: join(home, "state.db") };
