@@ -21,6 +21,7 @@ import { tellers } from "./tellers.ts";
 import { buildTimeline, type Timeline } from "./timeline.ts";
 import { endTime, type Trace } from "./trace.ts";
 import { buildTraffic, type Traffic } from "./traffic.ts";
+import { buildWaits, type Waits } from "./waits.ts";
 
 /** Events of one block of the outcome index. */
 export const blockEvents = 1024;
@@ -50,6 +51,7 @@ export interface TraceIndex {
   /** By node: 1 if its data is in the trace. */
   readonly told: Uint8Array<ArrayBuffer>;
   readonly held: HeldIndex;
+  readonly waits: Waits;
   /** By version: the event at which it was permanently lost, or `neverLost`. */
   readonly lostAt: Int32Array<ArrayBuffer>;
   readonly regions: Regions;
@@ -83,6 +85,7 @@ export function buildIndex(trace: Trace): TraceIndex {
     known: knownFromStart(trace),
     told,
     held,
+    waits: buildWaits(trace, held),
     lostAt: lost,
     regions,
     milestones,

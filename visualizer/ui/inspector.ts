@@ -2,7 +2,7 @@
 import type { AppApi } from "../app/app-api.ts";
 import { buildCone, outcomesOf } from "../model/causality.ts";
 import { behind, heldCount } from "../model/convergence.ts";
-import { fieldsOf, titleOf } from "../model/words/describe.ts";
+import { fieldsOf, titleOf, waitingText } from "../model/words/describe.ts";
 import { formatCount, formatTime } from "../model/format.ts";
 import { Kind } from "../model/kinds.ts";
 import { stateOf, viewOf } from "../model/members.ts";
@@ -12,6 +12,7 @@ import { type NodeStatus, statusAt, statusesAt, statusText } from "../model/time
 import { isMessage, nodeName, type Trace } from "../model/trace.ts";
 import { eventsOf, type TraceIndex } from "../model/trace-index.ts";
 import { outcomeOf } from "../model/outcome.ts";
+import { waitsAt } from "../model/waits.ts";
 import { disagreement } from "../../sim/measure/verdict.ts";
 import type { Scene } from "../views/view.ts";
 import { cellPanel } from "./cell-panel.ts";
@@ -122,6 +123,7 @@ export class Inspector {
       else link("begins", trace.ref[event]);
     }
     link(kind === Kind.call ? "answer" : "call", index.module.otherEnd.get(event));
+    link("waits until", index.waits.get(event));
     const own = n < 0 ? new Int32Array() : eventsOf(index, n);
     const place = own.indexOf(event);
     if (place >= 0) {
@@ -202,6 +204,13 @@ export class Inspector {
           value: told ? formatCount(heldCount(index.heldSteps, n, state.event)) : notTold,
         },
         { name: "versions behind", value: told && status === "up" ? formatCount(lag) : "–" },
+        {
+          name: "versions waiting",
+          value:
+            told && index.held.complete
+              ? waitingText(trace, waitsAt(trace, index.waits, n, state.event))
+              : "–",
+        },
         {
           name: "sees the others as",
           value: told

@@ -14,6 +14,7 @@ import { isRebuild, milestoneTitle } from "../milestones.ts";
 import { moduleTitle, statementsOf, valuesText } from "../module-events.ts";
 import { orderText } from "../timeline.ts";
 import { nodeName, pairFirst, pairSecond, planeOf, sideObject, type Trace } from "../trace.ts";
+import { isWait } from "../waits.ts";
 
 export interface Field {
   readonly name: string;
@@ -52,7 +53,9 @@ export function titleOf(trace: Trace, i: number): string {
     case Kind.apply:
       return `${name} applies ${versionName(trace, i)}`;
     case Kind.buffer:
-      return `${name} buffers ${versionName(trace, i)}`;
+      return isWait(trace, i)
+        ? `${versionName(trace, i)} has arrived at ${name} and waits for an earlier write`
+        : `${name} buffers ${versionName(trace, i)}`;
     case Kind.need:
       return `${name} misses ${versionName(trace, i)}${rangeEnd(trace, i)}`;
     case Kind.state:
@@ -82,6 +85,14 @@ export function versionName(trace: Trace, i: number): string {
       ? (actor?.id.slice(0, 6) ?? "?")
       : nodeName(trace, actor.node);
   return `${author}:${trace.value[i]}`;
+}
+
+/** "n2:17 since 1.5 s, and 3 more". @param open the events that began the waits, oldest first */
+export function waitingText(trace: Trace, open: readonly number[]): string {
+  const [oldest] = open;
+  if (oldest === undefined) return "none";
+  const more = open.length > 1 ? `, and ${formatCount(open.length - 1)} more` : "";
+  return `${versionName(trace, oldest)} since ${formatTime(trace.t[oldest] as number)}${more}`;
 }
 
 function rangeEnd(trace: Trace, i: number): string {

@@ -29,7 +29,7 @@ const cullPx = 3;
 /** The most marks examined; above it, only every k-th. */
 const maxLooked = 150_000;
 /** These only follow from messages, and say little without them. */
-const withMessages: readonly Sort[] = ["applyGossip", "applySync", "buffer", "member"];
+const withMessages: readonly Sort[] = ["applyGossip", "applySync", "buffer", "wait", "member"];
 
 export function detailOf(loaded: Loaded, { from, to, planes }: AppState, width: number): Detail {
   const all = visibleMessages(loaded, from, to, planes);
@@ -82,9 +82,11 @@ function marksIn(
     marks.get(sort)?.push(i);
   };
   const { markEvents, lifeEvents, module } = index;
-  // A call that began before the window is seen while it waits.
+  // A call or a version from before the window is seen while it waits.
   for (const [call, answer] of module.otherEnd)
     if (trace.kind[call] === Kind.call && call < first && answer >= first) take(call, 0);
+  for (const [arrival, until] of index.waits)
+    if (arrival < first && until >= first) take(arrival, 0);
   const [start, end] = [countUpTo(markEvents, first - 1), countUpTo(markEvents, last - 1)];
   const stride = Math.max(1, Math.ceil((end - start) / maxLooked));
   for (let at = start; at < end; at += stride) take(markEvents[at] as number, cullUs);

@@ -12,6 +12,7 @@ import { Kind, stateNames } from "../../model/kinds.ts";
 import type { MilestoneKind } from "../../model/milestones.ts";
 import { isFailure } from "../../model/module-events.ts";
 import type { Trace } from "../../model/trace.ts";
+import { isWait } from "../../model/waits.ts";
 import type { Detail } from "./detail.ts";
 import type { Geometry } from "./geometry.ts";
 import type { VisibleMessages } from "./messages.ts";
@@ -27,6 +28,7 @@ const sorts = [
   "applyGossip",
   "applySync",
   "buffer",
+  "wait",
   "member",
   "commit",
   "call",
@@ -43,7 +45,7 @@ export function sortOf(trace: Trace, i: number): Sort | null {
     case Kind.apply:
       return trace.label[i] === 0 ? "applyGossip" : "applySync";
     case Kind.buffer:
-      return "buffer";
+      return isWait(trace, i) ? "wait" : "buffer";
     case Kind.member:
       return "member";
     case Kind.commit:
@@ -87,9 +89,10 @@ export function drawMarks(
   drawMilestones(ctx, loaded, detail.messages, g, palette);
 }
 
-/** How far above its lane a mark is. Clients are below it, and beliefs and notes above. */
+/** How far above its lane a mark is. Clients and waiting versions are below it, and beliefs and notes above. */
 export function markRise(sort: Sort | null, { laneHeight }: Geometry): number {
   if (sort === "member") return 11;
+  if (sort === "wait") return -Math.min(10, laneHeight * 0.3);
   if (sort === "note") return Math.min(18, laneHeight * 0.35);
   return sort === "call" || sort === "answer" || sort === "failure"
     ? -Math.min(14, laneHeight * 0.35)
@@ -98,13 +101,14 @@ export function markRise(sort: Sort | null, { laneHeight }: Geometry): number {
 
 /** The signs of the marks that a legend lists. */
 export function markSigns(palette: Palette): ReadonlyMap<Sort, LegendItem> {
-  const { commit, planes, soft, ink, drop } = palette;
+  const { commit, planes, soft, ink, drop, copper } = palette;
   return new Map<Sort, LegendItem>([
     ["violation", ["violation", (ctx) => drawViolation(ctx, 0, 0, palette)]],
     ["commit", ["commit", fillSign(commit, (ctx) => diamond(ctx, 0, 0, 5.5))]],
     ["applyGossip", ["applied (gossip)", fillSign(planes.gossip, (ctx) => circle(ctx, 0, 0, 3.5))]],
     ["applySync", ["applied (sync)", fillSign(planes.sync, (ctx) => ctx.rect(-3.5, -3.5, 7, 7))]],
     ["buffer", ["part of a version", strokeSign(soft, (ctx) => circle(ctx, 0, 0, 3))]],
+    ["wait", ["waits for an earlier write", fillSign(copper, (ctx) => waitShape(ctx, -5, 8, 0))]],
     ["call", ["call until its answer", fillSign(soft, (ctx) => callShape(ctx, -8, 8, 0))]],
     ["failure", ["failed", strokeSign(drop, (ctx) => failureShape(ctx, 0, 0))]],
     ["life", ["starts", (ctx) => drawLife(ctx, Kind.restart, 0, 0, palette)]],
@@ -115,6 +119,17 @@ export function markSigns(palette: Palette): ReadonlyMap<Sort, LegendItem> {
 export function callShape(ctx: Ctx, from: number, to: number, y: number): void {
   ctx.rect(from - 1, y - 4, 2, 8);
   ctx.rect(from, y - 1.5, to - from, 3);
+}
+
+/** An hourglass where the version arrives, and a line for as long as it waits. */
+function waitShape(ctx: Ctx, from: number, to: number, y: number): void {
+  for (const side of [-1, 1]) {
+    ctx.moveTo(from, y);
+    ctx.lineTo(from + 3.5 * side, y + 5 * side);
+    ctx.lineTo(from - 3.5 * side, y + 5 * side);
+    ctx.closePath();
+  }
+  ctx.rect(from, y - 0.75, to - from, 1.5);
 }
 
 function failureShape(ctx: Ctx, x: number, y: number): void {
@@ -196,6 +211,21 @@ function drawSort(
       ctx.beginPath();
       for (const [x, y] of events.map(place)) circle(ctx, x, y, small ? 2 : 3);
       ctx.stroke();
+      break;
+    case "wait":
+      ctx.fillStyle = palette.copper;
+      for (const i of events) {
+        const [x, lane] = place(i);
+        const until = trace.t[loaded.index.waits.get(i) ?? i] ?? loaded.end;
+        ctx.beginPath();
+        waitShape(
+          ctx,
+          Math.max(g.left - 8, x),
+          Math.min(g.right, g.x(until)),
+          lane - markRise(sort, g),
+        );
+        ctx.fill();
+      }
       break;
     case "commit":
       ctx.fillStyle = palette.commit;

@@ -10,6 +10,7 @@ const sortNames: Partial<Record<Sort, string>> = {
   commit: "commits",
   applyGossip: "applies",
   applySync: "applies",
+  wait: "waiting versions",
   member: "membership",
   call: "calls",
   failure: "failures",
