@@ -24,7 +24,7 @@ export interface OrderOptions {
   readonly nodes?: () => readonly number[];
   /** Default: as the node's configuration says. */
   readonly dbPath?: (node: number) => string;
-  /** Between two looks at a node. Default: 200. */
+  /** Between two looks at a node. Default: 500. */
   readonly lookEveryMs?: number;
 }
 
@@ -64,7 +64,7 @@ export class OrderCheck {
     this.#options = {
       nodes: () => [...cluster.plans.keys()],
       dbPath: (node) => cluster.plan(node).dbPath,
-      lookEveryMs: 200,
+      lookEveryMs: 500,
       ...options,
     };
   }
@@ -130,9 +130,13 @@ export class OrderCheck {
     this.older.delete(node);
   }
 
-  /** Waits until the running nodes show each other's writes. @throws if they never do, or if a violation was seen */
+  /**
+   * Waits until the running nodes show each other's writes. Nobody may write meanwhile.
+   * @throws if they never do, or if a violation was seen
+   */
   async settle(): Promise<void> {
     await this.#catchUp(this.#running());
+    for (const run of this.#runs.values()) run.hasSpread = true;
     const wrong = this.#verdict();
     if (wrong !== null) throw new Error(wrong);
   }
@@ -174,7 +178,7 @@ export class OrderCheck {
     const last = this.#runs.get(node);
     if (last?.author === author) return last;
     // A rebuilt node writes again, under its new id, what only it had, and may leave some of that out.
-    if (last !== undefined) this.#excusedFromMs.set(last.name, last.acknowledgedMs);
+    if (last?.hasSpread === false) this.#excusedFromMs.set(last.name, last.acknowledgedMs);
     const run = new Run(`n${node}-${author.slice(0, 8)}`, author, this.#judge);
     this.#runs.set(node, run);
     return run;

@@ -13,6 +13,8 @@ export class Run {
   acknowledged = 0;
   /** When that was, by `performance.now()`. */
   acknowledgedMs = 0;
+  /** Whether all nodes are known to have all its steps. */
+  hasSpread = false;
   readonly #judge: Judge;
   readonly #steps: Generator<Step, never>;
   /** Sent again until it is acknowledged, so that the run goes on across a crash of its node. */
@@ -31,6 +33,7 @@ export class Run {
       this.#pending = this.#steps.next().value;
       this.#judge.sent(this.name, this.#pending);
     }
+    this.hasSpread = false;
     const headers = {
       "idempotency-key": `order/${this.name}/${this.acknowledged}`,
       "x-patina-actor": this.author,
