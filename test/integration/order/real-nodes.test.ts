@@ -1,9 +1,7 @@
 /** Real nodes show only states that a writer had. For longer, and under more faults: `npm run soak`. */
-import { rmSync } from "node:fs";
-import { join } from "node:path";
-import { afterAll, expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
 import { UdpNetwork } from "../../../runtime/lab/cluster/udp-network.ts";
-import { unpackRelease } from "../../releases/sources.ts";
+import { releasedProgram } from "../../releases/sources.ts";
 import { OrderCheck } from "../../search/order/order-check.ts";
 import { orderSchema } from "../../../bench/order/script.ts";
 import { skipFor } from "../../support/needs.ts";
@@ -13,10 +11,7 @@ const all = [0, 1, 2];
 /** On such a link small versions overtake large ones. */
 const slowLink = { loss: 0, delayMs: [1, 5], bytesPerSec: 500_000 } as const;
 
-const release = unpackRelease("4683c439");
-afterAll(() => {
-  if (release !== null) rmSync(release, { recursive: true });
-});
+const release = await releasedProgram("4683c439");
 
 async function checkedCluster() {
   const network = await UdpNetwork.open(all.length, "order");
@@ -64,7 +59,7 @@ test(
   async () => {
     const { network, cluster, order } = await checkedCluster();
     for (const node of all) order.older.add(node);
-    cluster.launch = { program: join(release as string, "runtime/cli/main.ts") };
+    cluster.launch = { program: release as string };
     await cluster.startAll();
     await cluster.meet();
     cluster.launch = {};
