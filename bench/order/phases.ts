@@ -19,7 +19,7 @@ export const warmUp: Phase = { name: "warm-up" };
 export const phases: readonly Phase[] = [
   { name: "calm" },
   { name: "loss", loss: 0.02 },
-  { name: "large", largeBytes: 200_000 },
+  { name: "large", largeBytes: 500_000 },
   { name: "cut", isCut: true },
 ];
 
