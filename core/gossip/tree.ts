@@ -107,6 +107,8 @@ export class Tree implements Spreading {
     for (const neighbour of overlay.neighbours()) {
       const untilMs = this.#bypassUntilMs.get(neighbour) ?? 0;
       if (now.monoMs >= untilMs || (message.told & neighbour.bit) !== 0) continue;
+      // It may have moved to another region since it asked.
+      if (!overlay.isNear(neighbour.address)) continue;
       message.told |= neighbour.bit;
       outbox.send(now, neighbour.address, "push", message.bytes, message.parent === null, out);
     }
