@@ -50,7 +50,8 @@ export class MergeBatch {
     const isFull = this.#bytes > this.#port.sizes.batchBytes;
     if (isFull || this.#chunks.length >= maxBatchChunks) this.flush();
     this.#chunks.push(chunk);
-    this.#bytes += chunk.payload.length;
+    // Chunks that have just arrived are in memory already, so splitting them up would save nothing.
+    if (this.#stage.has(chunk.actor, chunk.version)) this.#bytes += chunk.payload.length;
   }
 
   /** Records what the chunks added last will do. */
