@@ -3,7 +3,7 @@ import { rmSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { plannedCluster } from "../../support/node-process.ts";
+import { kvSchema, plannedCluster } from "../../support/node-process.ts";
 import { patina } from "../../support/patina-process.ts";
 
 /** While the file `flag` exists, storing the value "throw" throws, and storing "exit" kills the process. */
@@ -23,31 +23,36 @@ const fault = (flag: string): string => `if (/writer/.test(process.argv[1])) {
   };
 }`;
 
-test("BK40: versions that cannot be merged are kept aside and named, and all others go on", async () => {
-  const cluster = await plannedCluster({ nodes: 2 });
+test("BK40: versions that cannot be merged are kept aside and named, and other tables go on", async () => {
+  const tables = Array.from({ length: 8 }, (_, i) => `t${i}`);
+  const schema = tables.map((table) => kvSchema.replace("kv", table)).join("\n");
+  const cluster = await plannedCluster({ nodes: 2, schema });
   const author = await cluster.start(0);
-  const write = (k: string, v: string, query = "") =>
-    author.transact([["INSERT INTO kv VALUES (?, ?)", [k, v]]], query);
+  const write = (table: string, v: string, query = "") =>
+    author.transact([[`INSERT INTO ${table} VALUES (?, ?)`, [`${table} ${v}`, v]]], query);
   for (const [i, value] of ["a", "throw", "exit", "b", "exit", "c"].entries())
-    await write(`k${i}`, value);
+    await write(`t${i}`, value);
   const [script, flag] = [join(cluster.dir, "fault.cjs"), join(cluster.dir, "faulty")];
   writeFileSync(script, fault(flag));
   writeFileSync(flag, "");
   vi.stubEnv("NODE_OPTIONS", `--require ${script}`);
   onTestFinished(() => void vi.unstubAllEnvs());
   let node = await cluster.start(1);
-  const values = async () => (await node.rows("SELECT v FROM kv ORDER BY k")).join();
+  const rows = tables.map((table) => `SELECT k, v FROM ${table}`).join(" UNION ALL ");
+  const values = async () => (await node.rows(`SELECT v FROM (${rows}) ORDER BY k`)).join();
   const quarantine = (...more: string[]) =>
     patina(["quarantine", "--json", "--api-addr", node.api, ...more]);
   await expect.poll(values, { timeout: 200_000, interval: 500 }).toBe("a,b,c");
-  expect(await write("k6", "throw", "?wait=1&wait_timeout=1")).toMatchObject({
+  expect(await write("t6", "throw", "?wait=1&wait_timeout=1")).toMatchObject({
     peers: { applied: 0 },
   });
   await expect.poll(() => cluster.log(1)).toMatch(/TypeError: injected.*version=7/);
 
   await node.end("SIGKILL");
   node = await cluster.start(1);
-  await write("k7", "d");
+  // OR05: this one stays behind the failed write to its table.
+  await write("t1", "waits");
+  await write("t7", "d");
   await expect.poll(values, { timeout: 100_000, interval: 500 }).toBe("a,b,c,d");
   const failed = (version: number, why: string) => ({
     actor: author.actorId,
@@ -71,6 +76,6 @@ test("BK40: versions that cannot be merged are kept aside and named, and all oth
     status: 0,
     stdout: '{"failed":0,"versions":[]}\n',
   });
-  expect(await values()).toBe("a,throw,exit,b,exit,c,throw,d");
+  expect(await values()).toBe("a,throw,waits,exit,b,exit,c,throw,d");
   await cluster.agree();
 }, 400_000);
