@@ -33,7 +33,9 @@ export class Pull {
   readonly parts: PartOffer[] = [];
   readonly requests: OpenRequest[] = [];
   nextPage = 0;
-  /** Whether part of the listing was dropped, so that the offer is not all that the peer holds. */
+  /** Whether the current listing was asked for more than once. */
+  isRepeated = false;
+  /** Whether part of the listing may be missing, so that the offer need not be all that the peer holds. */
   incomplete = false;
   /** The number of versions to ask for in one request. */
   slice: number;
@@ -80,6 +82,7 @@ export class Pull {
     this.stranded = new Map();
     this.parts.length = 0;
     this.nextPage = 0;
+    this.isRepeated = false;
     this.incomplete = false;
     this.told = null;
     this.since = null;

@@ -120,6 +120,19 @@ export class Pulls {
     return true;
   }
 
+  /**
+   * Asks again where a listing is overdue. A peer that has restarted, or does not admit this node yet, drops the question,
+   * and the pull would keep its place until it times out. The token stays, so a slow answer still counts.
+   */
+  repeatAsks(now: Now, out: Effect[]): void {
+    for (const pull of this.#pulls) {
+      const isOverdue = now.monoMs >= pull.touchedMs + this.#config.gapDelayMs;
+      if (pull.stage !== "telling" || pull.nextPage > 0 || !isOverdue) continue;
+      pull.isRepeated = true;
+      this.#sendAsk(pull, out);
+    }
+  }
+
   /** Handles a page of the peer's holdings. Returns what is wrong with it, or null. */
   tell(now: Now, from: Address, message: Of<"tell">, out: Effect[]): string | null {
     const pull = this.#find(from);
@@ -127,6 +140,8 @@ export class Pulls {
       return this.#late(message.token, this.#nextToken);
     }
     if (message.page !== pull.nextPage) return "page received out of order";
+    // After a loss, the pages might belong to different answers.
+    if (pull.isRepeated && message.page > 0) pull.incomplete = true;
     pull.nextPage++;
     pull.touchedMs = now.monoMs;
     for (const entry of message.entries) pull.offer(this.#ledger, entry);

@@ -376,6 +376,7 @@ export class Sync {
       if (voided?.has(actor, staged?.max ?? 0) === true) this.#inbox.drop(actor, "discarded");
     const isBusy = this.#inbox.isDropping || this.#pulls.openRequests > 0;
     const { peers, abandoned } = this.#stalls.takeDue(now, isBusy);
+    if (peers.length > 0) this.#pulls.repeatAsks(now, out);
     for (const peer of peers) {
       this.#pulls.begin(now, peer, null, false, out);
       if (this.#stalls.stranded().length > 0) this.#sendDigest(peer, null, out);
