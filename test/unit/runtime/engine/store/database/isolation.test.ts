@@ -49,13 +49,17 @@ test("BK40: a failed version leaves no row, is served to peers, and is retried a
   );
 });
 
-test("BK40: a version that fails when its table arrives does not stop the others that waited", () => {
+test("BK40, OR05: a version that fails when its table arrives stops only its author's later ones", () => {
   const other = "CREATE TABLE other (k INTEGER PRIMARY KEY)";
   const store = make("a", [other], after(null));
+  const second = make("c", schema);
+  sql(second, "INSERT INTO kv VALUES (20, 0)");
   sync(author(), store);
+  sync(second, store);
   failOn(2);
   store.migrate(t0, [other, ...schema]);
-  expect([failed(store), rows(store, "kv").length, store.check()]).toEqual([[2], 8, []]);
+  // The two rows of version 1, and that of the second author.
+  expect([failed(store), rows(store, "kv").length, store.check()]).toEqual([[2], 3, []]);
 });
 
 test("BK40: a full disk and two exits quarantine nothing", () => {
