@@ -1,8 +1,10 @@
 /** Two halves of a cluster are cut apart, both are written to, and the cut heals. */
+import { assert } from "../../core/base/assert.ts";
 import { createRng } from "../../sim/kernel/rng.ts";
 import { halves } from "../../sim/labs/swim/figures.ts";
 import { Fleet } from "../framework/fleet.ts";
 import { rounded } from "../../runtime/lab/plot/statistics.ts";
+import { ShownStates, type Written } from "./shown-states.ts";
 
 /**
  * `rows`: full replicas, every write creates a new row. `hot`: every write to one of a hundred
@@ -29,6 +31,9 @@ export type Row = Readonly<{
   differenceBytes: number;
   /** Broadcast and repair traffic from the heal until all nodes agree. */
   sentBytes: number;
+  /** How often the rows of a node changed after the heal, and how often to a state that never existed. */
+  statesShown: number;
+  neverExisted: number;
   /** Running members declared down after the heal, and how long after it the last one was. */
   falseDowns: number;
   lastFalseDownMs: number;
@@ -45,7 +50,7 @@ export function measure(cell: Cell): Row {
 function healMembers({ nodes, seed, cutSec }: Cell): Row {
   const { contactSec, healedSec, falseDowns, lastFalseDownMs } = halves({ nodes, seed }, cutSec);
   const healedMs = healedSec < 0 ? limitMs : healedSec * 1000;
-  const none = { writes: 0, differenceBytes: 0, sentBytes: 0 };
+  const none = { writes: 0, differenceBytes: 0, sentBytes: 0, statesShown: 0, neverExisted: 0 };
   return {
     healedMs: rounded(healedMs, 1),
     contactMs: rounded(contactSec * 1000, 1),
@@ -76,17 +81,23 @@ function healData({ kind, nodes, cutSec, perSec, seed }: Cell): Row {
   fleet.runUntil(warmUpMs);
   // Give the last writes time to spread on their own side.
   const untilMs = healMs - Math.min(1000, cutSec * 500);
+  const written: Written[] = [];
   for (let atMs = warmUpMs; atMs < untilMs; atMs += 1000 / perSec) {
     fleet.runUntil(atMs);
-    fleet.write(rng.below(nodes), kind === "hot" ? `k${rng.below(hotRows)}` : undefined);
+    const node = rng.below(nodes);
+    const key = `k${kind === "hot" ? rng.below(hotRows) : written.length}`;
+    assert(fleet.write(node, key), "a node that is cut off takes writes");
+    written.push({ node, key });
   }
   fleet.runUntil(healMs);
-  return watchHeal(fleet, half);
+  return watchHeal(fleet, half, written);
 }
 
-function watchHeal(fleet: Fleet, half: number): Row {
+function watchHeal(fleet: Fleet, half: number, written: readonly Written[]): Row {
   const { world } = fleet.run;
   const { traffic, agreement } = world;
+  const states = new ShownStates(written, fleet.nodes);
+  world.checks = [...world.checks, states];
   const healMs = fleet.nowMs;
   const before = (traffic.bytes[1] as number) + (traffic.bytes[2] as number);
   let differenceBytes = 0;
@@ -109,6 +120,8 @@ function watchHeal(fleet: Fleet, half: number): Row {
     writes: fleet.writes.length,
     differenceBytes,
     sentBytes: sent,
+    statesShown: states.shown,
+    neverExisted: states.neverExisted,
     falseDowns: 0,
     lastFalseDownMs: 0,
   };

@@ -15,6 +15,9 @@ export interface Line extends Setting {
   readonly sentBytes: Estimate;
   /** Bytes sent, divided by bytes missing. */
   readonly ratio: Estimate;
+  /** Summed over the runs. */
+  readonly statesShown: number;
+  readonly neverExisted: number;
   /** In how many runs a running member was declared down after the heal, and how late at the most. */
   readonly falseDownRuns: number;
   readonly lastFalseDownMs: number;
@@ -77,6 +80,7 @@ function summarise(rows: readonly (Cell & Row)[]): Summary {
   const lines = Array.from(groups.values(), (group): Line => {
     const { kind, nodes, cutSec, perSec } = group[0] as Cell;
     const of = (key: keyof Row): Estimate => estimate(group.map((row) => row[key]));
+    const total = (key: keyof Row): number => group.reduce((sum, row) => sum + row[key], 0);
     return {
       kind,
       nodes,
@@ -87,6 +91,8 @@ function summarise(rows: readonly (Cell & Row)[]): Summary {
       differenceBytes: of("differenceBytes"),
       sentBytes: of("sentBytes"),
       ratio: estimate(group.map((row) => row.sentBytes / Math.max(1, row.differenceBytes))),
+      statesShown: total("statesShown"),
+      neverExisted: total("neverExisted"),
       falseDownRuns: group.filter((row) => row.falseDowns > 0).length,
       lastFalseDownMs: Math.max(...group.map((row) => row.lastFalseDownMs)),
     };
@@ -133,6 +139,7 @@ function claims({ lines }: Summary, size: Size): Claim[] {
         "missed versions.",
       holds: hot.every(({ ratio }) => ratio.most < 1),
     },
+    orderClaim(data),
     {
       text:
         early === 0
@@ -163,6 +170,17 @@ function claims({ lines }: Summary, size: Size): Claim[] {
   ];
 }
 
+function orderClaim(lines: readonly Line[]): Claim {
+  const shown = lines.reduce((sum, line) => sum + line.statesShown, 0);
+  const neverExisted = lines.reduce((sum, line) => sum + line.neverExisted, 0);
+  return {
+    text:
+      `While they catch up, the nodes show ${shown.toLocaleString("en")} states, of which ` +
+      `${neverExisted.toLocaleString("en")} never existed (the prediction is 0).`,
+    holds: shown > 0 && neverExisted === 0,
+  };
+}
+
 function values({ lines }: Summary): Record<string, string> {
   const text = ({ median, low, high }: Estimate, scale: number, digits: number): string =>
     `${(median / scale).toFixed(digits)} (${(low / scale).toFixed(digits)}–${(high / scale).toFixed(digits)})`;
@@ -177,6 +195,7 @@ function values({ lines }: Summary): Record<string, string> {
       "lacked, kB",
       "sent, kB",
       "sent / lacked",
+      "states that never existed",
     ],
     ...lines.map((line) => [
       `${line.kind}, ${line.nodes.toLocaleString("en")} nodes`,
@@ -186,11 +205,12 @@ function values({ lines }: Summary): Record<string, string> {
       text(line.contactMs, 1, 0),
       text(line.healedMs, 1, 0),
       ...(line.kind === "members"
-        ? ["", "", ""]
+        ? ["", "", "", ""]
         : [
             text(line.differenceBytes, 1000, 0),
             text(line.sentBytes, 1000, 0),
             text(line.ratio, 1, 2),
+            `${line.neverExisted.toLocaleString("en")} of ${line.statesShown.toLocaleString("en")}`,
           ]),
     ]),
   ]);
