@@ -10,6 +10,7 @@ import { delayMs, living, type Measured, type Phase, phases, type Plan, writesOf
 import { RealWorld } from "./real.ts";
 import { simulate } from "./simulated.ts";
 import { corrosion, patina } from "./systems.ts";
+import { measureOutages } from "./outages.ts";
 
 const usage = `usage: npm run bench world -- [OPTION…]
   --nodes N       default 16
@@ -21,13 +22,23 @@ const usage = `usage: npm run bench world -- [OPTION…]
   --starts N      how many clusters of each system are measured; default 1
   --phases LIST   of ${Object.keys(phases).join(", ")}; default all
   --systems LIST  of simulator, patina and, with corrosion on the PATH, corrosion-plumtree, corrosion-default; default all
+  --outages LIST  of the profiles lan and wan: measures instead how soon Patina's catalogue drops unreachable hosts
 `;
 
 export async function run(args: readonly string[]): Promise<void> {
   const options = readOptions(args);
   if (options === null) return void process.stdout.write(usage);
-  const { plan, chosen, systems, starts } = options;
+  const { plan, chosen, systems, starts, profiles } = options;
   using dir = mkdtempDisposableSync(join(tmpdir(), "patina-world-"));
+  if (profiles.length > 0) {
+    const program = await buildProgram(join(dir.path, "program"));
+    for (const profile of profiles) {
+      console.log(`profile ${profile}`);
+      const system = patina(program, "", { "catalog.enabled": true, "gossip.profile": profile });
+      await measureOutages(plan, system, join(dir.path, profile));
+    }
+    return;
+  }
   printRow("", "phase", ["direct ms", "median ms", "p99 ms", "bytes", "CPU ms", "large ms"]);
   for (const name of systems) {
     if (name === "simulator") {
@@ -73,6 +84,7 @@ function readOptions(args: readonly string[]) {
       starts: text("1"),
       phases: text(Object.keys(phases).join()),
       systems: text(systems.join()),
+      outages: text(""),
       help: { type: "boolean" },
     },
   });
@@ -108,7 +120,8 @@ function readOptions(args: readonly string[]) {
   const chosen = Object.entries(phases).filter(
     ([label, phase]) => labels.includes(label) && applies(phase),
   );
-  return { plan, chosen, systems: list("systems", systems), starts: number("starts") };
+  const profiles = values.outages === "" ? [] : list("outages", ["lan", "wan"]);
+  return { plan, chosen, profiles, systems: list("systems", systems), starts: number("starts") };
 }
 
 function figures(

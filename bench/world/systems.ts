@@ -23,11 +23,12 @@ export type System = (
 /** What Patina uses on long paths. On loopback it would send packets of 16 kB. */
 const packetBytes = 1350;
 
-export function patina(program: string, schema = benchSchema): System {
+export function patina(program: string, schema = benchSchema, more = {}): System {
   return async (dir, regions, network) => {
     const settings = {
       "db.synchronous": "normal",
       ...(network && { "gossip.max_mtu": packetBytes }),
+      ...more,
     };
     const cluster = await LocalCluster.create({
       dir,

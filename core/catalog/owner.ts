@@ -97,7 +97,7 @@ export class Owner {
     const { name, address, config } = this.#options;
     const holder = this.#view.holderOf(name) ?? address;
     const isOther = holder !== address;
-    const rival = isOther && presenceOf(name, this.#view.memberAt(holder)) === "up" ? holder : null;
+    const rival = isOther && this.#isRunning(holder) ? holder : null;
     if (rival !== this.#rival) out.push({ type: "rival", address: rival });
     this.#rival = rival;
     if (rival !== null) this.#takeovers = 0;
@@ -107,6 +107,14 @@ export class Owner {
       const delayMs = config.claimAfterMs * (1 << Math.min(this.#takeovers, 16));
       this.#vacancy = { of: holder, timer: this.#arm(delayMs, out) };
     }
+  }
+
+  /** A silent member that writes as this node's author is this node, before it crashed and moved. */
+  #isRunning(holder: Address): boolean {
+    const { name, address } = this.#options;
+    const member = this.#view.memberAt(holder);
+    if (member?.silence && member.actorId === this.#view.memberAt(address)?.actorId) return false;
+    return presenceOf(name, member) === "up";
   }
 
   #mustClaim(): boolean {

@@ -1,6 +1,6 @@
 /** What the catalogue's machine reads, and what it has its host write. The rules are section CA of `core/SPEC.md`. */
 import type { Address } from "../base/ids.ts";
-import type { MemberState } from "../node/event.ts";
+import type { MemberState, Silence } from "../node/event.ts";
 
 /** An instance or a check under this node's name. The host chooses the keys. */
 export interface Entry {
@@ -12,9 +12,16 @@ export interface Entry {
   readonly isCurrent: boolean;
 }
 
+interface SeenMember {
+  readonly name: string;
+  readonly state: MemberState;
+  readonly actorId?: string;
+  readonly silence?: Silence | null;
+}
+
 /** The catalogue and the member list as this node has them now. Each call takes constant time. */
 export interface CatalogView {
-  memberAt(address: Address): { readonly name: string; readonly state: MemberState } | undefined;
+  memberAt(address: Address): SeenMember | undefined;
   /** `member` in the node's row: null for an external machine, undefined without a row. */
   holderOf(node: string): Address | null | undefined;
   /** Whether the node has instances or checks with a registration. */

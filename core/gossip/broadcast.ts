@@ -204,6 +204,10 @@ export class Broadcast {
     this.#spreading.unreachable(now, peer, out);
   }
 
+  setSilent(member: Address, isSilent: boolean): void {
+    this.#overlay.setSilent(member, isSilent);
+  }
+
   rtt(peer: Address, rttMs: number): void {
     this.#overlay.rtt(peer, rttMs);
   }

@@ -55,6 +55,7 @@ export class Overlay {
   readonly #rtts = new Map<Address, number>();
   /** The monotonic time at which each suspension ends. */
   readonly #suspended = new Map<Address, number>();
+  readonly #silent = new Set<Address>();
   #dirty = true;
   /** The rings as they were chosen last; empty while all members are neighbours. */
   #spans: Span[] = [];
@@ -133,6 +134,16 @@ export class Overlay {
 
   isSuspended(peer: Address): boolean {
     return this.#suspended.has(peer);
+  }
+
+  setSilent(member: Address, isSilent: boolean): void {
+    this.changes++;
+    if (isSilent) this.#silent.add(member);
+    else this.#silent.delete(member);
+  }
+
+  isSilent(member: Address): boolean {
+    return this.#silent.has(member);
   }
 
   /** Ends the suspension of `peer`. */
@@ -307,7 +318,7 @@ function addRing(
 }
 
 /** A member's place on the ring with this salt, as an unsigned 32-bit number. */
-function placeOf(address: Address, salt: number): number {
+export function placeOf(address: Address, salt: number): number {
   let hash = Math.imul(salt + 1, 0x9e3779b1);
   for (let i = 0; i < address.length; i++)
     hash = Math.imul(hash ^ address.charCodeAt(i), 0x01000193);

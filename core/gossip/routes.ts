@@ -2,7 +2,8 @@
  * Decides whom a push goes to. The regions, in order of name, form a complete tree, and so do the members of each
  * region, in order of address. All nodes that know the same members compute the same trees, so there is nothing to learn
  * and nothing to repair. The trees of small messages are so wide that in most clusters they have one level: an author
- * sends to one member of each other region, and that one sends to the rest of its region.
+ * sends to one member of each other region, and that one sends to the rest of its region. Silent members come last in
+ * every tree: they still get each write, but nobody depends on them.
  */
 import type { Address } from "../base/ids.ts";
 import type { Overlay, Peers } from "./overlay.ts";
@@ -13,6 +14,9 @@ export const fanouts = { regions: 48, members: 16, bulk: 2 } as const;
 /** The member at which a message enters a region, and the one that gets the spare copy: another, if there is one. */
 export type Entry = readonly [gateway: Address, deputy: Address];
 
+/** What routes must go around. */
+export type RouteHealth = Pick<Overlay, "changes" | "isSuspended" | "isSilent">;
+
 interface Layout {
   /** The value of `Overlay.changes` for which this was computed. */
   readonly changes: number;
@@ -21,18 +25,19 @@ interface Layout {
   readonly names: readonly string[];
   /** The members of each region of `names`. */
   readonly regions: readonly (readonly Address[])[];
-  /** The members of this node's region, itself included. */
+  /** The members of this node's region, itself included: first the `answering` ones, then the silent. */
   readonly near: readonly Address[];
+  readonly answering: number;
 }
 
 export class Routes {
   readonly #self: Address;
   readonly #peers: Peers;
-  readonly #overlay: Overlay;
+  readonly #overlay: RouteHealth;
   #alive: readonly Address[] = [];
   #known: Layout | null = null;
 
-  constructor(self: Address, peers: Peers, overlay: Overlay) {
+  constructor(self: Address, peers: Peers, overlay: RouteHealth) {
     this.#self = self;
     this.#peers = peers;
     this.#overlay = overlay;
@@ -41,7 +46,7 @@ export class Routes {
   /** This node's parent in its region's tree; null at the root. */
   get parent(): Address | null {
     const { near } = this.#layout();
-    return near[parentOf(search(near, this.#self), fanouts.members)] ?? null;
+    return near[parentOf(this.#placeOf(this.#self), fanouts.members)] ?? null;
   }
 
   /**
@@ -50,15 +55,15 @@ export class Routes {
    * @param from the member that sent it; null if the message enters the region here
    */
   members(from: Address | null, kind: "small" | "batched" | "bulk"): Address[] {
-    const { near } = this.#layout();
+    const { near, answering } = this.#layout();
     const turned = (place: number): number =>
-      kind === "bulk" && place >= 0 ? near.length - 1 - place : place;
+      kind === "bulk" && place >= 0 && place < answering ? answering - 1 - place : place;
     const fanout = kind === "bulk" ? fanouts.bulk : fanouts.members;
-    const sender = from === null ? null : turned(search(near, from));
+    const sender = from === null ? null : turned(this.#placeOf(from));
     const places = onward(
       near.length,
       fanout,
-      turned(search(near, this.#self)),
+      turned(this.#placeOf(this.#self)),
       sender,
       kind !== "batched",
     );
@@ -67,8 +72,7 @@ export class Routes {
 
   /** Whether small messages come from `member` by their route: it is this node's parent, sibling or child. */
   isAdjacent(member: Address): boolean {
-    const { near } = this.#layout();
-    const [own, other] = [search(near, this.#self), search(near, member)];
+    const [own, other] = [this.#placeOf(this.#self), this.#placeOf(member)];
     const [ownParent, otherParent] = [
       parentOf(own, fanouts.members),
       parentOf(other, fanouts.members),
@@ -90,10 +94,18 @@ export class Routes {
     return onward(names.length, fanout, placeOf(this.#self), sender, true).map((place) => {
       const members = regions[place] as readonly Address[];
       const order = isBulk ? members.toReversed() : members;
-      const isReached = (member: Address): boolean => !this.#overlay.isSuspended(member);
+      const isReached = (member: Address): boolean =>
+        !this.#overlay.isSuspended(member) && !this.#overlay.isSilent(member);
       const gateway = order.find(isReached) ?? (order[0] as Address);
       return [gateway, order.find((one) => one !== gateway && isReached(one)) ?? gateway];
     });
+  }
+
+  /** A member's place in the tree of this region, or −1. */
+  #placeOf(member: Address): number {
+    const { near, answering } = this.#layout();
+    const place = search(near, member, answering);
+    return place >= 0 ? place : near.indexOf(member, answering);
   }
 
   #layout(): Layout {
@@ -106,13 +118,16 @@ export class Routes {
     const byName = Map.groupBy(all, (member) => this.#peers.regionOf(member));
     const membersOf = (name: string): Address[] => byName.get(name) as Address[];
     const names = [...byName.keys()].sort();
+    const answering = membersOf(own).filter((member) => !this.#overlay.isSilent(member));
+    const silent = membersOf(own).filter((member) => this.#overlay.isSilent(member));
     this.#alive = alive;
     this.#known = {
       changes,
       own,
       names,
       regions: names.map(membersOf),
-      near: membersOf(own),
+      near: [...answering, ...silent],
+      answering: answering.length,
     };
     return this.#known;
   }
@@ -149,10 +164,10 @@ function parentOf(place: number, fanout: number): number {
   return Math.floor((place - 1) / fanout);
 }
 
-/** The index of `wanted` in a sorted list, or −1. */
-function search(sorted: readonly string[], wanted: string): number {
+/** The index of `wanted` among the first `count` items, which are sorted, or −1. */
+function search(sorted: readonly string[], wanted: string, count = sorted.length): number {
   let low = 0;
-  for (let high = sorted.length; low < high; ) {
+  for (let high = count; low < high; ) {
     const middle = (low + high) >>> 1;
     if ((sorted[middle] as string) < wanted) low = middle + 1;
     else high = middle;

@@ -241,9 +241,20 @@ export interface MemberNotice {
   readonly epoch: number;
 }
 
+/** Why a member that is not down gets no requests. */
+export interface Silence {
+  /** What does not answer. `flapping`: the member answers again, but has been silent too often. */
+  readonly cause: "host" | "region" | "flapping";
+  /** The member that passed the verdict, and the one that agreed. */
+  readonly watcher: Address;
+  readonly witness: Address;
+}
+
 /** Events that the host may log, count or trace. Notices never affect behaviour. */
 export type Notice =
   | MemberNotice
+  /** `Replica.silenceOf` has changed for this member. */
+  | { readonly type: "silence"; readonly about: Address; readonly silence: Silence | null }
   /** `about` was dropped from the list: it left or went down long ago, or was replaced by another identity. */
   | { readonly type: "forgotten"; readonly about: Address }
   | { readonly type: "identityConflict"; readonly address: Address; readonly other: NodeId }

@@ -5,6 +5,7 @@ import type { Membership } from "../swim/membership.ts";
 import type { Authors } from "../sync/stalls.ts";
 import type { Now } from "./event.ts";
 import { nodePrefixOf } from "./region.ts";
+import type { ActorLedger } from "../sync/actor-ledger.ts";
 
 export class KnownAuthors implements Authors {
   /** Null while the replica is being put together. */
@@ -32,6 +33,14 @@ export class KnownAuthors implements Authors {
       this.#found.set(actor, members.find(({ state }) => state === "alive") ?? members[0]);
     }
     return this.#found.get(actor);
+  }
+
+  /** How many of an author's versions are known to be missing. The rest of one that was lost with it will never come. */
+  behind(now: Now, author: ActorLedger): number {
+    const { actor, behind, held, partialCount, staged } = author;
+    if (partialCount === 0 || staged?.isEmpty === false) return behind;
+    const isGone = (this.memberOf(actor)?.state ?? "left") === "left" && !this.awaitsMember(now);
+    return isGone ? (held.max ?? 0) - held.count : behind;
   }
 
   awaitsMember(now: Now): boolean {

@@ -241,6 +241,10 @@ export class RegionalGroup {
     this.#group.sync.backlog(now, event);
   }
 
+  setSilent(member: Address, isSilent: boolean): void {
+    this.#group.broadcast.setSilent(member, isSilent);
+  }
+
   rtt(peer: Address, rttMs: number): void {
     if (this.#known.has(peer)) this.#group.broadcast.rtt(peer, rttMs);
   }

@@ -25,7 +25,7 @@ import { hashOfHex } from "../wire/wire-hash.ts";
 import { type AuthorDoubt, AuthorWatch } from "./author-watch.ts";
 import { ReplicationGroup } from "./replication-group.ts";
 import { completeConfig, type GivenConfig, type ReplicaConfig } from "./config.ts";
-import type { AbsentMember, Effect, Event, Now, StoreResponse } from "./event.ts";
+import type { AbsentMember, Effect, Event, Now, Silence, StoreResponse } from "./event.ts";
 import { IdSource, machineOf, machines } from "./ids.ts";
 import type { QueueSize } from "./queue-sizes.ts";
 import { isOfRegion, markOf } from "./region.ts";
@@ -33,6 +33,8 @@ import { RegionalGroup } from "./regional-group.ts";
 import { type Collection, nothingCollected } from "./collection.ts";
 import type { ActorHoldings, StoreSummary, VersionRange } from "./store.ts";
 import { KnownAuthors } from "./known-authors.ts";
+import { hasWatch, Watch } from "../watch/watch.ts";
+import { isWatchMessage } from "../wire/watch-messages.ts";
 
 /** What a `Replica` starts from: its identity, its store's state and its settings. */
 export interface ReplicaOptions {
@@ -106,6 +108,7 @@ export class Replica {
   readonly retired: RetiredMembers;
   /** The group for the tables that all members share. */
   readonly #all: ReplicationGroup;
+  readonly #watch: Watch | null;
   readonly #authorWatch: AuthorWatch;
   readonly #authors: KnownAuthors;
   readonly #collector: Collector;
@@ -151,6 +154,7 @@ export class Replica {
       chunks,
       authorWatch: this.#authorWatch,
     });
+    this.#watch = this.#makeWatch(ids);
     this.retired = new RetiredMembers(this.membership, rng.fork("retired"), ids);
     this.#collector = new Collector({
       retired: this.retired,
@@ -220,9 +224,25 @@ export class Replica {
     return this.#region;
   }
 
+  /** How many members are silent, but not down yet. */
+  get silentCount(): number {
+    return this.#watch?.silentCount ?? 0;
+  }
+
+  /** Why no request should be sent to a member that is alive or suspect; null if nothing speaks against it. */
+  silenceOf(member: Address): Silence | null {
+    return this.#watch?.silenceOf(member) ?? null;
+  }
+
   /** The ledger entry of an author, regional or not. */
   booksOf(actor: ActorId): ActorLedger | undefined {
     return this.ledger.get(actor) ?? this.#region?.ledger.get(actor);
+  }
+
+  /** How many versions of an author this node knows of and still expects. */
+  behind(now: Now, actor: ActorId): number {
+    const books = this.booksOf(actor);
+    return books === undefined ? 0 : this.#authors.behind(now, books);
   }
 
   /** Sorts peers by how soon they can confirm a version that this node wrote as `actor`. */
@@ -276,6 +296,7 @@ export class Replica {
       case "start":
         this.#started = true;
         this.membership.start(now, event.seeds, out, event.known, event.former);
+        this.#watch?.start(now, out);
         this.#all.broadcast.start(now, out);
         this.#all.sync.start(now, out);
         this.#region?.start(now, out);
@@ -308,10 +329,12 @@ export class Replica {
         this.#unreachable(now, event.to, event.plane, out);
         break;
       case "rtt":
+        this.#watch?.rtt(event.peer, event.rttMs);
         this.#all.broadcast.rtt(event.peer, event.rttMs);
         this.#region?.rtt(event.peer, event.rttMs);
         break;
       case "backlog":
+        this.#watch?.heard(now, event.from, out);
         this.#all.sync.backlog(now, event);
         this.#region?.backlog(now, event);
         break;
@@ -365,6 +388,21 @@ export class Replica {
     return { queues, broadcast: this.#all.broadcast.stats(), sync: this.#all.sync.stats() };
   }
 
+  #makeWatch(ids: IdSource): Watch | null {
+    const { config, rng } = this.#options;
+    if (!hasWatch(config.swim)) return null;
+    return new Watch({
+      members: this.membership,
+      config: config.swim,
+      rng: rng.fork("watch"),
+      ids,
+      reroute: (about, isSilent) => {
+        this.#all.broadcast.setSilent(about, isSilent);
+        this.#region?.setSilent(about, isSilent);
+      },
+    });
+  }
+
   #message(
     now: Now,
     from: Address,
@@ -372,6 +410,7 @@ export class Replica {
     bytes: Uint8Array,
     out: Effect[],
   ): void {
+    this.#watch?.heard(now, from, out);
     const before = out.length;
     // The guard sees pings too, so that revocations spread in an idle cluster.
     const isAdmitted = this.#guard?.admits(now.monoMs, from) ?? true;
@@ -384,6 +423,10 @@ export class Replica {
       if (!this.#collector.admits(now, from, out)) return;
       if (isRegional(bytes)) this.#region?.message(now, from, plane, bytes, out);
       else this.#all.message(now, from, plane, bytes, out);
+      return;
+    }
+    if (isWatchMessage(bytes)) {
+      if (isAdmitted) this.#watch?.message(now, from, bytes, out);
       return;
     }
     this.membership.message(now, from, bytes, out);
@@ -408,6 +451,7 @@ export class Replica {
     } else if (machine === machines.gossip || machine === machines.sync) {
       this.#all.timer(now, token, out);
     } else {
+      this.#watch?.timer(now, token, out);
       this.#collector.timer(now, token, out);
       this.retired.timer(now, token, out);
       this.#authorWatch.timer(now, token, out);
@@ -527,6 +571,7 @@ export class Replica {
       const { notice } = effect;
       this.#authors.membersChanged();
       if (notice.type === "member") {
+        this.#watch?.memberChanged(now, notice, out);
         this.retired.memberChanged(now, notice, out);
         this.#collector.memberChanged(now, notice, out);
         this.#all.memberChanged(now, notice.about, notice.state, out);
@@ -534,6 +579,7 @@ export class Replica {
         // A node started from a copy of this disk has the same node id.
         if (notice.nodeId === this.membership.identity.nodeId) this.#met(now, notice.about, out);
       } else if (notice.type === "forgotten") {
+        this.#watch?.forgotten(notice.about);
         this.#all.sync.forgotten(notice.about);
         this.#region?.forgotten(notice.about);
         this.#collector.forgotten(notice.about);

@@ -26,6 +26,8 @@ export interface SchemaSource {
    * same name.
    */
   readonly builtIn?: true;
+  /** Statements of earlier releases for objects of this built-in source. Where one is stored, today's takes its place. */
+  readonly supersedes?: readonly string[];
 }
 
 export type ObjectKind = "table" | "index" | "virtual" | "view" | "trigger";

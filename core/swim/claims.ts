@@ -102,7 +102,7 @@ export class Claims {
     const words = this.#lastWords;
     if (!words.open && this.#context.suspicions.nextDeadline() <= now.monoMs + 0.001)
       words.begin(now, this.#onTrial(now));
-    if (words.open && words.isVoid) for (const slot of words.asked()) this.#adjourn(now, slot);
+    if (words.open && words.isVoid(now)) for (const slot of words.asked()) this.#adjourn(now, slot);
     if (words.open && words.isOver(now)) this.#passVerdict(now, out);
     if (words.open) words.questions(now, questions);
     this.#armSuspicion(now, words.open ? 0 : expireTogetherMs, out);
@@ -162,6 +162,14 @@ export class Claims {
       this.#lastWords.release(other);
       if (other !== slot && !this.#context.pace.sheds) this.#context.questions.push(other);
     }
+    this.#armSuspicion(now, 0, out);
+  }
+
+  /** Others hear this suspect again, so its refutation is on the way: the suspicion begins anew. */
+  reprieve(now: Now, slot: number, out: Effect[]): void {
+    const { roster, suspicions } = this.#context;
+    suspicions.restart(roster.noteAt(slot), now.monoMs, this.#minMs());
+    this.#lastWords.release(slot);
     this.#armSuspicion(now, 0, out);
   }
 

@@ -42,6 +42,8 @@ export interface SwimConfig {
   readonly noticeStalls: boolean;
   /** How many times slower membership may run while timers or answers are late. 1, if absent, never slows it. */
   readonly paceMax?: number;
+  /** The longest pause for which a member is not called silent. 0, or absent, turns the watch off. */
+  readonly silentAfterMs?: number;
   /** The largest datagram that is known to get through. */
   readonly datagramBytes: number;
   /** Minimum time between two exchanges of group digests started by one member. */
@@ -89,6 +91,7 @@ export const lanProfile: SwimConfig = {
   weighDeaths: true,
   noticeStalls: true,
   paceMax: 8,
+  silentAfterMs: 1000,
   datagramBytes: 1200,
   exchangeIntervalMs: 500,
   settleMs: 250,

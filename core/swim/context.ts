@@ -274,7 +274,7 @@ export class Context {
 
   /**
    * Ends the message in the writer with the forced records and as many rumors as fit, each counted
-   * as sent `copies` times. Returns how many records it wrote.
+   * as sent `copies` times; with 0 there are no rumors. Returns how many records it wrote.
    */
   writeUpdates(now: Now, copies: number): number {
     const records = recordWriter;
@@ -284,7 +284,7 @@ export class Context {
       this.writeMember(records, this.#forced[i] as number, this.#forcedFull[i] as boolean, now);
       count++;
     }
-    if (this.rumors.size > 0) count += this.#writeRumors(now, copies);
+    if (copies > 0 && this.rumors.size > 0) count += this.#writeRumors(now, copies);
     this.#forced.length = 0;
     this.#forcedFull.length = 0;
     writer.varint(count);

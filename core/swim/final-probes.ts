@@ -68,9 +68,10 @@ export class FinalProbes {
     this.#turn = 0;
   }
 
-  /** Whether this node has become late since the pings began, so that silence proves nothing. */
-  get isVoid(): boolean {
+  /** Whether this node has become late since the pings began, or hears nobody, so that silence proves nothing. */
+  isVoid(now: Now): boolean {
     const { pace } = this.#context;
+    if (this.isOver(now) && pace.seemsBlocked(now)) return true;
     return pace.lateMs >= this.#begunMs || (pace.sheds && !this.#begunShedding);
   }
 

@@ -239,6 +239,28 @@ export class Membership {
     this.#settle(now, out);
   }
 
+  /** Pings a member for the watch. Every release answers, and silence accuses nobody. */
+  ping(now: Now, address: Address, out: Effect[]): void {
+    if (this.isPeer(address))
+      this.#prober.pingBare(now, this.#context.directory.slotOf(address), out);
+  }
+
+  /** Says whether the watch would notice a crash, so that probes may be rare. */
+  relax(isWatched: boolean): void {
+    this.#prober.isWatched = isWatched;
+  }
+
+  /** Call when a silent member answers again. */
+  reprieve(now: Now, address: Address, out: Effect[]): void {
+    if (this.stateOf(address) === "suspect")
+      this.#claims.reprieve(now, this.#context.directory.slotOf(address), out);
+  }
+
+  /** Names a member that the watch misses. */
+  probeNext(address: Address): void {
+    this.#prober.probeNext(this.#context.directory.slotOf(address));
+  }
+
   get identity(): Identity {
     return this.#context.self;
   }
@@ -263,6 +285,11 @@ export class Membership {
     return this.#context.pace.factor;
   }
 
+  /** Whether the node sheds work because its own timers are late. */
+  get isOverloaded(): boolean {
+    return this.#context.pace.isOverloaded;
+  }
+
   /** Whether the node is still waiting for a seed to answer. */
   get joining(): boolean {
     return this.#joiner.joining;
@@ -282,6 +309,20 @@ export class Membership {
     const { directory, roster } = this.#context;
     const slot = directory.slotOf(address);
     return roster.entryAt(slot) < 0 ? undefined : roster.stateAt(slot);
+  }
+
+  /** Whether another member at this address is alive or suspect. */
+  isPeer(address: Address): boolean {
+    const state = this.stateOf(address);
+    return (state === "alive" || state === "suspect") && address !== this.#address;
+  }
+
+  /** The other members that are alive or suspect, in no order. A new array at each call. */
+  peerAddresses(): Address[] {
+    const { directory, roster } = this.#context;
+    const addresses: Address[] = [];
+    for (let i = 0; i < roster.peers; i++) addresses.push(directory.addressOf(roster.peerAt(i)));
+    return addresses;
   }
 
   /** The identity known at an address, in any state. */

@@ -40,6 +40,7 @@ export class MessageHandler {
   handle(now: Now, from: Address, m: SwimMessage, out: Effect[]): void {
     const { exchange, own } = this.#parts;
     own.owed = "nothing";
+    this.#context.pace.heard(now);
     if (m.size > 0) this.#context.hearSize(now, m.size);
     this.#parts.claims.signOfLife(now, this.#context.directory.slotOf(from), out);
     this.#dispatch(now, from, m, out);

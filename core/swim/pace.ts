@@ -15,12 +15,16 @@ const riseWeight = 1 / 2;
 const fallWeight = 1 / 16;
 /** How many of the latest pings are timed. */
 const timedPings = 64;
+/** The sequence number of pings that are not timed. */
+export const untimedSeq = 0xffff;
 
 /** How many periods a member counts as slow. */
 const slowPeriods = 10;
 /** A member counts as slow from this many refutations on, unless `forgetPeriods` lie between two. */
 const slowRefutations = 3;
 const forgetPeriods = 30;
+/** For this many periods after late answers, a node that hears nobody blames itself. Then it takes itself for cut off. */
+const blockedPeriods = 60;
 /** The most members whose lateness is remembered. Overflow policy: the others are treated as punctual. */
 const maxRemembered = 256;
 
@@ -28,20 +32,43 @@ const maxRemembered = 256;
 const needs = { finalPing: 1, retry: 2, exchange: 2, reconnect: 3 } as const;
 export const maxAllowance = needs.reconnect;
 
+/** Lateness in multiples of what is tolerated, smoothed over periods. */
+class Lateness {
+  factor = 1;
+  #worst = 0;
+  #smoothed = 0;
+
+  note(lateness: number): void {
+    this.#worst = Math.max(this.#worst, lateness);
+  }
+
+  endPeriod(maxFactor: number): void {
+    const change = Math.min(this.#worst, maxStep * this.factor, maxFactor) - this.#smoothed;
+    this.#smoothed += change * (change > 0 ? riseWeight : fallWeight);
+    this.#worst = 0;
+    this.factor = Math.min(maxFactor, 1 + Math.floor(this.#smoothed));
+  }
+}
+
 export class Pace {
   /** How many times slower than configured membership runs. Above 1 the node sheds work. */
   factor = 1;
   /** When a timer was last later than the pace allows for. */
   lateMs = -Infinity;
+  /** The longest recent round trip of a ping that was answered in time. */
+  roundTripMs = 0;
   readonly #config: SwimConfig;
   readonly #max: number;
-  /** Lateness in multiples of what is tolerated: the worst of this period, and smoothed. */
-  #worst = 0;
-  #smoothed = 0;
+  readonly #ofAll = new Lateness();
+  readonly #ofTimers = new Lateness();
   #allowance: number = maxAllowance;
   /** When pings were sent, by sequence number. An overwritten time makes an answer seem less late, never more. */
   readonly #pingedMs = new Float64Array(timedPings).fill(Infinity);
   #lastLateSlot = -1;
+  #pausedUntilMs = -Infinity;
+  /** When any message last arrived, and when answers of several members last came late. */
+  #heardMs = -Infinity;
+  #answeredLateMs = -Infinity;
   readonly #members = new Map<number, { refutations: number; atMs: number }>();
 
   constructor(config: SwimConfig) {
@@ -53,13 +80,17 @@ export class Pace {
     return this.factor > 1;
   }
 
+  /** Whether this node itself is short of CPU. It also sheds work when only answers are late. */
+  get isOverloaded(): boolean {
+    return this.#ofTimers.factor > 1;
+  }
+
   /** Call once a period. */
   tick(now: Now): void {
     this.#allowance = Math.min(maxAllowance, this.#allowance + 1 / this.factor);
-    const change = Math.min(this.#worst, maxStep * this.factor, this.#max) - this.#smoothed;
-    this.#smoothed += change * (change > 0 ? riseWeight : fallWeight);
-    this.#worst = 0;
-    this.factor = Math.min(this.#max, 1 + Math.floor(this.#smoothed));
+    this.#ofAll.endPeriod(this.#max);
+    this.#ofTimers.endPeriod(this.#max);
+    this.factor = this.#ofAll.factor;
     if (this.#members.size === 0) return;
     for (const [slot, { atMs }] of this.#members)
       if (now.monoMs - atMs > forgetPeriods * this.#config.periodMs) this.#members.delete(slot);
@@ -76,7 +107,10 @@ export class Pace {
   timerFired(now: Now, lateMs: number): void {
     const lateness = lateMs / (latePeriods * this.#config.periodMs);
     if (lateness <= 1 || this.#max === 1) return;
-    this.#worst = Math.max(this.#worst, lateness);
+    // One pause makes several timers late, and counts once.
+    this.#ofTimers.note(lateness * Math.min(1, (now.monoMs - this.#pausedUntilMs) / lateMs));
+    this.#pausedUntilMs = now.monoMs;
+    this.#ofAll.note(lateness);
     if (lateness > this.factor) this.lateMs = now.monoMs;
   }
 
@@ -87,16 +121,33 @@ export class Pace {
 
   /** The member in `slot` has answered a ping itself. */
   acked(now: Now, slot: number, seq: number): void {
+    if (seq === untimedSeq) return;
     const pingedMs = this.#pingedMs[seq % timedPings] as number;
     const lateness = (now.monoMs - pingedMs) / this.#config.probeTimeoutMs;
     if (lateness <= 1) {
+      if (this.#max > 1)
+        this.roundTripMs = Math.max(now.monoMs - pingedMs, this.roundTripMs * (1 - fallWeight));
       this.forget(slot);
       return;
     }
     this.refuted(now, slot, slowRefutations);
     // One slow member must not delay the detection of other members' crashes.
-    if (slot !== this.#lastLateSlot) this.#worst = Math.max(this.#worst, lateness);
+    if (slot !== this.#lastLateSlot) {
+      this.#ofAll.note(lateness);
+      if (this.#lastLateSlot >= 0 && this.#max > 1) this.#answeredLateMs = now.monoMs;
+    }
     this.#lastLateSlot = slot;
+  }
+
+  heard(now: Now): void {
+    this.#heardMs = now.monoMs;
+  }
+
+  /** Whether nothing arrives, as it did not before when the messages were only held up on this side. */
+  seemsBlocked(now: Now): boolean {
+    const { periodMs } = this.#config;
+    const wasBlocked = now.monoMs - this.#answeredLateMs < blockedPeriods * periodMs;
+    return wasBlocked && now.monoMs - this.#heardMs > periodMs;
   }
 
   /** The member has refuted an accusation. In a large cluster, that is all that most nodes see of its lateness. */

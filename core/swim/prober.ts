@@ -9,10 +9,20 @@ import type { Effect, Now } from "../node/event.ts";
 import { beginPing, flagReliable, writePingReq } from "../wire/swim-messages.ts";
 import type { Claims } from "./claims.ts";
 import { type Context, timerPeriod, timerProbe } from "./context.ts";
+import { untimedSeq } from "./pace.ts";
 
 const seqs = 0x1_0000;
 
+/** While the watch is calm, this many probes a second are left out. With their acks, they pay for its heartbeats. */
+const savedProbesPerSec = 0.8;
+/** The longest time between two probes that this may cause. */
+const relaxedPeriodMs = 5000;
+/** Pings also compare member lists, so they stay frequent for this many periods after a change. */
+const alertPeriods = 10;
+
 export class Prober {
+  /** Whether the watch would notice a crash. */
+  isWatched = false;
   readonly #context: Context;
   readonly #claims: Claims;
   #seq = 0;
@@ -26,6 +36,11 @@ export class Prober {
   #asked = 0;
   /** How many more periods to wait before the next probe. */
   #longer = 0;
+  /** The member that the watch misses, or −1. */
+  #missed = -1;
+  #relaxedPeriods = 0;
+  /** The thousandths of a probe that may be left out. */
+  #savings = 0;
 
   constructor(context: Context, claims: Claims) {
     this.#context = context;
@@ -43,12 +58,34 @@ export class Prober {
    * then sent in between, so that lists are still compared every period, unless the node sheds work.
    */
   tick(now: Now, out: Effect[]): void {
+    this.#savings =
+      Math.min(this.#savings, 1000) + savedProbesPerSec * this.#context.config.periodMs;
+    if (this.#savings >= 1000 && this.#relaxes(now)) {
+      this.#savings -= 1000;
+      this.#relaxedPeriods++;
+      this.skip(now, false, out);
+      return;
+    }
+    this.#relaxedPeriods = 0;
     if (this.#longer === 0) {
       this.#period(now, out);
       return;
     }
     this.#longer--;
     this.skip(now, true, out);
+  }
+
+  #relaxes(now: Now): boolean {
+    const { config, roster, rumors, changedMs } = this.#context;
+    if (!this.isWatched || this.#slot >= 0 || this.#stretch() > 1) return false;
+    if (roster.suspects > 0 || rumors.size > 0) return false;
+    if (now.monoMs - changedMs < alertPeriods * config.periodMs) return false;
+    return (this.#relaxedPeriods + 1) * config.periodMs < relaxedPeriodMs;
+  }
+
+  /** Makes up for the probes that relaxed members leave out. Where they leave out none, it would hasten a death. */
+  probeNext(slot: number): void {
+    if (this.#context.config.periodMs < relaxedPeriodMs) this.#missed = slot;
   }
 
   /** Lets a period pass without a probe. */
@@ -90,6 +127,8 @@ export class Prober {
     }
     if (pace.allows("retry")) this.#ping(now, this.#slot, this.#probeSeq, true, out);
     if (pace.sheds) return;
+    if (this.#longer === 0 && this.#detourMs > config.periodMs - config.probeTimeoutMs)
+      this.#longer = 1;
     const hi = directory.tagHi(this.#entry);
     const lo = directory.tagLo(this.#entry);
     // Helpers are neighbours in the probe order, which is shuffled continually. A few may be unusable.
@@ -106,6 +145,11 @@ export class Prober {
       this.#context.send(helper, "pingReq", false, out);
     }
     this.#asked = this.#helpers.length;
+  }
+
+  /** How long an answer may take through a helper, or after a retransmission. */
+  get #detourMs(): number {
+    return 3 * this.#context.pace.roundTripMs;
   }
 
   /** Whether the member is one of a few suspects, and a further accuser would change nothing. */
@@ -126,13 +170,14 @@ export class Prober {
     return true;
   }
 
-  /** A helper could not reach the target either. Once all helpers have said so, the probe fails early. */
+  /** A helper could not reach the target either. Once all helpers have said so, the probe fails early, unless they spoke too soon. */
   nacked(now: Now, from: Address, seq: number, out: Effect[]): void {
     if (this.#slot < 0 || seq !== this.#probeSeq) return;
     const at = this.#helpers.indexOf(from);
     if (at < 0) return;
     this.#helpers.splice(at, 1);
-    if (this.#helpers.length === 0) this.#fail(now, out);
+    const isFinal = this.#detourMs <= this.#context.config.nackTimeoutMs;
+    if (this.#helpers.length === 0 && isFinal) this.#fail(now, out);
   }
 
   /** Cancels the current probe after this node was frozen, since its result would say nothing about the target. */
@@ -147,10 +192,21 @@ export class Prober {
     this.#ping(now, slot, this.nextSeq(), false, out);
   }
 
+  /** A ping that is likely to be lost or late: it spends no rumors, and is not timed. */
+  pingBare(now: Now, slot: number, out: Effect[]): void {
+    const { roster, directory, writer, selfTag } = this.#context;
+    beginPing(writer, 0, untimedSeq, selfTag, directory.tagLo(roster.entryAt(slot)), roster.root);
+    this.#context.warn(slot);
+    this.#context.writeUpdates(now, 0);
+    this.#context.send(directory.addressOf(slot), "ping", false, out);
+  }
+
   #begin(now: Now, out: Effect[]): void {
     const { roster, config, probeRng, urgent, pace } = this.#context;
     assert(this.#slot < 0, "one probe at a time");
-    let slot = -1;
+    const missed = this.#missed;
+    let slot = roster.entryAt(missed) >= 0 && roster.isPeer(missed) ? missed : -1;
+    this.#missed = -1;
     while (slot < 0 && urgent.length > 0) {
       const next = urgent.shift() as number;
       const isSuspect = roster.entryAt(next) >= 0 && roster.stateAt(next) === "suspect";

@@ -64,7 +64,8 @@ export class Relays {
     this.#context.warn(slot);
     this.#context.writeUpdates(now, 1);
     this.#context.send(directory.addressOf(slot), "ping", false, out);
-    if (this.#relays.length === 1) this.#context.arm(timerRelay, now, config.nackTimeoutMs, out);
+    if (this.#relays.length === 1 || nackAtMs < this.#context.dueMs(timerRelay))
+      this.#context.arm(timerRelay, now, config.nackTimeoutMs, out);
   }
 
   /** Forwards the ack of a relayed ping to the node that requested it. */
@@ -79,10 +80,10 @@ export class Relays {
     this.#context.send(origin, "ack", false, out);
   }
 
-  /** Sends the nacks that are due. A late ack is still passed on until another timeout has gone by. */
+  /** Sends the nacks that are due. A late ack is still passed on for another timeout, or a round trip. */
   timer(now: Now, out: Effect[]): void {
-    const { config, writer } = this.#context;
-    const keptMs = config.nackTimeoutMs;
+    const { config, writer, pace } = this.#context;
+    const keptMs = Math.max(config.nackTimeoutMs, pace.roundTripMs);
     this.#relays = this.#relays.filter((relay) => relay.nackAtMs + keptMs > now.monoMs);
     let nextMs = Infinity;
     for (const relay of this.#relays) {

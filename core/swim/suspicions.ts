@@ -63,6 +63,11 @@ export class Suspicions {
     this.setDeadline(index, deadlineMs);
   }
 
+  restart(index: number, nowMs: number, leastMs: number): void {
+    this.#cells[index * words + startedWord] = nowMs;
+    this.setDeadline(index, Math.max(this.deadlineAt(index), nowMs + leastMs));
+  }
+
   /** Returns the new suspicion's index, valid until the next `close`. */
   open(slot: number, nowMs: number): number {
     if ((this.#size + 1) * words > this.#cells.length) this.#grow();

@@ -48,6 +48,8 @@ export class LiveMerge {
   readonly #stopped = new Set<unknown>();
   /** By node: the hash of its last state. */
   readonly #hashes = new Map<unknown, unknown>();
+  /** By node: the members that it takes for silent. */
+  readonly #silent = new Map<unknown, Set<unknown>>();
   #nodes = 0;
   #connections = 0;
   #beganUs = -1;
@@ -144,6 +146,9 @@ export class LiveMerge {
     if (this.#regions.has(n) && this.#regions.get(n) !== region)
       this.#write(offset, { k: "move", n, region, actor });
     this.#regions.set(n, region);
+    // The node repeats the verdicts that still hold.
+    for (const about of this.#silent.get(n) ?? []) this.#write(offset, { k: "cleared", n, about });
+    this.#silent.set(n, new Set());
     if (this.#stopped.delete(n)) this.#write(offset, { k: "restart", n, actor });
   }
 
@@ -177,6 +182,8 @@ export class LiveMerge {
     } else for (const key of nodeFields(k)) event[key] = this.#number(connection, line[key]);
     if (k === "move") this.#regions.set(event["n"], line["region"]);
     if (k === "leave") this.#stopped.add(event["n"]);
+    if (k === "silent") this.#silent.get(event["n"])?.add(event["about"]);
+    if (k === "cleared") this.#silent.get(event["n"])?.delete(event["about"]);
     if (k === "state") this.#hashes.set(event["n"], line["hash"]);
     if (k === "send" && this.#tells(connection, event["n"], event["to"])) return;
     if (typeof m === "number")
@@ -219,7 +226,10 @@ function nodeFields(kind: string): readonly string[] {
     case "recv":
     case "snapshot":
       return ["n", "from"];
+    case "silent":
+      return ["n", "about", "watcher", "witness"];
     case "member":
+    case "cleared":
       return ["n", "about"];
     default:
       return ["n"];

@@ -2,7 +2,7 @@
  * Trace format 1: a header, then one event per line, as NDJSON. Used by the simulator, live nodes and the visualizer. A
  * reader skips kinds and fields that it does not know. `docs/simulator/trace.md` is the reference.
  */
-import type { MemberState, Plane } from "../node/event.ts";
+import type { MemberState, Plane, Silence } from "../node/event.ts";
 import type { TaggedValue } from "./tagged-value.ts";
 
 /** The version of the trace format. */
@@ -86,6 +86,16 @@ export type TraceEvent =
       readonly inc: number;
       readonly epoch: number;
     })
+  | (At & {
+      /** The node keeps a member out of its answers, by the verdict of `watcher` and `witness`. */
+      readonly k: "silent";
+      readonly about: number;
+      readonly cause: Silence["cause"];
+      readonly watcher: number;
+      readonly witness: number;
+    })
+  /** The verdict has ended: the member answers, or is down. */
+  | (At & { readonly k: "cleared"; readonly about: number })
   | (At & {
       readonly k: "commit";
       readonly actor: string;

@@ -10,6 +10,11 @@ export const messageKinds = {
   memberGroups: 7,
   join: 8,
   joinReply: 9,
+  // watch
+  heartbeat: 16,
+  inquiry: 17,
+  findings: 18,
+  verdicts: 19,
   // broadcast
   push: 32,
   ihave: 33,

@@ -4,11 +4,12 @@ import { colours } from "../../runtime/lab/plot/palette.ts";
 import type { Estimate } from "../../runtime/lab/plot/statistics.ts";
 import { swimMessagesPerPeriod, swimPeriodsToDetection } from "./published.ts";
 import { type Line, linesOf, type Summary } from "./summary.ts";
+import { type TradeOff, tradeOffPanels } from "../framework/trade-off.ts";
 
 const x = { label: "members", scale: "log", ticks: [16, 64, 256, 1000, 4000, 10_000] } as const;
 const phiLook = { dashed: true, shape: "cross" } as const;
 
-export function plot(summary: Summary): string {
+export function plot(summary: Summary & Partial<TradeOff>): string {
   const lines = linesOf(summary, "patina");
   const phi = linesOf(summary, "phi");
   const nodes = lines.map((line) => line.nodes);
@@ -117,6 +118,7 @@ export function plot(summary: Summary): string {
           flat("theory: 2, and e/(e−1)", swimPeriodsToDetection),
         ],
       },
+      ...tradeOffPanels("Speed against mistakes under loss and pauses", summary),
     ],
   });
 }

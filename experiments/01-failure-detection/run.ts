@@ -11,6 +11,7 @@ import {
 } from "./published.ts";
 import { type Line, lineFor, linesOf, summarise, type Summary, troubleFor } from "./summary.ts";
 import { fixed, tables } from "./tables.ts";
+import { withTradeOff } from "../framework/trade-off.ts";
 
 /** Seeds by size: small clusters are cheap, and their times differ more from run to run. */
 const fullSeeds: Readonly<Record<number, number>> = {
@@ -161,7 +162,7 @@ function underTrouble(summary: Summary): Claim {
   };
 }
 
-export default experiment<Cell, Row, Summary>({
+const membershipAlone = experiment<Cell, Row, Summary>({
   name: "01-failure-detection",
   title: "Failure detection",
   question:
@@ -177,3 +178,5 @@ export default experiment<Cell, Row, Summary>({
   plot,
   values: tables,
 });
+
+export default withTradeOff("loss", membershipAlone);

@@ -3,6 +3,7 @@ import { lanProfile, type SwimConfig } from "../../core/swim/config.ts";
 import { type Anomaly, type Io, lifeguardGrid } from "../../sim/labs/swim/lifeguard.ts";
 import phiAccrual from "../examples/phi-accrual.ts";
 import { seedOf, type Size } from "../framework/experiment.ts";
+import { buddy, health, lifeguardParts, plainSwim, suspicion } from "../framework/detectors.ts";
 
 export type Cell = Readonly<{
   io: Io;
@@ -13,25 +14,8 @@ export type Cell = Readonly<{
   seed: string;
 }>;
 
-/** The numbers of the paper's evaluation: α = 5; β = 1 without, 6 with dynamic suspicion. */
-const swim: SwimConfig = {
-  ...lanProfile,
-  suspicionFactor: 5,
-  suspicionMaxFactor: 1,
-  suspicionConfirmations: 0,
-  localHealthMax: 0,
-  tellAccused: false,
-  weighDeaths: false,
-  noticeStalls: false,
-  paceMax: 1,
-  lastWordMs: 0,
-};
-
-const { suspicionConfirmations, localHealthMax } = lanProfile;
-const health = { localHealthMax };
-const suspicion = { suspicionMaxFactor: 6, suspicionConfirmations };
+const swim: SwimConfig = { ...lanProfile, ...plainSwim };
 const phi = "φ accrual";
-const buddy = { tellAccused: true };
 
 /**
  * SWIM with each selection of Lifeguard's three parts; SWIM with Patina's rule that treats a
@@ -46,7 +30,7 @@ export const configs: Readonly<Record<string, SwimConfig>> = {
   "suspicion + buddy": { ...swim, ...suspicion, ...buddy },
   "health + buddy": { ...swim, ...health, ...buddy },
   "health + suspicion": { ...swim, ...health, ...suspicion },
-  Lifeguard: { ...swim, ...health, ...suspicion, ...buddy },
+  Lifeguard: { ...swim, ...lifeguardParts },
   "SWIM, deaths weighed": { ...swim, weighDeaths: true, noticeStalls: true },
   Patina: lanProfile,
   [phi]: { ...swim, detector: { make: phiAccrual.detector, params: phiAccrual.params } },

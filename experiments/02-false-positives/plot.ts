@@ -4,6 +4,7 @@ import { drawFigure } from "../../runtime/lab/plot/draw.ts";
 import type { Panel, Point, Series } from "../../runtime/lab/plot/figure.ts";
 import { colours } from "../../runtime/lab/plot/palette.ts";
 import type { Summary } from "./summary.ts";
+import { type TradeOff, tradeOffPanels } from "../framework/trade-off.ts";
 
 const looks = [
   ["SWIM", colours.second, "square"],
@@ -17,7 +18,8 @@ const looks = [
 
 const foot = 0.5;
 
-export function plot({ lines }: Summary): string {
+export function plot(summary: Summary & Partial<TradeOff>): string {
+  const { lines } = summary;
   const counts = (value: number): string => (value < 1 ? "0" : readable(value));
   const ticks = [foot, 10, 100, 1000, 1e4, 1e5, 1e6];
   const y = { label: "false positives", scale: "log", ticks, format: counts } as const;
@@ -81,6 +83,7 @@ export function plot({ lines }: Summary): string {
         y,
         series: over("byOpenMs"),
       },
+      ...tradeOffPanels("Speed against mistakes, with 4 slow members among 32", summary),
     ],
   });
 }

@@ -17,6 +17,7 @@ import {
   type Told,
 } from "./summary.ts";
 import { tables } from "./tables.ts";
+import { withTradeOff } from "../framework/trade-off.ts";
 
 function runCell(cell: Cell): Row {
   return falsePositives(cell, cell.seed, configs[cell.parts] as SwimConfig, cell.io);
@@ -25,7 +26,24 @@ function runCell(cell: Cell): Row {
 function claims(summary: Summary, size: Size): Claim[] {
   const own = patinaClaim(summary);
   if (size === "quick") return [own];
-  return [...stallClaims(summary), ...waitClaims(summary), own, weighClaim(summary)];
+  return [
+    ...stallClaims(summary),
+    ...waitClaims(summary),
+    own,
+    overallClaim(summary),
+    weighClaim(summary),
+  ];
+}
+
+function overallClaim(summary: Summary): Claim {
+  const patina = lineOf(summary, "waits", "Patina").byAny;
+  const lifeguard = lineOf(summary, "waits", "Lifeguard").byAny;
+  return {
+    text:
+      `Over all members, the slow ones included, Patina has ${count(patina.median)} false positives when messages ` +
+      `wait, and Lifeguard ${count(lifeguard.median)} (predicted: fewer than Lifeguard).`,
+    holds: patina.most < lifeguard.least,
+  };
 }
 
 function patinaClaim(summary: Summary): Claim {
@@ -106,7 +124,7 @@ function weighClaim(summary: Summary): Claim {
   };
 }
 
-export default experiment<Cell, Row, Summary>({
+const membershipAlone = experiment<Cell, Row, Summary>({
   name: "02-false-positives",
   title: "False positives",
   question:
@@ -121,3 +139,5 @@ export default experiment<Cell, Row, Summary>({
   plot,
   values: tables,
 });
+
+export default withTradeOff("slow", membershipAlone);

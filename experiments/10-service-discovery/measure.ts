@@ -1,218 +1,81 @@
 /** A world-wide fleet with one instance a node, and when each node's answer changes. */
 import { assert } from "../../core/base/assert.ts";
-import type { Address } from "../../core/base/ids.ts";
-import { presenceOf } from "../../core/catalog/view.ts";
-import type { Op } from "../../core/node/store.ts";
-import type { SimNode } from "../../sim/host/node.ts";
-import { regionNames } from "../../sim/network/regions.ts";
-import { createRng } from "../../sim/kernel/rng.ts";
-import { Fleet } from "../framework/fleet.ts";
 import { quantile, rounded } from "../../runtime/lab/plot/statistics.ts";
+import { range } from "../../sim/built-in/parts.ts";
+import { createRng } from "../../sim/kernel/rng.ts";
+import { regionNames } from "../../sim/network/regions.ts";
+import { Fleet, reachedMs } from "../framework/fleet.ts";
+import { type Outcome, Outages } from "../framework/outages.ts";
 
-export type Cell = Readonly<{ nodes: number; profile: "lan" | "wan"; seed: string }>;
+export type Cell = Readonly<{ nodes: number; profile: "lan" | "wan"; loss: number; seed: string }>;
 
-/** Times are in ms, until half of the nodes and all of them answer rightly. */
-export type Row = Readonly<{
-  checkHalf: number;
-  checkAll: number;
-  deathHalf: number;
-  deathAll: number;
-  cutHalf: number;
-  cutAll: number;
-  healHalf: number;
-  healAll: number;
-  /** Instances that each side answers with at the end of the cut: the fewest of any node, and how many it should. */
-  largeAnswers: number;
-  largeHealthy: number;
-  smallAnswers: number;
-  smallHealthy: number;
-  /** The most healthy instances of its own side that a node left out at any look during the cut. */
-  mostLeftOut: number;
-  /** Transactions besides the checks'. */
-  otherWrites: number;
-}>;
+export const events = {
+  check: "a check fails",
+  death: "a host dies",
+  cut: "a cut begins",
+  heal: "a cut of 6 s heals",
+  lateHeal: "a cut of 60 s heals",
+} as const;
+export type Event = keyof typeof events;
 
-const schema = ["CREATE TABLE nodes (name TEXT NOT NULL PRIMARY KEY, member TEXT, status TEXT)"];
+/** The ms until half of the nodes, and all, answer rightly; and how often a node dropped a host that it could reach. */
+export type Row = Readonly<Record<`${Event}${"Half" | "All" | "Missing"}` | "otherWrites", number>>;
+
 const failures = 10;
-const deaths = 3;
-/** How many nodes of each side are asked during and after the cut, and how often at first. */
-const asked = 20;
-const lookMs = 500;
-const patienceMs = 900_000;
+const deaths = 5;
 
-export function measure({ nodes, profile, seed }: Cell): Row {
+export function measure({ nodes, profile, loss, seed }: Cell): Row {
   const fleet = new Fleet(
     {
-      nodes: Array.from({ length: nodes }, (_, i) => ({
-        region: regionNames[i % regionNames.length],
-      })),
+      nodes: range(0, nodes).map((n) => ({ region: regionNames[n % regionNames.length] })),
       durationMs: 3_600_000,
-      schema,
-      network: { latencyMs: { geo: "world" }, loss: 0.01 },
+      network: { latencyMs: { geo: "world" }, loss },
       profile,
       start: "warm",
     },
     seed,
   );
   const rng = createRng(seed).fork("victims");
-  const healthy = new Set(fleet.nodes);
-  const victim = (among: readonly SimNode[] = [...healthy]): SimNode => {
-    const node = among[rng.below(among.length)] as SimNode;
-    healthy.delete(node);
-    return node;
-  };
-  register(fleet);
-  const before = fleet.writes.length;
-  const checks = Array.from({ length: failures }, () => timeFailure(fleet, victim()));
-  const dead = timeDeaths(
-    fleet,
-    Array.from({ length: deaths }, () => victim()),
+  const living = range(0, nodes);
+  const small = living.filter((n) => n % regionNames.length < regionNames.length / 4);
+  const outages = new Outages(fleet);
+  const check = typical(range(0, failures).map(() => failCheck(fleet, outages, rng.below(nodes))));
+  const death = typical(
+    range(0, deaths).map(() => outages.crash(living.splice(rng.below(living.length), 1), 4000)),
   );
-
-  const live = fleet.nodes.filter((node) => node.live);
-  const isSmall = ({ n }: SimNode): boolean => n % regionNames.length < regionNames.length / 4;
-  const sides = [live.filter((node) => !isSmall(node)), live.filter(isSmall)];
-  const groups = sides.map((side) => side.map(({ n }) => n));
-  const { faults } = fleet.run;
-  faults.carryOut({ kind: "partition", atMs: fleet.nowMs, groups, oneway: false, untilMs: null });
-  const healthyOf = (side: readonly SimNode[]) => side.filter((node) => healthy.has(node));
-  for (const side of sides) failCheck(victim(healthyOf(side)));
-  const cut = timeAnswers(
-    fleet,
-    sides.map((side) => [side, healthyOf(side)]),
-  );
-  const [large = [], small = []] = sides;
-  const fewest = (side: readonly SimNode[]) =>
-    Math.min(...sample(side).map((node) => answerOf(node).size));
-  const [largeAnswers, smallAnswers] = [fewest(large), fewest(small)];
-  faults.carryOut({ kind: "heal", atMs: fleet.nowMs });
-  const heal = timeAnswers(
-    fleet,
-    sides.map((side) => [side, [...healthy]]),
-  );
+  const shortCut = outages.cut(small, 6000);
+  const heal = outages.heal(20_000);
+  const cut = typical([shortCut, outages.cut(small, 60_000)]);
+  const lateHeal = outages.heal(20_000);
   fleet.run.abandon();
-
-  const typical = (runs: readonly number[][], share: number): number =>
-    at(
-      runs.map((times) => at(times, share)),
-      0.5,
-    );
-  return {
-    checkHalf: typical(checks, 0.5),
-    checkAll: typical(checks, 1),
-    deathHalf: typical(dead, 0.5),
-    deathAll: typical(dead, 1),
-    cutHalf: at(cut.times, 0.5),
-    cutAll: at(cut.times, 1),
-    healHalf: at(heal.times, 0.5),
-    healAll: at(heal.times, 1),
-    largeAnswers,
-    largeHealthy: healthyOf(large).length,
-    smallAnswers,
-    smallHealthy: healthyOf(small).length,
-    mostLeftOut: cut.mostLeftOut,
-    otherWrites: fleet.writes.length - before - failures - sides.length,
-  };
-}
-
-/** Enters every node with a passing instance. The broadcast tree takes its shape from these writes. */
-function register(fleet: Fleet): void {
-  const rows = fleet.nodes.map(
-    ({ name, address }): Op => ["insert", "nodes", { name, member: address, status: "passing" }],
-  );
-  for (let from = 0; from < rows.length; from += 20) {
-    fleet.runUntil(fleet.nowMs + 200);
-    fleet.nodes[0]?.submit({ type: "ops", ops: rows.slice(from, from + 20) });
-  }
-  fleet.runUntil(fleet.nowMs + 5000);
-}
-
-/** The names of the nodes whose instance this node would answer with. */
-function answerOf({ store, replica }: SimNode): Set<string> {
-  const names = new Set<string>();
-  for (const row of store?.rows("nodes") ?? []) {
-    const [name, member, status] = row as [string, Address, string];
-    const presence = presenceOf(name, replica?.membership.memberOf(member));
-    if (status === "passing" && presence === "up") names.add(name);
-  }
-  return names;
-}
-
-function failCheck(node: SimNode): void {
-  node.submit({
-    type: "ops",
-    ops: [["update", "nodes", { name: node.name }, { status: "critical" }]],
-  });
-}
-
-function timeFailure(fleet: Fleet, node: SimNode): number[] {
-  const index = fleet.writes.length;
-  failCheck(node);
-  runUntil(fleet, () => fleet.writes[index]?.appliedUs.length === fleet.nodes.length - 1);
-  const { committedUs = 0, appliedUs = [] } = fleet.writes[index] ?? {};
-  return appliedUs.map((us) => (us - committedUs) / 1000);
-}
-
-/** Kills the nodes at once. @returns for each, when the others had it as down */
-function timeDeaths(fleet: Fleet, victims: readonly SimNode[]): number[][] {
-  const { world, faults } = fleet.run;
-  const { checks } = world;
-  const fromMs = fleet.nowMs;
-  const seen = new Map(victims.map(({ address }) => [address, new Map<SimNode, number>()]));
-  world.checks = [
-    ...checks,
-    {
-      noticed(node, notice) {
-        if (notice.type === "member" && notice.state === "down")
-          seen.get(notice.about)?.set(node, fleet.nowMs - fromMs);
-      },
+  const columns = Object.entries({ check, death, cut, heal, lateHeal }).flatMap(
+    ([event, outcome]) => {
+      assert(Number.isFinite(outcome.allMs), "the answers settle");
+      return [
+        [`${event}Half`, outcome.halfMs],
+        [`${event}All`, outcome.allMs],
+        [`${event}Missing`, outcome.wronglyMissing],
+      ];
     },
-  ];
-  for (const { n } of victims)
-    faults.carryOut({ kind: "crash", atMs: fromMs, node: n, disk: "kept" });
-  const others = fleet.nodes.length - victims.length;
-  runUntil(fleet, () => [...seen.values()].every(({ size }) => size === others));
-  world.checks = checks;
-  return [...seen.values()].map((times) => [...times.values()]);
+  );
+  return { ...Object.fromEntries(columns), otherWrites: fleet.writes.length - failures } as Row;
 }
 
-/** Runs until the asked nodes of each side answer with exactly the wanted instances. @returns since when each has */
-function timeAnswers(fleet: Fleet, sides: readonly (readonly [SimNode[], wanted: SimNode[]])[]) {
-  const fromMs = fleet.nowMs;
-  const rightSince = new Map<SimNode, number>();
-  let mostLeftOut = 0;
-  runUntil(fleet, () => {
-    let isRight = true;
-    for (const [side, wanted] of sides) {
-      for (const node of sample(side)) {
-        const answer = answerOf(node);
-        const leftOut = wanted.filter(({ name }) => !answer.has(name)).length;
-        mostLeftOut = Math.max(mostLeftOut, leftOut);
-        if (leftOut > 0 || answer.size > wanted.length) {
-          rightSince.delete(node);
-          isRight = false;
-        } else if (!rightSince.has(node)) rightSince.set(node, fleet.nowMs - fromMs);
-      }
-    }
-    return isRight;
-  });
-  return { times: [...rightSince.values()], mostLeftOut };
+/** A check's result is one small write. */
+function failCheck(fleet: Fleet, outages: Outages, node: number): Outcome {
+  fleet.write(node);
+  const { wronglyMissing } = outages.observe(2000);
+  const write = fleet.writes.at(-1);
+  assert(write !== undefined, "the write is committed");
+  const others = fleet.nodes.length - 1;
+  const untilMs = (count: number): number => reachedMs(write, count) ?? Infinity;
+  return { halfMs: untilMs(others >> 1), allMs: untilMs(others), wronglyMissing };
 }
 
-function runUntil(fleet: Fleet, isDone: () => boolean): void {
-  const fromMs = fleet.nowMs;
-  do {
-    assert(fleet.nowMs - fromMs < patienceMs, "the answers settle");
-    fleet.runUntil(fleet.nowMs + Math.max(lookMs, Math.floor((fleet.nowMs - fromMs) / 20)));
-  } while (!isDone());
-}
-
-function sample(side: readonly SimNode[]): SimNode[] {
-  // Odd, so that the sample does not fall into few regions.
-  const step = Math.floor(side.length / asked) | 1;
-  return side.filter((_, i) => i % step === 0);
-}
-
-function at(values: readonly number[], share: number): number {
-  return rounded(quantile(Float64Array.from(values).sort(), share), 1);
+/** The median times, and all mistakes. */
+function typical(outcomes: readonly Outcome[]): Outcome {
+  const median = (key: "halfMs" | "allMs"): number =>
+    rounded(quantile(Float64Array.from(outcomes, (one) => one[key]).sort(), 0.5), 1);
+  const wronglyMissing = outcomes.reduce((sum, one) => sum + one.wronglyMissing, 0);
+  return { halfMs: median("halfMs"), allMs: median("allMs"), wronglyMissing };
 }

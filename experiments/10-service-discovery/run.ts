@@ -5,21 +5,15 @@ import type { Panel } from "../../runtime/lab/plot/figure.ts";
 import { markdownTable } from "../framework/page.ts";
 import { colours } from "../../runtime/lab/plot/palette.ts";
 import { type Estimate, estimate, groupBy } from "../../runtime/lab/plot/statistics.ts";
-import { type Cell, measure, type Row } from "./measure.ts";
+import { type Cell, type Event, events, measure, type Row } from "./measure.ts";
 
-const events = {
-  check: "a check fails",
-  death: "a node dies",
-  cut: "a cut begins",
-  heal: "the cut heals",
-} as const;
-
-type Event = keyof typeof events;
 type Time = `${Event}${"Half" | "All"}`;
 
 const kinds = Object.keys(events) as Event[];
 
-type Line = Omit<Cell, "seed"> & Readonly<Record<Time, Estimate>>;
+type Line = Omit<Cell, "seed"> & { readonly missing: Readonly<Record<Event, number>> } & Readonly<
+    Record<Time, Estimate>
+  >;
 
 interface Summary {
   readonly lines: readonly Line[];
@@ -27,17 +21,29 @@ interface Summary {
 }
 
 function cells(size: Size, seed: string): Cell[] {
-  if (size === "quick") return withSeeds([{ nodes: 40, profile: "lan" } as const], seed, () => 1);
-  const profiles = (["wan", "lan"] as const).map((profile) => ({ nodes: 800, profile }));
-  return withSeeds(profiles, seed, () => 2);
+  if (size === "quick")
+    return withSeeds([{ nodes: 40, profile: "lan", loss: 0.01 } as const], seed, () => 1);
+  const settings = [
+    { nodes: 800, profile: "wan", loss: 0.01 },
+    { nodes: 800, profile: "lan", loss: 0.01 },
+    { nodes: 800, profile: "lan", loss: 0.05 },
+  ] as const;
+  return withSeeds(settings, seed, () => 1);
+}
+
+function nameOf({ profile, loss }: Omit<Cell, "seed">): string {
+  return `${profile}, ${loss * 100} % loss`;
 }
 
 function summarise(rows: readonly (Cell & Row)[]): Summary {
   const times = kinds.flatMap((kind): Time[] => [`${kind}Half`, `${kind}All`]);
-  const lines = Array.from(groupBy(rows, (row) => row.profile).values(), (group) => {
-    const { nodes, profile } = group[0] as Cell;
+  const lines = Array.from(groupBy(rows, nameOf).values(), (group) => {
+    const { nodes, profile, loss } = group[0] as Cell;
     const estimates = times.map((time) => [time, estimate(group.map((row) => row[time]))]);
-    return { nodes, profile, ...Object.fromEntries(estimates) } as Line;
+    const missing = Object.fromEntries(
+      kinds.map((kind) => [kind, group.reduce((sum, row) => sum + row[`${kind}Missing`], 0)]),
+    );
+    return { nodes, profile, loss, missing, ...Object.fromEntries(estimates) } as Line;
   });
   return { lines, runs: rows };
 }
@@ -46,54 +52,55 @@ function duration(ms: number): string {
   return ms < 1000 ? `${ms.toFixed(0)} ms` : `${(ms / 1000).toFixed(1)} s`;
 }
 
-function claims({ lines, runs }: Summary): Claim[] {
-  const each = (time: Time): string =>
-    lines.map((line) => `${duration(line[time].median)} (\`${line.profile}\`)`).join(" or ");
-  const leftOut = Math.max(...runs.map((run) => run.mostLeftOut));
+function claims({ lines, runs }: Summary, size: Size): Claim[] {
+  const within = (what: string, time: Time, aimMs: number): Claim => {
+    const each = lines.map((line) => `${duration(line[time].median)} (${nameOf(line)})`);
+    return {
+      text: `${what} after ${each.join(", ")}. The aim is ${duration(aimMs)}.`,
+      holds: lines.every((line) => line[time].most <= aimMs),
+    };
+  };
+  const missing = lines.flatMap((line) => Object.values(line.missing)).reduce((a, b) => a + b);
+  const writes = runs.reduce((sum, run) => sum + run.otherWrites, 0);
   return [
+    within(
+      `An instance whose check fails is out of the answers of all ${lines[0]?.nodes} nodes`,
+      "checkAll",
+      1000,
+    ),
+    within("An instance whose host dies is out of all answers", "deathAll", 2000),
+    within(
+      "When a quarter of the regions is cut off, each side answers with exactly its own instances",
+      "cutAll",
+      5000,
+    ),
+    within("When a cut of 6 s heals, all answers are complete", "healAll", 2000),
+    ...(size === "full"
+      ? [within("When a cut of 60 s heals, they are complete", "lateHealAll", 2000)]
+      : []),
     {
-      text: `An instance whose check fails is out of the answers of all ${lines[0]?.nodes} nodes after ${each("checkAll")}: within a second.`,
-      holds: lines.every((line) => line.checkAll.most < 1000),
-    },
-    {
-      text: `An instance whose node dies is out of all answers after ${each("deathAll")}, without a write.`,
-      holds: runs.every((run) => run.otherWrites === 0),
-    },
-    {
-      text: `When a quarter of the regions is cut off, each side answers with exactly its own healthy instances after ${each("cutAll")}. Until then it also answers with instances that it cannot reach.`,
-      holds: runs.every(
-        (run) => run.largeAnswers === run.largeHealthy && run.smallAnswers === run.smallHealthy,
-      ),
-    },
-    {
-      text: `During the cut no node leaves out a healthy instance of its own side: the most at any look was ${leftOut}.`,
-      holds: leftOut === 0,
-    },
-    {
-      text: `After the cut, answers are complete again, and without the instances that failed meanwhile, after ${each("healAll")}: within a minute.`,
-      holds: lines.every((line) => line.healAll.most < 60_000),
+      text: `Nodes dropped a healthy instance that they could reach ${missing} times, and the outages caused ${writes} writes (predicted: 0 and 0).`,
+      holds: missing === 0 && writes === 0,
     },
   ];
 }
 
 function plot({ lines }: Summary): string {
-  const categories = lines.map(({ profile }) => profile);
+  const categories = lines.map(nameOf);
   const panel = (kind: Event): Panel => {
     const unitMs = kind === "check" ? 1 : 1000;
     const bars = (name: string, colour: string, time: Time) => ({
       name,
       colour,
       kind: "bars" as const,
-      points: lines.map(({ profile: x, [time]: { median, least, most } }) => ({
-        x,
-        y: median / unitMs,
-        low: least / unitMs,
-        high: most / unitMs,
-      })),
+      points: lines.map((line) => {
+        const { median, least, most } = line[time];
+        return { x: nameOf(line), y: median / unitMs, low: least / unitMs, high: most / unitMs };
+      }),
     });
     return {
       title: `After ${events[kind]}`,
-      x: { label: "profile of membership", scale: "band", categories },
+      x: { label: "profile and loss", scale: "band", categories },
       y: { label: kind === "check" ? "milliseconds" : "seconds", scale: "linear" },
       series: [
         bars("half of the nodes", colours.second, `${kind}Half`),
@@ -103,31 +110,24 @@ function plot({ lines }: Summary): string {
   };
   return drawFigure({
     title: "Time until the answers are right",
-    subtitle: `${lines[0]?.nodes ?? 0} nodes in 40 regions. Whiskers: least and most of the runs.`,
+    subtitle: `${lines[0]?.nodes ?? 0} nodes in 40 regions.`,
     columns: 2,
     panels: kinds.map(panel),
   });
 }
 
-function values({ lines, runs }: Summary): Record<string, string> {
+function values({ lines }: Summary): Record<string, string> {
   const table = markdownTable([
-    [
-      "until half of the nodes, and all, answer rightly",
-      ...lines.map((line) => `\`${line.profile}\``),
-    ],
+    ["until half of the nodes, and all, answer rightly", ...lines.map(nameOf), "wrongly missing"],
     ...kinds.map((kind) => [
       events[kind],
       ...lines.map(
         (line) => `${duration(line[`${kind}Half`].median)}, ${duration(line[`${kind}All`].median)}`,
       ),
+      lines.map(({ missing }) => missing[kind]).join(", "),
     ]),
   ]);
-  return {
-    table,
-    seeds: String(lines[0]?.checkAll.n),
-    large: String(runs[0]?.largeAnswers),
-    small: String(runs[0]?.smallAnswers),
-  };
+  return { table };
 }
 
 export default experiment<Cell, Row, Summary>({

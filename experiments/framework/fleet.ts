@@ -9,7 +9,7 @@ import { peekPush } from "../../core/wire/gossip-messages.ts";
 import type { Check } from "../../sim/host/check.ts";
 import type { SimNode } from "../../sim/host/node.ts";
 import type { Packet } from "../../sim/network/packet.ts";
-import { createRun, type Run } from "../../sim/run/run.ts";
+import { createRun, type Run, type RunOptions } from "../../sim/run/run.ts";
 import { parseScenario } from "../../sim/scenario/parse.ts";
 
 export interface Write {
@@ -45,10 +45,10 @@ export class Fleet {
   #count = 0;
 
   /** @param scenario as in a scenario file; no checks are made. */
-  constructor(scenario: object, seed: string) {
+  constructor(scenario: object, seed: string, use?: RunOptions["use"]) {
     const parsed = parseScenario(scenario, "experiment");
     assert(parsed.ok, parsed.ok ? "the scenario is valid" : parsed.error);
-    this.run = createRun(parsed.scenario, { seed, checks: [] });
+    this.run = createRun(parsed.scenario, { seed, checks: [], ...(use && { use }) });
     const watch: Check = {
       committed: (node, chunks) => this.#committed(node, chunks),
       stored: (node, request, response) => this.#stored(node.n, request, response),

@@ -243,6 +243,7 @@ const fields: Fields = {
       violations: about("for a scenario that is meant to fail", integer(0, 1e9), 0),
       allow: about("intended ways of testing nothing", list(choice(...untestedReasons))),
       falseDeaths: about("how often a reachable node may be declared down", integer(0, 1e9)),
+      falseSilences: about("how often a reachable node may be taken for silent", integer(0, 1e9)),
     }),
   ),
   profile: about(

@@ -356,6 +356,7 @@ function netOptions(
       region,
       profile,
       broadcast,
+      silentAfterMs: gossip.silentAfterMs,
       batchMs: gossip.batchMs,
       detectorModule: gossip.detectorModule,
       maxMtu: gossip.maxMtu,

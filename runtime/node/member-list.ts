@@ -62,9 +62,13 @@ export class MemberList {
 
   /** The current members as trace events, for a new trace listener. */
   present(): LiveEvent[] {
-    return this.#sorted().map(({ addr, state, incarnation: inc, epoch }) => {
-      return { k: "member", about: addr as Address, state, inc, epoch };
-    });
+    return this.#sorted().flatMap(
+      ({ addr, state, incarnation: inc, epoch, silence }): LiveEvent[] => {
+        const about = addr as Address;
+        const member = { k: "member", about, state, inc, epoch } as const;
+        return silence ? [member, { k: "silence", about, silence }] : [member];
+      },
+    );
   }
 
   on(changed: (member: MemberInfo) => void): () => void {

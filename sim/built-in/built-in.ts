@@ -11,6 +11,7 @@ import { nemesisScenarios } from "./nemesis.ts";
 import { partitionScenarios } from "./partitions.ts";
 import { regionScenarios } from "./regions.ts";
 import { roughScenarios } from "./rough.ts";
+import { silentHosts } from "./silences.ts";
 
 export interface BuiltIn {
   readonly name: string;
@@ -26,6 +27,7 @@ export interface BuiltIn {
 export const builtIns: readonly BuiltIn[] = [
   ...partitionScenarios,
   ...crashScenarios,
+  silentHosts,
   ...clockScenarios,
   ...dataScenarios,
   ...fleetScenarios,

@@ -75,7 +75,7 @@ export class CatalogRun implements Check {
   }
 
   noticed(node: SimNode, notice: Notice): void {
-    if (notice.type === "member" || notice.type === "forgotten")
+    if (notice.type === "member" || notice.type === "forgotten" || notice.type === "silence")
       this.#hosts.get(node)?.memberChanged(notice.about);
   }
 

@@ -1,9 +1,10 @@
 /** Checks SW32: a node that sheds work starts no more conversations of membership than an idle one, one per period. */
-import { maxAllowance } from "../../core/swim/pace.ts";
+import { maxAllowance, untimedSeq } from "../../core/swim/pace.ts";
 import type { SimNode } from "../host/node.ts";
 import type { SendEffect } from "../host/sender.ts";
 import type { Packet } from "../network/packet.ts";
 import type { Check, CheckContext } from "../host/check.ts";
+import { decodeSwim } from "../../core/wire/swim-messages.ts";
 
 const openingKinds = new Set(["ping", "pingReq", "gossip", "memberDigest"]);
 /** The saved allowance, what the next period adds to it, and a probe. */
@@ -25,10 +26,12 @@ export class Pacing implements Check {
     this.#received = packet;
   }
 
-  sending(node: SimNode, { kind, to }: SendEffect): void {
+  sending(node: SimNode, { kind, to, bytes }: SendEffect): void {
     const { kernel, nodes, hostile } = this.#context;
     if ((node.replica?.membership.pace ?? 1) === 1) return;
     if (!openingKinds.has(kind) || node.leaving || hostile) return;
+    if (kind === "ping" && node.replica?.membership.isOverloaded === false && isOfWatch(bytes))
+      return;
     const isAnswer = this.#received?.to === node.n && nodes[this.#received.from]?.address === to;
     if (kind === "gossip" && isAnswer) return;
     const paidUs = Math.max(kernel.nowUs, this.#paidUs.get(node.n) ?? 0) + this.#periodUs;
@@ -41,4 +44,10 @@ export class Pacing implements Check {
   dying(node: SimNode): void {
     this.#paidUs.delete(node.n);
   }
+}
+
+/** The watch stops only while the node's own timers are late (WA01). */
+function isOfWatch(ping: Uint8Array): boolean {
+  const decoded = decodeSwim(ping);
+  return decoded.type === "message" && decoded.message.seq === untimedSeq;
 }

@@ -19,6 +19,7 @@ import { VersionReuse } from "./version-reuse.ts";
 import { WaitsCheck } from "./waits.ts";
 import { WholeVersions } from "./whole-versions.ts";
 import { WriteOrder } from "./write-order.ts";
+import { Silences } from "./silences.ts";
 
 export interface Suite {
   readonly checks: readonly Check[];
@@ -42,6 +43,7 @@ export function createSuite(
     ...(falseDeaths === undefined
       ? {}
       : { "false-deaths": () => new FalseDeaths(context, falseDeaths) }),
+    silences: () => new Silences(context, scenario, replicaConfig(scenario).swim),
     pacing: () => new Pacing(context, replicaConfig(scenario).swim.periodMs),
     ...(scenario.broadcast === "tree"
       ? { "region-detours": () => new RegionDetours(context) }

@@ -35,6 +35,7 @@ export const builtInChecks = [
   "fleet",
   "region-detours",
   "write-order",
+  "silences",
 ] as const;
 
 export type BuiltInCheck = (typeof builtInChecks)[number];

@@ -164,6 +164,7 @@ export class Network {
       return;
     }
     if (packet.reliable && !this.#checkConnection(packet, boot)) return;
+    if (packet.kind === "heartbeat") this.#timeHeartbeat(packet);
     port.arrived(packet);
   }
 
@@ -196,20 +197,31 @@ export class Network {
       this.lose(packet, "dead");
       return false;
     }
-    const now = this.#kernel.nowUs;
-    if (now >= this.#links.nextRttUs(link) && !packet.retransmitted) {
-      this.#links.setNextRttUs(link, now + rttEveryUs);
-      const backUs = this.#typicalUs(packet.to, packet.from);
-      this.#kernel.schedule(
-        now + backUs,
-        evRtt,
-        packet.from,
-        now - packet.sentUs - packet.queuedUs + backUs,
-        packet.fromBoot,
-        packet.to,
-      );
-    }
+    if (this.#isRttDue(link, packet)) this.#reportRtt(packet, packet.from, packet.to);
     return true;
+  }
+
+  /** A real connection reports its round trip to both ends. Of datagrams, only these steady ones are worth a link's record. */
+  #timeHeartbeat(packet: Packet): void {
+    const { from, to } = packet;
+    if (!this.#isRttDue(this.#links.find(from, to), packet)) return;
+    this.#reportRtt(packet, from, to);
+    this.#reportRtt(packet, to, from);
+  }
+
+  #isRttDue(link: number, packet: Packet): boolean {
+    const now = this.#kernel.nowUs;
+    if (now < this.#links.nextRttUs(link) || packet.retransmitted) return false;
+    this.#links.setNextRttUs(link, now + rttEveryUs);
+    return true;
+  }
+
+  #reportRtt(packet: Packet, node: number, peer: number): void {
+    const now = this.#kernel.nowUs;
+    const backUs = this.#typicalUs(packet.to, packet.from);
+    const rttUs = now - packet.sentUs - packet.queuedUs + backUs;
+    const boot = node === packet.from ? packet.fromBoot : packet.toBoot;
+    this.#kernel.schedule(now + backUs, evRtt, node, rttUs, boot, peer);
   }
 
   #transmit(packet: Packet, departUs: number): void {

@@ -19,6 +19,7 @@ const derived = new Set(["profile", "mode", "exchangesRows"]);
 const mayBeZero = new Set([
   "indirectProbes",
   "lastWordMs",
+  "silentAfterMs",
   "localHealthMax",
   "suspicionConfirmations",
   "batchMs",

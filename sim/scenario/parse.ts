@@ -212,12 +212,14 @@ function readExpect(json: unknown): Scenario["expect"] {
     "convergeWithinMs",
     "violations",
     "falseDeaths",
+    "falseSilences",
     "allow",
   ]);
   const allow = readArray(o["allow"] ?? [], "expect.allow").map((reason, i) =>
     readOneOf(reason, `expect.allow[${i}]`, untestedReasons),
   );
-  const falseDeaths = o["falseDeaths"] ?? null;
+  const bound = (key: "falseDeaths" | "falseSilences") =>
+    o[key] == null ? {} : { [key]: readInteger(o[key], at("expect", key), 0, 1e9) };
   return {
     convergeWithinMs: readNumber(
       o["convergeWithinMs"] ?? 30_000,
@@ -227,9 +229,8 @@ function readExpect(json: unknown): Scenario["expect"] {
     ),
     violations: readInteger(o["violations"] ?? 0, at("expect", "violations"), 0, 1e9),
     ...(allow.length > 0 && { allow }),
-    ...(falseDeaths === null
-      ? {}
-      : { falseDeaths: readInteger(falseDeaths, at("expect", "falseDeaths"), 0, 1e9) }),
+    ...bound("falseDeaths"),
+    ...bound("falseSilences"),
   };
 }
 

@@ -37,6 +37,8 @@ export interface Scenario {
     readonly violations: number;
     /** How many times a node may declare a running, reachable node down. Not checked if absent. */
     readonly falseDeaths?: number;
+    /** How many times a node may take another for silent that no listed fault hides from it. Not checked if absent. */
+    readonly falseSilences?: number;
     /** The ways of testing nothing that are intended, and do not fail the run. */
     readonly allow?: readonly UntestedReason[];
   };

@@ -39,6 +39,7 @@ import type { GivenDisk, GivenStoreFactory } from "../store/store-factory.ts";
 import { SqlErrors } from "../measure/sql-errors.ts";
 import type { SimTrace } from "../measure/trace.ts";
 import { Traffic } from "../network/traffic.ts";
+import { silenceEvent } from "../../core/trace/silence-event.ts";
 
 /** A node's `state` line is written to the trace at most this often. */
 const stateEveryUs = 100_000;
@@ -544,6 +545,15 @@ export class SimWorld implements World, NetworkPort, CheckContext {
         const about = this.#numberByNodeId(notice.about, notice.nodeId);
         if (about < 0) return;
         this.trace.member(t, node.n, about, notice.state, notice.incarnation, notice.epoch);
+        return;
+      }
+      case "silence": {
+        const numberOf = (member: Address): number => {
+          const known = node.replica?.membership.identityOf(member);
+          return known === undefined ? -1 : this.#numberByNodeId(member, known.nodeId);
+        };
+        if (numberOf(notice.about) >= 0)
+          this.trace.write(silenceEvent(t, node.n, notice, numberOf));
         return;
       }
       case "need":

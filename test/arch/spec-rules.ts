@@ -15,6 +15,7 @@ export const protocolRooms = [
   "swim",
   "sync",
   "wait",
+  "watch",
   "wire",
 ];
 

@@ -192,6 +192,7 @@ function noticed(notice: Notice): string | null {
     case "member":
     case "forgotten":
     case "identityConflict":
+    case "silence":
     case "renewed":
     case "left":
       return null;

@@ -54,6 +54,12 @@ import {
   anySealedChunk,
   anyVersion as version,
 } from "./chunk-arbitraries.ts";
+import {
+  decodeWatch,
+  encodeWatch,
+  type Subject,
+  type WatchMessage,
+} from "../../core/wire/watch-messages.ts";
 
 /** What was to be sent, and its bytes. */
 export interface Sent {
@@ -372,7 +378,33 @@ const someHeld = fc.array(
   { maxLength: 5 },
 );
 
+function watch(any: fc.Arbitrary<WatchMessage>): KindCase {
+  return {
+    sent: any.map((message) => ({ message, bytes: encodeWatch(message, 1200)[0] as Uint8Array })),
+    decode: decodeWatch,
+  };
+}
+
+const anyMember = name.map((text) => `n${text}` as Address);
+const subject = fc.oneof(
+  anyMember.map((text): Subject => `host ${text}`),
+  name.map((text): Subject => `region ${text}`),
+);
+const anyFinding = fc.record({ subject, answered: fc.option(anyMember) });
+const anyVerdict = fc.record({
+  subject,
+  watcher: anyMember,
+  witness: anyMember,
+  serial: count,
+  leaseMs: u16,
+});
+const few = <Item>(item: fc.Arbitrary<Item>) => fc.array(item, { maxLength: 4 });
+
 export const kindCases: Readonly<Record<MessageKind, KindCase>> = {
+  heartbeat: watch(fc.record({ kind: typed("heartbeat") })),
+  inquiry: watch(fc.record({ kind: typed("inquiry"), subjects: few(subject) })),
+  findings: watch(fc.record({ kind: typed("findings"), findings: few(anyFinding) })),
+  verdicts: watch(fc.record({ kind: typed("verdicts"), verdicts: few(anyVerdict) })),
   regional: regional({
     any: fc.record({ type: typed("push"), hops: u8, chunk: anySealedChunk }),
     encode: ({ chunk, hops }) => encodePush(chunk, hops),

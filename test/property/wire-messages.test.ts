@@ -46,8 +46,8 @@ describe.each(kinds)("%s", (kind) => {
       }),
       { numRuns: deep(200) },
     );
-    // A prune has no fields that could be wrong.
-    if (kind !== "prune") expect(rejected).toBeGreaterThan(0);
+    // These have no fields that could be wrong.
+    if (kind !== "prune" && kind !== "heartbeat") expect(rejected).toBeGreaterThan(0);
   });
 
   test("WI05: any bytes behind the right envelope do no harm either", () => {

@@ -1,6 +1,6 @@
 /** Saves what is shown: a figure, its numbers, the scenario, or the trace for another tool. */
 import { figurePng, figureSvg } from "../draw/figure.ts";
-import { perfettoPieces } from "../model/perfetto.ts";
+import { perfettoPieces } from "./perfetto.ts";
 import type { View } from "../views/view.ts";
 import { differencesCsv, seriesCsv } from "./csv.ts";
 import type { Loaded } from "./loaded.ts";

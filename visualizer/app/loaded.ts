@@ -2,6 +2,7 @@
 import { type Failure, failureOf } from "../model/failure.ts";
 import { RowReader } from "../model/row-reader.ts";
 import { MembershipMatrix } from "../model/members.ts";
+import { Silences } from "../model/silences.ts";
 import { shortNames } from "../model/words/short-names.ts";
 import { bySide } from "../model/story.ts";
 import { endTime, type Trace } from "../model/trace.ts";
@@ -15,6 +16,7 @@ export class Loaded {
   readonly name: string;
   readonly rows: RowReader;
   readonly members: MembershipMatrix;
+  readonly silences: Silences;
   readonly end: number;
   readonly failure: Failure | null;
   /** Nodes that the trace knows, grouped by the sides of its partitions: the lanes. */
@@ -42,6 +44,7 @@ export class Loaded {
     this.traceHash = traceHash;
     this.rows = new RowReader(trace);
     this.members = new MembershipMatrix(trace, index.memberEvents, index.known);
+    this.silences = new Silences(trace, index.silenceEvents);
     this.end = Math.max(1, endTime(trace));
     this.failure = failureOf(trace, index);
     const nodes = trace.nodes.filter(({ known }) => known);

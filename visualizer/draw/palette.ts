@@ -3,7 +3,7 @@
  * colour blindness can distinguish ("Color Universal Design", 2008); every meaning has a shape or a
  * dash as well, so that none depends on colour alone.
  */
-import type { PlaneName, StateName } from "../model/kinds.ts";
+import type { PlaneName, Standing } from "../model/kinds.ts";
 
 export interface Palette {
   readonly dark: boolean;
@@ -18,7 +18,7 @@ export interface Palette {
   readonly fault: string;
   readonly selection: string;
   readonly planes: Readonly<Record<PlaneName | "other", string>>;
-  readonly states: Readonly<Record<StateName, string>>;
+  readonly states: Readonly<Record<Standing, string>>;
   readonly commit: string;
   readonly drop: string;
   readonly missing: string;
@@ -44,6 +44,7 @@ export const lightPalette: Palette = {
   states: {
     unknown: "#dedbd2",
     alive: "#00875f",
+    silent: "#993c7f",
     suspect: "#d98e00",
     down: "#b3261e",
     left: "#7d8885",
@@ -72,6 +73,7 @@ export const darkPalette: Palette = {
   states: {
     unknown: "#2a3533",
     alive: "#2bbd8e",
+    silent: "#e58ac6",
     suspect: "#f0b429",
     down: "#ff6b5e",
     left: "#82908c",

@@ -1,5 +1,5 @@
 /** The shapes that accompany the colours. Each is centred at (x, y) with about the given radius. */
-import type { StateName } from "../model/kinds.ts";
+import type { Standing } from "../model/kinds.ts";
 import type { Ctx } from "./ctx.ts";
 import type { Palette } from "./palette.ts";
 
@@ -30,10 +30,10 @@ export function circle(ctx: Ctx, x: number, y: number, r: number): void {
   ctx.arc(x, y, r, 0, Math.PI * 2);
 }
 
-/** A membership state: circle alive, triangle suspect, cross down, hollow square left, dot unknown. */
+/** A membership state: circle alive, barred ring silent, triangle suspect, cross down, hollow square left, dot unknown. */
 export function stateGlyph(
   ctx: Ctx,
-  state: StateName,
+  state: Standing,
   x: number,
   y: number,
   r: number,
@@ -48,6 +48,11 @@ export function stateGlyph(
     case "alive":
       circle(ctx, x, y, r);
       ctx.fill();
+      break;
+    case "silent":
+      circle(ctx, x, y, r);
+      ctx.lineTo(x - r, y);
+      ctx.stroke();
       break;
     case "suspect":
       triangle(ctx, x, y, r);

@@ -30,6 +30,8 @@ const routine: readonly number[] = [
   Kind.drop,
   Kind.state,
   Kind.member,
+  Kind.silent,
+  Kind.cleared,
   Kind.lift,
 ];
 

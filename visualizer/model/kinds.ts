@@ -33,6 +33,8 @@ export const kindNames = [
   "note",
   "local",
   "merge",
+  "silent",
+  "cleared",
 ] as const;
 
 export type KindName = (typeof kindNames)[number];
@@ -69,6 +71,8 @@ export const Kind = {
   note: 27,
   local: 28,
   merge: 29,
+  silent: 30,
+  cleared: 31,
 } as const satisfies Record<KindName, number>;
 
 export const planeNames = ["swim", "gossip", "sync"] as const;
@@ -84,6 +88,10 @@ export const State = {
   down: 3,
   left: 4,
 } as const satisfies Record<StateName, number>;
+
+/** How a member is drawn. `silent` is no state of SWIM: it covers `alive` or `suspect`. */
+export const standings = ["unknown", "alive", "silent", "suspect", "down", "left"] as const;
+export type Standing = (typeof standings)[number];
 
 export const dropReasons = [
   "loss",

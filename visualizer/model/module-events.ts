@@ -79,12 +79,13 @@ export function isFailure({ kind, value }: Trace, i: number): boolean {
 
 /** The sentence for one of these events; null for any other. */
 export function moduleTitle(trace: Trace, i: number): string | null {
-  if ((trace.kind[i] as number) < Kind.call) return null;
+  const kind = trace.kind[i] as number;
+  if (kind < Kind.call || kind > Kind.local) return null;
   const line = lineOf(trace, i);
   const name = nodeName(trace, trace.node[i] as number);
   const { client, error } = line;
   const caller = client === finalName ? "the final client" : String(client);
-  switch (trace.kind[i]) {
+  switch (kind) {
     case Kind.call:
       return short(`${caller} calls ${name}: ${statementsOf(line)[0] ?? stateText(line["data"])}`);
     case Kind.answer: {

@@ -16,6 +16,7 @@ import { buildMarks, type Mark } from "./marks.ts";
 import { findMilestones, isRebuild, type Milestone } from "./milestones.ts";
 import { buildModuleEvents, type ModuleEvents } from "./module-events.ts";
 import { buildRegions, type Regions } from "./regions.ts";
+import { endsVerdicts } from "./silences.ts";
 import { buildStory, type Episode } from "./story.ts";
 import { tellers } from "./tellers.ts";
 import { buildTimeline, type Timeline } from "./timeline.ts";
@@ -34,13 +35,15 @@ export interface TraceIndex {
   };
   /** `member` and `restart` events, ascending. */
   readonly memberEvents: Int32Array<ArrayBuffer>;
+  /** Events that begin or end verdicts of silence, ascending. */
+  readonly silenceEvents: Int32Array<ArrayBuffer>;
   /** See `knownFromStart`. */
   readonly known: Uint8Array<ArrayBuffer>;
   /** By block of events: the earliest send among the messages that end in it, Infinity for none. */
   readonly earliestSend: Float64Array<ArrayBuffer>;
   /**
    * Events that change a node's data or view, ascending: commits, applies, buffered parts, members,
-   * calls.
+   * verdicts, calls.
    */
   readonly markEvents: Int32Array<ArrayBuffer>;
   /** Node starts and stops, and violations, ascending. They are few, and are always drawn. */
@@ -123,8 +126,12 @@ function buildByNode(trace: Trace): TraceIndex["byNode"] {
 
 function buildMessages(
   trace: Trace,
-): Pick<TraceIndex, "memberEvents" | "markEvents" | "lifeEvents" | "earliestSend" | "unfinished"> {
+): Pick<
+  TraceIndex,
+  "memberEvents" | "silenceEvents" | "markEvents" | "lifeEvents" | "earliestSend" | "unfinished"
+> {
   const memberEvents = new IntList();
+  const silenceEvents = new IntList();
   const markEvents = new IntList();
   const lifeEvents = new IntList();
   const unfinished = new IntList();
@@ -133,6 +140,7 @@ function buildMessages(
     const kind = trace.kind[i] as number;
     const isLife = kind >= Kind.crash && kind <= Kind.join && !isRebuild(trace, i);
     if (isLife || kind === Kind.violation) lifeEvents.push(i);
+    if (kind === Kind.silent || kind === Kind.cleared || endsVerdicts(kind)) silenceEvents.push(i);
     if (isMark(kind)) markEvents.push(i);
     switch (kind) {
       case Kind.member:
@@ -155,6 +163,7 @@ function buildMessages(
   }
   return {
     memberEvents: memberEvents.toArray(),
+    silenceEvents: silenceEvents.toArray(),
     markEvents: markEvents.toArray(),
     lifeEvents: lifeEvents.toArray(),
     earliestSend,
@@ -168,6 +177,8 @@ function isMark(kind: number): boolean {
     kind === Kind.apply ||
     kind === Kind.buffer ||
     kind === Kind.member ||
+    kind === Kind.silent ||
+    kind === Kind.cleared ||
     (kind >= Kind.call && kind <= Kind.fail)
   );
 }

@@ -63,6 +63,7 @@ export interface Problem {
  * | need | n | actor | | from | | to |
  * | state | n | living rows | 1: versions wait | hash id | state ordinal | held, gaps |
  * | snapshot | n | from | | | side index | |
+ * | silent, cleared | n | about | | | side index | |
  * | call, answer | n | | | status of an answer | side index | id |
  * | others | n or −1 | | | | side index | |
  */

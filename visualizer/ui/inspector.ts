@@ -24,6 +24,7 @@ import { fieldList, iconButton, textButton } from "./widgets.ts";
 const listedBefore = 6;
 const listedAfter = 9;
 const violationsListed = 5;
+const verdictsListed = 3;
 const namesListed = 5;
 const notTold = "not in this trace";
 
@@ -93,6 +94,16 @@ export class Inspector {
     );
   }
 
+  #link(trace: Trace, event: number, text: string): HTMLElement {
+    const onclick = (): void => this.#app.selectHere({ type: "event", event });
+    return h(
+      "li",
+      {},
+      h("button", { type: "button", class: "link", onclick }, text),
+      h("span", { class: "when" }, formatTime(trace.t[event] as number, 1)),
+    );
+  }
+
   #event(scene: Scene, event: number): Child[] {
     const { trace, index } = scene.loaded;
     const kind = trace.kind[event] as number;
@@ -100,22 +111,7 @@ export class Inspector {
     const links: Child[] = [];
     const link = (text: string, to: number | undefined): void => {
       if (to === undefined || to < 0 || to >= trace.count) return;
-      links.push(
-        h(
-          "li",
-          {},
-          h(
-            "button",
-            {
-              type: "button",
-              class: "link",
-              onclick: () => this.#app.selectHere({ type: "event", event: to }),
-            },
-            `${text}: ${titleOf(trace, to)}`,
-          ),
-          h("span", { class: "when" }, formatTime(trace.t[to] as number, 1)),
-        ),
-      );
+      links.push(this.#link(trace, to, `${text}: ${titleOf(trace, to)}`));
     };
     if (isMessage(kind)) {
       if (kind === Kind.send)
@@ -169,10 +165,14 @@ export class Inspector {
     const own = eventsOf(index, n);
     const lag = behind(index.heldSteps, n, state.event);
     const beliefs = viewOf(trace, { known: index.known, own, observer: n }, state.event);
+    const verdicts = loaded.silences.at(n, state.event);
+    const against = loaded.lanes.flatMap(
+      (other) => loaded.silences.at(other, state.event).get(n) ?? [],
+    );
     const counts = new Map<string, number>();
     for (const about of loaded.lanes) {
       if (about === n) continue;
-      const name = stateOf(trace, beliefs[about] as number);
+      const name = verdicts.has(about) ? "silent" : stateOf(trace, beliefs[about] as number);
       counts.set(name, (counts.get(name) ?? 0) + 1);
     }
     const actor = trace.actors.findLast((one) => one.node === n)?.id;
@@ -229,7 +229,21 @@ export class Inspector {
           "eye",
         ),
       ),
+      this.#silences(trace, against),
+      this.#silences(trace, [...verdicts.values()]),
     ];
+  }
+
+  #silences(trace: Trace, events: readonly number[]): Child {
+    if (events.length === 0) return null;
+    const listed = events.toSorted((a, b) => a - b).slice(0, verdictsListed);
+    const more = events.length - listed.length;
+    return h(
+      "ul",
+      { class: "links" },
+      ...listed.map((event) => this.#link(trace, event, titleOf(trace, event))),
+      more > 0 && h("li", { class: "hint" }, `and ${formatCount(more)} more`),
+    );
   }
 
   #overview(scene: Scene): Child[] {
@@ -317,22 +331,9 @@ export class Inspector {
     const silent =
       outcome === null || (trace.header.module === "protocol" && !outcome.broken.has("module"));
     const end = silent ? "" : `At the end ${apart ?? "all nodes agree"}.`;
-    const listed = found.slice(0, violationsListed).map(({ event, text, t }) =>
-      h(
-        "li",
-        {},
-        h(
-          "button",
-          {
-            type: "button",
-            class: "link",
-            onclick: () => this.#app.selectHere({ type: "event", event }),
-          },
-          text,
-        ),
-        h("span", { class: "when" }, formatTime(t, 1)),
-      ),
-    );
+    const listed = found
+      .slice(0, violationsListed)
+      .map(({ event, text }) => this.#link(trace, event, text));
     const count = `${formatCount(found.length)} violation${found.length === 1 ? "" : "s"}.`;
     return [
       h(

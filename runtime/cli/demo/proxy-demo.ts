@@ -1,4 +1,4 @@
-/** `patina demo --proxy`: sends requests through the example's proxies while instances and regions fail. */
+/** `patina demo --proxy`: sends requests through the example's proxies while instances, hosts and regions fail. */
 import { basename, join, relative } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { programFolder } from "../../base/program-folder.ts";
@@ -44,6 +44,11 @@ const steps: readonly Step[] = [
     act: (world) => world.cutOff(null),
     routes: firstRoutes.map((routes) => routes.replace("london-1", "london-2")),
   },
+  {
+    title: "The whole host of virginia-1 dies",
+    act: (world) => world.killHost("virginia-b", "virginia-1"),
+    routes: ["london-2 oregon-1", "oregon-1 london-2", "oregon-1 london-2"],
+  },
 ];
 
 const requestsPerSec = 20;
@@ -85,9 +90,13 @@ export async function proxyDemo(
     );
   try {
     print(introduction);
-    terminal.progress("starting three nodes…");
+    terminal.progress("starting four nodes…");
     await world.start();
-    await Promise.all(regions.map((region) => world.deploy(region, `${region}-1`)));
+    await Promise.all(
+      regions.map((region) =>
+        world.deploy(region === "virginia" ? "virginia-b" : region, `${region}-1`),
+      ),
+    );
     terminal.progress("measuring round trips…");
     const isRanked = ({ proxy }: Edge) => proxy.routes.every(({ rank }, i) => rank === i);
     await wait(() =>
@@ -156,15 +165,14 @@ async function send(url: string, tally: Tally): Promise<void> {
   }
 }
 
-const introduction = `Three regions on this machine, each with a real node, a proxy and a web service:
+const introduction = `Three regions on this machine, each with real nodes, a proxy and a web service:
 
   london ── ${roundTripMs(0, 1)} ms ── virginia ── ${roundTripMs(1, 2)} ms ── oregon      (round trips)
 
 Each proxy follows one live query on its own node, and routes to the nearest
 healthy instance. It gets ${requestsPerSec} requests a second, 1 in ${postEvery} a POST. Until it knows
 of a failure, a GET is retried at the next instance, and a POST fails.
-Health checks run every second, and failure detection has its "fast" profile.
-A node that is cut off doubts itself first, so it is the last to know.`;
+Health checks run every second. Failure detection has its default settings.`;
 
 const line = (...cells: string[]): string =>
   `  ${padded(cells, [8, 10, 9], ["left", "right", "right"]).join("   ")}`;
@@ -178,6 +186,6 @@ function tallyLine({ proxy, knewMs, answered, sent, failed }: Tally): string {
 function summary(tallies: readonly Tally[]): string {
   const sum = (key: "sent" | "failed") => tallies.reduce((n, tally) => n + tally[key], 0);
   const root = join(programFolder, basename(programFolder) === "dist" ? ".." : ".");
-  return `\n${sum("failed")} of ${sum("sent")} requests failed. Every proxy routes to its own region again.\n
+  return `\n${sum("failed")} of ${sum("sent")} requests failed.\n
   read  ${relative(".", join(root, "experiments/examples/proxy/proxy.ts"))}`;
 }

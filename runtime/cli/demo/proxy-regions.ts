@@ -10,8 +10,13 @@ import { UdpNetwork } from "../../lab/cluster/udp-network.ts";
 export const regions = ["london", "virginia", "oregon"] as const;
 export type Region = (typeof regions)[number];
 
-/** The regions lie on a line, at these round trips from the first. */
-const placesMs = [0, 90, 140];
+/** Each region's first host runs its proxy. A host that is cut off alone cannot tell that from being deaf, so Virginia has two. */
+const hosts = [...regions, "virginia-b"] as const;
+type Host = (typeof hosts)[number];
+const regionOf = (host: number): Region => regions[host] ?? "virginia";
+
+/** The hosts lie on a line, at these round trips from the first. */
+const placesMs = [0, 90, 140, 90];
 export const roundTripMs = (from: number, to: number): number =>
   Math.abs((placesMs[from] ?? 0) - (placesMs[to] ?? 0));
 
@@ -38,7 +43,7 @@ export class ProxyRegions {
   }
 
   static async create(dir: string): Promise<ProxyRegions> {
-    const network = await UdpNetwork.open(regions.length, "demo");
+    const network = await UdpNetwork.open(hosts.length, "demo");
     network.weather((from, to) => {
       const ms = roundTripMs(from, to) / 2;
       return { loss: 0, delayMs: [ms, ms] };
@@ -47,16 +52,15 @@ export class ProxyRegions {
     const settings = {
       "catalog.enabled": true,
       "gossip.transport": "quic",
-      "gossip.profile": "fast",
     };
     const cluster = await LocalCluster.create({
       dir,
-      nodes: regions,
+      nodes: hosts,
       schema: "",
       network,
       settings,
     });
-    cluster.argsOf = (i) => ["--set", `gossip.region=${regions[i]}`];
+    cluster.argsOf = (i) => ["--set", `gossip.region=${regionOf(i)}`];
     return new ProxyRegions(network, cluster);
   }
 
@@ -77,13 +81,14 @@ export class ProxyRegions {
     }
   }
 
-  /** Starts an instance that answers with its id, and registers it at its region's node. */
-  async deploy(region: Region, id: string): Promise<void> {
-    const to = regions.indexOf(region);
+  /** Starts an instance that answers with its id, and registers it at its host's node. */
+  async deploy(host: Host, id: string): Promise<void> {
+    const to = hosts.indexOf(host);
+    const region = regionOf(to);
     // HTTP does not pass through the links, so the instance applies their delay and cut. `Host` names the proxy.
     const server = createServer(({ headers }, response) => {
       const from = this.edges.findIndex(({ url }) => url === `http://${headers.host}`);
-      if (from === -1 || from === to) response.end(`${id}\n`);
+      if (from === -1 || regions[from] === region) response.end(`${id}\n`);
       else if (this.#cutOff !== region && this.#cutOff !== regions[from])
         setTimeout(() => response.end(`${id}\n`), roundTripMs(from, to));
     });
@@ -91,7 +96,14 @@ export class ProxyRegions {
     const port = await listen(server);
     const check = { http: `http://127.0.0.1:${port}/health`, interval: "1s" };
     const service = { name: "web", id, port, check };
-    await this.edges[to]?.client.changeServices("register", { service });
+    const client = new PatinaClient({ address: this.#cluster.node(to).api });
+    await client.changeServices("register", { service }).finally(() => client.close());
+  }
+
+  /** Kills the node with its instance, so that no health check is left to report it. */
+  async killHost(host: Host, id: string): Promise<void> {
+    await this.#cluster.stop(hosts.indexOf(host), "SIGKILL");
+    this.kill(id);
   }
 
   /** Tells no node: the health check has to find out. */
@@ -102,7 +114,7 @@ export class ProxyRegions {
   /** @param region null heals the cut */
   cutOff(region: Region | null): void {
     this.#cutOff = region;
-    const sides = Map.groupBy(regions.keys(), (i) => regions[i] === region);
+    const sides = Map.groupBy(hosts.keys(), (i) => regionOf(i) === region);
     this.#network.cut([...sides.values()]);
   }
 

@@ -65,6 +65,7 @@ function warningsOf(db: Database.Database, node: string, files: Definitions | nu
   const shared = all(
     "SELECT name FROM catalog_members WHERE state = 'alive' GROUP BY name HAVING count(*) > 1",
   );
+  const silent = all("SELECT name FROM catalog_members WHERE state = 'silent' ORDER BY name");
   const critical = all(
     `SELECT id || coalesce(' (' || nullif(substr(iif(type = 'maintenance', notes, output), 1, 80), '') || ')', '')
      FROM catalog_checks WHERE node = ? AND status = 'critical' ORDER BY id`,
@@ -90,6 +91,7 @@ function warningsOf(db: Database.Database, node: string, files: Definitions | nu
       (list) => `in the files not in effect: ${list}; run patina reload`,
     ),
     ...warning(shared, "name", (list) => `used by several running nodes: ${list}; rename them`),
+    ...warning(silent, "silent peer", (list) => `kept out of answers: ${list}; see patina members`),
     ...warning(critical, "critical check", (list) => `on this node: ${list}`),
   ];
 }

@@ -39,6 +39,10 @@ export async function membersCommand(flags: MembersFlags, terminal: Terminal): P
         head.map(() => "left"),
       ))
         terminal.print(line);
+      const names = new Map(members.map(({ addr, name }) => [addr, name]));
+      for (const { name, addr, silence } of members)
+        if (silence)
+          terminal.talk(shownLine(`${name} (${addr}) is ${silenceText(silence, names)}`));
     }
     return exitCodes.ok;
   });
@@ -53,8 +57,18 @@ const stateStyles: Readonly<Record<Member["state"], Style>> = {
 
 function memberLine(member: Member, terminal: Terminal): string {
   const [name, addr, state, incarnation, region, rtt] = memberCells(member).map(shownLine);
+  const note = member.silence ? shownLine(`, ${silenceText(member.silence)}`) : "";
   const shown = terminal.paint(stateStyles[member.state], state as string);
-  return `${name} ${addr} ${shown} (incarnation ${incarnation}, region ${region}, ${rtt})`;
+  return `${name} ${addr} ${shown} (incarnation ${incarnation}, region ${region}, ${rtt})${note}`;
+}
+
+function silenceText(
+  { cause, watcher, witness }: NonNullable<Member["silence"]>,
+  names?: ReadonlyMap<string, string>,
+): string {
+  if (cause === "flapping") return "kept out of answers: it has been silent repeatedly";
+  const [first, second] = [watcher, witness].map((addr) => names?.get(addr) ?? addr);
+  return `silent: ${cause === "host" ? "it" : "its region"} answers neither ${first} nor ${second}`;
 }
 
 function memberCells(member: Member): string[] {
@@ -88,6 +102,9 @@ function statusLines(status: Status): string[] {
     ["cluster", String(status.cluster_id)],
     ["up", formatDuration(status.uptime_seconds * 1000)],
     ["members", states.map(([state, count]) => `${count} ${state}`).join(", ") || "none"],
+    ...(counters["silent_members"]
+      ? [["  silent", `${counters["silent_members"]}; see patina members`]]
+      : []),
     ...((counters["swim_pace"] ?? 1) > 1 ? [["load", sheddingMessage]] : []),
     ["connections", connectionsOf(counters)],
     ["schema", `${schema.hash} (${schema.tables.join(", ")})`],

@@ -9,6 +9,14 @@ export interface Member {
   readonly incarnation: number;
   readonly region: string;
   readonly rtt_ms: number | null;
+  /** Present while the member should get no requests, although it is alive or suspect. */
+  readonly silence?: {
+    /** What does not answer. `flapping`: the member answers again, but has been silent too often. */
+    readonly cause: "host" | "region" | "flapping";
+    /** The addresses of the member that passed the verdict, and of the one that agreed. */
+    readonly watcher: string;
+    readonly witness: string;
+  };
 }
 
 /** A node's identity, readiness, replication lag and database statistics. */

@@ -7,6 +7,7 @@ import {
   yieldingMark,
   yieldsName,
 } from "../../../core/schema/schema-source.ts";
+import { formerHealthView, healthView } from "./health-view.ts";
 
 /** A node's schema files, and the catalogue's tables if it has them. @throws ConfigError */
 export function configuredSchema({
@@ -138,28 +139,7 @@ CREATE TRIGGER catalog_check_removed AFTER DELETE ON catalog_checks WHEN old.reg
   INSERT OR IGNORE INTO catalog_removals (node, registration) VALUES (old.node, old.registration);
 END;
 
-CREATE VIEW catalog_health AS
-SELECT service, node, id, address, port, tags, meta, region,
-  CASE WHEN node_problem IS NOT NULL THEN 'critical' ELSE coalesce(check_status, 'passing') END AS state,
-  coalesce(node_problem, check_problem, '') AS reason
-FROM (
-  SELECT i.service, i.node, i.id, coalesce(nullif(i.address, ''), n.address) AS address, i.port, i.tags, i.meta,
-    n.region, c.status AS check_status,
-    CASE
-      WHEN n.name IS NULL THEN 'node is not in catalog_nodes'
-      WHEN n.member IS NULL OR m.state IN ('alive', 'suspect') THEN NULL
-      WHEN m.state = 'left' THEN 'node has left'
-      ELSE 'node is down'
-    END AS node_problem,
-    CASE WHEN c.type = 'maintenance' THEN 'maintenance: ' || c.notes
-      ELSE 'check ' || c.id || ' is ' || c.status || coalesce(': ' || nullif(c.output, ''), '') END AS check_problem
-  FROM catalog_instances AS i
-  LEFT JOIN catalog_nodes AS n ON n.name = i.node
-  LEFT JOIN catalog_members AS m ON m.addr = n.member AND m.name = n.name
-  LEFT JOIN catalog_checks AS c ON c.node = i.node AND c.id = (
-    SELECT id FROM catalog_checks
-    WHERE node = i.node AND instance IN (i.id, '') AND status <> 'passing'
-    ORDER BY status, type <> 'maintenance', id LIMIT 1)
-);
+${healthView};
 `,
+  supersedes: [formerHealthView],
 };

@@ -258,6 +258,7 @@ function assemble(values: ReadonlyMap<string, unknown>): NodeConfig {
       profile: get("gossip.profile"),
       broadcast: get("gossip.broadcast"),
       detectorModule: get("gossip.detector_module"),
+      silentAfterMs: get("gossip.silent_after_ms"),
       batchMs: get("gossip.batch_ms"),
       maxMtu: get("gossip.max_mtu"),
       transport: get("gossip.transport"),

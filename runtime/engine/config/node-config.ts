@@ -31,6 +31,7 @@ export interface NodeConfig {
     readonly broadcast: "tree" | "flood";
     /** Default: that of the profile. */
     readonly batchMs?: number | undefined;
+    readonly silentAfterMs?: number | undefined;
     readonly detectorModule?: string | undefined;
     readonly maxMtu?: number | undefined;
     readonly transport: "auto" | "quic" | "tcp";

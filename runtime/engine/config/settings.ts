@@ -66,6 +66,8 @@ const oneOrMore = (one: v.GenericSchema, many: v.GenericSchema): v.GenericSchema
         ),
   );
 
+const pauseForm = "must be an integer from 1000 to 60000, or 0 for never";
+
 const originForm = 'must be "*" or origins without a path, such as "https://app.example.org"';
 const origin = v.pipe(v.string(originForm), v.check(isOrigin, originForm));
 
@@ -284,6 +286,15 @@ export const settings: Readonly<Record<string, Setting>> = {
     schema: filePath,
     path: true,
     about: "a .ts or .js file that defines a custom failure detector",
+  },
+  "gossip.silent_after_ms": {
+    form: "number",
+    schema: v.pipe(
+      v.number(pauseForm),
+      v.check((ms) => ms === 0 || (Number.isInteger(ms) && ms >= 1000 && ms <= 60_000), pauseForm),
+    ),
+    about:
+      "how long a host may pause before its instances leave the answers; 0: until it is down; default: 1000",
   },
   "gossip.batch_ms": {
     form: "number",

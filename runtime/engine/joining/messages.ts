@@ -44,6 +44,7 @@ export const equalSettings = [
 export const sharedSettings = [
   ...equalSettings,
   "gossip.broadcast",
+  "gossip.silent_after_ms",
   "db.forget_after_minutes",
   "db.forget_stopped_after_minutes",
   "catalog.enabled",

@@ -74,6 +74,7 @@ export const counterHelp: Readonly<Record<string, string>> = {
   broadcast_batched_total: "Versions that waited on this node for a batch to leave.",
   broadcast_fresh_total: "New versions received by broadcast.",
   broadcast_duplicates_total: "Duplicate versions received by broadcast.",
+  silent_members: "Members that are silent, but not down yet.",
   swim_pace: "How many times slower than configured membership runs. Above 1 the node sheds work.",
   agreement_voter: "1 if this node has a vote.",
   agreement_leader: "1 if this node leads the voters.",

@@ -7,7 +7,7 @@
  * `recv`, because readers rely on every `recv` having one.
  */
 import type { Address } from "../../../core/base/ids.ts";
-import type { MemberState, Plane } from "../../../core/node/event.ts";
+import type { MemberState, Plane, Silence } from "../../../core/node/event.ts";
 import {
   type OutdatedReason,
   type TraceChange,
@@ -16,6 +16,7 @@ import {
   type TraceEvent,
   type TraceNode,
 } from "../../../core/trace/trace-event.ts";
+import { silenceEvent } from "../../../core/trace/silence-event.ts";
 
 /** An event from the node's host. Events about this node itself carry no address. */
 export type LiveEvent =
@@ -28,6 +29,7 @@ export type LiveEvent =
       readonly inc: number;
       readonly epoch: number;
     }
+  | { readonly k: "silence"; readonly about: Address; readonly silence: Silence | null }
   | {
       readonly k: "commit";
       readonly actor: string;
@@ -188,6 +190,9 @@ class Listener {
         this.#write({ t: 0, k: "member", n: self, about: this.#number(about), state, inc, epoch });
         break;
       }
+      case "silence":
+        this.#write(silenceEvent(0, self, event, (member) => this.#number(member)));
+        break;
       case "state":
         this.#state(event);
         break;

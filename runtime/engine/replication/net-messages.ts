@@ -51,6 +51,7 @@ export interface NetOptions {
     readonly profile: "lan" | "wan" | "fast";
     readonly broadcast: "tree" | "flood";
     readonly batchMs?: number | undefined;
+    readonly silentAfterMs?: number | undefined;
     readonly detectorModule?: string | undefined;
     readonly maxMtu?: number | undefined;
     readonly transport: "auto" | "quic" | "tcp";

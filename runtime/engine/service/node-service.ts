@@ -18,6 +18,7 @@ import type { OperatorCommand } from "./operator-command.ts";
 import type { CurrentValues } from "../../base/sqlite/current-values.ts";
 import type { RevokeAnswer, RevokeRequest } from "../../client/wire/revocation.ts";
 import type { WaitingWrites } from "../../../core/node/store.ts";
+import type { Silence } from "../../../core/node/event.ts";
 
 /** Bound parameters: by position for plain `?`, or by name with the prefix that SQLite shows (`:a`, `@a`, `$a`, `?1`). */
 export type Parameters = readonly Value[] | Readonly<Record<string, Value>>;
@@ -328,6 +329,8 @@ export interface MemberInfo {
   readonly region: string;
   /** The round-trip time to the member; null if it was not measured. */
   readonly rttMs: number | null;
+  /** Why no request should be sent to the member, although it is alive or suspect. */
+  readonly silence?: Silence | null;
 }
 
 /** How far this node is behind the writes of one actor. */

@@ -64,7 +64,7 @@ export const tickMs = 1000;
 /** How often a connection in use reports its round-trip time. */
 export const rttEveryMs = 5000;
 /** The least time between two such measurements of a node. In a fleet they would outnumber all other packets. */
-export const rttGapMs = 2000;
+export const rttGapMs = 4000;
 
 /** The first backoff after a failed dial. */
 export const minBackoffMs = 100;

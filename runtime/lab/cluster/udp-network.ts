@@ -29,6 +29,7 @@ export class UdpNetwork implements BadNetwork {
   /** Packets that were dropped. */
   dropped = 0;
   carriedBytes = 0;
+  carriedPackets = 0;
   /** Longer packets are dropped. */
   maxPacketBytes = Infinity;
   readonly #doors: readonly Door[];
@@ -120,6 +121,7 @@ export class UdpNetwork implements BadNetwork {
       return;
     }
     this.carriedBytes += bytes;
+    this.carriedPackets++;
     const [least, most] = delayMs;
     const sentMs = queuedMs + (1000 * bytes) / bytesPerSec;
     this.#freeAtMs.set(link, nowMs + sentMs);

@@ -126,14 +126,15 @@ describe("the package", () => {
     });
   });
 
-  test("the example's proxies route around a dead instance and a region that is cut off", async () => {
+  test("the example's proxies route around a dead instance, a region that is cut off and a dead host", async () => {
     const out = await node(program, "demo", "--proxy", "--once", "--dir", join(folder, "demo"));
     // The instances that answered London's proxy, step by step. A slow machine adds retries at others.
-    const answered = ["london-1", "virginia-1", "oregon-1", "london-2", "london-2"];
+    const answered = ["london-1", "virginia-1", "oregon-1", "london-2", "london-2", "london-2"];
     expect(out.match(/^  london .* of .*/gm)).toEqual(
       answered.map((id) => expect.stringContaining(id)),
     );
     expect(out).toMatch(/cut off from.*\n.*\n.*\n  virginia .* \d+ +virginia-1 \(\d+\)\n/);
+    expect(out).toMatch(/whole host.*\n.*\n.*\n  virginia .*oregon-1/);
     expect(out).toContain("patina/experiments/examples/proxy/proxy.ts");
   });
 

@@ -15,6 +15,7 @@ import { clockMutants, wireMutants } from "./list-wire-clock.ts";
 import type { Mutant } from "./mutant.ts";
 import { revokeMutants } from "./list-revoke.ts";
 import { orderMutants } from "./list-order.ts";
+import { watchMutants } from "./list-watch.ts";
 
 export const mutants: readonly Mutant[] = [
   ...mergeMutants,
@@ -28,6 +29,7 @@ export const mutants: readonly Mutant[] = [
   ...bookMutants,
   ...syncMutants,
   ...orderMutants,
+  ...watchMutants,
   ...gossipMutants,
   ...regionMutants,
   ...waitMutants,

@@ -67,6 +67,7 @@ const checkNames: Readonly<Record<BuiltInCheck, true>> = {
   fleet: true,
   "region-detours": true,
   "write-order": true,
+  silences: true,
 };
 
 function readArguments() {

@@ -10,6 +10,7 @@ import { regionScenarios } from "../../../sim/built-in/regions.ts";
 import type { Scenario } from "../../../sim/scenario/scenario.ts";
 import { agreementScenario } from "../agreement/search.ts";
 import { shop } from "../seats/search.ts";
+import { silentHosts } from "../../../sim/built-in/silences.ts";
 
 const schema = [
   `CREATE TABLE items (
@@ -250,6 +251,7 @@ const json: Readonly<Record<string, object>> = {
 
 const builtIns = [
   ...regionScenarios,
+  silentHosts,
   ...nemesisScenarios.filter(({ name }) =>
     ["catalog", "replaced-nodes", "everything"].includes(name),
   ),

@@ -11,6 +11,7 @@ export const root = fileURLToPath(new URL("../../..", import.meta.url));
 const copied = [
   "core",
   "sim",
+  "experiments/framework",
   "runtime",
   "test",
   "packaging/exports",

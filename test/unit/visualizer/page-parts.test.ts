@@ -259,6 +259,7 @@ describe("palettes", () => {
       palette.states.alive,
       palette.states.down,
       palette.states.suspect,
+      palette.states.silent,
     ];
     for (const mark of marks)
       expect(contrast(mark, palette.panel), mark).toBeGreaterThanOrEqual(2.5);

@@ -1,14 +1,15 @@
 /** Cluster: what is wrong, then the figures, members, schema and subscriptions as this node sees them. */
-import type { Member } from "../../../runtime/client/client.ts";
 import { type Child, h, icon } from "../../ui/dom.ts";
 import { ago, bytes, count, duration } from "../format.ts";
 import { linkTo, type Page } from "../route.ts";
 import { keptSamples, type NodeState, type Sample, type Session } from "../session.ts";
 import { badge, card, code, notice, patch, plainTable, type Tone } from "../widgets.ts";
 import { isActorOf, problemsOf } from "./problems.ts";
+import { type MemberStanding, standingOf, whySilent } from "./silence.ts";
 
-const tones: Readonly<Record<Member["state"], Tone>> = {
+const tones: Readonly<Record<MemberStanding, Tone>> = {
   down: "bad",
+  silent: "warn",
   suspect: "warn",
   left: "plain",
   alive: "good",
@@ -84,16 +85,13 @@ function figures({ status, members }: NodeState, samples: readonly Sample[]): HT
       h("dd", {}, h("strong", {}, value), h("span", { class: "hint" }, detail)),
     );
   const rates = samples.slice(1).map((sample, i) => rate(samples[i], sample) ?? 0);
+  const alive = members.filter((member) => standingOf(member) === "alive").length;
   const regions = new Set(members.map(({ region }) => region)).size;
   const backup = status.counters["backup_timestamp_seconds"];
   return h(
     "dl",
     { class: "figures" },
-    figure(
-      "Members alive",
-      `${status.members.alive} of ${members.length}`,
-      `in ${count(regions, "region")}`,
-    ),
+    figure("Members alive", `${alive} of ${members.length}`, `in ${count(regions, "region")}`),
     figure("Versions a second", rateText(rates.at(-1) ?? null), sparkline(rates)),
     figure("Lag", status.p99_lag > 0 ? duration(status.p99_lag) : "–", "99th percentile, 5 min"),
     backup
@@ -121,14 +119,16 @@ function sparkline(rates: readonly number[]): SVGElement {
 function memberTable({ status, members }: NodeState, samples: readonly Sample[]): HTMLElement {
   const sorted = members.toSorted(
     (a, b) =>
-      worstFirst.indexOf(a.state) - worstFirst.indexOf(b.state) ||
+      worstFirst.indexOf(standingOf(a)) - worstFirst.indexOf(standingOf(b)) ||
       a.name.localeCompare(b.name, "en", { numeric: true }),
   );
   const rows = sorted.map((member) => {
     const isSelf = member.actor_id === status.actor_id;
     const lags = status.lag.filter(({ actor_id }) => isActorOf(member, actor_id));
     const lag = Math.max(0, ...lags.map(({ p99 }) => p99));
-    const isHeard = !isSelf && member.state === "alive";
+    const standing = standingOf(member);
+    const why = whySilent(member, members);
+    const isHeard = !isSelf && standing === "alive";
     return [
       h(
         "span",
@@ -136,7 +136,12 @@ function memberTable({ status, members }: NodeState, samples: readonly Sample[])
         h("strong", {}, member.name),
         isSelf && h("span", { class: "hint" }, " this node"),
       ),
-      badge(member.state, tones[member.state]),
+      h(
+        "div",
+        {},
+        badge(standing, tones[standing]),
+        why !== null && h("div", { class: "hint reason" }, why),
+      ),
       member.region || "–",
       code(member.addr),
       isHeard && member.rtt_ms !== null ? duration(member.rtt_ms / 1000) : "–",

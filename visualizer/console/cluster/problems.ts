@@ -3,6 +3,7 @@ import { nodePrefixOf } from "../../../core/node/region.ts";
 import type { Member } from "../../../runtime/client/client.ts";
 import { ago, count, duration, list } from "../format.ts";
 import type { NodeState } from "../session.ts";
+import { type MemberStanding, standingOf } from "./silence.ts";
 
 export interface Problem {
   readonly tone: "bad" | "warn";
@@ -27,8 +28,10 @@ export function problemsOf({ status, members, tables, subscriptions }: NodeState
   const warn = (text: string, advice: string): void =>
     void problems.push({ tone: "warn", text, advice });
   const { name, db, counters } = status;
-  const inState = (wanted: Member["state"]): string | null => {
-    const names = members.filter(({ state }) => state === wanted).map((member) => member.name);
+  const inState = (wanted: MemberStanding): string | null => {
+    const names = members
+      .filter((member) => standingOf(member) === wanted)
+      .map((member) => member.name);
     return names.length === 0 ? null : `${list(names)} ${names.length === 1 ? "is" : "are"}`;
   };
 
@@ -51,6 +54,12 @@ export function problemsOf({ status, members, tables, subscriptions }: NodeState
   if (status.catalog?.failure)
     bad(`The catalogue is failing: ${status.catalog.failure}.`, "Run patina doctor.");
 
+  const silent = inState("silent");
+  if (silent !== null)
+    warn(
+      `${silent} silent.`,
+      "A silent member is kept out of answers. The list of members says who judged it, and why.",
+    );
   if (suspect !== null)
     warn(`${suspect} not answering.`, "A member that stays silent is declared down.");
   if (left !== null) warn(`${left} stopped.`, catchesUp);

@@ -408,8 +408,10 @@ export class TraceBuilder {
     if (kind === Kind.join) this.#describe(object);
     if ((kind === Kind.restart || kind === Kind.move) && typeof object["actor"] === "string")
       this.#nodes.writes(n, this.#actorOf(object["actor"]));
+    const about = kind === Kind.silent || kind === Kind.cleared ? this.#node("about") : null;
     const at = this.#columns.push(t, kind, n);
     this.#columns.ref[at] = this.#side.last;
+    if (about !== null) this.#columns.peer[at] = about;
     if (kind === Kind.snapshot) this.#columns.peer[at] = this.#node("from");
     if (kind === Kind.crash)
       this.#columns.label[at] = Math.max(

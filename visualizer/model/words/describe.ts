@@ -9,12 +9,13 @@ import {
   formatValue,
 } from "../format.ts";
 import { Kind, diskNames, dropReasons, kindName, stateNames, viaNames } from "../kinds.ts";
-import type { JsonObject } from "../ingest/line-fields.ts";
+import { isNodeNumber, type JsonObject } from "../ingest/line-fields.ts";
 import { isRebuild, milestoneTitle } from "../milestones.ts";
 import { moduleTitle, statementsOf, valuesText } from "../module-events.ts";
 import { orderText } from "../timeline.ts";
 import { nodeName, pairFirst, pairSecond, planeOf, sideObject, type Trace } from "../trace.ts";
 import { isWait } from "../waits.ts";
+import { silenceReason } from "./silence-reason.ts";
 
 export interface Field {
   readonly name: string;
@@ -28,6 +29,13 @@ const messageWords = new Map([
   ["collectOrder", "a step of a tombstone collection"],
   ["retired", "the members that are gone for good"],
   ["collectAnswer", "an answer in a tombstone collection"],
+]);
+
+const watchPurposes = new Map([
+  ["heartbeat", "tells the sender's watcher that the sender is running"],
+  ["inquiry", "asks a witness to ping hosts or regions that do not answer their watcher"],
+  ["findings", "tells a watcher who has answered the witness, and who has not"],
+  ["verdicts", "spreads which hosts or regions are silent, or answer again"],
 ]);
 
 /** "n1 → n3: push (gossip)", "n2 commits n2:17", "n0: n4 is suspect". */
@@ -48,6 +56,10 @@ export function titleOf(trace: Trace, i: number): string {
       return `${msg} from ${name} to ${peer} is lost`;
     case Kind.member:
       return `${name} considers ${peer} ${stateNames[trace.label[i] as number]}`;
+    case Kind.silent:
+      return `${name} takes ${peer} for silent: ${verdictReason(trace, i)}`;
+    case Kind.cleared:
+      return `${name} no longer takes ${peer} for silent`;
     case Kind.commit:
       return `${name} commits ${versionName(trace, i)}`;
     case Kind.apply:
@@ -95,6 +107,21 @@ export function waitingText(trace: Trace, open: readonly number[]): string {
   return `${versionName(trace, oldest)} since ${formatTime(trace.t[oldest] as number)}${more}`;
 }
 
+/** Who passed the verdict of a `silent` event, who agreed, and why. */
+export function verdictReason(trace: Trace, i: number): string {
+  const { cause, watcher, witness } = sideObject(trace, trace.ref[i] as number);
+  return silenceReason(
+    cause,
+    judgeName(trace, watcher) ?? "its watcher",
+    judgeName(trace, witness) ?? "a witness",
+  );
+}
+
+/** A verdict may come from a member that the node has not heard of. */
+function judgeName(trace: Trace, n: unknown): string | null {
+  return isNodeNumber(n) ? nodeName(trace, n) : null;
+}
+
 function rangeEnd(trace: Trace, i: number): string {
   const to = trace.aux[i] as number;
   return to > (trace.value[i] as number) ? `–${to}` : "";
@@ -128,6 +155,9 @@ export function fieldsOf(trace: Trace, i: number): Field[] {
         { name: "incarnation", value: formatCount(trace.value[i] as number) },
         { name: "identity epoch", value: String(trace.aux[i]), mono: true },
       ];
+    case Kind.silent:
+    case Kind.cleared:
+      return [...fields, ...verdictFields(trace, i)];
     case Kind.commit:
       return [...fields, ...commitFields(trace, i)];
     case Kind.apply:
@@ -158,6 +188,22 @@ export function fieldsOf(trace: Trace, i: number): Field[] {
   }
 }
 
+function verdictFields(trace: Trace, i: number): Field[] {
+  const about = { name: "about", value: nodeName(trace, trace.peer[i] as number) };
+  if (trace.kind[i] === Kind.cleared)
+    return [
+      about,
+      { name: "why", value: "it answers again, is down or has left, or the verdict has expired" },
+    ];
+  const { cause, watcher, witness } = sideObject(trace, trace.ref[i] as number);
+  return [
+    about,
+    { name: "cause", value: String(cause) },
+    { name: "watcher", value: judgeName(trace, watcher) ?? "unknown" },
+    { name: "witness", value: judgeName(trace, witness) ?? "unknown" },
+  ];
+}
+
 function messageFields(trace: Trace, i: number, kind: number): Field[] {
   const fields: Field[] = [
     { name: "plane", value: planeText(trace, planeOf(trace, i) ?? "unknown") },
@@ -166,6 +212,10 @@ function messageFields(trace: Trace, i: number, kind: number): Field[] {
   ];
   if (kind === Kind.drop)
     fields[1] = { name: "why", value: dropReasons[trace.value[i] as number] ?? "unknown" };
+  const purpose = watchPurposes.get(trace.labels[trace.label[i] as number]?.msg ?? "");
+  // A module's protocol may have a heartbeat of its own, but never on this plane.
+  if (purpose !== undefined && planeOf(trace, i) === "swim")
+    fields.unshift({ name: "purpose", value: purpose });
   const other = trace.ref[i] as number;
   const line = trace.sendLines.get(kind === Kind.send ? i : other);
   const data = line === undefined ? undefined : sideObject(trace, line)["data"];

@@ -7,10 +7,11 @@ import { fitText } from "../../draw/labels.ts";
 import { font, type Palette } from "../../draw/palette.ts";
 import { hatch, stateGlyph } from "../../draw/shapes.ts";
 import { formatDuration, formatTime } from "../../model/format.ts";
-import { type StateName, stateNames } from "../../model/kinds.ts";
+import { type Standing, standings } from "../../model/kinds.ts";
 import { aliveFromStart, maxMatrixNodes, stateOf } from "../../model/members.ts";
 import { statusesAt } from "../../model/timeline.ts";
 import { nodeName } from "../../model/trace.ts";
+import { verdictReason } from "../../model/words/describe.ts";
 import { CanvasView } from "../canvas-view.ts";
 import type { Actions, Scene } from "../view.ts";
 
@@ -111,13 +112,24 @@ export class MembersView extends CanvasView {
     else if (observer === undefined) this.actions.select({ type: "node", n: subject as number });
     else if (subject === undefined) this.actions.set({ observer });
     else {
-      const last = loaded.members.last[observer * loaded.members.nodes + subject] as number;
+      const last =
+        verdictOf(scene, observer, subject) ??
+        (loaded.members.last[observer * loaded.members.nodes + subject] as number);
       if (last >= 0) this.actions.select({ type: "event", event: last });
     }
   }
 }
 
-function stateName(scene: Scene, observer: number, subject: number): StateName {
+function verdictOf(
+  { loaded, state }: Scene,
+  observer: number,
+  subject: number,
+): number | undefined {
+  return loaded.silences.at(observer, state.event).get(subject);
+}
+
+function standingOf(scene: Scene, observer: number, subject: number): Standing {
+  if (verdictOf(scene, observer, subject) !== undefined) return "silent";
   const { trace, members } = scene.loaded;
   const event = members.last[observer * members.nodes + subject] as number;
   return stateOf(trace, event);
@@ -128,15 +140,15 @@ function drawCells(ctx: Ctx, scene: Scene, g: Grid): void {
   const { loaded, palette } = scene;
   const { lanes } = loaded;
   const gap = g.cell > 6 ? 1.5 : 0;
-  const runs = new Map<StateName, [number, number, number][]>();
+  const runs = new Map<Standing, [number, number, number][]>();
   // Where cells are smaller than pixels every k-th observer and subject stands for its neighbours.
   const stride = Math.max(1, Math.floor(1 / g.cell));
   for (let row = 0; row < g.count; row += stride) {
     const observer = lanes[row] as number;
     let start = 0;
-    let before: StateName | null = null;
+    let before: Standing | null = null;
     for (let column = 0; column <= g.count; column += stride) {
-      const name = column >= g.count ? null : stateName(scene, observer, lanes[column] as number);
+      const name = column >= g.count ? null : standingOf(scene, observer, lanes[column] as number);
       const next = column === row ? null : name;
       if (next === before && g.cell <= 6) continue;
       if (before !== null) {
@@ -178,10 +190,10 @@ function drawGlyphs(ctx: Ctx, scene: Scene, g: Grid): void {
       const x = g.left + (column + 0.5) * g.cell;
       const y = g.top + (row + 0.5) * g.cell;
       const r = Math.min(9, g.cell * 0.22);
-      const name = stateName(scene, observer, subject);
+      const name = standingOf(scene, observer, subject);
       stateGlyph(ctx, name, x, y - (words ? 16 : numbers ? 6 : 0), r, palette);
       const event = members.last[observer * members.nodes + subject] as number;
-      if (!numbers || event < 0) continue;
+      if (!numbers || (event < 0 && !(words && name === "silent"))) continue;
       ctx.fillStyle = palette.soft;
       ctx.font = font(10.5);
       ctx.textAlign = "center";
@@ -191,7 +203,9 @@ function drawGlyphs(ctx: Ctx, scene: Scene, g: Grid): void {
         ctx.fillStyle = palette.ink;
         ctx.fillText(name, x, y + 6);
         ctx.fillStyle = palette.soft;
-        ctx.fillText(`inc ${trace.value[event]}`, x, y + 21);
+        const detail =
+          name === "silent" ? `(${stateOf(trace, event)})` : `inc ${trace.value[event]}`;
+        ctx.fillText(detail, x, y + 21);
       }
     }
 }
@@ -250,14 +264,14 @@ function drawFrame(ctx: Ctx, { loaded, state, palette }: Scene, g: Grid): void {
 }
 
 function drawLegend(ctx: Ctx, scene: Scene, g: Grid, size: Size, palette: Palette): void {
-  const counts = new Map<StateName, number>();
+  const counts = new Map<Standing, number>();
   const stride = Math.max(1, Math.floor(g.count / 400));
   const { lanes, index } = scene.loaded;
   for (let row = 0; row < g.count; row += stride)
     for (let column = 0; column < g.count; column += stride) {
       const observer = lanes[row] as number;
       if (row === column || index.told[observer] !== 1) continue;
-      const name = stateName(scene, observer, lanes[column] as number);
+      const name = standingOf(scene, observer, lanes[column] as number);
       counts.set(name, (counts.get(name) ?? 0) + 1);
     }
   const y = Math.min(size.height - 12, g.top + g.count * g.cell + 20);
@@ -265,7 +279,7 @@ function drawLegend(ctx: Ctx, scene: Scene, g: Grid, size: Size, palette: Palett
   ctx.font = font(11);
   ctx.textAlign = "left";
   ctx.textBaseline = "middle";
-  for (const name of stateNames) {
+  for (const name of standings) {
     const count = (counts.get(name) ?? 0) * stride * stride;
     if (count === 0) continue;
     stateGlyph(ctx, name, x, y, 4.5, palette);
@@ -295,12 +309,17 @@ function tipLines(scene: Scene, [row, column]: readonly [number, number]): strin
   if (row === column) return [nodeName(trace, observer), "itself"];
   const event = members.last[observer * members.nodes + subject] as number;
   const title = `${nodeName(trace, observer)} about ${nodeName(trace, subject)}`;
-  if (event === aliveFromStart) return [title, "alive, since the run began"];
+  const verdict = verdictOf(scene, observer, subject);
+  const since = (i: number): string => `for ${formatDuration(state.t - (trace.t[i] as number))}`;
+  const silence =
+    verdict === undefined ? [] : [`silent ${since(verdict)}: ${verdictReason(trace, verdict)}`];
+  if (event === aliveFromStart) return [title, "alive, since the run began", ...silence];
   if (loaded.index.told[observer] !== 1) return [title, "its view is not in this trace"];
   if (event < 0) return [title, "has not heard of it"];
   return [
     title,
-    `${stateName(scene, observer, subject)}, incarnation ${trace.value[event]}`,
-    `for ${formatDuration(state.t - (trace.t[event] as number))}`,
+    `${stateOf(trace, event)}, incarnation ${trace.value[event]}`,
+    since(event),
+    ...silence,
   ];
 }

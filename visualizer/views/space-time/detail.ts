@@ -29,7 +29,14 @@ const cullPx = 3;
 /** The most marks examined; above it, only every k-th. */
 const maxLooked = 150_000;
 /** These only follow from messages, and say little without them. */
-const withMessages: readonly Sort[] = ["applyGossip", "applySync", "buffer", "wait", "member"];
+const withMessages: readonly Sort[] = [
+  "applyGossip",
+  "applySync",
+  "buffer",
+  "wait",
+  "member",
+  "cleared",
+];
 
 export function detailOf(loaded: Loaded, { from, to, planes }: AppState, width: number): Detail {
   const all = visibleMessages(loaded, from, to, planes);

@@ -1,5 +1,5 @@
 /**
- * What happens on a node: commits, applies, membership, calls, notes, starts and stops, milestones
+ * What happens on a node: commits, applies, membership, verdicts, calls, notes, starts and stops, milestones
  * and violations, as shapes on its lane.
  */
 import type { Loaded } from "../../app/loaded.ts";
@@ -30,6 +30,8 @@ const sorts = [
   "buffer",
   "wait",
   "member",
+  "cleared",
+  "silent",
   "commit",
   "call",
   "answer",
@@ -48,6 +50,10 @@ export function sortOf(trace: Trace, i: number): Sort | null {
       return isWait(trace, i) ? "wait" : "buffer";
     case Kind.member:
       return "member";
+    case Kind.silent:
+      return "silent";
+    case Kind.cleared:
+      return "cleared";
     case Kind.commit:
       return "commit";
     case Kind.call:
@@ -92,6 +98,8 @@ export function drawMarks(
 /** How far above its lane a mark is. Clients and waiting versions are below it, and beliefs and notes above. */
 export function markRise(sort: Sort | null, { laneHeight }: Geometry): number {
   if (sort === "member") return 11;
+  // Above the beliefs, since a verdict ends at the very moment when its member is declared down.
+  if (sort === "silent" || sort === "cleared") return Math.min(21, laneHeight * 0.45);
   if (sort === "wait") return -Math.min(10, laneHeight * 0.3);
   if (sort === "note") return Math.min(18, laneHeight * 0.35);
   return sort === "call" || sort === "answer" || sort === "failure"
@@ -109,6 +117,8 @@ export function markSigns(palette: Palette): ReadonlyMap<Sort, LegendItem> {
     ["applySync", ["applied (sync)", fillSign(planes.sync, (ctx) => ctx.rect(-3.5, -3.5, 7, 7))]],
     ["buffer", ["part of a version", strokeSign(soft, (ctx) => circle(ctx, 0, 0, 3))]],
     ["wait", ["waits for an earlier write", fillSign(copper, (ctx) => waitShape(ctx, -5, 8, 0))]],
+    ["silent", ["peer silent", (ctx) => drawVerdict(ctx, "silent", 0, 0, palette)]],
+    ["cleared", ["verdict ends", (ctx) => drawVerdict(ctx, "cleared", 0, 0, palette)]],
     ["call", ["call until its answer", fillSign(soft, (ctx) => callShape(ctx, -8, 8, 0))]],
     ["failure", ["failed", strokeSign(drop, (ctx) => failureShape(ctx, 0, 0))]],
     ["life", ["starts", (ctx) => drawLife(ctx, Kind.restart, 0, 0, palette)]],
@@ -130,6 +140,18 @@ function waitShape(ctx: Ctx, from: number, to: number, y: number): void {
     ctx.closePath();
   }
   ctx.rect(from, y - 0.75, to - from, 1.5);
+}
+
+/** The ring loses its bar when the verdict ends. */
+function drawVerdict(
+  ctx: Ctx,
+  sort: "silent" | "cleared",
+  x: number,
+  y: number,
+  palette: Palette,
+): void {
+  if (sort === "silent") stateGlyph(ctx, sort, x, y, 4, palette);
+  else strokeSign(palette.states.silent, () => circle(ctx, x, y, 4))(ctx);
 }
 
 function failureShape(ctx: Ctx, x: number, y: number): void {
@@ -200,6 +222,11 @@ function drawSort(
           palette,
         );
       }
+      break;
+    case "silent":
+    case "cleared":
+      for (const [x, y] of events.map(place))
+        drawVerdict(ctx, sort, x, y - markRise(sort, g), palette);
       break;
     case "applyGossip":
     case "applySync":

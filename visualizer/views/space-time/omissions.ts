@@ -12,6 +12,8 @@ const sortNames: Partial<Record<Sort, string>> = {
   applySync: "applies",
   wait: "waiting versions",
   member: "membership",
+  silent: "verdicts",
+  cleared: "ends of verdicts",
   call: "calls",
   failure: "failures",
   note: "notes",

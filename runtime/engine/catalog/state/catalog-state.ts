@@ -26,6 +26,8 @@ export interface NodeEntry {
   readonly record: Indexed<NodeRecord> | null;
   /** Whether its member is alive or suspect. A machine that runs no Patina node is always up. */
   readonly isUp: boolean;
+  /** Whether the watch speaks against it, although it is up. */
+  readonly isSilent: boolean;
   /** How many of its instances and checks have a registration. */
   readonly registered: number;
   readonly instances: ReadonlyMap<string, Instance>;
@@ -37,6 +39,7 @@ export interface NodeEntry {
 /** An instance as answers list it. */
 export interface Listed {
   readonly node: Indexed<NodeRecord>;
+  /** Whether the node counts as reachable for this instance. */
   readonly isUp: boolean;
   readonly instance: Instance;
   /** The node's checks, then the instance's. */
@@ -61,6 +64,7 @@ export interface CatalogChange {
 interface MutableEntry extends NodeEntry {
   record: Indexed<NodeRecord> | null;
   isUp: boolean;
+  isSilent: boolean;
   registered: number;
   readonly instances: Map<string, Instance>;
   readonly checks: Map<string, Check>;
@@ -93,6 +97,9 @@ export class CatalogState {
   readonly #keys = new Map<string, Indexed<KeyRecord>>();
   readonly #members = new Map<string, MemberInfo>();
   readonly #listeners = new Set<(change: CatalogChange) => void>();
+  readonly #silentNodes = new Set<MutableEntry>();
+  /** The instances on silent nodes that are left out, because their service has others (CA10). */
+  readonly #withheld = new WeakSet<Instance>();
   #change = noChange();
   #index: number;
 
@@ -138,12 +145,19 @@ export class CatalogState {
 
   /** Null while the instance's node has no row. */
   listing(instance: Instance): Listed | null {
-    const { record: node, isUp, checksOf } = this.#entry(instance.node);
+    const entry = this.#entry(instance.node);
+    const { record: node, checksOf } = entry;
     if (node === null) return null;
+    const isUp = entry.isUp && !(entry.isSilent && this.#withheld.has(instance));
     const checks = [...(checksOf.get("") ?? []), ...(checksOf.get(instance.id) ?? [])];
     let status: Status = isUp ? "passing" : "critical";
     for (const check of checks) status = worse(status, check.status);
     return { node, isUp, instance, checks, status };
+  }
+
+  /** Whether the node as a whole counts as reachable. A silent one does while any service depends on it. */
+  isReachable({ isUp, isSilent, instances }: NodeEntry): boolean {
+    return isUp && (!isSilent || instances.values().some((one) => !this.#withheld.has(one)));
   }
 
   /** Returns a function that unsubscribes. */
@@ -159,7 +173,10 @@ export class CatalogState {
     this.#members.set(member.addr, member);
     for (const name of [before?.name, member.name]) {
       const entry = name === undefined ? undefined : this.#nodes.get(name);
-      if (entry !== undefined && entry.isUp !== this.#isUp(entry.record)) this.#nodeChanged(entry);
+      if (entry === undefined) continue;
+      const { isUp, isSilent, record } = entry;
+      if (isUp !== this.#isUp(record) || isSilent !== this.#isSilent(record))
+        this.#nodeChanged(entry);
     }
   }
 
@@ -183,7 +200,9 @@ export class CatalogState {
     if (this.#setChecks(entry, id, checks) || after !== before) {
       if (before !== undefined) this.#unlist(entry, before);
       if (after !== undefined) this.#list(entry, after);
-      const { instances } = this.#change;
+      const { instances, nodes } = this.#change;
+      // Whether a silent node counts as reachable depends on its instances.
+      if (entry.isSilent) nodes.add(node);
       instances.set(node, (instances.get(node) ?? new Set<string>()).add(id));
     }
     this.#dropIfEmpty(entry);
@@ -210,6 +229,7 @@ export class CatalogState {
   publish(): void {
     const change = this.#change;
     if (change.nodes.size + change.instances.size + change.keys.size === 0) return;
+    if (this.#silentNodes.size > 0) for (const name of change.services) this.#withhold(name);
     this.#change = noChange();
     this.#index++;
     for (const listener of this.#listeners) listener(change);
@@ -220,8 +240,36 @@ export class CatalogState {
     return presenceOf(node.name, this.#members.get(node.member)) === "up";
   }
 
+  #isSilent(node: NodeRecord | null): boolean {
+    return this.#isUp(node) && Boolean(this.#members.get(node?.member ?? "")?.silence);
+  }
+
+  /** Decides anew on a service's instances on silent nodes. As in the view, letter case tells services apart here. */
+  #withhold(name: string): void {
+    const onSilent: Instance[] = [];
+    const served = new Set<string>();
+    for (const instance of this.instancesOf(name)) {
+      if (this.#entry(instance.node).isSilent) onSilent.push(instance);
+      else if (!served.has(instance.service) && this.#isOffered(instance))
+        served.add(instance.service);
+    }
+    for (const instance of onSilent) {
+      if (served.has(instance.service) === this.#withheld.has(instance)) continue;
+      if (!this.#withheld.delete(instance)) this.#withheld.add(instance);
+      this.#change.nodes.add(instance.node);
+      this.#changedService(instance);
+    }
+  }
+
+  #isOffered(instance: Instance): boolean {
+    return (this.listing(instance)?.status ?? "critical") !== "critical";
+  }
+
   #nodeChanged(entry: MutableEntry): void {
     entry.isUp = this.#isUp(entry.record);
+    entry.isSilent = this.#isSilent(entry.record);
+    if (entry.isSilent) this.#silentNodes.add(entry);
+    else this.#silentNodes.delete(entry);
     this.#change.nodes.add(entry.name);
     for (const instance of entry.instances.values()) this.#changedService(instance);
   }
@@ -288,6 +336,7 @@ export class CatalogState {
         name,
         record: null,
         isUp: false,
+        isSilent: false,
         registered: 0,
         instances: new Map(),
         checks: new Map(),

@@ -10,6 +10,10 @@ const anyRow = "*";
 /** The node's own writes are reported too, so comparing at once would read the table for each of them. */
 const compareAfterMs = 1000;
 
+function stateOf({ state, silence }: MemberInfo): string {
+  return silence ? "silent" : state;
+}
+
 export class MembersTable {
   readonly #members: ReadonlyMap<string, MemberInfo>;
   readonly #reader: TableReader;
@@ -59,7 +63,7 @@ export class MembersTable {
     const addrs = new Set(this.#members.keys());
     for (const { addr, name, state } of rows) {
       const member = this.#members.get(addr);
-      if (member?.name === name && member.state === state) addrs.delete(addr);
+      if (member?.name === name && stateOf(member) === state) addrs.delete(addr);
       else addrs.add(addr);
     }
     return [...addrs];
@@ -70,6 +74,6 @@ export class MembersTable {
     if (member === undefined)
       return { sql: "DELETE FROM catalog_members WHERE addr = ?", parameters: [addr] };
     const sql = "REPLACE INTO catalog_members (addr, name, state) VALUES (?, ?, ?)";
-    return { sql, parameters: [addr, member.name, member.state] };
+    return { sql, parameters: [addr, member.name, stateOf(member)] };
   }
 }

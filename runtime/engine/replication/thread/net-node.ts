@@ -26,7 +26,7 @@ import { LifeHost } from "./peers/life-host.ts";
 import type { MainCalls, NetCommand, NetFailure, NetOptions, NetReport } from "../net-messages.ts";
 import { NetRequests, type NodeParts } from "./net-requests.ts";
 import { makeSigning, rotateSigning } from "./signatures/net-signing.ts";
-import { logNotice } from "./monitoring/notice-log.ts";
+import { logNotice, logSilence } from "./monitoring/notice-log.ts";
 import { freshAuthorReason, logOpened } from "./monitoring/opened-log.ts";
 import { randomHexId } from "../../../base/process/random.ts";
 import { failedPrefix } from "../../store/database/isolation.ts";
@@ -587,6 +587,16 @@ export class NetNode {
           this.#reports.trace({ k: "member", about, state, inc, epoch });
         }
         break;
+      case "silence":
+        logSilence(
+          this.#parts.host?.replica.membership.memberOf(notice.about),
+          notice.silence,
+          this.#reports,
+        );
+        this.#memberChanged(notice.about);
+        if (this.#parts.host?.tracing === true)
+          this.#reports.trace({ k: "silence", about: notice.about, silence: notice.silence });
+        break;
       case "collected":
         // Back off after a failed round: a member of an older release never answers.
         this.#collectEveryMs =
@@ -629,6 +639,7 @@ export class NetNode {
       region,
       rttMs,
       epoch,
+      silence: this.#parts.host?.replica.silenceOf(about) ?? null,
     };
     this.#reports.send({ type: "members", list: [description] });
   }

@@ -51,6 +51,7 @@ export function netStatus(sources: StatusSources): NetStatus {
         "",
       ),
       ...sources.counters,
+      silent_members: host?.replica.silentCount ?? 0,
       swim_pace: host?.replica.membership.pace ?? 1,
       swim_health: swim?.health ?? 0,
     },

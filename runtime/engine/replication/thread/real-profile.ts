@@ -6,7 +6,12 @@ import type { NetOptions } from "../net-messages.ts";
 
 /** @param signed whether versions are signed, in which case members are not trusted */
 export function realProfile(
-  { profile, broadcast, batchMs }: Pick<NetOptions["gossip"], "profile" | "broadcast" | "batchMs">,
+  {
+    profile,
+    broadcast,
+    batchMs,
+    silentAfterMs,
+  }: Pick<NetOptions["gossip"], "profile" | "broadcast" | "batchMs" | "silentAfterMs">,
   { forgetAfterMinutes, forgetStoppedAfterMinutes, bufferBytes = Infinity }: NetOptions["db"],
   signed: boolean,
   detector?: DetectorSetup,
@@ -16,7 +21,11 @@ export function realProfile(
   const gossip = { ...config.gossip, recentBytes, mode: broadcast };
   return {
     ...config,
-    ...(detector && { swim: { ...config.swim, detector } }),
+    swim: {
+      ...config.swim,
+      ...(detector && { detector }),
+      ...(silentAfterMs !== undefined && { silentAfterMs }),
+    },
     gossip: batchMs === undefined ? gossip : { ...gossip, batchMs },
     sync: {
       ...config.sync,

@@ -446,7 +446,7 @@ export class ReplicaHost {
     for (const ledger of [...all.actors(), ...(regional?.ledger.actors() ?? [])]) {
       const { head } = ledger;
       if (head > 0) heads[ledger.actor] = head;
-      gaps += ledger.behind;
+      gaps += this.behind(ledger.actor);
     }
     return { heads, gaps };
   }
@@ -459,6 +459,6 @@ export class ReplicaHost {
 
   /** Versions of one author known to be missing. */
   behind(actor: ActorId): number {
-    return this.replica.booksOf(actor)?.behind ?? 0;
+    return this.replica.behind(this.#now, actor);
   }
 }

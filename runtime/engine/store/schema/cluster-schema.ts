@@ -14,6 +14,7 @@ import {
   type SchemaObject,
   type SchemaSource,
   splitSchema,
+  storedObjects,
   yieldsName,
 } from "../../../../core/schema/schema-source.ts";
 import { type ApplyOptions } from "./apply-schema.ts";
@@ -50,6 +51,8 @@ export class ClusterSchema {
   /** The content of the node's schema files; null if there are none. */
   #files: readonly SchemaObject[] | null = null;
   #builtIn: readonly SchemaObject[] = [];
+  /** Today's built-in statements, by those that they supersede. */
+  #successors: ReadonlyMap<string, string> = new Map();
   /** The parts of the cluster's schema that this database lacks, and why; one line each. */
   left: readonly string[] = [];
   /** How the node's schema files differ from the cluster's schema. */
@@ -113,9 +116,14 @@ export class ClusterSchema {
   }
 
   /** @param files the node's schema files; null to keep the previous ones. @returns whether anything changed */
-  apply(files: readonly SchemaSource[] | null, options: ApplyOptions, apply: Apply): boolean {
+  apply(files: readonly SchemaSource[] | null, options: ApplyOptions, applyAsIs: Apply): boolean {
+    const apply: Apply = (sources, how) =>
+      applyAsIs(sources?.map((one) => this.#current(one)) ?? null, how);
     const rows = this.rows();
-    if (files !== null) [this.#files, this.#builtIn] = ownAndBuiltIn(files);
+    if (files !== null) {
+      [this.#files, this.#builtIn] = ownAndBuiltIn(files);
+      this.#successors = successorsIn(files, this.#builtIn);
+    }
     if (rows.length === 0) {
       // Having no schema files does not mean asking for an empty schema.
       const changed = apply(this.#files === null ? this.#withStored(files) : files, options);
@@ -136,6 +144,12 @@ export class ClusterSchema {
     this.left = left;
     this.unlike = said.unlike;
     return changed;
+  }
+
+  #current(source: SchemaSource): SchemaSource {
+    let { text } = source;
+    for (const [former, today] of this.#successors) text = text.replace(former, () => today);
+    return { ...source, text };
   }
 
   /** The built-in sources on top of what the database has; null if there are none. */
@@ -199,6 +213,15 @@ export class ClusterSchema {
       changed: rowsToWrite([...rows, ...found], before, next, isOld),
     };
   }
+}
+
+function successorsIn(
+  files: readonly SchemaSource[],
+  builtIn: readonly SchemaObject[],
+): Map<string, string> {
+  const former = storedObjects(files.flatMap(({ supersedes = [] }) => supersedes));
+  const today = new Map(builtIn.map(({ name, sql }) => [name, sql]));
+  return new Map(former.map(({ name, sql }) => [sql, today.get(name) ?? sql]));
 }
 
 function ownAndBuiltIn(

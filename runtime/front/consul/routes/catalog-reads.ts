@@ -140,7 +140,8 @@ function checks(asked: Asked, scope: Scope, isWanted: (check: CheckJson) => bool
       const entry = asked.catalog.state.nodes.get(node);
       const instance = entry?.instances.get(id);
       if (!entry?.record || !hasMeta(entry.record) || (id !== "" && !instance)) return [];
-      const alive = id === "" ? shapes.serfHealth(entry.record, entry.isUp) : [];
+      const alive =
+        id === "" ? shapes.serfHealth(entry.record, asked.catalog.state.isReachable(entry)) : [];
       const write = jsonWithin(asked.maxJsonLength);
       return [...alive, ...(entry.checksOf.get(id) ?? [])]
         .map((check) => shapes.checkJson(check, instance))

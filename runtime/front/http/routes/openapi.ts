@@ -158,6 +158,14 @@ const member = {
     incarnation: integer,
     region: text,
     rtt_ms: { anyOf: [real, { type: "null" }] },
+    silence: {
+      type: "object",
+      properties: {
+        cause: { type: "string", enum: ["host", "region", "flapping"] },
+        watcher: text,
+        witness: text,
+      },
+    },
   },
 };
 

@@ -55,6 +55,15 @@ export function statusBody(status: NodeStatus): Required<Status> {
 }
 
 export function memberBody(member: MemberInfo): Member {
-  const { name, actorId, addr, state, incarnation, region, rttMs } = member;
-  return { name, actor_id: actorId, addr, state, incarnation, region, rtt_ms: rttMs };
+  const { name, actorId, addr, state, incarnation, region, rttMs, silence } = member;
+  return {
+    name,
+    actor_id: actorId,
+    addr,
+    state,
+    incarnation,
+    region,
+    rtt_ms: rttMs,
+    ...(silence && { silence }),
+  };
 }

@@ -2,6 +2,7 @@
 import { describe, expect, test } from "vitest";
 import { SwimLab } from "../../../../sim/labs/swim/lab.ts";
 import { calmWithin, countNotices, expectCalm, expectSafe, isDown, range } from "./lab-checks.ts";
+import { falsePositives } from "../../../../sim/labs/swim/lifeguard.ts";
 
 describe("pitfall 1: a refuted suspicion makes the accuser renew the healthy member", () => {
   test("SW03, SW25: at 10 % loss nobody renews its identity in 130 s, though there are suspicions", () => {
@@ -157,4 +158,9 @@ describe("pitfall 12: a frozen process is not slow input and output", () => {
     calmWithin(lab, 30);
     expect(aboutHealthy.count).toBe(0);
   });
+});
+
+test("SW42: members whose messages are held up for 16 s at a time declare nobody down", () => {
+  const anomaly = { members: 16, blockedMs: 16_384, openMs: 1 };
+  expect(falsePositives(anomaly, "1/1")).toEqual({ byHealthy: 0, byAny: 0 });
 });

@@ -83,6 +83,26 @@ test("OR06: once a lost author is forgotten, all members give up the same versio
   fc.assert(property, { numRuns: 20, examples: [[[[0], [], [1], [2]], true]] });
 });
 
+test("OR06: a version that arrived in part stops counting as a gap when its author is forgotten", () => {
+  const cluster = new Cluster({ nodes: 3 });
+  cluster.run(1000);
+  cluster.loses = ({ from, effect }) =>
+    effect.kind === "push"
+      ? peekPush(effect.bytes)?.index !== 0
+      : from === 2 && effect.plane === "sync";
+  const rows = Array.from({ length: 20 }, (_, i) => ({ k: `k${i}`, v: "x".repeat(4000) }));
+  cluster.commit(2, ...rows.map((row) => ["insert", "kv", row] as const));
+  cluster.run(50);
+  cluster.node(2).down = true;
+  cluster.run(30_000);
+  const now = { monoMs: 32_000, wallMs: startMs + 32_000 };
+  const gaps = () => cluster.node(0).replica.behind(now, identityOf(2).actor);
+  expect(gaps()).toBe(1);
+  cluster.handle(0, { type: "retire", address: identityOf(2).address });
+  cluster.run(950);
+  expect(gaps()).toBe(0);
+});
+
 test("OR06, RV03: staged versions of a revoked author are dropped", () => {
   const cluster = new Cluster({ nodes: 2 });
   cluster.cut([0], [1]);

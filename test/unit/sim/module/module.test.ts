@@ -344,7 +344,7 @@ describe("dissemination and settings", () => {
 
   test("a scenario's settings win over the module's, and busy settings are no violation", () => {
     const pings = (settings?: ScenarioFile["settings"]): number => {
-      const swim = { periodMs: 100, probeTimeoutMs: 20, nackTimeoutMs: 5 };
+      const swim = { periodMs: 100, probeTimeoutMs: 20, nackTimeoutMs: 5, silentAfterMs: 0 };
       const { ok, of } = run({ settings: { swim } }, settings === undefined ? {} : { settings });
       expect(ok).toBe(true);
       return of("send").filter(({ msg, t }) => msg === "ping" && t < 10e6).length;

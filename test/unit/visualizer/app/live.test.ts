@@ -45,6 +45,22 @@ describe("several connections as one trace", () => {
     expect(need).toMatchObject({ n: 1, from: 1, to: 2 });
   });
 
+  test("WA10: a verdict names the same nodes after a merge, and does not outlast its connection", () => {
+    const merge = new LiveMerge(1);
+    const connect = (...names: string[]) => {
+      merge.connect(0);
+      merge.take(0, head(...names), 0);
+    };
+    connect("east", "west", "north");
+    connect("east", "north", "west");
+    merge.take(0, line({ t: 5, k: "silent", n: 0, about: 1, watcher: 2, witness: 0 }), 5);
+    connect("east", "north", "west");
+    expect(read(merge.ready(10)).slice(1)).toMatchObject([
+      { k: "silent", about: 2, watcher: 1, witness: 0 },
+      { k: "cleared", n: 0, about: 2 },
+    ]);
+  });
+
   test("lines of two nodes come in order of time, each held until nothing earlier can come", () => {
     const merge = new LiveMerge(2);
     merge.connect(0);

@@ -1,6 +1,7 @@
 import { expect, test } from "vitest";
 import type { Member, Status } from "../../../../runtime/client/client.ts";
 import { problemsOf } from "../../../../visualizer/console/cluster/problems.ts";
+import { whySilent } from "../../../../visualizer/console/cluster/silence.ts";
 
 const healthy = {
   name: "n0",
@@ -14,9 +15,14 @@ const healthy = {
 };
 
 function sentences(status: Partial<Status>, ...states: Member["state"][]): string[] {
+  const members = states.map((state, i) => ({ name: `n${i}`, state }) as Member);
+  return sentencesAbout(status, members);
+}
+
+function sentencesAbout(status: Partial<Status>, members: Member[]): string[] {
   return problemsOf({
     status: { ...healthy, ...status } as Status,
-    members: states.map((state, i) => ({ name: `n${i}`, state }) as Member),
+    members,
     token: { name: null, admin: true, reads_all: true },
     tables: [],
     subscriptions: [],
@@ -43,5 +49,20 @@ test("differences from the schema files are one problem, which hides no other", 
   expect(sentences({ schema_trouble: [...lacking, "the disk is full"] })).toEqual([
     "On n0, the files lack table a (and 2 more differences).",
     "On n0, the disk is full.",
+  ]);
+});
+
+test("WA10: silent members are one problem, and each names its judges", () => {
+  const silence = { cause: "host", watcher: "a:1", witness: "z:1" };
+  const members = [
+    { name: "n0", addr: "a:1", state: "alive" },
+    { name: "n1", addr: "b:1", state: "alive", silence },
+    { name: "n2", addr: "c:1", state: "suspect", silence: { ...silence, cause: "region" } },
+  ] as Member[];
+  expect(sentencesAbout({}, members)).toEqual(["n1 and n2 are silent."]);
+  expect(members.map((member) => whySilent(member, members))).toEqual([
+    null,
+    "it did not answer n0, and z:1 agreed",
+    "nobody in its region answered n0, and z:1 agreed",
   ]);
 });

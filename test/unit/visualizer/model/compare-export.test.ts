@@ -2,7 +2,7 @@
 import { beforeAll, describe, expect, test } from "vitest";
 import { SvgContext } from "../../../../visualizer/draw/svg.ts";
 import { firstDifference, metricsOf } from "../../../../visualizer/model/compare.ts";
-import { perfettoPieces } from "../../../../visualizer/model/perfetto.ts";
+import { perfettoPieces } from "../../../../visualizer/app/perfetto.ts";
 import type { Trace } from "../../../../visualizer/model/trace.ts";
 import { buildIndex } from "../../../../visualizer/model/trace-index.ts";
 import { commit, readTrace, traceOf } from "../read.ts";

@@ -1,6 +1,7 @@
 /** Logs the protocol's notices. */
-import type { Notice } from "../../../../../core/node/event.ts";
+import type { Notice, Silence } from "../../../../../core/node/event.ts";
 import type { Reports } from "../reports.ts";
+import type { Member } from "../../../../../core/swim/roster.ts";
 
 /** @param listed the members that were logged before; kept up to date here */
 export function logNotice(notice: Notice, reports: Reports, listed: Set<string>): void {
@@ -59,10 +60,22 @@ export function logNotice(notice: Notice, reports: Reports, listed: Set<string>)
     case "forgotten":
       listed.delete(notice.about);
       break;
+    case "silence":
     case "schema":
     case "need":
     case "left":
     case "unknown":
       break;
   }
+}
+
+/** A verdict also ends when its member is down, which has a line of its own. */
+export function logSilence(
+  member: Member | undefined,
+  silence: Silence | null,
+  reports: Reports,
+): void {
+  if (member?.state !== "alive" && member?.state !== "suspect") return;
+  const what = silence === null ? "a member is no longer silent" : "a member is silent";
+  reports.log("info", what, { member: member.name, addr: member.address, ...silence });
 }

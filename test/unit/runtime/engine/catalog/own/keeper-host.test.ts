@@ -14,6 +14,7 @@ import {
   smallSelf,
   ttlCheck,
 } from "../../../../../support/small-catalog.ts";
+import type { Silence } from "../../../../../../core/node/event.ts";
 
 afterEach(() => void vi.useRealTimers());
 
@@ -93,6 +94,17 @@ test("CA04: a node whose name is in use refuses registrations, and takes over wh
   expect(catalog.failure).toBeNull();
   await expect.poll(() => listed(catalog)).toEqual(["n0/web1:80 alive", "n0/web2:80 "]);
   expect(catalog.state.nodes.get("n0")?.record?.member).toBe(smallSelf.addr);
+});
+
+test("CA04: a node takes its name from its own silent former address, but not from a silent stranger", async () => {
+  const { catalog, sql, node } = await withWeb();
+  const silence = { cause: "host", watcher: "w", witness: "v" } as Silence;
+  node.changeMember(member("n0", "alive", { addr: smallSelf.addr, actorId: "mine" }));
+  node.changeMember(member("n0", "alive", { addr: "old:8787", actorId: "other", silence }));
+  await sql("UPDATE catalog_nodes SET member = 'old:8787'");
+  await expect.poll(() => catalog.failure).toContain("in use by the member at old:8787");
+  node.changeMember(member("n0", "alive", { addr: "old:8787", actorId: "mine", silence }));
+  await expect.poll(() => catalog.state.nodes.get("n0")?.record?.member).toBe(smallSelf.addr);
 });
 
 test("CA04: a node registers nothing under its name before it is ready", async () => {

@@ -2,6 +2,7 @@ import fc from "fast-check";
 import { expect, test, vi } from "vitest";
 import { deep } from "../../../../../depth.ts";
 import { member, smallCatalog } from "../../../../../support/small-catalog.ts";
+import type { MemberState, Silence } from "../../../../../../core/node/event.ts";
 
 const node = fc.constantFrom("a", "b", "c");
 const id = fc.constantFrom("x", "y", "z");
@@ -30,7 +31,12 @@ const step = fc.oneof(
   fc.tuple(fc.constant("DELETE FROM catalog_checks WHERE node = ? AND id = ?"), node, id),
   fc.tuple(fc.constant("DELETE FROM catalog_nodes WHERE name = ?"), node),
   fc.record({ name: node, state: fc.constantFrom("alive", "suspect", "down", "left") }),
+  fc.record({ name: node, state: fc.constantFrom("alive", "silent") }),
 );
+
+const silence = { cause: "host", watcher: "w", witness: "v" } as Silence;
+const seenAs = (name: string, state: MemberState | "silent") =>
+  state === "silent" ? { ...member(name, "alive"), silence } : member(name, state);
 
 test("the catalogue in memory agrees with the view catalog_health, and reports each service that changes", async () => {
   const small = await smallCatalog();
@@ -45,7 +51,7 @@ test("the catalogue in memory agrees with the view catalog_health, and reports e
         const before = { web: listing("web"), db: listing("db") };
         reported = new Set();
         if (Array.isArray(one)) await small.sql(one[0], ...one.slice(1));
-        else small.node.changeMember(member(one.name, one.state));
+        else small.node.changeMember(seenAs(one.name, one.state));
         for (const name of ["web", "db"] as const) {
           const view = `SELECT node || '/' || id || ' ' || state AS line FROM catalog_health
             WHERE lower(service) = '${name}' AND node IN (SELECT name FROM catalog_nodes) ORDER BY node, id`;
@@ -57,6 +63,52 @@ test("the catalogue in memory agrees with the view catalog_health, and reports e
       }
     }),
     { numRuns: deep(100) },
+  );
+});
+
+test("CA10: verdicts drop the instances on silent nodes, but never a service's last", async () => {
+  const { sql, rows, node, catalog } = await smallCatalog();
+  const names = ["a", "b", "c"];
+  for (const name of names)
+    await sql("INSERT INTO catalog_nodes (name, member) VALUES (?, ?)", name, `${name}:8787`);
+  const host = fc.record({
+    state: fc.constantFrom("alive", "silent", "down"),
+    web: status,
+    db: status,
+  });
+  await fc.assert(
+    fc.asyncProperty(fc.tuple(host, host, host), async (hosts) => {
+      for (const [i, name] of names.entries()) {
+        node.changeMember(seenAs(name, hosts[i]!.state));
+        for (const id of ["web", "db"] as const) {
+          await sql(
+            "INSERT OR IGNORE INTO catalog_instances (node, id, service) VALUES (?, ?, ?)",
+            name,
+            id,
+            id,
+          );
+          await sql(
+            "REPLACE INTO catalog_checks (node, id, instance, status) VALUES (?, ?, ?, ?)",
+            name,
+            id,
+            id,
+            hosts[i]![id],
+          );
+        }
+      }
+      for (const service of ["web", "db"] as const) {
+        const healthyOn = (state: string) =>
+          names.filter((_, i) => hosts[i]!.state === state && hosts[i]![service] !== "critical");
+        const wanted = healthyOn("alive").length > 0 ? healthyOn("alive") : healthyOn("silent");
+        const view = `SELECT node FROM catalog_health WHERE service = '${service}' AND state <> 'critical' ORDER BY 1`;
+        await expect
+          .poll(() => rows(view).map((row) => row["node"]), { interval: 1 })
+          .toEqual(wanted);
+        const offered = catalog.state.listed(service).filter((one) => one.status !== "critical");
+        expect(offered.map((one) => one.node.name)).toEqual(wanted);
+      }
+    }),
+    { numRuns: deep(40) },
   );
 });
 

@@ -2,9 +2,9 @@
  * A trace as JSON for ui.perfetto.dev ("Trace Event Format"): one process per node, one track per
  * plane, messages as flows, faults and outages as slices.
  */
-import { Kind, kindName, planeNames } from "./kinds.ts";
-import { endTime, firstAt, isMessage, type Trace } from "./trace.ts";
-import type { TraceIndex } from "./trace-index.ts";
+import { Kind, kindName, planeNames } from "../model/kinds.ts";
+import { endTime, firstAt, isMessage, type Trace } from "../model/trace.ts";
+import type { TraceIndex } from "../model/trace-index.ts";
 
 const trackOf = { life: planeNames.length + 1, data: planeNames.length + 2 };
 /** Pieces of about this many events, so that no string grows out of bounds. */

@@ -1,0 +1,24 @@
+/** The trace's event for a verdict of the watch, the same in the simulator and on real nodes. */
+import type { Address } from "../base/ids.ts";
+import type { Silence } from "../node/event.ts";
+import type { TraceEvent } from "./trace-event.ts";
+
+export function silenceEvent(
+  t: number,
+  n: number,
+  change: { readonly about: Address; readonly silence: Silence | null },
+  numberOf: (member: Address) => number,
+): TraceEvent {
+  const about = numberOf(change.about);
+  if (change.silence === null) return { t, k: "cleared", n, about };
+  const { cause, watcher, witness } = change.silence;
+  return {
+    t,
+    k: "silent",
+    n,
+    about,
+    cause,
+    watcher: numberOf(watcher),
+    witness: numberOf(witness),
+  };
+}

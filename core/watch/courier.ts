@@ -1,0 +1,151 @@
+/**
+ * Carries verdicts along the routes of writes, and a little later along the ring, which the watchers keep whole. A verdict
+ * goes only to a member that has just been heard; any other is pinged first. So hosts that can send but not receive
+ * convince nobody, and no verdict waits in a queue for a cut to heal.
+ */
+import type { Address } from "../base/ids.ts";
+import { type RouteHealth, Routes } from "../gossip/routes.ts";
+import type { Effect, Now } from "../node/event.ts";
+import type { Verdict } from "../wire/watch-messages.ts";
+import type { WatchParts } from "./probe.ts";
+import { freshMs, pingGapMs } from "./timing.ts";
+import type { SilentMembers } from "./silent-members.ts";
+
+interface Mail {
+  /** The keys of the verdicts. What is sent is the latest under each. */
+  readonly keys: Set<string>;
+  /** False while all are withdrawals, which can do no harm. */
+  needsAnswer: boolean;
+  postedMs: number;
+  pingedMs: number;
+}
+
+/** When many hosts fail at once, verdicts are gathered for this long. The first one does not wait. */
+const gatherMs = 40;
+/** Far longer than a verdict travels. */
+const rememberMs = 10_000;
+/** The most verdicts that are remembered. Overflow policy: further ones are ignored. */
+const maxRemembered = 16_384;
+
+export class Courier {
+  /** When `flush` must be called. */
+  dueMs = Infinity;
+  readonly #parts: WatchParts;
+  readonly #silent: SilentMembers;
+  readonly #routes: Routes;
+  readonly #seen = new Map<string, { readonly verdict: Verdict; readonly atMs: number }>();
+  readonly #mail = new Map<Address, Mail>();
+  #flushedMs = -Infinity;
+  /** The verdicts that came since the last flush, and those of the one before, which go along the ring next. */
+  #posted: Verdict[] = [];
+  #forRing: Verdict[] = [];
+
+  constructor(parts: WatchParts, health: RouteHealth, silent: SilentMembers) {
+    this.#parts = parts;
+    this.#silent = silent;
+    this.#routes = new Routes(parts.members.identity.address, parts.members, health);
+  }
+
+  /** Remembers the verdict. @returns false if it, or a later one, has come before */
+  isNews(now: Now, verdict: Verdict): boolean {
+    const key = keyOf(verdict);
+    const known = this.#seen.get(key)?.verdict;
+    if (known === undefined ? this.#seen.size >= maxRemembered : known.serial >= verdict.serial)
+      return false;
+    this.#seen.set(key, { verdict, atMs: now.monoMs });
+    return true;
+  }
+
+  /** A watcher that has restarted numbers its verdicts from 1 again. */
+  forget(watcher: Address): void {
+    for (const [key, { verdict }] of this.#seen)
+      if (verdict.watcher === watcher) this.#seen.delete(key);
+  }
+
+  /** Pings the first recipients of this node's verdicts, so that neither that nor a handshake delays one. */
+  prepare(now: Now, out: Effect[]): void {
+    for (const to of this.#recipients(null)) this.#parts.members.ping(now, to, out);
+  }
+
+  /** @param from the member that sent the verdicts; null if they are this node's */
+  post(now: Now, from: Address | null, verdicts: readonly Verdict[]): void {
+    this.#address(now, this.#recipients(from), verdicts);
+    this.#posted.push(...verdicts);
+    this.dueMs = Math.max(now.monoMs, this.#flushedMs + gatherMs);
+  }
+
+  #address(now: Now, recipients: readonly Address[], verdicts: readonly Verdict[]): void {
+    const keys = verdicts.map(keyOf);
+    const needsAnswer = verdicts.some(({ leaseMs }) => leaseMs > 0);
+    for (const to of recipients) {
+      const mail = this.#mail.get(to) ?? {
+        keys: new Set(),
+        needsAnswer,
+        postedMs: 0,
+        pingedMs: -Infinity,
+      };
+      for (const key of keys) mail.keys.add(key);
+      mail.needsAnswer ||= needsAnswer;
+      mail.postedMs = now.monoMs;
+      this.#mail.set(to, mail);
+    }
+  }
+
+  /** @param next the next member of the ring that answers */
+  flush(now: Now, next: Address | null, out: Effect[]): void {
+    const { members, contacts } = this.#parts;
+    if (next !== null && this.#forRing.length > 0) this.#address(now, [next], this.#forRing);
+    this.#forRing = this.#posted;
+    this.#posted = [];
+    for (const [to, mail] of this.#mail) {
+      if (mail.postedMs < this.#flushedMs) continue;
+      if (!mail.needsAnswer || contacts.silentMs(now, to) < freshMs) {
+        this.#deliver(now, to, mail, out);
+      } else if (!members.isOverloaded && now.monoMs - mail.pingedMs >= pingGapMs) {
+        mail.pingedMs = now.monoMs;
+        members.ping(now, to, out);
+      }
+    }
+    this.#flushedMs = now.monoMs;
+    this.dueMs = this.#forRing.length > 0 ? now.monoMs + gatherMs : Infinity;
+  }
+
+  heard(now: Now, member: Address, out: Effect[]): void {
+    const mail = this.#mail.size === 0 ? undefined : this.#mail.get(member);
+    if (mail !== undefined && mail.pingedMs > -Infinity) this.#deliver(now, member, mail, out);
+  }
+
+  sweep(now: Now): void {
+    if (this.#seen.size + this.#mail.size === 0) return;
+    for (const [key, { atMs }] of this.#seen)
+      if (now.monoMs - atMs > rememberMs) this.#seen.delete(key);
+    for (const [to, { postedMs }] of this.#mail)
+      if (now.monoMs - postedMs > freshMs) this.#mail.delete(to);
+  }
+
+  /** Sends what is still current: the ping may have been answered only after a cut. */
+  #deliver(now: Now, to: Address, mail: Mail, out: Effect[]): void {
+    const wasApart = this.#silent.wasApart(now, to);
+    const verdicts = [...mail.keys].flatMap((key) => {
+      const seen = this.#seen.get(key);
+      if (seen === undefined || now.monoMs - seen.atMs > freshMs) return [];
+      return wasApart && seen.verdict.leaseMs > 0 ? [] : seen.verdict;
+    });
+    this.#mail.delete(to);
+    if (verdicts.length > 0) this.#parts.contacts.send(to, { kind: "verdicts", verdicts }, out);
+  }
+
+  #recipients(from: Address | null): Address[] {
+    const { members } = this.#parts;
+    const routes = this.#routes;
+    const isNear = from !== null && members.regionOf(from) === members.identity.region;
+    const all = isNear
+      ? routes.members(routes.isAdjacent(from) ? from : null, "small")
+      : [...new Set(routes.regions(from, false).flat()), ...routes.members(null, "small")];
+    return all.filter((to) => to !== from && !this.#silent.isSilent(to));
+  }
+}
+
+function keyOf({ watcher, subject }: Verdict): string {
+  return `${watcher} ${subject}`;
+}

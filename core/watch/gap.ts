@@ -1,0 +1,48 @@
+/** Finds the gap that a watcher is responsible for: the members after it in the ring, up to the first that answers. */
+import type { Address } from "../base/ids.ts";
+import type { Now } from "../node/event.ts";
+import type { Subject } from "../wire/watch-messages.ts";
+import type { WatchParts } from "./probe.ts";
+import type { Seat } from "./ring.ts";
+import { answeringMs } from "./timing.ts";
+
+export interface Gap {
+  /** Those without a verdict, nearest first. A region in which nobody answers is one subject. */
+  readonly subjects: readonly Subject[];
+  /** The first member that answers; null if the search has not come to one. */
+  readonly end: Address | null;
+  /** The member after the first one without a verdict, where the gap usually ends. */
+  readonly likelyEnd: Address | null;
+}
+
+/** @param width the most subjects to return */
+export function findGap(
+  { ring, contacts, members }: WatchParts,
+  now: Now,
+  width: number,
+  isJudged: (subject: Subject) => boolean,
+): Gap {
+  const answers = (member: Address): boolean => contacts.silentMs(now, member) < answeringMs;
+  const seats = ring.seats();
+  const subjects: Subject[] = [];
+  let likelyEnd: Address | null = null;
+  for (let i = 0; i < seats.length; i++) {
+    const { address, region } = seats[i] as Seat;
+    if (answers(address)) return { subjects, end: address, likelyEnd };
+    if (subjects.length >= width) break;
+    const host: Subject = `host ${address}`;
+    const whole: Subject = `region ${region}`;
+    const entersRegion = region !== members.identity.region && region !== seats[i - 1]?.region;
+    const inRegion = entersRegion ? ring.membersOf(whole) : [];
+    const isWhole = isJudged(whole) || (inRegion.length > 1 && !inRegion.some(answers));
+    if (subjects.length === 0) likelyEnd = seats[i + 1]?.address ?? null;
+    // The first host is probed beside its region, since usually it has failed alone.
+    const isProbed = !isWhole || (subjects.length === 0 && !isJudged(whole));
+    if (isProbed && !isJudged(host)) subjects.push(host);
+    if (!isWhole) continue;
+    if (subjects.length >= width) break;
+    if (!isJudged(whole)) subjects.push(whole);
+    while (seats[i + 1]?.region === region) i++;
+  }
+  return { subjects, end: null, likelyEnd };
+}

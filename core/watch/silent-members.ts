@@ -1,0 +1,122 @@
+/** The members that this node keeps out of its answers, by whose verdict, and until when. */
+import type { Address } from "../base/ids.ts";
+import type { Effect, Now, Silence } from "../node/event.ts";
+import type { Membership } from "../swim/membership.ts";
+import { healingMs } from "./timing.ts";
+
+interface Entry {
+  /** `held`: it answers, but has flapped. `gone`: it is down or has left, so SWIM keeps it out. */
+  state: "silent" | "held" | "gone" | "back";
+  silence: Silence;
+  /** When the lease or the hold ends, or the entry is forgotten. */
+  untilMs: number;
+  returnedMs: number;
+  /** How often it has fallen silent without a calm `forgetMs` in between. */
+  times: number;
+}
+
+const forgetMs = 30_000;
+/** How long a member stays out after it has returned for the first, second, … time. */
+const holdsMs = [0, 0, 10_000, 20_000, 40_000];
+
+export class SilentMembers {
+  readonly #members: Membership;
+  readonly #changed: (now: Now, about: Address, out: Effect[]) => void;
+  readonly #entries = new Map<Address, Entry>();
+  #silentCount = 0;
+
+  constructor(members: Membership, changed: (now: Now, about: Address, out: Effect[]) => void) {
+    this.#members = members;
+    this.#changed = changed;
+  }
+
+  get count(): number {
+    return this.#silentCount;
+  }
+
+  isSilent(member: Address): boolean {
+    return this.#silentCount > 0 && this.#entries.get(member)?.state === "silent";
+  }
+
+  silenceOf(member: Address): Silence | null {
+    const entry = this.#entries.get(member);
+    return entry?.state === "silent" || entry?.state === "held" ? entry.silence : null;
+  }
+
+  /** Whether the member is, or has just been, on the other side of a cut. Each side's verdicts are false on the other. */
+  wasApart(now: Now, member: Address): boolean {
+    const entry = this.#entries.get(member);
+    if (entry === undefined) return false;
+    return entry.state === "silent" || now.monoMs - entry.returnedMs < healingMs;
+  }
+
+  trust(member: Address): void {
+    const entry = this.#entries.get(member);
+    if (entry !== undefined) entry.returnedMs = -Infinity;
+  }
+
+  silenced(now: Now, about: Address, silence: Silence, leaseMs: number, out: Effect[]): void {
+    const untilMs = now.monoMs + leaseMs;
+    let entry = this.#entries.get(about);
+    const isNarrower = entry?.silence.cause === "region" && silence.cause === "host";
+    if (entry?.state === "silent" && !isNarrower) {
+      entry.untilMs = Math.max(entry.untilMs, untilMs);
+      return;
+    }
+    entry ??= { state: "back", silence, untilMs, returnedMs: -Infinity, times: 0 };
+    this.#entries.set(about, entry);
+    if (entry.state !== "silent") entry.times++;
+    entry.silence = silence;
+    this.#become(entry, "silent", untilMs);
+    this.#changed(now, about, out);
+  }
+
+  returned(now: Now, about: Address, out: Effect[]): void {
+    const entry = this.#entries.size === 0 ? undefined : this.#entries.get(about);
+    if (entry?.state !== "silent" && entry?.state !== "gone") return;
+    if (!this.#members.isPeer(about)) return;
+    const holdMs = holdsMs[Math.min(entry.times, holdsMs.length) - 1] as number;
+    const isChange = entry.state === "silent" || holdMs > 0;
+    entry.returnedMs = now.monoMs;
+    entry.silence = { ...entry.silence, cause: "flapping" };
+    if (holdMs > 0) this.#become(entry, "held", now.monoMs + holdMs);
+    else this.#become(entry, "back", now.monoMs + forgetMs);
+    if (isChange) this.#changed(now, about, out);
+  }
+
+  /** A host with a verdict of its own may be dead, so its watcher gets time to say that again. */
+  regionReturned(now: Now, about: Address, out: Effect[]): void {
+    const entry = this.#entries.get(about);
+    if (entry?.state !== "silent") return;
+    if (entry.silence.cause === "region") this.returned(now, about, out);
+    else entry.untilMs = now.monoMs + 3 * healingMs;
+  }
+
+  gone(now: Now, about: Address, out: Effect[]): void {
+    if (this.silenceOf(about) === null) return;
+    this.#become(this.#entries.get(about) as Entry, "gone", now.monoMs + forgetMs);
+    this.#changed(now, about, out);
+  }
+
+  sweep(now: Now, out: Effect[]): void {
+    if (this.#entries.size === 0) return;
+    for (const [about, entry] of this.#entries) {
+      if (now.monoMs < entry.untilMs) continue;
+      if (entry.state === "back" || entry.state === "gone") {
+        this.#entries.delete(about);
+      } else if (entry.state === "held") {
+        this.#become(entry, "back", now.monoMs + forgetMs);
+        this.#changed(now, about, out);
+      } else if (this.#members.stateOf(about) !== "suspect") {
+        // A suspect stays out: its watcher stops repeating the verdict when it has it as down, which may be sooner.
+        this.returned(now, about, out);
+      }
+    }
+  }
+
+  #become(entry: Entry, state: Entry["state"], untilMs: number): void {
+    this.#silentCount += Number(state === "silent") - Number(entry.state === "silent");
+    entry.state = state;
+    entry.untilMs = untilMs;
+  }
+}

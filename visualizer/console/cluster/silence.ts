@@ -1,0 +1,18 @@
+/** Who judged a silent member, and why. */
+import type { Member } from "../../../runtime/client/client.ts";
+import { silenceReason } from "../../model/words/silence-reason.ts";
+
+export type MemberStanding = Member["state"] | "silent";
+
+/** A verdict says more than `alive` or `suspect` does: the member gets no requests. */
+export function standingOf({ state, silence }: Member): MemberStanding {
+  return silence === undefined ? state : "silent";
+}
+
+/** Null unless the member is silent. A judge that this node does not know is named by its address. */
+export function whySilent({ silence }: Member, members: readonly Member[]): string | null {
+  if (silence === undefined) return null;
+  const nameOf = (address: string): string =>
+    members.find(({ addr }) => addr === address)?.name ?? address;
+  return silenceReason(silence.cause, nameOf(silence.watcher), nameOf(silence.witness));
+}

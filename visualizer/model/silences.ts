@@ -1,0 +1,47 @@
+/** The members that each node takes for silent at one moment. */
+import { Kind } from "./kinds.ts";
+import type { Trace } from "./trace.ts";
+
+/** By member: the `silent` event that is in force. */
+export type Verdicts = ReadonlyMap<number, number>;
+
+const none: Verdicts = new Map();
+
+/** Verdicts are kept in memory, so they end with the node's process, without a `cleared`. */
+export function endsVerdicts(kind: number): boolean {
+  return kind === Kind.crash || kind === Kind.restart || kind === Kind.leave;
+}
+
+export class Silences {
+  readonly #trace: Trace;
+  readonly #events: Int32Array;
+  readonly #byObserver = new Map<number, Map<number, number>>();
+  #next = 0;
+
+  /** @param events those that begin or end verdicts, ascending. */
+  constructor(trace: Trace, events: Int32Array) {
+    this.#trace = trace;
+    this.#events = events;
+  }
+
+  /** The observer's verdicts just after `event`. Valid until another event is asked for. */
+  at(observer: number, event: number): Verdicts {
+    if (this.#next > 0 && (this.#events[this.#next - 1] as number) > event) {
+      this.#byObserver.clear();
+      this.#next = 0;
+    }
+    while (this.#next < this.#events.length && (this.#events[this.#next] as number) <= event)
+      this.#take(this.#events[this.#next++] as number);
+    return this.#byObserver.get(observer) ?? none;
+  }
+
+  #take(event: number): void {
+    const { kind, node, peer } = this.#trace;
+    const [observer, about] = [node[event] as number, peer[event] as number];
+    const verdicts = this.#byObserver.get(observer) ?? new Map<number, number>();
+    this.#byObserver.set(observer, verdicts);
+    if (kind[event] === Kind.silent) verdicts.set(about, event);
+    else if (kind[event] === Kind.cleared) verdicts.delete(about);
+    else verdicts.clear();
+  }
+}
