@@ -10,7 +10,6 @@ export const longest = [
   "test/releases/postgres-migrations",
   "test/releases/postgres-values",
   "test/integration/cluster/agent",
-  "test/e2e/client",
   "test/integration/sim/stores",
   "test/integration/cluster/nemesis",
   "test/property/store/thresholds",
@@ -36,6 +35,8 @@ export const longest = [
   "test/integration/node/power-cut",
   "test/integration/cli/sim",
   "test/integration/store/store-faults",
+  // Far from the first browser test, which unpacks Chromium: another would start the unfinished file.
+  "test/e2e/client",
 ];
 
 export class LongestFirst extends BaseSequencer {
