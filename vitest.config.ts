@@ -89,8 +89,8 @@ export default defineConfig({
     expect: { poll: { timeout: 60_000, interval: 100 } },
     server: { deps: { external: native.map((folder) => new RegExp(`^${RegExp.escape(folder)}`)) } },
     pool: "forks",
-    // Nodes in processes of their own wait much: as many workers as cores would leave these idle.
-    maxWorkers: availableParallelism() + 1,
+    // A test of real nodes mostly waits, and uses about half a core. Fewer workers would leave cores idle.
+    maxWorkers: availableParallelism() + 2,
     sequence: { sequencer: LongestFirst },
     reporters: ["default", "./test/tally.ts"],
   },
