@@ -6,6 +6,7 @@ import { Socket } from "node:dgram";
 import fs from "node:fs";
 import { syncBuiltinESMExports } from "node:module";
 import { Server } from "node:net";
+import { tmpdir } from "node:os";
 import { inspect } from "node:util";
 
 function intercept(owner: object, name: string, change: (args: unknown[]) => unknown[]): void {
@@ -19,7 +20,8 @@ function intercept(owner: object, name: string, change: (args: unknown[]) => unk
 
 function hideFiles([path, ...rest]: unknown[]): unknown[] {
   const isLinux = typeof path === "string" && /^\/(proc|sys|dev\/shm)\b/.test(path);
-  return [isLinux ? `/nonexistent${path}` : path, ...rest];
+  // The temporary folder, which holds the built program, may itself be in /dev/shm.
+  return [isLinux && !path.startsWith(tmpdir()) ? `/nonexistent${path}` : path, ...rest];
 }
 
 function refuseAddresses(args: unknown[]): unknown[] {

@@ -228,9 +228,7 @@ test("a run that fails ends with exit 1, and names the line that repeats it", as
 
 test("a scenario may be given inline, as in the command that repeats a run written in code", async () => {
   const json = { nodes: 3, durationMs: 2000, expect: { convergeWithinMs: 1 } };
-  const workload = [{ kind: "random", ratePerSec: 20, keys: 5 }];
-  const cut = [{ kind: "partition", atMs: 500, groups: [[0], [1, 2]] }];
-  const parsed = parseScenario({ ...json, workload, faults: cut }, "it's mine");
+  const parsed = parseScenario({ ...failingScenario, name: "it's mine" }, "it's mine");
   if (!parsed.ok) throw new Error(parsed.error);
   const run = runScenario(parsed.scenario, { seed: "1" });
   const repro = run.violations[0]?.repro ?? "";
