@@ -71,7 +71,7 @@ function unreadiness(why: string, status?: NodeStatus): NodeProblem {
     return problem(
       "not_ready",
       why,
-      "start the members with data; patina doctor on the other nodes may name further ones",
+      "start the members that have the data; to see which are missing, run patina doctor on each running node",
     );
   return transient.some((state) => why.startsWith(state))
     ? problem(
