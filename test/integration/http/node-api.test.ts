@@ -4,6 +4,9 @@ import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { json, lines, overHttp1, overHttp2, posted, server } from "./served.ts";
 import { open, until } from "./open-stream.ts";
 import { smallActor } from "./small-node.ts";
+import { connect } from "node:http2";
+import { createConnection } from "node:net";
+import { duplexPair } from "node:stream";
 
 const insert = (k: string) => [["INSERT INTO kv VALUES (?, 1)", [k]]];
 const endless =
@@ -181,7 +184,6 @@ describe("queries", () => {
     expect(served.node.openQueries).toBe(1);
     response.destroy();
     await until(() => served.node.openQueries === 0);
-    const { connect } = await import("node:http2");
     const session = connect(served.url);
     const stream = session.request({
       ":method": "POST",
@@ -194,6 +196,29 @@ describe("queries", () => {
     stream.close();
     await until(() => served.node.openQueries === 0);
     session.close();
+  });
+
+  test("a client that closes its HTTP/2 connection without a word ends its query", async () => {
+    const served = await start({}, undefined, { stalledMs: 3_600_000 });
+    const { hostname, port } = new URL(served.url);
+    const socket = createConnection(Number(port), hostname);
+    // The session must not notice the end: unlike curl, it would reset its stream.
+    const [relay, end] = duplexPair();
+    end.pipe(socket.resume());
+    const session = connect(served.url, { createConnection: () => relay }).on("error", () => {});
+    session
+      .request({
+        ":method": "POST",
+        ":path": "/v1/queries?timeout=0",
+        "content-type": "application/json",
+      })
+      .on("error", () => {})
+      .end(JSON.stringify(endless));
+    await until(() => served.node.openQueries === 1);
+    end.unpipe();
+    socket.end();
+    await until(() => served.node.openQueries === 0);
+    session.destroy();
   });
 
   test("a query waits for the version that it names", async () => {

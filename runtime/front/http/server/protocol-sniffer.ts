@@ -82,6 +82,8 @@ export class ProtocolSniffer {
       .createServer(http2Options, this.#handler as unknown as Http2Listener)
       .on("session", (session: ServerHttp2Session) => this.#watch(session))
       .on("sessionError", ignore);
+    // Only HTTP/1.1 can answer a client that has closed its side. A session would not notice, and its requests would go on.
+    socket.once("end", () => socket.destroy());
     this.#http2.emit("connection", socket);
   }
 
