@@ -2,6 +2,8 @@
 import type { Ranges } from "../sequence/ranges.ts";
 import type { Reader } from "../wire/reader.ts";
 import type { Writer } from "../wire/writer.ts";
+import type { Claim } from "../sequence/claims.ts";
+import { WireError } from "../wire/wire-error.ts";
 
 /** `exclusive`: also keys from sequences or a group of voters, which a second cluster would have assigned again. */
 export type History = (typeof histories)[number];
@@ -30,10 +32,12 @@ export interface Greeting {
   readonly history: History;
   readonly role: (typeof roles)[number];
   readonly expects: Expectation;
-  /** The founders of the sender's cluster. Empty if unknown, and missing from release 0.4.0, like `kin`. */
+  /** The founders of the sender's cluster. Empty if unknown, and missing from release 0.4.0, like what follows. */
   readonly origins?: readonly string[];
   /** Ids that the sender shares with the sides that were meant to be one cluster with its own. */
   readonly kin?: readonly string[];
+  /** The claims to numbers that the sender's side has won. */
+  readonly claims?: readonly Claim[];
 }
 
 /** Whether the two show that they have been in one cluster since it was founded. */
@@ -67,7 +71,7 @@ export function mayJoin(one: Greeting, other: Greeting): boolean {
 }
 
 export function writeGreeting(w: Writer, greeting: Greeting): void {
-  const { marks, history, role, expects, origins, kin = [] } = greeting;
+  const { marks, history, role, expects, origins, kin = [], claims } = greeting;
   w.u8(histories.indexOf(history));
   w.u8(roles.indexOf(role));
   w.u8(expectations.indexOf(expects));
@@ -75,6 +79,9 @@ export function writeGreeting(w: Writer, greeting: Greeting): void {
     w.varint(ids.length);
     for (const id of ids) w.id(id);
   }
+  if (origins === undefined || claims === undefined) return;
+  w.varint(claims.length);
+  for (const claim of claims) for (const field of claim) w.varint(field);
 }
 
 /** A value of a later release is read as the one that admits least. @throws WireError */
@@ -86,5 +93,13 @@ export function readGreeting(r: Reader): Greeting {
     expects: expectations[r.u8()] ?? "nothing",
     marks: ids(),
     ...(r.remaining > 0 && { origins: ids(), kin: ids() }),
+    ...(r.remaining > 0 && { claims: Array.from({ length: r.count(3, 255) }, () => readClaim(r)) }),
   };
+}
+
+function readClaim(r: Reader): Claim {
+  const low = r.varint();
+  const high = r.varint();
+  if (low < 1 || high < low) throw new WireError("a claim has no numbers");
+  return [low, high, r.varint()];
 }

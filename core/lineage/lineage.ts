@@ -11,6 +11,7 @@ import {
   type History,
   mayJoin,
 } from "./greeting.ts";
+import { type Claim, claimsConflict, unionOfClaims } from "../sequence/claims.ts";
 
 /** Stored in the database, so that copies, backups and snapshots have it too. */
 export interface SavedLineage {
@@ -24,6 +25,8 @@ export interface SavedLineage {
   readonly kin?: readonly string[];
   /** A member has said that the cluster's history is exclusive. Its rows may arrive before other signs of that. */
   readonly isExclusive?: boolean;
+  /** The claims that members have named. */
+  readonly claims?: readonly Claim[];
 }
 
 export const newLineage: SavedLineage = {
@@ -48,6 +51,8 @@ export interface LineageHost {
   /** The authors of which the node holds a version, sorted. */
   authors(): readonly string[];
   history(): History;
+  /** See `Ranges.claims`. */
+  claims(): readonly Claim[];
   /** When the stage leaves `new`, the node must also greet again those peers that had no marks. */
   save(lineage: SavedLineage): void;
   /**
@@ -107,6 +112,11 @@ export class Lineage {
     return this.#saved.stage === "member";
   }
 
+  /** For `MemberView.claims`. While the node yields, it is not yet certain whose claims count. */
+  get claims(): readonly Claim[] {
+    return this.#isYielding ? [] : (this.#saved.claims ?? []);
+  }
+
   /** Whether to take messages from an admitted peer. If not, the node must greet it again. */
   hears(peer: Address): boolean {
     return this.#settled.has(peer);
@@ -140,6 +150,7 @@ export class Lineage {
       expects: this.#expects(to),
       origins,
       kin: union(marks.filter(isListMark), kin),
+      claims: this.#isYielding ? [] : unionOfClaims(this.claims, this.#host.claims()),
     };
   }
 
@@ -178,11 +189,14 @@ export class Lineage {
       return true;
     }
     const isRelated = this.#isRelated(own, peer);
-    if (!isRelated && !mayJoin(own, peer) && !mayJoin(peer, own)) {
+    const order = haveOneOrigin(own, peer) ? 0 : compareSides(own, peer);
+    const isAdmitted = isRelated
+      ? order !== 0 || !haveForked(own, peer)
+      : mayJoin(own, peer) || mayJoin(peer, own);
+    if (!isAdmitted) {
       this.#settled.delete(from);
       return false;
     }
-    const order = haveOneOrigin(own, peer) ? 0 : compareSides(own, peer);
     if (order > 0) this.#prevail(from, own, peer);
     else if (order === 0 && (isRelated || own.history === "exclusive"))
       this.#update({ ...this.#united(own, peer, isRelated), unmetSeeds: others });
@@ -208,6 +222,7 @@ export class Lineage {
       // A member without an origin may have admitted other founders by their marks, so all must go by marks.
       origins: hasOrigin(own) && hasOrigin(peer) ? union(own.origins, peer.origins) : [],
       kin: union(own.kin, peer.kin),
+      claims: unionOfClaims(this.claims, peer.claims),
       isExclusive: isExclusive || peer.history === "exclusive",
     };
   }
@@ -222,6 +237,7 @@ export class Lineage {
       origins: peer.origins ?? [],
       // Other nodes of the former side may have taken rows meanwhile, and must be able to follow.
       kin: union(origins, peer.kin, kin),
+      claims: unionOfClaims(peer.claims),
       unmetSeeds: keepsPast ? unmetSeeds : [],
       isExclusive: peer.history === "exclusive",
     };
@@ -261,6 +277,12 @@ export class Lineage {
 
 function hasOrigin({ origins = [] }: Greeting): boolean {
   return origins.length > 0;
+}
+
+/** LN08. */
+function haveForked(own: Greeting, peer: Greeting): boolean {
+  const isMerge = own.expects === "merge" || peer.expects === "merge";
+  return !isMerge && claimsConflict(own.claims, peer.claims);
 }
 
 function stageOf(own: Greeting, peer: Greeting): SavedLineage["stage"] {

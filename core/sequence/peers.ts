@@ -5,6 +5,7 @@ import type { RangeMessage } from "../wire/range-messages.ts";
 import type { Ranges } from "./ranges.ts";
 import type { Listed } from "../swim/whereabouts.ts";
 import { followMoves } from "./moves.ts";
+import type { Claim } from "./claims.ts";
 
 /** What membership knows. The lists of addresses are disjoint, and lack `self`. */
 export interface MemberView {
@@ -20,6 +21,8 @@ export interface MemberView {
   readonly left: readonly Address[];
   /** Declared gone for good by an operator. */
   readonly forgotten: readonly Address[];
+  /** The claims that peers have named in their greetings, which come before their rows. */
+  readonly claims?: readonly Claim[];
   /** The node is stopping. The host announces that once a step has returned `hasLeft`. */
   readonly isLeaving?: boolean;
 }
@@ -50,6 +53,7 @@ export class Peers {
 
   /** @returns the nodes that have moved, as `followMoves` does */
   see(view: MemberView): ReadonlyMap<Address, Address> {
+    this.ranges.grant((view.claims ?? []).map(([low, high]) => [low, high]));
     this.#greet(view);
     this.view = view;
     // A witness has voted with all that matter. To a newcomer, one that left may be the only owner of numbers.

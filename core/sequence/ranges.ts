@@ -4,6 +4,8 @@ import type { ActorId, Address } from "../base/ids.ts";
 import { type Interval, IntervalSet } from "../base/interval-set.ts";
 import type { MemberKey } from "../swim/whereabouts.ts";
 import type { RangeMessage } from "../wire/range-messages.ts";
+import { type Claim, unionOfClaims } from "./claims.ts";
+import { hashText } from "../base/hash.ts";
 
 /** A vote for a claim whose outcome the node has not heard. */
 export interface OpenVote {
@@ -11,6 +13,8 @@ export interface OpenVote {
   readonly hash: number;
   readonly voters: readonly Address[];
   readonly absent: readonly Address[];
+  /** Release 0.4.0 did not store them. */
+  readonly ranges?: readonly Interval[];
 }
 
 export interface SavedRanges {
@@ -27,6 +31,8 @@ export interface SavedRanges {
   readonly openVote?: OpenVote | null;
   readonly lastWon?: RangeMessage<"won"> | null;
   readonly holders?: readonly (readonly [Address, MemberKey | null])[];
+  /** Release 0.4.0 did not store them. */
+  readonly claims?: readonly Claim[];
 }
 
 /** `count` consecutive numbers are wanted somewhere in `from`..`max`. */
@@ -65,6 +71,8 @@ export class Ranges {
   openVote: OpenVote | null;
   /** Repeated to voters that have missed it. */
   lastWon: RangeMessage<"won"> | null;
+  /** The won claims that this database has voted for. The list is replaced when it changes. */
+  claims: readonly Claim[];
   /** The host clears this when it has stored `toSave()`. */
   isUnsaved = false;
 
@@ -72,6 +80,7 @@ export class Ranges {
     const own = saved?.author === author ? saved : undefined;
     this.author = author;
     this.granted = IntervalSet.of(saved?.granted ?? []);
+    this.claims = saved?.claims ?? [];
     this.roster = new Set(saved?.roster);
     this.holders = new Map(saved?.holders);
     this.spare = IntervalSet.of(own?.spare ?? []);
@@ -98,6 +107,7 @@ export class Ranges {
    */
   inherit(former: Ranges): void {
     this.grant(former.granted.ranges());
+    this.claims = unionOfClaims(this.claims, former.claims);
     this.enrol(former.roster);
     this.holders = new Map([...this.holders, ...former.holders]);
     this.term = former.term;
@@ -135,6 +145,7 @@ export class Ranges {
       openVote: this.openVote,
       lastWon: this.lastWon,
       holders: [...this.holders],
+      claims: this.claims,
     };
   }
 
@@ -215,6 +226,17 @@ export class Ranges {
     assert(range[0] >= 1, "owned numbers are positive");
     this.grant([range]);
     for (const part of this.used.gaps(...range)) this.spare.add(...part);
+    this.isUnsaved = true;
+  }
+
+  /** Gains a free range without a vote. All such claims of an author share an id, so that they take one entry. */
+  claimAlone(range: Interval): void {
+    this.gain(range);
+    this.recordClaim(range, hashText(this.author).lo >>> 0);
+  }
+
+  recordClaim([low, high]: Interval, id: number): void {
+    this.claims = unionOfClaims(this.claims, [[low, high, id]]);
     this.isUnsaved = true;
   }
 

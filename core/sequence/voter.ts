@@ -34,7 +34,7 @@ export class Voter {
       (isFree || id === ranges.openVote?.id) &&
       (!isWitness || witnesses.length > absent.length - excused.length);
     if (isGranted && !claim.isPoll) {
-      ranges.openVote = { id, hash, voters, absent };
+      ranges.openVote = { id, hash, voters, absent, ranges: claim.ranges };
       ranges.grant(claim.ranges);
       // The claim may be won without this node hearing of it.
       ranges.witnesses = witnesses;
@@ -57,6 +57,7 @@ export class Voter {
     ranges.witnesses = ranges.electors = vote.voters;
     // An earlier release begins no new term, so a resignation must name these voters.
     if (term === 0) ranges.pending = vote.voters;
+    for (const range of vote.ranges ?? []) ranges.recordClaim(range, id);
     ranges.strike(vote.absent);
     ranges.openVote = null;
     ranges.isUnsaved = true;

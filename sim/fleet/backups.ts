@@ -20,7 +20,7 @@ interface Machines {
 export function backUp({ world }: Fleet, { handshakes, numbers }: Machines, host: SimNode): Backup {
   // Copying a SQLite store makes a checkpoint, and a store in memory must give the same run (SI15).
   host.store?.checkpoint();
-  const lineage = handshakes.isInCluster(host) ? handshakes.saved.get(host) : undefined;
+  const lineage = handshakes.lineageOf(host).isInCluster ? handshakes.saved.get(host) : undefined;
   return { ...world.imageOf(host), isBackup: true, lineage, ranges: numbers.backUp(host) };
 }
 

@@ -65,9 +65,10 @@ export class CarelessOperator implements Check {
     const [fleet, rng] = [this.#fleet, this.#rng];
     this.#install();
     yield 2000 + rng.below(6000);
-    // Independent draws for each host would seldom come to these two.
+    // Independent draws for each host would seldom come to these three.
     const opening = rng.fork("story").below(8);
-    if (opening < 2) yield* this.#wipeAllButOne();
+    if (opening === 0) yield* this.#wipeAllButOne();
+    else if (opening === 1) yield* this.#goBackWithoutOne();
     else if (opening === 2) yield* this.#stopAllInTurn();
     for (; this.#isDue; yield rng.below(7000)) {
       const ready = fleet.running.filter(isReady);
@@ -118,6 +119,27 @@ export class CarelessOperator implements Check {
       yield runsMs;
       if (this.#fleet.hosts.has(last)) yield* this.#outage(last, "stopped", [soonMs]);
     }
+  }
+
+  /** All hosts go back to a backup, and so claim new numbers. They do it again without one, whose disk turns up later. */
+  *#goBackWithoutOne(): Script {
+    const fleet = this.#fleet;
+    const hosts = fleet.running;
+    const survivor = pick(this.#rng, hosts);
+    const others = hosts.filter((host) => host !== survivor);
+    for (const host of hosts.filter(isReady)) this.#backups.push(backUp(fleet, this.#parts, host));
+    for (const restored of [hosts, others]) {
+      for (const host of hosts) this.#kill(host, restored.includes(host) ? "lost" : "kept");
+      for (const host of restored) {
+        this.#start(host);
+        this.#arrives(host, true);
+      }
+      yield 1000;
+      if (!survivor.up) this.#forget(survivor);
+      yield* fleet.until(() => restored.every(isReady), lateMs);
+      yield this.#rng.below(5000);
+    }
+    this.#start(survivor);
   }
 
   *#outage(host: SimNode, wanted?: (typeof fates)[number], pausesMs = anyPauseMs): Script {
@@ -242,15 +264,25 @@ export class CarelessOperator implements Check {
     return this.#parts.handshakes.saved.get(host)?.origins?.[0];
   }
 
+  /** The hosts that `other` refuses for the same reason as `one`. */
+  #sideOf(one: SimNode, other: SimNode): SimNode[] {
+    const origin = this.#originOf(one);
+    return this.#fleet.running.filter((host) =>
+      origin === this.#originOf(other)
+        ? this.#parts.handshakes.haveForked(host, other)
+        : this.#originOf(host) === origin,
+    );
+  }
+
   /** Forgets the hosts that are lost, and empties one of two sides that refuse each other. */
   *remedies(): Script {
     for (; ; yield 3000) {
       for (const host of this.#lost) this.#forget(host);
-      const origins = this.#refused.map((host) => this.#originOf(host));
+      const refused = this.#refused;
       this.#refused = [];
-      if (origins.length === 0 || this.#busy.size > 0) continue;
-      const origin = pick(this.#rng, origins);
-      const side = this.#fleet.running.filter((host) => this.#originOf(host) === origin);
+      if (refused.length === 0 || this.#busy.size > 0) continue;
+      const emptied = pick(this.#rng, refused);
+      const side = this.#sideOf(emptied, refused.find((host) => host !== emptied) as SimNode);
       for (const host of side) this.#kill(host, "lost");
       for (const host of side) this.#start(host);
     }

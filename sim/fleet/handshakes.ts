@@ -7,10 +7,12 @@ import type { SimNode } from "../host/node.ts";
 import type { Packet } from "../network/packet.ts";
 import type { DiskFate } from "../scenario/scenario.ts";
 import { type Fleet, isReady } from "./fleet.ts";
+import { type Claim, claimsConflict, unionOfClaims } from "../../core/sequence/claims.ts";
 
 /** What a real node's writer process does for its lineage. */
 export interface Histories {
   historyOf(node: SimNode): History;
+  claimsOf(node: SimNode): readonly Claim[];
   yieldTo(node: SimNode, peer: Address): void;
 }
 
@@ -27,6 +29,7 @@ export class Handshakes implements Check {
   readonly saved = new Map<SimNode, SavedLineage | undefined>();
   /** Called when two hosts refuse each other. */
   refused: (one: SimNode, other: SimNode) => void = () => {};
+  readonly #mergeWith: Address[][] = [];
   readonly #fleet: Fleet;
   readonly #histories: () => Histories;
   /** By host and boot. */
@@ -49,8 +52,20 @@ export class Handshakes implements Check {
     if (again !== true) this.#processOf(node);
   }
 
-  isInCluster(node: SimNode): boolean {
-    return this.#processOf(node).lineage.isInCluster;
+  lineageOf(node: SimNode): Lineage {
+    return this.#processOf(node).lineage;
+  }
+
+  /** The host's `gossip.merge_with`, which the caller may extend. */
+  mergeWith(node: SimNode): Address[] {
+    return (this.#mergeWith[node.n] ??= []);
+  }
+
+  /** Whether the two have won different claims to one number. */
+  haveForked(one: SimNode, other: SimNode): boolean {
+    const claimsOf = (node: SimNode) =>
+      unionOfClaims(this.saved.get(node)?.claims, this.#histories().claimsOf(node));
+    return claimsConflict(claimsOf(one), claimsOf(other));
   }
 
   /** Whether the packet reaches the host. A process that has ended makes no more handshakes. */
@@ -93,12 +108,13 @@ export class Handshakes implements Check {
       former,
       authors: () => replica?.ledger.holdings().map(({ actor }) => actor) ?? [],
       bootstrap: node.place === "unlisted" ? seeds : [self, ...seeds],
-      mergeWith: [],
+      mergeWith: this.mergeWith(node),
       seeds: () => seeds,
       knows: (address) =>
         replica?.membership.memberOf(address) !== undefined ||
         former.some((one) => one.address === address),
       history: () => histories.historyOf(node),
+      claims: () => histories.claimsOf(node),
       save: (saved) => {
         if (this.saved.get(node)?.stage === "new") connected.clear();
         this.saved.set(node, saved);

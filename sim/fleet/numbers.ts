@@ -12,6 +12,7 @@ import type { SimNode } from "../host/node.ts";
 import type { DiskFate } from "../scenario/scenario.ts";
 import { type Fleet, isReady, type Script } from "./fleet.ts";
 import type { Handshakes, Histories } from "./handshakes.ts";
+import type { Claim } from "../../core/sequence/claims.ts";
 
 const max = 2 ** 40;
 const stepMs = 100;
@@ -47,6 +48,10 @@ export class Numbers implements Check, Histories {
 
   historyOf(node: SimNode): History {
     return historyWith((node.store?.holdings().length ?? 0) > 0, this.#rangesOf(node));
+  }
+
+  claimsOf(node: SimNode): readonly Claim[] {
+    return this.#ranges.get(node)?.claims ?? [];
   }
 
   yieldTo(node: SimNode, peer: Address): void {
@@ -146,7 +151,7 @@ export class Numbers implements Check, Histories {
     const [allocator, ranges] = [this.#step(node, []), this.#rangesOf(node)];
     const need = { from: this.#positions.get(node) ?? 1, max, count: 1 };
     const free = allocator.isAlone ? ranges.free(need, 1) : null;
-    if (free !== null) ranges.gain(free);
+    if (free !== null) ranges.claimAlone(free);
     const number = ranges.take(need.from, max, 1);
     if (number === null) {
       allocator.lacks(need);
@@ -168,12 +173,10 @@ export class Numbers implements Check, Histories {
   }
 
   #step(node: SimNode, heard: Envelope[]): Allocator {
-    const [ranges, view] = [
-      this.#rangesOf(node),
-      { ...viewOf(node), isLeaving: this.#leavers.has(node) },
-    ];
-    view.hasJoined &&=
-      this.#handshakes.isInCluster(node) && node.waits?.life.hasOnlyBackup !== true;
+    const ranges = this.#rangesOf(node);
+    const { isInCluster, claims } = this.#handshakes.lineageOf(node);
+    const view = { ...viewOf(node), claims, isLeaving: this.#leavers.has(node) };
+    view.hasJoined &&= isInCluster && node.waits?.life.hasOnlyBackup !== true;
     const allocator = this.#allocators.get(node) ?? new Allocator(ranges, this.#rng, view);
     this.#allocators.set(node, allocator);
     const from = this.#positions.get(node) ?? 1;

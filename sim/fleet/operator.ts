@@ -244,7 +244,13 @@ export class Operator {
     const fleet = this.#fleet;
     const one = this.#some([...fleet.hosts]);
     const other = [...fleet.hosts].filter((host) => !one.includes(host));
-    this.#parts.numbers.split();
+    const { numbers, handshakes } = this.#parts;
+    numbers.split();
+    // Sides that have claimed the same numbers refuse each other, until the operator orders the merge.
+    handshakes.refused = (a, b) => {
+      if (fleet.hosts.has(a) && fleet.hosts.has(b) && handshakes.haveForked(a, b))
+        handshakes.mergeWith(a).push(b.address);
+    };
     this.#cut(one, 5000);
     for (let i = 0; i < 10; i++) {
       this.#forget(one, other);

@@ -33,6 +33,7 @@ import type { SavedLineage } from "../../../core/lineage/lineage.ts";
 import type { Revocation } from "../../../core/wire/revocation-messages.ts";
 import type { ChangeHistory } from "../store/migration/conversion/change-history.ts";
 import type { OwnHeads } from "../../../core/turn/port.ts";
+import type { Claim } from "../../../core/sequence/claims.ts";
 
 /** The exit code with which the writer process asks for a successor. */
 export const restartExitCode = 75;
@@ -251,6 +252,7 @@ export type StoreAnswer =
       readonly lineage: SavedLineage | null;
       readonly revocations: readonly Revocation[];
       readonly history: History;
+      readonly claims: readonly Claim[];
       /** Why the node continues under a fresh actor or node id; null if it does not. */
       readonly renewal: { readonly why: string; readonly what: "actor" | "node" } | null;
       readonly staged: readonly VersionRange[];
@@ -316,6 +318,7 @@ export type StoreAnswer =
   | { readonly type: "wantsRanges" }
   /** Sent unasked when it has changed. */
   | { readonly type: "history"; readonly history: History }
+  | { readonly type: "claims"; readonly claims: readonly Claim[] }
   | { readonly type: "protocol"; readonly response: StoreResponse }
   | (SchemaNews & { readonly type: "migrated"; readonly changed: boolean })
   /** Unsolicited: the cluster's schema has changed and this node has followed. `left`: the parts it cannot apply. */

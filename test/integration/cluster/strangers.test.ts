@@ -98,3 +98,36 @@ test("LN03: founders with a sequence and different lists of seeds become one clu
       .toBeTypeOf("number");
   for (const node of nodes) await expect.poll(() => node.rows("SELECT id FROM t")).toHaveLength(2);
 });
+
+test("LN08: a node that went on from a backup refuses a member that has given the same keys", async () => {
+  const cluster = await plannedCluster({
+    nodes: 2,
+    settings,
+    schema: "CREATE TABLE kv (id SERIAL PRIMARY KEY, k TEXT);",
+  });
+  const { restart, keys } = operate(cluster);
+  const args = [join(cluster.dir, "backup.db"), "-c", cluster.plan(0).configFile];
+  const insert = (k: string) => cluster.node(0).transact([`INSERT INTO kv (k) VALUES ('${k}')`]);
+  const goBackAndInsert = async (k: string) => {
+    await cluster.stop(0);
+    removeDatabase(cluster.plan(0).dbPath);
+    rmSync(`${cluster.plan(0).dbPath}-peers`, { force: true });
+    expect((await patina(["restore", ...args])).status).toBe(0);
+    await restart(0, [0]);
+    await insert(k);
+  };
+  await restart(0, [0]);
+  await insert("a");
+  await patina(["backup", ...args]);
+  await goBackAndInsert("b");
+  await restart(1, [0]);
+  await expect.poll(() => keys(1)).toBe("ab");
+  await cluster.stop(1);
+  await goBackAndInsert("c");
+  await restart(1, [0]);
+  for (const i of [0, 1]) await expect.poll(() => cluster.log(i)).toMatch(refusal);
+  expect((await patina(["doctor", "-c", cluster.plan(1).configFile])).stdout).toMatch(refusal);
+  expect([await keys(0), await keys(1)]).toEqual(["ac", "ab"]);
+  const ids = (i: number) => cluster.node(i).rows("SELECT id FROM kv ORDER BY id");
+  expect(await ids(0)).toEqual(await ids(1));
+});

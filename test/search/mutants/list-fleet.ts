@@ -127,4 +127,12 @@ export const fleetMutants: readonly Mutant[] = [
     fault: "a host takes writes on an old copy before it has met a peer",
     ...careless,
   },
+  {
+    name: "careless-fork-is-admitted",
+    file: "core/lineage/lineage.ts",
+    find: "!isMerge && claimsConflict(own.claims, peer.claims)",
+    replace: "false",
+    fault: "hosts that went on from a backup admit an old disk that has the same keys",
+    ...careless,
+  },
 ];

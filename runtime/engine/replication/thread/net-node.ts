@@ -287,6 +287,7 @@ export class NetNode {
       committed: (chunks, summary) => this.#parts.host?.committed(chunks, summary),
       wantsRanges: () => this.#requests.ranges.wake(),
       history: (history) => (this.#admission.history = history),
+      claims: (claims) => (this.#admission.claims = claims),
       followed: (news) => this.#followed(news),
       log: (level, message, fields) => this.#reports.log(level, message, fields),
       ended: ({ why, code }) => this.#fail(why, code),
@@ -297,6 +298,7 @@ export class NetNode {
     }
     this.#parts.store = result.client;
     this.#admission.history = result.opened.history;
+    this.#admission.claims = result.opened.claims;
     logOpened(result.opened, (message, fields) => this.#reports.log("warn", message, fields));
     return result.opened;
   }

@@ -67,7 +67,7 @@ export class NumberPool {
 
   #claimAlone(need: Need): boolean {
     const range = this.source.claimAlone(this.ranges, need);
-    if (range !== null) this.ranges.gain(range);
+    if (range !== null) this.ranges.claimAlone(range);
     return range !== null;
   }
 

@@ -20,6 +20,7 @@ import { afterBug, changes, type Job, JobQueue, type Lane, mayRepeat } from "./j
 import { beginProgress, readMerging, readProgress } from "../progress.ts";
 import { maxExits } from "../../store/database/isolation.ts";
 import type { History } from "../../../../core/lineage/greeting.ts";
+import type { Claim } from "../../../../core/sequence/claims.ts";
 
 /** A fatal failure of the store. Reported once. */
 export interface StoreEnd {
@@ -43,6 +44,7 @@ export interface StoreClientOptions {
   followed(news: Extract<StoreAnswer, { type: "followed" }>): void;
   wantsRanges?(): void;
   history?(history: History): void;
+  claims?(claims: readonly Claim[]): void;
   log(level: "info" | "warn" | "error", message: string, fields?: object): void;
   ended(end: StoreEnd): void;
 }
@@ -235,6 +237,10 @@ export class StoreClient {
     }
     if (answer.type === "followed") {
       this.#options.followed(answer);
+      return;
+    }
+    if (answer.type === "claims") {
+      this.#options.claims?.(answer.claims);
       return;
     }
     if (answer.type === "history") {

@@ -74,6 +74,8 @@ class Connections {
     if (this.#server.wantsRanges) this.#node.send({ type: "wantsRanges" });
     const history = this.#server.takeHistory();
     if (history !== null) this.#node.send({ type: "history", history });
+    const claims = this.#server.takeClaims();
+    if (claims !== null) this.#node.send({ type: "claims", claims });
   }
 
   #admit(key: SocketKey): void {

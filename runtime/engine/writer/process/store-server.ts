@@ -50,6 +50,7 @@ import type { History } from "../../../../core/lineage/greeting.ts";
 import { historyOf, readLineage, writeLineage } from "../../store/database/lineage-table.ts";
 import { readRevocations, writeRevocation } from "../../store/database/revocation-table.ts";
 import type { OwnHeads } from "../../../../core/turn/port.ts";
+import type { Claim } from "../../../../core/sequence/claims.ts";
 
 /** The result of a group: the answer for the clients, and the versions for the node. */
 export interface GroupDone {
@@ -75,6 +76,7 @@ export class StoreServer {
   /** Whether the author that this node writes as is settled. */
   #isAdmitted = false;
   #history: History = "none";
+  #claims: readonly Claim[] = [];
   /** The mode of the database file at the last check. */
   #mode: number | undefined;
   #reports: ChangeReports | null = null;
@@ -142,6 +144,12 @@ export class StoreServer {
       return null;
     const history = historyOf(this.#store.sqlite.engine);
     return history === "none" || history === this.#history ? null : (this.#history = history);
+  }
+
+  /** The won claims to numbers, if they have changed since the last call. */
+  takeClaims(): readonly Claim[] | null {
+    const claims = this.#store?.sqlite.engine.numbers.ranges.claims ?? [];
+    return claims.length === 0 || claims === this.#claims ? null : (this.#claims = claims);
   }
 
   get kept(): KeptRehearsal | null {
@@ -382,6 +390,7 @@ export class StoreServer {
       lineage: readLineage(store.engine.db),
       revocations: readRevocations(store.engine.db),
       history: historyOf(store.engine),
+      claims: store.engine.numbers.ranges.claims,
       renewal: renewal === null ? null : { ...renewal, why: why ?? renewal.why },
       holdings,
       staged: store.gate.staged(),

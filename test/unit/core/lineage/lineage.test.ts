@@ -3,6 +3,7 @@ import { type Address, address, type NodeId } from "../../../../core/base/ids.ts
 import type { History } from "../../../../core/lineage/greeting.ts";
 import { Lineage, type LineageHost, type SavedLineage } from "../../../../core/lineage/lineage.ts";
 import { createRng } from "../../../../sim/kernel/rng.ts";
+import type { Claim } from "../../../../core/sequence/claims.ts";
 
 let ids = 0;
 
@@ -14,6 +15,7 @@ class Node {
   authors = new Set<string>();
   history: History = "none";
   saved: SavedLineage | null = null;
+  claims: Claim[] = [];
   hasReserve = true;
   isComplete = true;
   lineage!: Lineage;
@@ -34,10 +36,12 @@ class Node {
       knows: (at: Address) => [...this.peers].some(({ self }) => self === at),
       authors: () => [...this.authors].sort(),
       history: () => this.history,
+      claims: () => this.claims,
       save: (saved: SavedLineage) => (this.saved = saved),
       yieldTo: (_peer, saved, done) => {
         this.saved = saved;
         this.hasReserve = false;
+        this.claims = [];
         done(true);
       },
       joinAgain: () => (this.isComplete = false),
@@ -187,4 +191,34 @@ test("LN01, LN03: however two clusters start, each becomes whole and they never 
       `seed ${seed}`,
     ).toBe(false);
   }
+});
+
+/** Two members that have each claimed 101 to 200 without the other. */
+function forked() {
+  const a = new Node("a").write("exclusive");
+  a.claims = [[1, 100, 1]];
+  const b = new Node("b", "a").pull(a);
+  a.claims = [[1, 200, 1]];
+  b.claims = [[101, 300, 2]];
+  return { a, b };
+}
+
+test("LN08: members that have won different claims to a number refuse each other, and each other's newcomers", () => {
+  const { a, b } = forked();
+  expect(meet(a, b)).toBe(false);
+  expect(meet(new Node("c", "a").pull(a).restart("a"), b)).toBe(false);
+});
+
+test("LN08: a member that has only missed claims is admitted, and learns them", () => {
+  const { a, b } = forked();
+  b.claims = [];
+  expect(meet(a, b)).toBe(true);
+  expect(b.lineage.claims).toEqual([[1, 200, 1]]);
+});
+
+test("LN08: a merge that an operator orders at one node lasts, and spreads to the others", () => {
+  const { a, b } = forked();
+  const [c, d] = [new Node("c", "a").pull(a), new Node("d", "b").pull(b)];
+  expect(meet(a.restart("", "b"), b)).toBe(true);
+  expect([meet(a.restart(""), b), meet(c, b), meet(c, d)]).toEqual([true, true, true]);
 });

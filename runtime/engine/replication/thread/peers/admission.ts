@@ -13,6 +13,7 @@ import { voterFileOf } from "../../../agreement/lazy-host.ts";
 import { isOtherAuthorityReason, isStrangerReason } from "../../../transport/control.ts";
 import type { NetOptions } from "../../net-messages.ts";
 import type { NodeParts } from "../net-requests.ts";
+import type { Claim } from "../../../../../core/sequence/claims.ts";
 
 const retryMs = 1000;
 /** How long a refusal is reported. Seeds are dialled again well within this time. */
@@ -23,6 +24,7 @@ export class Admission {
   lineage: Lineage | null = null;
   /** As last reported by the writer process. */
   history: History = "none";
+  claims: readonly Claim[] = [];
   readonly #parts: NodeParts;
   readonly #gossip: NetOptions["gossip"];
   readonly #voterFile: string;
@@ -65,6 +67,7 @@ export class Admission {
       ...peers,
       authors: () => replica.ledger.actors().flatMap(({ actor, head }) => (head > 0 ? actor : [])),
       history: () => (this.#hasGroup ? "exclusive" : this.history),
+      claims: () => this.claims,
       save: (lineage) => {
         if (this.#saved.stage === "new") this.#parts.transport?.greetAgain?.();
         void this.#save(lineage);
@@ -123,8 +126,10 @@ export class Admission {
   ): Promise<void> {
     const { store, transport } = this.#parts;
     const answer = await store?.call({ type: "yield", peer, lineage });
-    if (answer?.type === "done") this.#saved = lineage;
-    else if (answer?.type === "failed") this.#warn(answer.why);
+    if (answer?.type === "done") {
+      this.#saved = lineage;
+      this.claims = [];
+    } else if (answer?.type === "failed") this.#warn(answer.why);
     done(answer?.type === "done");
     transport?.greetAgain?.();
   }

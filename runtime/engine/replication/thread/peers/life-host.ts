@@ -177,6 +177,7 @@ export class LifeHost {
       self,
       seeds: this.#watch.isEmpty ? 0 : net.gossip.bootstrap.filter((seed) => seed !== self).length,
       hasJoined: this.#watch.isEmpty || (hasPeers && admission.lineage?.isInCluster === true),
+      claims: admission.lineage?.claims ?? [],
       members,
       up: inState("alive", "suspect"),
       down: [...inState("down"), ...this.life.unmet(performance.now())],

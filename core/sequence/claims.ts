@@ -1,0 +1,40 @@
+/**
+ * The claims that a cluster has won. It wins each number once, so two nodes that know different claims to one number
+ * have gone separate ways, whatever past they share (LN08).
+ */
+
+import { type Interval, IntervalSet } from "../base/interval-set.ts";
+
+export type Claim = readonly [low: number, high: number, id: number];
+
+/** A greeting must hold them all. Overflow policy: the lowest are dropped, which are the oldest as a rule. */
+export const maxClaims = 64;
+
+/** The claims of all lists, ascending. Adjacent ones with the same id become one. */
+export function unionOfClaims(...lists: (readonly Claim[] | undefined)[]): Claim[] {
+  return [...numbersById(lists.flatMap((list) => list ?? []))]
+    .flatMap(([id, numbers]) => numbers.ranges().map(([low, high]): Claim => [low, high, id]))
+    .sort((a, b) => a[0] - b[0] || a[2] - b[2])
+    .slice(-maxClaims);
+}
+
+/** Whether each list has a claim that the other lacks, to the same number. After a merge, nodes know both claims. */
+export function claimsConflict(one: readonly Claim[] = [], other: readonly Claim[] = []): boolean {
+  const numbers = IntervalSet.of(unknownTo(other, one));
+  return unknownTo(one, other).some((range) => numbers.hasAny(...range));
+}
+
+function unknownTo(known: readonly Claim[], claims: readonly Claim[]): Interval[] {
+  const numbers = numbersById(known);
+  return claims.flatMap(([low, high, id]) => numbers.get(id)?.gaps(low, high) ?? [[low, high]]);
+}
+
+function numbersById(claims: readonly Claim[]): Map<number, IntervalSet> {
+  const numbers = new Map<number, IntervalSet>();
+  for (const [low, high, id] of claims) {
+    const set = numbers.get(id) ?? new IntervalSet();
+    set.add(low, high);
+    numbers.set(id, set);
+  }
+  return numbers;
+}
