@@ -1,7 +1,7 @@
 /**
  * Parses CREATE TABLE statements into replicated tables. What cannot be replicated is refused with one line that names
  * the table, the column and the fix. What only SQLite can enforce (UNIQUE, CHECK, foreign keys, generated columns) is
- * recorded. `docs/merging.md` says how merge policies are declared.
+ * recorded. `docs/develop/merging.md` says how merge policies are declared.
  */
 import { utf8Length } from "../base/utf8.ts";
 import { maxKeyColumns, maxNameBytes } from "../wire/limits.ts";

@@ -1,4 +1,4 @@
-/** The API of a custom failure detector. `docs/simulator/detectors.md` is the reference. */
+/** The API of a custom failure detector. `docs/simulate/detectors.md` is the reference. */
 import type { Rng } from "../base/rng.ts";
 import type { MemberState } from "../node/event.ts";
 

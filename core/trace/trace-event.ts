@@ -1,6 +1,6 @@
 /**
  * Trace format 1: a header, then one event per line, as NDJSON. Used by the simulator, live nodes and the visualizer. A
- * reader skips kinds and fields that it does not know. `docs/simulator/trace.md` is the reference.
+ * reader skips kinds and fields that it does not know. `docs/reference/trace.md` is the reference.
  */
 import type { MemberState, Plane, Silence } from "../node/event.ts";
 import type { TaggedValue } from "./tagged-value.ts";

@@ -1,10 +1,10 @@
-/** Writes the API reference to `docs/reference`: `npm run docs:reference`. */
+/** Writes the API reference to `docs/api`: `npm run docs:reference`. */
 import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { readEntries } from "./entries.ts";
 import { referencePages } from "./pages.ts";
 
-const folder = join(import.meta.dirname, "../../docs/reference");
+const folder = join(import.meta.dirname, "../../docs/api");
 const pages = referencePages(await readEntries());
 rmSync(folder, { recursive: true, force: true });
 mkdirSync(folder);

@@ -106,7 +106,7 @@ function pageOf(entry: Entry, homes: Map<string, Home>): string {
   return `${paragraphs(
     "<!-- Generated from the docstrings by `npm run docs:reference`. Do not edit. -->",
     `# ${entry.specifier}`,
-    "Properties are read-only unless marked as writable. [Patina as a library](../library.md) lists the entry points and their guides.",
+    "Properties are read-only unless marked as writable. [Patina as a library](../reference/library.md) lists the entry points and their guides.",
     ...index,
     ...sections.map(({ title, members }) => section(title, members)),
     section(

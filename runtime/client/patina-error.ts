@@ -1,5 +1,5 @@
 /**
- * The API's error codes (docs/http.md), plus two from the client: `unreachable` if no node answered, and `unknown` for
+ * The API's error codes (docs/reference/http.md), plus two from the client: `unreachable` if no node answered, and `unknown` for
  * an error without a code, such as Corrosion's or a proxy's refusal of the request.
  */
 export type ErrorCode =

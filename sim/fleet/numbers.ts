@@ -24,7 +24,7 @@ export class Numbers implements Check, Histories {
   readonly served = new Set<SimNode>();
   /** The numbers that `script` has taken. */
   readonly given = new Set<number>();
-  /** Numbers that two sides may both have claimed, having been told to forget each other (`docs/sequences.md`). */
+  /** Numbers that two sides may both have claimed, having been told to forget each other (`docs/develop/sequences.md`). */
   readonly #contested = new IntervalSet();
   /** Until those sides have met again: what had been claimed before. */
   #uncontested: IntervalSet | null = null;

@@ -1,4 +1,4 @@
-/** What the checkers take and return. `docs/simulator/checkers.md` is the reference. */
+/** What the checkers take and return. `docs/reference/checkers.md` is the reference. */
 import type { Any } from "../protocol/api.ts";
 
 /** One call of a client, as the checkers see it. */

@@ -1,5 +1,5 @@
 /**
- * The types of what a module provides to a run, and of its view of the run. `docs/simulator/modules.md` is
+ * The types of what a module provides to a run, and of its view of the run. `docs/reference/modules.md` is
  * the reference.
  */
 import type { Detector, DetectorNode } from "../../core/swim/detector.ts";

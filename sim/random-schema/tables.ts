@@ -1,4 +1,4 @@
-/** Generates random replicated tables, using every feature they may have (`docs/schema.md`), and local tables. */
+/** Generates random replicated tables, using every feature they may have (`docs/develop/tables.md`), and local tables. */
 import type { Affinity } from "../../core/crdt/schema.ts";
 import type { Draw } from "./draw.ts";
 import { anyCondition, anyExpression } from "./expressions.ts";

@@ -1,6 +1,6 @@
 /**
  * A scenario as the simulator runs it: every default filled in, every number checked. It is also a
- * scenario file: written out as JSON and read back it is the same scenario. `docs/simulator/scenario.md` is
+ * scenario file: written out as JSON and read back it is the same scenario. `docs/reference/scenario.md` is
  * the reference.
  */
 import type { Value } from "../../core/crdt/value.ts";

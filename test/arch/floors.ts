@@ -1,6 +1,6 @@
 /**
  * A large room stands on floors: a folder imports only from folders on floors below its own, so that each
- * can be understood, and replaced, with what is under it alone. `docs/architecture.md` says what is where.
+ * can be understood, and replaced, with what is under it alone. `docs/internals/architecture.md` says what is where.
  */
 import { posix } from "node:path";
 import { importsOf, type Rule } from "./rules.ts";

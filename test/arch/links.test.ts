@@ -70,10 +70,10 @@ test("broken links, references and images are found", () => {
 });
 
 test("every page of the manual is in its index, or in the index of its folder", () => {
-  const listed = ["docs/README.md", "docs/decisions/README.md"].flatMap((index) => [
+  const listed = ["docs/README.md", "docs/internals/decisions/README.md"].flatMap((index) => [
     index,
     ...links(index, pages.get(index) ?? "").map(({ file }) => file),
   ]);
-  const written = [...pages.keys()].filter((page) => /^docs\/(?!reference\/)/.test(page));
+  const written = [...pages.keys()].filter((page) => /^docs\/(?!api\/)/.test(page));
   expect(written.filter((page) => !listed.includes(page))).toEqual([]);
 });

@@ -168,7 +168,7 @@ describe("in a browser", () => {
       "INSERT INTO services VALUES ('api', 8081), ('ssh', 22), ('web', 8080)",
     ]);
     const [, text = ""] =
-      /```tsx\n([^]*?)```/.exec(readFileSync(join(root, "docs/client.md"), "utf8")) ?? [];
+      /```tsx\n([^]*?)```/.exec(readFileSync(join(root, "docs/develop/client.md"), "utf8")) ?? [];
     const folder = mkdtempSync(join(tmpdir(), "patina-page-"));
     onTestFinished(() => rmSync(folder, { recursive: true }));
     writeFileSync(join(folder, "page.tsx"), text.replace("127.0.0.1:8080", served.address));

@@ -1,5 +1,5 @@
 /**
- * `npm run docs:screenshots`: the pictures of docs/simulator/visualizer.md, from runs in the page itself. A
+ * `npm run docs:screenshots`: the pictures of docs/simulate/visualizer.md, from runs in the page itself. A
  * picture changes when the page or the simulator does; look at them before they are kept. Arguments name
  * the pictures to renew.
  */

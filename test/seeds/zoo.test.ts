@@ -13,7 +13,7 @@ import {
 import { shortStory } from "../../runtime/lab/run/short-story.ts";
 import others, { bugs as otherBugs } from "../search/zoo/others.ts";
 
-const page = readFileSync(new URL("../../docs/simulator/finding-bugs.md", import.meta.url), "utf8");
+const page = readFileSync(new URL("../../docs/simulate/finding-bugs.md", import.meta.url), "utf8");
 const seedOf = (bug: string): string => `1/${new RegExp(`\`${bug}\` \\| (\\d+)`).exec(page)?.[1]}`;
 
 test.each([...Object.keys(bugs), ...otherBugs])(

@@ -70,7 +70,7 @@ export class ConsulSync {
       throw new CliError(
         exitCodes.configuration,
         `node ${name} has no tables to mirror into; add [catalog] to its configuration, or ` +
-          "consul_services and consul_checks to its schema (docs/coming-from/consul.md)",
+          "consul_services and consul_checks to its schema (docs/start/from/consul.md)",
       );
     }
     const state = await this.#agent.read();

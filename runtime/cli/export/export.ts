@@ -222,7 +222,7 @@ async function writeDatabase(
 ): Promise<void> {
   const db = new Database(path);
   try {
-    // Merged rows may break constraints (docs/merging.md), and are exported as they are.
+    // Merged rows may break constraints (docs/develop/merging.md), and are exported as they are.
     db.exec("PRAGMA foreign_keys = OFF; PRAGMA ignore_check_constraints = ON");
     db.exec("PRAGMA synchronous = OFF; BEGIN");
     for (const sql of before) db.exec(sql);

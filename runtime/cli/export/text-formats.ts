@@ -19,7 +19,7 @@ export function exportWriter(
   }
   const put = (...statements: readonly string[]): void =>
     statements.forEach((sql) => print(`${sql};`));
-  // Merged rows may break constraints (docs/merging.md), and are exported as they are.
+  // Merged rows may break constraints (docs/develop/merging.md), and are exported as they are.
   put("PRAGMA foreign_keys = OFF", "PRAGMA ignore_check_constraints = ON", "BEGIN", ...before);
   return {
     row: ([{ name, columns }, values]) =>

@@ -72,7 +72,7 @@ function textOrError(statement: Sql): string | Error {
 
 /**
  * Returns the rows of a query and keeps them up to date. Components with the same query share one subscription. No
- * query runs during server-side rendering. `docs/client.md` has an example.
+ * query runs during server-side rendering. `docs/develop/client.md` has an example.
  * @param sql null to run no query yet.
  */
 export function useQuery<Row = RowObject>(

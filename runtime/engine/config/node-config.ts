@@ -1,6 +1,6 @@
 /** A node's configuration after all sources are merged and validated, with defaults filled in. Paths are absolute. */
 
-/** A node's settings, with the defaults filled in. `docs/configuration.md` describes them. */
+/** A node's settings, with the defaults filled in. `docs/reference/configuration.md` describes them. */
 export interface NodeConfig {
   readonly db: {
     readonly path: string;

@@ -1,5 +1,5 @@
 /**
- * Every setting: its name, allowed values, default and a one-line description. `docs/configuration.md` covers them in
+ * Every setting: its name, allowed values, default and a one-line description. `docs/reference/configuration.md` covers them in
  * full, and a test keeps the two in sync.
  */
 import { isIP } from "node:net";

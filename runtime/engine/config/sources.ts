@@ -144,7 +144,9 @@ function unknown(key: string, origin: string, isSection: boolean): string {
   if (isSection) return `${origin}: ${key} is a section; write [${key}] and its settings`;
   const near = nearest(key, [...Object.keys(settings), ...sections]) ?? nearestByLastPart(key);
   const remedy =
-    near === null ? "see docs/configuration.md for all settings" : `did you mean ${near}?`;
+    near === null
+      ? "see docs/reference/configuration.md for all settings"
+      : `did you mean ${near}?`;
   return `${origin}: unknown setting ${key}; ${remedy}`;
 }
 

@@ -1,5 +1,5 @@
 /**
- * A node's Prometheus metrics. Names are `patina_<what>_<unit>` and are stable; `docs/metrics.md` explains each and
+ * A node's Prometheus metrics. Names are `patina_<what>_<unit>` and are stable; `docs/reference/metrics.md` explains each and
  * what to do about it. Values that the node already tracks are read at scrape time; only HTTP API events are counted as
  * they happen.
  */

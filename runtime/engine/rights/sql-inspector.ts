@@ -85,7 +85,8 @@ const argumentTables = new Set(["json_each", "json_tree", "jsonb_each", "jsonb_t
 /** SQLite's other names for `sqlite_schema`. */
 const schemaTables = new Set(["sqlite_master", "sqlite_temp_master", "sqlite_temp_schema"]);
 
-const pragmaHint = "remove it: the node configures SQLite itself; see docs/configuration.md";
+const pragmaHint =
+  "remove it: the node configures SQLite itself; see docs/reference/configuration.md";
 const foreignKeysHint =
   "foreign keys are always on; to check one at the commit, declare it DEFERRABLE INITIALLY DEFERRED";
 

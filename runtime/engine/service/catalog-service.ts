@@ -21,5 +21,5 @@ export interface CatalogStatus {
 
 export const catalogOff = {
   message: "the service catalogue is off on this node",
-  hint: "add [catalog] with enabled = true to the configuration of every node, and restart them; see docs/catalog.md",
+  hint: "add [catalog] with enabled = true to the configuration of every node, and restart them; see docs/discovery/services.md",
 };

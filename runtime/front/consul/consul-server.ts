@@ -1,4 +1,4 @@
-/** Consul's HTTP API on `catalog.http_addr`. `docs/consul-api.md` lists its routes. */
+/** Consul's HTTP API on `catalog.http_addr`. `docs/reference/consul-api.md` lists its routes. */
 import type { IncomingMessage, RequestListener } from "node:http";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Catalog } from "../../engine/catalog/catalog.ts";

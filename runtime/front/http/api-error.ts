@@ -22,7 +22,7 @@ type HttpErrorCode = keyof typeof httpErrorStatus;
 
 export type ErrorCode = ServiceErrorCode | HttpErrorCode;
 
-/** Every code that an error object can carry, with the status that goes with it. `docs/http.md` lists them for users. */
+/** Every code that an error object can carry, with the status that goes with it. `docs/reference/http.md` lists them for users. */
 export const errorStatus = {
   ...httpErrorStatus,
   bad_parameter: 400,

@@ -23,14 +23,14 @@ import { startedCluster } from "../../support/node-process.ts";
 import { main, patina } from "../../support/patina-process.ts";
 import { needs } from "../../support/needs.ts";
 
-const [nginxTemplate = "", haproxyTemplate = ""] = examplesOf("docs/templates.md")
+const [nginxTemplate = "", haproxyTemplate = ""] = examplesOf("docs/discovery/templates.md")
   .filter(({ language }) => language === "liquid")
   .map(({ text }) => text);
-const [schema = ""] = examplesOf("docs/templates.md")
+const [schema = ""] = examplesOf("docs/discovery/templates.md")
   .filter(({ language }) => language === "sql")
   .map(({ text }) => text);
 const checkScript =
-  examplesOf("docs/templates.md").find(({ text }) => text.includes("mktemp"))?.text ?? "";
+  examplesOf("docs/discovery/templates.md").find(({ text }) => text.includes("mktemp"))?.text ?? "";
 
 /** `patina template` in the cluster's folder, and what it has said. */
 function templates(cluster: LocalCluster, ...specs: readonly string[]) {

@@ -19,7 +19,7 @@ test("rows outlive the authorities under which they were signed", async () => {
   await insert(cluster, 0, "old", "?wait=1&wait_timeout=60");
   await insert(cluster, 1, "old", "?wait=1&wait_timeout=60");
 
-  // As docs/security.md says: both are trusted, then all sign under the new one, then the old one goes.
+  // As docs/operate/security.md says: both are trusted, then all sign under the new one, then the old one goes.
   const next = await makeAuthority({ cluster: "loopback", nowMs });
   await trust(cluster, old + next.cert);
   await certify(cluster, next);

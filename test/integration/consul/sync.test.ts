@@ -16,7 +16,7 @@ import { consulAt } from "../../support/small-consul.ts";
 import { examplesOf } from "../manual/examples.ts";
 import { freeAddress, realConsul, workshop } from "./programs.ts";
 
-const corrosionSchema = examplesOf("docs/coming-from/corrosion.md").find(({ text }) =>
+const corrosionSchema = examplesOf("docs/start/from/corrosion.md").find(({ text }) =>
   text.includes("CREATE TABLE consul_services"),
 )!.text;
 
@@ -243,7 +243,7 @@ test("a real agent's services and keys arrive as Consul lists them", needs("cons
     "service:a/1|web|warning",
   ]);
 
-  // As in docs/coming-from/consul.md.
+  // As in docs/start/from/consul.md.
   await real.put("kv/app/blob?flags=3304740253564472344", Buffer.from([0, 255]));
   const { run, write } = workshop();
   const exported = await run("consul", "kv", "export", `-http-addr=${real.address}`);

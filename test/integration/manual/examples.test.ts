@@ -21,7 +21,7 @@ const folder = mkdtempSync(join(tmpdir(), "patina-manual-"));
 afterAll(() => rmSync(folder, { recursive: true, force: true }));
 
 // reference.test.ts runs the examples of the API reference.
-const all = pages.filter((page) => !page.startsWith("docs/reference/")).flatMap(examplesOf);
+const all = pages.filter((page) => !page.startsWith("docs/api/")).flatMap(examplesOf);
 const titleOf = ({ page, text }: Example): string => `${page}: ${text.split("\n")[0]}`;
 const running = all.filter((example) => !Object.hasOwn(cannotRun, titleOf(example)));
 const inLanguage = (language: string): [string, Example][] =>
@@ -47,7 +47,7 @@ describe("commands and programs", () => {
     language === "json" && text.startsWith('{\n  "name"');
   // The recipes need their own tables: recipes.test.ts runs them.
   const isProgram = ({ language, page }: Example): boolean =>
-    language === "ts" && page !== "docs/recipes.md";
+    language === "ts" && page !== "docs/develop/recipes.md";
   const commands = running.filter(
     (one) => one.language === "sh" || isProgram(one) || isScenario(one),
   );
@@ -80,7 +80,8 @@ describe("commands and programs", () => {
 
   async function run(page: string, examples: readonly Example[]): Promise<void> {
     const shared =
-      { "docs/client.md": clientHost, "docs/import.md": importHost }[page] ?? givenHost;
+      { "docs/develop/client.md": clientHost, "docs/develop/import.md": importHost }[page] ??
+      givenHost;
     const host = startsNodes(page) ? ownHost() : shared;
     const place = mkdtempSync(join(folder, "page-"));
     // Who reads that page is in a clone, where the sources run.

@@ -13,8 +13,8 @@ CREATE TABLE members (id INTEGER PRIMARY KEY, team TEXT, deleted_at TEXT);
 
 /** Shell commands that come before those of a page. */
 export const given: Readonly<Record<string, string>> = {
-  "docs/configuration.md": `echo 'name = "edge-7"' > node.toml`,
-  "docs/coming-from/corrosion.md": `
+  "docs/reference/configuration.md": `echo 'name = "edge-7"' > node.toml`,
+  "docs/start/from/corrosion.md": `
 cat > given.ts <<'END'
 import { DatabaseSync } from "node:sqlite";
 const file = new DatabaseSync("corrosion.db");
@@ -22,7 +22,7 @@ file.exec("CREATE TABLE apps (id INT NOT NULL PRIMARY KEY, name TEXT NOT NULL DE
 file.exec("INSERT INTO apps VALUES (1, 'one'), (9007199254740993, 'two')");
 END
 '${process.execPath}' given.ts`,
-  "docs/coming-from/sqlite.md": `
+  "docs/start/from/sqlite.md": `
 cat > given.ts <<'END'
 import { DatabaseSync } from "node:sqlite";
 const file = new DatabaseSync("shop.db");
@@ -41,16 +41,16 @@ INSERT INTO line VALUES (1, 'a', 1.0, 2), (9007199254740993, 'b', 7, NULL);
 \`);
 END
 '${process.execPath}' given.ts`,
-  "docs/http.md": `patina exec "DELETE FROM services WHERE name = 'web'"`,
-  "docs/import.md": `
+  "docs/reference/http.md": `patina exec "DELETE FROM services WHERE name = 'web'"`,
+  "docs/develop/import.md": `
 printf 'id,name\\n1,Ann\\n' > people.csv
 printf 'id,name\\n2,Bob\\n' | gzip > more.csv.gz`,
-  "docs/locks.md": `
+  "docs/discovery/locks.md": `
 patina agent --set name=a --set db.path=a.db --set catalog.enabled=true --set api.addr=127.0.0.1:8080 --set gossip.addr=127.0.0.1:8787 &
 until patina agreement init a --prefix locks/; do kill -0 $!; sleep 1; done`,
-  "docs/operations.md": "patina schema show > schema.sql",
+  "docs/operate/install.md": "patina schema show > schema.sql",
   "docs/promises.md": "patina exec 'INSERT INTO seat VALUES (7, NULL)'",
-  "docs/schema-changes.md": "patina schema show > schema.sql",
+  "docs/develop/schema-changes.md": "patina schema show > schema.sql",
 };
 
 const service =
@@ -67,51 +67,52 @@ const goesOn = "it goes on until Ctrl-C; test/integration/http/subscriptions.tes
 export const cannotRun: Readonly<Record<string, string>> = {
   "README.md: npm ci && npm start      # install, and run the demo":
     "it installs the project and runs these tests; test/integration/cli/demo.test.ts runs the demo",
-  "docs/custom-policies.md: npm install --save-dev fast-check":
+  "docs/develop/custom-policies.md: npm install --save-dev fast-check":
     "it installs a package; test/integration/node/custom-policies.test.ts runs such a module",
-  "docs/agreement.md: patina agreement init a b c --prefix locks/ --prefix service/": voters,
-  "docs/agreement.md: patina agreement recover a d e --old-voters-are-gone": procedure,
-  "docs/http.md: patina token create app --cluster --read '*' --write kv": procedure,
-  "docs/joining.md: patina join-token create --name db-1   # on an issuer; add --issuer if db-1 was one":
+  "docs/discovery/voters.md: patina agreement init a b c --prefix locks/ --prefix service/": voters,
+  "docs/discovery/voters.md: patina agreement recover a d e --old-voters-are-gone": procedure,
+  "docs/reference/http.md: patina token create app --cluster --read '*' --write kv": procedure,
+  "docs/operate/joining.md: patina join-token create --name db-1   # on an issuer; add --issuer if db-1 was one":
     procedure,
-  "docs/operations.md: patina join-token create --name db-1   # on an issuer; add --issuer if db-1 was one":
+  "docs/operate/recover.md: patina join-token create --name db-1   # on an issuer; add --issuer if db-1 was one":
     procedure,
-  "docs/operations.md: patina restore s3://backups/payments --dir /var/lib/patina          # on the first new host":
+  "docs/operate/recover.md: patina restore s3://backups/payments --dir /var/lib/patina          # on the first new host":
     procedure,
-  "docs/security.md: patina tls replace-authority": procedure,
-  "docs/coming-from/postgresql.md: patina export back.sql --format postgres":
+  "docs/operate/security.md: patina tls replace-authority": procedure,
+  "docs/start/from/postgresql.md: patina export back.sql --format postgres":
     "it needs PostgreSQL; test/integration/postgres/export.test.ts does the same",
-  "docs/coming-from/consul.md: consul kv export -http-addr=127.0.0.1:8500 > kv.json":
+  "docs/start/from/consul.md: consul kv export -http-addr=127.0.0.1:8500 > kv.json":
     "it needs Consul; test/integration/consul/sync.test.ts does the same",
-  "docs/coming-from/postgresql.md: pg_dump shop -f shop.sql": dumps,
-  "docs/live-queries.md: curl -sN http://127.0.0.1:8080/v1/subscriptions -H 'content-type: application/json' \\":
+  "docs/start/from/postgresql.md: pg_dump shop -f shop.sql": dumps,
+  "docs/develop/live-queries.md: curl -sN http://127.0.0.1:8080/v1/subscriptions -H 'content-type: application/json' \\":
     goesOn,
-  'docs/live-queries.md: curl -sN "http://127.0.0.1:8080/v1/subscriptions/$ID?from=3"': goesOn,
-  'docs/live-queries.md: const query = new URLSearchParams({ query: "SELECT name FROM services WHERE port > ?", params: "[8000]" });':
+  'docs/develop/live-queries.md: curl -sN "http://127.0.0.1:8080/v1/subscriptions/$ID?from=3"':
+    goesOn,
+  'docs/develop/live-queries.md: const query = new URLSearchParams({ query: "SELECT name FROM services WHERE port > ?", params: "[8000]" });':
     "it is for a page in a browser; test/e2e/follow.test.ts has its like",
-  "docs/membership.md: patina leave -c node.toml":
+  "docs/operate/membership.md: patina leave -c node.toml":
     "it needs a peer, and ends the node; test/integration/cluster/life-cycle.test.ts runs it",
-  "docs/security.md: patina members revoke edge-7   # on an issuer; elsewhere add --dir, the folder with ca.key":
+  "docs/operate/security.md: patina members revoke edge-7   # on an issuer; elsewhere add --dir, the folder with ca.key":
     "it needs a second member; test/integration/cli/revoke.test.ts runs it",
-  "docs/membership.md: patina members forget edge-7   # its name or gossip address":
+  "docs/operate/membership.md: patina members forget edge-7   # its name or gossip address":
     "it needs a dead member; test/integration/cluster/operator-limits.test.ts has one",
-  "docs/operations.md: npm ci && npm pack                         # in a clone: patina-VERSION.tgz":
+  "docs/operate/install.md: npm ci && npm pack                         # in a clone: patina-VERSION.tgz":
     "it installs the package, as test/integration/packaging/package.test.ts does",
-  "docs/operations.md: patina agent --dir /var/lib/patina --init                           # on the first host":
+  "docs/operate/install.md: patina agent --dir /var/lib/patina --init                           # on the first host":
     "it takes several hosts; test/integration/cluster/join-tokens.test.ts has its like",
-  'docs/operations.md: cp "$(npm root -g)/patina/packaging/patina.service" /etc/systemd/system/':
+  'docs/operate/install.md: cp "$(npm root -g)/patina/packaging/patina.service" /etc/systemd/system/':
     service,
-  "docs/operations.md: patina canary start services      # on any node, for what is written from now on":
+  "docs/operate/canaries.md: patina canary start services      # on any node, for what is written from now on":
     "it takes several nodes; test/integration/cluster/canary.test.ts has its like",
-  "docs/operations.md: patina backup list                                 # what there is; on any machine: patina backup list s3://backups/payments":
+  "docs/operate/backup.md: patina backup list                                 # what there is; on any machine: patina backup list s3://backups/payments":
     "it asks a store of one's own; test/integration/node/continuous-backup.test.ts has its like",
-  "docs/simulator/real-nodes.md: patina run --use raft.ts --nodes 5 --trace real.ndjson": real,
-  "docs/simulator/real-nodes.md: patina tls init --dir certs --cluster lab": real,
-  "docs/operations.md: systemctl stop patina": service,
-  "docs/operations.md: patina reseed --join 3141592653 s3://backups/payments --at '2026-12-24 03:00'":
+  "docs/simulate/real-nodes.md: patina run --use raft.ts --nodes 5 --trace real.ndjson": real,
+  "docs/simulate/real-nodes.md: patina tls init --dir certs --cluster lab": real,
+  "docs/operate/backup.md: systemctl stop patina": service,
+  "docs/operate/backup.md: patina reseed --join 3141592653 s3://backups/payments --at '2026-12-24 03:00'":
     procedure,
-  "docs/templates.md: patina template --check 'sh check-upstreams.sh' 'upstreams.liquid:/etc/nginx/conf.d/upstreams.conf:nginx -s reload'":
+  "docs/discovery/templates.md: patina template --check 'sh check-upstreams.sh' 'upstreams.liquid:/etc/nginx/conf.d/upstreams.conf:nginx -s reload'":
     proxies,
-  "docs/templates.md: patina template --check 'haproxy -c -f /etc/haproxy/haproxy.cfg -f \"$NEW_FILE\"' backends.liquid:/etc/haproxy/backends.cfg:'systemctl reload haproxy'":
+  "docs/discovery/templates.md: patina template --check 'haproxy -c -f /etc/haproxy/haproxy.cfg -f \"$NEW_FILE\"' backends.liquid:/etc/haproxy/backends.cfg:'systemctl reload haproxy'":
     proxies,
 };

@@ -63,7 +63,7 @@ test("a token of the cluster works on hosts that join later, with its rights onl
     "payments",
     ...settings.flatMap((one) => ["--set", one]),
   ]);
-  const tokens = new Procedure("http.md", "Tokens of the cluster");
+  const tokens = new Procedure("reference/http.md", "Tokens of the cluster");
   const token = await tokens.on(a, 1);
   const asIssuer = await sure(a, "join-token", "create", "--issuer");
   await Promise.all([
@@ -103,7 +103,7 @@ test("a token of the cluster works on hosts that join later, with its rights onl
 
 test("a stolen issuer is revoked, and its tokens admit nobody", async () => {
   const token = await sure(edge, "join-token", "create");
-  await new Procedure("security.md", "A stolen host").on(a);
+  await new Procedure("operate/security.md", "A stolen host").on(a);
   await awaitProblem(edge, "node_revoked");
   const refused = await (await newHost()).run("agent", "--join", edge.gossip, "--token", token);
   expect(refused.stderr).toContain("this issuer was revoked");
@@ -114,7 +114,7 @@ test("a lost host is replaced, and its old disk is no member", async () => {
   const old = member;
   await old.stop("SIGTERM");
   member = await newHost();
-  const procedure = new Procedure("operations.md", "When a host is lost", values);
+  const procedure = new Procedure("operate/recover.md", "When a host is lost", values);
   procedure.values["TOKEN"] = await procedure.on(a, 1);
   await procedure.on(member);
   await replicates("replaced", member, a);
@@ -125,7 +125,9 @@ test("a lost host is replaced, and its old disk is no member", async () => {
 
 test("the authority is replaced without a step on the member", async () => {
   const former = a.read("ca.pem").trim();
-  expect(await new Procedure("security.md", "Replacing the authority").on(a)).toContain("a, db-1");
+  expect(await new Procedure("operate/security.md", "Replacing the authority").on(a)).toContain(
+    "a, db-1",
+  );
   expect(a.read("ca.pem")).not.toContain(former);
   await expect.poll(() => member.read("ca.pem"), patience).toBe(a.read("ca.pem"));
   expect(existsSync(join(member.dir, "ca.key"))).toBe(false);
@@ -139,7 +141,7 @@ test("a host without a certificate joins again, with the write that only it has"
   await member.stop();
   writeFileSync(join(a.dir, "node.pem"), "");
   await a.restart();
-  const procedure = new Procedure("joining.md", "Joining again", values);
+  const procedure = new Procedure("operate/joining.md", "Joining again", values);
   procedure.values["TOKEN"] = await procedure.on(a, 1);
   await procedure.on(member);
   await a.awaitRow("unsent");
@@ -149,13 +151,13 @@ test("a member is restored, and fetches the newer writes", async () => {
   await sure(a, "agreement", "init", "a", "--prefix", "locks/");
   await sure(a, "backup", values["s3://backups/payments"]);
   await a.write("mistake");
-  await new Procedure("operations.md", "Restore", values).on(member);
+  await new Procedure("operate/backup.md", "Restore", values).on(member);
   await member.awaitRow("mistake");
 });
 
 test("a reseed undoes a write, and keeps the tokens", async () => {
   await Promise.all([a.stop(), member.stop()]);
-  const procedure = new Procedure("operations.md", "Reseed the cluster", values);
+  const procedure = new Procedure("operate/backup.md", "Reseed the cluster", values);
   procedure.values["3141592653"] = reseedIdIn(await procedure.on(a, 2));
   await procedure.on(member);
   await replicates("reseeded", a, member);
@@ -169,7 +171,7 @@ test("after all hosts are lost, a backup brings back rows, tokens, revocations a
   for (const name of ["ca.pem", "ca.key", "decrees-state.db.json"])
     copyFileSync(join(a.dir, name), join(safe, name));
   await Promise.all([a.stop(), member.stop()]);
-  const procedure = new Procedure("operations.md", "When all hosts are lost", {
+  const procedure = new Procedure("operate/recover.md", "When all hosts are lost", {
     ...values,
     "10.0.0.1": first.gossip,
     "--init": "--init --name d",
@@ -181,8 +183,10 @@ test("after all hosts are lost, a backup brings back rows, tokens, revocations a
   await replicates("recovered", second, first);
   await expect.poll(() => statusWith(appToken, second), patience).toBe(200);
   await expect.poll(() => second.metric("revoked_members"), patience).toBe(1);
-  await new Procedure("agreement.md", "When the majority is lost", { "a d e": "d" }).on(first);
-  await new Procedure("operations.md", "A version that cannot be merged").on(first);
+  await new Procedure("discovery/voters.md", "When the majority is lost", { "a d e": "d" }).on(
+    first,
+  );
+  await new Procedure("operate/recover.md", "A version that cannot be merged").on(first);
 });
 
 test("a reseed takes a further region's rows from that region's backup", async () => {
@@ -200,8 +204,11 @@ test("a reseed takes a further region's rows from that region's backup", async (
     return { ...values, "s3://backups/payments": place };
   };
   const [ofFirst, ofSecond] = await Promise.all([backupOf(first), backupOf(second)]);
-  const printed = await new Procedure("operations.md", "Reseed the cluster", ofFirst).on(first, 2);
-  await new Procedure("operations.md", "Reseeding regional tables", {
+  const printed = await new Procedure("operate/backup.md", "Reseed the cluster", ofFirst).on(
+    first,
+    2,
+  );
+  await new Procedure("operate/backup.md", "Reseeding regional tables", {
     ...ofSecond,
     "3141592653": reseedIdIn(printed),
   }).on(second);
@@ -221,7 +228,7 @@ test("a host leaves, and is forgotten", async () => {
     "--token",
     first.read("join.token"),
   ]);
-  const removal = new Procedure("membership.md", "Removing a node", {
+  const removal = new Procedure("operate/membership.md", "Removing a node", {
     "node.toml": "patina.toml",
     "edge-7": "edge-8",
   });

@@ -1,4 +1,4 @@
-/** The programs of docs/recipes.md print what the page shows. They and the tests of the adapters share one node. */
+/** The programs of docs/develop/recipes.md print what the page shows. They and the tests of the adapters share one node. */
 import { once } from "node:events";
 import { mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { createServer, request } from "node:http";
@@ -19,7 +19,7 @@ import { examplesOf, root } from "./examples.ts";
 import { inClone, outputOf, typeErrors } from "./programs.ts";
 import { startNode } from "./shell-run.ts";
 
-const blocks = examplesOf("docs/recipes.md");
+const blocks = examplesOf("docs/develop/recipes.md");
 const folder = mkdtempSync(join(tmpdir(), "patina-recipes-"));
 let node: NodeProcess;
 let api: string;

@@ -11,7 +11,7 @@ import { givenTables } from "./exceptions.ts";
 import { inClone, outputOf, typeErrors } from "./programs.ts";
 import { startNode } from "./shell-run.ts";
 
-const files = readdirSync(join(root, "docs/reference"));
+const files = readdirSync(join(root, "docs/api"));
 
 describe("pages", () => {
   let entries: Entry[];
@@ -31,16 +31,16 @@ describe("pages", () => {
     }
   });
 
-  test("docs/reference is what `npm run docs:reference` writes", () => {
+  test("docs/api is what `npm run docs:reference` writes", () => {
     const pages = referencePages(entries);
     expect(files.toSorted()).toEqual([...pages.keys()].toSorted());
-    for (const [name, text] of pages) expect(textOf(`docs/reference/${name}`), name).toBe(text);
+    for (const [name, text] of pages) expect(textOf(`docs/api/${name}`), name).toBe(text);
   });
 });
 
 describe("examples", () => {
   const examples = files
-    .flatMap((name) => examplesOf(`docs/reference/${name}`))
+    .flatMap((name) => examplesOf(`docs/api/${name}`))
     .filter(({ language }) => language === "ts")
     .map(({ page, line, text }) => [`${basename(page, ".md")}-${line}.ts`, text] as const);
   let folder: string;

@@ -139,7 +139,9 @@ describe("the unit", () => {
   });
 
   test("starts a node as the documentation says", () => {
-    expect(file("../docs/operations.md")).toContain(/^EnvironmentFile=-(.*)$/m.exec(unit)?.[1]);
+    expect(file("../docs/operate/install.md")).toContain(
+      /^EnvironmentFile=-(.*)$/m.exec(unit)?.[1],
+    );
     expect(unit).toMatch(/^ExecStart=.*patina agent \$PATINA_ARGS$/m);
     expect(unit).toMatch(/^Type=notify$/m);
     // A later line adds to what the first lets through.

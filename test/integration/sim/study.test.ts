@@ -1,11 +1,11 @@
-/** `patina sim --vary`, on the scenario of docs/simulator/studies.md. */
+/** `patina sim --vary`, on the scenario of docs/simulate/studies.md. */
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { afterAll, expect, test } from "vitest";
 import { patina, temporaryFolder } from "../../support/patina-process.ts";
 
 const folder = temporaryFolder();
 afterAll(() => folder.remove());
-const manual = readFileSync(new URL("../../../docs/simulator/studies.md", import.meta.url), "utf8");
+const manual = readFileSync(new URL("../../../docs/simulate/studies.md", import.meta.url), "utf8");
 const cut = folder.path("cut.json");
 writeFileSync(cut, /```json\n(.*?)```/s.exec(manual)?.[1] ?? "");
 const read = (name: string): string => readFileSync(folder.path(name), "utf8");

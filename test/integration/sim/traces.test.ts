@@ -1,4 +1,4 @@
-/** The reader that checks the promises of docs/simulator/trace.md, checked. `scenarios.test.ts` holds every scenario to them. */
+/** The reader that checks the promises of docs/reference/trace.md, checked. `scenarios.test.ts` holds every scenario to them. */
 import { expect, test } from "vitest";
 import { runScenario } from "../../../sim/run/run.ts";
 import { buildScenario, findBuiltIn } from "../../../sim/built-in/built-in.ts";

@@ -1,4 +1,4 @@
-/** Draws schema changes, each with what it and its undo do to the model (docs/schema-changes.md). */
+/** Draws schema changes, each with what it and its undo do to the model (docs/develop/schema-changes.md). */
 import type { Draw } from "../../../sim/random-schema/draw.ts";
 import type { Model } from "./model.ts";
 import { type Column, extras, keyKinds, type Table } from "./tables.ts";

@@ -9,7 +9,7 @@ export interface StatementRefusal {
 }
 
 export const schemaHint =
-  "declare tables, indexes, views and triggers in schema files; see docs/schema.md";
+  "declare tables, indexes, views and triggers in schema files; see docs/develop/tables.md";
 const transactionHint =
   "send all statements of a transaction in one request; it commits after the last one, and rolls back if one fails";
 

@@ -1,6 +1,6 @@
 /**
  * What a statement means for the counters of its table: which of its updates are resets (CR30), and what an upsert adds.
- * Without `counter_reset()`, a reset is inferred by rules that are closed: see docs/decisions/resets.md.
+ * Without `counter_reset()`, a reset is inferred by rules that are closed: see docs/internals/decisions/resets.md.
  *
  * `INSERT … VALUES ('/', 1) ON CONFLICT DO UPDATE SET n = n + 1` counts, whether it inserts or updates (CR28). So of the
  * value that it inserts into a counter, the amount that its DO UPDATE would add is an increment, and only the rest is

@@ -187,7 +187,7 @@ export function checkLayout(db: Db, path: string): void {
   const id = db.pragma("application_id", { simple: true });
   if (id !== applicationId) {
     throw new StoreOpenError(
-      `${path} is a database of another program; give Patina a file of its own and copy this one with patina import (docs/coming-from/sqlite.md)`,
+      `${path} is a database of another program; give Patina a file of its own and copy this one with patina import (docs/start/from/sqlite.md)`,
     );
   }
   const version = db.pragma("user_version", { simple: true }) as number;

@@ -3,7 +3,7 @@ import { idOf, type TableSchema } from "../../../../core/crdt/schema.ts";
 import type { Db } from "../../../base/sqlite/db.ts";
 import type { TablePlan } from "../tables/table-plan.ts";
 
-/** Microseconds on the machine of `docs/figures.md`. */
+/** Microseconds on the machine of `docs/reference/figures.md`. */
 const costUs = { row: 6, cell: 1, indexEntry: 2, byte: 0.06 };
 /** A conversion also reads the values from the log. A copy also writes, compresses and merges versions. */
 const factors = { converted: 1.7, copied: 3 };

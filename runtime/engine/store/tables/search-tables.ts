@@ -38,7 +38,7 @@ export class SearchTables {
       if (table !== undefined) return null;
       return `its content ${content} is not a table in the schema; name an existing table, or write triggers that fill ${object.name}`;
     }
-    return `rows written to it would not be replicated; store the rows in a table and fill ${object.name} with triggers on that table (see docs/schema.md), or write /* patina: local */ before USING`;
+    return `rows written to it would not be replicated; store the rows in a table and fill ${object.name} with triggers on that table (see docs/develop/tables.md), or write /* patina: local */ before USING`;
   }
 
   /**

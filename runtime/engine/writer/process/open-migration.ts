@@ -169,4 +169,8 @@ export class OpenMigration implements KeptRehearsal {
 }
 
 const refused = (why: string): OpError =>
-  new OpError("SQLITE_AUTH", why, "docs/schema-changes.md lists what a schema change can do");
+  new OpError(
+    "SQLITE_AUTH",
+    why,
+    "docs/develop/schema-changes.md lists what a schema change can do",
+  );

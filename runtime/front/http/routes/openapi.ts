@@ -30,7 +30,7 @@ export function describeApi(routes: readonly Route[]): object {
     openapi: "3.1.0",
     info: {
       title: "Patina",
-      description: "The HTTP API of a node. See docs/http.md for the full reference.",
+      description: "The HTTP API of a node. See docs/reference/http.md for the full reference.",
       version: packageJson.version,
       license: { name: "Apache-2.0" },
     },
@@ -148,7 +148,7 @@ function querystring(properties: Fields["properties"]): Pick<RouteSchema, "query
 function lockRequest(summary: string, properties: object, answer: object): RouteSchema {
   const required = Object.keys(ofLock).filter((name) => name in properties);
   const response = {
-    200: json("See docs/locks.md", { type: "object", properties: answer }),
+    200: json("See docs/discovery/locks.md", { type: "object", properties: answer }),
     ...failed,
   };
   return described({ summary, body: { type: "object", required, properties }, response });
@@ -352,7 +352,7 @@ export const schemas = {
     response: { 200: lines('{"notify":["update"|"delete",[key…]]}…'), ...failed },
   }),
   streamsSocket: described({
-    summary: "A WebSocket for many live queries and table updates (docs/live-queries.md)",
+    summary: "A WebSocket for many live queries and table updates (docs/develop/live-queries.md)",
     ...querystring({ heartbeat: sharedHeartbeat, ...byBrowser }),
     response: { 101: { description: "Switching to WebSocket" }, ...failed },
   }),
@@ -477,7 +477,7 @@ export const schemas = {
     response: { 200: json("Members", { type: "array", items: member }), ...failed },
   }),
   trace: described({
-    summary: "The live trace (docs/simulator/trace.md)",
+    summary: "The live trace (docs/reference/trace.md)",
     ...querystring({
       planes: {
         type: "string",
@@ -491,7 +491,7 @@ export const schemas = {
     summary: "Readiness check: 200 if the node accepts requests, otherwise 503",
     ...openToAll,
   }),
-  metrics: described({ summary: "Metrics for Prometheus (docs/metrics.md)" }),
+  metrics: described({ summary: "Metrics for Prometheus (docs/reference/metrics.md)" }),
   openapi: described({ summary: "This OpenAPI document" }),
   schema: described({
     summary: "The node's schema, as the statements of a schema file",
@@ -576,7 +576,7 @@ export const schemas = {
     response: { 200: json("The group", { type: "object" }), ...failed },
   }),
   agreementOrder: described({
-    summary: "Starts, changes or recovers the group of voters (docs/agreement.md)",
+    summary: "Starts, changes or recovers the group of voters (docs/discovery/voters.md)",
     body: { type: "object", required: ["order"], properties: { order: text } },
     response: { 200: json("The group afterwards", { type: "object" }), ...failed },
   }),
@@ -704,7 +704,7 @@ export const schemas = {
     },
   }),
   register: serviceChange(
-    "Registers instances and checks at this node (docs/catalog.md); give either service or files",
+    "Registers instances and checks at this node (docs/discovery/services.md); give either service or files",
     [],
     {
       service: { type: "object", description: "Consul's definition of a service" },

@@ -243,7 +243,7 @@ export class Draft extends Definitions implements DraftState {
     this.refuseBuiltIn(name);
     const split = splitSchema([{ name, text: sql ?? "" }]);
     if (!split.ok)
-      throw notSupported(split.refusal.why, "docs/schema.md has the rules for tables.");
+      throw notSupported(split.refusal.why, "docs/develop/tables.md has the rules for tables.");
     this.objects = this.objects.toSpliced(at < 0 ? this.objects.length : at, 1, ...split.objects);
     this.unsent ??= new Set();
   }

@@ -121,7 +121,7 @@ export function translate(scope: Scope, node: Pg.Node | undefined): Term {
 function refuse(what: string): never {
   throw unsupported(
     what,
-    "Defaults, checks, indexes and views take fewer expressions than queries: see docs/coming-from/postgresql.md.",
+    "Defaults, checks, indexes and views take fewer expressions than queries: see docs/start/from/postgresql.md.",
   );
 }
 

@@ -39,7 +39,8 @@ export function createTable(draft: Draft, statement: Pg.CreateStmt): void {
   addElements(draft, name, tableElts);
   if (draft.columns(name).length === 0) throw unsupported("a table without columns");
   const parsed = parseSchema([draft.table(name).sql]);
-  if (!parsed.ok) throw notSupported(parsed.error, "docs/schema.md has the rules for tables.");
+  if (!parsed.ok)
+    throw notSupported(parsed.error, "docs/develop/tables.md has the rules for tables.");
 }
 
 function addElements(

@@ -37,7 +37,7 @@ export async function runDdl(session: SessionState, tree: Node): Promise<string>
     tag = define(draft, tree);
   } catch (error) {
     if (!(error instanceof OpError || error instanceof SchemaError)) throw error;
-    throw notSupported(error.message, "docs/schema.md has the rules for tables.");
+    throw notSupported(error.message, "docs/develop/tables.md has the rules for tables.");
   }
   listUnusedEnums(draft);
   for (const note of draft.notes) session.warn("01000", note);

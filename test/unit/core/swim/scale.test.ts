@@ -68,7 +68,7 @@ describe("profiles", () => {
   });
 
   test("SW05: the wan profile waits for an ack longer than the round trips that it is meant for", () => {
-    // docs/configuration.md promises round trips of up to 300 ms; an indirect probe takes two.
+    // docs/reference/configuration.md promises round trips of up to 300 ms; an indirect probe takes two.
     expect(wanProfile.probeTimeoutMs).toBeGreaterThan(300);
     expect(wanProfile.periodMs - wanProfile.probeTimeoutMs).toBeGreaterThan(2 * 300);
   });

@@ -1,4 +1,4 @@
-/** `docs/command-line.md`, made from the program itself, so that it always matches the help. */
+/** `docs/reference/command-line.md`, made from the program itself, so that it always matches the help. */
 import type { Command } from "commander";
 import { exitCodes } from "../../../../runtime/cli/common/exit-codes.ts";
 import { PatinaCommand } from "../../../../runtime/cli/common/patina-command.ts";

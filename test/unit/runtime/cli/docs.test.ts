@@ -46,6 +46,6 @@ test("the manual names scenarios and scripts that exist", () => {
   expect(named.filter((name) => scripts[name] === undefined)).toEqual([]);
 });
 
-test("docs/command-line.md matches the program's help", async () => {
-  await expect(commandLinePage()).toMatchFileSnapshot(join(root, "docs/command-line.md"));
+test("docs/reference/command-line.md matches the program's help", async () => {
+  await expect(commandLinePage()).toMatchFileSnapshot(join(root, "docs/reference/command-line.md"));
 });

@@ -37,8 +37,8 @@ const only = (transaction: Transaction) => ({
 /** Runs an example's one test, with a fixed seed. */
 async function runExample(name: string, numRuns: number): Promise<void> {
   const text =
-    examplesOf("docs/simulator/testing.md").find((one) => one.text.startsWith(`// ${name}`))
-      ?.text ?? "";
+    examplesOf("docs/simulate/testing.md").find((one) => one.text.startsWith(`// ${name}`))?.text ??
+    "";
   expect(text.split("\n").length).toBeLessThanOrEqual(name === "seats.test.ts" ? 20 : 30);
   const program = text
     .replace('"patina/testing"', JSON.stringify(join(root, "packaging/exports/testing.ts")))

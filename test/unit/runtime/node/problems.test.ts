@@ -45,7 +45,10 @@ async function lines(...given: Parameters<typeof completed>): Promise<string[]> 
 }
 
 test("the manual lists every code under its severity", () => {
-  const page = readFileSync(new URL("../../../../docs/problems.md", import.meta.url), "utf8");
+  const page = readFileSync(
+    new URL("../../../../docs/operate/troubleshooting.md", import.meta.url),
+    "utf8",
+  );
   const listed = [...page.matchAll(/^\| `(\w+)`/gm)].map(
     ({ 1: code, index }) => `${code} ${index < page.indexOf("## Warnings") ? "error" : "warning"}`,
   );

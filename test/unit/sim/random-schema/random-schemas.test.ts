@@ -51,7 +51,7 @@ describe("schemas that a seed draws", () => {
   });
 });
 
-/** What `docs/schema.md` says that a schema file may have. */
+/** What `docs/develop/tables.md` says that a schema file may have. */
 const featureList = [
   "STORED VIRTUAL CHECK UNIQUE REFERENCES COLLATE STRICT COUNTER MAX MIN local".split(" "),
   [

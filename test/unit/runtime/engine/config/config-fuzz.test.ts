@@ -12,7 +12,7 @@ const folder = suiteFolder();
 
 /** The example of the documentation, with its tokens. */
 const docs = readFileSync(
-  join(import.meta.dirname, "../../../../../docs/configuration.md"),
+  join(import.meta.dirname, "../../../../../docs/reference/configuration.md"),
   "utf8",
 );
 const example = (/```toml\n([\s\S]*?)```/.exec(docs)?.[1] ?? "").replace(

@@ -267,9 +267,9 @@ describe("errors are one line with location, key and fix", () => {
   });
 });
 
-test("docs/configuration.md lists every setting with its default", () => {
+test("docs/reference/configuration.md lists every setting with its default", () => {
   const text = readFileSync(
-    new URL("../../../../../docs/configuration.md", import.meta.url),
+    new URL("../../../../../docs/reference/configuration.md", import.meta.url),
     "utf8",
   );
   const rows = new Map(

@@ -8,7 +8,7 @@ import { counterHelp } from "../../../../../runtime/engine/observe/counter-help.
 import { NodeMetrics } from "../../../../../runtime/engine/observe/metrics.ts";
 
 const read = (name: string): string =>
-  readFileSync(join(import.meta.dirname, "../../../../../docs", name), "utf8");
+  readFileSync(join(import.meta.dirname, "../../../../../docs/reference", name), "utf8");
 
 const quiet: NodeStatus = {
   version: "1",
@@ -42,7 +42,7 @@ const quiet: NodeStatus = {
   counters: {},
 };
 
-describe("docs/http.md", () => {
+describe("docs/reference/http.md", () => {
   test("has every code with its status", () => {
     const text = read("http.md");
     for (const [code, status] of Object.entries(errorStatus)) {
@@ -55,7 +55,7 @@ describe("docs/http.md", () => {
   });
 });
 
-describe("docs/metrics.md", () => {
+describe("docs/reference/metrics.md", () => {
   test("has every metric that a node shows", async () => {
     const metrics = new NodeMetrics();
     metrics.answered("/x", 200, 0.1);

@@ -1,6 +1,6 @@
 /**
  * What a lone write and idle time cost the writer process. Every node applies every write, so whoever raises one of these
- * counts must have a reason, and must change `docs/decisions/processes.md`.
+ * counts must have a reason, and must change `docs/internals/decisions/processes.md`.
  */
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import { type Cost, CountedWriter } from "./counted-writer.ts";
