@@ -11,6 +11,7 @@ import type { CapturedChanges, CapturedKind, CapturedStream } from "./capture.ts
 import { fromSql, fromSqlExact, type SqlValue } from "../../../base/sqlite/sql-value.ts";
 import { rowidOf } from "../tables/rowid-clocks.ts";
 import type { TablePlan } from "../tables/table-plan.ts";
+import { type Replaced, ReplacedValues } from "./replaced-values.ts";
 
 const noValues: Value[] = [];
 
@@ -35,7 +36,9 @@ export class RowChange {
   /** By data column: the value that a counter was last reset to. */
   resets: Value[] | null = null;
   /** The values that updates replaced in columns with a custom policy. All of them are joined, not only the last. */
-  replaced: [column: number, value: Value][] | null = null;
+  replaced: readonly Replaced[] | null = null;
+  /** The same for the aside row with this key. */
+  replacedAside: readonly Replaced[] | null = null;
   /** Whether an update writes all columns. `before` and `values` are complete then. */
   whole = false;
   /** The rowid under which the row's clock was stored before the transaction, as far as known; 0 if stored by key. */
@@ -106,6 +109,7 @@ export class RowChange {
       this.alive = true;
       this.born = !wasAlive || this.movedHere;
       this.values = beside as Value[];
+      this.replaced = this.replacedAside;
     }
     // A count above 1 keeps this change off the fast paths.
     this.touches = 2;
@@ -157,11 +161,17 @@ export class RowChanges {
   readonly #at: number[] = [];
   readonly #kinds: TouchKind[] = [];
   readonly #rowKeys: RowKey[] = [];
+  /** Null unless the table has a custom policy. */
+  readonly #replaced: Record<"table" | "aside", ReplacedValues> | null;
   #sorted = true;
 
   constructor(plan: TablePlan, changes: CapturedChanges) {
     this.plan = plan;
     this.#changes = changes;
+    this.#replaced =
+      plan.rules.joined.length === 0
+        ? null
+        : { table: new ReplacedValues(), aside: new ReplacedValues() };
   }
 
   /** Adds the captured change at index `at`. */
@@ -172,6 +182,44 @@ export class RowChanges {
       this.#push(at, "arrive");
     } else {
       this.#push(at, kind);
+    }
+    if (this.#replaced !== null) this.#noteReplaced(at, this.#replaced.table, this.#replaced.aside);
+  }
+
+  #noteReplaced(at: number, table: ReplacedValues, aside: ReplacedValues): void {
+    const { plan, kind, exact } = this.#changes.streams[at] as CapturedStream;
+    const args = this.#changes.args[at] as readonly unknown[];
+    const key = this.#rowKeys.at(-1) as RowKey;
+    const keyLength = plan.keyNames.length;
+    const cell = (i: number, raw: unknown): Replaced => [
+      i,
+      read(raw, plan.dataAffinities[i] ?? "blob", exact),
+    ];
+    const oldCells = () => plan.rules.joined.map((i) => cell(i, args[keyLength + i]));
+    switch (kind) {
+      case "insert":
+        return table.inserted(key);
+      case "delete":
+        return table.deleted(key);
+      case "update": {
+        const i = Number(args[0]);
+        if (plan.rules.joined.includes(i)) table.updated(key, [cell(i, args[1 + keyLength])]);
+        return;
+      }
+      case "rekey": {
+        const from = this.#rowKeys.at(-2) as RowKey;
+        table.updated(from, oldCells());
+        return table.moved(from, key);
+      }
+      case "aside":
+        return aside.updated(key, oldCells());
+      case "moved": {
+        const from = readKey(plan, args, keyLength, exact);
+        return aside.moved(plan.rowKey(from, encodeKeyText(from)), key);
+      }
+      case "was":
+      case "whole":
+        return;
     }
   }
 
@@ -256,6 +304,10 @@ export class RowChanges {
     const keyText = isText ? rowKey : "";
     const row = new RowChange(key, keyText, rowKey, !comes.includes(kind));
     row.told = kind !== "aside" && kind !== "moved";
+    if (this.#replaced !== null) {
+      row.replaced = this.#replaced.table.of(rowKey);
+      row.replacedAside = this.#replaced.aside.of(rowKey);
+    }
     this.#apply(row, n);
     return row;
   }
@@ -362,7 +414,6 @@ function remove(row: RowChange, values: Value[]): void {
   row.alive = false;
   row.born = false;
   row.left = true;
-  row.replaced = null;
 }
 
 function update(plan: TablePlan, row: RowChange, args: readonly unknown[], exact: boolean): void {
@@ -374,8 +425,6 @@ function update(plan: TablePlan, row: RowChange, args: readonly unknown[], exact
   if (row.before === noValues) row.before = plan.unknown.slice();
   if (row.values === noValues) row.values = plan.unknown.slice();
   row.updated = i;
-  if (plan.rules.joined.includes(i))
-    (row.replaced ??= []).push([i, read(args[at], affinity, exact)]);
   if (!row.born && row.before[i] === undefined) row.before[i] = read(args[at], affinity, exact);
   row.values[i] = read(args[at + 1], affinity, exact);
 }
