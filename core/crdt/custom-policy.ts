@@ -6,15 +6,22 @@ import { isObject } from "../base/is-object.ts";
 import { normalise } from "./affinity.ts";
 import { OpError } from "./op-values.ts";
 import type { ColumnSchema } from "./schema.ts";
-import { isReal, type Value } from "./value.ts";
+import { isReal, type Value, valuesEqual } from "./value.ts";
 
 /** What a column with a custom policy holds, besides NULL. */
 export type PolicyValue = string | number | bigint | Uint8Array;
 
 /** A state-based CRDT, as the merge policy of columns that are declared with `patina: merge NAME`. */
 export interface CustomPolicy<V extends PolicyValue = PolicyValue> {
-  /** Must be commutative, associative and idempotent, byte for byte. Never gets NULL. Throw to refuse a value. */
+  /**
+   * Must be commutative, associative and idempotent, and give the same bytes whenever it gets the same arguments.
+   * Never gets NULL. Throw to refuse a value.
+   */
   join(a: V, b: V): V;
+  /** Whether two values with different bytes are the same state, including its history. Default: they never are. */
+  equal?(a: V, b: V): boolean;
+  /** The value as counterexamples and the visualizer show it. */
+  show?(value: V): string;
   /**
    * For tests: what a client might write to a cell that holds `value`.
    * @param pick draws an integer from 0 to `count` − 1
@@ -40,25 +47,36 @@ export function whyNotPolicies(given: unknown): string | null {
     const path = `policies.${name}`;
     if (!policyName.test(name))
       return `${path}: a name has up to 40 lower-case letters, digits and _`;
-    const {
-      join,
-      edit = join,
-      version = "1",
-      accepts = [],
-      ...rest
-    } = isObject(policy) ? policy : {};
+    const members = isObject(policy) ? policy : {};
+    const { join, equal, show, edit, version = "1", accepts = [], ...rest } = members;
     const [unknown] = Object.keys(rest);
-    if (unknown !== undefined)
-      return `${path}: unknown key ${unknown}; use join, edit, version or accepts`;
-    if (typeof join !== "function") return `${path}.join must be a function`;
-    if (typeof edit !== "function") return `${path}.edit must be a function`;
-    if ([join, edit].some((one) => one.constructor.name.startsWith("Async")))
-      return `${path}: its functions must not be async`;
+    // An instance of a class may have fields of its own.
+    if (unknown !== undefined && members.constructor?.name === "Object")
+      return `${path}: unknown key ${unknown}; use join, equal, show, edit, version or accepts`;
+    for (const [key, member] of Object.entries({ join, equal, show, edit })) {
+      if (member === undefined && key !== "join") continue;
+      if (typeof member !== "function") return `${path}.${key} must be a function`;
+      if (member.constructor.name.startsWith("Async"))
+        return `${path}: its functions must not be async`;
+    }
     if (!isVersion(version)) return `${path}.version must be a short word in quotes, such as "1.0"`;
     if (!Array.isArray(accepts) || !accepts.every(isVersion))
       return `${path}.accepts must be a list of versions, such as ["1.0"]`;
   }
   return null;
+}
+
+/** The policy as a plain object. Spreading an instance of a class would lose its methods and getters. */
+export function plainPolicy(policy: CustomPolicy): CustomPolicy {
+  const { version, accepts } = policy;
+  return {
+    join: policy.join.bind(policy),
+    ...(policy.equal && { equal: policy.equal.bind(policy) }),
+    ...(policy.show && { show: policy.show.bind(policy) }),
+    ...(policy.edit && { edit: policy.edit.bind(policy) }),
+    ...(version !== undefined && { version }),
+    ...(accepts && { accepts }),
+  };
 }
 
 let installed: ReadonlyMap<string, CustomPolicy> = new Map();
@@ -68,12 +86,27 @@ export function installPolicies(policies: CustomPolicies): void {
   installed = new Map(Object.entries(policies));
 }
 
+/** The labels (`labelOf`) of all versions that the installed policies merge. */
+export function acceptedLabels(): string[] {
+  return [...installed].flatMap(([name, { version, accepts = [] }]) =>
+    [version, ...accepts].map((one) => `${name} ${one}`),
+  );
+}
+
+/** Begins each reason that lies in the node's modules. Quarantines store reasons as text, so it must not change. */
+const faultPrefix = "merge policy ";
+
+/** Whether a version that is quarantined for this reason needs another module, rather than another schema. */
+export function isPolicyFault(why: string): boolean {
+  return why.startsWith(faultPrefix);
+}
+
 /** A policy is not loaded, has thrown, or has broken a law. */
 export class PolicyError extends OpError {
   override name = "PolicyError";
 
   constructor({ name, customPolicy }: ColumnSchema, what: string) {
-    super("SQLITE_MISMATCH", `merge policy ${customPolicy} of column ${name} ${what}`);
+    super("SQLITE_MISMATCH", `${faultPrefix}${customPolicy} of column ${name} ${what}`);
   }
 }
 
@@ -90,11 +123,57 @@ export function joinValues(column: ColumnSchema, a: Value, b: Value): Value {
   return callPolicy(column, (policy) => policy.join(forPolicy(a), forPolicy(b)));
 }
 
+/** A peer's value as a cell keeps it. Joining it with itself validates it. @throws PolicyError */
+export function receivedValue(column: ColumnSchema, value: Value): Value {
+  const joined = joinValues(column, value, value);
+  // A policy with `equal` has no canonical form, so all nodes keep the author's bytes.
+  return value === null || installedFor(column).equal === undefined ? joined : value;
+}
+
+/** Whether two values of a column are one state. @throws PolicyError */
+export function sameState(column: ColumnSchema, a: Value, b: Value): boolean {
+  if (valuesEqual(a, b)) return true;
+  if (a === null || b === null || column.customPolicy === undefined) return false;
+  return guarded(column, (policy) => equalBy(policy, a, b));
+}
+
+/** Equal bytes, or else the policy's verdict. @throws whatever `equal` throws */
+export function equalBy(
+  policy: CustomPolicy,
+  a: NonNullable<Value>,
+  b: NonNullable<Value>,
+): boolean {
+  if (valuesEqual(a, b)) return true;
+  if (policy.equal === undefined) return false;
+  const verdict: unknown = policy.equal(forPolicy(a), forPolicy(b));
+  if (typeof verdict === "boolean") return verdict;
+  throw new TypeError(`expected true or false from equal, but got ${String(verdict)}`);
+}
+
+/** What `show` makes of a value. Null if there is none or it fails, since a faulty value must be reported too. */
+export function shownBy(policy: CustomPolicy | undefined, value: Value): string | null {
+  try {
+    const text: unknown = value === null ? null : policy?.show?.(forPolicy(value));
+    return typeof text === "string" ? text : null;
+  } catch {
+    return null;
+  }
+}
+
+/** `shownBy` the column's policy. */
+export function shownIn(column: ColumnSchema | undefined, value: Value): string | null {
+  return shownBy(installed.get(column?.customPolicy ?? ""), value);
+}
+
 /** Runs the user's code, and converts its result for the column. @throws PolicyError */
 export function callPolicy(column: ColumnSchema, run: (policy: CustomPolicy) => unknown): Value {
+  return guarded(column, (policy) => normalise(checkedResult(run(policy)), column.affinity));
+}
+
+function guarded<T>(column: ColumnSchema, run: (policy: CustomPolicy) => T): T {
   const policy = installedFor(column);
   try {
-    return normalise(checkedResult(run(policy)), column.affinity);
+    return run(policy);
   } catch (error) {
     throw new PolicyError(column, `failed: ${String(error).replace(/\s+/g, " ").slice(0, 200)}`);
   }
@@ -130,5 +209,5 @@ export function whyOtherPolicy(column: ColumnSchema, label = ""): string | null 
   if (theirs === undefined) return null;
   const { version, accepts = [] } = installedFor(column);
   if (theirs === version || accepts.includes(theirs)) return null;
-  return `merge policy ${name} has version ${version} here, not ${theirs}; load the same module on all nodes, or add "${theirs}" to its accepts`;
+  return `${faultPrefix}${name} has version ${version} here, not ${theirs}; load the same module on all nodes, or add "${theirs}" to its accepts`;
 }

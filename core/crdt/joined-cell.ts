@@ -2,8 +2,11 @@
  * A cell with a custom policy (CR31). The join of concurrent writes is a value that no version holds and nobody has
  * signed, so the cell keeps those writes as siblings, and with them their versions. A write is dropped only when one other
  * write includes it. "The others together include it" would depend on the order of arrival.
+ *
+ * Siblings keep their authors' bytes and are joined in a fixed order. So all nodes show the same bytes, even under a
+ * policy that encodes one state in several ways.
  */
-import { joinValues, PolicyError } from "./custom-policy.ts";
+import { joinValues, PolicyError, sameState } from "./custom-policy.ts";
 import { compareOrigins, type Origin } from "./origin.ts";
 import { extremeOrder, type Tally } from "./policies.ts";
 import { type Row, setSiblings, siblingsOf } from "./row.ts";
@@ -23,20 +26,23 @@ export function mergeSibling(
   sum: StateSum,
 ): boolean {
   const column = rules.dataColumns[i] as ColumnSchema;
-  const kept: Tally[] = [{ origin, total: value }];
+  const write: Tally = { origin, total: value };
+  const kept = [write];
   for (const held of siblingsOf(row, i)) {
-    if (valuesEqual(held.total, value)) {
-      if (compareOrigins(origin, held.origin) <= 0) return false;
-      continue;
-    }
-    const both = joinValues(column, held.total, value);
-    if (valuesEqual(both, held.total)) return false;
-    if (!valuesEqual(both, value)) kept.push(held);
+    const both = valuesEqual(held.total, value) ? value : joinValues(column, held.total, value);
+    const includesHeld = sameState(column, both, value);
+    const isIncluded = sameState(column, both, held.total);
+    if (isIncluded && (!includesHeld || compareSiblings(write, held) <= 0)) return false;
+    if (!includesHeld) kept.push(held);
   }
-  kept.sort((a, b) => compareOrigins(a.origin, b.origin) || compareValues(a.total, b.total));
+  kept.sort(compareSiblings);
   const shown = kept.reduce<Value>((all, { total }) => joinValues(column, all, total), null);
   setSiblings(rules, row, i, shown, kept, sum);
   return true;
+}
+
+function compareSiblings(a: Tally, b: Tally): number {
+  return compareOrigins(a.origin, b.origin) || compareValues(a.total, b.total);
 }
 
 /**
@@ -46,8 +52,11 @@ export function mergeSibling(
  */
 export function afterWrite(column: ColumnSchema, held: Value, value: Value): Value {
   const { policy, customPolicy } = column;
-  // Joining a first value with itself validates it, and gives it the policy's canonical form.
-  if (customPolicy !== undefined) return joinValues(column, held ?? value, value);
+  if (customPolicy !== undefined) {
+    // Joining a first value with itself validates it, and gives it the policy's canonical form.
+    const joined = joinValues(column, held ?? value, value);
+    return sameState(column, joined, held) ? held : joined;
+  }
   return (policy === "max" || policy === "min") && extremeOrder(policy, value, held) <= 0
     ? held
     : value;
@@ -59,8 +68,10 @@ export function checkIncludes(
   value: Value,
   siblings: readonly Pick<Tally, "total">[],
 ): void {
-  const isValue = (a: Value, b: Value) => valuesEqual(joinValues(column, a, b), value);
-  if (!isValue(value, value)) throw new PolicyError(column, "is not idempotent for this value");
+  const isValue = (a: Value, b: Value) => sameState(column, joinValues(column, a, b), value);
+  const hint = "if one state can have different bytes, the policy needs equal(a, b)";
+  if (!isValue(value, value))
+    throw new PolicyError(column, `is not idempotent for this value; ${hint}`);
   if (!siblings.every(({ total }) => isValue(total, value) && isValue(value, total)))
-    throw new PolicyError(column, "is not commutative or not associative for this value");
+    throw new PolicyError(column, `is not commutative or not associative for this value; ${hint}`);
 }

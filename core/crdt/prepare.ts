@@ -13,7 +13,7 @@ import { countOf } from "./policies.ts";
 import { whyNotStored } from "./store-class.ts";
 import type { TableRules } from "./table-rules.ts";
 import type { Value } from "./value.ts";
-import { joinValues, PolicyError, whyOtherPolicy } from "./custom-policy.ts";
+import { PolicyError, receivedValue, whyOtherPolicy } from "./custom-policy.ts";
 
 /** Far more than any real row reaches, and far below the point where adding 1 stops being exact. */
 export const maxCausalLength = 2 ** 48;
@@ -56,7 +56,7 @@ export function prepareChange(
         const why = whyOtherPolicy(column, cell.policy);
         if (why !== null) return why;
         // An invalid value must not get into an empty cell, where it would make every later join fail.
-        value = joinValues(column, value, value);
+        value = receivedValue(column, value);
       } catch (error) {
         if (error instanceof PolicyError) return error.message;
         throw error;

@@ -208,6 +208,10 @@ export type TraceEvent =
       readonly a: TaggedValue;
       readonly b: TaggedValue;
       readonly value: TaggedValue;
+      /** What the policy's `show` makes of `value`. */
+      readonly shown?: string;
+      /** The arguments that are the same state as `value`, by the policy's `equal`. */
+      readonly equals?: readonly ("a" | "b")[];
     }
   | {
       readonly t: number;

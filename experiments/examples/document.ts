@@ -18,6 +18,7 @@ function load(...updates: Uint8Array[]): Y.Doc {
 const yjs: CustomPolicy<Uint8Array> = {
   // `Y.mergeUpdates` would not do: it gives different bytes for equal documents.
   join: (a, b) => Y.encodeStateAsUpdate(load(a, b)),
+  show: (value) => JSON.stringify(load(value).getText().toJSON()),
   edit(value, pick, id) {
     const doc = value === null ? load() : load(value);
     doc.clientID = id;

@@ -12,6 +12,9 @@ import type { Check, CheckContext } from "../host/check.ts";
 import type { History, VersionRecord } from "../host/history.ts";
 import { modelRows, type Rows, rowText, sameRow, storedRows } from "./model.ts";
 import type { Store } from "../../core/node/store.ts";
+import { sameState, shownIn } from "../../core/crdt/custom-policy.ts";
+import { type ColumnSchema, idOf } from "../../core/crdt/schema.ts";
+import type { Value } from "../../core/crdt/value.ts";
 
 /** The most extra checks per run, and the history size above which extra checks cost too much. */
 const maxCloseLooks = 100;
@@ -78,7 +81,7 @@ export class WholeVersions implements Check {
     for (const { name, purgedIn, purged } of history.rows)
       if (purgedIn.some((era, i) => !eras.has(era) && purged?.[i]?.some(isHeld)))
         for (const rows of [model, stored]) rows.delete(name);
-    const difference = firstDifference(model, stored);
+    const difference = firstDifference(model, stored, joinedRows(history, store));
     if (difference !== null) {
       this.#context.report("whole-versions", node.n, difference);
       return;
@@ -105,17 +108,41 @@ export function erasOf(history: History, { collection, region }: Store): Set<num
   return history.erasUpTo(agreed?.round ?? era);
 }
 
-export function firstDifference(model: Rows, stored: Rows): string | null {
+type ColumnsByRow = ReadonlyMap<string, readonly ColumnSchema[]>;
+
+/** The columns of each row whose table has a custom policy. */
+function joinedRows(history: History, { tables }: Store): ColumnsByRow {
+  const found = new Map<string, readonly ColumnSchema[]>();
+  for (const table of tables) {
+    if (table.columns.every(({ customPolicy }) => customPolicy === undefined)) continue;
+    for (const row of history.rows)
+      if (row.table === idOf(table)) found.set(row.name, table.columns);
+  }
+  return found;
+}
+
+/** @param joined rows to compare by their policies, since the model joins in another order than a store does */
+export function firstDifference(model: Rows, stored: Rows, joined?: ColumnsByRow): string | null {
+  const text = (name: string, values: readonly Value[]): string =>
+    rowText(values.map((value, i) => shownIn(joined?.get(name)?.[i], value) ?? value));
   for (const [name, values] of model) {
     const found = stored.get(name);
     const made = "the versions held make it";
-    if (found === undefined) return `row ${name} is missing; ${made} ${rowText(values)}`;
-    if (!sameRow(found, values))
-      return `row ${name} is ${rowText(found)}; ${made} ${rowText(values)}`;
+    if (found === undefined) return `row ${name} is missing; ${made} ${text(name, values)}`;
+    const isSame =
+      sameRow(found, values) ||
+      joined
+        ?.get(name)
+        ?.every((column, i) => sameState(column, found[i] ?? null, values[i] ?? null));
+    if (isSame === true) continue;
+    // `show` may leave out the part that differs.
+    return text(name, found) === text(name, values)
+      ? `row ${name} is ${rowText(found)}; ${made} ${rowText(values)}`
+      : `row ${name} is ${text(name, found)}; ${made} ${text(name, values)}`;
   }
   for (const [name, values] of stored) {
     if (!model.has(name)) {
-      return `row ${name} is ${rowText(values)}; the versions held make no such row`;
+      return `row ${name} is ${text(name, values)}; the versions held make no such row`;
     }
   }
   return null;

@@ -3,6 +3,11 @@ import {
   type CustomPolicies,
   type CustomPolicy,
   checkedResult,
+  equalBy,
+  forPolicy,
+  plainPolicy,
+  type PolicyValue,
+  shownBy,
 } from "../../core/crdt/custom-policy.ts";
 import { tagValue } from "../../core/trace/tagged-value.ts";
 import { ScenarioError } from "../scenario/json-reader.ts";
@@ -57,17 +62,48 @@ export function policyWorkloads(
 export function traced(policies: CustomPolicies, { trace, kernel }: SimWorld): CustomPolicies {
   const seen = new Set<string>();
   const wrap = (name: string, policy: CustomPolicy): CustomPolicy => ({
-    ...policy,
+    ...plainPolicy(policy),
     join(x, y) {
+      const value = checkedResult(policy.join(forPolicy(x), forPolicy(y)));
       const [a, b] = [tagValue(x), tagValue(y)];
-      const value = checkedResult(policy.join(x, y));
-      const pair = [JSON.stringify(a), JSON.stringify(b)].sort();
+      const pair = [JSON.stringify(a), JSON.stringify(b)];
+      // With `equal`, the order of the arguments may change the bytes of the result.
+      if (policy.equal === undefined) pair.sort();
       const key = `${name} ${pair.join()}`;
-      if (pair[0] === pair[1] || seen.has(key)) return value;
+      // A cell's first value is the join of a write with itself, which is of interest only for its text.
+      if (seen.has(key) || (pair[0] === pair[1] && policy.show === undefined)) return value;
       seen.add(key);
-      trace.write({ t: kernel.nowUs, k: "merge", policy: name, a, b, value: tagValue(value) });
+      const shown = shownBy(policy, value);
+      const equals = equalArguments(policy, value, { a: x, b: y });
+      trace.write({
+        t: kernel.nowUs,
+        k: "merge",
+        policy: name,
+        a,
+        b,
+        value: tagValue(value),
+        ...(shown !== null && { shown }),
+        ...(equals.length > 0 && { equals }),
+      });
       return value;
     },
   });
   return Object.fromEntries(Object.entries(policies).map(([name, one]) => [name, wrap(name, one)]));
+}
+
+/** The arguments of a join that the policy's `equal` takes for its result. */
+function equalArguments(
+  policy: CustomPolicy,
+  result: PolicyValue,
+  given: Record<"a" | "b", PolicyValue>,
+): ("a" | "b")[] {
+  if (policy.equal === undefined) return [];
+  return (["a", "b"] as const).filter((side) => {
+    try {
+      return equalBy(policy, result, given[side]);
+    } catch {
+      // A client's change need not be a whole state, and a trace must not change the run.
+      return false;
+    }
+  });
 }

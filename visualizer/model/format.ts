@@ -119,7 +119,7 @@ function hexByte(byte: number): string {
   return byte.toString(16).padStart(2, "0");
 }
 
-function cut(text: string): string {
+export function cut(text: string): string {
   const { length } = text;
   return length <= maxValueCharacters ? text : `${text.slice(0, maxValueCharacters - 1)}…`;
 }

@@ -25,4 +25,9 @@ export class Policies {
       (name) => schema?.columns.find((column) => column.name === name)?.policy ?? "lww",
     );
   }
+
+  /** The name of a column's custom policy, if it has one. */
+  custom(table: string, column: string): string | undefined {
+    return this.table(table)?.columns.find(({ name }) => name === column)?.customPolicy;
+  }
 }

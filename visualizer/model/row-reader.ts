@@ -9,6 +9,7 @@ import type { Value } from "../../core/crdt/value.ts";
 import { compareValues } from "../../core/crdt/value-order.ts";
 import { counterValue, isCount, type Tally } from "../../core/crdt/policies.ts";
 import type { MergePolicy } from "../../core/crdt/schema.ts";
+import { formatValue } from "./format.ts";
 import { Policies } from "./policies.ts";
 import { sideObject, type Trace } from "./trace.ts";
 import { Joins } from "./joins.ts";
@@ -31,8 +32,8 @@ export interface CellState {
   readonly additions: readonly number[];
   /** Under a custom policy: the writes that no other includes, oldest first. `value` is their join. */
   readonly siblings?: readonly number[];
-  /** Their values, if the trace does not have that join. */
-  readonly unjoined?: readonly Value[];
+  /** Their join as the policy shows it, or "join(…)" of their values if the trace does not have it. */
+  readonly text?: string;
 }
 
 export interface RowState {
@@ -82,7 +83,18 @@ export class RowReader {
   customPolicy(row: number, c: number): string | undefined {
     const { tables, table } = this.trace.rows;
     const { name = "", columns = [] } = tables[table[row] as number] ?? {};
-    return this.policies.table(name)?.columns.find((one) => one.name === columns[c])?.customPolicy;
+    return this.policies.custom(name, columns[c] ?? "");
+  }
+
+  /** A value of a column with this custom policy, if any, as text. */
+  text(value: Value, policy: string | undefined): string {
+    return policy === undefined ? formatValue(value) : this.#joinsOf(policy).text(value);
+  }
+
+  #joinsOf(policy: string): Joins {
+    const joins = this.#joins.get(policy) ?? new Joins(this.trace, policy);
+    this.#joins.set(policy, joins);
+    return joins;
   }
 
   /** The state of a cell by CR31; null unless it has a custom policy and was written. */
@@ -91,11 +103,10 @@ export class RowReader {
     c: number,
     length: number,
     vision: Vision,
-  ): Pick<CellState, "value" | "siblings" | "unjoined"> | null {
+  ): Pick<CellState, "value" | "siblings" | "text"> | null {
     const policy = this.customPolicy(row, c);
     if (policy === undefined) return null;
-    const joins = this.#joins.get(policy) ?? new Joins(this.trace, policy);
-    this.#joins.set(policy, joins);
+    const joins = this.#joinsOf(policy);
     const { writeStart, writeVersion, writeLength } = this.trace.rows;
     const { rank, actor } = this.trace.versions;
     const of = (list: ArrayLike<number>, w: number) => list[writeVersion[w] as number] as number;
@@ -117,7 +128,9 @@ export class RowReader {
     const values = siblings.map((w) => this.value(w, c));
     let value = values[0];
     for (const next of values.slice(1)) if (value !== undefined) value = joins.join(value, next);
-    return value === undefined ? { value: null, siblings, unjoined: values } : { value, siblings };
+    if (value !== undefined) return { value, siblings, text: joins.text(value) };
+    const parts = values.map((one) => joins.text(one));
+    return { value: null, siblings, text: `join(${parts.join(", ")})` };
   }
 
   /** The largest causal length that the vision has of the row; 0 for none. */

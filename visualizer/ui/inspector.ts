@@ -130,7 +130,7 @@ export class Inspector {
     return [
       this.#head(`Event ${formatCount(event + 1)} of ${formatCount(trace.count)}`),
       h("h2", {}, titleOf(trace, event)),
-      fieldList(fieldsOf(trace, event)),
+      fieldList(fieldsOf(trace, event, scene.loaded.rows)),
       links.length === 0 ? null : h("ul", { class: "links" }, ...links),
       cone === null
         ? null

@@ -6,6 +6,7 @@ import {
   type CustomPolicies,
   type CustomPolicy,
   installPolicies,
+  plainPolicy,
   whyNotPolicies,
 } from "../../../core/crdt/custom-policy.ts";
 import { ConfigError } from "./config-error.ts";
@@ -32,11 +33,7 @@ export function loadMergeModules(paths: readonly string[] = []): CustomPolicies 
     const version = hash("sha256", texts.sort().join("\0")).slice(0, 8);
     for (const [name, policy] of Object.entries(policies as CustomPolicies)) {
       if (all.has(name)) throw new ConfigError(`${setting}: two files define the policy ${name}`);
-      all.set(name, {
-        ...policy,
-        join: policy.join.bind(policy),
-        version: policy.version ?? version,
-      });
+      all.set(name, { version, ...plainPolicy(policy) });
     }
   }
   return Object.fromEntries(all);

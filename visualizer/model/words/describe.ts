@@ -1,4 +1,6 @@
 /** An event in words: a title, and its fields as pairs for the inspector. */
+import { untagValue } from "../../../core/trace/tagged-value.ts";
+import { RowReader } from "../row-reader.ts";
 import { isObject } from "../../../core/base/is-object.ts";
 import {
   formatBytes,
@@ -137,7 +139,7 @@ function faultKind(trace: Trace, i: number): string {
   return typeof kind === "string" ? kind : "fault";
 }
 
-export function fieldsOf(trace: Trace, i: number): Field[] {
+export function fieldsOf(trace: Trace, i: number, rows?: RowReader): Field[] {
   const kind = trace.kind[i] as number;
   const fields: Field[] = [
     { name: "time", value: formatTime(trace.t[i] as number, 1), mono: true },
@@ -159,7 +161,7 @@ export function fieldsOf(trace: Trace, i: number): Field[] {
     case Kind.cleared:
       return [...fields, ...verdictFields(trace, i)];
     case Kind.commit:
-      return [...fields, ...commitFields(trace, i)];
+      return [...fields, ...commitFields(trace, i, rows)];
     case Kind.apply:
       return [
         ...fields,
@@ -239,7 +241,7 @@ function versionFields(trace: Trace, i: number): Field[] {
   ];
 }
 
-function commitFields(trace: Trace, i: number): Field[] {
+function commitFields(trace: Trace, i: number, rows = new RowReader(trace)): Field[] {
   const version = trace.ref[i] as number;
   const { ms, counter, side } = trace.versions;
   const changes = (sideObject(trace, side[version] as number)["changes"] ?? []) as unknown[];
@@ -251,17 +253,22 @@ function commitFields(trace: Trace, i: number): Field[] {
       mono: true,
     },
   ];
-  for (const change of changes.slice(0, 12)) fields.push(changeField(change));
+  for (const change of changes.slice(0, 12)) fields.push(changeField(change, rows));
   if (changes.length > 12)
     fields.push({ name: "", value: `and ${formatCount(changes.length - 12)} more rows` });
   return fields;
 }
 
-function changeField(change: unknown): Field {
+function changeField(change: unknown, rows: RowReader): Field {
   const [table, key, length, cells] = change as [string, unknown[], number, [string, unknown][]];
   const name = `${table}[${key.map(formatValue).join(", ")}]`;
   if (length % 2 === 0) return { name, value: `deleted (causal length ${length})`, mono: true };
-  const written = cells.map(([column, value]) => `${column} = ${formatValue(value)}`).join("\n");
+  const text = (column: string, tagged: unknown): string => {
+    const policy = rows.policies.custom(table, column);
+    const read = policy === undefined ? null : untagValue(tagged);
+    return read?.ok ? rows.text(read.value, policy) : formatValue(tagged);
+  };
+  const written = cells.map(([column, value]) => `${column} = ${text(column, value)}`).join("\n");
   return {
     name,
     value: written === "" ? `inserted (causal length ${length})` : written,

@@ -97,11 +97,8 @@ export function explain(reader: RowReader, index: TraceIndex, question: Question
 }
 
 /** The value; unknown where a live trace began after it was written. */
-export function cellText(
-  { header }: Trace,
-  { value, write, additions, unjoined }: CellState,
-): string {
-  if (unjoined !== undefined) return `join(${unjoined.map((one) => formatValue(one)).join(", ")})`;
+export function cellText({ header }: Trace, { value, write, additions, text }: CellState): string {
+  if (text !== undefined) return text;
   if (header.source === "live" && write < 0)
     return additions.length === 0 ? "not in this trace" : `${formatValue(value)} more than before`;
   return formatValue(value);
@@ -204,7 +201,8 @@ function valueText(reader: RowReader, held: HeldIndex, cell: WrittenCell): strin
       : `${written.join(", ")} updated`;
   }
   const added = reader.addition(write, column);
-  if (added === undefined) return formatValue(reader.value(write, column));
+  if (added === undefined)
+    return reader.text(reader.value(write, column), reader.customPolicy(cell.row, column));
   return signed(formatValue(added));
 }
 

@@ -299,7 +299,7 @@ function legendLines({ loaded }: Scene): number {
 }
 
 function tipLines({ loaded }: Scene, event: number): string[] {
-  const fields = fieldsOf(loaded.trace, event).slice(0, 6);
+  const fields = fieldsOf(loaded.trace, event, loaded.rows).slice(0, 6);
   return [
     titleOf(loaded.trace, event),
     ...fields.map(({ name, value }) => `${name} ${value.split("\n")[0]}`),

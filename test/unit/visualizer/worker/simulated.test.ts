@@ -11,6 +11,10 @@ import { RowReader } from "../../../../visualizer/model/row-reader.ts";
 import { statusAt } from "../../../../visualizer/model/timeline.ts";
 import { buildIndex, type TraceIndex } from "../../../../visualizer/model/trace-index.ts";
 import { runInPage } from "../../../../visualizer/worker/run.ts";
+import { defineScenario } from "../../../../sim/scenario/parse.ts";
+import { Kind } from "../../../../visualizer/model/kinds.ts";
+import { fieldsOf } from "../../../../visualizer/model/words/describe.ts";
+import { explain } from "../../../../visualizer/model/words/explain.ts";
 import { readTrace } from "../read.ts";
 
 function scenarioOf(name: string): Scenario {
@@ -114,4 +118,53 @@ describe("simulated traces", () => {
       /scenario: colour: unknown key/,
     );
   });
+});
+
+/** A set of bytes in the order of their arrival. */
+class ByteSet {
+  readonly separator = "+";
+  join(a: Uint8Array, b: Uint8Array): Uint8Array {
+    return Uint8Array.from(new Set([...a, ...b]));
+  }
+  equal(a: Uint8Array, b: Uint8Array): boolean {
+    return this.show(a) === this.show(b);
+  }
+  show(value: Uint8Array): string {
+    return `<${value.toSorted().join(this.separator)}>`;
+  }
+  edit(_value: unknown, pick: (count: number) => number): Uint8Array {
+    return Uint8Array.of(pick(12));
+  }
+}
+
+test("cells, their writes and commits appear as their policy shows them, also if it is a class", () => {
+  const parts: string[] = [];
+  const schema = ["CREATE TABLE t (k INTEGER PRIMARY KEY, v BLOB /* patina: merge bytes */)"];
+  const bytes = new ByteSet();
+  const run = createRun(
+    defineScenario({ nodes: 3, durationMs: 6000, network: { latencyMs: 600 } }),
+    {
+      seed: "page",
+      use: { schema, policies: { bytes } },
+      trace: (line) => parts.push(line),
+    },
+  );
+  run.step(Infinity);
+  const trace = readTrace(parts.join(""));
+  const [reader, index] = [new RowReader(trace), buildIndex(trace)];
+  const stored = [...(run.world.nodes[0]?.store?.rows("t") ?? [])];
+  expect(sorted(rowsShown(reader, index, 0)["t"] ?? [])).toEqual(
+    sorted(stored.map((row) => row.map(tagValue))),
+  );
+  const [key, value] = stored[0] as [number, Uint8Array];
+  const vision = nodeVision(index.held, 0, trace.count - 1);
+  const cell = explain(reader, index, {
+    row: trace.rows.key.indexOf(`[${key}]`),
+    column: 0,
+    node: 0,
+    vision,
+  });
+  expect(cell.value).toBe(bytes.show(value));
+  expect(cell.candidates[0]?.value).toMatch(/^<\d/);
+  expect(fieldsOf(trace, trace.kind.indexOf(Kind.commit)).at(-1)?.value).toMatch(/^v = <\d/);
 });
