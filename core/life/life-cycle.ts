@@ -71,6 +71,8 @@ export class LifeCycle {
     rebuild: null,
     certificate: null,
   };
+  /** Set by the host: why its merge policies keep versions in quarantine. */
+  policyFault: string | null = null;
   readonly #replica: Replica;
   readonly #activity: () => number;
   readonly #inquiry: Inquiry;
@@ -199,6 +201,11 @@ export class LifeCycle {
     const joining = this.#whyJoining(nowMs);
     if (joining !== null) return { phase: "joining", why: joining, hasData: false };
     if (backlog !== null) return { phase: "behind", why: backlog, hasData: false };
+    // RD14. A node that serves goes on, or the first host with a new module would put all others out of service.
+    if (this.policyFault !== null && !this.state.hasData) {
+      const why = `the node cannot apply its cluster's writes: ${this.policyFault}`;
+      return { phase: this.state.phase === "joining" ? "joining" : "behind", why, hasData: false };
+    }
     const shutOut = this.#whyShutOut();
     return shutOut === null ? ready : { phase: "behind", why: shutOut, hasData: true };
   }

@@ -74,6 +74,7 @@ export function statusReport(net: NetStatus, main: MainStatus): NodeStatus {
       writes: store?.writes ?? [],
       failed: store?.failed ?? 0,
       failedVersions: store?.failedVersions ?? [],
+      unacceptedWrites: store?.unacceptedWrites ?? [],
       quarantinedFor: store?.quarantinedFor ?? [],
       stateHash: net.hash,
       rows: net.rows,

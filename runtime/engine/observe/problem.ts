@@ -40,6 +40,8 @@ export const problemKinds = {
   versions_waiting: ["warning", "writes"],
   versions_held: ["warning", "writes"],
   merge_failed: ["error", "merges"],
+  policy_lacking: ["error", "merges"],
+  policy_changed: ["warning", "merges"],
   conflicts: ["warning", "merges"],
 
   schema_lacking: ["warning", "schema"],

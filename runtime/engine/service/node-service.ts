@@ -405,6 +405,8 @@ export interface NodeStatus {
     readonly quarantined: number;
     /** The tables and columns that the quarantined versions need. */
     readonly quarantinedFor: readonly string[];
+    /** Why the merge modules would refuse writes that the node has already applied. */
+    readonly unacceptedWrites?: readonly string[];
     /** How many of the quarantined versions failed to merge, and the first 20. */
     readonly failed?: number;
     readonly failedVersions?: Status["db"]["failed_versions"];

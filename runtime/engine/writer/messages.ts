@@ -209,6 +209,8 @@ export interface StoreInfo {
   readonly quarantined: number;
   /** What the schema lacks for the quarantined versions. */
   readonly quarantinedFor: readonly string[];
+  /** Why the merge modules would refuse writes that the node has already applied. */
+  readonly unacceptedWrites?: readonly string[];
   /** How many of them failed to merge, and the first few. */
   readonly failed: number;
   readonly failedVersions: readonly FailedVersion[];
@@ -282,6 +284,8 @@ export type StoreAnswer =
       readonly aside: readonly string[];
       /** See `StoreInfo`. */
       readonly schemaTrouble: readonly string[];
+      /** Why the merge modules would refuse writes that the node has already applied. */
+      readonly unacceptedWrites?: readonly string[];
       /** Versions that are quarantined because the schema lacks a table or column that they need. */
       readonly quarantined: readonly HeldVersion[];
       /** The credentials that prove authors' keys, including this node's own. */

@@ -1,4 +1,5 @@
 /** Problems with writes: those that the node's tables lack, and those that it cannot number. */
+import { isPolicyFault } from "../../../core/crdt/custom-policy.ts";
 import { nodePrefixOf } from "../../../core/node/region.ts";
 import { plural } from "../../base/plural.ts";
 import type { MemberInfo, NodeStatus } from "../../engine/service/node-service.ts";
@@ -41,12 +42,7 @@ export function* writeProblems(
       listed(waits, "; "),
       "reconnect the node that made the earlier write; if it is lost for good, run patina members forget NAME",
     );
-  if (db.quarantined > failed)
-    yield problem(
-      "schema_lacking",
-      `${plural(db.quarantined - failed, "version waits", "versions wait")} for what this node's schema lacks: ${listed(db.quarantinedFor)}`,
-      "give the node the current schema files, and run patina reload",
-    );
+  yield* quarantineProblems(db);
   // Versions with a delay are released without an operator.
   for (const { table, held, after } of canaries)
     if (held > 0 && after === undefined)
@@ -60,6 +56,32 @@ export function* writeProblems(
       "conflicts",
       `${plural(db.conflicts, "row breaks a constraint or stands", "rows break a constraint or stand")} aside after a merge`,
       "update or delete the rows that patina_conflicts lists",
+    );
+}
+
+function* quarantineProblems(db: NodeStatus["db"]): Generator<NodeProblem> {
+  const { quarantined, quarantinedFor, failed = 0, unacceptedWrites = [] } = db;
+  const { ofPolicies = [], ofSchema = [] } = Object.groupBy(quarantinedFor, (why) =>
+    isPolicyFault(why) ? "ofPolicies" : "ofSchema",
+  );
+  const remedy = "correct db.merge_modules or its files, and restart the node";
+  if (ofPolicies.length > 0)
+    yield problem(
+      "policy_lacking",
+      `writes of other nodes are missing here: ${listed(ofPolicies, "; ")}`,
+      remedy,
+    );
+  if (unacceptedWrites.length > 0)
+    yield problem(
+      "policy_changed",
+      `a new or rebuilt node with these modules could not apply the stored writes: ${listed(unacceptedWrites, "; ")}`,
+      remedy,
+    );
+  if (quarantined > failed && (ofSchema.length > 0 || ofPolicies.length === 0))
+    yield problem(
+      "schema_lacking",
+      `${plural(quarantined - failed, "version waits", "versions wait")} for what this node's schema lacks: ${listed(quarantinedFor)}`,
+      "give the node the current schema files, and run patina reload",
     );
 }
 

@@ -84,4 +84,6 @@ test("CR31, CR33: a joined cell survives a wrong module, a purge, a snapshot and
     .poll(async () => (await lacking.status()).db.quarantined_for?.join(), patience)
     .toContain("not loaded");
   await shows(2, "a", "b", "c");
+  const codes = (await lacking.status()).problems?.map(({ code }) => code);
+  expect(codes).toEqual(expect.arrayContaining(["policy_lacking", "policy_changed"]));
 }, 300_000);

@@ -206,6 +206,7 @@ export class NetNode {
       saveComplete: async (isComplete) =>
         (await this.#parts.store?.call({ type: "saveComplete", isComplete }))?.type === "done",
       expiresMs: () => this.#certificates.expiresMs,
+      policyFault: () => this.#requests.quarantined.policyFault,
       host: this.#parts.host,
       reports: this.#reports,
     });

@@ -1,8 +1,11 @@
-/** Versions that the store holds but has not applied, because its schema lacks a table or column that they need. */
+/** Versions that the store holds but has not applied, because it lacks a table, column or merge policy that they need. */
 import type { ActorId } from "../../../../core/base/ids.ts";
+import { isPolicyFault } from "../../../../core/crdt/custom-policy.ts";
 import type { HeldVersion } from "../../store/merge/quarantine.ts";
 
 export class QuarantinedVersions {
+  /** The reason of the first version that needs another merge module; null if none does. */
+  policyFault: string | null = null;
   readonly #of = new Map<ActorId, Set<number>>();
 
   /** Whether any of this author's versions from `from` to `to` is quarantined. */
@@ -12,7 +15,8 @@ export class QuarantinedVersions {
     return versions.values().some((one) => one >= from && one <= to);
   }
 
-  add({ actor, version }: HeldVersion): void {
+  add({ actor, version, why = "" }: HeldVersion): void {
+    if (isPolicyFault(why)) this.policyFault ??= why;
     const versions = this.#of.get(actor);
     if (versions === undefined) this.#of.set(actor, new Set([version]));
     else versions.add(version);
@@ -22,6 +26,7 @@ export class QuarantinedVersions {
   replace(left: readonly HeldVersion[]): readonly ActorId[] {
     const before = [...this.#of.keys()];
     this.#of.clear();
+    this.policyFault = null;
     for (const held of left) this.add(held);
     return before;
   }

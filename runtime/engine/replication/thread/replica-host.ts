@@ -377,7 +377,10 @@ export class ReplicaHost {
             outcome.why === behindFailure ||
             heldFor(outcome.why) !== null;
           if (!isPlanned && !hasFailed) counters.quarantinedVersions++;
-          this.#options.quarantined({ actor, version }, isPlanned ? null : outcome.why);
+          this.#options.quarantined(
+            { actor, version, why: outcome.why },
+            isPlanned ? null : outcome.why,
+          );
           moved.add(actor);
           break;
         }

@@ -23,12 +23,24 @@ import { EngineTables } from "./table-view.ts";
 export interface HeldVersion {
   readonly actor: ActorId;
   readonly version: number;
+  readonly why?: string;
 }
 
 /** In an order in which another store can receive them, and hold back the same. */
 export function quarantinedVersions(engine: Engine): HeldVersion[] {
-  const ids = engine.statements.pluck("SELECT id FROM patina_quarantine").all() as number[];
-  return originsOf(engine, ids).map(({ actor, version }) => ({ actor, version }));
+  const whys = new Map(reasonsById(engine));
+  return originsOf(engine, [...whys.keys()]).map(({ id, actor, version }) => ({
+    actor,
+    version,
+    why: whys.get(id) as string,
+  }));
+}
+
+function reasonsById(engine: Engine): [id: number, why: string][] {
+  return engine.statements.get("SELECT id, why FROM patina_quarantine").raw().all() as [
+    number,
+    string,
+  ][];
 }
 
 /** What quarantined versions need from the schema, most frequent first: "no column c in table t here". */
@@ -154,9 +166,8 @@ export function heldBackIn(engine: Engine): HeldBack {
 }
 
 function loadHeldBack(engine: Engine, except: ReadonlySet<number>): HeldBack {
-  const all = engine.statements.get("SELECT id, why FROM patina_quarantine").raw();
   const heldBack = new HeldBack();
-  for (const [id, why] of all.all() as [number, string][])
+  for (const [id, why] of reasonsById(engine))
     if (!except.has(id)) holdBack(engine, heldBack, engine.origins.get(id), why);
   engine.heldBack = heldBack;
   return heldBack;

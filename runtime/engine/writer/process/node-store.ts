@@ -60,6 +60,7 @@ import { clusterDecides, destructiveChange, nothingToUndo, stalePlan } from "./c
 import type { ApplyOptions } from "../../store/schema/apply-schema.ts";
 import { memoizeWeakly } from "../../../../core/base/memoize.ts";
 import { changeHistory } from "../../store/migration/conversion/change-history.ts";
+import { checkStoredPolicies } from "./stored-policies.ts";
 
 /** The result of a command: the new schema, and the versions that carry the change to other nodes. */
 type Operated = Omit<Extract<StoreAnswer, { type: "schemaChanged" }>, "type">;
@@ -76,6 +77,8 @@ export class NodeStore {
   readonly groups: GroupRunner;
   readonly maintenance: Maintenance;
   readonly numbers: ClusterNumbers;
+  /** Why the merge modules would refuse writes that the store held when it was opened. */
+  readonly unacceptedWrites: readonly string[];
   readonly #outcomes: OutcomeTable;
   #schema: {
     readonly objects: readonly SchemaObject[];
@@ -101,6 +104,7 @@ export class NodeStore {
     this.#outcomes = new OutcomeTable(this.sqlite.engine.db, keptMs);
     this.groups = new GroupRunner(this.sqlite, this.#outcomes, begins);
     this.maintenance = new Maintenance(this.sqlite, options.path, this.#outcomes, scrub);
+    this.unacceptedWrites = checkStoredPolicies(this.sqlite);
     this.#noteSchema();
   }
 
@@ -120,6 +124,7 @@ export class NodeStore {
       waiting: this.sqlite.gate.waiting(),
       quarantined,
       quarantinedFor: quarantined === 0 ? [] : missingInSchema(this.sqlite.engine),
+      unacceptedWrites: this.unacceptedWrites,
       failed: countFailed(db),
       failedVersions: failedVersions(this.sqlite.engine, maxFailedShown),
       schemaTrouble: this.schemaTrouble(),

@@ -401,6 +401,7 @@ export class StoreServer {
       onlyAdded: store.changedByStart.every((line) => line.startsWith(addedLabel)),
       aside: store.asideByStart,
       schemaTrouble: node.schemaTrouble(),
+      unacceptedWrites: node.unacceptedWrites,
       quarantined: node.quarantined(),
       credentials: store.credentials(),
       mayBeImage: store.opening.mayBeImage,

@@ -186,6 +186,21 @@ describe("falling behind", () => {
     expect(fleet.write(0, 500).write(1, 50).pass(30_000)).toEqual(Array(3).fill("ready"));
   });
 
+  test("RD14: writes that its merge policies refuse keep a node from becoming ready, but not from staying so", () => {
+    const fleet = new Fleet(2);
+    fleet.life(1).joinAgain(fleet.nowMs, at(0));
+    for (const n of [0, 1]) fleet.life(n).policyFault = "merge policy tags is not loaded";
+    fleet.pass(90_000);
+    expect(fleet.life(0).state.phase).toBe("ready");
+    expect(fleet.life(1).state).toMatchObject({
+      why: expect.stringContaining("tags"),
+      hasData: false,
+    });
+    fleet.life(1).policyFault = null;
+    fleet.pass(1000);
+    expect(fleet.life(1).state.phase).toBe("ready");
+  });
+
   test("RD09: a node that two peers refuse is not ready until one accepts it", () => {
     const fleet = new Fleet(3);
     fleet.cut([0], [1, 2]);

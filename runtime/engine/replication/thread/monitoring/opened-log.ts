@@ -14,6 +14,7 @@ export function logOpened(
     dead,
     aside,
     schemaTrouble,
+    unacceptedWrites = [],
     upgraded,
   }: Opened,
   warn: (message: string, fields: object) => void,
@@ -26,6 +27,10 @@ export function logOpened(
   } else if (upgraded !== null) {
     warn("the database of an older release was upgraded without a copy", { why: upgraded.why });
   }
+  for (const why of unacceptedWrites)
+    warn("a new or rebuilt node with this node's merge modules could not apply its stored writes", {
+      why,
+    });
   if (schemaTrouble.length > 0) {
     warn("this node's schema files or tables differ from the cluster's schema, which is in force", {
       differences: schemaTrouble,

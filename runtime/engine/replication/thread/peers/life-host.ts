@@ -26,6 +26,8 @@ export interface LifeHostOptions {
   readonly saveComplete: (isComplete: boolean) => Promise<boolean>;
   /** When the node's certificate expires, in ms since 1970. */
   readonly expiresMs: () => number;
+  /** See `LifeCycle.policyFault`. */
+  readonly policyFault: () => string | null;
   readonly host: ReplicaHost;
   readonly admission: Admission;
   readonly lineage: SavedLineage | null;
@@ -219,6 +221,7 @@ export class LifeHost {
     life.seeds = this.#watch.list(net.gossip.addr);
     life.isBound = admission.lineage?.isBound === true;
     life.faults.certificate = Date.now() > expiresMs() ? expiredMessage : null;
+    life.policyFault = this.#options.policyFault();
     for (const event of life.step(nowMs)) host.handle(event);
     // After a crash, a node that has taken writes must not wait for its data again.
     if (life.isComplete === this.#savedComplete || life.state.why !== null)

@@ -10,6 +10,7 @@ import {
   retryFailed,
 } from "../../../../../../runtime/engine/store/merge/quarantine.ts";
 import type { SqliteStore } from "../../../../../../runtime/engine/store/sqlite-store.ts";
+import { checkStoredPolicies } from "../../../../../../runtime/engine/writer/process/stored-policies.ts";
 import { rebuild } from "../../../../../../runtime/engine/writer/rebuild/verify-snapshot.ts";
 import { ask, collect, fullState, rows, sql, storeMaker, sync, t0, trySql } from "../stores.ts";
 
@@ -42,43 +43,56 @@ function agree(...stores: SqliteStore[]): void {
   }
 }
 
-test("CR31: any order of writes gives one state, which served versions, repair and a verified snapshot reproduce", async () => {
-  const step = fc.tuple(fc.nat(2), fc.oneof(fc.nat(2), fc.stringMatching(/^[a-e]{1,2}$/)));
-  await fc.assert(
-    fc.asyncProperty(fc.array(step, { maxLength: 14, size: "max" }), async (steps) => {
-      const stores = [...pair(), open("c", [table])] as const;
-      const [a] = stores;
-      // A store that signs keeps the contents that prove its rows.
-      a.setSealer({ seal: () => new Uint8Array(1) });
-      let all = "a";
-      sql(a, put(all));
-      for (const [at, what] of steps) {
-        const store = stores[at] as SqliteStore;
-        if (typeof what === "number") sync(stores[what] as SqliteStore, store);
-        else {
-          sql(store, put(what), `UPDATE t SET w = '${what}'`);
-          all = join(all, what);
+/** Gives a set other bytes with every join, even with itself. */
+const unordered: Partial<CustomPolicy<string>> = {
+  join: (a, b) => [...new Set(a + b)].reverse().join(""),
+  equal: (a, b) => join(a, "") === join(b, ""),
+};
+
+test.each([
+  ["a canonical form", {}],
+  ["equal", unordered],
+])(
+  "CR31: any order of writes gives one state, which served versions, repair and a verified snapshot reproduce, with %s",
+  async (_, policy) => {
+    install(policy);
+    const step = fc.tuple(fc.nat(2), fc.oneof(fc.nat(2), fc.stringMatching(/^[a-e]{1,2}$/)));
+    await fc.assert(
+      fc.asyncProperty(fc.array(step, { maxLength: 14, size: "max" }), async (steps) => {
+        const stores = [...pair(), open("c", [table])] as const;
+        const [a] = stores;
+        // A store that signs keeps the contents that prove its rows.
+        a.setSealer({ seal: () => new Uint8Array(1) });
+        let all = "a";
+        sql(a, put(all));
+        for (const [at, what] of steps) {
+          const store = stores[at] as SqliteStore;
+          if (typeof what === "number") sync(stores[what] as SqliteStore, store);
+          else {
+            sql(store, put(what), `UPDATE t SET w = '${what}'`);
+            all = join(all, what);
+          }
         }
-      }
-      agree(...stores);
-      expect(values(a)).toEqual([all]);
-      const [late, repaired, verified] = [
-        open("d", [table]),
-        open("e", [table]),
-        open("f", [table]),
-      ];
-      a.checkpoint();
-      agree(a, late);
-      const end = new Uint8Array(0);
-      repaired.mergeRows(t0, a.readRows("t", end, end, 1e6).rows);
-      expect(repaired.tableDigests()).toEqual(a.tableDigests());
-      collect(a);
-      expect(await rebuild(a, verified, () => Promise.resolve(null))).toEqual({ type: "proven" });
-      expect(fullState(verified)).toEqual(fullState(a));
-    }),
-    { seed: 1, numRuns: 12 },
-  );
-});
+        agree(...stores);
+        expect(values(a).map((value) => join(value as string, ""))).toEqual([all]);
+        const [late, repaired, verified] = [
+          open("d", [table]),
+          open("e", [table]),
+          open("f", [table]),
+        ];
+        a.checkpoint();
+        agree(a, late);
+        const end = new Uint8Array(0);
+        repaired.mergeRows(t0, a.readRows("t", end, end, 1e6).rows);
+        expect(repaired.tableDigests()).toEqual(a.tableDigests());
+        collect(a);
+        expect(await rebuild(a, verified, () => Promise.resolve(null))).toEqual({ type: "proven" });
+        expect(fullState(verified)).toEqual(fullState(a));
+      }),
+      { seed: 1, numRuns: 12 },
+    );
+  },
+);
 
 test("CR31: concurrent writes are served until one write includes them", () => {
   const [a, b] = pair([
@@ -236,4 +250,80 @@ test("CR33: a column gets a policy only if that takes its values, and can lose i
   change(b, plain);
   agree(a, b);
   expect(values(a)).toEqual(["abxy"]);
+});
+
+test.each([
+  ["an integer key", table],
+  ["a text key", table.replace("k INTEGER", "k TEXT NOT NULL")],
+  ["whole rows", table.replace("t (", "t /* patina: whole rows */ (")],
+  [
+    "a trigger",
+    `${table}; CREATE TRIGGER r AFTER UPDATE OF k, v ON t BEGIN UPDATE t SET w = new.v WHERE k = new.k; END`,
+  ],
+])("CR32: a cell's writes follow its row from key to key, with %s", async (_, schema) => {
+  const key = fc.integer({ min: 1, max: 3 });
+  const kind = fc.constantFrom("put", "move", "move and edit", "delete");
+  const transactions = fc.array(fc.tuple(kind, key, key), { minLength: 1, maxLength: 8 });
+  const [a, b] = pair([schema]);
+  await fc.assert(
+    fc.asyncProperty(transactions, async (steps) => {
+      sql(a, "DELETE FROM t", put("x", 1), put("y", 2));
+      const model = new Map([
+        [1, "x"],
+        [2, "y"],
+      ]);
+      const statements = steps.map(([what, from, to], i) => {
+        const [held, letter] = [model.get(from), "abcdefgh".charAt(i)];
+        model.delete(from);
+        if (what === "delete") return `DELETE FROM t WHERE k = ${from}`;
+        if (what === "put") {
+          model.set(from, join(held ?? "", letter));
+          return put(letter, from);
+        }
+        if (held !== undefined) model.set(to, what === "move" ? held : join(held, letter));
+        return `UPDATE OR REPLACE t SET k = ${to}${what === "move" ? "" : `, v = '${letter}'`} WHERE k = ${from}`;
+      });
+      sql(a, ...statements);
+      expect(values(a)).toEqual([1, 2, 3].flatMap((k) => model.get(k) ?? []));
+    }),
+    { seed: 1, numRuns: 80 },
+  );
+  agree(a, b);
+});
+
+test.each(["v = 'b'", "v = 'b', k = k + 10"])(
+  "CR32: a row that stands aside keeps every write: SET %s",
+  (set) => {
+    const [a, b] = pair([table.replace("w TEXT", "w TEXT UNIQUE")]);
+    sql(a, "INSERT INTO t VALUES (1, 'x', 'same')");
+    sql(b, "INSERT INTO t VALUES (2, 'y', 'same')");
+    agree(a, b);
+    expect(values(a)).toHaveLength(1);
+    for (const k of [1, 2])
+      sql(a, `UPDATE t SET v = 'a' WHERE k = ${k}`, `UPDATE t SET ${set} WHERE k = ${k}`);
+    for (const k of [1, 2, 11, 12]) sql(a, `UPDATE t SET w = k WHERE k = ${k}`);
+    agree(a, b);
+    expect(values(b)).toEqual(["abx", "aby"]);
+  },
+);
+
+test("CR35: stored writes of a version that is no longer accepted are reported until it is accepted or they are gone", () => {
+  const a = open("a", [table]);
+  const faultsWith = (policy: Partial<CustomPolicy<string>>) => {
+    install(policy);
+    return checkStoredPolicies(a);
+  };
+  const fault = [expect.stringContaining('add "1" to its accepts')];
+  expect(faultsWith({ version: "0" })).toEqual([]);
+  expect(faultsWith({ version: "1" })).toEqual([]);
+  sql(a, put("x"));
+  expect(faultsWith({ version: "2" })).toEqual(fault);
+  expect(faultsWith({ version: "2" })).toEqual(fault);
+  expect(faultsWith({ version: "2", accepts: ["1"] })).toEqual([]);
+  expect(faultsWith({ version: "2" })).toEqual(fault);
+  sql(a, "REPLACE INTO t (k, v) VALUES (1, 'x')");
+  a.checkpoint();
+  expect(faultsWith({ version: "2" })).toEqual([]);
+  installPolicies({});
+  expect(checkStoredPolicies(a)).toEqual([expect.stringContaining("not loaded")]);
 });
