@@ -110,7 +110,7 @@ function reachFacts(
 }
 
 /** Such as "3, 7-9". */
-function rangesText(lines: readonly number[]): string {
+export function rangesText(lines: readonly number[]): string {
   const firsts = lines.filter((line, i) => lines[i - 1] !== line - 1);
   const lasts = lines.filter((line, i) => lines[i + 1] !== line + 1);
   return firsts.map((first, i) => (first === lasts[i] ? first : `${first}-${lasts[i]}`)).join(", ");

@@ -1,15 +1,14 @@
 /**
  * Tests the laws of a custom merge policy. Many joins are lawful only for states with a common history, so fast-check
- * draws the history: three replicas that edit a cell and merge each other's.
+ * draws the history: three replicas that edit a cell and merge each other's. Histories begin with empty cells, and then
+ * with ever larger values, since sketches and compacting CRDTs change their method at some size.
  */
+import { setImmediate } from "node:timers/promises";
 import * as fc from "fast-check";
-import {
-  checkedResult,
-  type CustomPolicy,
-  forPolicy,
-  type PolicyValue,
-} from "../../../core/crdt/custom-policy.ts";
+import type { CustomPolicy, PolicyValue } from "../../../core/crdt/custom-policy.ts";
 import { valuesEqual } from "../../../core/crdt/value.ts";
+import { createRng } from "../../../sim/kernel/rng.ts";
+import { PolicyChecks } from "./policy-checks.ts";
 
 /** Replica `at` merges the value of replica `from`, or edits its own if that is null. */
 interface Step {
@@ -18,84 +17,153 @@ interface Step {
   readonly picks: readonly number[];
 }
 
+/** What the three replicas hold after some number of edits. */
+interface Start {
+  readonly states: readonly (PolicyValue | null)[];
+  readonly edits: number;
+}
+
+/** How far a test has gone. */
+export interface LawsTested {
+  readonly edits: number;
+  readonly largestBytes: number;
+}
+
 const replica = fc.nat(2);
-const histories: fc.Arbitrary<Step[]> = fc.array(
-  fc.record({
-    at: replica,
-    from: fc.option(replica, { freq: 2 }),
-    picks: fc.array(fc.nat(), { size: "max", maxLength: 16 }),
-  }),
-  { size: "max", maxLength: 24 },
-);
+const step: fc.Arbitrary<Step> = fc.record({
+  at: replica,
+  from: fc.option(replica, { freq: 2 }),
+  picks: fc.array(fc.nat(), { size: "max", maxLength: 16 }),
+});
+
+/** Policies that need `equal` load a whole document for each call, which costs far more than a small join. */
+const usualRuns = { byBytes: 200, byEqual: 40 };
+/** Further candidates pass untried, which ends the shrinking. Each of them may load a hundred documents. */
+const maxShrinks = 300;
+const maxSteps = { small: 24, large: 8 };
+/** For each history asked for: the edits by which values grow, the bytes that those may read, and the histories at each size. */
+const growthPerRun = { edits: 10, bytes: 50_000, histories: 1 / 50 };
+/** Binary formats are compact, so one of their bytes stands for more work than a byte of text. */
+const binaryWeight = 5;
+/** With as many removes as adds a set would stay small, but with none a value could not change to a more compact form. */
+const shrinkingEditsKept = 1 / 4;
 
 /**
- * Tests that a policy's `join` is idempotent, commutative and associative, on values that its `edit` makes.
- * @param options fast-check's seed, and the number of histories (default 200)
+ * Tests that a policy's `join` is deterministic, idempotent, commutative and associative, on the values that its `edit`
+ * returns and on their joins, small and large.
+ * @param options fast-check's seed, and the number of histories (default 200, or 40 if the policy has `equal`). Large
+ * values are made by up to ten times as many edits.
  * @throws Error with the smallest counterexample that shrinking finds
  */
 export async function assertLaws(
   policy: CustomPolicy,
   options: { readonly seed?: number; readonly numRuns?: number } = {},
 ): Promise<void> {
+  await testPolicy(policy, options);
+}
+
+/** `assertLaws`, with a result. */
+export async function testPolicy(
+  policy: CustomPolicy,
+  options: Parameters<typeof assertLaws>[1] = {},
+): Promise<LawsTested> {
   if (policy.edit === undefined) throw new Error("the policy has no edit function to make values");
-  const property = fc.asyncProperty(histories, async (steps) => replay(policy, steps));
+  const { seed = Date.now(), numRuns = usualRuns[policy.equal ? "byEqual" : "byBytes"] } = options;
+  await search(policy, { states: [], edits: 0 }, maxSteps.small, { seed, numRuns });
+  const tested = { edits: 0, largestBytes: 0 };
+  for await (const start of grow(policy, seed, numRuns)) {
+    await search(policy, start, maxSteps.large, {
+      seed: seed + start.edits,
+      numRuns: Math.ceil(numRuns * growthPerRun.histories),
+    });
+    tested.edits = start.edits;
+    tested.largestBytes = Math.max(tested.largestBytes, ...start.states.map(bytesOf));
+  }
+  return tested;
+}
+
+async function search(
+  policy: CustomPolicy,
+  start: Start,
+  maxLength: number,
+  options: { readonly seed: number; readonly numRuns: number },
+): Promise<void> {
+  let replaysLeft = options.numRuns + maxShrinks;
+  const property = fc.asyncProperty(fc.array(step, { size: "max", maxLength }), async (steps) => {
+    if (replaysLeft-- <= 0) return;
+    // Libraries in WebAssembly free their memory in finalizers, which run between tasks.
+    await setImmediate();
+    replay(new PolicyChecks(policy), start, steps);
+  });
   // fast-check 5 has no synchronous runner. Its own message lists the history, which says less than the values.
-  await fc.assert(property, { numRuns: 200, ...options }).catch((error: unknown) => {
+  await fc.assert(property, options).catch((error: unknown) => {
     throw (error as Error).cause ?? error;
   });
 }
 
-function replay(policy: CustomPolicy, steps: readonly Step[]): void {
-  const join: Join = (a, b) =>
-    call("join", { a, b }, () => policy.join(forPolicy(a), forPolicy(b)));
-  const states: (PolicyValue | null)[] = [null, null, null];
+function replay(checks: PolicyChecks, start: Start, steps: readonly Step[]): void {
+  const states = [...start.states];
   for (const [n, { at, from, picks }] of steps.entries()) {
     const value = states[at] ?? null;
     let drawn = 0;
     const pick = (count: number): number => (picks[drawn++] ?? 0) % count;
-    const edit = () => policy.edit?.(value === null ? null : forPolicy(value), pick, n + 1);
-    const written = from === null ? call("edit", { value }, edit) : (states[from] ?? null);
+    const written =
+      from === null ? checks.edit(value, pick, start.edits + n + 1) : (states[from] ?? null);
     if (written === null) continue;
-    const a = join(value ?? written, written);
+    const a = checks.join(value ?? written, written);
     states[at] = a;
     const [b, c] = [states[(at + 1) % 3] ?? a, states[(at + 2) % 3] ?? a];
-    checkLaws(join, a, b, c);
+    checks.checkDeterministic(a, b);
+    checks.checkStates(a, b, c);
+    checks.checkShow(a);
+    if (value === null) continue;
     // A stale write may also arrive after its successor.
-    if (value !== null) checkLaws(join, value, a, c);
+    checks.checkStates(value, a, c);
+    if (from === null) checks.checkWrite(value, written, b);
   }
 }
 
-type Join = (a: PolicyValue, b: PolicyValue) => PolicyValue;
-type Named = Readonly<Record<string, PolicyValue | null>>;
-
-function checkLaws(join: Join, a: PolicyValue, b: PolicyValue, c: PolicyValue): void {
-  const equal = (law: string, given: Named, sides: Named): void => {
-    const [left = null, right = null] = Object.values(sides);
-    if (!valuesEqual(left, right))
-      throw counterexample(`join is not ${law}`, { ...given, ...sides });
+/**
+ * Two replicas edit apart, and merge whenever the number of edits has grown by half. Yields their values before each
+ * merge. The third replica is empty, so that histories join large values with small ones too.
+ */
+async function* grow(policy: CustomPolicy, seed: number, numRuns: number): AsyncGenerator<Start> {
+  const rng = createRng(String(seed));
+  const pick = (count: number): number => rng.uint32() % count;
+  const maxEdits = numRuns * growthPerRun.edits;
+  let bytesLeft = numRuns * growthPerRun.bytes;
+  let edits = 0;
+  const edited = (value: PolicyValue | null): PolicyValue => {
+    const checks = new PolicyChecks(policy);
+    const written = checks.edit(value, pick, ++edits);
+    const next = checks.join(value ?? written, written);
+    checks.checkRetry(value ?? written, written);
+    bytesLeft -= bytesOf(next) * (next instanceof Uint8Array ? binaryWeight : 1);
+    const shrinks = value !== null && bytesOf(next) < bytesOf(value);
+    return shrinks && rng.unit() >= shrinkingEditsKept ? value : next;
   };
-  equal("idempotent", {}, { a, "join(a, a)": join(a, a) });
-  const ab = join(a, b);
-  equal("commutative", { a, b }, { "join(a, b)": ab, "join(b, a)": join(b, a) });
-  equal(
-    "associative",
-    { a, b, c },
-    { "join(join(a, b), c)": join(ab, c), "join(a, join(b, c))": join(a, join(b, c)) },
-  );
-}
-
-function call(name: string, given: Named, run: () => unknown): PolicyValue {
-  try {
-    return checkedResult(run());
-  } catch (error) {
-    throw counterexample(`${name} failed: ${String(error)}`, given);
+  const first = edited(null);
+  let [base, hasChanged] = [first, false];
+  const mayGrow = (goal: number): boolean => edits < Math.min(goal, maxEdits) && bytesLeft > 0;
+  for (let goal = 16; mayGrow(goal); goal *= 1.5) {
+    let [a, b] = [base, base];
+    while (mayGrow(goal)) {
+      if (edits % 2 === 0) a = edited(a);
+      else b = edited(b);
+      await setImmediate();
+    }
+    const checks = new PolicyChecks(policy);
+    checks.checkStates(a, b, base);
+    checks.checkStates(a, first, b);
+    yield { states: [a, b, null], edits };
+    base = checks.join(a, b);
+    hasChanged ||= !checks.equal(first, base);
   }
+  if (!hasChanged && !valuesEqual(first, base))
+    throw new Error(`equal finds no change after ${edits} edits, so a cell would ignore them all`);
 }
 
-function counterexample(what: string, values: Named): Error {
-  const lines = Object.entries(values).map(
-    ([name, value]) =>
-      `  ${name} = ${typeof value === "string" ? `'${value}'` : fc.stringify(value)}`,
-  );
-  return new Error([what, ...lines].join("\n"));
+function bytesOf(value: PolicyValue | null): number {
+  if (value === null) return 0;
+  return typeof value === "string" || value instanceof Uint8Array ? Buffer.byteLength(value) : 8;
 }

@@ -119,7 +119,10 @@ function roundNumbers(text: string): number[] {
 }
 
 /** An `if` with its statement on the same line is judged by that statement. A `throw` is not meant to run. */
-function unreachedLines(code: string, functions: readonly Profiler.FunctionCoverage[]): number[] {
+export function unreachedLines(
+  code: string,
+  functions: readonly Profiler.FunctionCoverage[],
+): number[] {
   const isMissed = new Uint8Array(code.length);
   // V8 lists a range before those within it.
   for (const { count, startOffset, endOffset } of functions.flatMap(({ ranges }) => ranges))
