@@ -8,12 +8,14 @@ import { listed, type NodeProblem, problem } from "../../engine/observe/problem.
 /** A lost message is made up for well within this time. */
 export const longWaitMs = 10_000;
 
+const moduleRemedy = "correct db.merge_modules or its files, and restart the node";
+
 export function* writeProblems(
   { db, counters, canaries = [] }: NodeStatus,
   members: readonly MemberInfo[],
   nowMs: number,
 ): Generator<NodeProblem> {
-  const { failed = 0, leftOut = 0, waiting = [] } = db;
+  const { failed = 0, leftOut = 0, waiting = [], unacceptedWrites = [] } = db;
   yield* mergeProblems(failed);
   if (counters["void_versions"])
     yield problem(
@@ -42,7 +44,14 @@ export function* writeProblems(
       listed(waits, "; "),
       "reconnect the node that made the earlier write; if it is lost for good, run patina members forget NAME",
     );
-  yield* quarantineProblems(db);
+  if (db.quarantined > failed)
+    yield* quarantineProblems(db.quarantined - failed, db.quarantinedFor);
+  if (unacceptedWrites.length > 0)
+    yield problem(
+      "policy_changed",
+      `a new or rebuilt node with these modules could not apply the stored writes: ${listed(unacceptedWrites, "; ")}`,
+      moduleRemedy,
+    );
   // Versions with a delay are released without an operator.
   for (const { table, held, after } of canaries)
     if (held > 0 && after === undefined)
@@ -59,30 +68,21 @@ export function* writeProblems(
     );
 }
 
-function* quarantineProblems(db: NodeStatus["db"]): Generator<NodeProblem> {
-  const { quarantined, quarantinedFor, failed = 0, unacceptedWrites = [] } = db;
-  const { ofPolicies = [], ofSchema = [] } = Object.groupBy(quarantinedFor, (why) =>
-    isPolicyFault(why) ? "ofPolicies" : "ofSchema",
-  );
-  const remedy = "correct db.merge_modules or its files, and restart the node";
-  if (ofPolicies.length > 0)
+function* quarantineProblems(versions: number, reasons: readonly string[]): Generator<NodeProblem> {
+  const ofPolicies = reasons.filter(isPolicyFault);
+  if (ofPolicies.length > 0) {
     yield problem(
       "policy_lacking",
       `writes of other nodes are missing here: ${listed(ofPolicies, "; ")}`,
-      remedy,
+      moduleRemedy,
     );
-  if (unacceptedWrites.length > 0)
-    yield problem(
-      "policy_changed",
-      `a new or rebuilt node with these modules could not apply the stored writes: ${listed(unacceptedWrites, "; ")}`,
-      remedy,
-    );
-  if (quarantined > failed && (ofSchema.length > 0 || ofPolicies.length === 0))
-    yield problem(
-      "schema_lacking",
-      `${plural(quarantined - failed, "version waits", "versions wait")} for what this node's schema lacks: ${listed(quarantinedFor)}`,
-      "give the node the current schema files, and run patina reload",
-    );
+    if (ofPolicies.length === reasons.length) return;
+  }
+  yield problem(
+    "schema_lacking",
+    `${plural(versions, "version waits", "versions wait")} for what this node's schema lacks: ${listed(reasons)}`,
+    "give the node the current schema files, and run patina reload",
+  );
 }
 
 export function* mergeProblems(failed: number): Generator<NodeProblem> {
