@@ -80,6 +80,11 @@ export class SimTrace {
     };
   }
 
+  /** Writes a line that only a traced run has. It stays out of the hash, which must not depend on tracing. */
+  annotate(event: TraceEvent): void {
+    this.#sink?.(traceLine(event));
+  }
+
   header(header: TraceHeader): void {
     const line = traceLine(header);
     this.hash.text(line);

@@ -75,7 +75,7 @@ export function traced(policies: CustomPolicies, { trace, kernel }: SimWorld): C
       seen.add(key);
       const shown = shownBy(policy, value);
       const equals = equalArguments(policy, value, { a: x, b: y });
-      trace.write({
+      trace.annotate({
         t: kernel.nowUs,
         k: "merge",
         policy: name,

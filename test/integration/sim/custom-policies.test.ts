@@ -42,6 +42,12 @@ test.each<[string, (a: number, b: number) => number]>([
   ).toBe(false);
 });
 
+test("tracing a policy's joins does not change the hash of a run", () => {
+  const hashOf = (more: object) =>
+    runScenario(scenario, { seed: "1", use: tags, ...more }).traceHash;
+  expect(hashOf({ trace() {} })).toBe(hashOf({}));
+});
+
 test("a policy that no column uses is refused, and so is a column without its policy", () => {
   expect(() => runScenario(scenario, { seed: "1", use: { policies: tags.policies } })).toThrow(
     "no column",
