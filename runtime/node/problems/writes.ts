@@ -1,4 +1,5 @@
 /** Problems with writes: those that the node's tables lack, and those that it cannot number. */
+import { isPolicyFault } from "../../../core/crdt/custom-policy.ts";
 import { nodePrefixOf } from "../../../core/node/region.ts";
 import { plural } from "../../base/plural.ts";
 import type { MemberInfo, NodeStatus } from "../../engine/service/node-service.ts";
@@ -7,12 +8,14 @@ import { listed, type NodeProblem, problem } from "../../engine/observe/problem.
 /** A lost message is made up for well within this time. */
 export const longWaitMs = 10_000;
 
+const moduleRemedy = "correct db.merge_modules or its files, and restart the node";
+
 export function* writeProblems(
   { db, counters, canaries = [] }: NodeStatus,
   members: readonly MemberInfo[],
   nowMs: number,
 ): Generator<NodeProblem> {
-  const { failed = 0, leftOut = 0, waiting = [] } = db;
+  const { failed = 0, leftOut = 0, waiting = [], unacceptedWrites = [] } = db;
   yield* mergeProblems(failed);
   if (counters["void_versions"])
     yield problem(
@@ -42,10 +45,12 @@ export function* writeProblems(
       "reconnect the node that made the earlier write; if it is lost for good, run patina members forget NAME",
     );
   if (db.quarantined > failed)
+    yield* quarantineProblems(db.quarantined - failed, db.quarantinedFor);
+  if (unacceptedWrites.length > 0)
     yield problem(
-      "schema_lacking",
-      `${plural(db.quarantined - failed, "version waits", "versions wait")} for what this node's schema lacks: ${listed(db.quarantinedFor)}`,
-      "give the node the current schema files, and run patina reload",
+      "policy_changed",
+      `a new or rebuilt node with these modules could not apply the stored writes: ${listed(unacceptedWrites, "; ")}`,
+      moduleRemedy,
     );
   // Versions with a delay are released without an operator.
   for (const { table, held, after } of canaries)
@@ -61,6 +66,23 @@ export function* writeProblems(
       `${plural(db.conflicts, "row breaks a constraint or stands", "rows break a constraint or stand")} aside after a merge`,
       "update or delete the rows that patina_conflicts lists",
     );
+}
+
+function* quarantineProblems(versions: number, reasons: readonly string[]): Generator<NodeProblem> {
+  const ofPolicies = reasons.filter(isPolicyFault);
+  if (ofPolicies.length > 0) {
+    yield problem(
+      "policy_lacking",
+      `writes of other nodes are missing here: ${listed(ofPolicies, "; ")}`,
+      moduleRemedy,
+    );
+    if (ofPolicies.length === reasons.length) return;
+  }
+  yield problem(
+    "schema_lacking",
+    `${plural(versions, "version waits", "versions wait")} for what this node's schema lacks: ${listed(reasons)}`,
+    "give the node the current schema files, and run patina reload",
+  );
 }
 
 export function* mergeProblems(failed: number): Generator<NodeProblem> {
