@@ -14,7 +14,7 @@ export class StateChanges {
       if (this.#fields.get(key) === mark) continue;
       this.#fields.set(key, mark);
       names.push(key);
-      if (!isObject) names.push(`${key}=${value}`);
+      if (!isObject) names.push(`${key}=${String(value)}`);
     }
     return names;
   }
