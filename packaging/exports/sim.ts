@@ -21,3 +21,4 @@ export { type SqliteStores, sqliteStores } from "../../runtime/lab/disk/sqlite-d
 export { swarmScenario } from "../../sim/built-in/swarm.ts";
 export { allowAwait } from "../../runtime/lab/run/allow-await.ts";
 export type { Detector, DetectorNode } from "../../core/swim/detector.ts";
+export type { DetectionReport, DetectionTimes } from "../../sim/measure/detection.ts";

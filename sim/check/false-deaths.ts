@@ -32,6 +32,6 @@ export class FalseDeaths implements Check {
   }
 }
 
-function isHealthy(node: SimNode): boolean {
+export function isHealthy(node: SimNode): boolean {
   return node.live && node.life === "running" && !node.blocked;
 }

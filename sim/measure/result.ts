@@ -4,6 +4,7 @@ import type { DropReason } from "../../core/trace/trace-event.ts";
 import type { FaultKind, Scenario, UntestedReason } from "../scenario/scenario.ts";
 import { buildScenario, findBuiltIn } from "../built-in/built-in.ts";
 import type { CheckName } from "../host/check.ts";
+import type { DetectionReport } from "./detection.ts";
 
 /** The verdict and measurements of a run: the object that `patina sim --json` prints. */
 export interface RunResult {
@@ -61,6 +62,10 @@ export interface RunResult {
   readonly cpuMs?: number;
   /** Present if the scenario has a `window`. */
   readonly window?: WindowReport;
+  /** Present if the module has a `detector`, or with the option `measureDetection`. */
+  readonly detection?: DetectionReport;
+  /** The same scenario and seed without the module's detector. Only `patina sim` adds it. */
+  readonly builtInDetection?: DetectionReport;
   /** Why transactions and queries failed; absent if none did. */
   readonly errors?: readonly ErrorReport[];
   /**

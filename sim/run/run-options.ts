@@ -15,6 +15,7 @@ export const runOptionKeys = Object.keys({
   wallClock: true,
   checks: true,
   measure: true,
+  measureDetection: true,
   record: true,
   command: true,
 } satisfies Record<keyof RunOptions, true>);

@@ -19,6 +19,7 @@ import {
   type TrafficMark,
 } from "../check/quiescence.ts";
 import { createSuite, type Suite } from "../check/suite.ts";
+import { DetectionMeter } from "./detection-meter.ts";
 import { Drivers } from "./drivers.ts";
 import { type Dump, dumpNodes } from "./dump.ts";
 import * as ev from "../kernel/event-kinds.ts";
@@ -86,6 +87,8 @@ export interface RunOptions {
   readonly checks?: readonly CheckName[];
   /** Measures the first phase as a window, if the scenario has none. The trace stays the same. */
   readonly measure?: boolean;
+  /** Whether the result has `detection`. By default it has if the module has a `detector`. */
+  readonly measureDetection?: boolean;
   /** Records the transactions that ran, for shrinking. */
   readonly record?: boolean;
   /** The command that runs this scenario, without the seed. Used in the `repro` line of a violation. */
@@ -137,6 +140,7 @@ export class Run {
   readonly #options: RunOptions;
   readonly #seed: string;
   readonly #meter: WindowMeter | null;
+  readonly #detection: DetectionMeter | null;
   readonly #module: ModuleRun | null;
   readonly #fleet: Fleet | undefined;
   readonly #kernel = new Kernel();
@@ -193,12 +197,16 @@ export class Run {
     const span = scenario.window ?? whole;
     this.#meter = span === undefined ? null : new WindowMeter(this.world, span);
     this.world.meter = this.#meter;
+    const measuresDetection = options.measureDetection ?? module?.detector !== undefined;
+    this.#detection = measuresDetection ? new DetectionMeter(this.world) : null;
     const isChecked = checks?.includes("catalog") ?? true;
     const catalog =
       scenario.catalog === undefined
         ? null
         : new CatalogRun(this.world, scenario.catalog, rng.fork("catalog"), isChecked);
-    const others = [this.#module, this.#meter, catalog].filter((check) => check !== null);
+    const others = [this.#module, this.#meter, this.#detection, catalog].filter(
+      (check) => check !== null,
+    );
     const replaced =
       scenario.fleet &&
       (scenario.fleet.careless === true ? runCareless : runFleet)(
@@ -640,6 +648,7 @@ export class Run {
       ...(sides > 1 && { sides }),
       ...(scenario.cpu && { cpuMs: Math.round(world.cpuUs / 1000) }),
       ...(window && { window }),
+      ...(this.#detection && { detection: this.#detection.report() }),
       ...(scenario.stretchMs !== undefined && { stretchMs: scenario.stretchMs }),
       ...(errors.length === 0 ? {} : { errors }),
       ...ofModule,

@@ -406,7 +406,7 @@ export class SimWorld implements World, NetworkPort, CheckContext {
   }
 
   /** The number of the node with this id, among the nodes that share an address. */
-  #numberByNodeId(at: Address, nodeId: NodeId): number {
+  numberByNodeId(at: Address, nodeId: NodeId): number {
     const sharers = this.#sharers.get(at);
     return sharers?.find((node) => node.nodeId === nodeId)?.n ?? this.numberOf(at);
   }
@@ -542,7 +542,7 @@ export class SimWorld implements World, NetworkPort, CheckContext {
     const t = this.kernel.nowUs;
     switch (notice.type) {
       case "member": {
-        const about = this.#numberByNodeId(notice.about, notice.nodeId);
+        const about = this.numberByNodeId(notice.about, notice.nodeId);
         if (about < 0) return;
         this.trace.member(t, node.n, about, notice.state, notice.incarnation, notice.epoch);
         return;
@@ -550,7 +550,7 @@ export class SimWorld implements World, NetworkPort, CheckContext {
       case "silence": {
         const numberOf = (member: Address): number => {
           const known = node.replica?.membership.identityOf(member);
-          return known === undefined ? -1 : this.#numberByNodeId(member, known.nodeId);
+          return known === undefined ? -1 : this.numberByNodeId(member, known.nodeId);
         };
         if (numberOf(notice.about) >= 0)
           this.trace.write(silenceEvent(t, node.n, notice, numberOf));

@@ -84,6 +84,9 @@ export function cellText(cell: Changes): string {
     .join(", ");
 }
 
+const detectionColumns =
+  "crashes missed suspected.meanMs declared.meanMs declared.maxMs knownToAll.meanMs falseDeaths unreachableDeaths";
+
 /**
  * Each column is named by the path of its value in a run's result, except `violations` and
  * `partitions`, which are summed.
@@ -117,6 +120,7 @@ function columnsOf(module: SimModule | undefined): string[] {
     ..."virtualMs events".split(" "),
     ...under("dropped", noDrops),
     "cpuMs",
+    ...under("detection", module?.detector && detectionColumns),
   ];
 }
 
