@@ -87,10 +87,19 @@ export function sizeOf(scenario: Scenario): ScenarioSize {
 
 /** Shrinks a failing scenario. Returns null if the run does not fail at all. */
 export function shrink(scenario: Scenario, options: ShrinkOptions): Shrunk | null {
+  return shrinkWith(scenario, options, () => options.use);
+}
+
+/** @param newModule makes the module of each run, so that none finds the variables of the one before */
+export function shrinkWith(
+  scenario: Scenario,
+  options: ShrinkOptions,
+  newModule: () => RunOptions["use"],
+): Shrunk | null {
   checkOptions(options, optionKeys, true);
   // A window only measures, and would keep the run from being shortened.
   const { window: _, ...unmeasured } = scenario;
-  const search = new Search(options);
+  const search = new Search(options, newModule);
   const check = search.begin({ ...unmeasured, seed: readSeed(options.seed ?? scenario.seed) });
   if (check === null) return null;
   if (options.use?.protocol !== undefined) {
@@ -123,8 +132,10 @@ class Search {
   /** Whether the first run passes without its faults. Then so must a smaller one, or it fails for another reason. */
   #needsFaults = false;
   readonly #options: ShrinkOptions;
+  readonly #newModule: () => RunOptions["use"];
 
-  constructor(options: ShrinkOptions) {
+  constructor(options: ShrinkOptions, newModule: () => RunOptions["use"]) {
+    this.#newModule = newModule;
     this.#options = options;
   }
 
@@ -157,7 +168,8 @@ class Search {
   }
 
   #createRun(scenario: Scenario, record: boolean): Run {
-    const { storeFactory, use, guard, checks, afterRun } = this.#options;
+    const { storeFactory, guard, checks, afterRun } = this.#options;
+    const use = this.#newModule();
     if (this.runs++ > 0) afterRun?.();
     return createRun(scenario, {
       seed: scenario.seed as string,

@@ -30,7 +30,7 @@ const floors: Readonly<Record<string, readonly string[]>> = {
     "agreement completion consul experiment left-out lock quarantine query replay schema sim status template tls token",
     "common",
   ],
-  "runtime/lab": ["study real", "run", "cluster disk plot"],
+  "runtime/lab": ["study real", "run", "cluster disk loader plot"],
   "runtime/front": ["workers", "admin consul dns http postgres", "common"],
   "runtime/engine": [
     "joining replication",

@@ -22,6 +22,7 @@ import { resultJson } from "../sim/result-json.ts";
 import { openScenario, resolveScenario } from "../sim/scenario-source.ts";
 import { fitModule } from "../sim/sim-options.ts";
 import { runText } from "../sim/sim-text.ts";
+import { withBlindProperties } from "./blind-properties.ts";
 import type { RunFlags } from "./command.ts";
 import { comparisonText } from "./comparison.ts";
 import { HttpLink } from "./http-link.ts";
@@ -75,11 +76,13 @@ export async function runCommand(
   const guard = guardFor(scenario.nodes.length);
   const simulated =
     flags.compare && (await allowAwait(() => runScenario(scenario, { ...options, guard })));
-  if (flags.json === true) terminal.print(resultJson({ ...real, ...(simulated && { simulated }) }));
+  const warned = await withBlindProperties(real, scenario, flags);
+  if (flags.json === true)
+    terminal.print(resultJson({ ...warned, ...(simulated && { simulated }) }));
   else {
     const omitted = ["time", "trace hash", ...(flags.drive ? ["messages"] : [])];
     const lines = runText(
-      real,
+      warned,
       flags.trace === undefined ? [] : [flags.trace],
       terminal.paint,
       omitted,

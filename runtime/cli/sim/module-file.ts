@@ -10,15 +10,18 @@ import { describeError } from "../../../sim/protocol/user-code.ts";
 import { ScenarioError } from "../../../sim/scenario/json-reader.ts";
 import { readWorkloadOptions } from "../../../sim/workloads/read-workload.ts";
 import { interceptOutsideCalls, watchOutsideCalls } from "../../lab/run/outside-calls.ts";
-import { type ProtocolFiles, protocolFiles } from "../../lab/run/protocol-files.ts";
+import type { ProtocolFiles } from "../../lab/run/protocol-files.ts";
 import { CliError, exitCodes, systemReason, usageError } from "../common/exit-codes.ts";
 import { hookUserImports, loadError } from "../../engine/config/user-module.ts";
+
+/** Taken before any module is loaded. */
+const builtInGlobals = new Set(Object.getOwnPropertyNames(globalThis));
 
 const loaded = new Map<string, Promise<SimModule>>();
 /** For each module, the files that it imported or read while it loaded, each with a name that has no folder. */
 const filesOf = new Map<string, Map<string, string>>();
 
-/** The loaded modules that have a protocol, by path. */
+/** The loaded modules that have code for nodes, such as a protocol, by path. */
 export const protocols = new Map<string | null, ProtocolFiles>();
 
 /** Hashes of the files of a loaded module. */
@@ -41,7 +44,14 @@ export async function moduleOf(plan: {
   interceptOutsideCalls();
   if (plan.doublecheck) watchOutsideCalls();
   if (!loaded.has(plan.use)) loaded.set(plan.use, load(plan.use));
-  const whole = await (loaded.get(plan.use) as Promise<SimModule>);
+  return planned(await (loaded.get(plan.use) as Promise<SimModule>), plan);
+}
+
+/** The module as `--workload` and `--baseline` change it. */
+export function planned(
+  whole: SimModule,
+  plan: { readonly workload?: string; readonly baseline?: boolean },
+): SimModule {
   const module =
     plan.baseline === true ? { workload: whole.workload, params: whole.params } : whole;
   return plan.workload === undefined ? module : withWorkload(module, plan.workload);
@@ -62,13 +72,24 @@ async function load(path: string): Promise<SimModule> {
   const exported = await defaultExportOf(path, "--use", "defineModule({ … })");
   try {
     const module = readModule(exported);
-    if (module.protocol === undefined) return module;
-    const files = await protocolFiles(pathToFileURL(realpathSync(path)).href, module);
+    if ((module.protocol ?? module.detector ?? module.dissemination) === undefined) return module;
+    const files = await filesFor(path, module);
     protocols.set(path, files);
-    return files.module;
+    return files.module();
   } catch (error) {
     if (!(error instanceof ScenarioError)) throw error;
     throw new CliError(exitCodes.configuration, `${path}: ${error.message}`);
+  }
+}
+
+async function filesFor(path: string, module: SimModule): Promise<ProtocolFiles> {
+  // On demand, because the processes of real nodes need no parser.
+  const { protocolFiles } = await import("../../lab/run/protocol-files.ts");
+  const hooks = hookUserImports(() => {});
+  try {
+    return await protocolFiles(pathToFileURL(realpathSync(path)).href, module, builtInGlobals);
+  } finally {
+    hooks.deregister();
   }
 }
 

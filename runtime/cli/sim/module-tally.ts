@@ -1,4 +1,5 @@
 /** The part of a sweep's report about SQL errors and a module. It does not depend on the order of the runs. */
+import { addDetection, type DetectionReport } from "../../../sim/measure/detection.ts";
 import { countUntested, type UntestedCounts } from "../../../sim/measure/untested.ts";
 import type { RunResult } from "../../../sim/measure/result.ts";
 import { TimerCounts } from "../../../sim/protocol/timer-counts.ts";
@@ -24,6 +25,8 @@ export interface ModuleTotals {
   readonly stretched?: { readonly runs: number; readonly longestMs: number };
   /** The lines of a protocol's files that no run executed. */
   readonly unreachedLines?: Lines;
+  readonly detection?: DetectionReport;
+  readonly builtInDetection?: DetectionReport;
   /** How many runs had each warning. */
   readonly warned?: Readonly<Record<string, number>>;
 }
@@ -58,6 +61,8 @@ export class ModuleTally {
   readonly #timers = new TimerCounts();
   readonly #stretched = { runs: 0, longestMs: 0 };
   readonly #unreached = new Map<string, readonly number[]>();
+  #detection: DetectionReport | undefined;
+  #builtInDetection: DetectionReport | undefined;
   #isOwn = false;
 
   /** Adds a run, or the report of a shard. */
@@ -71,6 +76,8 @@ export class ModuleTally {
     for (const [text, runs] of warned ?? [])
       this.#warned.set(text, (this.#warned.get(text) ?? 0) + runs);
     this.#addReach(part);
+    this.#detection = addDetection(this.#detection, part.detection);
+    this.#builtInDetection = addDetection(this.#builtInDetection, part.builtInDetection);
     this.#isOwn ||= ownProtocol === true;
     for (const { error, code, count } of errors ?? []) {
       this.#errors.set(error, {
@@ -130,6 +137,8 @@ export class ModuleTally {
     return {
       ...(this.#isOwn ? { ownProtocol: true } : {}),
       ...this.#timers.report(),
+      ...(this.#detection && { detection: this.#detection }),
+      ...(this.#builtInDetection && { builtInDetection: this.#builtInDetection }),
       ...(this.#stretched.runs > 0 && { stretched: this.#stretched }),
       ...(this.#unreached.size > 0 && { unreachedLines: Object.fromEntries(this.#unreached) }),
       ...(errors.length === 0 ? {} : { errors }),

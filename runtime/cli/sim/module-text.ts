@@ -10,6 +10,7 @@ import { isMistake } from "../../../sim/measure/sql-errors.ts";
 import { escapeForTerminal } from "../../engine/observe/terminal-escape.ts";
 import { formatCount, formatDuration, plural } from "../common/format.ts";
 import type { Paint } from "../common/terminal.ts";
+import { detectionLines, type Detections, detectionWarnings } from "./detection-text.ts";
 import type { ModuleTotals } from "./module-tally.ts";
 
 type Fact = readonly [name: string, text: string];
@@ -35,6 +36,7 @@ export function runFacts(result: RunResult, paint: Paint): Fact[] {
   if (filtered !== undefined) facts.push(["filtered", countsText(filtered)]);
   return [
     ...facts,
+    ...detectionFacts(result, paint),
     ...untestedFacts(untested, paint),
     ...listed(
       "warning",
@@ -61,6 +63,7 @@ export function sweepFacts(totals: ModuleTotals, paint: Paint): Fact[] {
       "calls",
       calls === undefined ? [] : [callsText(calls) + (hasWorkload ? " or redirected" : "")],
     ),
+    ...detectionFacts(totals, paint),
     ...idleFilterFacts(totals, paint),
     ...errorFacts(totals, paint),
     ...listed(
@@ -177,6 +180,11 @@ export function ownFacts(
     if (name === "agreement") return of.convergedAfterMs === null ? [] : [["settled", text]];
     return name === "writes" || name === "state hash" ? [] : [[name, text]];
   });
+}
+
+function detectionFacts(detections: Detections, paint: Paint): Fact[] {
+  const warnings = detectionWarnings(detections).map((text) => paint("yellow", text));
+  return [...listed("detector", detectionLines(detections)), ...listed("warning", warnings)];
 }
 
 function idleFilterFacts(

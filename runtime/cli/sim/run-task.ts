@@ -8,17 +8,20 @@ import { stretched } from "../../../sim/run/stretch.ts";
 import { firstSqlEntry } from "../../../sim/run/needs-sql.ts";
 import { excused } from "../../../sim/measure/untested.ts";
 import type { RunResult } from "../../../sim/measure/result.ts";
+import type { SimModule } from "../../../sim/module/api.ts";
 import { createRun } from "../../../sim/run/run.ts";
 import type { Progress, Run } from "../../../sim/run/run.ts";
 import { ScenarioError } from "../../../sim/scenario/json-reader.ts";
 import type { Scenario } from "../../../sim/scenario/scenario.ts";
 import { guardFor } from "../../lab/run/guard.ts";
 import { outsideCalls } from "../../lab/run/outside-calls.ts";
+import type { Instance } from "../../lab/run/protocol-files.ts";
+import { runSighted } from "../../lab/run/sharing.ts";
 import { type Course, CourseRecorder } from "../../lab/study/course.ts";
 import { CliError, exitCodes, usageError } from "../common/exit-codes.ts";
 import { OutputFile, insertBeforeExtension } from "../common/output-file.ts";
 import { setWord } from "./key-values.ts";
-import { moduleOf, protocols } from "./module-file.ts";
+import { moduleOf, planned, protocols } from "./module-file.ts";
 import { nodesOfSeed, resolveScenario, sourceName } from "./scenario-source.ts";
 import type { NodeRange, ScenarioSource } from "./scenario-source.ts";
 import { withStores } from "./stores.ts";
@@ -117,8 +120,23 @@ interface Files {
   readonly dump: string | null;
 }
 
+interface SeedRun {
+  readonly scenario: Scenario;
+  readonly result: TaskResult;
+  /** Makes the module as this run began with it. */
+  readonly newModule: () => SimModule | undefined;
+}
+
 async function runOnce(...given: Parameters<typeof runSeed>): Promise<TaskResult> {
-  return (await runSeed(...given)).result;
+  const [plan, seed] = given;
+  const { scenario, result, newModule } = await runSeed(...given);
+  const hasThrown = result.violations.some(({ check }) => check === "module");
+  if (result.detection === undefined || plan.measure === true || hasThrown) return result;
+  // Clients and fault scripts stay. Properties may rely on the detector, and one that throws would end the run.
+  const module = { ...newModule(), detector: undefined, always: {}, sometimes: {} };
+  const subject = { module, measureDetection: true };
+  const builtIn = await runScenario(plan, scenario, seed, subject, { trace: null, dump: null });
+  return { ...result, builtInDetection: builtIn.detection };
 }
 
 /** Runs the seed's scenario, and then any stretched ones. Returns the last, whose files replace the others'. */
@@ -127,20 +145,30 @@ export async function runSeed(
   seed: string,
   files: Files,
   progress?: (progress: Progress) => void,
-): Promise<{ scenario: Scenario; result: TaskResult }> {
+): Promise<SeedRun> {
   const usual = resolveScenario(plan.source, nodesOfSeed(plan.nodes, seed), seed);
+  const module = await moduleOf(plan);
+  const own = plan.baseline === true ? undefined : protocols.get(plan.use);
+  if (own === undefined) {
+    const result = await runScenario(plan, usual, seed, { module }, files, progress);
+    return { scenario: usual, result, newModule: () => module };
+  }
   for (let scenario = usual; ; ) {
-    const result = await runScenario(plan, scenario, seed, files, progress);
-    const own = result.ownProtocol && protocols.get(plan.use);
-    const next =
-      own && mayStretch(plan) ? stretched(usual, result, own.guessTimeoutsMs(usual.params)) : null;
-    if (next !== null) scenario = next;
-    else if (own?.warning === undefined) return { scenario, result };
-    else
+    const sighted = await runSighted(own, ({ module: whole, follow }) =>
+      runScenario(plan, scenario, seed, { module: planned(whole, plan), follow }, files, progress),
+    );
+    const { result, shared } = sighted;
+    const canStretch = result.ownProtocol && mayStretch(plan);
+    const next = canStretch ? stretched(usual, result, own.guessTimeoutsMs(usual.params)) : null;
+    if (next === null) {
+      const warnings = [...(result.warnings ?? []), ...sighted.warnings];
       return {
         scenario,
-        result: { ...result, warnings: [...(result.warnings ?? []), own.warning] },
+        result: { ...result, ...(warnings.length > 0 && { warnings }) },
+        newModule: () => planned(own.module(shared), plan),
       };
+    }
+    scenario = next;
   }
 }
 
@@ -152,15 +180,21 @@ export function mayStretch({ source, measure }: RunPlan): boolean {
   return source.kind === "drawn" && measure !== true && !isTimed;
 }
 
+interface Subject {
+  readonly module: SimModule | undefined;
+  readonly follow?: Instance["follow"];
+  readonly measureDetection?: boolean;
+}
+
 async function runScenario(
   plan: RunPlan,
   scenario: Scenario,
   seed: string,
+  { module: use, follow, measureDetection }: Subject,
   files: Files,
   progress?: (progress: Progress) => void,
 ): Promise<TaskResult> {
   const nodes = nodesOfSeed(plan.nodes, seed);
-  const use = await moduleOf(plan);
   if (use?.protocol === undefined) checkStoreFits(scenario, plan);
   return await withStores(plan.store, (storeFactory) => {
     const trace = files.trace === null ? null : new OutputFile(files.trace);
@@ -175,12 +209,14 @@ async function runScenario(
         storeFactory,
         use,
         measure: plan.measure,
+        measureDetection,
         guard: guardFor(scenario.nodes.length),
         wallClock: () => performance.now(),
         command: commandOf(plan, nodes),
         ...((trace ?? recorder) && { trace: onLine }),
         ...(progress === undefined ? {} : { progress }),
       });
+      follow?.(run);
       run.step(Number.POSITIVE_INFINITY);
       if (files.dump !== null) writeDump(run, files.dump);
       return { ...run.result(), ...(recorder && { course: recorder.course() }) };

@@ -1,16 +1,14 @@
 /** `patina sim --shrink FILE`: from a failing run to a small scenario file that still fails. */
 import { writeFileSync } from "node:fs";
 import { shellWord } from "../../../core/base/shell-word.ts";
-import { shrink } from "../../../sim/shrink/shrink.ts";
+import { shrinkWith } from "../../../sim/shrink/shrink.ts";
 import type { ScenarioSize, ShrinkProgress } from "../../../sim/shrink/shrink.ts";
 import { createRun } from "../../../sim/run/run.ts";
 import { shortStory } from "../../lab/run/short-story.ts";
 import { guardFor } from "../../lab/run/guard.ts";
 import { formatCount, plural } from "../common/format.ts";
-import { moduleOf } from "./module-file.ts";
-import { mayStretch, ownWords, runSeed } from "./run-task.ts";
+import { ownWords, runSeed } from "./run-task.ts";
 import type { RunPlan } from "./run-task.ts";
-import { nodesOfSeed, resolveScenario } from "./scenario-source.ts";
 import { withStores } from "./stores.ts";
 import type { Terminal } from "../common/terminal.ts";
 
@@ -21,9 +19,7 @@ export async function shrinkRun(
   file: string,
   terminal: Terminal,
 ): Promise<void> {
-  const scenario = mayStretch(plan)
-    ? (await runSeed(plan, seed, { trace: null, dump: null })).scenario
-    : resolveScenario(plan.source, nodesOfSeed(plan.nodes, seed), seed);
+  const { scenario, newModule } = await runSeed(plan, seed, { trace: null, dump: null });
   let shownMs = 0;
   const progress = ({ runs, size }: ShrinkProgress): void => {
     const nowMs = performance.now();
@@ -31,9 +27,9 @@ export async function shrinkRun(
     shownMs = nowMs;
     terminal.progress(`shrinking: ${formatCount(runs)} runs, down to ${sizeText(size)}`);
   };
-  const [use, guard] = [await moduleOf(plan), guardFor(scenario.nodes.length)];
+  const [use, guard] = [newModule(), guardFor(scenario.nodes.length)];
   const shrunk = await withStores(plan.store, (storeFactory, afterRun) =>
-    shrink(scenario, { seed, storeFactory, progress, use, guard, afterRun }),
+    shrinkWith(scenario, { seed, storeFactory, progress, use, guard, afterRun }, newModule),
   );
   terminal.clearProgress();
   if (shrunk === null) {

@@ -4,7 +4,7 @@ import type { Worker } from "node:worker_threads";
 import { availableParallelism } from "node:os";
 import { formatCount, formatDuration } from "../common/format.ts";
 import { inputsOf } from "./inputs.ts";
-import { protocols } from "./module-file.ts";
+import { moduleOf } from "./module-file.ts";
 import { resolveScenario } from "./scenario-source.ts";
 import type { RunPlan, TaskResult } from "./run-task.ts";
 import { runOfSweep } from "./run-task.ts";
@@ -53,7 +53,7 @@ export async function sweep(options: SweepOptions, terminal: Terminal): Promise<
     progress.show(tally);
   };
   const threads = Math.min(options.jobs ?? availableParallelism(), count);
-  const isCovered = protocols.has(plan.use) && plan.baseline !== true && plan.measure !== true;
+  const isCovered = (await moduleOf(plan))?.protocol !== undefined && plan.measure !== true;
   // Even with one job, several runs use a worker thread: it is too late to tune the main thread's heap.
   if (count <= 1 && !isCovered) {
     const only = task(0);

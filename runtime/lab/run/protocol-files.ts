@@ -1,138 +1,176 @@
-/** What the files of a protocol add to its module: variables for each process, likely timeouts, and lines that never ran. */
+/** What its files add to a module that runs on nodes: variables for each process, likely timeouts, and lines that never ran. */
 import type { Profiler } from "node:inspector";
-import { basename, dirname, relative } from "node:path/posix";
+import { dirname, relative } from "node:path/posix";
 import type { SimModule } from "../../../sim/module/api.ts";
-import { ModuleCopies } from "./module-copies.ts";
+import { OwnNode } from "../../../sim/protocol/node.ts";
+import type { Run } from "../../../sim/run/run.ts";
+import { describeError } from "../../../sim/protocol/user-code.ts";
+import { Copy } from "../loader/copy.ts";
+import { comparesClasses, numbersIn, readsClock, usesGlobalObject } from "../loader/hints.ts";
+import { Program } from "../loader/program.ts";
+import { unreachedLines } from "../loader/unreached.ts";
+import { Watch } from "../loader/watch.ts";
 
 /** Line numbers, by file. */
 export type Lines = Readonly<Record<string, readonly number[]>>;
 
-export interface ProtocolFiles {
+/** The functions of a module that are called whenever a node starts. */
+const nodeKeys = ["protocol", "detector", "dissemination"] as const;
+type NodeKey = (typeof nodeKeys)[number];
+
+/** The keys of a module that hold no code. */
+const dataKeys = ["params", "workload", "settings", "schema", "setup"];
+
+/** A module for one run, with all its variables new. */
+export interface Instance {
   readonly module: SimModule;
-  /** Says why the processes share their variables, if they do. */
-  readonly warning?: string;
-  guessTimeoutsMs(params: unknown): number[];
-  unreached(coverage: readonly Profiler.ScriptCoverage[]): Lines;
+  readonly watch: Watch;
+  /** Lets the watch see the states of the run's nodes. */
+  readonly follow: (run: Run) => void;
 }
 
 /** @param original the default export of the file at `url` */
-export async function protocolFiles(url: string, original: SimModule): Promise<ProtocolFiles> {
-  const copies = new ModuleCopies();
-  const copy = () => copies.evaluate(url)["default"] as Required<SimModule>;
-  const shares = `all nodes share the top-level variables of ${basename(url)}, also across crashes`;
-  let module: SimModule;
+export async function protocolFiles(
+  url: string,
+  original: SimModule,
+  builtInGlobals: ReadonlySet<string>,
+): Promise<ProtocolFiles> {
+  const hasObserver = Object.keys(original).some(
+    (key) => ![...nodeKeys, ...dataKeys].includes(key),
+  );
   try {
-    await copies.add(url);
-    module = copy();
+    return new ProtocolFiles(await Program.load(url, hasObserver), hasObserver, builtInGlobals);
   } catch (error) {
-    const why = `it cannot be copied, as with top-level await or CommonJS (${String(error)})`;
+    // Such as a file that registers a name with a package, which refuses it the second time.
+    const why = `the module cannot be evaluated a second time: ${describeError(error)}`;
+    return new ProtocolFiles(await Program.uncopied(url, why), hasObserver, builtInGlobals);
+  }
+}
+
+export class ProtocolFiles {
+  readonly program: Program;
+  /** Whether the module has code that runs outside the nodes, such as a property. */
+  readonly hasObserver: boolean;
+  /** What the nodes share in every run. */
+  readonly warnings: readonly string[];
+  readonly #common = new WeakSet<object>();
+  readonly #comparesClasses: boolean;
+  /** Null unless the files read a clock. */
+  readonly #numbers: readonly number[] | null;
+
+  constructor(program: Program, hasObserver: boolean, builtInGlobals: ReadonlySet<string>) {
+    const sources = Array.from(program.files.values(), ({ source }) => source);
+    this.program = program;
+    this.hasObserver = hasObserver;
+    this.#comparesClasses = sources.some(comparesClasses);
+    this.#numbers = sources.some(readsClock) ? sources.flatMap(numbersIn) : null;
+    const ofGlobal =
+      "all nodes share globalThis, also across crashes; use a top-level variable instead";
+    this.warnings = [
+      ...this.#uncopiedWarnings(),
+      ...(sources.some((source) => usesGlobalObject(source, builtInGlobals)) ? [ofGlobal] : []),
+    ];
+
+    // Two copies show which objects belong to neither, and which scopes hold state.
+    const watch = this.#newWatch(false);
+    const variables = watch.observerVariables();
+    new Copy(program, variables).load();
+    new Copy(program, watch.nodeVariables()).load();
+    program.narrowProbes(variables.entered);
+  }
+
+  /**
+   * A module that keeps nothing of the processes that have ended, so it may serve many runs.
+   * @param shared the files that are evaluated once, and not for each process
+   */
+  module(shared: ReadonlySet<string> = new Set()): SimModule {
+    return this.#evaluate(this.#newWatch(false), shared);
+  }
+
+  /** As `module`, but watched, and for one run. */
+  instance(shared: ReadonlySet<string> = new Set()): Instance {
+    const watch = this.#newWatch(true);
+    const module = this.#evaluate(watch, shared);
+    const { state } = module;
+    let ghost: unknown;
     return {
-      module: original,
-      warning: `${shares}: ${why}`,
-      guessTimeoutsMs: () => [],
-      unreached: () => ({}),
+      module: { ...module, ...(state && { state: () => (ghost = state()) }) },
+      watch,
+      follow({ world }) {
+        watch.shown = () => [
+          ghost,
+          world.nodes.map((node) => node instanceof OwnNode && node.state),
+        ];
+      },
     };
   }
-  const text = Array.from(copies.files.values(), ({ code }) =>
-    code.replace(/.*?\$link\(\); /, ""),
-  ).join("\n");
-  const watched = watchedVariable(text, module);
-  const readsClock = /\b(monotonicMs|wallMs|nowMs|Date|performance|hrtime|uptime)\b/.test(text);
-  return {
-    ...(usesGlobalObject(text) && {
-      warning: "all nodes share globalThis, also across crashes; use a top-level variable instead",
-    }),
-    ...(watched === undefined
-      ? { module: { ...module, protocol: (node) => copy().protocol(node) } }
-      : {
-          module,
-          warning: `${shares}, because ${watched} is also used outside the protocol; keep it in node.ghost`,
-        }),
-    guessTimeoutsMs: (params) =>
-      readsClock ? roundNumbers(`${text} ${JSON.stringify(params)}`) : [],
-    unreached: (coverage) =>
-      Object.fromEntries(
-        Array.from(copies.files, ([file, { code }]) => {
-          // The file as Node.js imported it has the same URL.
-          const script = coverage.find(
-            (one) => one.url === file && one.functions[0]?.ranges[0]?.endOffset === code.length,
-          );
-          return [
-            decodeURIComponent(relative(dirname(url), file)),
-            unreachedLines(code, script?.functions ?? []),
-          ];
-        }),
-      ),
-  };
-}
 
-/** Taken before any module is loaded. */
-const builtInGlobals = new Set(Object.getOwnPropertyNames(globalThis));
-
-/** Whether the code names the global object, other than to reach a built-in such as `globalThis.crypto`. */
-function usesGlobalObject(text: string): boolean {
-  const uses = text.matchAll(
-    /(?<![\w$.])(?:globalThis\b|global(?=[\s)]*[.[]))[\s)]*(?:\??\.([\w$]+))?/g,
-  );
-  return Array.from(uses).some(([, name = ""]) => !builtInGlobals.has(name));
-}
-
-/** A variable through which the protocol seems to talk to properties or clients. With a copy of their own, they would check nothing. */
-function watchedVariable(text: string, { protocol, ...others }: SimModule): string | undefined {
-  const declarations = text.split(/\n(?=[\w$;])/).flatMap((whole) => {
-    const [, keyword = "", head = ""] =
-      /^[;\s]*(?:async )?(const|let|var|class|function)\*? ([{[][^=]*|[\w$]+)/.exec(whole) ?? [];
-    const more = /let|var/.test(keyword) ? (whole.match(/(?<=,\s*)[\w$]+(?= =)/g) ?? []) : [];
-    return [...(head.match(/[\w$]+/g) ?? []), ...more].map((name) => ({ name, keyword, whole }));
-  });
-  const reachedFrom = (source: string, found = new Set<string>()): Set<string> => {
-    const words = new Set(source.match(/(?<![\w$]|[^.]\.)[\w$]+\b(?!:)/g));
-    for (const { name, whole } of declarations)
-      if (words.has(name) && !found.has(name)) reachedFrom(whole, found.add(name));
-    return found;
-  };
-  const sourceOf = (value: unknown): string =>
-    typeof value === "function"
-      ? String(value)
-      : Object.values(typeof value === "object" ? (value ?? {}) : {})
-          .map(sourceOf)
-          .join("\n");
-  const [inside, outside] = [reachedFrom(sourceOf(protocol)), reachedFrom(sourceOf(others))];
-  const change = String.raw`(\.\w+|\[.*?\])*(\.(add|set|push|unshift|delete)\(|(\.\w+|\[.*?\])\s*(\+\+|--|[-+|&?]*=[^=]))`;
-  return declarations.find(
-    ({ name, keyword, whole }) =>
-      inside.has(name) &&
-      outside.has(name) &&
-      (/let|var/.test(keyword) ||
-        /^[^=]*=\s*(\[\]|\{\}|new \w+\s*\(\))/.test(keyword === "const" ? whole : "") ||
-        new RegExp(`\\b${name}${change}`).test(text)),
-  )?.name;
-}
-
-/** Numbers and products such as `20_000` and `5 * 60 * 1000`. */
-function roundNumbers(text: string): number[] {
-  const products = text.replaceAll("_", "").match(/\b\d[\d.e]*(\s*\*\s*\d[\d.e]*)*/g) ?? [];
-  const values = products.map((one) =>
-    one.split("*").reduce((product, factor) => product * Number(factor), 1),
-  );
-  return [...new Set(values)].filter((value) => value % 500 === 0);
-}
-
-/** An `if` with its statement on the same line is judged by that statement. A `throw` is not meant to run. */
-function unreachedLines(code: string, functions: readonly Profiler.FunctionCoverage[]): number[] {
-  const isMissed = new Uint8Array(code.length);
-  // V8 lists a range before those within it.
-  for (const { count, startOffset, endOffset } of functions.flatMap(({ ranges }) => ranges))
-    isMissed.fill(Number(count === 0), startOffset, endOffset);
-  const lines: number[] = [];
-  let offset = 0;
-  for (const [i, line] of code.split("\n").entries()) {
-    const lead = /^\W*(?:(?:else )?if \((?:[^()]|\((?:[^()]|\([^()]*\))*\))*\)\W*)?(?=\w)/.exec(
-      line,
-    )?.[0].length;
-    const counts = lead === undefined ? lines.at(-1) === i : !line.startsWith("throw ", lead);
-    if (counts && isMissed[offset + (lead ?? 0)] === 1) lines.push(i + 1);
-    offset += line.length + 1;
+  #newWatch(keepsNodes: boolean): Watch {
+    return new Watch({ common: this.#common, comparesClasses: this.#comparesClasses, keepsNodes });
   }
-  return lines;
+
+  #evaluate(watch: Watch, shared: ReadonlySet<string>): SimModule {
+    const observer = new Copy(this.program, watch.observerVariables());
+    const original = observer.load() as SimModule;
+    const startProcess = (): SimModule => {
+      const variables = this.hasObserver ? watch.nodeVariables() : undefined;
+      return new Copy(this.program, variables, {
+        urls: shared,
+        from: observer,
+      }).load() as SimModule;
+    };
+    return { ...original, ...nodeFunctions(original, startProcess) };
+  }
+
+  guessTimeoutsMs(params: unknown): number[] {
+    if (this.#numbers === null) return [];
+    return [...new Set([...this.#numbers, ...numbersOf(params)])].filter((ms) => ms % 500 === 0);
+  }
+
+  unreached(coverage: readonly Profiler.ScriptCoverage[]): Lines {
+    const entries = Array.from(this.program.files, ([url, { source, code, offsetOf }]) => {
+      // The file as Node.js imported it has the same URL.
+      const script = coverage.find(
+        (one) => one.url === url && one.functions[0]?.ranges[0]?.endOffset === code.length,
+      );
+      return [this.nameOf(url), unreachedLines(source, script?.functions ?? [], offsetOf)];
+    });
+    return Object.fromEntries(entries);
+  }
+
+  /** The path of a file from the module's folder. */
+  nameOf(url: string): string {
+    return decodeURIComponent(relative(dirname(this.program.entry), url));
+  }
+
+  /** The beginning of a warning. */
+  sharingText(urls: Iterable<string>): string {
+    const names = Array.from(urls, (url) => this.nameOf(url)).join(", ");
+    return `all nodes share the top-level variables of ${names}, also across crashes`;
+  }
+
+  #uncopiedWarnings(): string[] {
+    const byReason = Map.groupBy(this.program.uncopied, ([, why]) => why);
+    return Array.from(
+      byReason,
+      ([why, files]) => `${this.sharingText(files.map(([url]) => url))}, because ${why}`,
+    );
+  }
+}
+
+function nodeFunctions(original: SimModule, startProcess: () => SimModule): SimModule {
+  // A starting node makes its detector and then its dissemination, which belong to one process.
+  let starting: SimModule | undefined;
+  const call = (key: NodeKey, node: never): unknown => {
+    const own = (key === "dissemination" ? starting : undefined) ?? startProcess();
+    starting = key === "detector" ? own : undefined;
+    return own[key]?.(node);
+  };
+  const keys = nodeKeys.filter((key) => original[key] !== undefined);
+  return Object.fromEntries(keys.map((key) => [key, (node: never) => call(key, node)]));
+}
+
+function numbersOf(value: unknown): number[] {
+  if (typeof value === "number") return [value];
+  return typeof value === "object" && value !== null ? Object.values(value).flatMap(numbersOf) : [];
 }
