@@ -36,7 +36,8 @@ export function detectionWarnings({
 }: Detections): string[] {
   if (own === undefined || builtIn === undefined) return [];
   const warnings: string[] = [];
-  if (own.missed > builtIn.missed)
+  // Faults that react to the nodes may give one run more short outages, which no detector finds.
+  if (own.missed > builtIn.missed && own.declared.count < builtIn.declared.count)
     warnings.push(
       `the detector missed more crashes than the built-in one: ${own.missed} against ${builtIn.missed}`,
     );
