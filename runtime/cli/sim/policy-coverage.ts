@@ -9,7 +9,9 @@ import { fileURLToPath, pathToFileURL } from "node:url";
 import type { CustomPolicies } from "../../../core/crdt/custom-policy.ts";
 import type { SimModule } from "../../../sim/module/api.ts";
 import { hookUserImports } from "../../engine/config/user-module.ts";
-import { type Lines, unreachedLines } from "../../lab/run/protocol-files.ts";
+import type { Lines } from "../../lab/run/protocol-files.ts";
+import { readSource } from "../../lab/loader/source.ts";
+import { unreachedLines } from "../../lab/loader/unreached.ts";
 
 /** Marks the URLs of the files that are loaded again. */
 const query = "?counted";
@@ -25,14 +27,14 @@ export async function withPolicyCoverage<T>(
   try {
     await session.post("Profiler.enable");
     await session.post("Profiler.startPreciseCoverage", { callCount: true, detailed: true });
-    const { module, sources } = await loadAgain(file);
+    const { module, urls } = await loadAgain(file);
     // Resets the counts: what runs only while the module loads is no part of a policy.
     await session.post("Profiler.takePreciseCoverage");
     const result = await test(module.policies ?? {});
     const unreached: Record<string, number[]> = {};
     for (const { url, functions } of (await session.post("Profiler.takePreciseCoverage")).result) {
-      const source = sources.get(url);
-      const lines = source === undefined ? [] : unreachedLines(source, withinCalled(functions));
+      if (!urls.has(url)) continue;
+      const lines = unreachedLines(readSource(url), withinCalled(functions));
       if (lines.length > 0) unreached[relative(dirname(file), fileURLToPath(url))] = lines;
     }
     return { result, unreached };
@@ -42,17 +44,15 @@ export async function withPolicyCoverage<T>(
 }
 
 /** V8 counts only in code that it compiles from now on, so the file and its relative imports get new URLs. */
-async function loadAgain(
-  file: string,
-): Promise<{ module: SimModule; sources: Map<string, string> }> {
-  const sources = new Map<string, string>();
+async function loadAgain(file: string): Promise<{ module: SimModule; urls: Set<string> }> {
+  const urls = new Set<string>();
   const entry = pathToFileURL(file).href;
   const usual = hookUserImports(() => {});
   const hooks = registerHooks({
     resolve(specifier, context, next) {
       const found = next(specifier, context);
       const isOwn =
-        specifier === entry || (sources.has(context.parentURL ?? "") && specifier.startsWith("."));
+        specifier === entry || (urls.has(context.parentURL ?? "") && specifier.startsWith("."));
       return isOwn ? { ...found, url: found.url + query } : found;
     },
     load(url, context, next) {
@@ -60,13 +60,13 @@ async function loadAgain(
       if (!url.endsWith(query) || !loaded.format?.startsWith("module")) return loaded;
       const source =
         typeof loaded.source === "string" ? loaded.source : new TextDecoder().decode(loaded.source);
-      sources.set(url, source);
+      urls.add(url);
       // Code from the compile cache has no counters.
       return { ...loaded, source: `${source}\n// ${randomUUID()}` };
     },
   });
   try {
-    return { module: ((await import(entry)) as { default: SimModule }).default, sources };
+    return { module: ((await import(entry)) as { default: SimModule }).default, urls };
   } finally {
     hooks.deregister();
     usual.deregister();
