@@ -290,6 +290,11 @@ export class Membership {
     return this.#context.pace.isOverloaded;
   }
 
+  /** Whether a custom detector is in place of the probes (SW40). */
+  get hasOwnDetector(): boolean {
+    return this.#detector?.isOn === true;
+  }
+
   /** Whether the node is still waiting for a seed to answer. */
   get joining(): boolean {
     return this.#joiner.joining;

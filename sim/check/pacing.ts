@@ -32,6 +32,8 @@ export class Pacing implements Check {
     if (!openingKinds.has(kind) || node.leaving || hostile) return;
     if (kind === "ping" && node.replica?.membership.isOverloaded === false && isOfWatch(bytes))
       return;
+    // A custom detector decides how often it pings (SW40).
+    if (kind === "ping" && node.replica?.membership.hasOwnDetector === true) return;
     const isAnswer = this.#received?.to === node.n && nodes[this.#received.from]?.address === to;
     if (kind === "gossip" && isAnswer) return;
     const paidUs = Math.max(kernel.nowUs, this.#paidUs.get(node.n) ?? 0) + this.#periodUs;
