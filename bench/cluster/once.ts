@@ -1,6 +1,6 @@
 /**
  * `npm run bench once`: three nodes sell the same seats at the same moments, in the ways that
- * docs/promises.md describes. Reports how many are sold twice, and how long a sale takes.
+ * docs/develop/only-once.md describes. Reports how many are sold twice, and how long a sale takes.
  */
 import { parseArgs } from "node:util";
 import { formatTable } from "../../runtime/cli/common/table.ts";

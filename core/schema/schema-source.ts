@@ -211,7 +211,8 @@ const pragmas: Readonly<Record<string, string>> = {
   foreign_keys: "foreign keys are always on; remove the statement",
   journal_mode: "the database is always in WAL mode; remove the statement",
   synchronous: "set db.synchronous in the node's configuration instead",
-  recursive_triggers: "docs/develop/tables.md describes how triggers fire; remove the statement",
+  recursive_triggers:
+    "docs/reference/schema-rules.md describes how triggers fire; remove the statement",
   encoding: "text is always UTF-8; remove the statement",
 };
 

@@ -1,5 +1,5 @@
 /**
- * The sequences of a schema (docs/develop/tables.md, "Sequences"). They are declared in SQL that any SQLite accepts, so a node of
+ * The sequences of a schema (docs/reference/schema-rules.md, "Sequences"). They are declared in SQL that any SQLite accepts, so a node of
  * a release without them can have the same schema.
  */
 import { isWord } from "../sql/quoting.ts";

@@ -1,4 +1,4 @@
-/** A lock of the whole cluster. `docs/discovery/locks.md` has its guarantees and the requests. */
+/** A lock of the whole cluster. `docs/discovery/locks.md` has its guarantees, and `docs/reference/agreement.md` the requests. */
 import { nameOf } from "./address.ts";
 import type { Connection } from "./connection.ts";
 import { brokenOff, PatinaError } from "./patina-error.ts";

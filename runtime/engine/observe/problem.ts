@@ -1,5 +1,5 @@
 /**
- * The kinds of problem that a node reports. To add one, give it a code here, a row in `docs/operate/troubleshooting.md`, and a rule
+ * The kinds of problem that a node reports. To add one, give it a code here, a section in `docs/operate/troubleshooting.md`, and a rule
  * in `node/problems` or a source for `NodeProblems.watch`. Codes are stable, since alerts name them.
  */
 import type { NodeProblem } from "../service/node-service.ts";

@@ -1,4 +1,4 @@
-/** What must happen once, whoever else tries at the same moment (docs/promises.md). */
+/** What must happen once, whoever else tries at the same moment (docs/develop/only-once.md). */
 import { expect, test } from "vitest";
 import { PatinaClient, PatinaError } from "../../../runtime/client/client.ts";
 import { startedCluster } from "../../support/node-process.ts";

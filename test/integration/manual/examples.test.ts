@@ -14,7 +14,7 @@ import type { NodeProcess } from "../../../runtime/lab/cluster/node-process.ts";
 import { needs } from "../../support/needs.ts";
 import { main } from "../../support/patina-process.ts";
 import { commandLinesOf, type Example, examplesOf, pages, root, textOf } from "./examples.ts";
-import { cannotRun, given, givenTables } from "./exceptions.ts";
+import { cannotRun, given, givenTables, recipePages } from "./exceptions.ts";
 import { ownHost, runExamples, shape, startNode } from "./shell-run.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "patina-manual-"));
@@ -45,9 +45,8 @@ test("every example says in which language it is, and every exception is of one 
 describe("commands and programs", () => {
   const isScenario = ({ language, text }: Example): boolean =>
     language === "json" && text.startsWith('{\n  "name"');
-  // The recipes need their own tables: recipes.test.ts runs them.
   const isProgram = ({ language, page }: Example): boolean =>
-    language === "ts" && page !== "docs/develop/recipes.md";
+    language === "ts" && !recipePages.includes(page);
   const commands = running.filter(
     (one) => one.language === "sh" || isProgram(one) || isScenario(one),
   );
@@ -57,7 +56,7 @@ describe("commands and programs", () => {
   const startsNodes = (page: string): boolean =>
     / agent .*&$/ms.test(textOf(page) + (given[page] ?? ""));
   const givenHost = ownHost();
-  /** Of the page of the client, which writes the row that the page of the API shows. */
+  /** Of the pages of the client and of schema changes, which change a row and the schema that other pages show. */
   const clientHost = ownHost();
   /** Of the page that adds a table, which would upset the plans of the page on schema changes. */
   const importHost = ownHost();
@@ -80,8 +79,11 @@ describe("commands and programs", () => {
 
   async function run(page: string, examples: readonly Example[]): Promise<void> {
     const shared =
-      { "docs/develop/client.md": clientHost, "docs/develop/import.md": importHost }[page] ??
-      givenHost;
+      {
+        "docs/develop/client.md": clientHost,
+        "docs/develop/schema-changes.md": clientHost,
+        "docs/develop/import.md": importHost,
+      }[page] ?? givenHost;
     const host = startsNodes(page) ? ownHost() : shared;
     const place = mkdtempSync(join(folder, "page-"));
     // Who reads that page is in a clone, where the sources run.

@@ -7,9 +7,17 @@ CREATE TABLE orders (id INTEGER PRIMARY KEY, what TEXT, due INTEGER, state TEXT)
 CREATE TABLE apps (id INT NOT NULL PRIMARY KEY, name TEXT NOT NULL DEFAULT '');
 CREATE TABLE kv (k TEXT PRIMARY KEY NOT NULL, v TEXT);
 CREATE TABLE seat (id INTEGER PRIMARY KEY, buyer TEXT);
+CREATE TABLE invoices (id SERIAL PRIMARY KEY, customer TEXT);
 CREATE TABLE users (id INTEGER PRIMARY KEY, email TEXT);
 CREATE TABLE members (id INTEGER PRIMARY KEY, team TEXT, deleted_at TEXT);
 `;
+
+/** Pages whose programs need their own tables. recipes.test.ts runs them. */
+export const recipePages: readonly string[] = [
+  "docs/develop/query-builders.md",
+  "docs/develop/other-languages.md",
+  "docs/develop/embedding.md",
+];
 
 /** Shell commands that come before those of a page. */
 export const given: Readonly<Record<string, string>> = {
@@ -42,15 +50,12 @@ INSERT INTO line VALUES (1, 'a', 1.0, 2), (9007199254740993, 'b', 7, NULL);
 END
 '${process.execPath}' given.ts`,
   "docs/reference/http.md": `patina exec "DELETE FROM services WHERE name = 'web'"`,
-  "docs/develop/import.md": `
-printf 'id,name\\n1,Ann\\n' > people.csv
-printf 'id,name\\n2,Bob\\n' | gzip > more.csv.gz`,
+  "docs/develop/import.md": `printf 'id,name\\n2,Bob\\n' | gzip > more.csv.gz`,
   "docs/discovery/locks.md": `
 patina agent --set name=a --set db.path=a.db --set catalog.enabled=true --set api.addr=127.0.0.1:8080 --set gossip.addr=127.0.0.1:8787 &
 until patina agreement init a --prefix locks/; do kill -0 $!; sleep 1; done`,
   "docs/operate/install.md": "patina schema show > schema.sql",
-  "docs/promises.md": "patina exec 'INSERT INTO seat VALUES (7, NULL)'",
-  "docs/develop/schema-changes.md": "patina schema show > schema.sql",
+  "docs/develop/only-once.md": "patina exec 'INSERT INTO seat VALUES (7, NULL)'",
 };
 
 const service =
@@ -60,6 +65,10 @@ const dumps = "it needs PostgreSQL; test/integration/postgres/import.test.ts doe
 const voters = "it takes several nodes; test/integration/agreement/operators.test.ts has its like";
 const real =
   "it takes real time or several hosts; test/integration/sim/real-run.test.ts has its like";
+const joins = "it takes several hosts; test/integration/cluster/join-tokens.test.ts has its like";
+const canaries = "it takes several nodes; test/integration/cluster/canary.test.ts has its like";
+const backups =
+  "it needs a mounted folder; test/integration/node/continuous-backup.test.ts has its like";
 const procedure = "it takes several hosts; procedures.test.ts runs it";
 const goesOn = "it goes on until Ctrl-C; test/integration/http/subscriptions.test.ts has its like";
 
@@ -69,15 +78,16 @@ export const cannotRun: Readonly<Record<string, string>> = {
     "it installs the project and runs these tests; test/integration/cli/demo.test.ts runs the demo",
   "docs/develop/custom-policies.md: npm install --save-dev fast-check":
     "it installs a package; test/integration/node/custom-policies.test.ts runs such a module",
-  "docs/discovery/voters.md: patina agreement init a b c --prefix locks/ --prefix service/": voters,
-  "docs/discovery/voters.md: patina agreement recover a d e --old-voters-are-gone": procedure,
+  "docs/discovery/voters.md: patina agreement init db-1 db-2 db-3 --prefix locks/ --prefix service/":
+    voters,
+  "docs/discovery/voters.md: patina agreement recover db-4 db-5 db-6 --old-voters-are-gone":
+    procedure,
   "docs/reference/http.md: patina token create app --cluster --read '*' --write kv": procedure,
   "docs/operate/joining.md: patina join-token create --name db-1   # on an issuer; add --issuer if db-1 was one":
     procedure,
   "docs/operate/recover.md: patina join-token create --name db-1   # on an issuer; add --issuer if db-1 was one":
     procedure,
-  "docs/operate/recover.md: patina restore s3://backups/payments --dir /var/lib/patina          # on the first new host":
-    procedure,
+  "docs/operate/recover.md: patina restore s3://backups/payments --dir /var/lib/patina": procedure,
   "docs/operate/security.md: patina tls replace-authority": procedure,
   "docs/start/from/postgresql.md: patina export back.sql --format postgres":
     "it needs PostgreSQL; test/integration/postgres/export.test.ts does the same",
@@ -98,16 +108,28 @@ export const cannotRun: Readonly<Record<string, string>> = {
     "it needs a dead member; test/integration/cluster/operator-limits.test.ts has one",
   "docs/operate/install.md: npm ci && npm pack                         # in a clone: patina-VERSION.tgz":
     "it installs the package, as test/integration/packaging/package.test.ts does",
-  "docs/operate/install.md: patina agent --dir /var/lib/patina --init                           # on the first host":
-    "it takes several hosts; test/integration/cluster/join-tokens.test.ts has its like",
   'docs/operate/install.md: cp "$(npm root -g)/patina/packaging/patina.service" /etc/systemd/system/':
     service,
-  "docs/operate/canaries.md: patina canary start services      # on any node, for what is written from now on":
-    "it takes several nodes; test/integration/cluster/canary.test.ts has its like",
-  "docs/operate/backup.md: patina backup list                                 # what there is; on any machine: patina backup list s3://backups/payments":
-    "it asks a store of one's own; test/integration/node/continuous-backup.test.ts has its like",
   "docs/simulate/real-nodes.md: patina run --use raft.ts --nodes 5 --trace real.ndjson": real,
   "docs/simulate/real-nodes.md: patina tls init --dir certs --cluster lab": real,
+  "docs/operate/install.md: patina agent --dir /var/lib/patina --init --cluster payments": joins,
+  "docs/operate/install.md: patina join-token create --issuer": joins,
+  "docs/operate/install.md: patina agent --dir /var/lib/patina --join 10.0.0.1 --token TOKEN":
+    joins,
+  "docs/operate/install.md: APP_TOKEN=$(patina token create app --cluster --read kv --write kv)":
+    "it needs an issuer; procedures.test.ts has its like",
+  "docs/operate/joining.md: patina join-token create                                            # on an issuer":
+    joins,
+  "docs/operate/canaries.md: patina canary start kv": canaries,
+  "docs/operate/canaries.md: patina canary release kv": canaries,
+  "docs/operate/backup.md: patina backup /mnt/backups/": backups,
+  "docs/operate/backup.md: patina backup verify /mnt/backups/": backups,
+  "docs/operate/recover.md: cp /mnt/safe/* /var/lib/patina/": procedure,
+  "docs/operate/recover.md: patina agent --dir /var/lib/patina --join 10.0.0.4 --token TOKEN":
+    procedure,
+  "docs/operate/recover.md: patina members forget 10.0.0.2:8787":
+    "it needs lost members; procedures.test.ts has its like",
+  "docs/operate/upgrade.md: systemctl stop patina": service,
   "docs/operate/backup.md: systemctl stop patina": service,
   "docs/operate/backup.md: patina reseed --join 3141592653 s3://backups/payments --at '2026-12-24 03:00'":
     procedure,

@@ -173,7 +173,7 @@ test("after all hosts are lost, a backup brings back rows, tokens, revocations a
   await Promise.all([a.stop(), member.stop()]);
   const procedure = new Procedure("operate/recover.md", "When all hosts are lost", {
     ...values,
-    "10.0.0.1": first.gossip,
+    "10.0.0.4": first.gossip,
     "--init": "--init --name d",
   });
   await procedure.on(first, 3);
@@ -183,9 +183,9 @@ test("after all hosts are lost, a backup brings back rows, tokens, revocations a
   await replicates("recovered", second, first);
   await expect.poll(() => statusWith(appToken, second), patience).toBe(200);
   await expect.poll(() => second.metric("revoked_members"), patience).toBe(1);
-  await new Procedure("discovery/voters.md", "When the majority is lost", { "a d e": "d" }).on(
-    first,
-  );
+  await new Procedure("discovery/voters.md", "When the majority is lost", {
+    "db-4 db-5 db-6": "d",
+  }).on(first);
   await new Procedure("operate/recover.md", "A version that cannot be merged").on(first);
 });
 

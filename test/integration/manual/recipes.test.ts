@@ -1,4 +1,4 @@
-/** The programs of docs/develop/recipes.md print what the page shows. They and the tests of the adapters share one node. */
+/** The complete programs of the manual print what their pages show. They and the tests of the adapters share one node. */
 import { once } from "node:events";
 import { mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { createServer, request } from "node:http";
@@ -16,17 +16,19 @@ import { PatinaKysely } from "../../../packaging/exports/kysely.ts";
 import type { NodeProcess } from "../../../runtime/lab/cluster/node-process.ts";
 import { needs } from "../../support/needs.ts";
 import { examplesOf, root } from "./examples.ts";
+import { recipePages } from "./exceptions.ts";
 import { inClone, outputOf, typeErrors } from "./programs.ts";
 import { startNode } from "./shell-run.ts";
 
-const blocks = examplesOf("docs/develop/recipes.md");
+const blocks = recipePages.flatMap(examplesOf);
 const folder = mkdtempSync(join(tmpdir(), "patina-recipes-"));
 let node: NodeProcess;
 let api: string;
 let client: PatinaClient;
 
 beforeAll(async () => {
-  const schema = blocks.find(({ language }) => language === "sql")?.text ?? "";
+  const tables = blocks.filter(({ language }) => language === "sql").map((block) => block.text);
+  const schema = [...new Set(tables)].join("");
   writeFileSync(join(folder, "schema.sql"), schema);
   writeFileSync(join(folder, "package.json"), '{"type":"module"}');
   symlinkSync(join(root, "node_modules"), join(folder, "node_modules"));

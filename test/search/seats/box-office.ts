@@ -1,4 +1,4 @@
-/** The recipe of docs/promises.md under faults. Seats go on sale one after the other. */
+/** The recipe of docs/develop/only-once.md under faults. Seats go on sale one after the other. */
 import { defineModule } from "../../../sim/module/api.ts";
 
 export const seats = 24;

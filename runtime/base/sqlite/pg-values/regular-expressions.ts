@@ -19,7 +19,7 @@ const tooComplex = (): PgError => new PgError("54000", "regular expression is to
 const refused = (what: string): PgError =>
   notSupported(
     `${what} in a regular expression is not supported`,
-    "docs/develop/postgres.md lists the syntax.",
+    "docs/reference/postgres-sql.md lists the syntax.",
   );
 
 /** By how they are written, and as RE2 reads them between brackets. */

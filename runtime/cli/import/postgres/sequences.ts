@@ -1,4 +1,4 @@
-/** Declares a dump's sequences, and the serial and identity columns that use them (docs/develop/tables.md, "Sequences"). */
+/** Declares a dump's sequences, and the serial and identity columns that use them (docs/reference/schema-rules.md, "Sequences"). */
 import { usualSequenceName } from "../../../../core/schema/sequences.ts";
 import { columnType, identifier } from "../../../front/postgres/ddl/column-types.ts";
 import type { Column, Table } from "../../../front/postgres/ddl/definitions.ts";

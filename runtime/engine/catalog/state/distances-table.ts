@@ -87,7 +87,7 @@ export class DistancesTable {
     const all = reader.snapshot(() => {
       const definition = "SELECT sql FROM sqlite_schema WHERE name = 'catalog_distances'";
       if (!reader.all<{ sql: string }>(definition).some(yieldsName))
-        throw new Error("your schema uses or has used this name; see docs/discovery/services.md");
+        throw new Error("your schema uses or has used this name; see docs/reference/catalog.md");
       return reader.all<Row>(`SELECT ${columns} FROM catalog_distances`);
     });
     const stored = new Map(all.map((row) => [row.node, { ...row }]));

@@ -172,5 +172,5 @@ const refused = (why: string): OpError =>
   new OpError(
     "SQLITE_AUTH",
     why,
-    "docs/develop/schema-changes.md lists what a schema change can do",
+    "docs/reference/schema-change-rules.md lists what a schema change can do",
   );

@@ -148,7 +148,7 @@ function querystring(properties: Fields["properties"]): Pick<RouteSchema, "query
 function lockRequest(summary: string, properties: object, answer: object): RouteSchema {
   const required = Object.keys(ofLock).filter((name) => name in properties);
   const response = {
-    200: json("See docs/discovery/locks.md", { type: "object", properties: answer }),
+    200: json("See docs/reference/agreement.md", { type: "object", properties: answer }),
     ...failed,
   };
   return described({ summary, body: { type: "object", required, properties }, response });
@@ -352,7 +352,7 @@ export const schemas = {
     response: { 200: lines('{"notify":["update"|"delete",[key…]]}…'), ...failed },
   }),
   streamsSocket: described({
-    summary: "A WebSocket for many live queries and table updates (docs/develop/live-queries.md)",
+    summary: "A WebSocket for many live queries and table updates (docs/reference/streams.md)",
     ...querystring({ heartbeat: sharedHeartbeat, ...byBrowser }),
     response: { 101: { description: "Switching to WebSocket" }, ...failed },
   }),

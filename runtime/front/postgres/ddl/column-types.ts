@@ -1,4 +1,4 @@
-/** Declares PostgreSQL's types so that the listener shows them as they were (docs/develop/postgres.md, "Types"). */
+/** Declares PostgreSQL's types so that the listener shows them as they were (docs/reference/postgres-sql.md, "Types"). */
 import type * as Pg from "libpg-query";
 import { nameInSql } from "../../../../core/schema/schema-text.ts";
 import { quoteName } from "../../../../core/sql/quoting.ts";

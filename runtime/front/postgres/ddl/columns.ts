@@ -56,7 +56,7 @@ function typeNamed(draft: Draft, name: Pg.TypeName): ColumnType {
   if (!type.isText || textTypes.test(scalar) || draft.enums.has(scalar)) return type;
   if (missingTypes.test(scalar)) throw unsupported(`type ${scalar}`);
   throw new PgError("42704", `type "${scalar}" does not exist`, {
-    hint: "docs/develop/postgres.md lists the types.",
+    hint: "docs/reference/postgres-sql.md lists the types.",
   });
 }
 

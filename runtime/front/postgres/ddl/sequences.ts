@@ -1,4 +1,4 @@
-/** Translates the options of a sequence, and the type of a column that has one (docs/develop/tables.md, "Sequences"). */
+/** Translates the options of a sequence, and the type of a column that has one (docs/reference/schema-rules.md, "Sequences"). */
 import type * as Pg from "libpg-query";
 import { sequenceMark, whyNoSequence } from "../../../../core/schema/sequences.ts";
 import { as, builtInName, constantText } from "../sql/tree.ts";

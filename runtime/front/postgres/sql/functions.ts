@@ -248,7 +248,7 @@ const table: Readonly<Record<string, readonly Overload[]>> = {
 export function noFunction(name: string, args: readonly Expr[]): PgError {
   const types = args.map(({ type }) => shown(type)).join(", ");
   return new PgError("42883", `function ${name}(${types}) does not exist`, {
-    hint: "You might need to add explicit type casts. docs/develop/postgres.md lists the functions.",
+    hint: "You might need to add explicit type casts. docs/reference/postgres-sql.md lists the functions.",
   });
 }
 

@@ -84,7 +84,7 @@ export function tooDeep(): PgError {
 
 export function unsupported(
   what: string,
-  hint = "docs/develop/postgres.md lists the SQL that is supported.",
+  hint = "docs/reference/postgres-sql.md lists the SQL that is supported.",
 ): PgError {
   return notSupported(`${what} is not supported`, hint);
 }

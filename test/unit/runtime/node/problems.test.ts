@@ -49,7 +49,7 @@ test("the manual lists every code under its severity", () => {
     new URL("../../../../docs/operate/troubleshooting.md", import.meta.url),
     "utf8",
   );
-  const listed = [...page.matchAll(/^\| `(\w+)`/gm)].map(
+  const listed = [...page.matchAll(/^### `(\w+)`/gm)].map(
     ({ 1: code, index }) => `${code} ${index < page.indexOf("## Warnings") ? "error" : "warning"}`,
   );
   const known = Object.entries(problemKinds).map(([code, [severity]]) => `${code} ${severity}`);

@@ -272,8 +272,12 @@ test("docs/reference/configuration.md lists every setting with its default", () 
     new URL("../../../../../docs/reference/configuration.md", import.meta.url),
     "utf8",
   );
+  const tables = text.split(/^## /m).find((section) => section.startsWith("All settings")) ?? "";
   const rows = new Map(
-    [...text.matchAll(/^\| `([a-z][a-z_.]*)` \| (.+?) \|/gm)].map(([, key, value]) => [key, value]),
+    [...tables.matchAll(/^\| `([a-z][a-z_.]*)` \| (.+?) \|/gm)].map(([, key, value]) => [
+      key,
+      value,
+    ]),
   );
   expect([...rows.keys()]).toEqual(Object.keys(settings));
   for (const [key, { initial }] of Object.entries(settings)) {
