@@ -8,11 +8,22 @@ export interface Plan {
   readonly seed: string;
 }
 
+/** The code that computed the rows. Files of earlier releases may lack every member. */
+export interface Source {
+  /** The version, and a hash of the code. */
+  readonly patina?: string;
+  /** Absent where Patina did not run from a clone. */
+  readonly commit?: string;
+  /** The sources differed from that commit. */
+  readonly modified?: true;
+  /** For rows whose run recorded no commit: the commit that last changed them. Older code may have computed them. */
+  readonly publishedIn?: string;
+}
+
 export interface Results extends Plan {
   /** The command that repeats it. */
   readonly command: string;
-  /** How it was run, which has no influence on what came out. */
-  readonly run: { readonly node: string; readonly cpuSeconds: number };
+  readonly run: Source & { readonly node: string; readonly cpuSeconds: number };
   readonly claims: readonly Claim[];
   readonly summary: object;
   /** Cells and what was measured in them, in the order of the cells. */
@@ -27,9 +38,7 @@ export interface Done {
   readonly row: Flat;
 }
 
-export interface Shard extends Plan {
-  /** The version and build that ran it; absent in the shards of Patina 0.3 and older. */
-  readonly patina?: string;
+export interface Shard extends Plan, Source {
   readonly shard: { readonly index: number; readonly of: number; readonly node: string };
   readonly done: readonly Done[];
 }
@@ -44,7 +53,7 @@ export function resultsOf(
   experiment: Experiment,
   plan: Plan,
   done: readonly Done[],
-  node: string,
+  ranOn: Source & { readonly node: string },
 ): Results {
   const ordered = done.toSorted((a, b) => a.index - b.index);
   const rows = ordered.map(({ row }) => row);
@@ -53,7 +62,7 @@ export function resultsOf(
   return {
     ...plan,
     command: commandOf(plan),
-    run: { node, cpuSeconds: Math.round(cpuSeconds * 10) / 10 },
+    run: { ...ranOn, cpuSeconds: Math.round(cpuSeconds * 10) / 10 },
     claims: experiment.claims(summary, plan.size),
     summary,
     rows,

@@ -71,7 +71,10 @@ export function mergeShards(
         "another version of Patina",
     );
   }
-  return resultsOf(experiment, { experiment: experiment.name, size, seed }, done, node);
+  // All shards ran the same code, so the commit of any describes them all.
+  const { patina, commit, modified } = first.shard;
+  const plan = { experiment: experiment.name, size, seed };
+  return resultsOf(experiment, plan, done, { patina, commit, modified, node });
 }
 
 /** Whether `row` is a measurement of `cell`. */

@@ -23,9 +23,9 @@ import { nearest } from "../../../core/base/nearest.ts";
 import { exitCodes, systemReason, usageError } from "../common/exit-codes.ts";
 import type { ExitCode } from "../common/exit-codes.ts";
 import { formatTable } from "../common/table.ts";
-import { programFingerprint } from "../common/version.ts";
 import { mergeShards, readShard } from "./experiment-merge.ts";
 import { runCells } from "./experiment-run.ts";
+import { programSource } from "./experiment-source.ts";
 import { formatDuration } from "../common/format.ts";
 import type { Terminal } from "../common/terminal.ts";
 
@@ -74,7 +74,7 @@ export async function runExperiments(
   // Loaded before the cells run, so that a source file edited meanwhile cannot break the pages.
   const all = folder === null || flags.shard !== undefined ? null : await loadAll();
   const size: Size = flags.quick === true ? "quick" : "full";
-  const patina = flags.shard && programFingerprint();
+  const source = programSource();
   let ok = true;
   for (const experiment of experiments) {
     const plan = { experiment: experiment.name, size, seed: flags.seed };
@@ -87,14 +87,14 @@ export async function runExperiments(
     if (shard !== null) {
       const part: Shard = {
         ...plan,
-        patina,
+        ...source,
         shard: { index: shard[0], of: shard[1], node: process.version },
         done: done.toSorted((a, b) => a.index - b.index),
       };
       writeShard(part, flags, terminal);
       continue;
     }
-    const results = resultsOf(experiment, plan, done, process.version);
+    const results = resultsOf(experiment, plan, done, { ...source, node: process.version });
     if (folder !== null) writeResults(folder, experiment, results);
     printResults(experiment, results, folder, flags, terminal);
     terminal.talk(

@@ -13,7 +13,7 @@ test.each(experimentNames)("%s --quick", async (name) => {
     done.push({ index, ...(await runCell({ experiment: name, cell })) });
   }
   const plan = { experiment: name, size: "quick", seed: "test" } as const;
-  const results = resultsOf(experiment, plan, done, process.version);
+  const results = resultsOf(experiment, plan, done, { node: process.version });
   expect(results.rows).toHaveLength(cells.length);
   expect(results.claims.length).toBeGreaterThan(0);
   expect(results.claims.filter(({ holds }) => !holds)).toEqual([]);
