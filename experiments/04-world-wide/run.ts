@@ -57,8 +57,9 @@ function cells(size: Size, seed: string): Cell[] {
     { ...full, writers: 1 },
     { ...full, characters: 2000 },
     { ...full, mode: "flood", commits: 200 },
+    { ...full, nodes: 160, writers: 160, commits: 100 },
   ];
-  return withSeeds(all, seed, () => 1);
+  return withSeeds(all, seed, (cell) => (cell === full ? 6 : 3));
 }
 
 function summarise(rows: readonly (Cell & Row)[]): Summary {

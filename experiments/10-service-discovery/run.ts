@@ -27,6 +27,7 @@ function cells(size: Size, seed: string): Cell[] {
     { nodes: 800, profile: "wan", loss: 0.01 },
     { nodes: 800, profile: "lan", loss: 0.01 },
     { nodes: 800, profile: "lan", loss: 0.05 },
+    { nodes: 40, profile: "lan", loss: 0.01 },
   ] as const;
   return withSeeds(settings, seed, () => 1);
 }
