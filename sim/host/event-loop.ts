@@ -104,6 +104,14 @@ export class EventLoop {
     return true;
   }
 
+  /** Takes the transaction that waits right behind the one being handled, if the process can go on. */
+  nextTask(): Task | undefined {
+    if (this.#node.life !== "running" || this.isHeld) return undefined;
+    const task = this.#waiting.nextTask();
+    if (task !== undefined) this.#queued--;
+    return task;
+  }
+
   addSignal(event: Event): void {
     this.#waiting.addSignal(event);
     this.#queued++;

@@ -19,6 +19,9 @@ import { type Item, Signal } from "./waiting.ts";
 import type { WallClock } from "./wall-clock.ts";
 import type { HostWorld } from "./world-port.ts";
 
+/** The most transactions in a real node's group commit. */
+const maxGroupSize = 64;
+
 export interface Program {
   handle(now: Now, event: Event, out: Effect[]): void;
 }
@@ -219,6 +222,16 @@ export abstract class Host {
       item.run();
     } else {
       this.commit(item);
+      if (this.processor !== null) this.#commitRestOfGroup();
+    }
+  }
+
+  /** As in a real node, waiting transactions share one commit, and their versions one packet per peer. */
+  #commitRestOfGroup(): void {
+    for (let size = 1; size < maxGroupSize; size++) {
+      const task = this.loop.nextTask();
+      if (task === undefined) return;
+      this.commit(task);
     }
   }
 

@@ -346,9 +346,13 @@ export class SimNode extends Host {
     }
     const { chunks, summary } = outcome;
     this.#world.committed(this, task, chunks, summary);
-    const spent = cost.commitCost(chunks) + (this.processor?.commitCost ?? 0);
+    const spent = cost.commitCost(chunks) + (this.processor?.commitCost() ?? 0);
     if (chunks.length === 0) this.loop.spend(spent);
-    else this.handle({ type: "committed", chunks, summary }, spent);
+    else
+      this.handle(
+        { type: "committed", chunks, summary, busy: this.processor?.saturation() },
+        spent,
+      );
     if (task.type === "sql") task.done?.(outcome);
     else if (task.type === "work") task.done(true);
   }

@@ -8,6 +8,7 @@ import { evCall } from "../kernel/event-kinds.ts";
 import type { Kernel } from "../kernel/kernel.ts";
 import type { Packet } from "../network/packet.ts";
 import type { CpuCosts, CpuSpec, Scenario } from "../scenario/scenario.ts";
+import { Saturation } from "./saturation.ts";
 
 /** Real nodes close a connection that was idle for this long. */
 const connectionIdleUs = 300_000_000;
@@ -25,7 +26,9 @@ export class Processor {
   readonly #isWarm: boolean;
   /** All nodes of the machine, this one included. */
   readonly #machine: Processor[];
+  readonly #saturation: Saturation;
   #boot = 0;
+  #committedUs = -1;
   #busyUntilUs = -1;
   /** The start that is under way. */
   #start: { leftUs: number } | null = null;
@@ -37,6 +40,7 @@ export class Processor {
     this.#kernel = kernel;
     this.costs = cpu.costs;
     this.#cores = cpu.cores;
+    this.#saturation = new Saturation(cpu.cores);
     this.#isSigned = scenario.signed === true;
     this.#isWarm = scenario.start === "warm" && kernel.nowUs === 0;
     this.#machine = neighbour === null ? [] : neighbour.#machine;
@@ -86,8 +90,18 @@ export class Processor {
     return this.#connect(packet.from, packet.fromBoot) + this.costs.receiveUs;
   }
 
-  get commitCost(): number {
-    return this.costs.transactionUs + (this.#isSigned ? this.costs.signatureUs : 0);
+  /** Transactions that run at one instant are a group, and share a commit. */
+  commitCost(): number {
+    const { transactionUs, requestUs = 0, signatureUs } = this.costs;
+    const isFirst = this.#committedUs !== this.#kernel.nowUs;
+    this.#committedUs = this.#kernel.nowUs;
+    return (isFirst ? transactionUs : 0) + requestUs + (this.#isSigned ? signatureUs : 0);
+  }
+
+  /** From 0 on an idle machine to 1 on a saturated one. */
+  saturation(): number {
+    const usedUs = this.#machine.reduce((us, node) => us + node.usedUs, 0);
+    return this.#saturation.read(this.#kernel.nowUs, usedUs);
   }
 
   /** One signature check covers all versions of an author in a request. */

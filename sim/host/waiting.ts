@@ -99,6 +99,16 @@ export class Waiting {
     return this.#due.shift();
   }
 
+  /** Takes the next of the timers and transactions, if that is a transaction. */
+  nextTask(): Task | undefined {
+    const item = this.#due.peek();
+    if (typeof item !== "object" || item.type === "read") return undefined;
+    this.#due.shift();
+    this.#dues--;
+    if (this.#dueLeft > 0) this.#dueLeft--;
+    return item;
+  }
+
   /** Empties the queues, calling `each` for every item. */
   clear(each: (item: Item) => void): void {
     for (let item = this.#input.shift(); item !== undefined; item = this.#input.shift()) each(item);

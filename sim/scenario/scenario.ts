@@ -182,7 +182,9 @@ export interface CpuCosts {
   readonly handshakeUs: number;
   /** To make or check one, if the scenario is `signed`. */
   readonly signatureUs: number;
-  /** A commit, or a request to the store. */
+  /** A client's transaction, apart from its commit. */
+  readonly requestUs?: number;
+  /** A commit, which waiting transactions share, or a request to the store. */
   readonly transactionUs: number;
   /** For each version merged, or each chunk of a large one. */
   readonly mergeUs: number;
