@@ -40,6 +40,9 @@ const everyMs = 50;
 const settling = 40;
 const afterMs = 60_000;
 
+/** The cluster size for the runs with crashes. */
+export const crashNodes = 200;
+
 export function measure(cell: Cell): Row {
   const { way, nodes, crashed, seed } = cell;
   if (way === "tree" || way === "flood") return measureFleet(cell, way);

@@ -49,6 +49,9 @@ export type Row = Readonly<{
   byBroadcast: number;
 }>;
 
+export const profile = "wan";
+/** The size of all fleets but a small one. */
+export const fleetNodes = 800;
 const perSecond = 200;
 const afterMs = 8000;
 
@@ -59,6 +62,7 @@ export function measure(cell: Cell): Row {
       nodes: Array.from({ length: nodes }, (_, i) => ({ name: `n${i}`, region: regionOf(i) })),
       durationMs: 3_600_000,
       network: { latencyMs: { geo: "world" }, loss },
+      profile,
       broadcast: mode,
       start: "warm",
       settings: { gossip: batches ? {} : { batchMs: 0 } },
@@ -139,6 +143,7 @@ function ascending(values: readonly number[]): Float64Array {
 /** The label that distinguishes a line from the others. */
 export function nameOf({ mode, loss, writers, nodes, characters, batches }: Line): string {
   const parts = [`${mode}, ${loss * 100} %`];
+  if (nodes !== fleetNodes) parts.push(`${nodes} nodes`);
   if (!batches) parts.push("no batches");
   if (writers < nodes) parts.push("one writer");
   if (characters > 100) parts.push(`${characters.toLocaleString("en-US")} characters`);

@@ -2,6 +2,7 @@ import { drawFigure } from "../../runtime/lab/plot/draw.ts";
 import type { Point, Series } from "../../runtime/lab/plot/figure.ts";
 import { colours } from "../../runtime/lab/plot/palette.ts";
 import type { Estimate } from "../../runtime/lab/plot/statistics.ts";
+import { targets } from "./claims.ts";
 import { nameOf } from "./measure.ts";
 import type { Line, Summary } from "./run.ts";
 
@@ -42,14 +43,14 @@ export function plot({ lines }: Summary): string {
           bars("pairs of commit and node, 99th percentile", colours.fifth, (line) => line.pairP99),
           bars("all nodes, 99th percentile", colours.second, (line) => line.allP99),
         ],
-        limits: [{ axis: "y", at: 400, label: "prediction for the 99th percentile" }],
+        limits: [{ axis: "y", at: targets.allP99Ms, label: "target for the 99th percentile" }],
       },
       {
         title: "Copies received per node and commit",
         x,
         y: { label: "copies", scale: "linear" },
         series: [bars("copies", colours.fourth, (line) => line.copies)],
-        limits: [{ axis: "y", at: 1.3, label: "prediction" }],
+        limits: [{ axis: "y", at: targets.copies, label: "target" }],
       },
     ],
   });

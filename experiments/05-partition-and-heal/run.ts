@@ -1,8 +1,8 @@
 /** How soon, and with how many bytes, two halves of a cluster become one again. */
-import { type Claim, experiment, type Size, withSeeds } from "../framework/experiment.ts";
-import { rangeText } from "../../runtime/lab/plot/figure-text.ts";
+import { experiment, type Size, withSeeds } from "../framework/experiment.ts";
 import { markdownTable } from "../framework/page.ts";
 import { type Estimate, estimate, groupBy } from "../../runtime/lab/plot/statistics.ts";
+import { claims, longCutSec } from "./claims.ts";
 import { type Cell, measure, type Row } from "./measure.ts";
 import { plot } from "./plot.ts";
 
@@ -27,8 +27,6 @@ export interface Summary {
   readonly lines: readonly Line[];
 }
 
-/** Shorter cuts may end before anybody is declared down. */
-const longCutSec = 10;
 const base: Setting = { kind: "rows", nodes: 16, cutSec: 60, perSec: 20 };
 const members: Setting = { kind: "members", nodes: 100, cutSec: 120, perSec: 0 };
 /** Cuts about as long as a suspicion, which heal while members are being declared down. */
@@ -59,9 +57,6 @@ const quickSettings: readonly Setting[] = [
   { ...members, nodes: 20 },
   { ...members, nodes: 20, cutSec: 8 },
 ];
-
-/** By members: how soon all lists are to agree after a cut of 120 s, in seconds. */
-const predictions: Readonly<Record<number, number>> = { 100: 10, 1000: 30 };
 
 function cells(size: Size, seed: string): Cell[] {
   if (size === "quick") return withSeeds(quickSettings, seed, () => 1);
@@ -98,87 +93,6 @@ function summarise(rows: readonly (Cell & Row)[]): Summary {
     };
   });
   return { lines };
-}
-
-function claims({ lines }: Summary, size: Size): Claim[] {
-  const data = lines.filter(({ kind }) => kind !== "members");
-  const rows = lines.filter(({ kind, cutSec }) => kind === "rows" && cutSec >= longCutSec);
-  const hot = lines.filter(({ kind }) => kind === "hot");
-  const healed = (of: readonly Line[]): Claim => {
-    const worst = Math.max(...of.map(({ healedMs }) => healedMs.most));
-    const lengths = of.map(({ cutSec }) => cutSec);
-    return {
-      text: `After cuts of ${Math.min(...lengths)} to ${Math.max(...lengths)} s every cluster holds the same data again within ${(Math.ceil(worst / 100) / 10).toFixed(1)} s of simulated time, in every run.`,
-      holds: worst < 3000,
-    };
-  };
-  const [least, most] = [
-    Math.min(...rows.map(({ ratio }) => ratio.least)),
-    Math.max(...rows.map(({ ratio }) => ratio.most)),
-  ];
-  const ofMembers = lines.filter(({ kind }) => kind === "members");
-  const sum = (of: (line: Line) => number): number =>
-    ofMembers.reduce((total, line) => total + of(line), 0);
-  const early = sum(({ falseDownRuns }) => falseDownRuns);
-  const latest = Math.max(...ofMembers.map(({ lastFalseDownMs }) => lastFalseDownMs));
-  const cuts = ofMembers.map(({ cutSec }) => cutSec);
-  const always: Claim[] = [
-    healed(data.filter(({ cutSec }) => cutSec < longCutSec)),
-    healed(data.filter(({ cutSec }) => cutSec >= longCutSec)),
-    {
-      text:
-        `When every write creates a new row and the cut lasts ${longCutSec} s or more, the ` +
-        `nodes send ${rangeText(least, most, 2)} times the bytes that they lack.`,
-      holds: most < 2,
-    },
-    {
-      text:
-        "When the same hundred rows are written repeatedly, overwritten versions are not " +
-        "sent: the nodes send at most " +
-        `${Math.max(...hot.map(({ ratio }) => ratio.most)).toFixed(2)} times the bytes of all ` +
-        "missed versions.",
-      holds: hot.every(({ ratio }) => ratio.most < 1),
-    },
-    orderClaim(data),
-    {
-      text:
-        early === 0
-          ? "No running member is declared down while member lists converge after cuts of " +
-            `${Math.min(...cuts)} to ${Math.max(...cuts)} s.`
-          : `While member lists converge after cuts of ${Math.min(...cuts)} to ` +
-            `${Math.max(...cuts)} s, running members are declared down in ${early} of ` +
-            `${sum(({ healedMs }) => healedMs.n)} runs, and only in the first ` +
-            `${Math.ceil(latest)} ms (the prediction is 50 ms, before an answer could arrive).`,
-      holds: latest < 50,
-    },
-  ];
-  if (size === "quick") return always;
-  return [
-    ...always,
-    ...ofMembers
-      .filter(({ cutSec }) => cutSec === members.cutSec)
-      .map(({ nodes, healedMs }): Claim => {
-        const predicted = predictions[nodes] as number;
-        return {
-          text:
-            `With ${nodes.toLocaleString("en")} members split into halves for 120 s, all ` +
-            `member lists agree ${(healedMs.median / 1000).toFixed(1)} s after the heal (the ` +
-            `prediction is ${predicted} s).`,
-          holds: healedMs.median / 1000 <= predicted,
-        };
-      }),
-  ];
-}
-
-function orderClaim(lines: readonly Line[]): Claim {
-  const shown = lines.reduce((sum, line) => sum + line.statesShown, 0);
-  const neverExisted = lines.reduce((sum, line) => sum + line.neverExisted, 0);
-  return {
-    text:
-      `While they catch up, the nodes show ${shown.toLocaleString("en")} states, of which ` +
-      `${neverExisted.toLocaleString("en")} never existed (the prediction is 0).`,
-    holds: shown > 0 && neverExisted === 0,
-  };
 }
 
 function values({ lines }: Summary): Record<string, string> {
@@ -224,6 +138,11 @@ export default experiment<Cell, Row, Summary>({
     "How soon after a partition heals do all nodes hold the same data again, and how many " +
     "bytes does that take?",
   measured: [],
+  profiles: ["lan"],
+  spotChecks: [
+    { kind: "rows", nodes: 16, cutSec: 10 },
+    { kind: "members", cutSec: 9 },
+  ],
   cells,
   weight: ({ kind, nodes, cutSec, perSec }) =>
     nodes * cutSec * (kind === "members" ? 1 : perSec) * 1e-4 + 0.1,

@@ -1,8 +1,9 @@
 /** What it costs a node to learn which versions it lacks. */
-import { type Claim, experiment, type Size, withSeeds } from "../framework/experiment.ts";
+import { experiment, type Size, withSeeds } from "../framework/experiment.ts";
 import { markdownTable } from "../framework/page.ts";
 import { readable } from "../../runtime/lab/plot/axes.ts";
 import { type Estimate, estimate, groupBy } from "../../runtime/lab/plot/statistics.ts";
+import { claims } from "./claims.ts";
 import { allVersions, makeBooks, type Pattern } from "./holdings.ts";
 import { digests, rangeReconciliation, versionRanges } from "./methods.ts";
 import { plot } from "./plot.ts";
@@ -87,60 +88,6 @@ function summarise(rows: readonly (Cell & Row)[]): Summary {
   return { lines };
 }
 
-function claims({ lines }: Summary, size: Size): Claim[] {
-  const equal = lines.filter(({ differences }) => differences === 0);
-  const most = Math.max(...equal.map(({ actors }) => actors));
-  const atMost = equal.find(({ actors }) => actors === most) as Line;
-  const always: Claim[] = [
-    {
-      text:
-        `Two nodes in agreement confirm it with ${atMost.bytes.digests.median} bytes, however ` +
-        "many actors there are; full version ranges take " +
-        `${readable(atMost.bytes.ranges.median)} bytes with ${most.toLocaleString("en")} actors.`,
-      holds: equal.every(
-        ({ bytes }) =>
-          bytes.digests.median === atMost.bytes.digests.median && bytes.digests.median < 64,
-      ),
-    },
-    {
-      text: "When they differ, digests never cost more than the full ranges plus one hash per bucket.",
-      holds: lines.every(({ bytes }) => bytes.digests.most <= bytes.ranges.most + 700),
-    },
-  ];
-  if (size === "quick") return always;
-  const find = (pattern: Pattern, actors: number, differences: number): Line =>
-    lines.find(
-      (line) =>
-        line.pattern === pattern && line.actors === actors && line.differences === differences,
-    ) as Line;
-  const cut = find("tail", 1000, 100_000);
-  const few = find("holes", 10_000, 10);
-  const scattered = find("holes", 1000, 100_000);
-  return [
-    ...always,
-    {
-      text:
-        "After a cut (the newest 100,000 versions of 1,000 actors are missing), digests and " +
-        `ranges take ${readable(cut.bytes.digests.median)} bytes, range-based reconciliation ` +
-        `${readable(cut.bytes.reconciliation.median)}: a range describes consecutive versions ` +
-        "with two numbers.",
-      holds: cut.bytes.digests.median < cut.bytes.reconciliation.median / 10,
-    },
-    {
-      text:
-        "For ten single versions among 10,000 actors, range-based reconciliation takes " +
-        `${readable(few.bytes.reconciliation.median)} bytes in ${few.trips.reconciliation} ` +
-        `round trips, digests ${readable(few.bytes.digests.median)} in ${few.trips.digests}, ` +
-        `full ranges ${readable(few.bytes.ranges.median)}.`,
-      holds: few.bytes.digests.median < few.bytes.ranges.median,
-    },
-    {
-      text: `For 100,000 single versions scattered over 1,000 actors, digests take ${readable(scattered.bytes.digests.median)} bytes and range-based reconciliation ${readable(scattered.bytes.reconciliation.median)}.`,
-      holds: scattered.bytes.digests.median < scattered.bytes.reconciliation.median,
-    },
-  ];
-}
-
 function values({ lines }: Summary): Record<string, string> {
   const table = markdownTable([
     [
@@ -172,6 +119,11 @@ export default experiment<Cell, Row, Summary>({
   question:
     "How many bytes does a node need to learn which versions it lacks, by version ranges, digests and range-based reconciliation?",
   measured: [],
+  profiles: [],
+  spotChecks: [
+    { pattern: "tail", actors: 100, differences: 100 },
+    { pattern: "holes", actors: 1000, differences: 10 },
+  ],
   cells,
   runCell,
   summarise,

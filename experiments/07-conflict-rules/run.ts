@@ -1,18 +1,10 @@
 /** Two rules for who wins when transactions collide. */
-import { type Claim, experiment, type Size, withSeeds } from "../framework/experiment.ts";
+import { experiment, type Size, withSeeds } from "../framework/experiment.ts";
 import { markdownTable } from "../framework/page.ts";
 import { type Estimate, estimate, groupBy } from "../../runtime/lab/plot/statistics.ts";
+import { claims } from "./claims.ts";
 import { play, type Verdicts } from "./history.ts";
-import {
-  type Cell,
-  delays,
-  type Line,
-  linesOf,
-  middle,
-  type Row,
-  skews,
-  type Summary,
-} from "./lines.ts";
+import { type Cell, delays, type Line, middle, type Row, skews, type Summary } from "./lines.ts";
 import { plot } from "./plot.ts";
 import { counterOrder, stampOrder } from "./rules.ts";
 
@@ -55,66 +47,6 @@ function summarise(rows: readonly (Cell & Row)[]): Summary {
   return { lines };
 }
 
-function claims(summary: Summary, size: Size): Claim[] {
-  const { lines } = summary;
-  const stamps = lines.filter(({ rule }) => rule === "stamp");
-  const counters = lines.filter(({ rule }) => rule === "counter");
-  const sum = (some: readonly Line[]): number =>
-    some.reduce((total, { undone }) => total + undone, 0);
-  const atMiddle = (rule: Cell["rule"]): Line =>
-    lines.find(
-      (line) =>
-        line.rule === rule && line.delayMs === middle.delayMs && line.skewMs === middle.skewMs,
-    ) as Line;
-  const [stamp, counter] = [atMiddle("stamp"), atMiddle("counter")];
-  const bySkew = linesOf(summary, "stamp", "skewMs");
-  const worst = bySkew.at(-1) as Line;
-  const always: Claim[] = [
-    {
-      text:
-        "Neither rule ever shows a transaction that another one had seen and overwritten " +
-        `(${sum(stamps)} rows under stamp order, ${sum(counters)} under counters), with ` +
-        `clocks up to ${Math.max(...skews) / 1000} s off.`,
-      holds: sum(lines) === 0,
-    },
-    {
-      text:
-        "When transactions write the same columns of the same rows, stamp order never mixes " +
-        `two of them; per-cell counters do on ${percent(counter.mixed)} of the rows on which ` +
-        "transactions collide.",
-      holds: stamps.every(({ mixed }) => mixed.most === 0) && counter.mixed.median > 0.05,
-    },
-    {
-      text:
-        "All nodes name the same last writer under stamp order; under counters they disagree " +
-        `on ${percent(counter.disputed)} of all rows, where equal values were written.`,
-      holds: stamps.every(({ disputed }) => disputed.most === 0) && counter.disputed.most > 0,
-    },
-  ];
-  if (size === "quick") return always;
-  return [
-    ...always,
-    {
-      text:
-        "With clocks within 10 ms of real time, stamp order picks a transaction other than " +
-        `the latest on ${percent(stamp.notLatest)} of the rows, counters on ` +
-        `${percent(counter.notLatest)} (and a mixture on ${percent(counter.mixed)} more).`,
-      holds: stamp.notLatest.high < counter.notLatest.low,
-    },
-    {
-      text:
-        "Stamp order depends on the clocks: with 5 s of skew it picks a transaction other " +
-        `than the latest on ${percent(worst.notLatest)} of the rows, no better than a rule ` +
-        "that ignores time. Counters do not depend on clocks.",
-      holds: worst.notLatest.median > stamp.notLatest.median,
-    },
-  ];
-}
-
-function percent({ median }: Estimate): string {
-  return `${(median * 100).toFixed(median < 0.1 ? 1 : 0)} %`;
-}
-
 function values(summary: Summary): Record<string, string> {
   const text = ({ median, low, high }: Estimate): string =>
     `${(median * 100).toFixed(1)} (${(low * 100).toFixed(1)}–${(high * 100).toFixed(1)})`;
@@ -148,6 +80,11 @@ export default experiment<Cell, Row, Summary>({
     "When transactions collide, which one survives, entirely or in part, under stamp order " +
     "and under per-cell counters?",
   measured: [],
+  profiles: [],
+  spotChecks: [
+    { rule: "stamp", ...middle },
+    { rule: "counter", ...middle },
+  ],
   cells,
   runCell,
   summarise,

@@ -49,7 +49,7 @@ export function plot({ lines }: Summary): string {
       x,
       y: { label: "peak GB", scale: "linear" },
       series: [series("memory", colours.second, (line) => line.peakMb, 1 / 1000)],
-      limits: [{ axis: "y", at: 8, label: "prediction at 10,000" }],
+      limits: [{ axis: "y", at: 8, label: "target at 10,000" }],
     },
     {
       title: "Messages per second, with data",

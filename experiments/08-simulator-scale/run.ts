@@ -2,10 +2,11 @@
 import { spawnSync } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import { simEngineOptions, simYoungMiB } from "../../runtime/lab/run/sim-engine.ts";
-import { type Claim, experiment, type Size, withSeeds } from "../framework/experiment.ts";
+import { experiment, type Size, withSeeds } from "../framework/experiment.ts";
 import { markdownTable } from "../framework/page.ts";
 import { readable } from "../../runtime/lab/plot/axes.ts";
 import { type Estimate, estimate, groupBy } from "../../runtime/lab/plot/statistics.ts";
+import { claims } from "./claims.ts";
 import { plot } from "./plot.ts";
 
 export type Kind = "membership" | "control" | "split-heal" | "random-nemesis";
@@ -46,8 +47,6 @@ export interface Summary {
   readonly lines: readonly Line[];
 }
 
-/** Predictions: messages a second on one core; times real time at 1,000; memory and real time at 10,000. */
-const predictions = { rate: 300_000, speedAt1000: 20, speedAt10000: 1, peakMbAt10000: 8000 };
 /** For 14,000 nodes. */
 const maxOldSpaceMb = 12_000;
 
@@ -112,44 +111,6 @@ function summarise(rows: readonly (Cell & Row)[]): Summary {
   return { lines };
 }
 
-function claims({ lines }: Summary, size: Size): Claim[] {
-  const find = (kind: Kind, nodes: number): Line | undefined =>
-    lines.find((line) => line.kind === kind && line.nodes === nodes && !line.checked);
-  if (size === "quick") {
-    return [
-      {
-        text: "Every run handles messages.",
-        holds: lines.every(({ messages }) => messages.least > 0),
-      },
-    ];
-  }
-  const [thousand, ten] = [find("membership", 1000) as Line, find("membership", 10_000) as Line];
-  const most = find("membership", 14_000) as Line;
-  const nemesis = find("random-nemesis", 50) as Line;
-  return [
-    {
-      text: `1,000 nodes run ${thousand.speed.median.toFixed(1)} times as fast as real time on one core (predicted: ${predictions.speedAt1000}).`,
-      holds: thousand.speed.median >= predictions.speedAt1000,
-    },
-    {
-      text: `10,000 nodes run ${ten.speed.median.toFixed(1)} times as fast as real time, in ${(ten.peakMb.median / 1000).toFixed(1)} GB (predicted: ${predictions.speedAt10000}, in ${predictions.peakMbAt10000 / 1000} GB).`,
-      holds:
-        ten.speed.median >= predictions.speedAt10000 &&
-        ten.peakMb.median <= predictions.peakMbAt10000,
-    },
-    {
-      text: `14,000 nodes run too, ${most.speed.median.toFixed(1)} times as fast as real time in ${(most.peakMb.median / 1000).toFixed(1)} GB.`,
-      holds: most.messages.least > 0,
-    },
-    {
-      text:
-        `50 nodes with data under random faults handle ${readable(nemesis.rate.median)} ` +
-        `messages per second of CPU time, each encoded and decoded (predicted: ${readable(predictions.rate)}).`,
-      holds: nemesis.rate.median >= predictions.rate,
-    },
-  ];
-}
-
 function values({ lines }: Summary): Record<string, string> {
   const text = ({ median, least, most }: Estimate, format: (n: number) => string): string =>
     least === most ? format(median) : `${format(median)} (${format(least)}–${format(most)})`;
@@ -186,6 +147,8 @@ export default experiment<Cell, Row, Summary>({
   question:
     "How many messages per second does the simulator handle, and how large can a cluster be?",
   measured: ["cpuSeconds", "peakMb", "youngMiB"],
+  profiles: ["lan"],
+  spotChecks: [],
   cells,
   weight: ({ kind, nodes, virtualSec }) =>
     kind === "membership" ? nodes * (virtualSec + 10) : 20_000,

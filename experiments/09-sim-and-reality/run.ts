@@ -1,13 +1,13 @@
 /** The same scenario in the simulator and with real processes: the distributions laid over each other. */
 import { NodeStartError } from "../../runtime/lab/cluster/node-process.ts";
-import { type Claim, experiment, type Size } from "../framework/experiment.ts";
-import { rangeText } from "../../runtime/lab/plot/figure-text.ts";
+import { experiment, type Size } from "../framework/experiment.ts";
 import { markdownTable } from "../framework/page.ts";
 import { type Estimate, estimate, rounded } from "../../runtime/lab/plot/statistics.ts";
+import { claims } from "./claims.ts";
 import { plot } from "./plot.ts";
 import { realCore, realCrashes, realCuts, realLink, realSpread } from "./real.ts";
-import { scarcityClaims, scarcityTable } from "./scarcity.ts";
-import type { Measured } from "./setup.ts";
+import { scarcityTable } from "./scarcity.ts";
+import { cutSecs, type Measured } from "./setup.ts";
 import {
   simulatedCore,
   simulatedCrashes,
@@ -58,7 +58,6 @@ export interface Summary {
   readonly lines: readonly Line[];
 }
 
-const cutSecs = [0, 1, 3, 5, 8, 15];
 /** Single versions, batches, and a core that is full. */
 const coreRates = [20, 100, 400];
 
@@ -136,91 +135,6 @@ function summarise(rows: readonly (Cell & Row)[]): Summary {
   return { lines };
 }
 
-function medianOf({ lines }: Summary, world: World, what: What, cutSec = 0): number {
-  const line = lines.find(
-    (each) => each.world === world && each.what === what && each.cutSec === cutSec,
-  );
-  return line?.ms?.median ?? NaN;
-}
-
-/** The largest distance between the two distributions (Kolmogorov and Smirnov). */
-export function distance(a: readonly number[], b: readonly number[]): number {
-  const below = (list: readonly number[], x: number): number =>
-    list.filter((value) => value <= x).length / list.length;
-  return Math.max(...[...a, ...b].map((x) => Math.abs(below(a, x) - below(b, x))));
-}
-
-function claims(summary: Summary, size: Size): Claim[] {
-  // Only Linux can pin nodes to a core; the other scenarios are judged without it.
-  const skipped =
-    summary.lines.find((line) => line.skipped !== null && line.what !== "core")?.skipped ?? null;
-  if (skipped !== null)
-    return [{ text: `Real processes cannot run here: ${skipped}`, holds: true }];
-  const both = (what: What) =>
-    [medianOf(summary, "simulated", what), medianOf(summary, "real", what)] as const;
-  const [simSpread, realSpreadMs] = both("spread");
-  const spread: Claim = {
-    text: `A commit is on all nodes after ${simSpread.toFixed(1)} ms in the simulator and ${realSpreadMs.toFixed(1)} ms in reality (medians): real processes need milliseconds for work that the simulator counts in microseconds.`,
-    holds: realSpreadMs > simSpread && realSpreadMs < (size === "full" ? 100 : 2000),
-  };
-  if (size === "quick") return [spread];
-  const [simCrash, realCrash] = both("crash");
-  const find = (world: World): readonly number[] =>
-    summary.lines.find((line) => line.world === world && line.what === "crash")?.values ?? [];
-  const apart = distance(find("simulated"), find("real"));
-  return [
-    {
-      text:
-        `All others declare a killed node down after ${(simCrash / 1000).toFixed(2)} s in the ` +
-        `simulator and ${(realCrash / 1000).toFixed(2)} s in reality (medians over kills): ` +
-        "within 10 %.",
-      holds: Math.abs(realCrash / simCrash - 1) < 0.1,
-    },
-    {
-      text:
-        `The two distributions of that time differ by at most ${(apart * 100).toFixed(0)} % ` +
-        "of the observations at any point (the Kolmogorov–Smirnov distance).",
-      holds: apart < 0.35,
-    },
-    spread,
-    ...cutClaims(summary),
-    ...scarcityClaims(summary),
-  ];
-}
-
-/** The simulator's median after a cut, plus the time that the real machine needs without any cut. */
-function expectedMs(summary: Summary, world: World, cutSec: number): number {
-  return medianOf(summary, world, "cut", cutSec) + medianOf(summary, "real", "cut");
-}
-
-function cutClaims(summary: Summary): Claim[] {
-  const range = (of: (cutSec: number) => number): readonly [number, number] => {
-    const all = cutSecs.slice(1).map(of);
-    return [Math.min(...all), Math.max(...all)];
-  };
-  const real = (cutSec: number): number => medianOf(summary, "real", "cut", cutSec);
-  const ratios = (world: World) =>
-    range((cutSec) => real(cutSec) / expectedMs(summary, world, cutSec));
-  const text = ([least, most]: readonly [number, number], digits = 1): string =>
-    rangeText(least, most, digits);
-  const quic = ratios("quic");
-  return [
-    {
-      text:
-        `After cuts of 1 to 15 s a row reaches the other side within ${text(range(real), 0)} ` +
-        `ms in reality (medians); without a cut this machine needed ${real(0).toFixed(0)} ms.`,
-      holds: range(real)[1] < 3000,
-    },
-    {
-      text:
-        `With that overhead added to the simulated times, real cuts take ${text(quic)} times ` +
-        'as long to heal as with `"connections": "quic"`: within a factor of 2. With the ' +
-        `default it is ${text(ratios("simulated"))} times.`,
-      holds: quic[0] > 0.5 && quic[1] < 2,
-    },
-  ];
-}
-
 function values({ lines }: Summary): Record<string, string> {
   const cell = (ms: Estimate | null, of: (ms: Estimate) => number): string =>
     ms === null ? "–" : of(ms).toFixed(1);
@@ -262,6 +176,9 @@ export default experiment<Cell, Row, Summary>({
   question:
     "Does the same scenario take the same time in the simulator and with real processes on loopback?",
   measured: ["values", "used", "skipped"],
+  profiles: ["lan"],
+  spotChecks: [{ world: "simulated", what: "core", perSec: 400 }],
+  mostlyWaits: ({ world, what }) => world === "real" && (what === "cut" || what === "link"),
   cells,
   weight: ({ world }) => (world === "real" ? 50 : 1),
   runCell,

@@ -1,5 +1,7 @@
 /** The claims and the table for the slow link and the shared core. */
-import type { Claim } from "../framework/experiment.ts";
+import { target, withinFactor } from "../framework/bounds.ts";
+import { type Claim, claim } from "../framework/claim.ts";
+import { milliseconds } from "../framework/units.ts";
 import { markdownTable } from "../framework/page.ts";
 import type { Line, Summary } from "./run.ts";
 import { link } from "./setup.ts";
@@ -29,14 +31,23 @@ function pairsOf({ lines }: Summary) {
 }
 
 export function scarcityClaims(summary: Summary): Claim[] {
-  return pairsOf(summary).flatMap(({ name, unit, factor, simulated, real }) =>
-    ([0, 1] as const).map((i) => ({
-      text:
-        `${name}: ${simulated[i].toFixed(0)} ${i === 0 ? "ms until all have a write" : unit} in the ` +
-        `simulator and ${real[i].toFixed(0)} in reality, within a factor of ${factor}.`,
-      holds: Math.max(real[i] / simulated[i], simulated[i] / real[i]) < factor,
-    })),
-  );
+  return pairsOf(summary).flatMap(({ name, unit, factor, simulated, real }) => {
+    const nearReal = (i: 0 | 1) => target(withinFactor(factor, real[i], "the real {}"));
+    return [
+      claim(
+        `${name}: all simulated nodes have a write after {}`,
+        simulated[0],
+        milliseconds,
+        nearReal(0),
+      ),
+      claim(
+        `${name}: the simulated nodes use {}`,
+        simulated[1],
+        { suffix: ` ${unit}`, digits: 0 },
+        nearReal(1),
+      ),
+    ];
+  });
 }
 
 export function scarcityTable(summary: Summary): string {

@@ -1,5 +1,7 @@
 /** What the simulated and the real scenarios have in common. */
 
+/** The lengths of the cuts. With 0 nothing is cut. */
+export const cutSecs = [0, 1, 3, 5, 8, 15];
 /** The cluster is quiet for this long, and up to a second more, before each cut. */
 export const quietMs = 4000;
 /** Node 0 writes a row this long after the cut begins. */

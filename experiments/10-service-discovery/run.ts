@@ -1,10 +1,11 @@
 /** How soon a failed instance leaves the answers, and what both sides of a cut answer. */
 import { drawFigure } from "../../runtime/lab/plot/draw.ts";
-import { type Claim, experiment, type Size, withSeeds } from "../framework/experiment.ts";
+import { experiment, type Size, withSeeds } from "../framework/experiment.ts";
 import type { Panel } from "../../runtime/lab/plot/figure.ts";
 import { markdownTable } from "../framework/page.ts";
 import { colours } from "../../runtime/lab/plot/palette.ts";
 import { type Estimate, estimate, groupBy } from "../../runtime/lab/plot/statistics.ts";
+import { claims } from "./claims.ts";
 import { type Cell, type Event, events, measure, type Row } from "./measure.ts";
 
 type Time = `${Event}${"Half" | "All"}`;
@@ -15,7 +16,7 @@ type Line = Omit<Cell, "seed"> & { readonly missing: Readonly<Record<Event, numb
     Record<Time, Estimate>
   >;
 
-interface Summary {
+export interface Summary {
   readonly lines: readonly Line[];
   readonly runs: readonly Row[];
 }
@@ -32,8 +33,8 @@ function cells(size: Size, seed: string): Cell[] {
   return withSeeds(settings, seed, () => 1);
 }
 
-function nameOf({ profile, loss }: Omit<Cell, "seed">): string {
-  return `${profile}, ${loss * 100} % loss`;
+function nameOf({ nodes, profile, loss }: Omit<Cell, "seed">): string {
+  return `${nodes}, ${profile}, ${loss * 100} %`;
 }
 
 function summarise(rows: readonly (Cell & Row)[]): Summary {
@@ -53,39 +54,6 @@ function duration(ms: number): string {
   return ms < 1000 ? `${ms.toFixed(0)} ms` : `${(ms / 1000).toFixed(1)} s`;
 }
 
-function claims({ lines, runs }: Summary, size: Size): Claim[] {
-  const within = (what: string, time: Time, aimMs: number): Claim => {
-    const each = lines.map((line) => `${duration(line[time].median)} (${nameOf(line)})`);
-    return {
-      text: `${what} after ${each.join(", ")}. The aim is ${duration(aimMs)}.`,
-      holds: lines.every((line) => line[time].most <= aimMs),
-    };
-  };
-  const missing = lines.flatMap((line) => Object.values(line.missing)).reduce((a, b) => a + b);
-  const writes = runs.reduce((sum, run) => sum + run.otherWrites, 0);
-  return [
-    within(
-      `An instance whose check fails is out of the answers of all ${lines[0]?.nodes} nodes`,
-      "checkAll",
-      1000,
-    ),
-    within("An instance whose host dies is out of all answers", "deathAll", 2000),
-    within(
-      "When a quarter of the regions is cut off, each side answers with exactly its own instances",
-      "cutAll",
-      5000,
-    ),
-    within("When a cut of 6 s heals, all answers are complete", "healAll", 2000),
-    ...(size === "full"
-      ? [within("When a cut of 60 s heals, they are complete", "lateHealAll", 2000)]
-      : []),
-    {
-      text: `Nodes dropped a healthy instance that they could reach ${missing} times, and the outages caused ${writes} writes (predicted: 0 and 0).`,
-      holds: missing === 0 && writes === 0,
-    },
-  ];
-}
-
 function plot({ lines }: Summary): string {
   const categories = lines.map(nameOf);
   const panel = (kind: Event): Panel => {
@@ -101,7 +69,7 @@ function plot({ lines }: Summary): string {
     });
     return {
       title: `After ${events[kind]}`,
-      x: { label: "profile and loss", scale: "band", categories },
+      x: { label: "nodes, profile and loss", scale: "band", categories },
       y: { label: kind === "check" ? "milliseconds" : "seconds", scale: "linear" },
       series: [
         bars("half of the nodes", colours.second, `${kind}Half`),
@@ -111,7 +79,7 @@ function plot({ lines }: Summary): string {
   };
   return drawFigure({
     title: "Time until the answers are right",
-    subtitle: `${lines[0]?.nodes ?? 0} nodes in 40 regions.`,
+    subtitle: "The nodes are spread over 40 regions.",
     columns: 2,
     panels: kinds.map(panel),
   });
@@ -137,6 +105,8 @@ export default experiment<Cell, Row, Summary>({
   question:
     "How soon does a failed instance leave the answers of 800 nodes in 40 regions, and what do both sides answer during a cut?",
   measured: [],
+  profiles: ["lan", "wan"],
+  spotChecks: [{ nodes: 40 }],
   cells,
   runCell: measure,
   summarise,

@@ -4,18 +4,15 @@
  * and drawn. A cell is pure: its row depends on the cell alone, never on the machine, the order of
  * the cells, or who runs them (but for columns named in `measured`).
  */
+import type { Profile } from "../../core/node/config.ts";
+import type { Claim } from "./claim.ts";
+
 export type Scalar = number | string | boolean | null;
 /** One line of a table: flat, so that it is a line of CSV too. */
 export type Flat = Readonly<Record<string, Scalar>>;
 
 /** `quick`: smaller and with fewer seeds, for tests; its figures are not the published ones. */
 export type Size = "full" | "quick";
-
-export interface Claim {
-  /** A sentence with the figures in it. */
-  readonly text: string;
-  readonly holds: boolean;
-}
 
 export interface Experiment<
   Cell extends Flat = Flat,
@@ -29,6 +26,15 @@ export interface Experiment<
   readonly question: string;
   /** Columns of a row that clocks and machines decide, not the seed. With any, cells run one after another unless told otherwise. */
   readonly measured: readonly string[];
+  /** The profiles that time its nodes' membership; none if it runs no nodes. */
+  readonly profiles: readonly Profile[];
+  /**
+   * Cheap cells that a test recomputes, to find out that the published rows are stale. Each entry stands for the first
+   * cell with those values, whose whole row must follow from its seed.
+   */
+  readonly spotChecks: readonly Partial<Cell>[];
+  /** Whether the cell leaves the machine nearly idle. By default such cells run side by side, after the others. */
+  mostlyWaits?(cell: Cell): boolean;
   /**
    * In the order in which results list them. Putting long ones first keeps all threads busy to the
    * end.

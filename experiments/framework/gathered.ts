@@ -3,8 +3,10 @@
  * sharing.
  */
 import { marked } from "marked";
+import { claimList } from "./claim.ts";
 import type { Experiment } from "./experiment.ts";
 import { faint, ink, paper, soft } from "../../runtime/lab/plot/palette.ts";
+import { profileText, sourceText } from "./page.ts";
 import type { Results } from "./results.ts";
 import { escaped } from "../../sim/picture/svg.ts";
 
@@ -21,10 +23,8 @@ export function gatheredPage(frame: string, parts: readonly Part[]): string {
     const { name, title, question } = experiment;
     const head = `### [${title}](${name}/README.md)\n\n${question}\n`;
     if (results === null) return `${head}\nNot run yet.\n`;
-    const claims = results.claims.map(
-      ({ text, holds }) => `- ${holds ? "✓" : "✗ **not confirmed:**"} ${text}`,
-    );
-    return `${head}\n${claims.join("\n")}\n\n[![${title}](${name}/plot.svg)](${name}/README.md)\n`;
+    const origin = `${profileText(experiment)} ${sourceText(results.run)}`;
+    return `${head}\n${claimList(results.claims)}\n\n${origin}\n\n[![${title}](${name}/plot.svg)](${name}/README.md)\n`;
   });
   return frame.replace("{{list}}", () => list.join("\n"));
 }
@@ -52,7 +52,7 @@ export function reportPage(parts: readonly Part[]): string {
 <body>
 <header>
 <h1>Patina: experiments</h1>
-<p>Each asks a question, states a prediction, and is repeated exactly by one command.</p>
+<p>Each asks a question, states predictions or targets, and is repeated by one command.</p>
 <ol>${index.join("\n")}</ol>
 </header>
 ${sections.join("\n")}

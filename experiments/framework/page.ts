@@ -1,6 +1,7 @@
 /** The page of one experiment: its template with the placeholders filled from its results. */
+import { claimList } from "./claim.ts";
 import type { Experiment } from "./experiment.ts";
-import type { Results } from "./results.ts";
+import type { Results, Source } from "./results.ts";
 
 const gap = /\{\{([\w.-]+)\}\}/g;
 
@@ -13,15 +14,14 @@ export function pageOf(experiment: Experiment, template: string, results: Result
   const { command, run, rows } = results;
   const values: Record<string, string> = {
     ...experiment.values(results.summary),
-    claims: results.claims
-      .map(({ text, holds }) => `- ${holds ? "✓" : "✗ **not confirmed:**"} ${text}`)
-      .join("\n"),
+    claims: claimList(results.claims),
     runs: String(rows.length),
     run: [
       "```",
       `npx ${command}`,
       "```",
       "",
+      `${profileText(experiment)} ${sourceText(run)}`,
       `${rows.length} runs, ${duration(run.cpuSeconds)} of CPU time, Node.js ${run.node}. ` +
         "[results.json](results.json) · [results.csv](results.csv) · [run.ts](run.ts)",
     ].join("\n"),
@@ -37,6 +37,21 @@ export function pageOf(experiment: Experiment, template: string, results: Result
   const idle = Object.keys(values).filter((name) => !used.has(name));
   if (idle.length > 0) throw new Error(`${experiment.name}: no placeholder for ${idle.join(", ")}`);
   return page;
+}
+
+export function profileText({ profiles }: Experiment): string {
+  if (profiles.length === 0) return "No profile applies, since no membership runs.";
+  const names = profiles.map((profile) => `\`${profile}\``).join(" and ");
+  return `${profiles.length === 1 ? "Profile" : "Profiles"}: ${names}.`;
+}
+
+export function sourceText({ patina, commit, modified, publishedIn }: Source): string {
+  const named = (hash: string): string => `commit \`${hash.slice(0, 8)}\``;
+  if (commit !== undefined)
+    return `Measured at ${named(commit)}${modified === true ? ", with uncommitted changes" : ""}.`;
+  if (patina !== undefined) return `Measured with Patina ${patina}.`;
+  if (publishedIn === undefined) return "The run recorded no commit.";
+  return `The run recorded no commit: its rows are from ${named(publishedIn)} or earlier, and later code may give others.`;
 }
 
 function duration(seconds: number): string {

@@ -1,5 +1,6 @@
 /** The results of an experiment, and the part of them that a shard has. */
-import type { Claim, Experiment, Flat, Size } from "./experiment.ts";
+import type { Claim } from "./claim.ts";
+import type { Experiment, Flat, Size } from "./experiment.ts";
 
 /** What is run. */
 export interface Plan {

@@ -5,7 +5,10 @@ import { lanLatencyMs } from "../../sim/labs/swim/lab.ts";
 import { range } from "../../sim/built-in/parts.ts";
 import phiAccrual from "../examples/phi-accrual.ts";
 import { lifeguardParts, plainSwim } from "./detectors.ts";
-import { type Claim, type Experiment, type Flat, type Size, withSeeds } from "./experiment.ts";
+import { above, atMost, exactly, target } from "./bounds.ts";
+import { allOf, type Claim, claim } from "./claim.ts";
+import { seconds, whole } from "./units.ts";
+import { type Experiment, type Flat, type Size, withSeeds } from "./experiment.ts";
 import { Fleet } from "./fleet.ts";
 import { Outages } from "./outages.ts";
 import { markdownTable } from "./page.ts";
@@ -45,6 +48,7 @@ export function withTradeOff(strain: Strain, base: Experiment): Experiment {
   const isOwn = (cell: Flat): cell is Cell & Row => "detector" in cell;
   return {
     ...base,
+    spotChecks: [...base.spotChecks, { detector: "Patina" }],
     cells: (size, seed) => [...base.cells(size, seed), ...cellsOf(strain, size, seed)],
     weight: (cell) => (isOwn(cell) ? 1 : (base.weight?.(cell) ?? 1)),
     runCell: (cell) => (isOwn(cell) ? measure(cell) : base.runCell(cell)),
@@ -121,24 +125,40 @@ function summarise(rows: readonly (Cell & Row)[]): TradeOff {
   return { tradeOff };
 }
 
-const seconds = (ms: number): string => (ms / 1000).toFixed(1);
-
 /** Results of earlier releases have no such rows. */
 function claims({ tradeOff }: TradeOff): Claim[] {
   const own = tradeOff.find(({ detector }) => detector === "Patina");
   if (own === undefined) return [];
   const others = tradeOff.filter(({ detector }) => detector !== "Patina");
   const soonestMs = Math.min(...others.map(({ detectedMs }) => detectedMs));
-  const text =
-    `With its watch, Patina has a crashed host out of all answers after ${seconds(own.detectedMs)} s, and passes ` +
-    `${own.falseVerdicts} false verdicts (predicted: 2 s and 0). The quickest other detector takes ${seconds(soonestMs)} s.`;
-  return [{ text, holds: own.detectedMs <= 2000 && own.falseVerdicts === 0 }];
+  return [
+    allOf(
+      claim(
+        "With its watch, Patina has a crashed host out of all answers after {}",
+        own.detectedMs / 1000,
+        seconds,
+        target(atMost(2)),
+      ),
+      claim(
+        "Under strain it passes {} false verdicts",
+        own.falseVerdicts,
+        whole,
+        target(exactly(0)),
+      ),
+      claim(
+        "The quickest other detector takes {}",
+        soonestMs / 1000,
+        seconds,
+        above(own.detectedMs / 1000, "Patina's {}"),
+      ),
+    ),
+  ];
 }
 
 function table({ tradeOff }: TradeOff): string {
   const rows = tradeOff.map(({ detector, timeout, detectedMs, falseVerdicts }) => [
     `${detector}, ${detector === "Patina" ? "`silentAfterMs`" : "α"} = ${timeout}`,
-    seconds(detectedMs),
+    (detectedMs / 1000).toFixed(1),
     falseVerdicts.toLocaleString("en"),
   ]);
   return markdownTable([["detector", "until all know of a crash, s", "false verdicts"], ...rows]);

@@ -17,15 +17,19 @@ export interface CellsOptions {
 export async function runCells(options: CellsOptions, terminal: Terminal): Promise<Done[]> {
   const { experiment, plan } = options;
   const [first, step] = options.shard ?? [1, 1];
-  const cells = experiment
+  const all = experiment
     .cells(plan.size, plan.seed)
     .map((cell, index) => ({ cell, index }))
     .filter(({ index }) => (index - first + 1) % step === 0 && index >= first - 1);
   const progress = new CellProgress(
     experiment,
-    cells.map(({ cell }) => cell),
+    all.map(({ cell }) => cell),
     terminal,
   );
+  const waiting = all.filter(
+    ({ cell }) => options.jobs === null && experiment.mostlyWaits?.(cell) === true,
+  );
+  const cells = all.filter((each) => !waiting.includes(each));
   const done: Done[] = [];
   const task = (i: number): CellTask => ({
     experiment: experiment.name,
@@ -36,7 +40,9 @@ export async function runCells(options: CellsOptions, terminal: Terminal): Promi
     done.push({ index, cpuSeconds, row });
     progress.done(cell);
   };
-  const threads = Math.min(options.jobs ?? availableParallelism(), cells.length);
+  // Experiments that measure the machine run one cell at a time by default.
+  const jobs = options.jobs ?? (experiment.measured.length > 0 ? 1 : availableParallelism());
+  const threads = Math.min(jobs, cells.length);
   if (threads <= 1) {
     for (let i = 0; i < cells.length; i++) onAnswer(i, await runCell(task(i)));
   } else {
@@ -52,8 +58,28 @@ export async function runCells(options: CellsOptions, terminal: Terminal): Promi
       onAnswer,
     });
   }
+  done.push(...(await runSideBySide(experiment, waiting, progress)));
   terminal.clearProgress();
   return done;
+}
+
+/** On this thread, whose CPU time the cells share equally. */
+async function runSideBySide(
+  experiment: Experiment,
+  cells: readonly { readonly cell: Flat; readonly index: number }[],
+  progress: CellProgress,
+): Promise<Done[]> {
+  const before = process.threadCpuUsage();
+  const runs = cells.map(async ({ cell, index }) => {
+    const { row } = await runCell({ experiment: experiment.name, cell });
+    progress.done(cell);
+    return { index, row };
+  });
+  // If one fails, the others still get to remove their processes and files.
+  await Promise.allSettled(runs);
+  const { user, system } = process.threadCpuUsage(before);
+  const cpuSeconds = (user + system) / 1e6 / cells.length;
+  return (await Promise.all(runs)).map((each) => ({ ...each, cpuSeconds }));
 }
 
 const lineEveryMs = 100;

@@ -81,8 +81,7 @@ export async function runExperiments(
     terminal.talk(terminal.paintTalk("dim", `${experiment.title}: ${experiment.question}`));
     const startedMs = performance.now();
     const shard = flags.shard ?? null;
-    // Experiments that measure the machine run one cell at a time by default.
-    const jobs = flags.jobs ?? (experiment.measured.length > 0 ? 1 : null);
+    const jobs = flags.jobs ?? null;
     const done = await runCells({ experiment, plan, shard, jobs }, terminal);
     if (shard !== null) {
       const part: Shard = {

@@ -13,7 +13,7 @@ const quick = ["experiment", "run", name, "--quick", "--seed", "cli"];
 
 /** Results without what a clock measured. */
 function timeless(results: Record<string, unknown>): unknown {
-  return { ...results, run: null };
+  return { ...results, run: { ...(results["run"] as object), cpuSeconds: null } };
 }
 
 test("the list names every experiment", async () => {
@@ -26,6 +26,7 @@ test("the list names every experiment", async () => {
 
 test("one thread, three threads and two shards give the same results", async () => {
   const one = printedJson(await patina([...quick, "--jobs", "1", "--json"]));
+  expect(one["run"]).toHaveProperty("patina");
   const three = printedJson(await patina([...quick, "--jobs", "3", "--json"]));
   expect(timeless(three)).toEqual(timeless(one));
   const out = folder.path("shards");

@@ -2,6 +2,9 @@
 import { expect, test } from "vitest";
 import { readable } from "../../../runtime/lab/plot/axes.ts";
 import { drawFigure } from "../../../runtime/lab/plot/draw.ts";
+import { exactly } from "../../../experiments/framework/bounds.ts";
+import { claim } from "../../../experiments/framework/claim.ts";
+import { whole } from "../../../experiments/framework/units.ts";
 import { experiment, type Flat, withSeeds } from "../../../experiments/framework/experiment.ts";
 import { pageOf } from "../../../experiments/framework/page.ts";
 import {
@@ -18,15 +21,18 @@ const doubling = experiment<Cell, Readonly<{ twice: number }>, { total: number }
   title: "Doubling",
   question: "What is twice n?",
   measured: [],
+  profiles: ["wan"],
+  spotChecks: [],
   cells: (_size, seed) => withSeeds([{ n: 1 }, { n: 2 }], seed, () => 2),
   runCell: ({ n }) => ({ twice: 2 * n }),
   summarise: (rows) => ({ total: rows.reduce((sum, { twice }) => sum + twice, 0) }),
-  claims: ({ total }) => [{ text: `All add up to ${total}.`, holds: total === 12 }],
+  claims: ({ total }) => [claim("All add up to {}", total, whole, exactly(12))],
   plot: () => "<svg/>",
   values: ({ total }) => ({ total: String(total) }),
 });
 
 const plan = { experiment: "00-doubling", size: "full", seed: "s" } as const;
+const ranOn = { commit: "abc", node: "v1" };
 const done = doubling.cells("full", "s").map((cell, index) => ({
   index,
   cpuSeconds: 0.25,
@@ -34,7 +40,7 @@ const done = doubling.cells("full", "s").map((cell, index) => ({
 }));
 
 test("results are in the order of the cells, whatever the order in which they came", () => {
-  const results = resultsOf(doubling, plan, done.toReversed(), "v1");
+  const results = resultsOf(doubling, plan, done.toReversed(), ranOn);
   expect(results.rows).toEqual([
     { n: 1, seed: "s/1", twice: 2 },
     { n: 1, seed: "s/2", twice: 2 },
@@ -43,22 +49,23 @@ test("results are in the order of the cells, whatever the order in which they ca
   ]);
   expect(results).toMatchObject({
     command: "patina experiment run 00-doubling --seed s",
-    run: { node: "v1", cpuSeconds: 1 },
-    claims: [{ text: "All add up to 12.", holds: true }],
+    run: { ...ranOn, cpuSeconds: 1 },
+    claims: [{ text: "All add up to 12 (exactly 12).", holds: true }],
   });
   expect(JSON.parse(resultsText(results))).toEqual(results);
   expect(recomputed(doubling, results)).toEqual(results);
 });
 
 test("the page fills each gap, and reports gaps and values that do not meet", () => {
-  const results = resultsOf(doubling, plan, done, "v1");
+  const results = resultsOf(doubling, plan, done, ranOn);
   const page = pageOf(doubling, "# T\n{{total}}\n{{claims}}\n{{run}}\n", results);
   expect(page).toContain(
-    "# T\n12\n- ✓ All add up to 12.\n```\nnpx patina experiment run 00-doubling",
+    "# T\n12\n- ✓ All add up to 12 (exactly 12).\n```\nnpx patina experiment run 00-doubling",
   );
+  expect(page).toContain("Profile: `wan`. Measured at commit `abc`.");
   expect(() => pageOf(doubling, "{{totl}}{{claims}}{{run}}", results)).toThrow("{{totl}}");
   expect(() => pageOf(doubling, "{{claims}}{{run}}", results)).toThrow("no placeholder for total");
-  const wrong = resultsOf(doubling, plan, done.slice(1), "v1");
+  const wrong = resultsOf(doubling, plan, done.slice(1), ranOn);
   expect(pageOf(doubling, "{{total}}{{claims}}{{run}}", wrong)).toContain(
     "✗ **not confirmed:** All add",
   );
