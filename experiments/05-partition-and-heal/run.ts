@@ -75,7 +75,8 @@ function summarise(rows: readonly (Cell & Row)[]): Summary {
   const lines = Array.from(groups.values(), (group): Line => {
     const { kind, nodes, cutSec, perSec } = group[0] as Cell;
     const of = (key: keyof Row): Estimate => estimate(group.map((row) => row[key]));
-    const total = (key: keyof Row): number => group.reduce((sum, row) => sum + row[key], 0);
+    // Rows of 0.4.0 do not count states.
+    const total = (key: keyof Row): number => group.reduce((sum, row) => sum + (row[key] ?? 0), 0);
     return {
       kind,
       nodes,
