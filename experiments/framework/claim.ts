@@ -37,7 +37,9 @@ export function claim(
 ): Claim {
   assert(measurement.split("{}").length === 2, "a claim has one place for its figure");
   const values = [measured].flat();
-  if (values.length === 0 || [...values, bound.reference].some(Number.isNaN))
+  // Rows of an earlier release may lack a column altogether.
+  const isMissing = (value: unknown): boolean => typeof value !== "number" || Number.isNaN(value);
+  if (values.length === 0 || [...values, bound.reference].some(isMissing))
     return notMeasured(measurement.replace("{}", "…"));
   const holds = values.every((value) => bound.admits(value, bound.reference));
   const shown = preciseEnough(unit, values, bound);
