@@ -121,9 +121,9 @@ export class Calls {
       const nothing = success([{ rows: [], rowsAffected: 0 }], node.actor, null);
       this.#answer(pending, { ...nothing, value: parseExact(exactJson(value, "reply")) });
     };
-    const { data, options } = pending.call;
+    const { client, data, options } = pending.call;
     const readOnly = options.readOnly === true;
-    if (node.request({ data: exactJson(data, "request"), readOnly, reply })) return;
+    if (node.request({ client, data: exactJson(data, "request"), readOnly, reply })) return;
     this.#answer(pending, overloaded(node), refusalUs);
   }
 

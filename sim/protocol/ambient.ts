@@ -45,8 +45,6 @@ export interface RealWait {
 }
 
 interface Ambient {
-  /** Set on a real node, where JavaScript's clocks and random numbers stay real. */
-  isReal?: boolean;
   /** Those of the module's function that is running; null between them. */
   sources: Sources | null;
   /**

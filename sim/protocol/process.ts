@@ -37,7 +37,7 @@ export interface ProtocolRun {
   readonly code: UserCode;
   readonly kv: Pick<KeyValueService, "clientOf">;
   readonly topologies: Topologies;
-  readonly timers?: TimerCounts;
+  readonly timers?: Pick<TimerCounts, "set">;
   ghost(): unknown;
   make(node: FullProtocolNode): Protocol;
   /** Called after a handler of node `n` has run. */
@@ -46,6 +46,7 @@ export interface ProtocolRun {
 
 /** A client's request. `data` is JSON. */
 export interface OwnRequest {
+  readonly client?: string;
   readonly data: string;
   readonly readOnly: boolean;
   readonly reply: (value: unknown) => void;
@@ -127,6 +128,11 @@ export class Process implements Program {
         return;
       default:
     }
+  }
+
+  /** False for a timer that has fired or was cleared. */
+  hasTimer(token: number): boolean {
+    return this.#due.has(token);
   }
 
   request({ data, readOnly, reply }: OwnRequest, out: Effect[]): void {

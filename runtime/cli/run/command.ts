@@ -6,6 +6,8 @@ import type { AddCommand } from "../common/patina-command.ts";
 /** Each node takes two processes. */
 export const maxLocalNodes = 25;
 
+export const usualRecordLimitMib = 64;
+
 export interface RunFlags {
   readonly use: string;
   readonly workload?: string;
@@ -15,6 +17,8 @@ export interface RunFlags {
   readonly compare?: true;
   readonly trace?: string;
   readonly dir?: string;
+  readonly record?: string | false;
+  readonly recordLimit?: number;
   readonly peers?: readonly string[];
   readonly node?: number;
   readonly listen?: string;
@@ -47,6 +51,16 @@ export const add: AddCommand = (program) => {
     .option("--compare", "also simulate the run, and print both side by side")
     .option("--trace <FILE>", "write the trace, for patina replay")
     .option("--dir <DIR>", "keep the disks in this folder (default: a temporary one)")
+    .option(
+      "--record <DIR>",
+      "keep the recording for patina repeat in this folder (default: a temporary one, kept if the run fails; with --peers, that of --dir)",
+    )
+    .option("--no-record", "record nothing")
+    .option(
+      "--record-limit <MIB>",
+      `end a node's recording at this size (default: ${usualRecordLimitMib})`,
+      wholeNumber("--record-limit", 1, 500),
+    )
     .addOption(
       new Option(
         "--peers <HOST:PORT,…>",

@@ -38,7 +38,7 @@ export class HttpLink implements Link {
         body: order.data,
         signal: AbortSignal.any([this.#closed.signal]),
       };
-      void this.#ask("/request", init).then((reply) =>
+      void this.#ask("/request", init, order.client).then((reply) =>
         tell({ type: "reply", id: order.id, reply }),
       );
     }
@@ -48,9 +48,12 @@ export class HttpLink implements Link {
     return Promise.resolve(this.#closed.abort());
   }
 
-  async #ask(path: string, init: RequestInit): Promise<Reply> {
+  async #ask(path: string, init: RequestInit, client = ""): Promise<Reply> {
     try {
-      const headers = { authorization: `Bearer ${process.env["PATINA_TOKEN"] ?? ""}` };
+      const headers = {
+        authorization: `Bearer ${process.env["PATINA_TOKEN"] ?? ""}`,
+        "patina-client": encodeURIComponent(client),
+      };
       const response = await fetch(new URL(path, this.#url), { ...init, headers });
       const body = await response.text();
       const json = JSON.parse(body);

@@ -11,7 +11,8 @@ import { machineMs } from "../../base/process/clock.ts";
 import { makeAuthority, makeNodeCertificate } from "../../engine/security/certificates.ts";
 import { freePorts } from "../../lab/cluster/free-ports.ts";
 import type { RealNodeOptions } from "../../lab/real/real-node.ts";
-import type { Link, Listener, Order } from "../../lab/real/reports.ts";
+import type { RecordOptions } from "../../lab/real/recording.ts";
+import { endedText, type Link, type Listener, type Order } from "../../lab/real/reports.ts";
 import { CliError, exitCodes, systemReason, usageError } from "../common/exit-codes.ts";
 import { maxLocalNodes } from "./command.ts";
 
@@ -32,6 +33,7 @@ export async function localLinks(
   scenario: Scenario,
   seed: string,
   dir: string,
+  record: RecordOptions | null,
 ): Promise<Link[]> {
   const { length } = scenario.nodes;
   if (length > maxLocalNodes)
@@ -50,7 +52,7 @@ export async function localLinks(
       hosts: ["127.0.0.1"],
       nowMs,
     });
-    all.push({ n, peers, seed, scenario, file, tls: { ca: authority.cert, ...own } });
+    all.push({ n, peers, seed, scenario, file, record, tls: { ca: authority.cert, ...own } });
   }
   return all.map((options) => new ProcessLink(use, options, scenario.faults.length > 0));
 }
@@ -126,13 +128,11 @@ class ProcessLink implements Link {
       env: { ...process.env, NODE_COMPILE_CACHE: getCompileCacheDir() },
       serialization: "advanced",
     });
-    const hear: Listener = (atMs, reports) => {
-      if (child === this.#child) this.#listener(atMs, reports);
+    const hear: Listener = (...heard) => {
+      if (child === this.#child) this.#listener(...heard);
     };
     const ended = (why: string): void =>
-      hear(machineMs(), [
-        { type: "failed", text: `the process of node ${this.#options.n} ended: ${why}` },
-      ]);
+      hear(machineMs(), [{ type: "failed", text: endedText(this.#options.n, why) }]);
     child.on("message", (message) => hear(...(message as Parameters<Listener>)));
     child.on("error", ({ message }) => ended(message));
     child.on("exit", (code, signal) => ended(signal ?? `exit code ${code}`));

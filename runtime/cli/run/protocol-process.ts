@@ -5,7 +5,7 @@ import { describeError } from "../../../sim/protocol/user-code.ts";
 import { machineMs } from "../../base/process/clock.ts";
 import { loadQuic } from "../../engine/transport/create-transport.ts";
 import { RealNode, type RealNodeOptions } from "../../lab/real/real-node.ts";
-import type { Listener, Order } from "../../lab/real/reports.ts";
+import { type Listener, type Order, uncopiedText } from "../../lab/real/reports.ts";
 import { interceptOutsideCalls } from "../../lab/run/outside-calls.ts";
 import { defaultExportOf } from "../sim/module-file.ts";
 
@@ -19,7 +19,7 @@ const tell: Listener = (...message) => {
   try {
     process.send?.(message, () => {});
   } catch (error) {
-    fail(`protocol.state must return only data on real nodes: ${describeError(error)}`);
+    fail(uncopiedText(describeError(error)));
   }
 };
 

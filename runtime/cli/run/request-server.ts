@@ -84,7 +84,8 @@ export class RequestServer {
         const value = parseExact(body);
         if (needsOp && typeof value?.op !== "string")
           throw new Error('it must be an object with an "op"');
-        this.#order({ type: "request", id, data: exactJson(value, ""), readOnly: false });
+        const client = decodeURIComponent(String(headers["patina-client"] ?? "")) || undefined;
+        this.#order({ type: "request", id, client, data: exactJson(value, ""), readOnly: false });
       })
       .catch((error: unknown) => fail(400, `invalid request: ${(error as Error).message}`));
   }

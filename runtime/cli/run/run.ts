@@ -10,7 +10,10 @@ import { runScenario } from "../../../sim/run/run.ts";
 import { ScenarioError } from "../../../sim/scenario/json-reader.ts";
 import type { Scenario } from "../../../sim/scenario/scenario.ts";
 import { runReal } from "../../lab/real/real-run.ts";
+import { RecordingFile } from "../../lab/real/recording-file.ts";
+import { recordingFormat } from "../../lab/real/recording.ts";
 import { checkRealScenario, realActions } from "../../lab/real/simulated-only.ts";
+import { clientsOnly } from "../../lab/real/watching-run.ts";
 import { allowAwait } from "../../lab/run/allow-await.ts";
 import { guardFor } from "../../lab/run/guard.ts";
 import { CliError, type ExitCode, exitCodes, usageError } from "../common/exit-codes.ts";
@@ -27,6 +30,7 @@ import type { RunFlags } from "./command.ts";
 import { comparisonText } from "./comparison.ts";
 import { HttpLink } from "./http-link.ts";
 import { localLinks } from "./process-link.ts";
+import { recordOptionsOf, repeatLine, setupOf } from "./record-options.ts";
 import { serve } from "./serve.ts";
 
 export async function runCommand(
@@ -53,26 +57,14 @@ export async function runCommand(
   if (flags.peers !== undefined) return serve(module, scenario, flags, terminal, stopped);
 
   const seed = flags.seed ?? scenario.seed ?? String(randomInt(1_000_000_000));
-  const use = flags.drive === undefined ? module : clientsOnly(module, terminal);
+  const use = flags.drive === undefined ? module : clientsOnly(module);
+  const unseen = Object.keys(module).filter((key) => !(key in use));
+  if (unseen.length > 0) terminal.complain(`--drive leaves out the module's ${unseen.join(", ")}`);
   const options = { seed, use, command: commandOf(word, flags) };
   terminal.talk(
     terminal.paintTalk("dim", `seed ${seed}; the timing is real, so no two runs are alike`),
   );
-  const dir = flags.dir ?? mkdtempSync(join(tmpdir(), "patina-run-"));
-  const trace = flags.trace === undefined ? undefined : new OutputFile(flags.trace);
-  let real: RunResult;
-  try {
-    real = await runReal(
-      { ...scenario, name: `${scenario.name} (real)` },
-      { ...options, wallClock: () => performance.now(), trace: trace?.write.bind(trace) },
-      flags.drive?.map((url, n) => new HttpLink(url, n)) ??
-        (await localLinks(flags.use, scenario, seed, dir)),
-      stopped.then(() => Promise.reject(new CliError(exitCodes.failure, "interrupted"))),
-    );
-  } finally {
-    trace?.close();
-    if (flags.dir === undefined) rmSync(dir, { recursive: true, force: true });
-  }
+  const real = await runRecorded(scenario, options, flags, terminal, stopped);
   const guard = guardFor(scenario.nodes.length);
   const simulated =
     flags.compare && (await allowAwait(() => runScenario(scenario, { ...options, guard })));
@@ -87,6 +79,8 @@ export async function runCommand(
       terminal.paint,
       omitted,
     );
+    if (flags.drive && real.violations.length > 0 && real.recording !== undefined)
+      lines.push(`  first copy each host's file n*.recording from its --dir to ${real.recording}`);
     if (flags.drive && !real.ok)
       lines.push("  the checker assumes that the nodes held no data before the run");
     if (simulated?.ok === false) lines.push(...runText(simulated, [], terminal.paint, omitted));
@@ -94,6 +88,54 @@ export async function runCommand(
     for (const line of lines) terminal.print(line);
   }
   return real.ok && simulated?.ok !== false ? exitCodes.ok : exitCodes.failure;
+}
+
+/** The result names the folder of the recording, if that is kept. */
+async function runRecorded(
+  given: Scenario,
+  options: { readonly seed: string; readonly use: SimModule; readonly command: string },
+  flags: RunFlags,
+  terminal: Terminal,
+  stopped: Promise<void>,
+): Promise<RunResult & { readonly recording?: string }> {
+  const scenario = { ...given, name: `${given.name} (real)` };
+  const setup = setupOf(flags, options.use, scenario, options.seed);
+  const record = recordOptionsOf(flags, setup, () =>
+    mkdtempSync(join(tmpdir(), "patina-recording-")),
+  );
+  const dir = flags.dir ?? mkdtempSync(join(tmpdir(), "patina-run-"));
+  const trace = flags.trace === undefined ? undefined : new OutputFile(flags.trace);
+  let recording: RecordingFile | null = null;
+  let isKept = flags.record !== undefined;
+  try {
+    const links =
+      flags.drive?.map((url, n) => new HttpLink(url, n)) ??
+      (await localLinks(flags.use, scenario, options.seed, dir, record));
+    recording = record && new RecordingFile(record, "run", (text) => terminal.complain(text));
+    recording?.write({
+      k: "run",
+      format: recordingFormat,
+      setup,
+      isRemote: flags.drive !== undefined,
+    });
+    const result = await runReal(
+      scenario,
+      { ...options, wallClock: () => performance.now(), trace: trace?.write.bind(trace) },
+      links,
+      recording,
+      stopped.then(() => Promise.reject(new CliError(exitCodes.failure, "interrupted"))),
+    );
+    isKept ||= !result.ok && result.violations.length > 0;
+    if (record === null || !isKept) return result;
+    const repro = repeatLine(record.dir);
+    const violations = result.violations.map((violation) => ({ ...violation, repro }));
+    return { ...result, violations, recording: record.dir };
+  } finally {
+    trace?.close();
+    recording?.close();
+    if (flags.dir === undefined) rmSync(dir, { recursive: true, force: true });
+    if (record !== null && !isKept) rmSync(record.dir, { recursive: true, force: true });
+  }
 }
 
 function scenarioOf(word: string | undefined, flags: RunFlags, module: SimModule): Scenario {
@@ -126,15 +168,6 @@ function scenarioOf(word: string | undefined, flags: RunFlags, module: SimModule
     throw new CliError(exitCodes.configuration, error.message);
   }
   return scenario;
-}
-
-/** Over HTTP, a run sees only replies. */
-function clientsOnly(module: SimModule, terminal: Terminal): SimModule {
-  const unseen = ["faults", "filters", "always", "eventually", "sometimes", "metrics"].filter(
-    (key) => key in module,
-  );
-  if (unseen.length > 0) terminal.complain(`--drive leaves out the module's ${unseen.join(", ")}`);
-  return Object.fromEntries(Object.entries(module).filter(([key]) => !unseen.includes(key)));
 }
 
 function commandOf(

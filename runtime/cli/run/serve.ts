@@ -1,6 +1,6 @@
 /** `patina run --peers`: one node of a cluster, in this process. */
 import { readFileSync } from "node:fs";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { address } from "../../../core/base/ids.ts";
 import type { SimModule } from "../../../sim/module/api.ts";
 import type { ProtocolRun } from "../../../sim/protocol/process.ts";
@@ -24,6 +24,7 @@ import {
 import type { Terminal } from "../common/terminal.ts";
 import type { RunFlags } from "./command.ts";
 import { diskIn } from "./process-link.ts";
+import { recordOptionsOf, repeatLine, setupOf } from "./record-options.ts";
 import { RequestServer } from "./request-server.ts";
 
 export async function serve(
@@ -38,7 +39,9 @@ export async function serve(
   if (http !== null && token === null && !isLoopback(http.host))
     throw usageError("--http beyond loopback needs a token: set PATINA_TOKEN");
   const options = optionsOf(flags, scenario);
-  const { n, peers } = options;
+  const { n, peers, seed, file } = options;
+  const setup = setupOf(flags, module, scenario, seed);
+  const record = recordOptionsOf(flags, setup, () => dirname(file));
   const failure = Promise.withResolvers<string>();
   let node: RealNode | undefined;
   const server = new RequestServer({ n, token, needsOp: module.workload !== undefined }, (order) =>
@@ -50,8 +53,10 @@ export async function serve(
     else server.take(report);
   };
   try {
-    node = new RealNode(module.protocol as ProtocolRun["make"], options, (_atMs, reports) =>
-      reports.forEach(take),
+    node = new RealNode(
+      module.protocol as ProtocolRun["make"],
+      { ...options, record },
+      (_atMs, reports) => reports.forEach(take),
     );
     await node.listen();
     node.order({
@@ -63,8 +68,8 @@ export async function serve(
       `node ${n} runs at ${peers[n]}${http === null ? "" : `, and takes requests at http://${flags.http}/request`}`,
     );
     const text = await Promise.race([stopped, failure.promise]);
-    if (typeof text === "string") throw new Error(text);
-    return exitCodes.ok;
+    if (typeof text !== "string") return exitCodes.ok;
+    throw new Error(record === null ? text : `${text}; repeat with: ${repeatLine(record.dir)}`);
   } catch (error) {
     throw new CliError(exitCodes.failure, (error as Error).message);
   } finally {
@@ -76,7 +81,7 @@ export async function serve(
 function optionsOf(
   { peers = [], node: n, dir, listen, tls, seed }: RunFlags,
   scenario: Scenario,
-): RealNodeOptions {
+): Omit<RealNodeOptions, "record"> {
   const hosts = peers.map((peer) => hostPortOf("--peers", peer).host);
   if (new Set(peers).size < peers.length || hosts.some(isUnspecified))
     throw usageError("--peers must list each node once, by an address that the others can dial");

@@ -1,8 +1,11 @@
 /** A protocol's disk on a real node: one SQLite file. Each write reaches the operating system at once. */
 import Database from "better-sqlite3";
 import { type Db, StatementCache } from "../../base/sqlite/db.ts";
+import type { DiskContents } from "./recording.ts";
 
 export class FileDisk {
+  /** Whether this process has created the disk. */
+  readonly isNew: boolean;
   readonly #db: Db;
   readonly #statements: StatementCache;
 
@@ -18,7 +21,8 @@ export class FileDisk {
         CREATE TABLE IF NOT EXISTS node (id INTEGER PRIMARY KEY, owner TEXT, syncs INTEGER);
         CREATE TABLE IF NOT EXISTS disk (key TEXT PRIMARY KEY, value TEXT) WITHOUT ROWID`);
       this.#statements = new StatementCache(this.#db);
-      this.#statements.get("INSERT OR IGNORE INTO node VALUES (1, ?, 0)").run(owner);
+      const claim = this.#statements.get("INSERT OR IGNORE INTO node VALUES (1, ?, 0)");
+      this.isNew = claim.run(owner).changes > 0;
       const found = this.#statements.pluck("SELECT owner FROM node").get() as string;
       if (found !== owner) throw new Error(`it belongs to ${found}, and this is ${owner}`);
       this.sync();
@@ -36,6 +40,13 @@ export class FileDisk {
   /** Sorted by code unit, as in the simulator. */
   keys(): string[] {
     return (this.#statements.pluck("SELECT key FROM disk").all() as string[]).sort();
+  }
+
+  /** Null if keys and values take more than `maxBytes`. */
+  contents(maxBytes: number): DiskContents | null {
+    const size = "SELECT total(octet_length(key) + octet_length(value)) FROM disk";
+    if ((this.#statements.pluck(size).get() as number) > maxBytes) return null;
+    return this.#db.prepare("SELECT key, value FROM disk").raw().all() as DiskContents;
   }
 
   write(key: string, value: string | undefined): void {

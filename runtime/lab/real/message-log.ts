@@ -7,6 +7,8 @@ import type { MessageReport } from "./reports.ts";
 const lostAfterUs = 3_000_000;
 
 export class MessageLog {
+  /** False if all losses are reported. */
+  infersLosses = true;
   readonly #world: SimWorld;
   /** The messages of which only one end has reported; null for those whose fate has been entered. */
   readonly #open = new Map<string, Packet | null>();
@@ -25,7 +27,7 @@ export class MessageLog {
     if (cut) world.dropped(packet, cut);
     else if (type === "sent") {
       this.#open.set(message.id, packet);
-      this.#expect(message.id, packet);
+      if (this.infersLosses) this.#expect(message.id, packet);
     } else {
       if (!isKnown) this.#open.set(message.id, null);
       world.received(packet);

@@ -1,100 +1,87 @@
-/** Hosts the simulator's `Process` on a real machine: this is the other side of `sim/protocol/port.ts`. */
+/** Gives a `NodeMachine` a real network, disk and clock, and records what it is given. */
 import { randomInt } from "node:crypto";
-import type { Address } from "../../../core/base/ids.ts";
-import type { Effect, Event } from "../../../core/node/event.ts";
 import { evCall } from "../../../sim/kernel/event-kinds.ts";
 import { Kernel } from "../../../sim/kernel/kernel.ts";
-import { createRng } from "../../../sim/kernel/rng.ts";
 import { unreachableAfterUs } from "../../../sim/network/network.ts";
-import { Payload } from "../../../sim/network/packet.ts";
-import { ambient } from "../../../sim/protocol/ambient.ts";
-import type { ClusterPort, MachinePort } from "../../../sim/protocol/port.ts";
-import { Process, type ProtocolRun } from "../../../sim/protocol/process.ts";
-import { Unserved } from "../../../sim/protocol/replies.ts";
-import { Topologies } from "../../../sim/protocol/topology.ts";
-import { describeError, UserCode } from "../../../sim/protocol/user-code.ts";
-import { exactJson } from "../../../sim/scenario/json-values.ts";
-import type { NodeSpec } from "../../../sim/scenario/scenario.ts";
+import type { ClusterPort } from "../../../sim/protocol/port.ts";
+import type { ProtocolRun } from "../../../sim/protocol/process.ts";
+import { describeError } from "../../../sim/protocol/user-code.ts";
 import { machineMs } from "../../base/process/clock.ts";
-import { SystemRng } from "../../base/process/random.ts";
 import { Alarm } from "./alarm.ts";
 import { FileDisk } from "./file-disk.ts";
+import { type Input, NodeMachine, type Output } from "./node-machine.ts";
 import { type NetworkOptions, PeerNetwork } from "./peer-network.ts";
-import type { Listener, Message, Order, PeerCuts, Report } from "./reports.ts";
-import { withoutSimulated } from "./simulated-only.ts";
+import { processUs, RealReadings } from "./real-readings.ts";
+import { RecordingFile } from "./recording-file.ts";
+import { type RecordOptions, recordingFormat, reportsKey } from "./recording.ts";
+import type { Listener, Order, PeerCuts } from "./reports.ts";
+import { summaryOf } from "./step-summary.ts";
 
 export interface RealNodeOptions extends NetworkOptions {
   readonly scenario: ClusterPort["scenario"];
   readonly file: string;
+  readonly record: RecordOptions | null;
 }
 
 export class RealNode {
   readonly #options: RealNodeOptions;
   readonly #listener: Listener;
   readonly #disk: FileDisk;
-  readonly #process: Process;
-  readonly #world: ClusterPort;
-  /** Orders the node's work. Its time is `performance.now()`. */
+  readonly #machine: NodeMachine;
+  readonly #recording: RecordingFile | null;
+  /** Orders the node's work. Its time is `processUs()`. */
   readonly #kernel = new Kernel();
   readonly #alarm = new Alarm(
     () => this.#work(),
     (error) => this.#fail(describeError(error)),
   );
   readonly #boot = randomInt(2 ** 47);
-  readonly #out: Effect[] = [];
-  readonly #reports: Report[] = [];
   /** The peers for which `unreachable` is about to be called. */
   readonly #lost = new Set<number>();
   /** Messages that have arrived before the start; null after it. */
-  #early: (() => void)[] | null = [];
+  #early: Input[] | null = [];
   #network: PeerNetwork | null = null;
-  #cuts: PeerCuts = [];
-  #sent = 0;
+  /** Cuts that apply from the next step on. */
+  #newCuts: PeerCuts | undefined;
+  #steps = 0;
+  #isBroken = false;
 
-  /** @throws if the disk cannot be used */
+  /** @throws if the disk or the recording cannot be used */
   constructor(make: ProtocolRun["make"], options: RealNodeOptions, listener: Listener) {
-    const { n, peers, file, seed } = options;
-    const rng = new SystemRng();
-    ambient.isReal = true;
+    const { n, peers, file, record } = options;
     this.#options = options;
     this.#listener = listener;
     this.#disk = new FileDisk(file, `node ${n} of ${peers.length}`);
-    this.#world = this.#cluster();
-    const run: ProtocolRun = {
-      world: this.#world,
-      code: new UserCode(this.#world, rng),
-      // The graphs of a simulated run with this seed.
-      topologies: new Topologies(peers.length, createRng(seed).fork("module").fork("topology")),
-      ...withoutSimulated(make),
-      handled: (_n, isNew) => {
-        if (isNew) this.#reports.push({ type: "state", state: this.#process.state });
-      },
-    };
-    this.#process = new Process(run, this.#machine(), rng);
+    this.#machine = new NodeMachine(make, { ...options, boot: this.#boot, disk: this.#disk });
+    // The disk's lock also keeps a second process from the recording.
+    this.#recording = record && this.#beginRecording(record);
   }
 
   async listen(): Promise<void> {
     const warned = new Set<string>();
     this.#network = await PeerNetwork.open(this.#options, {
-      message: (from, message) => this.#arrived(from, message),
+      message: (from, message) => {
+        const input = { type: "message", from, message } as const;
+        if (this.#early === null) this.#queue(input);
+        else this.#early.push(input);
+      },
       unreachable: (to) => this.#lose(to),
       warn: (text) => {
         if (warned.has(text) || warned.size > 100) return;
         warned.add(text);
-        this.#listener(machineMs(), [{ type: "note", text }]);
+        this.#note(text);
       },
     });
     this.#network.greet();
   }
 
   order(order: Order): void {
-    if (order.type === "cuts") this.#cuts = order.cuts;
-    else if (order.type === "ping") this.#soon(() => this.#reports.push({ type: "pong" }));
-    else if (order.type === "request") this.#soon(() => this.#request(order));
+    if (order.type === "cuts") this.#newCuts = order.cuts;
+    else if (order.type === "ping")
+      this.#after(0, () => this.#listener(machineMs(), [{ type: "pong" }]));
+    else if (order.type === "request") this.#queue(order);
     else {
-      const seeds = order.bootstrap.map((n) => this.#world.addressOf(n));
-      this.#soon(() => this.#handle({ type: "start", seeds }));
-      for (const receive of this.#early ?? []) this.#soon(receive);
+      for (const input of [order, ...(this.#early ?? [])]) this.#queue(input);
       this.#early = null;
     }
   }
@@ -102,133 +89,100 @@ export class RealNode {
   async close(): Promise<void> {
     this.#alarm.stop();
     await this.#network?.close();
+    this.#recording?.close();
     this.#disk.close();
   }
 
-  #cluster(): ClusterPort {
-    const { peers, scenario } = this.#options;
-    const reports = this.#reports;
-    return {
-      kernel: this.#kernel,
-      scenario,
-      nodes: peers,
-      broken: false,
-      after: (us, work) =>
-        this.#kernel.schedule(performance.now() * 1000 + us, evCall, 0, 0, 0, work),
-      numberOf: (address) => peers.indexOf(address),
-      addressOf: (n) => peers[n] as Address,
-      stepped: (step) => reports.push({ type: "step", step }),
-      disturbed: () => reports.push({ type: "disturbed" }),
-      report: (_check, _node, text) => reports.push({ type: "failed", text }),
-      trace: {
-        local() {},
-        write(event) {
-          if (event.k === "note") reports.push({ type: "note", text: event.text });
-        },
-      },
-    };
-  }
-
-  #machine(): MachinePort {
-    const { n, scenario } = this.#options;
-    return {
-      ...(scenario.nodes[n] as NodeSpec),
+  #beginRecording(record: RecordOptions): RecordingFile {
+    const { n, peers } = this.#options;
+    const file = new RecordingFile(record, `n${n}`, (text) => this.#note(text));
+    const contents = this.#disk.contents(file.freeBytes);
+    if (contents === null) file.stop();
+    file.write({
+      k: "process",
+      format: recordingFormat,
+      setup: record.setup,
+      peers,
       n,
       boot: this.#boot,
-      clock: { read: () => Date.now(), monotonicMs: () => performance.now() },
-      ownDisk: this.#disk,
-      // A real sync blocks the handler itself, so nothing has to wait for it.
-      outbox: { isWaiting: false, add: (out, action) => action(out) },
-      sync: () => {
-        this.#disk.sync();
-        this.#world.stepped?.({ n, on: "sync", name: "" });
-      },
-    };
+      originUs: Math.round(performance.timeOrigin * 1000),
+      disk: this.#disk.isNew ? null : contents,
+    });
+    return file;
   }
 
-  #soon(work: () => void): void {
-    this.#world.after(0, work);
+  #queue(input: Input): void {
+    this.#after(0, () => this.#step(input));
+  }
+
+  #after(us: number, work: () => void): void {
+    this.#kernel.schedule(processUs() + us, evCall, 0, 0, 0, work);
     this.#alarm.ring();
   }
 
   #work(): number {
-    const untilUs = performance.now() * 1000;
-    while (!this.#world.broken && this.#kernel.take(untilUs)) {
-      (this.#kernel.ref as () => void)();
-      this.#carryOut();
+    const untilUs = processUs();
+    while (!this.#isBroken && this.#kernel.take(untilUs)) (this.#kernel.ref as () => void)();
+    return this.#isBroken ? Infinity : this.#kernel.nextUs / 1000 - performance.now();
+  }
+
+  #step(input: Input): void {
+    if (input.type === "timer" && !this.#machine.hasTimer(input.token)) return;
+    const recording = this.#recording;
+    const index = this.#steps++;
+    const atUs = processUs();
+    const cuts = this.#newCuts;
+    this.#newCuts = undefined;
+    if (cuts !== undefined) this.#machine.cuts = cuts;
+    recording?.write({ k: "input", atUs, waitedUs: atUs - this.#kernel.nowUs, input, cuts });
+    if (input.type === "message") {
+      const received = { ...input, type: "received", to: this.#options.n } as const;
+      this.#listener(machineMs(), [received], reportsKey(this.#boot, index, "before"));
     }
-    return this.#world.broken ? Infinity : this.#kernel.nextUs / 1000 - performance.now();
+    const readings = new RealReadings();
+    const output = this.#machine.step(input, readings);
+    const endUs = processUs();
+    if (readings.hasOverflowed)
+      recording?.stop("one handler has read over a million times or random numbers");
+    if (recording?.isOpen === true) {
+      const { tape } = readings;
+      recording.write({ k: "output", tookUs: endUs - atUs, tape, ...summaryOf(output) });
+    }
+    // Before the messages leave, so that a cause is reported before its effects.
+    if (output.reports.length > 0)
+      this.#listener(machineMs(), output.reports, reportsKey(this.#boot, index, "after"));
+    this.#carryOut(output, endUs);
   }
 
-  #handle(event: Event): void {
-    this.#process.handle({ monoMs: performance.now(), wallMs: Date.now() }, event, this.#out);
-  }
-
-  #request({ id, data, readOnly }: Extract<Order, { type: "request" }>): void {
-    const reply = (value: unknown): void => {
-      this.#reports.push({
-        type: "reply",
-        id,
-        reply: value instanceof Unserved ? value : exactJson(value, "reply"),
-      });
-    };
-    this.#process.request({ data, readOnly, reply }, this.#out);
-  }
-
-  #arrived(from: number, message: Message): void {
-    const receive = (): void => {
-      const bytes = new Payload(0, message.json, message.envelope);
-      this.#listener(machineMs(), [{ type: "received", from, to: this.#options.n, message }]);
-      this.#world.stepped?.({ n: this.#options.n, on: "receive", name: message.kind, peer: from });
-      this.#handle({ type: "message", from: this.#world.addressOf(from), plane: "gossip", bytes });
-    };
-    if (this.#early === null) this.#soon(receive);
-    else this.#early.push(receive);
+  #carryOut({ timers, reports }: Output, endUs: number): void {
+    for (const { token, delayMs } of timers) {
+      const fire = (): void => this.#step({ type: "timer", token });
+      this.#kernel.schedule(endUs + delayMs * 1000, evCall, 0, 0, 0, fire);
+    }
+    for (const report of reports) {
+      if (report.type === "failed") this.#isBroken = true;
+      if (report.type !== "sent") continue;
+      if (!report.cut) this.#network?.send(report.to, report.message);
+      else if (report.message.reliable) this.#lose(report.to);
+    }
   }
 
   /** Waits as the simulator does. A protocol that sends again at once would otherwise spin. */
   #lose(to: number): void {
     if (this.#lost.has(to)) return;
     this.#lost.add(to);
-    this.#world.after(unreachableAfterUs, () => {
+    this.#after(unreachableAfterUs, () => {
       this.#lost.delete(to);
-      this.#handle({ type: "unreachable", to: this.#world.addressOf(to), plane: "sync" });
+      if (this.#steps > 0) this.#step({ type: "unreachable", to });
     });
-    this.#alarm.ring();
   }
 
-  #carryOut(): void {
-    const leaving: (readonly [number, Message])[] = [];
-    for (const effect of this.#out.splice(0)) {
-      if (effect.type === "timer")
-        this.#world.after(effect.delayMs * 1000, () =>
-          this.#handle({ type: "timer", token: effect.token }),
-        );
-      if (effect.type !== "send") continue;
-      const { kind, reliable } = effect;
-      const { length: size, json, envelope } = effect.bytes as Payload;
-      const message = {
-        id: `${this.#boot.toString(36)}/${this.#sent++}`,
-        kind,
-        reliable,
-        size,
-        json,
-        envelope,
-      };
-      const to = this.#world.numberOf(effect.to);
-      const [there, back] = this.#cuts[to] ?? [null, null];
-      const cut = there ?? (reliable ? back : null);
-      this.#reports.push({ type: "sent", from: this.#options.n, to, message, cut });
-      if (cut === null) leaving.push([to, message]);
-      else if (reliable) this.#lose(to);
-    }
-    // Before the messages leave, so that a cause is reported before its effects.
-    if (this.#reports.length > 0) this.#listener(machineMs(), this.#reports.splice(0));
-    for (const [to, message] of leaving) this.#network?.send(to, message);
+  #note(text: string): void {
+    this.#listener(machineMs(), [{ type: "note", text }]);
   }
 
   #fail(text: string): void {
-    this.#world.broken = true;
+    this.#isBroken = true;
     this.#listener(machineMs(), [{ type: "failed", text }]);
   }
 }

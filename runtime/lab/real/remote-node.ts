@@ -6,22 +6,24 @@ import type { OwnRequest } from "../../../sim/protocol/process.ts";
 import { refusal, Unserved } from "../../../sim/protocol/replies.ts";
 import { parseExact, readableJson } from "../../../sim/scenario/json-values.ts";
 import type { DiskFate, Fault } from "../../../sim/scenario/scenario.ts";
-import type { Link, MessageReport, Report } from "./reports.ts";
+import type { Controls, MessageReport, Report } from "./reports.ts";
 import { checkRealFault } from "./simulated-only.ts";
 
 /** Far longer than a start takes on a busy machine. */
 const silenceSec = 60;
 
+export const silenceText = `has not answered for ${silenceSec} s; a handler may be in an endless loop`;
+
 export class RemoteNode extends OwnNode {
   readonly #run: SimulatedRun;
-  readonly #link: Link;
+  readonly #link: Controls;
   readonly #replies = new Map<number, OwnRequest["reply"]>();
   #requests = 0;
   /** Null until the process has started. */
   #shown: { readonly state: unknown } | null = null;
   #toldCuts = "";
 
-  constructor(run: SimulatedRun, parts: NodeParts, link: Link) {
+  constructor(run: SimulatedRun, parts: NodeParts, link: Controls) {
     super(run, parts);
     this.#run = run;
     this.#link = link;
@@ -70,10 +72,10 @@ export class RemoteNode extends OwnNode {
     this.#link.signal?.("SIGCONT");
   }
 
-  override request({ data, readOnly, reply }: OwnRequest): boolean {
+  override request({ client, data, readOnly, reply }: OwnRequest): boolean {
     if (this.live) {
       this.#replies.set(++this.#requests, reply);
-      this.#link.order({ type: "request", id: this.#requests, data, readOnly });
+      this.#link.order({ type: "request", id: this.#requests, client, data, readOnly });
     } else reply(refusal(`${this.name} is starting`));
     return true;
   }
@@ -95,10 +97,7 @@ export class RemoteNode extends OwnNode {
     world.awaited.add(this.n);
     this.#link.order({ type: "ping" });
     world.after(silenceSec * 1e6, () => {
-      if (world.awaited.has(this.n))
-        code.fail(
-          `${this.name} has not answered for ${silenceSec} s; a handler may be in an endless loop`,
-        );
+      if (world.awaited.has(this.n)) code.fail(`${this.name} ${silenceText}`);
     });
   }
 

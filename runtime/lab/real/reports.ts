@@ -24,7 +24,7 @@ export interface MessageReport {
   readonly from: number;
   readonly to: number;
   readonly message: Message;
-  readonly cut?: CutReason | null;
+  readonly cut?: CutReason | "loss" | null;
 }
 
 export type Report =
@@ -43,22 +43,38 @@ export type Order =
   | {
       readonly type: "request";
       readonly id: number;
+      readonly client?: string | undefined;
       readonly data: string;
       readonly readOnly: boolean;
     }
   | { readonly type: "cuts"; readonly cuts: PeerCuts }
   | { readonly type: "ping" };
 
-/** @param atMs when it happened, by `machineMs` */
-export type Listener = (atMs: number, reports: readonly Report[]) => void;
+/**
+ * @param atMs when it happened, by `machineMs`
+ * @param key the `reportsKey`, if a step has made the reports
+ */
+export type Listener = (atMs: number, reports: readonly Report[], key?: string) => void;
 
-/** The way to one real node, through all its restarts. */
-export interface Link {
-  /** Resolves when the node can start without delay. */
-  open(listener: Listener): Promise<void>;
+/** What a run can do to a node. */
+export interface Controls {
   order(order: Order): void;
   signal?(name: "SIGSTOP" | "SIGCONT"): void;
   /** Ends the process. The next order starts another. */
   kill?(losesDisk: boolean): void;
+}
+
+/** The way to one real node, through all its restarts. */
+export interface Link extends Controls {
+  /** Resolves when the node can start without delay. */
+  open(listener: Listener): Promise<void>;
   close(): Promise<void>;
+}
+
+export function endedText(n: number, why: string): string {
+  return `the process of node ${n} ended: ${why}`;
+}
+
+export function uncopiedText(why: string): string {
+  return `protocol.state must return only data on real nodes: ${why}`;
 }

@@ -87,7 +87,6 @@ function wrap(owner: object, path: string, remedy: string, answer: Answer): void
   const value = new Proxy(Reflect.get(owner, name) as () => unknown, {
     apply(target, self, args: unknown[]) {
       const real: unknown = Reflect.apply(target, self, args);
-      if (ambient.isReal) return real;
       // The forms that take a callback return nothing.
       if (ambient.sources !== null && real !== undefined) {
         return answer(ambient.sources, real, ...args);

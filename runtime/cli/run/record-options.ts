@@ -1,0 +1,59 @@
+/** Where `patina run` records, and the command that repeats a recording. */
+import { accessSync, constants, mkdirSync, readdirSync } from "node:fs";
+import { resolve } from "node:path";
+import { isDeepStrictEqual } from "node:util";
+import { shellWord } from "../../../core/base/shell-word.ts";
+import type { SimModule } from "../../../sim/module/api.ts";
+import type { Scenario } from "../../../sim/scenario/scenario.ts";
+import { type RecordOptions, recordingSuffix, type Setup } from "../../lab/real/recording.ts";
+import { systemReason, usageError } from "../common/exit-codes.ts";
+import { moduleFingerprint } from "../sim/module-file.ts";
+import { type RunFlags, usualRecordLimitMib } from "./command.ts";
+
+export function setupOf(
+  { use, workload }: RunFlags,
+  module: SimModule,
+  scenario: Scenario,
+  seed: string,
+): Setup {
+  // The module's own parameters are left out, since a mend may consist in changing one.
+  const given = Object.entries(scenario.params ?? {}).filter(
+    ([name, value]) => !isDeepStrictEqual(value, module.params?.[name]),
+  );
+  const params = Object.fromEntries(given);
+  return {
+    use: resolve(use),
+    files: moduleFingerprint(use),
+    workload,
+    seed,
+    scenario: { ...scenario, params },
+  };
+}
+
+/**
+ * Creates the folder. Returns null with `--no-record`.
+ * @param usualDir called unless `--record` names a folder
+ */
+export function recordOptionsOf(
+  flags: RunFlags,
+  setup: Setup,
+  usualDir: () => string,
+): RecordOptions | null {
+  if (flags.record === false) return null;
+  const dir = flags.record ?? usualDir();
+  try {
+    mkdirSync(dir, { recursive: true });
+    accessSync(dir, constants.R_OK | constants.W_OK);
+  } catch (error) {
+    throw usageError(`--record: cannot write to ${dir}: ${systemReason(error)}`);
+  }
+  // A node with --peers continues its recording, and --drive may share its folder.
+  const taken = flags.drive === undefined ? recordingSuffix : `run${recordingSuffix}`;
+  if (flags.peers === undefined && readdirSync(dir).some((name) => name.endsWith(taken)))
+    throw usageError(`--record: ${dir} holds the recording of another run; name a new folder`);
+  return { dir, setup, limitBytes: (flags.recordLimit ?? usualRecordLimitMib) * 2 ** 20 };
+}
+
+export function repeatLine(...words: readonly string[]): string {
+  return `patina repeat ${words.map(shellWord).join(" ")}`;
+}
