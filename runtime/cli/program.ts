@@ -29,6 +29,7 @@ import { add as joinToken } from "./agent/join-token-command.ts";
 import { add as leave } from "./agent/leave-command.ts";
 import { add as reload } from "./agent/reload-command.ts";
 import { add as record } from "./replay/record-command.ts";
+import { add as repeat } from "./repeat/command.ts";
 import { add as replay } from "./replay/command.ts";
 import { add as reseed } from "./backup/reseed-command.ts";
 import { add as restore } from "./backup/restore-command.ts";
@@ -56,7 +57,7 @@ const groups: CommandGroups = {
   "Run a node:": [agent, joinToken, config, reload, leave, tls, token, agreement],
   "Inspect a cluster:": [status, members, doctor, syncState, subs],
   "Back up and recover:": [backup, restore, reseed, leftOut, quarantine],
-  "Simulate and trace:": [sim, run, check, experiment, record, replay],
+  "Simulate and trace:": [sim, run, repeat, check, experiment, record, replay],
   "Other commands:": [jsonSchema, completion],
 };
 

@@ -63,10 +63,22 @@ export class WorkloadRun {
     ];
     calls?.forEach(({ request }, i) => {
       readOneOf(request.op, `calls[${i}].request.op`, Object.keys(this.#workload.replies));
-      // The final client's values must differ from these.
-      for (const digits of JSON.stringify(request).match(/\d{1,15}/g) ?? [])
-        this.#lastValue = Math.max(this.#lastValue, Number(digits));
+      this.#reserveValues(request);
     });
+  }
+
+  /** Makes a call now, for a host that chooses the times itself. Returns false if the workload has no such op. */
+  ask(call: Omit<PlannedCall, "atMs">): boolean {
+    if (!Object.hasOwn(this.#workload.replies, call.request.op)) return false;
+    this.#reserveValues(call.request);
+    this.#resume(this.#call(call), () => true);
+    return true;
+  }
+
+  /** The final client's values must differ from those of given requests. */
+  #reserveValues(request: PlannedCall["request"]): void {
+    for (const digits of JSON.stringify(request).match(/\d{1,15}/g) ?? [])
+      this.#lastValue = Math.max(this.#lastValue, Number(digits));
   }
 
   get isDone(): boolean {

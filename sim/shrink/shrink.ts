@@ -307,7 +307,7 @@ class Search {
   }
 }
 
-function hasServed({ history, world }: Run): boolean {
+export function hasServed({ history, world }: Run): boolean {
   return world.writes.acked > 0 || history.some(({ answer }) => answer?.ok === true);
 }
 

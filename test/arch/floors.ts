@@ -24,13 +24,13 @@ const floors: Readonly<Record<string, readonly string[]>> = {
   ],
   "runtime/cli": [
     ".",
-    "project backup demo doctor services",
+    "project backup demo doctor services repeat",
     "shell config check run",
     "agent import export",
     "agreement completion consul experiment left-out lock quarantine query replay schema sim status template tls token",
     "common",
   ],
-  "runtime/lab": ["study real", "run", "cluster disk loader plot"],
+  "runtime/lab": ["repeat", "study real", "run", "cluster disk loader plot"],
   "runtime/front": ["workers", "admin consul dns http postgres", "common"],
   "runtime/engine": [
     "joining replication",

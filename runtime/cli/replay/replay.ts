@@ -58,7 +58,8 @@ function checkTrace(trace: string): void {
   if (why !== null) throw usageError(`${trace} is not a trace: ${why}`);
 }
 
-function writePage(out: string, trace: string): void {
+/** `ensureBundle` must have been called. */
+export function writePage(out: string, trace: string): void {
   const file = new OutputFile(out);
   for (const piece of singleFile(readAssets(), trace)) file.write(piece);
   file.close();

@@ -12,9 +12,9 @@ import { checkRealFault } from "./simulated-only.ts";
 /** Far longer than a start takes on a busy machine. */
 const silenceSec = 60;
 
-export const silenceText = `has not answered for ${silenceSec} s; a handler may be in an endless loop`;
-
 export class RemoteNode extends OwnNode {
+  /** Whether the run has failed because the process did not answer. */
+  isSilent = false;
   readonly #run: SimulatedRun;
   readonly #link: Controls;
   readonly #replies = new Map<number, OwnRequest["reply"]>();
@@ -97,7 +97,9 @@ export class RemoteNode extends OwnNode {
     world.awaited.add(this.n);
     this.#link.order({ type: "ping" });
     world.after(silenceSec * 1e6, () => {
-      if (world.awaited.has(this.n)) code.fail(`${this.name} ${silenceText}`);
+      this.isSilent = world.awaited.has(this.n);
+      if (this.isSilent)
+        code.fail(`${this.name} has not answered for ${silenceSec} s; a handler may be in an endless loop`);
     });
   }
 

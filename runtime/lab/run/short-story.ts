@@ -9,7 +9,6 @@ import { finalName } from "../../../sim/workloads/final-client.ts";
 import type { Violation } from "../../../sim/world/world.ts";
 import { settingOf, textOf } from "./event-text.ts";
 
-const maxEvents = 30;
 const maxWidth = 110;
 /** A request with other fields than these is printed as JSON. */
 const operationFields = ["op", "key", "value", "from", "to", "owner"];
@@ -23,8 +22,20 @@ interface Line {
   readonly rank: number;
 }
 
+/** What a story dwells on. Each lists the details that are left out, in turn, if there are too many events. */
+const forms = {
+  states: { maxEvents: 30, details: [ranks.message, ranks.state] },
+  steps: { maxEvents: 70, details: [ranks.state, ranks.message] },
+};
+
 /** @param trace the lines of the run's trace */
-export function shortStory(run: Run, trace: readonly string[], violation?: Violation): string[] {
+export function shortStory(
+  run: Run,
+  trace: readonly string[],
+  violation?: Violation,
+  form: keyof typeof forms = "states",
+): string[] {
+  const { maxEvents, details } = forms[form];
   const { calls = [], atMs = Infinity } = violation ?? {};
   const endMs =
     calls.length === 0 ? atMs : Math.max(...calls.map((id) => run.history[id]?.endMs ?? atMs));
@@ -35,7 +46,7 @@ export function shortStory(run: Run, trace: readonly string[], violation?: Viola
     calls,
   );
   // A few of the messages or states would read as if there had been no others.
-  for (const detail of [ranks.message, ranks.state])
+  for (const detail of details)
     if (lines.length > maxEvents) lines = lines.filter(({ rank }) => rank !== detail);
   const kept = new Set(lines.toSorted((a, b) => a.rank - b.rank).slice(-maxEvents));
   const drift = (run.scenario.clocks.timerDriftPpmMax ?? 0) / 10_000;

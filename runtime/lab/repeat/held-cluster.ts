@@ -1,0 +1,122 @@
+/** Held nodes under the simulator's clients and checks. It carries out steps, and lists those that were taken. */
+import type { Run } from "../../../sim/run/run.ts";
+import type { Input, Output } from "../real/node-machine.ts";
+import { WatchingRun } from "../real/watching-run.ts";
+import { type HeldMessage, HeldNode } from "./held-node.ts";
+import { copied } from "./hosted-step.ts";
+import { inputText } from "./repeat-nodes.ts";
+import type { Action, Schedule, Step, Subject } from "./schedule.ts";
+
+export interface Observers {
+  readonly trace?: ((line: string) => void) | undefined;
+  /** Steps count from 1. */
+  readonly beforeStep?: ((step: number) => void) | undefined;
+}
+
+export class HeldCluster {
+  readonly run: Run;
+  readonly nodes: readonly HeldNode[];
+  readonly taken: Step[] = [];
+  /** False once the schedule has ended. */
+  isScheduled = true;
+  readonly #watching: WatchingRun;
+  readonly #observers: Observers;
+  #lastId: number;
+  #lastUs = 0;
+
+  constructor(subject: Subject, schedule: Schedule, observers: Observers) {
+    const { module: use, seed, scenario: real } = subject;
+    // The steps take the place of all faults, and of the workload's clients.
+    const scripts = Object.keys(use.faults ?? {}).map((name) => `faults.${name}`);
+    const { window: _, ...unmeasured } = real;
+    const scenario = {
+      ...unmeasured,
+      durationMs: schedule.durationMs,
+      faults: [],
+      off: [...(real.off ?? []), ...scripts],
+      ...(use.workload !== undefined && { calls: [] }),
+    };
+    this.nodes = schedule.machines.map((machine, n) => new HeldNode(n, subject, machine));
+    this.#watching = new WatchingRun(scenario, { seed, use, trace: observers.trace }, this.nodes);
+    this.#watching.messages.infersLosses = false;
+    this.run = this.#watching.run;
+    this.#observers = observers;
+    this.#lastId = schedule.steps.reduce((last, { id }) => Math.max(last, id), 0);
+  }
+
+  get isOver(): boolean {
+    return this.run.done || this.run.world.broken;
+  }
+
+  /** A step that the schedule does not list. */
+  newStep({ n }: HeldNode, action: Action): Step {
+    return { ...action, id: ++this.#lastId, n, afterUs: 0 };
+  }
+
+  crash(step: Step, losesDisk: boolean): void {
+    this.#list(step);
+    this.#kill(step.n, losesDisk);
+  }
+
+  deliver(node: HeldNode, held: HeldMessage, step = this.newStep(node, held.action)): void {
+    node.messages.splice(node.messages.indexOf(held), 1);
+    this.handle(node, { ...step, ...held.action }, held.input);
+  }
+
+  handle(node: HeldNode, step: Step, input: Input): void {
+    const { n } = node;
+    const { nowUs, world } = this.run;
+    if (this.isOver || (!node.isRunning && input.type !== "start")) return;
+    this.#list(step);
+    for (const timer of node.timers)
+      if (timer.dueUs <= nowUs) timer.overdueIn ??= this.taken.length;
+    if (input.type === "message") this.#watching.enter(n, { ...input, type: "received", to: n });
+    const output = node.handle(step, input, nowUs);
+    if (this.isScheduled && input.type !== "message" && input.type !== "request") {
+      const text = inputText(input, output);
+      world.trace.write({ t: nowUs, k: "note", n, client: world.nodes[n]?.name, text });
+    }
+    const isKilled =
+      step.killedAfterWrites !== undefined && !output.reports.some(({ type }) => type === "failed");
+    if (isKilled) this.#kill(n, false);
+    else this.#carryOut(node, step, output);
+  }
+
+  #list(step: Step): void {
+    const { nowUs } = this.run;
+    this.taken.push({ ...step, afterUs: nowUs - this.#lastUs });
+    this.#lastUs = nowUs;
+    this.#observers.beforeStep?.(this.taken.length);
+  }
+
+  #kill(node: number, losesDisk: boolean): void {
+    const { faults, nowUs } = this.run;
+    faults.inject({ kind: "crash", atMs: nowUs / 1000, node, disk: losesDisk ? "lost" : "kept" });
+    // A node that is down already can still lose its disk.
+    this.nodes[node]?.kill(losesDisk);
+  }
+
+  #carryOut(node: HeldNode, { id: cause, lost = [] }: Step, { reports }: Output): void {
+    const { world, nowUs } = this.run;
+    const counts: number[] = [];
+    for (const report of reports) {
+      if (report.type !== "sent") {
+        this.#watching.enter(node.n, copied(report));
+        continue;
+      }
+      const { from, to, message } = report;
+      const nth = counts[to] ?? 0;
+      counts[to] = nth + 1;
+      const isLost = lost.some(([peer, place]) => peer === to && place === nth);
+      const cut = isLost ? "loss" : world.network.cuts.between(from, to);
+      this.#watching.enter(from, { ...report, cut });
+      if (cut === null) {
+        this.nodes[to]?.messages.push({
+          input: { type: "message", from, message },
+          action: { type: "message", from, kind: message.kind, cause, nth },
+          sentIn: this.taken.length,
+        });
+      } else if (message.reliable) node.lose(to, nowUs);
+    }
+  }
+}

@@ -1,0 +1,122 @@
+/** A node whose messages, requests and timers wait until a schedule calls for them. */
+import type { Rng } from "../../../core/base/rng.ts";
+import { createRng } from "../../../sim/kernel/rng.ts";
+import { unreachableAfterUs } from "../../../sim/network/network.ts";
+import type { KeyValueDisk } from "../../../sim/protocol/disk.ts";
+import type { ProtocolRun } from "../../../sim/protocol/process.ts";
+import { type Input, NodeMachine, type Output, type Readings } from "../real/node-machine.ts";
+import type { Controls, Order } from "../real/reports.ts";
+import { diskOf, hostedStep } from "./hosted-step.ts";
+import type { Action, Schedule, Step, Subject } from "./schedule.ts";
+
+type Of<Union, Type> = Extract<Union, { type: Type }>;
+
+export interface HeldMessage {
+  readonly input: Of<Input, "message">;
+  readonly action: Of<Action, "message">;
+  /** The number of the step that has sent it. */
+  readonly sentIn: number;
+}
+
+export interface HeldTimer {
+  readonly input: Of<Input, "timer" | "unreachable">;
+  readonly dueUs: number;
+  /** The number of the node's first step since the timer has been due. */
+  overdueIn?: number;
+}
+
+export class HeldNode implements Controls {
+  readonly n: number;
+  readonly messages: HeldMessage[] = [];
+  readonly requests: Of<Input, "request">[] = [];
+  /** Null unless a process is about to start. */
+  start: Of<Input, "start"> | null = null;
+  readonly #subject: Subject;
+  readonly #wallMs: number;
+  #disk: KeyValueDisk;
+  #machine: NodeMachine | null = null;
+  #timers: HeldTimer[] = [];
+  #boots = 0;
+  #clockOffsetUs = 0;
+
+  constructor(n: number, subject: Subject, { disk, wallMs }: Schedule["machines"][number]) {
+    this.n = n;
+    this.#subject = subject;
+    this.#disk = diskOf(disk);
+    this.#wallMs = wallMs;
+  }
+
+  get isRunning(): boolean {
+    return this.#machine !== null;
+  }
+
+  /** By the time at which they are due. */
+  get timers(): readonly HeldTimer[] {
+    return this.#timers;
+  }
+
+  order(order: Order): void {
+    if (order.type === "start") this.start = order;
+    else if (order.type === "request") this.requests.push(order);
+  }
+
+  kill(losesDisk: boolean): void {
+    this.#machine = null;
+    this.start = null;
+    this.#timers = [];
+    this.requests.length = 0;
+    if (losesDisk) this.#disk = diskOf([]);
+  }
+
+  /** A protocol must learn that a reliable message was lost. A recorded step usually tells it sooner. */
+  lose(to: number, nowUs: number): void {
+    this.#timers.push({
+      input: { type: "unreachable", to },
+      dueUs: nowUs + 2 * unreachableAfterUs,
+    });
+    this.#timers.sort((a, b) => a.dueUs - b.dueUs);
+  }
+
+  handle(step: Step, input: Input, nowUs: number): Output {
+    if (step.type === "start") this.#boot((step.clockUs ?? 0) - nowUs);
+    const machine = this.#machine as NodeMachine;
+    if (step.killedAfterWrites !== undefined) {
+      const disk = this.#disk;
+      // The machine goes on writing to the former disk.
+      this.#disk = diskOf(disk.keys().map((key) => [key, disk.get(key) as string]));
+    }
+    const output = hostedStep(machine, this.n, input, this.#readings(step, nowUs));
+    for (const [key, value] of output.writes.slice(0, step.killedAfterWrites ?? 0))
+      this.#disk.write(key, value);
+    for (const { token, delayMs } of output.timers) {
+      const dueUs = nowUs + (step.tookUs ?? 0) + Math.ceil(delayMs * 1000);
+      this.#timers.push({ input: { type: "timer", token }, dueUs });
+    }
+    const isPending = ({ input: held }: HeldTimer): boolean =>
+      held.type === "timer"
+        ? held !== input && machine.hasTimer(held.token)
+        : input.type !== "unreachable" || input.to !== held.to;
+    this.#timers = this.#timers.filter(isPending).sort((a, b) => a.dueUs - b.dueUs);
+    return output;
+  }
+
+  #boot(clockOffsetUs: number): void {
+    const { module, scenario, seed } = this.#subject;
+    const boot = this.#boots++ * scenario.nodes.length + this.n;
+    const options = { n: this.n, boot, seed, scenario, disk: this.#disk };
+    this.#machine = new NodeMachine(module.protocol as ProtocolRun["make"], options);
+    this.#clockOffsetUs = clockOffsetUs;
+    this.start = null;
+  }
+
+  /** A step keeps its random numbers when others are removed. As in the simulator, no time passes within it. */
+  #readings({ id, random }: Step, nowUs: number): Readings {
+    let drawn = 0;
+    let more: Rng | undefined;
+    return {
+      monotonicUs: () => nowUs + this.#clockOffsetUs,
+      wallMs: () => Math.floor(this.#wallMs + nowUs / 1000),
+      random: () => random?.[drawn++] ?? (more ??= createRng(`step/${id}`)).unit(),
+    };
+  }
+}
