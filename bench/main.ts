@@ -24,6 +24,7 @@ const benches: Readonly<Record<string, () => Promise<Bench>>> = {
   once: () => import("./cluster/once.ts"),
   order: () => import("./order/main.ts"),
   postgres: () => import("./cluster/postgres.ts"),
+  recording: () => import("./sim/recording.ts"),
   regions: () => import("./cluster/regions.ts"),
   schema: () => import("./cluster/schema.ts"),
   sign: () => import("./store/sign.ts"),

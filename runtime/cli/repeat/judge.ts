@@ -91,14 +91,27 @@ export function judgeRecording(
   }
   const followed = judgeSchedule(subject, schedule);
   // The checks assume that they see all nodes, and all writes since the disks were empty.
-  const late = listed.machines.flatMap(({ disk }, n) => disk.length > 0 ? `n${n} held data before its recording began` : []);
+  const late = listed.machines.flatMap(({ disk }, n) =>
+    disk.length > 0 ? `n${n} held data before its recording began` : [],
+  );
   const isCheckable = late.length === 0 && recording.nodes.every(({ length }) => length > 0);
   const violations = withThrown(isCheckable ? followed.violations : [], nodes, schedule);
-  return { ...followed, ...known, gaps: [...gaps, ...late], exact: divergence === null, divergence, violations };
+  return {
+    ...followed,
+    ...known,
+    gaps: [...gaps, ...late],
+    exact: divergence === null,
+    divergence,
+    violations,
+  };
 }
 
 /** A handler that throws needs neither a watching run nor the other hosts' files. */
-function withThrown(found: readonly Violation[], { failures: [first] }: RepeatedNodes, { steps }: Schedule): readonly Violation[] {
+function withThrown(
+  found: readonly Violation[],
+  { failures: [first] }: RepeatedNodes,
+  { steps }: Schedule,
+): readonly Violation[] {
   if (first === undefined || found.some(({ check }) => check === "module")) return found;
   const atMs = lengthMs(steps.slice(0, steps.findIndex(({ id }) => id === first.step) + 1));
   return [...found, { check: "module", atMs, detail: first.text }];

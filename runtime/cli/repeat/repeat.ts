@@ -84,7 +84,8 @@ async function repeat(
   if (flags.trace !== undefined) writeFile(flags.trace, judgement.trace);
   const hasChanged = flags.set !== undefined || !isDeepStrictEqual(setup.files, source.setup.files);
   // If the order of events did not cause the failure before the change, its passing now says nothing.
-  const wasNotShrunk = existsSync(join(job.out, "whole.html")) && !existsSync(join(job.out, shrunkName));
+  const wasNotShrunk =
+    existsSync(join(job.out, "whole.html")) && !existsSync(join(job.out, shrunkName));
   const verdict = verdictOf(judgement, hasChanged && !wasNotShrunk);
   say(...verdictLines(verdict, judgement, terminal.paint));
   const { steps, exact, divergence, violations, gaps } = judgement;
@@ -144,7 +145,10 @@ async function shrink(job: Job, whole: Judgement, violation: Violation): Promise
   writeFile(file, [`${JSON.stringify(saved, null, 2)}\n`]);
   const steps = schedule.steps.length;
   const rest = schedule.continues ? ", after which the nodes run without faults" : "";
-  say("", `shrunk in ${plural(runs, "run")} to ${plural(steps, "step")}${rest}; messages that are not shown arrive late or never`);
+  say(
+    "",
+    `shrunk in ${plural(runs, "run")} to ${plural(steps, "step")}${rest}; messages that are not shown arrive late or never`,
+  );
   const judgement = await allowAwait(() => judgeSchedule(subject, schedule));
   const told = await tell(job, judgement, violation, name);
   say(`repeat with: ${repeatLine(file)}`);

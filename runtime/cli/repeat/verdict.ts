@@ -40,7 +40,9 @@ export function verdictLines(verdict: Verdict, judgement: Judgement, paint: Pain
     ),
   ];
   if (judgement.recorded === null && verdict !== "incomplete")
-    details.push("no verdict was recorded, so the checks ran on a simulation that follows the recorded order of events");
+    details.push(
+      "no verdict was recorded, so the checks ran on a simulation that follows the recorded order of events",
+    );
   if (verdict === "gone") details.push("other runs may still fail: search with patina sim --runs");
   if (verdict === "diverged")
     details.push(

@@ -99,7 +99,9 @@ export class RemoteNode extends OwnNode {
     world.after(silenceSec * 1e6, () => {
       this.isSilent = world.awaited.has(this.n);
       if (this.isSilent)
-        code.fail(`${this.name} has not answered for ${silenceSec} s; a handler may be in an endless loop`);
+        code.fail(
+          `${this.name} has not answered for ${silenceSec} s; a handler may be in an endless loop`,
+        );
     });
   }
 

@@ -67,6 +67,8 @@ const goesOn = "it goes on until Ctrl-C; test/integration/http/subscriptions.tes
 export const cannotRun: Readonly<Record<string, string>> = {
   "README.md: npm ci && npm start      # install, and run the demo":
     "it installs the project and runs these tests; test/integration/cli/demo.test.ts runs the demo",
+  "README.md: npx patina run --use raft.ts --nodes 5 --record failure    # ✗ not linearizable":
+    real,
   "docs/custom-policies.md: npm install --save-dev fast-check":
     "it installs a package; test/integration/node/custom-policies.test.ts runs such a module",
   "docs/agreement.md: patina agreement init a b c --prefix locks/ --prefix service/": voters,
@@ -106,6 +108,7 @@ export const cannotRun: Readonly<Record<string, string>> = {
   "docs/operations.md: patina backup list                                 # what there is; on any machine: patina backup list s3://backups/payments":
     "it asks a store of one's own; test/integration/node/continuous-backup.test.ts has its like",
   "docs/simulator/real-nodes.md: patina run --use raft.ts --nodes 5 --trace real.ndjson": real,
+  "docs/simulator/real-nodes.md: patina run --use raft.ts --nodes 5 --record failure": real,
   "docs/simulator/real-nodes.md: patina tls init --dir certs --cluster lab": real,
   "docs/operations.md: systemctl stop patina": service,
   "docs/operations.md: patina reseed --join 3141592653 s3://backups/payments --at '2026-12-24 03:00'":

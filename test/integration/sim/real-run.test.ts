@@ -1,7 +1,7 @@
 /** `patina run`. Clients retry until they succeed, so that no verdict depends on the machine's speed. */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { readFileSync, writeFileSync } from "node:fs";
+import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { freePorts } from "../../../runtime/lab/cluster/free-ports.ts";
@@ -24,7 +24,14 @@ async function run(use: string, scenario: object, ...more: string[]) {
   return printedJson(await patina(["run", word, "--use", use, "--seed", "1", "--json", ...more]));
 }
 
-test("Raft passes on five processes that are killed, paused and cut off", async () => {
+async function repeat(...words: string[]) {
+  return printedJson(await patina(["repeat", ...words, "--json", "--max-runs=100"]));
+}
+
+const eventLines = (trace: string): string[] =>
+  readFileSync(trace, "utf8").trim().split("\n").slice(1);
+
+test("Raft passes on five processes that are killed, paused and cut off, and the run repeats event for event", async () => {
   const faults = [
     { kind: "pause", atMs: 600, node: 0 },
     {
@@ -42,6 +49,7 @@ test("Raft passes on five processes that are killed, paused and cut off", async 
     `${examples}/raft.ts`,
     { nodes: 5, durationMs: 2000, faults },
     "--compare",
+    `--record=${folder}/raft`,
     "--trace",
     trace,
   );
@@ -50,15 +58,59 @@ test("Raft passes on five processes that are killed, paused and cut off", async 
     faults: { pause: 1, partition: 1, crash: 1 },
     simulated: { ok: true },
   });
-  const events = readFileSync(trace, "utf8")
-    .trim()
-    .split("\n")
-    .slice(1)
-    .map((line) => JSON.parse(line));
+  const events = eventLines(trace).map((line) => JSON.parse(line));
   expect(events).toEqual(events.toSorted((a, b) => a.t - b.t));
   const afterRestart = events.slice(events.findIndex(({ k }) => k === "restart"));
   expect(afterRestart).toContainEqual(expect.objectContaining({ k: "local", n: 2 }));
   expect(afterRestart).toContainEqual(expect.objectContaining({ client: "final", status: 200 }));
+  const again = join(folder, "again.ndjson");
+  expect(await repeat(`${folder}/raft`, "--trace", again)).toMatchObject({
+    verdict: "passes",
+    exact: true,
+  });
+  expect(eventLines(again)).toEqual(eventLines(trace));
+});
+
+test("a failure repeats with its clocks and random numbers, shrinks, and is gone only after a real mend", async () => {
+  const write = (last: string, delayMs: number): string =>
+    moduleFile(
+      "clashes.ts",
+      `const loaded = [crypto.randomUUID(), Date.now()];
+      export default { workload: "unique-ids", protocol(node) {
+        let last = ${last};
+        return {
+          start: () => node.setTimer("idle", ${delayMs}),
+          request(_, reply) {
+            node.disk.set("noise", [loaded, Math.random(), performance.now(), node.rng.unit(), node.wallMs]);
+            reply(++last);
+          },
+        };
+      }, clients: { both: { count: 1, finish: true, *run(client) {
+        for (const n of [0, 1])
+          while (!(yield* client.request(n, { op: "generate" })).ok) yield* client.sleep(10);
+      } } } };`,
+    );
+  const dir = join(folder, "clashes");
+  expect(await run(write("0", 1e7), { nodes: 2, durationMs: 500 }, "--record", dir)).toMatchObject({
+    violations: [{ repro: `patina repeat ${dir}` }],
+  });
+  expect(await repeat(dir)).toMatchObject({
+    verdict: "repeats",
+    shrunk: { steps: expect.toSatisfy((steps: number) => steps <= 4) },
+  });
+  expect(readFileSync(join(dir, "shrunk.html"), "utf8")).toContain("patina-trace");
+  expect(await repeat(join(dir, "shrunk.json"))).toMatchObject({ verdict: "repeats" });
+  write("0", 2e7);
+  expect(await repeat(dir, "--no-shrink")).toMatchObject({
+    verdict: "still-fails",
+    divergence: { step: 1 },
+  });
+  write("1e6 * node.n", 1e7);
+  expect(await repeat(dir)).toMatchObject({
+    ok: true,
+    verdict: "gone",
+    divergence: { recorded: expect.stringContaining("replies 1") },
+  });
 });
 
 test("the checker catches a Raft that takes half of the nodes for a majority", async () => {
@@ -72,7 +124,7 @@ test("the checker catches a Raft that takes half of the nodes for a majority", a
     export default { ...zoo, params: { bug: "half-is-majority" }, clients: { both: { count: 1, finish: true, run } } };`,
   );
   const faults = [{ kind: "partition", atMs: 0, groups: [[0], [1]], stays: true }];
-  expect(await run(use, { nodes: 2, durationMs: 100, faults })).toMatchObject({
+  expect(await run(use, { nodes: 2, durationMs: 100, faults }, "--no-record")).toMatchObject({
     ok: false,
     violations: [{ check: "finally:kv" }],
   });
@@ -81,12 +133,16 @@ test("the checker catches a Raft that takes half of the nodes for a majority", a
 test.each([
   ["node.nowMs", "node.nowMs: exists only in simulation"],
   ["process.exit(7)", "exit code 7"],
-])("a handler with %s fails the run", async (code, text) => {
+])("a handler with %s fails the run, and its repetition", async (code, text) => {
   const use = moduleFile(
     "fails.ts",
     `export default { protocol: (node) => ({ start() { ${code}; } }) };`,
   );
-  expect(await run(use, { nodes: 1, durationMs: 100 })).toMatchObject({
+  const result = await run(use, { nodes: 1, durationMs: 100 });
+  const dir = String(result["recording"]);
+  onTestFinished(() => rmSync(dir, { recursive: true }));
+  expect(await repeat(dir)).toMatchObject({ verdict: "repeats", shrunk: { steps: 1 } });
+  expect(result).toMatchObject({
     ok: false,
     violations: [{ detail: expect.stringContaining(text) }],
   });
@@ -160,10 +216,18 @@ test("nodes with a list of peers serve HTTP, keep their disks through a kill, an
   expect(refused.map(({ status }) => status)).toEqual([400, 400, 401]);
   expect((await patina(words(0))).stderr).toContain("database is locked");
   const sets = ["--set=durationMs=300", `--set=expect.allow=${JSON.stringify(allow)}`];
-  const driven = await patina(["run", "--use", use, "--drive", http.join(), "--json", ...sets], {
-    env,
-  });
+  const driven = await patina(
+    ["run", "--use", use, "--drive", http.join(), "--json", `--record=${folder}/driver`, ...sets],
+    {
+      env,
+    },
+  );
   expect(printedJson(driven)).toMatchObject({ ok: true, workload: { name: "unique-ids" } });
   second.kill("SIGTERM");
   expect(await once(second, "exit")).toEqual([0, null]);
+  expect(await repeat(`${folder}/driver`, folder)).toMatchObject({
+    verdict: "passes",
+    exact: true,
+  });
+  expect(await repeat(`${folder}/n0.recording`)).toMatchObject({ verdict: "incomplete" });
 });
