@@ -115,7 +115,7 @@ function withEarlierShrink({ subject, out }: Job, whole: Judgement): Judgement {
     earlier.machines.length !== whole.schedule.machines.length
   )
     return whole;
-  const failing = failingNear(subject, earlier);
+  const failing = failingNear(subject, earlier, earlier.violation);
   if (failing === null) return whole;
   const { schedule, violations, run, trace } = judgeSchedule(subject, failing);
   return { ...whole, schedule, violations, run, trace };

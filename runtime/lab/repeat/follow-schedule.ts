@@ -7,6 +7,7 @@ import { ModuleRun } from "../../../sim/module/module-run.ts";
 import type { Run } from "../../../sim/run/run.ts";
 import { parseExact } from "../../../sim/scenario/json-values.ts";
 import type { PlannedCall } from "../../../sim/scenario/scenario.ts";
+import { hasServed } from "../../../sim/shrink/shrink.ts";
 import { HeldCluster, type Observers } from "./held-cluster.ts";
 import type { HeldMessage, HeldNode, HeldTimer } from "./held-node.ts";
 import { guardedSteps } from "./repeat-nodes.ts";
@@ -44,6 +45,7 @@ export function followSchedule(
   repeatWhile(() => left.length > 0 && follower.take(left.pop() as Step));
   const steps = [...taken];
   cluster.isScheduled = false;
+  run.step(Math.max(run.nowUs, ...cluster.nodes.map(({ busyUntilUs }) => busyUntilUs)));
   if (schedule.continues) {
     follower.endFaults(subject);
     repeatWhile(() => follower.takeAllDue());
@@ -66,7 +68,7 @@ class Follower {
   /** Returns false if the schedule's time is over. */
   take(step: Step): boolean {
     const node = this.#cluster.nodes[step.n] as HeldNode;
-    if (!this.#waitUntil(this.#run.nowUs + step.afterUs)) return false;
+    if (!this.#waitUntil(Math.max(this.#run.nowUs + step.afterUs, node.busyUntilUs))) return false;
     if (step.type === "message") this.#receive(node, step);
     else if (step.type === "start") this.#start(node, step);
     else if (step.type === "crash") {
@@ -87,7 +89,8 @@ class Follower {
   /** Runs the workload's checker, which holds for any part of a run. */
   checkCalls(): void {
     this.#run.step(this.#run.nowUs + momentUs);
-    if (!this.#cluster.isOver) this.#workload?.atEnd();
+    // A mended protocol may refuse all calls that shrinking has left.
+    if (!this.#cluster.isOver && hasServed(this.#run)) this.#workload?.atEnd();
   }
 
   /** Restarts the nodes. Only the real run's permanent faults apply from here on. */
@@ -156,7 +159,7 @@ class Follower {
     const wanted =
       link.find(({ action }) => action.cause === step.cause && action.nth === step.nth) ??
       link.findLast(({ action }) => action.kind === step.kind);
-    if (wanted === undefined) return;
+    if (wanted === undefined || !this.#waitUntil(wanted.leavesUs)) return;
     this.#start(node);
     for (const held of link.slice(0, link.indexOf(wanted) + 1)) {
       if (held !== wanted && !(held.input.message.reliable && wanted.input.message.reliable))

@@ -101,7 +101,7 @@ const step = {
   n: count,
   afterUs: count,
   waitedUs: v.optional(count),
-  tookUs: v.optional(count),
+  took: v.optional(v.object({ us: count, monotonicAtUs: numbers, wallAtUs: numbers })),
   random: numbers,
   lost: v.optional(v.array(v.tuple([count, count]))),
   killedAfterWrites: v.optional(count),

@@ -1,6 +1,7 @@
 /** Held nodes under the simulator's clients and checks. It carries out steps, and lists those that were taken. */
 import type { Run } from "../../../sim/run/run.ts";
 import type { Input, Output } from "../real/node-machine.ts";
+import type { Report } from "../real/reports.ts";
 import { WatchingRun } from "../real/watching-run.ts";
 import { type HeldMessage, HeldNode } from "./held-node.ts";
 import { copied } from "./hosted-step.ts";
@@ -98,10 +99,11 @@ export class HeldCluster {
 
   #carryOut(node: HeldNode, { id: cause, lost = [] }: Step, { reports }: Output): void {
     const { world, nowUs } = this.run;
+    const ending: Report[] = [];
     const counts: number[] = [];
     for (const report of reports) {
       if (report.type !== "sent") {
-        this.#watching.enter(node.n, copied(report));
+        ending.push(copied(report));
         continue;
       }
       const { from, to, message } = report;
@@ -109,14 +111,20 @@ export class HeldCluster {
       counts[to] = nth + 1;
       const isLost = lost.some(([peer, place]) => peer === to && place === nth);
       const cut = isLost ? "loss" : world.network.cuts.between(from, to);
-      this.#watching.enter(from, { ...report, cut });
+      ending.push({ ...report, cut });
       if (cut === null) {
         this.nodes[to]?.messages.push({
           input: { type: "message", from, message },
           action: { type: "message", from, kind: message.kind, cause, nth },
           sentIn: this.taken.length,
+          leavesUs: node.busyUntilUs,
         });
       } else if (message.reliable) node.lose(to, nowUs);
     }
+    const end = (): void => {
+      if (node.isRunning) for (const report of ending) this.#watching.enter(node.n, report);
+    };
+    if (node.busyUntilUs === nowUs) end();
+    else world.after(node.busyUntilUs - nowUs, end);
   }
 }

@@ -16,6 +16,7 @@ export interface HeldMessage {
   readonly action: Of<Action, "message">;
   /** The number of the step that has sent it. */
   readonly sentIn: number;
+  readonly leavesUs: number;
 }
 
 export interface HeldTimer {
@@ -31,6 +32,8 @@ export class HeldNode implements Controls {
   readonly requests: Of<Input, "request">[] = [];
   /** Null unless a process is about to start. */
   start: Of<Input, "start"> | null = null;
+  /** When its latest step ends. */
+  busyUntilUs = 0;
   readonly #subject: Subject;
   readonly #wallMs: number;
   #disk: KeyValueDisk;
@@ -85,11 +88,12 @@ export class HeldNode implements Controls {
       // The machine goes on writing to the former disk.
       this.#disk = diskOf(disk.keys().map((key) => [key, disk.get(key) as string]));
     }
+    this.busyUntilUs = nowUs + (step.took?.us ?? 0);
     const output = hostedStep(machine, this.n, input, this.#readings(step, nowUs));
     for (const [key, value] of output.writes.slice(0, step.killedAfterWrites ?? 0))
       this.#disk.write(key, value);
     for (const { token, delayMs } of output.timers) {
-      const dueUs = nowUs + (step.tookUs ?? 0) + Math.ceil(delayMs * 1000);
+      const dueUs = this.busyUntilUs + Math.ceil(delayMs * 1000);
       this.#timers.push({ input: { type: "timer", token }, dueUs });
     }
     const isPending = ({ input: held }: HeldTimer): boolean =>
@@ -109,13 +113,23 @@ export class HeldNode implements Controls {
     this.start = null;
   }
 
-  /** A step keeps its random numbers when others are removed. As in the simulator, no time passes within it. */
-  #readings({ id, random }: Step, nowUs: number): Readings {
+  /** A step keeps its random numbers when others are removed. */
+  #readings({ id, random, took }: Step, nowUs: number): Readings {
     let drawn = 0;
     let more: Rng | undefined;
+    const clock = (readAtUs: readonly number[] = []): (() => number) => {
+      let read = 0;
+      let us = 0;
+      return () => {
+        us = Math.min(took?.us ?? 0, Math.max(us, readAtUs[read++] ?? 0));
+        return nowUs + us;
+      };
+    };
+    const monotonicUs = clock(took?.monotonicAtUs);
+    const wallUs = clock(took?.wallAtUs);
     return {
-      monotonicUs: () => nowUs + this.#clockOffsetUs,
-      wallMs: () => Math.floor(this.#wallMs + nowUs / 1000),
+      monotonicUs: () => monotonicUs() + this.#clockOffsetUs,
+      wallMs: () => Math.floor((Math.round(this.#wallMs * 1000) + wallUs()) / 1000),
       random: () => random?.[drawn++] ?? (more ??= createRng(`step/${id}`)).unit(),
     };
   }

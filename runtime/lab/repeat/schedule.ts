@@ -39,6 +39,13 @@ export type Action =
       readonly nth: number;
     };
 
+/** How long a handler runs, and when within that time it reads each clock. Its effects come at its end. */
+export interface Duration {
+  readonly us: number;
+  readonly monotonicAtUs?: readonly number[] | undefined;
+  readonly wallAtUs?: readonly number[] | undefined;
+}
+
 export type Step = Action & {
   readonly id: number;
   readonly n: number;
@@ -46,8 +53,8 @@ export type Step = Action & {
   readonly afterUs: number;
   /** Timers that have been due for less than this come after the step. */
   readonly waitedUs?: number | undefined;
-  /** The timers that the step sets are late by this much. */
-  readonly tookUs?: number | undefined;
+  /** Without it, no time passes within the step, as in the simulator. */
+  readonly took?: Duration | undefined;
   readonly random?: readonly number[] | undefined;
   /** Those of the step's messages that never arrive. */
   readonly lost?: readonly (readonly [to: number, nth: number])[] | undefined;
@@ -82,52 +89,43 @@ export function scheduleOf(
   for (const { input } of ids.keys())
     if (input.type === "message") unreceived.delete(input.message.id);
   const losses = Map.groupBy(unreceived.values(), ({ step }) => step);
-  const actionOf = ({ input, atUs }: RecordedStep): Action => {
-    if (input.type === "start") return { type: "start", clockUs: atUs };
-    if (input.type === "timer") return { type: "timer" };
-    if (input.type !== "message") return input;
-    const origin = timeline.origins.get(input.message.id);
-    const cause = (origin && ids.get(origin.step)) ?? 0;
-    return {
-      type: "message",
-      from: input.from,
-      kind: input.message.kind,
-      cause,
-      nth: origin?.nth ?? 0,
-    };
-  };
   const [beganUs = 0] = timeline.steps.values();
-  const steps: Step[] = [];
-  let nowUs = beganUs;
+  const timed: (readonly [atUs: number, step: Step])[] = [];
   for (const [step, atUs] of timeline.steps) {
     const { process, output } = step;
     const { n, next } = process;
     const id = ids.get(step) as number;
-    steps.push({
-      ...actionOf(step),
+    const isKilled = output === undefined && next !== undefined;
+    const listed: Step = {
+      ...actionOf(step, timeline, ids),
+      ...timingOf(step),
       id,
       n,
-      afterUs: Math.max(0, atUs - nowUs),
-      waitedUs: Math.max(0, step.waitedUs),
-      tookUs: output?.tookUs,
+      afterUs: 0,
       random: output?.tape.random,
       lost: losses.get(step)?.map(({ to, nth }) => [to, nth]),
-      killedAfterWrites:
-        output === undefined && next !== undefined ? (survivingWrites.get(step) ?? 0) : undefined,
-    });
-    nowUs = Math.max(nowUs, atUs);
+      killedAfterWrites: isKilled ? (survivingWrites.get(step) ?? 0) : undefined,
+    };
+    timed.push([atUs, listed]);
     if (step !== process.steps.at(-1)) continue;
     if (process.isCutShort) break;
     if (next === undefined) continue;
-    steps.push({
-      type: "crash",
-      id: ids.size + id,
-      n,
-      afterUs: momentUs,
-      losesDisk: next.disk === null,
-    });
-    nowUs += momentUs;
+    // Some processes are killed before their first step.
+    let restart = next;
+    let losesDisk = next.disk === null;
+    while (restart.steps.length === 0 && restart.next !== undefined) {
+      restart = restart.next;
+      losesDisk ||= restart.disk === null;
+    }
+    const restartUs = timeline.steps.get(restart.steps[0] as RecordedStep) ?? Infinity;
+    const crashUs = Math.min(restartUs, atUs + (output?.tookUs ?? 0) + momentUs);
+    timed.push([crashUs, { type: "crash", id: ids.size + id, n, afterUs: 0, losesDisk }]);
   }
+  timed.sort(([a], [b]) => a - b);
+  const steps = timed.map(([atUs, step], i) => ({
+    ...step,
+    afterUs: atUs - (timed[i - 1]?.[0] ?? beganUs),
+  }));
   const machines = nodes.map(([process]) => {
     const first = process?.steps[0];
     const aheadUs = first
@@ -136,4 +134,33 @@ export function scheduleOf(
     return { disk: process?.disk ?? [], wallMs: (beganUs + aheadUs) / 1000 };
   });
   return { machines, steps };
+}
+
+function timingOf({
+  process,
+  atUs,
+  waitedUs,
+  output,
+}: RecordedStep): Pick<Step, "waitedUs" | "took"> {
+  const took = output && {
+    us: output.tookUs,
+    monotonicAtUs: output.tape.monotonicUs?.map((us) => us - atUs),
+    wallAtUs: output.tape.wallMs?.map((ms) => 1000 * ms - process.originUs - atUs),
+  };
+  return { waitedUs: Math.max(0, waitedUs), took };
+}
+
+function actionOf(
+  step: RecordedStep,
+  { origins }: Timeline,
+  ids: ReadonlyMap<RecordedStep, number>,
+): Action {
+  const { input } = step;
+  if (input.type === "start") return { type: "start", clockUs: step.atUs };
+  if (input.type === "timer") return { type: "timer" };
+  if (input.type !== "message") return input;
+  const { from, message } = input;
+  const origin = origins.get(message.id);
+  const cause = (origin && ids.get(origin.step)) ?? 0;
+  return { type: "message", from, kind: message.kind, cause, nth: origin?.nth ?? 0 };
 }

@@ -37,10 +37,14 @@ export function shrinkSchedule(
 }
 
 /**
- * The schedule itself if it fails, or else a failing variant of it. A change that mends nothing, such as a longer
+ * The schedule itself or a variant of it, if one has the failure. A change that mends nothing, such as a longer
  * timeout, may be enough for one schedule to miss its bug.
  */
-export function failingNear(subject: Subject, schedule: Schedule): Schedule | null {
+export function failingNear(
+  subject: Subject,
+  schedule: Schedule,
+  wanted: Violation,
+): Schedule | null {
   const rng = createRng("near");
   const runs = schedule.steps.length === 0 ? 1 : nearRuns;
   for (let i = 0, work = 0; i < runs && work < nearRuns * stepsPerRun; i++) {
@@ -48,7 +52,7 @@ export function failingNear(subject: Subject, schedule: Schedule): Schedule | nu
     const { run, work: steps } = followSchedule(subject, tried);
     // Without its requests, a run may fail a check at its end for that reason alone.
     const counts = i === 0 || !schedule.continues || hasServed(run);
-    if (counts && run.world.violations.length > 0) return tried;
+    if (counts && run.world.violations.some((one) => isSameFailure(one, wanted))) return tried;
     work += steps;
   }
   return null;
@@ -92,7 +96,7 @@ class Search {
   simplify(): void {
     const plain: Partial<Step>[] = [
       { lost: undefined },
-      { tookUs: undefined },
+      { took: undefined },
       { afterUs: 5 * momentUs },
       { waitedUs: undefined },
     ];

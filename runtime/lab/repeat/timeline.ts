@@ -73,8 +73,9 @@ function alignClocks(
     for (const lane of lanes) {
       for (const [i, step] of lane.entries()) {
         for (const earlier of [lane[i - 1], causeOf(step)]) {
-          if (earlier === undefined || timeOf(earlier) <= timeOf(step)) continue;
-          originsUs.set(step.process, timeOf(earlier) - step.atUs);
+          const endUs = earlier && timeOf(earlier) + (earlier.output?.tookUs ?? 0);
+          if (endUs === undefined || endUs <= timeOf(step)) continue;
+          originsUs.set(step.process, endUs - step.atUs);
           hasMoved = true;
         }
       }

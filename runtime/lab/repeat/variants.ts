@@ -99,7 +99,7 @@ const swapNodes: Change = (steps, rng) => {
 };
 
 const hurry: Change = (steps, rng) =>
-  edit(steps, spanOf(steps, rng), (step) => ({ ...step, afterUs: momentUs, tookUs: undefined }));
+  edit(steps, spanOf(steps, rng), (step) => ({ ...step, afterUs: momentUs, took: undefined }));
 
 const move: Change = (steps, rng) => {
   const from = rng.below(steps.length);
