@@ -6,11 +6,16 @@ import { machineMs } from "../../base/process/clock.ts";
 import { loadQuic } from "../../engine/transport/create-transport.ts";
 import { RealNode, type RealNodeOptions } from "../../lab/real/real-node.ts";
 import { type Listener, type Order, uncopiedText } from "../../lab/real/reports.ts";
-import { interceptOutsideCalls } from "../../lab/run/outside-calls.ts";
-import { defaultExportOf } from "../sim/module-file.ts";
+import {
+  interceptOutsideCalls,
+  outsideCalls,
+  unwatchOutsideCalls,
+  watchOutsideCalls,
+} from "../../lab/run/outside-calls.ts";
+import { defaultExportOf, moduleOf } from "../sim/module-file.ts";
 
 interceptOutsideCalls();
-const loaded = defaultExportOf(process.argv[2] as string, "--use", "defineModule({ … })");
+const loaded = load(process.argv[2] as string);
 // A spare process loads all that it can. Failures show when it opens.
 void Promise.allSettled([loaded, loadQuic()]).then(() => flushCompileCache());
 const opened = Promise.withResolvers<RealNode>();
@@ -25,6 +30,18 @@ const tell: Listener = (...message) => {
 
 function fail(text: string): void {
   process.send?.([machineMs(), [{ type: "failed", text }]], () => {});
+}
+
+/**
+ * Files that read a clock or draw a random number as they load are evaluated again within the node's first step, as in
+ * the simulator, so that the values are recorded. Others run as Node.js has loaded them, which starts faster.
+ */
+async function load(use: string): Promise<unknown> {
+  watchOutsideCalls();
+  const exported = await defaultExportOf(use, "--use", "defineModule({ … })");
+  const hasRead = outsideCalls().length > 0;
+  unwatchOutsideCalls();
+  return hasRead ? moduleOf({ use, doublecheck: false }) : exported;
 }
 
 async function open(options: RealNodeOptions): Promise<RealNode> {

@@ -76,6 +76,12 @@ export function watchOutsideCalls(): void {
   };
 }
 
+/** Ends the watch, which costs a stack trace for each call, and forgets what it has found. */
+export function unwatchOutsideCalls(): void {
+  found = null;
+  delete realTimers.watch;
+}
+
 /** One line for each place, such as "mine.ts:7 calls Math.random(); use sim.rng". */
 export function outsideCalls(): string[] {
   return [...(found ?? [])].toSorted();
