@@ -111,7 +111,7 @@ const move: Change = (steps, rng) => {
 /** Lets a request take the place of another. */
 const replaceRequest: Change = (steps, rng) => {
   const requests = steps.filter((step) => step.type === "request");
-  if (requests.length < 2) return removeSpan(steps, rng);
+  if (requests.length < 2) return move(steps, rng);
   const a = pick(rng, requests);
   const b = pick(rng, requests);
   return edit(steps, [a, b], (step) => {

@@ -41,7 +41,7 @@ function record(
   });
   inputs.forEach((input, i) => {
     file.write({ k: "input", atUs: 1000 * i, waitedUs: 0, input });
-    file.write({ k: "output", tookUs: 1, tape: {}, sent: [1 - n], text: "", checksum: 0 });
+    file.write({ k: "output", tookUs: 0, tape: {}, sent: [1 - n], text: "", checksum: 0 });
   });
   file.close();
   return join(dir, `n${n}.recording`);
