@@ -26,7 +26,7 @@ import { assertWritable, OutputFile } from "../common/output-file.ts";
 import type { Terminal } from "../common/terminal.ts";
 import { writePage } from "../replay/replay.ts";
 import { repeatLine } from "../run/record-options.ts";
-import { moduleFingerprint } from "../sim/module-file.ts";
+import { moduleFingerprint, protocols } from "../sim/module-file.ts";
 import type { RepeatFlags } from "./command.ts";
 import { type Judgement, judgeRecording, judgeSchedule, recurring } from "./judge.ts";
 import { breakpointOf, changedSetup, subjectOf } from "./subject.ts";
@@ -72,6 +72,8 @@ async function repeat(
   const subject = await subjectOf(source.setup, flags);
   const changed = changedSetup(source.setup, flags);
   const setup = { ...changed, use: resolve(changed.use), files: moduleFingerprint(changed.use) };
+  for (const warning of protocols.get(changed.use)?.warnings ?? [])
+    terminal.complain(`unlike on real nodes, ${warning}`);
   const say: Job["say"] = (...lines) => {
     if (flags.json !== true) for (const line of lines) terminal.print(line);
   };

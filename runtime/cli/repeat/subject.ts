@@ -8,7 +8,7 @@ import type { Subject } from "../../lab/repeat/schedule.ts";
 import { guardFor } from "../../lab/run/guard.ts";
 import { CliError, exitCodes, usageError } from "../common/exit-codes.ts";
 import { readChanges } from "../sim/key-values.ts";
-import { moduleOf } from "../sim/module-file.ts";
+import { moduleOf, planned, protocols } from "../sim/module-file.ts";
 import { openScenario, resolveScenario } from "../sim/scenario-source.ts";
 import { fitModule } from "../sim/sim-options.ts";
 import type { RepeatFlags } from "./command.ts";
@@ -37,7 +37,10 @@ export async function subjectOf(setup: Setup, flags: RepeatFlags): Promise<Subje
   // A handler may stand at a breakpoint for any time.
   const isDebugged = flags.break !== undefined || inspector.url() !== undefined;
   const guard: Subject["guard"] = isDebugged ? (work) => work() : guardFor(scenario.nodes.length);
-  return { module, scenario, seed, guard };
+  const files = protocols.get(use);
+  const newModule = (): SimModule =>
+    files?.hasObserver ? planned(files.module(), { workload }) : module;
+  return { module, newModule, scenario, seed, guard };
 }
 
 /** With `--break`, waits for a debugger, and returns what to call before each step. */

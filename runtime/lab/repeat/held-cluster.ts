@@ -26,7 +26,8 @@ export class HeldCluster {
   #lastUs = 0;
 
   constructor(subject: Subject, schedule: Schedule, observers: Observers) {
-    const { module: use, seed, scenario: real } = subject;
+    const { seed, scenario: real } = subject;
+    const use = subject.newModule();
     // The steps take the place of all faults, and of the workload's clients.
     const scripts = Object.keys(use.faults ?? {}).map((name) => `faults.${name}`);
     const { window: _, ...unmeasured } = real;

@@ -13,6 +13,8 @@ import type { Timeline } from "./timeline.ts";
 /** What is under test. */
 export interface Subject {
   readonly module: SimModule;
+  /** For the clients and properties of one run, which must not find the variables of the run before. */
+  readonly newModule: () => SimModule;
   readonly scenario: Scenario;
   readonly seed: string;
   readonly guard: NonNullable<RunOptions["guard"]>;

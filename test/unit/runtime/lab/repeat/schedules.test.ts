@@ -24,7 +24,7 @@ function given(
   const steps = listed.map((step, i) => ({ id: i + 1, n: 0, afterUs: 1000, ...step }) as Step);
   const machines = [0, 1].map(() => ({ disk: [], wallMs: 0 }));
   return [
-    { module, scenario, seed: "1", guard: (work) => work() },
+    { module, newModule: () => module, scenario, seed: "1", guard: (work) => work() },
     { machines, steps, durationMs: 1000, continues },
   ];
 }
