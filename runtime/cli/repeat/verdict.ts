@@ -10,6 +10,7 @@ const sentences = {
   fails: "the run fails",
   incomplete: "no verdict: the recording is incomplete",
   diverged: "no verdict: the run takes another way, and passes",
+  untested: "no verdict: the run tested nothing",
   gone: "the failure is gone from this run",
   passes: "the run passes",
 };
@@ -18,13 +19,14 @@ export type Verdict = keyof typeof sentences;
 
 /** @param mayBeMended whether a run that passes on another way than the recorded one shows a mend */
 export function verdictOf(judgement: Judgement, mayBeMended: boolean): Verdict {
-  const { violations, recorded, exact, gaps } = judgement;
+  const { violations, recorded, exact, gaps, run } = judgement;
   const hadFailed = recorded !== null && recorded.length > 0;
   if (recurring(judgement) !== undefined) return exact ? "repeats" : "still-fails";
   if (violations.length > 0) return hadFailed ? "fails-otherwise" : "fails";
   if (gaps.length > 0) return "incomplete";
   if (!exact && !mayBeMended) return "diverged";
-  return hadFailed ? "gone" : "passes";
+  if (hadFailed) return "gone";
+  return run.done && run.result().untested !== undefined ? "untested" : "passes";
 }
 
 export function isOk(verdict: Verdict): boolean {
