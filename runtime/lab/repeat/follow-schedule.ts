@@ -50,6 +50,8 @@ export function followSchedule(
     follower.endFaults(subject);
     repeatWhile(() => follower.takeAllDue());
   } else follower.checkCalls();
+  if (!run.done)
+    run.world.trace.write({ t: run.nowUs, k: "end", converged: !run.world.broken, hash: "" });
   return { run, schedule: { ...schedule, steps }, work: taken.length };
 }
 

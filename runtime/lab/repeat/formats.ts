@@ -141,6 +141,8 @@ function parse<T>(schema: v.GenericSchema<unknown, T>, given: unknown, place: st
 
 /** @throws RecordingError */
 export function parseLine(given: unknown, place: string): Line {
+  if (isObject(given) && "trace" in given)
+    throw new RecordingError(`${place}: this is a trace, not a recording; patina replay shows it`);
   return parse<Line>(line, given, place);
 }
 

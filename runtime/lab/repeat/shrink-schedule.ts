@@ -33,6 +33,7 @@ export function shrinkSchedule(
   search.vary();
   search.removeEach();
   search.simplify();
+  search.spread();
   return { schedule: search.best, runs: search.runs };
 }
 
@@ -105,6 +106,12 @@ class Search {
     if (!this.best.continues) return;
     for (let ms = lengthMs(this.best.steps); ms < this.best.durationMs; ms *= 2)
       this.#take({ durationMs: ms });
+  }
+
+  /** Steps that follow each other closely are hard to tell apart on the page. */
+  spread(): void {
+    for (const afterUs of [20_000, 10_000, 5000, 2000])
+      if (this.#take({ steps: this.best.steps.map((step) => ({ ...step, afterUs })) })) return;
   }
 
   vary(): void {
