@@ -76,6 +76,12 @@ export function watchOutsideCalls(): void {
   };
 }
 
+/** Ends the watch, which costs a stack trace for each call, and forgets what it has found. */
+export function unwatchOutsideCalls(): void {
+  found = null;
+  delete realTimers.watch;
+}
+
 /** One line for each place, such as "mine.ts:7 calls Math.random(); use sim.rng". */
 export function outsideCalls(): string[] {
   return [...(found ?? [])].toSorted();
@@ -87,7 +93,6 @@ function wrap(owner: object, path: string, remedy: string, answer: Answer): void
   const value = new Proxy(Reflect.get(owner, name) as () => unknown, {
     apply(target, self, args: unknown[]) {
       const real: unknown = Reflect.apply(target, self, args);
-      if (ambient.isReal) return real;
       // The forms that take a callback return nothing.
       if (ambient.sources !== null && real !== undefined) {
         return answer(ambient.sources, real, ...args);
