@@ -4,7 +4,7 @@ import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { type Release, unpackRelease } from "../../bench/common/releases.ts";
-import { keptBuild } from "../support/kept-builds.ts";
+import { keptBuild } from "../../packaging/kept-builds.ts";
 
 const root = join(import.meta.dirname, "../..");
 

@@ -4,7 +4,7 @@ import { hash } from "node:crypto";
 import { globSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import { keptBuild } from "./kept-builds.ts";
+import { keptBuild } from "../../packaging/kept-builds.ts";
 
 const sources = join(import.meta.dirname, "../../runtime/front/postgres/system-catalogs");
 

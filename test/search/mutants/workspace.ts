@@ -15,6 +15,7 @@ const copied = [
   "runtime",
   "test",
   "packaging/exports",
+  "packaging/kept-builds.ts",
   "packaging/script-names.ts",
   "package.json",
   "tsconfig.base.json",
