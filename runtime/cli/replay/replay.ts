@@ -1,13 +1,14 @@
 /** `patina replay`: a trace in the visualizer, served on loopback or written as one HTML file. */
 import { BundleError, ensureBundle, readAssets } from "../../front/http/pages/bundle.ts";
 import type { LiveSources } from "./live-proxy.ts";
-import { isLoopback, type ReplayServer, startReplayServer } from "./server.ts";
+import { startReplayServer } from "./server.ts";
 import { singleFile } from "./single-file.ts";
 import { whyNoTrace } from "./trace-file.ts";
 import { CliError, exitCodes, systemReason, usageError } from "../common/exit-codes.ts";
 import type { ExitCode } from "../common/exit-codes.ts";
 import { liveSources } from "./live-sources.ts";
 import { assertWritable, OutputFile } from "../common/output-file.ts";
+import { isLoopback, serveUntilSignal } from "../common/page-server.ts";
 import type { Terminal } from "../common/terminal.ts";
 
 export interface ReplayFlags {
@@ -71,21 +72,9 @@ async function serve(
   { port, host, json }: ReplayFlags,
   terminal: Terminal,
 ): Promise<ExitCode> {
-  let server: ReplayServer;
-  try {
-    server = await startReplayServer({ assets: readAssets(), trace, live, port, host });
-  } catch (error) {
-    const code = (error as NodeJS.ErrnoException).code;
-    const why = code === "EADDRINUSE" ? "address already in use" : systemReason(error);
-    throw usageError(`cannot listen on ${host}, port ${port}: ${why}`);
-  }
-  terminal.print(json === true ? JSON.stringify({ url: server.url }) : server.url);
-  terminal.talk("Open it in a browser; press Ctrl-C to stop.");
+  const server = await startReplayServer({ assets: readAssets(), trace, live, port, host });
   if (live?.token != null && !isLoopback(host))
     terminal.talk(`Anyone who can reach ${host} can now watch these nodes using your token.`);
-  await new Promise<void>((resolve) => {
-    for (const signal of ["SIGINT", "SIGTERM"] as const) process.once(signal, () => resolve());
-  });
-  await server.close();
+  await serveUntilSignal(server, json === true, terminal);
   return exitCodes.ok;
 }

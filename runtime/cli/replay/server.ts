@@ -3,9 +3,10 @@
  * that trace are served, whatever path is requested.
  */
 import { createReadStream, statSync } from "node:fs";
-import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
+import type { IncomingMessage, ServerResponse } from "node:http";
 import { basename } from "node:path";
 import type { Assets } from "../../front/http/pages/bundle.ts";
+import { fail, type PageServer, startPageServer } from "../common/page-server.ts";
 import { type LiveSources, proxyLiveTrace } from "./live-proxy.ts";
 import { safetyHeaders, type Ui, uiOf } from "../../front/http/pages/ui.ts";
 
@@ -20,29 +21,22 @@ export interface ReplayOptions {
   readonly host: string;
 }
 
-export interface ReplayServer {
-  /** The page's address, with the query that opens the trace. */
-  readonly url: string;
-  close(): Promise<void>;
-}
+/** Its address has the query that opens the trace. */
+export type ReplayServer = PageServer;
 
 const pagePath = "/ui/";
 /** `?trace=` may name a trace on any host. That is allowed because the server is only for the user who started it. */
 const mayConnectTo = "'self' http: https:";
 
-/** @throws NodeJS.ErrnoException when the port cannot be taken. */
+/** @throws CliError (exit 2) if the port cannot be taken. */
 export async function startReplayServer(options: ReplayOptions): Promise<ReplayServer> {
   const ui = uiOf(options.assets, mayConnectTo);
-  const server = createServer((request, response) => answer(request, response, options, ui));
-  await new Promise<void>((resolve, reject) => {
-    server.once("error", reject);
-    server.listen(options.port, options.host, resolve);
-  });
-  const address = server.address();
-  const port = typeof address === "object" && address !== null ? address.port : options.port;
-  const host = options.host.includes(":") ? `[${options.host}]` : options.host;
-  const query = queryOf(options);
-  return { url: `http://${host}:${port}${pagePath}${query}`, close: () => closeServer(server) };
+  const server = await startPageServer(
+    options,
+    safetyHeaders(mayConnectTo),
+    (request, response, path) => answer(request, response, path, options, ui),
+  );
+  return { ...server, url: `${server.url}${pagePath}${queryOf(options)}` };
 }
 
 function queryOf({ trace, live }: ReplayOptions): string {
@@ -57,33 +51,13 @@ function traceName(path: string): string {
   return encodeURIComponent(basename(path));
 }
 
-function closeServer(server: Server): Promise<void> {
-  server.closeAllConnections();
-  return new Promise((resolve) => {
-    server.close(() => resolve());
-  });
-}
-
 function answer(
   request: IncomingMessage,
   response: ServerResponse,
+  path: string,
   options: ReplayOptions,
   ui: Ui,
 ): void {
-  for (const [name, value] of Object.entries(safetyHeaders(mayConnectTo)))
-    response.setHeader(name, value);
-  if (!isOurHost(request.headers.host, options.host)) {
-    // A foreign host name that resolves to this machine (DNS rebinding) must not be able to read
-    // the trace.
-    fail(response, 421, "the Host header does not match this server's address");
-    return;
-  }
-  if (request.method !== "GET" && request.method !== "HEAD") {
-    response.setHeader("Allow", "GET, HEAD");
-    fail(response, 405, "method not allowed; use GET");
-    return;
-  }
-  const path = (request.url ?? "/").replace(/[?#].*$/s, "");
   if (path === "/" || path === "/ui") {
     response.writeHead(302, { Location: pagePath }).end();
     return;
@@ -95,16 +69,6 @@ function answer(
   else if (options.trace !== null && path === `/trace/${traceName(options.trace)}`)
     sendTrace(request, response, options.trace);
   else fail(response, 404, "not found");
-}
-
-/** Whether the Host header is acceptable: a server on loopback answers only to loopback names. */
-function isOurHost(header: string | undefined, host: string): boolean {
-  if (!isLoopback(host)) return true;
-  return isLoopback((header ?? "").replace(/:\d+$/, "").replace(/^\[(.*)\]$/, "$1"));
-}
-
-export function isLoopback(host: string): boolean {
-  return host === "localhost" || host === "::1" || /^127(\.\d{1,3}){3}$/.test(host);
 }
 
 function liveIndex(path: string): number {
@@ -140,8 +104,4 @@ function sendTrace(request: IncomingMessage, response: ServerResponse, path: str
   response.on("close", () => stream.destroy());
   if (size === 0) response.end();
   else stream.pipe(response);
-}
-
-function fail(response: ServerResponse, status: number, text: string): void {
-  response.writeHead(status, { "Content-Type": "text/plain; charset=utf-8" }).end(`${text}\n`);
 }
