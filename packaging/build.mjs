@@ -1,6 +1,7 @@
 /**
  * Builds what the published package holds, into `dist/`: the programs and the entries of `exports/`, their types, the
- * visualizer's page, and the empty database for PostgreSQL's system catalogs. `npm pack` runs it (`prepack`).
+ * visualizer's page, the manual's site, and the empty database for PostgreSQL's system catalogs.
+ * `npm pack` runs it (`prepack`).
  */
 import { spawnSync } from "node:child_process";
 import { existsSync, rmSync } from "node:fs";
@@ -9,21 +10,23 @@ import { join } from "node:path";
 const root = join(import.meta.dirname, "..");
 const dist = join(root, "dist");
 const tools = {
-  tsc: "typescript/bin/tsc",
-  vite: "vite/bin/vite.js",
-  rolldown: "rolldown/package.json",
+  tsc: "node_modules/typescript/bin/tsc",
+  vite: "node_modules/vite/bin/vite.js",
+  rolldown: "node_modules/rolldown/package.json",
+  vitepress: "node_modules/vitepress/package.json",
 };
 
 for (const tool of Object.values(tools)) {
-  if (existsSync(join(root, "node_modules", tool))) continue;
+  if (existsSync(join(root, tool))) continue;
   process.stderr.write("patina: the build tools are not installed; run npm ci first\n");
   process.exit(1);
 }
 rmSync(dist, { recursive: true, force: true });
 // `npm run check` checks the types, which takes far longer than writing their declarations.
-run("tsc", "-p", "packaging/tsconfig.json", "--noCheck");
+run(tools.tsc, "-p", "packaging/tsconfig.json", "--noCheck");
 const page = join(dist, "visualizer/dist");
-run("vite", "build", "visualizer", "--outDir", page, "--emptyOutDir", "--logLevel", "error");
+run(tools.vite, "build", "visualizer", "--outDir", page, "--emptyOutDir", "--logLevel", "error");
+run("packaging/site/main.ts", dist);
 const { bundle } = await import("./bundle.mjs");
 await bundle(dist);
 const { noClient, PgCatalog } = await import(
@@ -35,14 +38,10 @@ const catalog = new PgCatalog({ schema, folder: join(dist, "pg-catalog") });
 await catalog.describe("SELECT 1", [], noClient);
 await catalog.close();
 
-function run(tool, ...args) {
-  const { status } = spawnSync(
-    process.execPath,
-    [join(root, "node_modules", tools[tool]), ...args],
-    {
-      cwd: root,
-      stdio: ["ignore", 2, 2],
-    },
-  );
+function run(script, ...args) {
+  const { status } = spawnSync(process.execPath, [join(root, script), ...args], {
+    cwd: root,
+    stdio: ["ignore", 2, 2],
+  });
   if (status !== 0) process.exit(status ?? 1);
 }

@@ -5,6 +5,8 @@ import { BaseSequencer, type TestSpecification } from "vitest/node";
 export const longest = [
   "test/integration/postgres/frameworks/frameworks",
   "test/e2e/visualizer",
+  // It builds the site, for which later tests would wait.
+  "test/integration/manual/site",
   "test/releases/taken-names",
   "test/releases/exports",
   "test/releases/postgres-migrations",

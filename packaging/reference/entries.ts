@@ -6,13 +6,9 @@ import { execFileSync } from "node:child_process";
 import { mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
-import {
-  CompilerState,
-  Extractor,
-  ExtractorConfig,
-  ExtractorLogLevel,
-} from "@microsoft/api-extractor";
+import type { CompilerState, IExtractorConfigPrepareOptions } from "@microsoft/api-extractor";
 import manifest from "../../package.json" with { type: "json" };
+import { contentHash, keptBuild } from "../kept-builds.ts";
 
 export interface Declaration {
   readonly name: string;
@@ -37,7 +33,25 @@ export interface Entry {
 
 const root = join(import.meta.dirname, "../..");
 
+const sources = [
+  "{core,sim,runtime,experiments,packaging/exports}/**/*.ts",
+  "packaging/reference/entries.ts",
+  "packaging/tsconfig.json",
+  "tsconfig.base.json",
+];
+
+/** The result is kept until a source file changes. */
 export async function readEntries(): Promise<Entry[]> {
+  const folder = await keptBuild(`api-${contentHash(sources, manifest.exports)}`, async (out) =>
+    writeFileSync(join(out, "entries.json"), JSON.stringify(await extractEntries())),
+  );
+  return JSON.parse(readFileSync(join(folder, "entries.json"), "utf8")) as Entry[];
+}
+
+async function extractEntries(): Promise<Entry[]> {
+  const { CompilerState, Extractor, ExtractorConfig, ExtractorLogLevel } = await import(
+    "@microsoft/api-extractor"
+  );
   const folder = mkdtempSync(join(tmpdir(), "patina-reference-"));
   try {
     symlinkSync(join(root, "node_modules"), join(folder, "node_modules"));
@@ -52,7 +66,7 @@ export async function readEntries(): Promise<Entry[]> {
     const entries: Entry[] = [];
     let compilerState: CompilerState | undefined;
     for (const { path, file } of points) {
-      const config = configOf(folder, file, files);
+      const config = ExtractorConfig.prepare(configOf(folder, file, files));
       compilerState ??= CompilerState.create(config);
       const { succeeded } = Extractor.invoke(config, {
         compilerState,
@@ -75,9 +89,13 @@ export async function readEntries(): Promise<Entry[]> {
   }
 }
 
-function configOf(folder: string, entry: string, files: readonly string[]): ExtractorConfig {
+function configOf(
+  folder: string,
+  entry: string,
+  files: readonly string[],
+): IExtractorConfigPrepareOptions {
   const compilerOptions = { module: "nodenext", types: ["node"], skipLibCheck: true };
-  return ExtractorConfig.prepare({
+  return {
     configObjectFullPath: undefined,
     packageJsonFullPath: join(folder, "package.json"),
     configObject: {
@@ -87,7 +105,7 @@ function configOf(folder: string, entry: string, files: readonly string[]): Extr
       dtsRollup: { enabled: true, untrimmedFilePath: join(folder, "rollup.d.ts") },
       newlineKind: "lf",
     },
-  });
+  };
 }
 
 /** In API Extractor's output, a blank line follows each declaration. */

@@ -104,8 +104,8 @@ function pageOf(entry: Entry, homes: Map<string, Home>): string {
     return `**${title}:** ${[...new Set(links)].join(", ")}`;
   });
   return `${paragraphs(
-    "<!-- Generated from the docstrings by `npm run docs:reference`. Do not edit. -->",
-    `# ${entry.specifier}`,
+    // The title `patina/client` alone would take the anchor of `PatinaClient`.
+    `# Exports of ${entry.specifier}`,
     "Properties are read-only unless marked as writable. [Patina as a library](../reference/library.md) lists the entry points and their guides.",
     ...index,
     ...sections.map(({ title, members }) => section(title, members)),

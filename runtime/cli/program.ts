@@ -12,6 +12,7 @@ import { add as config } from "./config/command.ts";
 import { add as consul } from "./consul/command.ts";
 import { add as demo } from "./demo/command.ts";
 import { add as dev } from "./project/dev-command.ts";
+import { add as docs } from "./docs/command.ts";
 import { add as exec } from "./query/exec-command.ts";
 import { add as exportRows } from "./export/command.ts";
 import { add as doctor } from "./doctor/command.ts";
@@ -49,7 +50,7 @@ import { add as types } from "./schema/types-command.ts";
 import { type CommandGroups, programOf, runCommands } from "./common/command-line.ts";
 
 const groups: CommandGroups = {
-  "Get started:": [dev, demo, init],
+  "Get started:": [dev, demo, init, docs],
   "Read and write data:": [sql, query, exec, subscribe, importFile, exportRows],
   "Manage the schema:": [schema, canary, types],
   "Discover services:": [services, template, consul, lock],

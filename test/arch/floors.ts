@@ -27,7 +27,7 @@ const floors: Readonly<Record<string, readonly string[]>> = {
     "project backup demo doctor services",
     "shell config check run",
     "agent import export",
-    "agreement completion consul experiment left-out lock quarantine query replay schema sim status template tls token",
+    "agreement completion consul docs experiment left-out lock quarantine query replay schema sim status template tls token",
     "common",
   ],
   "runtime/lab": ["study real", "run", "cluster disk loader plot"],

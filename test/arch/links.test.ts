@@ -40,12 +40,17 @@ function links(page: string, html: string): { file: string; anchor: string }[] {
   });
 }
 
+/** On the site such a link leads to the API reference. `test/integration/manual/site.test.ts` checks its anchor. */
+const isEntryPoint = (file: string): boolean => file.startsWith("packaging/exports/");
+
 function brokenLinks(all: Pages): string[] {
   const known = new Map([...all].map(([page, html]) => [page, anchors(html)]));
   return [...all].flatMap(([page, html]) =>
     links(page, html)
       .filter(({ file, anchor }) =>
-        anchor === "" ? !existsSync(join(root, file)) : known.get(file)?.has(anchor) !== true,
+        anchor === "" || isEntryPoint(file)
+          ? !existsSync(join(root, file))
+          : known.get(file)?.has(anchor) !== true,
       )
       .map(({ file, anchor }) => `${page}: ${file}#${anchor}`),
   );
@@ -74,6 +79,6 @@ test("every page of the manual is in its index, or in the index of its folder", 
     index,
     ...links(index, pages.get(index) ?? "").map(({ file }) => file),
   ]);
-  const written = [...pages.keys()].filter((page) => /^docs\/(?!api\/)/.test(page));
+  const written = [...pages.keys()].filter((page) => page.startsWith("docs/"));
   expect(written.filter((page) => !listed.includes(page))).toEqual([]);
 });

@@ -160,7 +160,7 @@ export interface Opened {
 
 /** A page at `url`, on a laptop unless told otherwise. */
 export async function openPage(
-  world: World,
+  world: Pick<World, "browser">,
   url: string,
   options: BrowserContextOptions = {},
 ): Promise<Opened> {

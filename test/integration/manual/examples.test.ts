@@ -21,7 +21,7 @@ const folder = mkdtempSync(join(tmpdir(), "patina-manual-"));
 afterAll(() => rmSync(folder, { recursive: true, force: true }));
 
 // reference.test.ts runs the examples of the API reference.
-const all = pages.filter((page) => !page.startsWith("docs/api/")).flatMap(examplesOf);
+const all = pages.flatMap(examplesOf);
 const titleOf = ({ page, text }: Example): string => `${page}: ${text.split("\n")[0]}`;
 const running = all.filter((example) => !Object.hasOwn(cannotRun, titleOf(example)));
 const inLanguage = (language: string): [string, Example][] =>

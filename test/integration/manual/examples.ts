@@ -28,8 +28,9 @@ export const textOf = (page: string): string => readFileSync(join(root, page), "
 /** Blocks that show what a command has printed. */
 const outputs = new Set(["text", "json"]);
 
-export function examplesOf(page: string): Example[] {
-  const text = textOf(page);
+export const examplesOf = (page: string): Example[] => examplesIn(page, textOf(page));
+
+export function examplesIn(page: string, text: string): Example[] {
   const blocks = [...text.matchAll(/^```(\S*)\n([\s\S]*?)^```$/gm)];
   return blocks.map(({ index, 0: all, 1: language = "", 2: body = "" }, at) => {
     const next = blocks[at + 1];

@@ -1,22 +1,19 @@
-/** The API reference is complete and current, and its examples work. */
-import { mkdtempSync, readdirSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+/** The API reference is complete, and its examples work. */
+import { mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { PatinaClient } from "../../../packaging/exports/client.ts";
-import { type Entry, readEntries } from "../../../packaging/reference/entries.ts";
+import { readEntries } from "../../../packaging/reference/entries.ts";
 import { referencePages } from "../../../packaging/reference/pages.ts";
-import { examplesOf, root, textOf } from "./examples.ts";
+import { examplesIn, root } from "./examples.ts";
 import { givenTables } from "./exceptions.ts";
 import { inClone, outputOf, typeErrors } from "./programs.ts";
 import { startNode } from "./shell-run.ts";
 
-const files = readdirSync(join(root, "docs/api"));
+const entries = await readEntries();
 
 describe("pages", () => {
-  let entries: Entry[];
-  beforeAll(async () => void (entries = await readEntries()));
-
   test("every export has a docstring that begins with a description", () => {
     for (const { specifier, declarations, values } of entries) {
       const names = declarations.flatMap(({ exportedAs }) => exportedAs);
@@ -30,17 +27,11 @@ describe("pages", () => {
         .toEqual([]);
     }
   });
-
-  test("docs/api is what `npm run docs:reference` writes", () => {
-    const pages = referencePages(entries);
-    expect(files.toSorted()).toEqual([...pages.keys()].toSorted());
-    for (const [name, text] of pages) expect(textOf(`docs/api/${name}`), name).toBe(text);
-  });
 });
 
 describe("examples", () => {
-  const examples = files
-    .flatMap((name) => examplesOf(`docs/api/${name}`))
+  const examples = [...referencePages(entries)]
+    .flatMap(([name, text]) => examplesIn(name, text))
     .filter(({ language }) => language === "ts")
     .map(({ page, line, text }) => [`${basename(page, ".md")}-${line}.ts`, text] as const);
   let folder: string;

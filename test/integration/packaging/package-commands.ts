@@ -29,6 +29,7 @@ export function triedCommands(at: Place, api: string): Readonly<Record<string, T
     init: { args: ["--dir", at("first")], says: "patina agent" },
     // These run until they are stopped, or refused.
     dev: { args: [at("")], says: "it is a folder" },
+    docs: { args: ["--port", api.replace(/.*:/, "")], says: "address already in use" },
     subscribe: { args: [...node, "SELECT w FROM kv"], says: "no such column: w" },
     template: {
       args: [`${at("tokens.toml")}:${at("made.toml")}`, "--once", "--json", ...node],

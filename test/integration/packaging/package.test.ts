@@ -311,6 +311,18 @@ describe("the package", () => {
     expect(readFileSync(page, "utf8")).toContain("# The Patina manual");
   });
 
+  test("serves the manual as a site, with its pictures and the API reference", async () => {
+    const child = spawn(nodePath, [program, "docs"], { cwd: folder });
+    onTestFinished(() => void child.kill());
+    const [url] = (await once(createInterface(child.stdout), "line")) as [string];
+    expect(await (await fetch(`${url}/api/client.html`)).text()).toContain("PatinaClient");
+    const picture = await fetch(`${url}/pictures/console.png`);
+    expect(picture.headers.get("content-type")).toBe("image/png");
+    expect(statSync(join(installed, "dist/site.br")).size).toBeLessThan(2_000_000);
+    child.kill("SIGINT");
+    expect(await once(child, "exit")).toEqual([0, null]);
+  });
+
   test("contains every file that its pages link to", () => {
     const docs = join(installed, "docs");
     const files = readdirSync(docs, { recursive: true, encoding: "utf8" });

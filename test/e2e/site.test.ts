@@ -1,0 +1,61 @@
+/** The manual's site in a browser, as `patina docs` serves it in a clone. */
+import { spawn } from "node:child_process";
+import { join } from "node:path";
+import { createInterface } from "node:readline";
+import type { Browser, BrowserContextOptions, Page } from "playwright-core";
+import { beforeAll, describe, expect, onTestFinished, test } from "vitest";
+import { skipFor } from "../support/needs.ts";
+import { hasBrowser, launch, noBrowser, openPage } from "./browser.ts";
+
+const program = join(import.meta.dirname, "../../packaging/patina.mjs");
+
+describe("the site", skipFor(hasBrowser ? null : noBrowser), () => {
+  let browser: Browser;
+  let url: string;
+
+  beforeAll(async () => {
+    const child = spawn(process.execPath, [program, "docs", "--json", "--quiet"], {
+      stdio: ["ignore", "pipe", "inherit"],
+    });
+    const first = await createInterface(child.stdout)[Symbol.asyncIterator]().next();
+    if (first.done === true) throw new Error("patina docs exited without an address");
+    ({ url } = JSON.parse(first.value) as { url: string });
+    return () => child.kill();
+  });
+  beforeAll(async () => {
+    browser = await launch();
+    return () => browser.close();
+  });
+
+  /** The server's policy forbids requests to other hosts, so the browser would complain of one. */
+  async function open(path: string, options?: BrowserContextOptions): Promise<Page> {
+    const { page, complaints, close } = await openPage({ browser }, url + path, options);
+    onTestFinished(async () => {
+      await close();
+      expect(complaints).toEqual([]);
+    });
+    // Buttons do nothing until Vue has taken over the page.
+    await page.locator(".VPDocAsideOutline.has-outline").waitFor({ state: "attached" });
+    return page;
+  }
+
+  test("a search leads to the section that describes an export", async () => {
+    const page = await open("/");
+    await page.getByRole("button", { name: "Search" }).click();
+    await page.locator("#localsearch-input").fill("PatinaClient");
+    await page.locator('.result[href="/api/client.html#patinaclient"]').click();
+    const heading = page.locator("main h3#patinaclient");
+    await expect.poll(async () => (await heading.boundingBox())?.y).toBeLessThan(300);
+  });
+
+  test("on a phone in the dark, the menu opens a page that fits the screen", async () => {
+    const viewport = { width: 375, height: 700 };
+    const page = await open("/api/react.html", { viewport, colorScheme: "dark" });
+    await page.locator(".VPLocalNav .menu").click();
+    await page.locator(".VPSidebar").getByRole("link", { name: "patina/kysely" }).click();
+    await page.locator("main").getByRole("link", { name: "Patina as a library" }).click();
+    await page.locator("main table").first().waitFor();
+    expect(await page.locator("html").getAttribute("class")).toContain("dark");
+    expect(await page.evaluate(() => document.documentElement.scrollWidth)).toBe(viewport.width);
+  });
+});
