@@ -3,8 +3,9 @@ import { spawn } from "node:child_process";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import type { Browser, BrowserContextOptions, Page } from "playwright-core";
-import { beforeAll, describe, expect, onTestFinished, test } from "vitest";
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { skipFor } from "../support/needs.ts";
+import { siteBuildLimitMs } from "../support/site-build.ts";
 import { hasBrowser, launch, noBrowser, openPage } from "./browser.ts";
 
 const program = join(import.meta.dirname, "../../packaging/patina.mjs");
@@ -12,16 +13,18 @@ const program = join(import.meta.dirname, "../../packaging/patina.mjs");
 describe("the site", skipFor(hasBrowser ? null : noBrowser), () => {
   let browser: Browser;
   let url: string;
+  let stop: () => void;
 
   beforeAll(async () => {
     const child = spawn(process.execPath, [program, "docs", "--json", "--quiet"], {
       stdio: ["ignore", "pipe", "inherit"],
     });
+    stop = () => child.kill();
     const first = await createInterface(child.stdout)[Symbol.asyncIterator]().next();
     if (first.done === true) throw new Error("patina docs exited without an address");
     ({ url } = JSON.parse(first.value) as { url: string });
-    return () => child.kill();
-  });
+  }, siteBuildLimitMs);
+  afterAll(() => stop());
   beforeAll(async () => {
     browser = await launch();
     return () => browser.close();

@@ -10,6 +10,7 @@ import { archiveName, type SiteFiles, unpackSite } from "../../../runtime/cli/do
 import { startSiteServer } from "../../../runtime/cli/docs/server.ts";
 import { testFolder } from "../../support/folders.ts";
 import { patina, temporaryFolder } from "../../support/patina-process.ts";
+import { siteBuildLimitMs } from "../../support/site-build.ts";
 import { root } from "./examples.ts";
 
 function contentsOf(files: Record<string, string>): Contents {
@@ -77,7 +78,7 @@ describe("the built site", () => {
     expect(status, stderr).toBe(0);
     files = unpackSite(readFileSync(folder.path(archiveName)), join(root, "docs"));
     folder.remove();
-  });
+  }, siteBuildLimitMs);
 
   test("every link leads to an existing file and anchor", () => {
     const origin = "http://127.0.0.1";

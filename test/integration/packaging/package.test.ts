@@ -27,6 +27,7 @@ import { writeCluster } from "../../../runtime/lab/cluster/cluster-files.ts";
 import { freePorts } from "../../../runtime/lab/cluster/free-ports.ts";
 import { skipFor } from "../../support/needs.ts";
 import { kvSchema } from "../../support/node-process.ts";
+import { siteBuildLimitMs } from "../../support/site-build.ts";
 import { idsModule, triedCommands } from "./package-commands.ts";
 
 const root = join(import.meta.dirname, "../../..");
@@ -110,7 +111,7 @@ beforeAll(async () => {
     mkdirSync(dirname(link), { recursive: true });
     symlinkSync(join(root, "node_modules", name), link);
   }
-});
+}, siteBuildLimitMs);
 afterAll(() => rmSync(folder, { recursive: true, force: true }));
 
 describe("the package", () => {
