@@ -27,6 +27,7 @@ import { writeCluster } from "../../../runtime/lab/cluster/cluster-files.ts";
 import { freePorts } from "../../../runtime/lab/cluster/free-ports.ts";
 import { skipFor } from "../../support/needs.ts";
 import { kvSchema } from "../../support/node-process.ts";
+import { siteBuildLimitMs } from "../../support/site-build.ts";
 import { idsModule, triedCommands } from "./package-commands.ts";
 
 const root = join(import.meta.dirname, "../../..");
@@ -110,7 +111,7 @@ beforeAll(async () => {
     mkdirSync(dirname(link), { recursive: true });
     symlinkSync(join(root, "node_modules", name), link);
   }
-});
+}, siteBuildLimitMs);
 afterAll(() => rmSync(folder, { recursive: true, force: true }));
 
 describe("the package", () => {
@@ -309,6 +310,18 @@ describe("the package", () => {
   test("its help leads to the manual", async () => {
     const [, page = ""] = /^Manual: (.+)$/m.exec(await node(program, "--help")) ?? [];
     expect(readFileSync(page, "utf8")).toContain("# The Patina manual");
+  });
+
+  test("serves the manual as a site, with its pictures and the API reference", async () => {
+    const child = spawn(nodePath, [program, "docs"], { cwd: folder });
+    onTestFinished(() => void child.kill());
+    const [url] = (await once(createInterface(child.stdout), "line")) as [string];
+    expect(await (await fetch(`${url}/api/client.html`)).text()).toContain("PatinaClient");
+    const picture = await fetch(`${url}/pictures/console.png`);
+    expect(picture.headers.get("content-type")).toBe("image/png");
+    expect(statSync(join(installed, "dist/site.br")).size).toBeLessThan(2_000_000);
+    child.kill("SIGINT");
+    expect(await once(child, "exit")).toEqual([0, null]);
   });
 
   test("contains every file that its pages link to", () => {
