@@ -1,5 +1,5 @@
 /**
- * The API for a custom protocol that replaces Patina's. `docs/simulate/own-protocol.md` is the reference.
+ * The API for a custom protocol that replaces Patina's. `docs/reference/protocol.md` is the reference.
  */
 
 /** The defaults for code that declares no types of its own. */

@@ -1,4 +1,4 @@
-/** What a workload consists of. `docs/simulate/workloads.md` is the reference. */
+/** What a workload consists of. `docs/reference/workloads-and-measures.md` is the reference. */
 import type { Operation, Verdict } from "../history/operation.ts";
 import type { Random } from "../protocol/api.ts";
 import type { PlannedCall } from "../scenario/scenario.ts";
