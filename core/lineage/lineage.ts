@@ -150,7 +150,7 @@ export class Lineage {
       expects: this.#expects(to),
       origins,
       kin: union(marks.filter(isListMark), kin),
-      claims: this.#isYielding ? [] : unionOfClaims(this.claims, this.#host.claims()),
+      claims: unionOfClaims(this.#saved.claims, this.#isYielding ? [] : this.#host.claims()),
     };
   }
 

@@ -253,8 +253,11 @@ export class CarelessOperator implements Check {
   /** A refusal is right only if each side has something to lose. */
   #noteRefusal(hosts: readonly SimNode[]): void {
     this.#refused = hosts;
+    // A host that is yielding already greets for its new side, before its disk says so.
+    const greetsFor = (host: SimNode) =>
+      this.#parts.handshakes.lineageOf(host).greeting(host.address).origins?.[0];
     for (const host of hosts)
-      if (!this.#written.has(this.#originOf(host)))
+      if (!this.#written.has(greetsFor(host)))
         this.#fleet.report(
           `${hosts.map(({ name }) => name).join(" and ")} refuse each other, although no client has written to the side of ${host.name}`,
         );
