@@ -76,6 +76,9 @@ const goesOn = "it goes on until Ctrl-C; test/integration/http/subscriptions.tes
 export const cannotRun: Readonly<Record<string, string>> = {
   "README.md: npm ci && npm start      # install, and run the demo":
     "it installs the project and runs these tests; test/integration/cli/demo.test.ts runs the demo",
+  "README.md: npx patina run --use raft.ts --nodes 5 --record failure    # ✗ not linearizable":
+    real,
+  "docs/simulate/real-nodes.md: patina run --use raft.ts --nodes 5 --record failure": real,
   "docs/develop/custom-policies.md: npm install --save-dev fast-check":
     "it installs a package; test/integration/node/custom-policies.test.ts runs such a module",
   "docs/discovery/voters.md: patina agreement init db-1 db-2 db-3 --prefix locks/ --prefix service/":
