@@ -1,5 +1,5 @@
 /** The main thread's handle on the network thread: sends commands, receives replies and reports. */
-import { Worker } from "node:worker_threads";
+import type { Worker } from "node:worker_threads";
 import { Calls, type Reply } from "../base/process/rpc.ts";
 import type {
   NetCalls,
@@ -7,6 +7,7 @@ import type {
   NetOptions,
   NetReport,
 } from "../engine/replication/net-messages.ts";
+import { startThread } from "../base/process/clean-start.ts";
 
 export class NetThread extends Calls<NetCalls> {
   readonly #worker: Worker;
@@ -23,7 +24,7 @@ export class NetThread extends Calls<NetCalls> {
     crashed: (error: Error) => void,
   ) {
     super((call) => this.send(call));
-    this.#worker = new Worker(
+    this.#worker = startThread(
       new URL("../engine/replication/thread/net-worker.ts", import.meta.url),
       {
         workerData: options,

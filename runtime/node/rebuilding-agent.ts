@@ -4,7 +4,6 @@
  * and the node starts again in the same process.
  */
 import { setTimeout as sleep } from "node:timers/promises";
-import { Worker } from "node:worker_threads";
 import type { LoadedConfig } from "../engine/config/load-config.ts";
 import type { NodeConfig } from "../engine/config/node-config.ts";
 import { configuredSchema } from "../engine/catalog/schema.ts";
@@ -19,6 +18,7 @@ import { signingKeyOf } from "../engine/writer/signing-key.ts";
 import type { Agent } from "./agent.ts";
 import type { LocalNode } from "./local-node.ts";
 import { writePid } from "./pid-file.ts";
+import { startThread } from "../base/process/clean-start.ts";
 
 /** A snapshot that did not fit the schema files is tried again after this long: the files may have changed. */
 const fitAgainMs = 10_000;
@@ -167,7 +167,7 @@ export class RebuildingAgent implements Agent {
 function runStep<Answer>(step: RebuildStep): Promise<Answer> {
   return new Promise((resolve, reject) => {
     const script = new URL("../engine/writer/rebuild/rebuild-worker.ts", import.meta.url);
-    const worker = new Worker(script, { workerData: step });
+    const worker = startThread(script, { workerData: step });
     worker.on("message", resolve);
     worker.on("error", reject);
   });

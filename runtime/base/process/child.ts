@@ -10,6 +10,7 @@ import { lowerPriority, ownSession } from "./priority.ts";
 import { parentDescriptor } from "./parent-pipe.ts";
 import { type Call, Calls, type Reply } from "./rpc.ts";
 import { spawnTied, tieMethod } from "./spawn-tied.ts";
+import { cleanEnvironment } from "./clean-start.ts";
 
 /** Signals a process of this node. It is no error if the process has already exited. */
 export function signal(pid: number, name: NodeJS.Signals): void {
@@ -62,7 +63,7 @@ export class Child<In, Out> {
     const sockets = options.takesSockets === true ? (["ipc"] as const) : [];
     this.#process = spawnTied(words, {
       stdio: ["ignore", "inherit", "inherit", "pipe", ...sockets],
-      env: childEnvironment(process.env),
+      env: childEnvironment(cleanEnvironment("process")),
       detached: ownSession,
     });
     lowerPriority(this.#process.pid, options.isPeer === true ? 0 : undefined);

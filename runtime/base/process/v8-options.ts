@@ -46,7 +46,7 @@ const pausesAlone: readonly string[] = [
 ];
 
 /** Node.js 24 warns of `node:sqlite`, in plain text among the lines of the log. */
-const quiet = "--disable-warning=ExperimentalWarning";
+export const quiet = "--disable-warning=ExperimentalWarning";
 
 /**
  * Options of the main process; `--max-semi-space-size` sets V8's young generation in MiB. Only options that leave
@@ -74,6 +74,11 @@ export const childHeapGrowsPercent = 50;
 
 /** Marks a process that was started with the options above. */
 const marker = "PATINA_FRUGAL";
+
+/** Whether the process with this environment is `patina agent` or a part of a node, and not a program that embeds one. */
+export function isNodeProgram(env: NodeJS.ProcessEnv): boolean {
+  return env[marker] !== undefined;
+}
 
 export function childEnvironment(env: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
   // By default glibc adapts its threshold and puts buffers of megabytes on its heap, which fragments it.
@@ -128,7 +133,7 @@ export function laterOptions(heapGrowsPercent: number): readonly string[] {
  * done, or if the system has no exec: the node then just uses more memory.
  */
 export function limitMemory(): void {
-  if (process.env[marker] !== undefined || process.execve === undefined) return;
+  if (isNodeProgram(process.env) || process.execve === undefined) return;
   const [script, ...args] = process.argv.slice(1);
   if (script === undefined || process.platform === "win32") return;
   const words = [process.execPath, ...mainOptions, ...process.execArgv, script, ...args];

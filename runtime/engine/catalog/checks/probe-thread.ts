@@ -1,7 +1,8 @@
 /** The main thread's handle on the thread that runs probes. It starts with the first probe. */
-import { Worker } from "node:worker_threads";
+import type { Worker } from "node:worker_threads";
 import { Calls, type Reply } from "../../../base/process/rpc.ts";
 import type { ProbeCalls } from "./probe-worker.ts";
+import { startThread } from "../../../base/process/clean-start.ts";
 
 export class ProbeThread {
   #worker: Worker | null = null;
@@ -16,7 +17,7 @@ export class ProbeThread {
   }
 
   #start(): Worker {
-    const worker = new Worker(new URL("./probe-worker.ts", import.meta.url));
+    const worker = startThread(new URL("./probe-worker.ts", import.meta.url));
     worker.on("message", (reply: Reply<string>) => this.#calls.take(reply));
     worker.on("error", (error: Error) => {
       this.#worker = null;

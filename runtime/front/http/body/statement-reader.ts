@@ -2,7 +2,7 @@
  * Parses the statements in a request body. A body of megabytes takes seconds to parse, so long bodies go to a worker
  * thread, which returns the statements in batches.
  */
-import { Worker } from "node:worker_threads";
+import type { Worker } from "node:worker_threads";
 import { type Statement, ServiceError } from "../../../engine/service/node-service.ts";
 import type { ApiRequest } from "../exchange.ts";
 import { bodyOf, utf8Text } from "../routes/request-options.ts";
@@ -10,6 +10,7 @@ import type { ParserCalls } from "./statement-messages.ts";
 import { parseStatement, parseStatements } from "./statement-text.ts";
 import { Calls, type Reply } from "../../../base/process/rpc.ts";
 import { HttpError, type ErrorBody, errorFromBody } from "../api-error.ts";
+import { startThread } from "../../../base/process/clean-start.ts";
 
 /** Bodies up to this size are parsed on this thread, within a few milliseconds. */
 const maxNearBytes = 262_144;
@@ -63,7 +64,7 @@ export class StatementReader {
   }
 
   #start(): Worker {
-    const worker = new Worker(new URL("./statement-worker.ts", import.meta.url));
+    const worker = startThread(new URL("./statement-worker.ts", import.meta.url));
     worker.unref();
     worker.on("message", (reply: Reply<ErrorBody>) => this.#calls.take(reply));
     worker.on("error", () => {
