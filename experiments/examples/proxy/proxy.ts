@@ -20,14 +20,19 @@ export interface Route {
   readonly rank: number | null;
 }
 
-const maxAttempts = 3;
+/** A read that crashes its instance must not reach all of them. */
+const maxSends = 3;
+
+/** Why there is no answer: no connection was made, it broke, or the instance took too long. */
+type Failure = "unsent" | "lost" | "slow";
 
 /** The instances to try for request number `turn`: the nearest region first. Those of a region take turns. */
 export function choose(routes: readonly Route[], turn: number): Route[] {
   const regions = [...Map.groupBy(routes, ({ rank }) => rank).values()];
-  return regions
-    .flatMap((all) => [...all.slice(turn % all.length), ...all.slice(0, turn % all.length)])
-    .slice(0, maxAttempts);
+  return regions.flatMap((all) => [
+    ...all.slice(turn % all.length),
+    ...all.slice(0, turn % all.length),
+  ]);
 }
 
 export class EdgeProxy {
@@ -35,8 +40,9 @@ export class EdgeProxy {
     this.#serve(request, response).catch(() => response.destroy());
   });
   routes: readonly Route[] = [];
-  /** How long an instance may be silent. */
-  timeoutMs = 10_000;
+  connectTimeoutMs = 2000;
+  /** How long an instance that has a request may be silent. */
+  timeoutMs = 60_000;
   #turn = 0;
 
   /** Keeps the routes current until the client is closed. After the first rows, it reconnects by itself. */
@@ -49,9 +55,14 @@ export class EdgeProxy {
     const routes = choose(this.routes, this.#turn++);
     const left = new AbortController();
     response.on("close", () => left.abort());
-    for (const route of isRepeatable(request) ? routes : routes.slice(0, 1)) {
-      const answer = await this.#forward(request, route, left.signal).catch(() => null);
-      if (answer === null) continue;
+    let sendsLeft = isRepeatable(request) ? maxSends : 1;
+    // Routes lag behind a failure, so the first instance may be gone.
+    for (const route of routes) {
+      const answer = await this.#forward(request, route, left.signal);
+      if (answer === "slow")
+        return void response.writeHead(504, { connection: "close" }).end("no answer in time\n");
+      if (left.signal.aborted || (answer === "lost" && --sendsLeft === 0)) break;
+      if (typeof answer === "string") continue;
       // Node.js frames the body as this client needs it: HTTP/1.0 has no chunks.
       delete answer.headers["transfer-encoding"];
       response.writeHead(answer.statusCode ?? 502, endToEnd(answer.headers));
@@ -63,19 +74,33 @@ export class EdgeProxy {
   }
 
   #forward(request: http.IncomingMessage, { address: host, port }: Route, signal: AbortSignal) {
-    return new Promise<http.IncomingMessage>((resolve, reject) => {
-      const { method, url: path, socket } = request;
-      const headers = { ...endToEnd(request.headers), "x-forwarded-for": socket.remoteAddress };
-      const options = { host, port, method, path, headers, signal, timeout: this.timeoutMs };
-      const sent = http.request(options, resolve).on("error", reject);
-      sent.on("timeout", () => sent.destroy(new Error("timed out")));
-      if (isRepeatable(request)) sent.end();
+    const { promise, resolve } = Promise.withResolvers<http.IncomingMessage | Failure>();
+    const { method, url: path, socket: client } = request;
+    const headers = { ...endToEnd(request.headers), "x-forwarded-for": client.remoteAddress };
+    const isRead = isRepeatable(request);
+    // A write gets a new connection: on a kept one, a dead instance shows only after the write is sent.
+    const agent = isRead ? http.globalAgent : false;
+    const timeout = this.connectTimeoutMs;
+    const sent = http.request({ host, port, method, path, headers, signal, agent, timeout });
+    let failure: Failure = "unsent";
+    const send = () => {
+      failure = "lost";
+      sent.setTimeout(this.timeoutMs, () => resolve("slow"));
+      if (isRead) sent.end();
       else request.pipe(sent);
-    });
+    };
+    // The body stays unread until there is a connection, so that the next instance can have it.
+    sent.on("socket", (socket) => (sent.reusedSocket ? send() : socket.once("connect", send)));
+    sent.on("response", resolve).on("error", () => resolve(failure));
+    sent.on("timeout", () => sent.destroy());
+    // Only the routes tell a dead host from a slow one.
+    const isRouted = () => this.routes.some((one) => one.address === host && one.port === port);
+    const watch = setInterval(() => isRead && !isRouted() && sent.destroy(), 100);
+    return promise.finally(() => clearInterval(watch));
   }
 }
 
-/** Routes lag behind a failure, so a read tries the next instance. A write may have taken effect, and is sent once. */
+/** A read may be sent again. A write that has reached an instance may have taken effect, so it is sent once. */
 function isRepeatable({ method, headers }: http.IncomingMessage): boolean {
   const hasBody = "transfer-encoding" in headers || Number(headers["content-length"]) > 0;
   return (method === "GET" || method === "HEAD") && !hasBody;

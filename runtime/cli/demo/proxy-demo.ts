@@ -171,7 +171,7 @@ const introduction = `Three regions on this machine, each with real nodes, a pro
 
 Each proxy follows one live query on its own node, and routes to the nearest
 healthy instance. It gets ${requestsPerSec} requests a second, 1 in ${postEvery} a POST. Until it knows
-of a failure, a GET is retried at the next instance, and a POST fails.
+of a failure, it tries the next instance; a POST that was already sent fails.
 Health checks run every second. Failure detection has its default settings.`;
 
 const line = (...cells: string[]): string =>

@@ -74,7 +74,8 @@ export class ProxyRegions {
     for (const [i, region] of regions.entries()) {
       const { api } = this.#cluster.node(i);
       const [client, proxy] = [new PatinaClient({ address: api }), new EdgeProxy()];
-      proxy.timeoutMs = 1000;
+      // A step waits this long for its POSTs into a region that is cut off. GETs move on sooner, with the routes.
+      proxy.timeoutMs = 6000;
       proxy.follow(client, "web").catch((error: Error) => (this.#failure ??= error.message));
       const url = `http://127.0.0.1:${await listen(proxy.server)}`;
       this.edges.push({ region, api, url, client, proxy });

@@ -19,6 +19,7 @@ async function proxyTo(...instances: RequestListener[]) {
   proxy.routes = ports.map((port, rank) => ({ id: "web", address: "127.0.0.1", port, rank }));
   const url = `http://127.0.0.1:${await listen(proxy.server)}`;
   return Object.assign((init?: RequestInit) => fetch(url, init), {
+    proxy,
     port: Number(new URL(url).port),
   });
 }
@@ -34,6 +35,34 @@ test("a read tries the next instance, and a write is sent once", async () => {
   const ask = await proxyTo(({ socket }) => void socket.destroy(), echo);
   expect((await ask()).status).toBe(200);
   expect((await ask({ method: "POST", body: "x" })).status).toBe(502);
+});
+
+test("a write passes any number of instances that refuse it, and keeps its body", async () => {
+  const [ask, body] = [await proxyTo(echo), "x".repeat(200_000)];
+  const stopped = createServer();
+  const route = { id: "stopped", address: "127.0.0.1", port: await listen(stopped), rank: -1 };
+  stopped.close();
+  ask.proxy.routes = [route, route, route, route, ...ask.proxy.routes];
+  expect(await (await ask({ method: "POST", body })).text()).toBe(body);
+});
+
+test("a read that breaks its connections reaches three instances", async () => {
+  const crash: RequestListener = ({ socket }) => void socket.destroy();
+  expect((await (await proxyTo(crash, crash, echo))()).status).toBe(200);
+  expect((await (await proxyTo(crash, crash, crash, echo))()).status).toBe(502);
+});
+
+test("a read that takes too long gives 504, and runs on no other instance", async () => {
+  const ask = await proxyTo(() => {}, echo);
+  ask.proxy.timeoutMs = 20;
+  expect((await ask()).status).toBe(504);
+});
+
+test("a waiting read moves on when its instance leaves the routes", async () => {
+  const ask = await proxyTo(() => {
+    ask.proxy.routes = ask.proxy.routes.slice(1);
+  }, echo);
+  expect((await ask()).status).toBe(200);
 });
 
 test("without an instance the status is 503", async () => {
