@@ -168,6 +168,22 @@ export function tablesUsed(db: Db, program: Program): TablesUsed {
   return used;
 }
 
+/** The tables whose existing rows a statement or its triggers read, change or drop. An INSERT alone does none of these. */
+export function tablesVisited(db: Db, program: Program): string[] {
+  const roots = new Set<number>();
+  const rootOfCursor = new Map<number, number>();
+  for (const { opcode, p1, p2, p3 } of program) {
+    if (opcode === "Init") rootOfCursor.clear();
+    else if (opcode === "OpenWrite" && p3 === 0) rootOfCursor.set(p1, p2);
+    else if (opcode === "OpenRead" && p3 === 0) roots.add(p2);
+    else if ((opcode === "Clear" && p2 === 0) || (opcode === "Destroy" && p3 === 0)) roots.add(p1);
+    else if (/^(Rewind|Last|Seek(Rowid|[GL][ET]))$/.test(opcode) && rootOfCursor.has(p1))
+      roots.add(rootOfCursor.get(p1) as number);
+  }
+  const tableAt = db.prepare("SELECT tbl_name FROM main.sqlite_schema WHERE rootpage = ?").pluck();
+  return [...roots].flatMap((root) => tableAt.all(root) as string[]);
+}
+
 /** The statement without leading semicolons, comments and EXPLAIN [QUERY PLAN], none of which may follow an EXPLAIN. */
 export function withoutExplain(sql: string): string {
   let start = -1;
