@@ -1,5 +1,5 @@
 /** Parses a scenario file. An error is one line with the file, the key and how to fix it. */
-import { oddSignIn } from "../../core/base/confusables.ts";
+import { describeJsonMistake } from "../../core/base/json-mistake.ts";
 import { catalogSchema } from "./catalog-tables.ts";
 import { measuredCosts } from "./cpu-costs.ts";
 import {
@@ -79,11 +79,8 @@ export function parseScenarioText(text: string, file: string): ParsedScenario {
   let json: unknown;
   try {
     json = JSON.parse(text);
-  } catch (error) {
-    const odd = oddSignIn(text.replace(/"(?:[^"\\]|\\.)*"/g, ""));
-    const mend = odd === null ? "" : `; it contains ${odd} outside a string: retype it`;
-    const [why] = (error as Error).message.split("\n");
-    return { ok: false, error: `${file}: not JSON: ${why}${mend}` };
+  } catch {
+    return { ok: false, error: `${file}: not JSON: ${describeJsonMistake(text)}` };
   }
   return parseScenario(json, file);
 }

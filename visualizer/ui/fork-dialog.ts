@@ -11,6 +11,7 @@ import { Dialog } from "./dialog.ts";
 import { h, setText } from "./dom.ts";
 import { choice, field, numberInput, row, textInput } from "./form.ts";
 import { textButton } from "./widgets.ts";
+import { describeJsonMistake } from "../../core/base/json-mistake.ts";
 
 const kinds = [
   ["partition", "cut the network in two"],
@@ -218,7 +219,7 @@ export class ForkDialog extends Dialog {
       node: Number(node.value),
       atMs: this.#atMs,
       table: table.value,
-      row: JSON.parse(json.value) as Record<string, unknown>,
+      row: parseRow(json.value),
     });
   }
 
@@ -254,5 +255,13 @@ export class ForkDialog extends Dialog {
   #complain(text: string): void {
     this.#error.hidden = false;
     setText(this.#error, text);
+  }
+}
+
+function parseRow(text: string): Record<string, unknown> {
+  try {
+    return JSON.parse(text) as Record<string, unknown>;
+  } catch {
+    throw new SyntaxError(describeJsonMistake(text));
   }
 }

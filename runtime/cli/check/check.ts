@@ -20,6 +20,7 @@ import { Input } from "../import/input.ts";
 import { LineError } from "./edn.ts";
 import { parseJson } from "./entries.ts";
 import { type History, readHistory } from "./read-history.ts";
+import { jsonMistakeIn } from "../../../core/base/json-mistake.ts";
 
 interface Flags extends CommonFlags {
   readonly model: string;
@@ -142,6 +143,8 @@ function initialOf(json: string | undefined, model: ModelName | Model): unknown 
   try {
     return json === undefined ? undefined : readModel(model, parseJson(json)).initial;
   } catch (error) {
+    if (error instanceof SyntaxError)
+      throw usageError(`--initial: not JSON: ${jsonMistakeIn(json ?? "").why}`);
     throw usageError(`--initial: ${(error as Error).message}`);
   }
 }

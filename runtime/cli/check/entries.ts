@@ -2,6 +2,7 @@
 import { stripVTControlCharacters } from "node:util";
 import { brief } from "../../../sim/history/operation.ts";
 import { EdnReader, integerOf, LineError } from "./edn.ts";
+import { jsonMistakeIn } from "../../../core/base/json-mistake.ts";
 
 export interface Entry {
   readonly line: number;
@@ -37,13 +38,12 @@ export function readEntries(given: string): Entry[] {
 function readJson(reader: EdnReader, text: string): unknown {
   const { at, line } = reader;
   reader.skip();
+  const json = text.slice(at, reader.at);
   try {
-    return parseJson(text.slice(at, reader.at));
-  } catch (error) {
-    throw new LineError(
-      line,
-      `invalid JSON: ${(error as Error).message.replace(/ in JSON at .*/s, "")}`,
-    );
+    return parseJson(json);
+  } catch {
+    const mistake = jsonMistakeIn(json);
+    throw new LineError(line + mistake.line - 1, `invalid JSON: ${mistake.why}`);
   }
 }
 

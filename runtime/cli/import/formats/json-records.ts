@@ -1,7 +1,6 @@
 /** Reads a JSON array of objects, or objects one after the other (NDJSON), holding one object at a time. */
 import { realValue } from "../../../../core/crdt/value.ts";
 import { formatBytes } from "../../common/format.ts";
-import { lineBreaks } from "./decoder.ts";
 import { type Input, wrongAt } from "../input.ts";
 import { asOneRow, Envelope, rowsPathOf, severalLists } from "./json-envelope.ts";
 import { plainNumber } from "../numbers.ts";
@@ -14,6 +13,7 @@ import {
   shownText,
 } from "./records.ts";
 import type { ImportFlags } from "../source.ts";
+import { jsonMistakeIn } from "../../../../core/base/json-mistake.ts";
 
 /** Keeps a number's digits. Missing from TypeScript's library. */
 const rawJson = JSON as unknown as {
@@ -83,11 +83,11 @@ function parsed(text: string, name: string, line: Line): Record<string, unknown>
   try {
     const reviver = unusualNumber.test(text) ? keepDigits : undefined;
     return JSON.parse(text, reviver) as Record<string, unknown>;
-  } catch (error) {
-    const [why = "", position = "0"] = (error as Error).message.split(/ in JSON at position (\d+)/);
-    const below = lineBreaks(text.slice(0, Number(position)));
+  } catch {
+    const mistake = jsonMistakeIn(text);
+    const below = mistake.line - 1;
     const place = below === 0 ? line : Number.parseInt(String(line), 10) + below;
-    throw wrongAt(name, place, `not valid JSON: ${why.replace(/\s+/g, " ")}`);
+    throw wrongAt(name, place, `not valid JSON: ${mistake.why}`);
   }
 }
 
