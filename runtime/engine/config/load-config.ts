@@ -4,7 +4,7 @@
  * After a source with `inherit = false`, the default files are not read.
  */
 import { existsSync } from "node:fs";
-import { isAbsolute, join, relative, resolve } from "node:path";
+import { join, relative, resolve } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import { type BaseIssue, safeParse } from "valibot";
 import type { Optional } from "../../../core/base/optional.ts";
@@ -20,6 +20,7 @@ import { type PgSetting, type Setting, settings, tokenSettings } from "./setting
 import { fromEnvironment, fromFile, fromFlags, type Given } from "./sources.ts";
 import { mergePgKeys, pgConfigOf, pgKeysAt } from "./pg-listeners.ts";
 import { crossCheck } from "./cross-checks.ts";
+import { absolutePath } from "./absolute-path.ts";
 
 export interface ConfigSources {
   /** The file given with -c; null to use only the default locations. */
@@ -175,10 +176,10 @@ interface Layer {
 /** The file given with -c must exist; the default files are optional. @param namedOnly skips the default files. */
 function readFiles(sources: ConfigSources, namedOnly: boolean, complaints: ConfigErrors): Layer[] {
   const { file, cwd, usualFiles: usual = usualFilesFor(file, cwd) } = sources;
-  const there = namedOnly ? [] : usual.filter((path) => existsSync(absolute(path, cwd)));
+  const there = namedOnly ? [] : usual.filter((path) => existsSync(absolutePath(path, cwd)));
   const layers: Layer[] = [];
   for (const path of file === null ? there : [file, ...there]) {
-    const whole = resolve(cwd, path);
+    const whole = resolve(absolutePath(path, cwd));
     if (layers.some((layer) => layer.path === whole)) continue;
     const given = fromFile(whole, shownPath(path, cwd), complaints);
     layers.push({ path: whole, given });
@@ -205,9 +206,9 @@ function read({ key, value, origin, folder }: Given): unknown {
   if (setting.path === undefined) return parsed.output;
   if (setting.path === "place" && isAddress(parsed.output as string)) return parsed.output;
   if (Array.isArray(parsed.output)) {
-    return (parsed.output as string[]).map((path) => absolute(path, folder));
+    return (parsed.output as string[]).map((path) => absolutePath(path, folder));
   }
-  return absolute(parsed.output as string, folder);
+  return absolutePath(parsed.output as string, folder);
 }
 
 function complaint(key: string, origin: string, issue: BaseIssue<unknown>): string {
@@ -237,7 +238,7 @@ function withHashFiles(value: unknown, folder: string, origin: string): unknown 
     const { hash_file: path, ...rest } = token;
     if (typeof path !== "string") return token;
     try {
-      return { ...rest, hash: readText(absolute(path, folder)).trim() };
+      return { ...rest, hash: readText(absolutePath(path, folder)).trim() };
     } catch (error) {
       const why =
         error instanceof NotTextError ? "not a string" : (error as NodeJS.ErrnoException).code;
@@ -353,11 +354,7 @@ function assemble(values: ReadonlyMap<string, unknown>): NodeConfig {
   };
 }
 
-function absolute(path: string, folder: string): string {
-  return isAbsolute(path) ? path : join(folder, path);
-}
-
 function shownPath(path: string, cwd: string): string {
-  const short = relative(cwd, absolute(path, cwd));
-  return short.startsWith("..") ? absolute(path, cwd) : short;
+  const short = relative(cwd, absolutePath(path, cwd));
+  return short.startsWith("..") ? absolutePath(path, cwd) : short;
 }

@@ -4,6 +4,7 @@ import { isObject } from "../../../core/base/is-object.ts";
 import type { PgConfig } from "./node-config.ts";
 import type { PgSetting } from "./settings.ts";
 import type { Given } from "./sources.ts";
+import { absolutePath } from "./absolute-path.ts";
 
 /** Puts single keys, as in `--set api.pg.addr=…`, into the table that earlier sources give, or the first of a list. */
 export function mergePgKeys(given: readonly Given[]): Given[] {
@@ -32,7 +33,7 @@ function withPgPaths(value: unknown, folder: string): unknown {
   if (!isObject(value) || !isObject(value["tls"])) return value;
   const entries = Object.entries(value["tls"]).map(([key, path]) => {
     const isPath = key.endsWith("_file") && typeof path === "string" && path !== "";
-    return [key, isPath ? resolve(folder, path) : path] as const;
+    return [key, isPath ? resolve(absolutePath(path, folder)) : path] as const;
   });
   return { ...value, tls: Object.fromEntries(entries) };
 }
