@@ -78,7 +78,8 @@ export async function importFile(
     const client = await node.status().then(
       () => node,
       (error: unknown) => {
-        if (flags.dryRun !== true || (error as PatinaError).code !== "unreachable") throw error;
+        if (flags.dryRun !== true || exitCodeOf(error as PatinaError) !== exitCodes.unreachable)
+          throw error;
         terminal.talk(`no node answers at ${node.url}; the file is not compared with any table`);
         return null;
       },
@@ -153,6 +154,8 @@ async function load(
     for (const note of objects.flatMap(({ notes = [] }) => notes)) terminal.talk(note);
   };
   await create(missing.filter(({ isLate }) => isLate !== true));
+  const columns = new Map(source.facts).get("columns");
+  if (missing.length > 0 && columns !== undefined) terminal.talk(`columns: ${columns}`);
   if (missing.length > 0) terminal.talk(schemaNote);
   const tally: Tally = { tables: new Map(), existing: 0, earlier: 0, last: null };
   const written = (): number => tally.tables.values().reduce((sum, n) => sum + n, 0);

@@ -108,7 +108,7 @@ function tableNameOf(path: string, { dryRun }: ImportFlags): string {
 
 function design(
   name: string,
-  { names }: Records,
+  { names, doubtfulHeaderLine = null }: Records,
   survey: Survey,
   { input, flags }: Opening,
   notes: string[],
@@ -129,6 +129,10 @@ function design(
     return [{ name: column, type: "TEXT" }];
   });
   if (found.length === 0) throw usageError(`${input.name} has no columns to make a table from`);
+  if (doubtfulHeaderLine !== null && found.every(({ type }) => type === "TEXT"))
+    notes.push(
+      `${input.name}: line ${doubtfulHeaderLine} is taken for the column names; if it is a row, use --header-line 0`,
+    );
   return newTable(name, found, flags.key, survey.id);
 }
 

@@ -9,6 +9,8 @@ export interface Layout {
   readonly delimiter: string;
   /** Null if the file has no header. */
   readonly headerLine: number | null;
+  /** Whether only its place suggests that the header is one, as in a file that has nothing but text. */
+  readonly mayHeaderBeRow: boolean;
   /** Lines before the header, or before the first row. */
   readonly skipped: number;
   /** Null if quotes are ordinary characters. */
@@ -81,11 +83,12 @@ export function layoutOf(
   if (flags.headerLine === undefined)
     header = named > 0 ? lines.find((line) => matches(line) === named) : likelyHeader(lines);
   if (header === undefined) throw usageError(`${input.name} has no header and no rows`);
-  if (flags.headerLine === undefined && named === 0)
-    checkGuess(input.name, lines, header, delimiter);
+  const isGuess = flags.headerLine === undefined && named === 0;
+  if (isGuess) checkGuess(input.name, lines, header, delimiter);
   return {
     delimiter,
     headerLine: flags.headerLine === 0 ? null : header.number,
+    mayHeaderBeRow: isGuess && !standsOut(header, lines.slice(lines.indexOf(header) + 1)),
     skipped: header.number - 1,
     quote,
     isSpaced: header.cells.length > 1 && header.cells.slice(1).every((c) => c.startsWith(" ")),

@@ -54,6 +54,7 @@ export function csvRecords(
       ["header", headerLine === null ? "none" : `line ${headerLine}`],
     ],
     notes: notes.map((note) => `${input.name}: ${note}`),
+    doubtfulHeaderLine: layout.mayHeaderBeRow ? headerLine : null,
     delimiter,
     read: () => new CsvReader(input, layout, names, columns, flags).read(),
   };

@@ -31,6 +31,8 @@ export interface Records {
   readonly names: readonly string[];
   readonly facts: readonly (readonly [name: string, value: string])[];
   readonly notes: readonly string[];
+  /** The line of a header that looks like the rows below it. */
+  readonly doubtfulHeaderLine?: number | null;
   /** Null for JSON. */
   readonly delimiter: string | null;
   /** Each call reads from the start. @throws CliError */

@@ -294,3 +294,10 @@ test.each<[string | Buffer, string]>([
 ])("bad file %# is refused", async (content, message) => {
   await expect(read(content)).rejects.toThrow(message);
 });
+
+test("a first line that looks like the rows below it is reported as a guess", async () => {
+  const rows = "Ann,London\nBob,Paris\n";
+  expect((await read(rows)).notes).toContain("line 1 is taken for the column names");
+  expect((await read(rows, { headerLine: 1 })).notes).toBe("");
+  expect((await read(`person,city\n${rows}`)).notes).toBe("");
+});
