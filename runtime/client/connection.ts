@@ -30,6 +30,11 @@ export interface ConnectionOptions {
    * in browsers.
    */
   readonly ca?: string | readonly string[];
+  /**
+   * Called before each request, for further headers. If it throws, the request is not sent. A browser's WebSockets
+   * cannot carry them.
+   */
+  readonly headers?: () => Readonly<Record<string, string>>;
   /** A `fetch` to use instead of the built-in transport. */
   readonly fetch?: typeof fetch;
   /**
@@ -57,6 +62,7 @@ export class Connection {
   readonly isPage: boolean;
   readonly #nodes: readonly [URL, ...URL[]];
   readonly #token: string | undefined;
+  readonly #headers: ConnectionOptions["headers"];
   readonly #transport: Transport;
   readonly #hasSockets: boolean;
   readonly #stallMs: number;
@@ -72,7 +78,8 @@ export class Connection {
   #current = 0;
   #closed = false;
 
-  constructor({ address, token, ca, fetch, stallTimeout = usualStallSeconds }: ConnectionOptions) {
+  constructor(options: ConnectionOptions) {
+    const { address, token, headers, ca, fetch, stallTimeout = usualStallSeconds } = options;
     const [first, ...others] = (typeof address === "string" ? [address] : address).map(baseUrlOf);
     if (first === undefined) throw new PatinaError("bad_parameter", "no address was given", 0);
     if (stallTimeout !== 0 && !(stallTimeout >= 1 && stallTimeout <= 3600)) {
@@ -84,6 +91,7 @@ export class Connection {
     }
     this.#nodes = [first, ...others];
     this.#token = token;
+    this.#headers = headers;
     this.#stallMs = stallTimeout * 1000;
     this.#transport = openTransport({ ca, fetch });
     this.isPage = (globalThis as { location?: unknown }).location !== undefined;
@@ -232,6 +240,7 @@ export class Connection {
 
   #headersOf({ body, headers }: Pick<Request, "body" | "headers">): Record<string, string> {
     return {
+      ...this.#headers?.(),
       ...(this.#token === undefined ? {} : { authorization: `Bearer ${this.#token}` }),
       ...(body === undefined ? {} : { "content-type": "application/json" }),
       ...headers,

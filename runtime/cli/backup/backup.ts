@@ -19,7 +19,6 @@ import { StoreOpenError } from "../../engine/store/database/open-database.ts";
 import { runningConfigOf } from "../common/config-source.ts";
 import { CliError, type ExitCode, exitCodes, systemReason } from "../common/exit-codes.ts";
 import { isAddressGiven, type NodeFlags, withNode } from "../common/find-node.ts";
-import { orOfDev } from "../common/project-files.ts";
 import type { Terminal } from "../common/terminal.ts";
 
 export interface BackupFlags extends NodeFlags {
@@ -30,10 +29,9 @@ export interface BackupFlags extends NodeFlags {
 /** @throws CliError */
 export async function backupCommand(
   file: string,
-  given: BackupFlags,
+  flags: BackupFlags,
   terminal: Terminal,
 ): Promise<ExitCode> {
-  const flags = orOfDev(given);
   if (isBackupTarget(file, flags)) {
     const { backupToTarget } = await import("./keep-backup.ts");
     return await backupToTarget(file, flags, terminal);

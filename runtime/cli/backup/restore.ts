@@ -170,7 +170,8 @@ export function stoppedConfigOf(flags: ConfigFlags): LoadedConfig {
     // The file may be incomplete without the environment of its service.
     if (!(error instanceof CliError)) throw error;
   }
-  return runningConfigOf(flags);
+  // The database goes where `patina agent` would look for it, so not into a project above.
+  return runningConfigOf(flags, null);
 }
 
 /**

@@ -8,6 +8,7 @@ import {
 import type { ConfigFlags } from "./options.ts";
 import { CliError, exitCodes } from "./exit-codes.ts";
 import { orOfRunningNode } from "./running-settings.ts";
+import { type Project, projectOf } from "./project-files.ts";
 
 /** @throws CliError (exit 3) */
 export function configOf(flags: ConfigFlags): LoadedConfig {
@@ -19,13 +20,17 @@ export function configOf(flags: ConfigFlags): LoadedConfig {
 }
 
 /**
- * The full configuration of the node running with this file, including its environment and flags. Falls back to that of
- * `configOf`.
+ * The full configuration of the node running with this file, or else with that of the project, including its environment
+ * and flags. Falls back to the files alone.
  * @throws CliError (exit 3)
  */
-export function runningConfigOf(flags: ConfigFlags): LoadedConfig {
+export function runningConfigOf(
+  flags: ConfigFlags,
+  project: Project | null = projectOf(flags),
+): LoadedConfig {
+  const ofProject = project && { file: project.devConfig, cwd: project.folder };
   try {
-    return loadConfig(orOfRunningNode(sourcesOf(flags)));
+    return loadConfig(orOfRunningNode({ ...sourcesOf(flags), ...ofProject }));
   } catch (error) {
     throw asCliError(error);
   }

@@ -6,13 +6,13 @@ import { dirname, join } from "node:path";
 import { rootCertificates } from "node:tls";
 import { PatinaClient } from "../../client/client.ts";
 import { type ConnectionOptions, PatinaError } from "../../client/connection.ts";
-import { ConfigError } from "../../engine/config/config-error.ts";
-import { type LoadedConfig, loadConfig } from "../../engine/config/load-config.ts";
+import { otherDatabaseHint } from "../../engine/config/database-marks.ts";
 import type { NodeConfig } from "../../engine/config/node-config.ts";
 import { readText } from "../../engine/config/read-text.ts";
 import { CliError, type ExitCode, exitCodes, systemReason, usageError } from "./exit-codes.ts";
-import { devConfigFile, tokenFileName } from "./project-files.ts";
-import { orOfRunningNode } from "./running-settings.ts";
+import { projectOf, tokenFileName } from "./project-files.ts";
+import { runningConfigOf } from "./config-source.ts";
+import { headersForNode } from "./meant-node.ts";
 
 export interface NodeFlags {
   readonly apiAddr?: string;
@@ -30,13 +30,15 @@ function findNode(flags: NodeFlags, retries?: number): PatinaClient {
 /** @throws CliError */
 export function clientOptionsOf(flags: NodeFlags): ConnectionOptions {
   const given = givenAddress(flags);
-  const loaded = given === undefined ? configurationOf(flags.config) : null;
+  const project = given === undefined ? projectOf(flags) : null;
+  const loaded = given === undefined ? runningConfigOf(flags, project) : null;
   const { address, ca } =
     loaded === null ? { address: given?.split(",") ?? [] } : configuredNode(loaded.config);
   const token = tokenOf(flags) ?? tokenBeside(loaded?.files[0]);
   const authorities = givenAuthority(flags) ?? ca;
   return {
     address,
+    ...(loaded === null ? {} : { headers: headersForNode(loaded, project) }),
     ...(token === undefined ? {} : { token }),
     ...(authorities === undefined ? {} : { ca: authorities }),
   };
@@ -83,7 +85,7 @@ export function isAddressGiven(flags: NodeFlags): boolean {
 
 /** Whether the node is one of `patina dev`. Its catalogue is there for locks, and is no part of the user's schema. */
 export function isDevNode(flags: NodeFlags): boolean {
-  return !isAddressGiven(flags) && flags.config === undefined && devConfigFile() !== null;
+  return !isAddressGiven(flags) && projectOf(flags)?.devConfig != null;
 }
 
 function fromEnvironment(name: string): string | undefined {
@@ -103,22 +105,6 @@ function configuredNode({ api, gossip }: NodeConfig): {
   const own = gossip.tls === null ? [] : [readOption("ca_file", gossip.tls.caFile)];
   // The API's certificate may come from the cluster's authority or from a public one.
   return { address: `https://${address}`, ca: [...rootCertificates, ...own] };
-}
-
-/** @throws CliError */
-function configurationOf(file: string | undefined): LoadedConfig {
-  try {
-    const sources = {
-      file: file ?? devConfigFile(),
-      set: [],
-      env: process.env,
-      cwd: process.cwd(),
-    };
-    return loadConfig(orOfRunningNode(sources));
-  } catch (error) {
-    if (error instanceof ConfigError) throw new CliError(exitCodes.configuration, error.message);
-    throw error;
-  }
 }
 
 export function tokenOf({ token, tokenFile }: NodeFlags): string | undefined {
@@ -176,8 +162,8 @@ export function hintOf({ code, hint }: PatinaError): string | null {
   return code === "not_readonly" ? "use patina exec for statements that write" : hint;
 }
 
-export function exitCodeOf({ code, status }: PatinaError): ExitCode {
-  if (code === "unreachable") return exitCodes.unreachable;
+export function exitCodeOf({ code, status, hint }: PatinaError): ExitCode {
+  if (code === "unreachable" || hint === otherDatabaseHint) return exitCodes.unreachable;
   if (code === "timeout" || code === "version_timeout") return exitCodes.timeout;
   if (code === "schema_refused") return exitCodes.schemaRefused;
   if (code === "lock_lost") return exitCodes.lockLost;

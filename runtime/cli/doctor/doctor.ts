@@ -2,7 +2,6 @@
 import type { LoadedConfig } from "../../engine/config/load-config.ts";
 import { whyTooLittleMemory } from "../../engine/config/memory.ts";
 import type { ConfigFlags } from "../common/options.ts";
-import { orOfDev } from "../common/project-files.ts";
 import { runningConfigOf } from "../common/config-source.ts";
 import {
   checkCertificates,
@@ -44,7 +43,7 @@ const styles: Readonly<Record<Verdict, Style>> = { ok: "green", warning: "yellow
 
 /** @throws CliError (exit 3) for a configuration that cannot be read */
 export async function doctorCommand(flags: DoctorFlags, terminal: Terminal): Promise<ExitCode> {
-  const loaded = runningConfigOf(orOfDev(flags));
+  const loaded = runningConfigOf(flags);
   const findings: Finding[] = [];
   for await (const finding of findingsOf(loaded, flags.deep === true)) {
     findings.push(finding);

@@ -13,6 +13,7 @@ import { passedSignals, stopProcesses, trackSessions, trySignal } from "./proces
 
 export interface Job {
   readonly client: ClientOptions;
+  readonly headers: Readonly<Record<string, string>>;
   readonly name: string;
   readonly options: LockOptions;
   readonly command: readonly string[];
@@ -72,7 +73,8 @@ async function hold(job: Job): Promise<Report> {
   try {
     const onWait = (waiting: string): void => void report({ waiting });
     const options = { ...job.options, onWait, signal: cancelled.signal };
-    const lock = await new PatinaClient(job.client).lock(job.name, options);
+    const client = new PatinaClient({ ...job.client, headers: () => job.headers });
+    const lock = await client.lock(job.name, options);
     return { exitCode: await run(job, lock).finally(() => lock.release()) };
   } catch (error) {
     if (cancelled.signal.aborted)

@@ -26,7 +26,7 @@ export async function lockCommand(
   const { ttl, wait = Infinity } = flags;
   const options = { ttl, wait, value: `${hostname()}:${process.pid}` };
   // A whole TTL lies between the loss of a lock and its next holder.
-  const job: Job = { client: clientOptionsOf(flags), name, options, command, graceMs: ttl * 333 };
+  const job: Job = { ...connectionOf(flags), name, options, command, graceMs: ttl * 333 };
   const holder = fork(new URL("./holder.ts", import.meta.url), {
     detached: true,
     serialization: "advanced",
@@ -48,4 +48,14 @@ export async function lockCommand(
   if (exitCode !== undefined) return exitCode as ExitCode;
   if (pid !== undefined) await stopProcesses(sessions ?? new Set([pid]), job.graceMs);
   throw new CliError(exitCodes.lockLost, `lost lock "${name}": the process that held it has ended`);
+}
+
+/** A function cannot be sent to the holder, so it gets the headers themselves. @throws CliError */
+function connectionOf(flags: NodeFlags): Pick<Job, "client" | "headers"> {
+  const { headers, ...client } = clientOptionsOf(flags);
+  try {
+    return { client, headers: headers?.() ?? {} };
+  } catch (error) {
+    throw error instanceof PatinaError ? cliErrorOf(error) : error;
+  }
 }

@@ -16,6 +16,8 @@ import type { Exchange } from "./exchange.ts";
 export interface ApiContext {
   readonly service: ClientService;
   readonly config: ApiConfig;
+  /** See `databaseMarks`. */
+  readonly databaseMarks: readonly string[];
   readonly bodies: BodyReader;
   readonly statements: StatementReader;
   readonly lingering: Lingering;

@@ -59,6 +59,7 @@ async function open(options: WorkerOptions): Promise<void> {
   });
   const spans = wanted === null ? noSpans : await startSpans(wanted);
   const api = await startApi({
+    path,
     service,
     config,
     log: log.log,

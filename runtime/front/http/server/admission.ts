@@ -10,6 +10,7 @@ import { bearerToken } from "../exchange.ts";
 import type { QueryString } from "../routes/request-options.ts";
 import { protocol } from "../streams/websockets.ts";
 import { type ApiError, HttpError } from "../api-error.ts";
+import { databaseHeader, otherDatabaseHint } from "../../../engine/config/database-marks.ts";
 
 /**
  * A page cannot set headers on an EventSource or a WebSocket. So the token comes in the URL (RFC 6750, section 2.3), or
@@ -36,6 +37,11 @@ export function admit(
   const asked = headers["x-corrosion-requested-endpoint-name"];
   if (asked !== undefined && endpointName !== null && asked !== endpointName) {
     return new HttpError("misdirected", `this endpoint is ${endpointName}, not ${String(asked)}`);
+  }
+  const marks = headers[databaseHeader]?.toString().split(" ");
+  if (marks !== undefined && !marks.some((mark) => ctx.databaseMarks.includes(mark))) {
+    const why = `the node of this configuration is not running at ${headers.host ?? "this address"}: one with another database answers there`;
+    return new HttpError("misdirected", why, { hint: otherDatabaseHint });
   }
   // Only the node that got a transaction knows its idempotency key, and a load balancer may send a retry to another.
   const actor = headers["x-patina-actor"];

@@ -20,10 +20,13 @@ import { readPem, type TlsPem } from "../../common/server-tls.ts";
 import { StreamAdmission } from "../../common/stream-admission.ts";
 import { connectionLimit, TcpListener, type TcpOptions } from "../../common/tcp-listener.ts";
 import { TaskQueue } from "../../../base/process/time-slice.ts";
+import { databaseMarks } from "../../../engine/config/database-marks.ts";
 
 export interface ApiOptions {
   readonly service: ClientService;
   readonly config: ApiConfig;
+  /** The path of the database file. */
+  readonly path?: string;
   readonly log: Logger;
   readonly metrics: NodeMetrics;
   readonly spans?: Spans;
@@ -60,6 +63,7 @@ export async function startApi(options: ApiOptions): Promise<ApiServer> {
   const ctx: ApiContext = {
     service,
     config,
+    databaseMarks: options.path === undefined ? [] : databaseMarks(options.path),
     lingering: { bodyLimitBytes: config.bodyLimitBytes, lingerMs: timeouts.lingerMs },
     statements: new StatementReader(),
     bodies: new BodyReader({ config, running: service.running, timeouts }),
