@@ -139,9 +139,9 @@ function meeting(
   return met;
 }
 
-/** "1,203 versions behind". */
-export function behindText(versions: number): string {
-  return `${formatCount(versions)} version${versions === 1 ? "" : "s"} behind`;
+/** "was up to 1,203 versions behind". It is shown wherever the cursor is, so it must not read as the present state. */
+export function peakText(versions: number): string {
+  return `was up to ${formatCount(versions)} version${versions === 1 ? "" : "s"} behind`;
 }
 
 /** Null if the episode has no convergence time to report. */

@@ -5,7 +5,7 @@ import { titleOf } from "../model/words/describe.ts";
 import { formatCount, formatDuration, formatTime } from "../model/format.ts";
 import { Kind } from "../model/kinds.ts";
 import { isFailure } from "../model/module-events.ts";
-import { behindText, type Episode, longestFirst, meetingText } from "../model/story.ts";
+import { type Episode, longestFirst, meetingText, peakText } from "../model/story.ts";
 import { statusText } from "../model/timeline.ts";
 import { nodeName } from "../model/trace.ts";
 import { type Child, h } from "./dom.ts";
@@ -102,9 +102,7 @@ function linesOf({ trace, end }: Loaded, episode: Episode, app: AppApi): Line[] 
     line(from, `${faults.slice(0, faultsListed).join("; ")}${others}, ${length}`, from, last),
   ];
   if (peak !== null)
-    lines.push(
-      line(peak.t, `${nodeName(trace, peak.n)} is ${behindText(peak.versions)}`, from, last),
-    );
+    lines.push(line(peak.t, `${nodeName(trace, peak.n)} ${peakText(peak.versions)}`, from, last));
   const meeting = meetingText(episode);
   if (meeting !== null)
     lines.push(

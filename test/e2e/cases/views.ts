@@ -15,7 +15,7 @@ export function viewCases(here: Here): void {
         expect(await box.getAttribute("data-messages")).toBe("hidden");
         expect(await page.locator(".story-list button").allTextContents()).toEqual([
           "partition: n0 n1 | n2 n3 n4; n4 crashed, for 3 s",
-          expect.stringMatching(/^n\d is \d+ versions behind$/),
+          expect.stringMatching(/^n\d was up to \d+ versions behind$/),
           expect.stringMatching(/^all have caught up within /),
         ]);
         await page.locator(".story-list button").last().click();

@@ -5,7 +5,7 @@ import { fitStart } from "../../draw/labels.ts";
 import { font, type Palette } from "../../draw/palette.ts";
 import { behind } from "../../model/convergence.ts";
 import { formatDuration, formatTime } from "../../model/format.ts";
-import { behindText, longestFirst, meetingText } from "../../model/story.ts";
+import { longestFirst, meetingText, peakText } from "../../model/story.ts";
 import { isNetworkFault } from "../../model/timeline.ts";
 import { lastAt, sideObject } from "../../model/trace.ts";
 import { drawViolation, noteShape } from "./draw-marks.ts";
@@ -177,7 +177,7 @@ export function drawPeak(ctx: Ctx, { index }: Loaded, g: Geometry, palette: Pale
   );
   const [peak] = peaks.sort((a, b) => b.versions - a.versions);
   if (peak === undefined || g.y(peak.n) < g.top || g.y(peak.n) > g.bottom) return;
-  const text = behindText(peak.versions);
+  const text = peakText(peak.versions);
   ctx.font = font(11, 600);
   const width = ctx.measureText(text).width + 8;
   // Clear of the marks, and of the label of a node that was down: above it, or in a narrow lane
