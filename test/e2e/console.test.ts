@@ -470,6 +470,18 @@ describe("the frame", () => {
     }
   });
 
+  test("the catalogue's tables stay out of the way until they are sought", async () => {
+    const page = await open("#/sql");
+    await shows(page.locator(".cm-content")).toMatch(/^SELECT \* FROM "(?!catalog_)/);
+    await page.locator(".top").getByRole("link", { name: "Tables" }).click();
+    await page.getByText("Service catalogue").waitFor();
+    const link = page.getByRole("link", { name: "catalog_nodes" });
+    expect(await link.isVisible()).toBe(false);
+    await page.getByLabel("Find a table").fill("nodes");
+    await link.click();
+    await shows(page.locator(".table-view h1")).toBe("catalog_nodes");
+  });
+
   test("an old link to the trace opens the trace, which leads back", async () => {
     const page = await open("#live=..%2Fv1%2Ftrace&view=members");
     await whenOpen(page);

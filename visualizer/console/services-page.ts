@@ -174,7 +174,7 @@ function instances(found: readonly Instance[], chosen: string | null): Child[] {
       region || "–",
       code(`${address.includes(":") ? `[${address}]` : address}${port === 0 ? "" : `:${port}`}`),
       h("span", { class: "badges" }, ...tagsOf(tags).map((tag) => badge(tag))),
-      h("span", { class: "clipped", title: reason }, reason),
+      h("span", { class: "reason" }, reason),
     ]);
   return [
     card(

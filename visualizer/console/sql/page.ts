@@ -13,6 +13,7 @@ import { button, empty, messageOf, notice, openDialog } from "../widgets.ts";
 import { Editor } from "./editor.ts";
 import { isWrite, maxRows, type Outcome, type Result, runScript } from "./run.ts";
 import { splitScript } from "./script.ts";
+import { tableGroups } from "../tables/groups.ts";
 
 const keptRuns = 20;
 /** Of a script with more queries, the last are shown. */
@@ -33,7 +34,8 @@ export class SqlPage implements Page {
 
   constructor(session: Session) {
     this.#session = session;
-    const first = session.node?.tables[0]?.name;
+    const { tables, views } = tableGroups(session);
+    const first = (tables[0] ?? views[0])?.name;
     const text =
       recall("sql") || (first === undefined ? "" : `SELECT * FROM ${quoteName(first)} LIMIT 100;`);
     this.#editor = new Editor(

@@ -4,6 +4,7 @@ import { linkTo, type Page, type Route } from "../route.ts";
 import type { Session, Table } from "../session.ts";
 import { badge, code, empty, patch, symbol } from "../widgets.ts";
 import { TableView } from "./table-view.ts";
+import { tableGroups } from "./groups.ts";
 
 export class TablesPage implements Page {
   readonly root: HTMLElement;
@@ -13,7 +14,15 @@ export class TablesPage implements Page {
     placeholder: "Find a table",
     "aria-label": "Find a table",
   });
-  readonly #links = h("nav", { "aria-label": "Tables" });
+  readonly #links = h("div", {});
+  readonly #catalogLinks = h("div", {});
+  readonly #catalog = h(
+    "details",
+    {},
+    h("summary", { class: "kicker" }, "Service catalogue"),
+    this.#catalogLinks,
+  );
+  #needsCatalog = false;
   /** Takes the place of the list on a narrow screen. */
   readonly #picker = h("select", { "aria-label": "Table" });
   readonly #content = h("div", { class: "table-content" });
@@ -32,17 +41,22 @@ export class TablesPage implements Page {
     this.root = h(
       "div",
       { class: "tables-page" },
-      h("aside", {}, search, this.#links, this.#picker),
+      h(
+        "aside",
+        {},
+        search,
+        h("nav", { "aria-label": "Tables" }, this.#links, this.#catalog),
+        this.#picker,
+      ),
       this.#content,
     );
   }
 
   update({ name, fields }: Route): void {
-    const groups = this.#groups();
-    const tables = groups.flatMap(([, members]) => members);
+    const groups = tableGroups(this.#session);
+    const tables = [...groups.tables, ...groups.views, ...groups.catalog];
     // A new database invites to create a table, even if it has the catalogue's.
-    const isNew =
-      groups.at(-1)?.[1].length === tables.length && this.#session.node?.token.reads_all;
+    const isNew = groups.catalog.length === tables.length && this.#session.node?.token.reads_all;
     const last =
       tables.find((table) => table.name === this.#name) ?? (isNew ? undefined : tables[0]);
     const table = name === null ? last : tables.find((one) => one.name === name);
@@ -66,18 +80,6 @@ export class TablesPage implements Page {
     this.#shape = "";
   }
 
-  #groups(): (readonly [title: string, tables: readonly Table[]])[] {
-    const { tables = [], status } = this.#session.node ?? {};
-    const titleOf = ({ name, kind }: Table): string =>
-      status?.catalog && name.startsWith("catalog_")
-        ? "Catalogue"
-        : kind === "view"
-          ? "Views"
-          : "Tables";
-    const groups = Map.groupBy(tables, titleOf);
-    return ["Tables", "Views", "Catalogue"].map((title) => [title, groups.get(title) ?? []]);
-  }
-
   #drawList(): void {
     const wanted = this.#find.value.trim().toLowerCase();
     const link = ({ name, kind, aside }: Table): HTMLElement =>
@@ -92,11 +94,18 @@ export class TablesPage implements Page {
         h("span", {}, name),
         aside > 0 && badge(`${aside} aside`, "warn"),
       );
-    const entries = this.#groups().flatMap(([title, tables]) => {
-      const found = tables.filter(({ name }) => name.toLowerCase().includes(wanted));
-      return found.length === 0 ? [] : [h("h2", { class: "kicker" }, title), ...found.map(link)];
-    });
-    patch(this.#links, ...entries);
+    const linksOf = (tables: readonly Table[]): HTMLElement[] =>
+      tables.filter(({ name }) => name.toLowerCase().includes(wanted)).map(link);
+    const titled = (title: string, links: HTMLElement[]): HTMLElement[] =>
+      links.length === 0 ? [] : [h("h2", { class: "kicker" }, title), ...links];
+    const { tables, views, catalog } = tableGroups(this.#session);
+    patch(this.#links, ...titled("Tables", linksOf(tables)), ...titled("Views", linksOf(views)));
+    patch(this.#catalogLinks, ...linksOf(catalog));
+    this.#catalog.hidden = this.#catalogLinks.childElementCount === 0;
+    // Between such changes, it stays as the user has left it.
+    const needsCatalog = wanted !== "" || catalog.some(({ name }) => name === this.#name);
+    if (needsCatalog !== this.#needsCatalog) this.#catalog.open = needsCatalog;
+    this.#needsCatalog = needsCatalog;
   }
 
   #nothing(name: string | null): HTMLElement {
@@ -105,7 +114,7 @@ export class TablesPage implements Page {
     if (this.#session.node?.token.reads_all !== true)
       return empty("No tables", "The token may not read any table.");
     return empty(
-      "No tables yet",
+      "No tables of your own yet",
       "Load a file with ",
       code("patina import FILE --create"),
       ", or run ",
