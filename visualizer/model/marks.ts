@@ -2,11 +2,12 @@
  * The moments worth jumping to: faults, divergence, convergence, violations, node starts and stops,
  * milestones.
  */
-import type { AgreementSteps } from "./convergence.ts";
+import { type AgreementSteps, behind, type HeldSteps } from "./convergence.ts";
+import { formatCount } from "./format.ts";
 import { Kind, kindName } from "./kinds.ts";
 import { isRebuild, type Milestone, type MilestoneKind, milestoneTitle } from "./milestones.ts";
-import type { Timeline } from "./timeline.ts";
-import { nodeName, sideObject, type Trace } from "./trace.ts";
+import { statusesAt, type Timeline } from "./timeline.ts";
+import { lastAt, nodeName, sideObject, type Trace } from "./trace.ts";
 
 export type MarkKind =
   | "fault"
@@ -32,6 +33,7 @@ export function buildMarks(
   trace: Trace,
   timeline: Timeline,
   agreement: AgreementSteps,
+  heldSteps: HeldSteps,
   milestones: readonly Milestone[],
 ): Mark[] {
   const marks: Mark[] = [];
@@ -63,12 +65,27 @@ export function buildMarks(
     const text = milestoneTitle(trace, event) ?? "";
     if (isFirst) add({ kind, t: trace.t[event] as number, event, text });
   }
-  addAgreement(agreement, add);
+  addAgreement(agreement, (t) => lackAt(trace, timeline, heldSteps, t), add);
   return marks.sort((a, b) => a.t - b.t || a.event - b.event);
 }
 
+/** "n3 still lacks 12 versions", of the running node that is furthest behind; null if none is. */
+function lackAt(trace: Trace, timeline: Timeline, steps: HeldSteps, t: number): string | null {
+  const event = lastAt(trace, t);
+  const lags = statusesAt(timeline, trace.nodes.length, t).map((status, n) =>
+    status === "up" && trace.nodes[n]?.known === true ? behind(steps, n, event) : 0,
+  );
+  const most = lags.reduce((max, lag) => Math.max(max, lag), 0);
+  if (most === 0) return null;
+  return `${nodeName(trace, lags.indexOf(most))} still lacks ${formatCount(most)} version${most === 1 ? "" : "s"}`;
+}
+
 /** Marks where running nodes begin to differ, and where they agree again. */
-function addAgreement({ t, distinct, live }: AgreementSteps, add: (mark: Mark) => void): void {
+function addAgreement(
+  { t, distinct, live }: AgreementSteps,
+  lackOf: (t: number) => string | null,
+  add: (mark: Mark) => void,
+): void {
   let apart = false;
   let since = 0;
   for (let i = 0; i < t.length; i++) {
@@ -81,7 +98,12 @@ function addAgreement({ t, distinct, live }: AgreementSteps, add: (mark: Mark) =
       add({ kind: "divergence", t: at, event: -1, text: "nodes begin to differ" });
     } else {
       const seconds = ((at - since) / 1e6).toFixed(3);
-      const text = `all ${live[i]} running nodes agree, after ${seconds} s`;
+      // Rows are equal before all versions have arrived if later writes have replaced the missing ones.
+      const lack = lackOf(at);
+      const text =
+        lack === null
+          ? `all ${live[i]} running nodes agree, after ${seconds} s`
+          : `all ${live[i]} running nodes report the same rows after ${seconds} s, though ${lack}`;
       add({ kind: "convergence", t: at, event: -1, text });
     }
   }

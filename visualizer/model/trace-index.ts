@@ -96,7 +96,7 @@ export function buildIndex(trace: Trace): TraceIndex {
     story: buildStory(trace, { timeline, told, held, heldSteps, lostAt: lost, regions }),
     module: buildModuleEvents(trace),
     agreement,
-    marks: buildMarks(trace, timeline, agreement, milestones),
+    marks: buildMarks(trace, timeline, agreement, heldSteps, milestones),
     traffic: buildTraffic(trace, 0, Math.max(1, endTime(trace)), minimapBins),
   };
 }

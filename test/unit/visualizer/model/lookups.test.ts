@@ -13,6 +13,7 @@ import { buildTraffic } from "../../../../visualizer/model/traffic.ts";
 import { visibleMessages } from "../../../../visualizer/views/space-time/messages.ts";
 import { readTrace } from "../read.ts";
 import { syntheticText } from "../synthetic-trace.ts";
+import { buildMarks } from "../../../../visualizer/model/marks.ts";
 
 let trace: Trace;
 let index: TraceIndex;
@@ -73,6 +74,16 @@ describe("membership", () => {
 });
 
 describe("convergence", () => {
+  test("nodes with equal rows are said to agree only if none lacks a version", () => {
+    const lastText = (steps: typeof index.heldSteps) =>
+      buildMarks(trace, index.timeline, index.agreement, steps, []).findLast(
+        ({ kind }) => kind === "convergence",
+      )?.text;
+    expect(lastText(index.heldSteps)).toContain("all 4 running nodes agree");
+    const held = index.heldSteps.held.map((count) => count - 2);
+    expect(lastText({ ...index.heldSteps, held })).toMatch(/same rows .* still lacks 2 versions$/);
+  });
+
   test("versions behind are those committed less those held", () => {
     fc.assert(
       fc.property(share, fc.nat(3), (x, n) => {
