@@ -269,11 +269,12 @@ export class CarelessOperator implements Check {
 
   /** The hosts that `other` refuses for the same reason as `one`. */
   #sideOf(one: SimNode, other: SimNode): SimNode[] {
-    const origin = this.#originOf(one);
+    const { handshakes } = this.#parts;
+    // A cluster that does not know its origin goes by marks (LN01).
+    const idOf = (host: SimNode) => this.#originOf(host) ?? handshakes.saved.get(host)?.marks[0];
+    const isFork = idOf(one) === idOf(other) && handshakes.haveForked(one, other);
     return this.#fleet.running.filter((host) =>
-      origin === this.#originOf(other)
-        ? this.#parts.handshakes.haveForked(host, other)
-        : this.#originOf(host) === origin,
+      isFork ? handshakes.haveForked(host, other) : idOf(host) === idOf(one),
     );
   }
 
