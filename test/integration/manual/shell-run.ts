@@ -97,9 +97,8 @@ function commandsOf({ language, text }: Example, at: number): string {
   }
   const program = text.replace(/"patina\/(\w+)"/g, `"${root}/packaging/exports/$1.ts"`);
   const name = /^\/\/ ([\w.-]+\.ts)\n/.exec(text)?.[1];
-  // The built program would take a second store, loaded from the sources, for a part of the module.
-  const module = program.replace("/exports/sim.ts", "/exports/sim-browser.ts");
-  if (name !== undefined) return `cat > ${name} <<'END-OF-FILE'\n${module}END-OF-FILE\n`;
+  // The command that loads a module resolves `patina/sim` itself.
+  if (name !== undefined) return `cat > ${name} <<'END-OF-FILE'\n${text}END-OF-FILE\n`;
   const run = `'${process.execPath}' --disable-warning=ExperimentalWarning example-${at}.ts`;
   return `cat > example-${at}.ts <<'END-OF-PROGRAM'\n${program}END-OF-PROGRAM\n${run}\n`;
 }
