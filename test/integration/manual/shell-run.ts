@@ -31,7 +31,7 @@ export async function runExamples(
   const programs = join(folder, "programs");
   const place = join(folder, "clone");
   mkdirSync(programs, { recursive: true });
-  mkdirSync(place);
+  installSimulator(place);
   const patina = `exec '${process.execPath}' '${main}' "$@"`;
   writeFileSync(join(programs, "patina"), `#!/bin/sh\n${patina}\n`);
   writeFileSync(
@@ -62,6 +62,15 @@ export async function runExamples(
   child.stderr.setEncoding("utf8").on("data", (text: string) => (errors += text));
   const status = await new Promise<number | null>((resolve) => child.on("close", resolve));
   return { outputs: stdout.replaceAll(host, "127.0.0.1").split(mark).slice(1), errors, status };
+}
+
+/** For programs that import a saved module. The commands resolve `patina/sim` by themselves. */
+function installSimulator(project: string): void {
+  const folder = join(project, "node_modules/patina");
+  const manifest = { type: "module", exports: { "./sim": "./sim.js" } };
+  mkdirSync(folder, { recursive: true });
+  writeFileSync(join(folder, "package.json"), JSON.stringify(manifest));
+  writeFileSync(join(folder, "sim.js"), `export * from "${root}/packaging/exports/sim.ts";`);
 }
 
 /** A node at an address, by default at the usual ports. */
@@ -97,7 +106,6 @@ function commandsOf({ language, text }: Example, at: number): string {
   }
   const program = text.replace(/"patina\/(\w+)"/g, `"${root}/packaging/exports/$1.ts"`);
   const name = /^\/\/ ([\w.-]+\.ts)\n/.exec(text)?.[1];
-  // The command that loads a module resolves `patina/sim` itself.
   if (name !== undefined) return `cat > ${name} <<'END-OF-FILE'\n${text}END-OF-FILE\n`;
   const run = `'${process.execPath}' --disable-warning=ExperimentalWarning example-${at}.ts`;
   return `cat > example-${at}.ts <<'END-OF-PROGRAM'\n${program}END-OF-PROGRAM\n${run}\n`;
