@@ -22,7 +22,7 @@ const usage = `usage: npm run bench world -- [OPTION…]
   --starts N      how many clusters of each system are measured; default 1
   --phases LIST   of ${Object.keys(phases).join(", ")}; default all
   --systems LIST  of simulator, patina and, with corrosion on the PATH, corrosion-plumtree, corrosion-default; default all
-  --outages LIST  of the profiles lan and wan: measures instead how soon Patina's catalogue drops unreachable hosts
+  --outages LIST  of the profiles lan and wan: measures instead how soon Patina's catalog drops unreachable hosts
 `;
 
 export async function run(args: readonly string[]): Promise<void> {

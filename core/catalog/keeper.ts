@@ -1,5 +1,5 @@
 /**
- * The machine that keeps the service catalogue true while nodes die, return and are replaced. It sends no messages: it
+ * The machine that keeps the service catalog true while nodes die, return and are replaced. It sends no messages: it
  * reads the replicated tables and the member list, and has its host write. The host starts it once the node is ready,
  * and tells it then of every node, and of every entry and removal under its own name.
  */

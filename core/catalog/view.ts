@@ -1,4 +1,4 @@
-/** What the catalogue's machine reads, and what it has its host write. The rules are section CA of `core/SPEC.md`. */
+/** What the catalog's machine reads, and what it has its host write. The rules are section CA of `core/SPEC.md`. */
 import type { Address } from "../base/ids.ts";
 import type { MemberState, Silence } from "../node/event.ts";
 
@@ -19,7 +19,7 @@ interface SeenMember {
   readonly silence?: Silence | null;
 }
 
-/** The catalogue and the member list as this node has them now. Each call takes constant time. */
+/** The catalog and the member list as this node has them now. Each call takes constant time. */
 export interface CatalogView {
   memberAt(address: Address): SeenMember | undefined;
   /** `member` in the node's row: null for an external machine, undefined without a row. */

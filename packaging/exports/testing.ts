@@ -1,7 +1,7 @@
 /** `patina/testing`: an application's schema and transactions on simulated clusters, drawn by fast-check 4 or 5. */
 import { catalogSchema as source } from "../../runtime/engine/catalog/schema.ts";
 
-/** The `CREATE` statements of the service catalogue, for a test's `schema`. The test writes their rows itself. */
+/** The `CREATE` statements of the service catalog, for a test's `schema`. The test writes their rows itself. */
 export const catalogSchema: string = source.text;
 export {
   type ClusterConstraints,

@@ -268,7 +268,7 @@ const fields: Fields = {
     ),
   ),
   catalog: about(
-    "every node runs the service catalogue",
+    "every node runs the service catalog",
     object({
       reapAfterMs: about("how long a dead node's instances stay", number(100, maxDurationMs), 2000),
       ratePerSec: about("registrations and removals a second", number(0.001, 10_000), 5),

@@ -473,7 +473,7 @@ export class PatinaClient {
   }
 
   /**
-   * Changes what is registered in the service catalogue. `docs/reference/http.md` describes the body of each action.
+   * Changes what is registered in the service catalog. `docs/reference/http.md` describes the body of each action.
    * @returns the changes, one line each.
    */
   async changeServices(

@@ -1,4 +1,4 @@
-/** Starts the service catalogue of a node that has `[catalog]`. Other nodes do not load its code. */
+/** Starts the service catalog of a node that has `[catalog]`. Other nodes do not load its code. */
 import type { Catalog } from "../engine/catalog/catalog.ts";
 import type { NodeConfig } from "../engine/config/node-config.ts";
 import type { Logger } from "../engine/observe/logger.ts";

@@ -1,5 +1,5 @@
 /**
- * Runs the service catalogue in a simulation: its state machine on every node, and clients that register and remove
+ * Runs the service catalog in a simulation: its state machine on every node, and clients that register and remove
  * instances.
  */
 import type { Rng } from "../../core/base/rng.ts";

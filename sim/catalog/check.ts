@@ -1,4 +1,4 @@
-/** Checks the service catalogue against what its clients did. */
+/** Checks the service catalog against what its clients did. */
 import type { Address } from "../../core/base/ids.ts";
 import type { Registrations } from "./keeper-host.ts";
 import {

@@ -1,4 +1,4 @@
-/** Runs the catalogue's state machine in one process of a simulated node, on the node's replicated store. */
+/** Runs the catalog's state machine in one process of a simulated node, on the node's replicated store. */
 import type { Address } from "../../core/base/ids.ts";
 import type { Rng } from "../../core/base/rng.ts";
 import type { KeeperConfig } from "../../core/catalog/config.ts";

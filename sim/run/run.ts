@@ -539,7 +539,7 @@ export class Run {
   }
 
   /**
-   * Whether the catalogue has yet to start on some node. It starts when its node is ready, which takes a minute if
+   * Whether the catalog has yet to start on some node. It starts when its node is ready, which takes a minute if
    * versions were lost with a peer (RD01).
    */
   #awaitsCatalog(): boolean {

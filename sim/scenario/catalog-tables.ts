@@ -1,4 +1,4 @@
-/** The catalogue's tables, reduced to what its state machine depends on. Health checks are modelled as instances. */
+/** The catalog's tables, reduced to what its state machine depends on. Health checks are modelled as instances. */
 import type { Address } from "../../core/base/ids.ts";
 import type { Store } from "../../core/node/store.ts";
 

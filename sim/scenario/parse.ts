@@ -279,7 +279,7 @@ function readFleet(
 function readCatalog(json: unknown, schema: readonly string[]): NonNullable<Scenario["catalog"]> {
   const o = readObject(json, "catalog", ["reapAfterMs", "ratePerSec"]);
   if (!catalogSchema.every((table) => schema.includes(table)))
-    throw new ScenarioError("schema", "lacks the tables of the catalogue; leave the key out");
+    throw new ScenarioError("schema", "lacks the tables of the catalog; leave the key out");
   return {
     reapAfterMs: readNumber(o["reapAfterMs"] ?? 2000, "catalog.reapAfterMs", 100, maxDurationMs),
     ratePerSec: readNumber(o["ratePerSec"] ?? 5, "catalog.ratePerSec", 0.001, 10_000),

@@ -51,7 +51,7 @@ export interface Scenario {
   readonly seeds?: readonly number[];
   /** How often the members agree on which tombstones to collect. If absent, they never do. */
   readonly collect?: CollectSpec;
-  /** Runs the service catalogue on every node. Its tables are the schema. */
+  /** Runs the service catalog on every node. Its tables are the schema. */
   readonly catalog?: CatalogSpec;
   /** Replaces every host again and again, while clients write at this rate, take locks and use a sequence. */
   readonly fleet?: { readonly ratePerSec: number; readonly careless?: boolean };
@@ -200,7 +200,7 @@ export interface CollectSpec {
   readonly snapshotBytes?: number;
 }
 
-/** The settings and workload of the service catalogue in a scenario. */
+/** The settings and workload of the service catalog in a scenario. */
 export interface CatalogSpec {
   /** How long the rows of a dead node stay. */
   readonly reapAfterMs: number;

@@ -470,11 +470,11 @@ describe("the frame", () => {
     }
   });
 
-  test("the catalogue's tables stay out of the way until they are sought", async () => {
+  test("the catalog's tables stay out of the way until they are sought", async () => {
     const page = await open("#/sql");
     await shows(page.locator(".cm-content")).toMatch(/^SELECT \* FROM "(?!catalog_)/);
     await page.locator(".top").getByRole("link", { name: "Tables" }).click();
-    await page.getByText("Service catalogue").waitFor();
+    await page.getByText("Service catalog").waitFor();
     const link = page.getByRole("link", { name: "catalog_nodes" });
     expect(await link.isVisible()).toBe(false);
     await page.getByLabel("Find a table").fill("nodes");

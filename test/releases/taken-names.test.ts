@@ -25,7 +25,7 @@ describe(
   () => {
     afterAll(() => rmSync(released as string, { recursive: true, force: true }));
 
-    test("the catalogue insists on no name that the release left free", async () => {
+    test("the catalog insists on no name that the release left free", async () => {
       const { catalogSchema } = await load("runtime/engine/catalog/schema.ts");
       expect([...catalogNames()]).toEqual(
         storedObjects([catalogSchema.text]).map(({ name }) => name),

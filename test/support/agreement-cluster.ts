@@ -1,4 +1,4 @@
-/** Real nodes with the catalogue, Consul's API and a group of voters. */
+/** Real nodes with the catalog, Consul's API and a group of voters. */
 import type { AgreementStatus } from "../../runtime/client/wire/node-status.ts";
 import { freePorts } from "../../runtime/lab/cluster/free-ports.ts";
 import type { ClusterOptions, LocalCluster } from "../../runtime/lab/cluster/local-cluster.ts";

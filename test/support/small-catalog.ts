@@ -1,4 +1,4 @@
-/** A catalogue on a database in this process. Tests stand in for the other nodes. */
+/** A catalog on a database in this process. Tests stand in for the other nodes. */
 import { pino } from "pino";
 import { onTestFinished } from "vitest";
 import type { Value } from "../../core/crdt/value.ts";
@@ -55,7 +55,7 @@ export async function smallCatalog(set: readonly string[] = [], schema = "") {
     node,
     config,
     log,
-    /** Opens the catalogue again, as a restart does. */
+    /** Opens the catalog again, as a restart does. */
     reopen: open,
     sql: (sql: string, ...parameters: Value[]) => opened.at(-1)!.write([{ sql, parameters }]),
     rows: (sql: string) =>

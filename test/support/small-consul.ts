@@ -1,4 +1,4 @@
-/** Consul's API on a catalogue in this process, and a client for it or for a real Consul. */
+/** Consul's API on a catalog in this process, and a client for it or for a real Consul. */
 import { Agent, type IncomingHttpHeaders, request } from "node:http";
 import { onTestFinished } from "vitest";
 import type { TokenConfig } from "../../runtime/engine/config/node-config.ts";

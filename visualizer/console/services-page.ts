@@ -1,4 +1,4 @@
-/** Services: the catalogue's instances by health and region, live from `catalog_health`. */
+/** Services: the catalog's instances by health and region, live from `catalog_health`. */
 import { type Child, h } from "../ui/dom.ts";
 import { follow, type Rows, type Statement } from "./follow.ts";
 import { count, list } from "./format.ts";
@@ -55,11 +55,11 @@ export class ServicesPage implements Page {
       this.leave();
       const why = node?.status.catalog
         ? empty(
-            "The token may not read the catalogue",
+            "The token may not read the catalog",
             "It needs to read catalog_nodes, catalog_instances, catalog_checks and catalog_members.",
           )
         : empty(
-            "The catalogue is off",
+            "The catalog is off",
             "Add ",
             code("[catalog]"),
             " to the configuration of every node.",

@@ -83,7 +83,7 @@ export function isAddressGiven(flags: NodeFlags): boolean {
   return givenAddress(flags) !== undefined;
 }
 
-/** Whether the node is one of `patina dev`. Its catalogue is there for locks, and is no part of the user's schema. */
+/** Whether the node is one of `patina dev`. Its catalog is there for locks, and is no part of the user's schema. */
 export function isDevNode(flags: NodeFlags): boolean {
   return !isAddressGiven(flags) && projectOf(flags)?.devConfig != null;
 }

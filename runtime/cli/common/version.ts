@@ -17,7 +17,10 @@ export function programVersion(): string {
 
 /** The version, and a hash of the code that simulations run: two clones of one version may differ. */
 export function programFingerprint(): string {
-  const patterns = ["{core,sim,runtime}/**/*.{ts,js}", "experiments/{framework,examples,[0-9]*}/*.{ts,js}"];
+  const patterns = [
+    "{core,sim,runtime}/**/*.{ts,js}",
+    "experiments/{framework,examples,[0-9]*}/*.{ts,js}",
+  ];
   const hash = createHash("sha256");
   for (const file of globSync(patterns, { cwd: programFolder }).sort())
     hash.update(readFileSync(join(programFolder, file)));

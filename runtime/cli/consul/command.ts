@@ -9,7 +9,7 @@ export const add: AddCommand = (program) => {
   consul
     .command("sync")
     .description(
-      "Mirrors the services and checks of the local Consul agent into the catalogue, and into " +
+      "Mirrors the services and checks of the local Consul agent into the catalog, and into " +
         "Corrosion's tables consul_services and consul_checks if the node has them. " +
         "The agent's token is read from CONSUL_HTTP_TOKEN or CONSUL_HTTP_TOKEN_FILE.",
     )

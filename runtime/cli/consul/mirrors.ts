@@ -1,4 +1,4 @@
-/** The statements that make a host's rows equal to what its Consul agent has: in the catalogue, and in Corrosion's tables. */
+/** The statements that make a host's rows equal to what its Consul agent has: in the catalog, and in Corrosion's tables. */
 import type { Value } from "../../../core/crdt/value.ts";
 import { upsert } from "../../engine/catalog/statements.ts";
 import type { PatinaClient, RowObject } from "../../client/client.ts";

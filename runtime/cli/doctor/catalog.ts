@@ -1,4 +1,4 @@
-/** The checks of `patina doctor` that compare the catalogue's files and settings with what is in effect. */
+/** The checks of `patina doctor` that compare the catalog's files and settings with what is in effect. */
 import { Resolver } from "node:dns/promises";
 import { isIP } from "node:net";
 import type Database from "better-sqlite3";

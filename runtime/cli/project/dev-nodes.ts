@@ -28,7 +28,7 @@ interface Saved {
 const savedFile = join(devFolder, "nodes.json");
 const firstDatabase = join(devFolder, "n1.db");
 
-/** A name of the catalogue that the project uses itself, in its schema file or its data. */
+/** A name of the catalog that the project uses itself, in its schema file or its data. */
 export function takenName(schema: string): string | undefined {
   let stored: readonly SchemaObject[] = [];
   try {

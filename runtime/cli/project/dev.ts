@@ -68,7 +68,7 @@ export async function devCommand(
   const hasCatalog = taken === undefined;
   if (!hasCatalog)
     terminal.complain(
-      `warning: the service catalogue and locks are off; to get them, rename ${taken}`,
+      `warning: the service catalog and locks are off; to get them, rename ${taken}`,
     );
   terminal.progress("starting…");
   // Until the handlers are set, a signal ends this process, and the nodes follow when their input closes.

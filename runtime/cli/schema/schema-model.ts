@@ -10,7 +10,7 @@ export function objectsOf(statements: readonly string[]): readonly SchemaObject[
   return split.objects;
 }
 
-/** A node's statements, except those of the service catalogue. */
+/** A node's statements, except those of the service catalog. */
 export function ownStatements(statements: readonly string[]): string[] {
   const named = statements.map((sql) => ({ name: objectsOf([sql])[0]?.name ?? "", sql }));
   return withoutCatalog(named).map(({ sql }) => sql);

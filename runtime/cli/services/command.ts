@@ -10,7 +10,7 @@ const changes = () => import("./changes.ts");
 export const add: AddCommand = (program) => {
   const services = program
     .command("services")
-    .description("Lists, follows and registers the services of the catalogue.")
+    .description("Lists, follows and registers the services of the catalog.")
     .enablePositionalOptions()
     .examples(
       "patina services",

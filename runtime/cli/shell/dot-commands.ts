@@ -243,7 +243,7 @@ async function listed(
   if (extra !== undefined || pattern.startsWith("--")) throw usageError("the only option is --all");
   const hidesCatalog = words.length === 0 && Boolean((await client.status()).catalog);
   let all = await read(client);
-  // A token may see only a part of the catalogue.
+  // A token may see only a part of the catalog.
   if (hidesCatalog) all = withoutCatalog(all).filter(({ name }) => !catalogNames().has(name));
   if (words.includes("--all") || foldCase(pattern).startsWith(ownPrefix)) {
     const own = `SELECT type AS kind, name, tbl_name AS "table", sql FROM sqlite_schema

@@ -146,7 +146,7 @@ function catalogRows(catalog: Status["catalog"]): string[][] {
       .join(", ") || "none";
   return [
     [
-      "catalogue",
+      "catalog",
       `instances: ${counted(catalog.instances)}; checks of this node: ${counted(catalog.checks)}`,
     ],
   ];

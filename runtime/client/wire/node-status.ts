@@ -87,7 +87,7 @@ export interface Status {
     readonly instances: Readonly<Record<"passing" | "warning" | "critical", number>>;
     /** The node's own health checks by status. */
     readonly checks: Readonly<Record<"passing" | "warning" | "critical", number>>;
-    /** Why the catalogue cannot be read or written; null if it can. */
+    /** Why the catalog cannot be read or written; null if it can. */
     readonly failure: string | null;
   } | null;
   readonly members: Readonly<Record<Member["state"], number>>;

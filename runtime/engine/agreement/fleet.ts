@@ -117,7 +117,7 @@ export class Fleet {
     const one = async (address: Address): Promise<VoterName> => {
       const name = this.nameOf(address);
       try {
-        // A leader writes the mirror through its catalogue.
+        // A leader writes the mirror through its catalog.
         await until(name, () => this.catalog.state.nodes.has(name), stepMs / 3);
         return { id: (await this.ask({ op: "enlist" }, address)).id, address };
       } catch {

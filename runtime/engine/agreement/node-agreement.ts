@@ -1,4 +1,4 @@
-/** Agreement on the main thread: learns the group from the catalogue, and writes the mirror while this node leads. */
+/** Agreement on the main thread: learns the group from the catalog, and writes the mirror while this node leads. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Command, failure, isForNode, type Result } from "../../../core/agreement/commands.ts";
 import { checkpointKey, groupKey, parseCheckpoint } from "../../../core/agreement/checkpoint.ts";

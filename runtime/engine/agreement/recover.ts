@@ -44,7 +44,7 @@ function* awaiting<T>(promise: Promise<T>): Generator<Promise<unknown>, T> {
 /** @param notes gets what is noticed about the clock */
 function hostOf(fleet: Fleet, notes: string[]): RecoveryHost<Promise<unknown>> {
   const { reader } = fleet.catalog;
-  // The catalogue in memory is filled in slices, so it may hold half of a transaction.
+  // The catalog in memory is filled in slices, so it may hold half of a transaction.
   const table = (): MirrorTable => ({
     group: parseGroup(reader.key(groupKey)?.value.toString() ?? ""),
     keys: () => reader.all<{ key: string }>("SELECT key FROM catalog_keys").map(({ key }) => key),

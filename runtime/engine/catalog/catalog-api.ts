@@ -1,4 +1,4 @@
-/** The catalogue's part of the main API: `POST /v1/services/…`, and its status. */
+/** The catalog's part of the main API: `POST /v1/services/…`, and its status. */
 import { ConfigError } from "../config/config-error.ts";
 import type { Principal } from "../rights/authenticator.ts";
 import type { CatalogCommand, CatalogStatus, StateCounts } from "../service/catalog-service.ts";

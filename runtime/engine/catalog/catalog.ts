@@ -1,4 +1,4 @@
-/** A node's service catalogue: the tables in memory, its own registrations, and the members that it sees. */
+/** A node's service catalog: the tables in memory, its own registrations, and the members that it sees. */
 import { rmSync } from "node:fs";
 import { ConfigError } from "../config/config-error.ts";
 import { hostOf } from "../config/listen-guard.ts";
@@ -115,7 +115,7 @@ export class Catalog {
     const { failure } = this.#follower;
     if (failure !== null) {
       throw new ConfigError(
-        `could not read the catalogue's tables: ${failure}; names that begin with catalog_ are the catalogue's, and if its tables were dropped, patina schema apply on a node with [catalog] creates them again`,
+        `could not read the catalog's tables: ${failure}; names that begin with catalog_ are the catalog's, and if its tables were dropped, patina schema apply on a node with [catalog] creates them again`,
       );
     }
     const files = readDefinitions(this.config);
@@ -159,12 +159,12 @@ export class Catalog {
     }
   }
 
-  /** Why the catalogue cannot be read or written; null if it can. */
+  /** Why the catalog cannot be read or written; null if it can. */
   get failure(): string | null {
     return this.#follower.failure ?? this.registry.conflict ?? this.registry.rows.failure;
   }
 
-  /** Why the node may lack much of the catalogue; null if it does not. One whose disk fails serves what it has. */
+  /** Why the node may lack much of the catalog; null if it does not. One whose disk fails serves what it has. */
   get unready(): string | null {
     return this.node.hasCaughtUp === true ? null : this.node.unready;
   }

@@ -1,10 +1,10 @@
-/** Which of the catalogue's names and addresses DNS can carry. Like Consul, Patina registers the others too. */
+/** Which of the catalog's names and addresses DNS can carry. Like Consul, Patina registers the others too. */
 import { isIP } from "node:net";
 import type { InstanceDefinition } from "./records.ts";
 
 export const maxNameLength = 253;
 
-/** Whether a name from the catalogue can be sent as a DNS name. */
+/** Whether a name from the catalog can be sent as a DNS name. */
 export function isDnsName(name: string): boolean {
   return name.length <= maxNameLength && /^[\w-]{1,63}(?:\.[\w-]{1,63})*$/.test(name);
 }

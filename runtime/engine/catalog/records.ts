@@ -1,4 +1,4 @@
-/** The rows of the catalogue's tables, as the rest of this folder and the front ends use them. */
+/** The rows of the catalog's tables, as the rest of this folder and the front ends use them. */
 
 export type Status = "passing" | "warning" | "critical";
 export type Meta = Readonly<Record<string, string>>;

@@ -1,4 +1,4 @@
-/** The catalogue's tables. A node with `[catalog]` adds them to whatever schema it is given. */
+/** The catalog's tables. A node with `[catalog]` adds them to whatever schema it is given. */
 import type { NodeConfig } from "../config/node-config.ts";
 import { readSchemaFiles } from "../config/schema-files.ts";
 import {
@@ -9,7 +9,7 @@ import {
 } from "../../../core/schema/schema-source.ts";
 import { formerHealthView, healthView } from "./health-view.ts";
 
-/** A node's schema files, and the catalogue's tables if it has them. @throws ConfigError */
+/** A node's schema files, and the catalog's tables if it has them. @throws ConfigError */
 export function configuredSchema({
   db,
   catalog,
@@ -24,14 +24,14 @@ interface Defined {
 
 let fixedNames: ReadonlySet<string> | undefined;
 
-/** The names that the catalogue cannot do without. */
+/** The names that the catalog cannot do without. */
 export function catalogNames(): ReadonlySet<string> {
   return (fixedNames ??= new Set(
     storedObjects([catalogSchema.text]).flatMap((one) => (yieldsName(one) ? [] : one.name)),
   ));
 }
 
-/** The catalogue's part of a schema. Unless all its objects are there, such names are the user's. */
+/** The catalog's part of a schema. Unless all its objects are there, such names are the user's. */
 export function catalogIn<T extends Defined>(objects: readonly T[]): readonly T[] {
   const names = catalogNames();
   if (!names.isSubsetOf(new Set(objects.map(({ name }) => name)))) return [];
@@ -44,7 +44,7 @@ export function withoutCatalog<T extends Defined>(objects: readonly T[]): readon
 }
 
 export const catalogSchema: SchemaSource = {
-  name: "the catalogue's schema",
+  name: "the catalog's schema",
   builtIn: true,
   text: `
 CREATE TABLE catalog_nodes (

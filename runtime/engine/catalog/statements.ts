@@ -1,4 +1,4 @@
-/** The statements that write the catalogue's replicated tables. Writing a row unchanged makes no version, unless it is `whole`. */
+/** The statements that write the catalog's replicated tables. Writing a row unchanged makes no version, unless it is `whole`. */
 import { groupKey, reservedPrefix } from "../../../core/agreement/checkpoint.ts";
 import type { Value } from "../../../core/crdt/value.ts";
 import type { Statement } from "../service/node-service.ts";

@@ -105,7 +105,7 @@ export class WriteBehind {
       // A node that stops or waits for a rebuild says so itself.
       const isExpected = error instanceof ServiceError && error.code === "shutting_down";
       if (why !== this.#failure && !isExpected)
-        this.#log.error({ why }, "could not write to the catalogue; retrying");
+        this.#log.error({ why }, "could not write to the catalog; retrying");
       this.#failure = why;
       clearTimeout(this.#retry);
       this.#retry = setTimeout(() => this.#schedule(), retryMs);
@@ -142,10 +142,7 @@ export class WriteBehind {
 
   #retryLater(keys: Keys, why: string): void {
     if (keys.some((key) => this.#refused.get(key) !== why))
-      this.#log.error(
-        { entry: keys[0], why },
-        "the schema refuses a row of the catalogue; retrying",
-      );
+      this.#log.error({ entry: keys[0], why }, "the schema refuses a row of the catalog; retrying");
     for (const key of keys) this.#refused.set(key, why);
     this.#retryRefused ??= setTimeout(() => {
       this.#retryRefused = undefined;

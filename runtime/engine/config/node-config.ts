@@ -53,7 +53,7 @@ export interface NodeConfig {
   /** The path of the admin socket; null for none. */
   readonly adminPath: string | null;
   readonly backup: BackupConfig;
-  /** Absent or null if the service catalogue is off. */
+  /** Absent or null if the service catalog is off. */
   readonly catalog?: CatalogConfig | null;
   readonly subscriptions: {
     /** How long a subscription without listeners is kept. */
@@ -148,7 +148,7 @@ export interface PgConfig {
   readonly readonly: boolean;
   /** `sqlite` passes statements through untranslated. */
   readonly dialect: "postgres" | "sqlite";
-  /** Whether the system catalogs show the service catalogue's tables outside the schema `public`. */
+  /** Whether the system catalogs show the service catalog's tables outside the schema `public`. */
   readonly hideCatalog?: boolean;
   readonly tls: {
     readonly certFile: string;

@@ -481,7 +481,7 @@ export const settings: Readonly<Record<string, Setting>> = {
     schema: flag,
     initial: false,
     about:
-      "whether the node keeps the service catalogue; any other setting under [catalog] turns it on",
+      "whether the node keeps the service catalog; any other setting under [catalog] turns it on",
   },
   "catalog.address": {
     form: "text",

@@ -49,7 +49,7 @@ export function fromFile(path: string, shown: string, complaints: ConfigErrors):
       const key = prefix === "" ? name : `${prefix}.${name}`;
       const line = lineOf(text, key);
       const origin = line === null ? shown : `${shown}:${line}`;
-      // An empty [catalog] is enough to turn the catalogue on.
+      // An empty [catalog] is enough to turn the catalog on.
       if (key === "catalog" && isObject(value) && Object.keys(value).length === 0)
         value["enabled"] = true;
       if (Object.hasOwn(settings, key)) given.push({ key, value, origin, folder, file: path });

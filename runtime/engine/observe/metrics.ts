@@ -290,7 +290,7 @@ export class NodeMetrics {
     for (const [status, count] of Object.entries(checks)) own.set({ status }, count);
     this.#set(
       "patina_catalog_failing",
-      "1 if the service catalogue cannot be read or written.",
+      "1 if the service catalog cannot be read or written.",
       failure === null ? 0 : 1,
     );
   }

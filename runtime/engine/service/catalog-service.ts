@@ -1,10 +1,10 @@
-/** What the HTTP API knows of the service catalogue. The catalogue runs in the main process, so all of this is serializable. */
+/** What the HTTP API knows of the service catalog. The catalog runs in the main process, so all of this is serializable. */
 
 export const catalogActions = ["register", "deregister", "maintenance", "heartbeat"] as const;
 
 export interface CatalogCommand {
   readonly action: (typeof catalogActions)[number];
-  /** Valid JSON; the catalogue checks its fields. */
+  /** Valid JSON; the catalog checks its fields. */
   readonly body: string;
 }
 
@@ -15,11 +15,11 @@ export interface CatalogStatus {
   readonly instances: StateCounts;
   /** The checks that this node runs. */
   readonly checks: StateCounts;
-  /** Why the catalogue cannot be read or written; null if it can. */
+  /** Why the catalog cannot be read or written; null if it can. */
   readonly failure: string | null;
 }
 
 export const catalogOff = {
-  message: "the service catalogue is off on this node",
+  message: "the service catalog is off on this node",
   hint: "add [catalog] with enabled = true to the configuration of every node, and restart them; see docs/discovery/services.md",
 };

@@ -515,7 +515,7 @@ export interface NodeService {
   readonly sheds?: boolean;
   /** Running peers whose tables or UNIQUE indexes differ from this node's. */
   readonly schemaDifferingPeers?: number;
-  /** Why the service catalogue cannot be read or written; null if it can, or is off. */
+  /** Why the service catalog cannot be read or written; null if it can, or is off. */
   readonly catalogFailure?: string | null;
   /**
    * If the node runs in another process: refreshes the cached properties above and `members`. They are at most a second

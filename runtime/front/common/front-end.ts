@@ -20,7 +20,7 @@ export interface FrontEndKind<Running extends FrontEnd = FrontEnd> {
 /** What all front ends of a node share. */
 export interface FrontContext {
   readonly service: ClientService;
-  /** Null if the service catalogue is turned off. */
+  /** Null if the service catalog is turned off. */
   readonly catalog: Catalog | null;
   readonly config: NodeConfig;
   readonly log: Logger;

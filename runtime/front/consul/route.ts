@@ -28,7 +28,7 @@ export interface AgreedCall extends Call {
   readonly exchange: Exchange;
   readonly leader: LeaderCalls;
   readonly keeper: SessionKeeper;
-  /** Await before using the catalogue's tables. @throws Refusal */
+  /** Await before using the catalog's tables. @throws Refusal */
   caughtUp(): Promise<void>;
 }
 

@@ -1,4 +1,4 @@
-/** The catalogue's rows as Consul's API shows them, and the selectors that filters may use on each. */
+/** The catalog's rows as Consul's API shows them, and the selectors that filters may use on each. */
 import type {
   CheckRecord,
   Indexed,

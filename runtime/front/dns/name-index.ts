@@ -1,4 +1,4 @@
-/** Finds nodes by name in any letter case, and nodes and instances by IP address. It follows the catalogue's changes. */
+/** Finds nodes by name in any letter case, and nodes and instances by IP address. It follows the catalog's changes. */
 import { maxNameLength } from "../../engine/catalog/dns-names.ts";
 import type { NodeRecord } from "../../engine/catalog/records.ts";
 import type { CatalogState } from "../../engine/catalog/state/catalog-state.ts";

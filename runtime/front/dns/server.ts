@@ -19,7 +19,7 @@ export async function startDns(
   listener: Listener,
   { catalog, service, metrics, log }: FrontContext,
 ): Promise<FrontEnd> {
-  assert(catalog !== null, "DNS runs only with the catalogue");
+  assert(catalog !== null, "DNS runs only with the catalog");
   const zone = new Zone(catalog, () => service.node.unready === null);
   const counts = { dns_queries_total: 0, dns_truncated_total: 0 };
   metrics.watchCounts(() => counts);

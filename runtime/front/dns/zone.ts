@@ -1,4 +1,4 @@
-/** Answers DNS queries from the catalogue in memory. It is authoritative for its domain, and forwards nothing. */
+/** Answers DNS queries from the catalog in memory. It is authoritative for its domain, and forwards nothing. */
 import type { Catalog } from "../../engine/catalog/catalog.ts";
 import { isDnsName } from "../../engine/catalog/dns-names.ts";
 import type { Meta, NodeRecord } from "../../engine/catalog/records.ts";

@@ -18,7 +18,7 @@ export function* catalogProblems(
   if (without.length > 0)
     yield problem(
       "catalog_missing",
-      `${plural(without.length, "peer")} without the catalogue: ${listed(without)}`,
+      `${plural(without.length, "peer")} without the catalog: ${listed(without)}`,
       "add [catalog] there",
     );
   const shared = [...byName].flatMap(([name, holders]) => (holders.length > 1 ? name : []));

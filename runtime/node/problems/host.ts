@@ -54,7 +54,7 @@ export function* vitalProblems(vitals: Vitals, status?: NodeStatus): Generator<N
   if (catalogFailure !== null)
     yield problem(
       "catalog_failing",
-      `the catalogue is failing: ${catalogFailure}`,
+      `the catalog is failing: ${catalogFailure}`,
       "see the node's log",
     );
 }

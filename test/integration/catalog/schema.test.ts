@@ -1,4 +1,4 @@
-/** The catalogue's tables beside a node's schema files and the cluster's schema. */
+/** The catalog's tables beside a node's schema files and the cluster's schema. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
@@ -7,7 +7,7 @@ import { patina } from "../../support/patina-process.ts";
 
 const on = ["--set", "catalog.enabled=true"];
 
-test("the catalogue is added to a database without schema files, and a change of the schema keeps it", async () => {
+test("the catalog is added to a database without schema files, and a change of the schema keeps it", async () => {
   const cluster = await plannedCluster({ nodes: 1 });
   const config = ["-c", cluster.plans[0]!.configFile];
   const run = async (...args: string[]) => {

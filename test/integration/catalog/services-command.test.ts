@@ -1,4 +1,4 @@
-/** `patina services`, and what `status`, `doctor` and the metrics say about the catalogue, on real nodes. */
+/** `patina services`, and what `status`, `doctor` and the metrics say about the catalog, on real nodes. */
 import { spawn } from "node:child_process";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -105,7 +105,7 @@ test("doctor reports stale and wrong definition files, critical checks and a pee
     "warning catalog 1 definition in the files not in effect: web; run patina reload",
     `ok catalog Consul's API is reachable at 127.0.0.1:${http}`,
     `ok catalog DNS is reachable at 127.0.0.1:${dns}`,
-    "warning catalog 1 peer without the catalogue: n1; add [catalog] there [catalog_missing]",
+    "warning catalog 1 peer without the catalog: n1; add [catalog] there [catalog_missing]",
     "warning catalog 1 critical check on this node: service:web; see patina services [checks_critical]",
   ]);
   writeFileSync(file, 'service {\n name = "web"\n prot = 80\n}');

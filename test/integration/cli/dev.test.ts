@@ -77,7 +77,7 @@ test("dev applies saves, keeps other tables and its data, and leaves no process 
     .toMatch(/n1 .* leader.*locks\/ service\//s);
 });
 
-test("dev runs without the catalogue if the project's file or data has one of its names", async () => {
+test("dev runs without the catalog if the project's file or data has one of its names", async () => {
   const folder = temporaryFolder();
   const cwd = folder.path("");
   onTestFinished(() => folder.remove());

@@ -109,7 +109,7 @@ test("Prometheus finds its targets and follows their health", needs("prometheus"
   await expect.poll(targets).toEqual([]);
 });
 
-test("Traefik routes by the catalogue and by keys", needs("traefik"), async () => {
+test("Traefik routes by the catalog and by keys", needs("traefik"), async () => {
   const { start, address, put, register, port } = await setUp();
   await register("a", ["traefik.enable=true", "traefik.http.routers.web.rule=Path(`/web`)"]);
   await put("kv/traefik/http/services/keys/loadbalancer/servers/0/url", `http://127.0.0.1:${port}`);

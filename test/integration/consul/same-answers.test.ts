@@ -87,7 +87,7 @@ test("Consul and Patina give the same answers to the same requests", needs("cons
       const expected = comparable(await consul.send(method, path, body));
       expect.soft(comparable(await patina.send(method, path, body)), line).toEqual(expected);
     }
-    // Consul's agent passes its registrations on to the catalogue a little later.
+    // Consul's agent passes its registrations on to the catalog a little later.
     await expect.poll(() => readAll(consul), { interval: 500 }).toEqual(await readAll(patina));
   }
 });

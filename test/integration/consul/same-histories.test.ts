@@ -118,7 +118,7 @@ test.for(seeds)(
       const [expected, seen] = await Promise.all(taken);
       expect(seen, history).toEqual(expected);
       const before = now;
-      // Consul's agent passes its changes on to the catalogue a little later.
+      // Consul's agent passes its changes on to the catalog a little later.
       await vi.waitFor(
         async () => {
           now = await readBoth();

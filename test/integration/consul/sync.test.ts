@@ -44,7 +44,7 @@ function rounds(address: string, api: string) {
   return { round, clock, sent, client };
 }
 
-test("the catalogue follows the agent, and what the node registered stays as it is", async () => {
+test("the catalog follows the agent, and what the node registered stays as it is", async () => {
   const own = consulAt(await freeAddress());
   const { node, rows } = await oneNode({ settings: { "catalog.http_addr": own.address } });
   const mock = await mockAgent();
@@ -102,7 +102,7 @@ test("the catalogue follows the agent, and what the node registered stays as it 
   await expect(round()).rejects.toThrow(`"n0" is in use by the member at ${status.addr}`);
 });
 
-test("Corrosion's tables are filled as by Corrosion, without the catalogue", async () => {
+test("Corrosion's tables are filled as by Corrosion, without the catalog", async () => {
   const { node, rows } = await oneNode({ schema: corrosionSchema });
   const mock = await mockAgent();
   const { round, clock } = rounds(mock.address, node.api);

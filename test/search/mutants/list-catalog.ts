@@ -1,4 +1,4 @@
-/** Faults in the machine that keeps the service catalogue. */
+/** Faults in the machine that keeps the service catalog. */
 import type { Mutant } from "./mutant.ts";
 
 const tests = ["test/unit/core/catalog"];
@@ -39,7 +39,7 @@ export const catalogMutants: readonly Mutant[] = [
     name: "catalog-former-rows-stay",
     find: 'row === null || row === "" ? null',
     replace: 'row === null || row !== "" ? null',
-    fault: "a node with a new disk leaves the instances of its predecessor in the catalogue",
+    fault: "a node with a new disk leaves the instances of its predecessor in the catalog",
     ...owner,
   },
   {

@@ -25,7 +25,7 @@ export class Application {
   /** Oldest first. */
   undoable: Undoable[] = [];
   acknowledged = 0;
-  /** Null in a cluster without the catalogue. */
+  /** Null in a cluster without the catalog. */
   services: Services | null = null;
   readonly #fleet: Fleet;
   readonly #draw: Draw;

@@ -37,7 +37,7 @@ export class Fleet {
   readonly all: readonly number[];
   readonly network: UdpNetwork;
   readonly order: OrderCheck;
-  /** The URL of Consul's API on each node; none without the catalogue. */
+  /** The URL of Consul's API on each node; none without the catalog. */
   consulUrls: readonly string[] = [];
   /** Errors in the nodes' logs that the manual predicts. */
   readonly expectedErrors = new Set<string>();

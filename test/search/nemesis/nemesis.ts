@@ -78,7 +78,7 @@ export async function runLife(life: ClusterLife): Promise<LifeResult> {
       small ? { ...drawThresholds(rng), snapshotWindowBytes } : {},
     ),
   });
-  // The first two releases have no catalogue.
+  // The first two releases have no catalog.
   const hasCatalog = !releases.slice(0, 2).some((one) => one === release);
   const fleet = await Fleet.create({ dir, seed, regions, signed, hasCatalog, env });
   const app = new Application(fleet, draw, regions, tell);

@@ -1,4 +1,4 @@
-/** Programs that register on real nodes, and what the catalogue must list for them. */
+/** Programs that register on real nodes, and what the catalog must list for them. */
 import type { NodeProcess } from "../../../runtime/lab/cluster/node-process.ts";
 import { Draw } from "../../../sim/random-schema/draw.ts";
 import { createRng } from "../../../sim/kernel/rng.ts";
@@ -81,7 +81,7 @@ export class Services {
           .join(", ");
         if (listed !== expected) return `n${node} lists ${listed}; not ${expected}`;
         const { catalog } = await process.status();
-        if (!catalog) return `n${node} reports no catalogue`;
+        if (!catalog) return `n${node} reports no catalog`;
         const agrees = Object.entries(catalog.instances).every(
           ([state, count]) => all.filter((one) => one.endsWith(state)).length === count,
         );

@@ -5,7 +5,7 @@
  * nodes at different times, over which random SQL is run. No node may end by itself. At the end all run and
  * reach each other again, and every write that was acknowledged must be on every node, with equal state
  * hashes; each database must pass the check of every row, and the files must show equal tables. Services
- * register throughout, and the catalogue must list exactly the living ones. Clients take locks throughout, and their
+ * register throughout, and the catalog must list exactly the living ones. Clients take locks throughout, and their
  * history must be linearizable. No node may show another's writes out of order.
  */
 import { readFileSync, rmSync } from "node:fs";

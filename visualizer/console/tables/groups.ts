@@ -1,4 +1,4 @@
-/** Tells the user's tables from those of the service catalogue, which `patina dev` adds to every project. */
+/** Tells the user's tables from those of the service catalog, which `patina dev` adds to every project. */
 import type { Session, Table } from "../session.ts";
 
 export function tableGroups({ node }: Session): Record<"tables" | "views" | "catalog", Table[]> {

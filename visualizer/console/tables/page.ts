@@ -19,7 +19,7 @@ export class TablesPage implements Page {
   readonly #catalog = h(
     "details",
     {},
-    h("summary", { class: "kicker" }, "Service catalogue"),
+    h("summary", { class: "kicker" }, "Service catalog"),
     this.#catalogLinks,
   );
   #needsCatalog = false;
@@ -55,7 +55,7 @@ export class TablesPage implements Page {
   update({ name, fields }: Route): void {
     const groups = tableGroups(this.#session);
     const tables = [...groups.tables, ...groups.views, ...groups.catalog];
-    // A new database invites to create a table, even if it has the catalogue's.
+    // A new database invites to create a table, even if it has the catalog's.
     const isNew = groups.catalog.length === tables.length && this.#session.node?.token.reads_all;
     const last =
       tables.find((table) => table.name === this.#name) ?? (isNew ? undefined : tables[0]);

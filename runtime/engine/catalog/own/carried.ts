@@ -15,7 +15,7 @@ const rowsForm = v.array(
 
 export const carriedFileOf = (dbPath: string): string => `${dbPath}-registrations`;
 
-/** Call before the database is replaced. Saves nothing if it has no catalogue, or is damaged. */
+/** Call before the database is replaced. Saves nothing if it has no catalog, or is damaged. */
 export function carryRegistrations(dbPath: string): void {
   const file = carriedFileOf(dbPath);
   // If the file exists, no node has run since the last reseed.

@@ -68,7 +68,7 @@ export type OwnInstance = Registered<InstanceDefinition>;
 
 export interface OwnCheck extends Registered<CheckDefinition> {
   status: Status;
-  /** The latest output. The catalogue has that of the first result or of the last change of status. */
+  /** The latest output. The catalog has that of the first result or of the last change of status. */
   output: string;
   /** False until the check's first result. */
   hasResult: boolean;

@@ -172,7 +172,7 @@ export class KeeperHost {
       for (const step of steps)
         if (step.type === "reap") log.info({ node: step.node }, "reaped a dead node's services");
     } catch (error) {
-      log.debug({ why: (error as Error).message }, "could not repair the catalogue; retrying");
+      log.debug({ why: (error as Error).message }, "could not repair the catalog; retrying");
     }
     this.#handle({ type: "written", id, ok });
   }

@@ -82,7 +82,7 @@ export class OwnRows {
     }
   }
 
-  /** Compares a registration with its row in the catalogue. */
+  /** Compares a registration with its row in the catalog. */
   compare(key: string): Entry {
     const [kind, id] = splitKey(key);
     const row = (kind === "instance" ? this.#shown?.instances : this.#shown?.checks)?.get(id);

@@ -1,6 +1,6 @@
 /**
  * The instances and checks that are registered at this node. They are the truth about this node's rows in the
- * catalogue, which others may reap and a rebuild may lose. A change takes effect here at once, and `own-rows.ts` writes it.
+ * catalog, which others may reap and a rebuild may lose. A change takes effect here at once, and `own-rows.ts` writes it.
  */
 import { randomBytes } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";

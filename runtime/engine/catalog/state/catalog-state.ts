@@ -1,5 +1,5 @@
 /**
- * The catalogue in memory, joined with this node's view of the members. DNS and Consul's API answer from here. It agrees
+ * The catalog in memory, joined with this node's view of the members. DNS and Consul's API answer from here. It agrees
  * with the view `catalog_health`. `table-follower.ts` keeps it current.
  */
 import { groupKey, reservedPrefix } from "../../../../core/agreement/checkpoint.ts";

@@ -49,7 +49,7 @@ export class Departures {
         return stale;
       });
     } catch (error) {
-      this.#log.debug({ why: (error as Error).message }, "could not read the catalogue's removals");
+      this.#log.debug({ why: (error as Error).message }, "could not read the catalog's removals");
       clearTimeout(this.#retry);
       this.#retry = setTimeout(() => this.#read(null), retryMs);
       keys = [];

@@ -1,6 +1,6 @@
 /**
- * Keeps the catalogue in memory equal to its tables. The store reports which rows changed; they are read again by key.
- * All rows of one turn come from one snapshot and change at once, so that the catalogue shows only states that the
+ * Keeps the catalog in memory equal to its tables. The store reports which rows changed; they are read again by key.
+ * All rows of one turn come from one snapshot and change at once, so that the catalog shows only states that the
  * database has had (OR01).
  */
 import { isDeepStrictEqual } from "node:util";
@@ -104,7 +104,7 @@ export class TableFollower {
     } catch (error) {
       this.#isAllStale = true;
       const why = (error as Error).message;
-      if (why !== this.failure) this.#log.error({ why }, "could not read the catalogue's tables");
+      if (why !== this.failure) this.#log.error({ why }, "could not read the catalog's tables");
       this.failure = why;
       this.#retry = setTimeout(() => this.#start(), retryMs);
     }

@@ -1,4 +1,4 @@
-/** Reads rows of the catalogue's tables by key. SQL and peers can write them, so what does not fit is left out and logged. */
+/** Reads rows of the catalog's tables by key. SQL and peers can write them, so what does not fit is left out and logged. */
 import type { Logger } from "../../observe/logger.ts";
 import { ReadConnection } from "../../readers/read-connection.ts";
 import type { CheckRecord, InstanceRecord, KeyRecord, NodeRecord } from "../records.ts";

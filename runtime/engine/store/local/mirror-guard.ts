@@ -11,7 +11,7 @@ import type { Engine } from "../database/engine.ts";
 export function guardMirror(engine: Engine, changes: CapturedChanges): void {
   const plan = engine.plans.get("catalog_keys");
   if (plan === undefined || !changes.streams.some((stream) => stream.plan === plan)) return;
-  // Without the catalogue, a table of this name is the user's own.
+  // Without the catalog, a table of this name is the user's own.
   if (plan.keyNames[0] !== '"key"' || !plan.dataNames.includes('"value"')) return;
   const text = engine.statements
     .pluck("SELECT value FROM catalog_keys WHERE key = ?")

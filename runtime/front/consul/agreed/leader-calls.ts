@@ -87,7 +87,7 @@ export class LeaderCalls {
     slots: new RunSlots(count),
   }));
   readonly #unsubscribe: () => void;
-  /** The catalogue's index at the last change of a key that is not agreed. */
+  /** The catalog's index at the last change of a key that is not agreed. */
   #ordinaryIndex: number;
 
   constructor(catalog: Catalog, service: ClientService) {

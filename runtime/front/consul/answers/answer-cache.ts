@@ -14,7 +14,7 @@ const patternBytes = 256 * 1024;
 const smallBytes = 1024 * 1024;
 
 export interface Waiter {
-  /** The catalogue's index when the request arrived. Its reply has all changes up to there. */
+  /** The catalog's index when the request arrived. Its reply has all changes up to there. */
   readonly arrivedAt: number;
   /** It waits for an answer with a higher index than this. */
   above: number;

@@ -83,7 +83,7 @@ export class Answer {
   /** It has all changes up to this index. */
   completeTo = 0;
 
-  /** @param index the catalogue's */
+  /** @param index the catalog's */
   constructor(query: Query, index: number) {
     this.query = query;
     this.index = query.index?.() ?? index;

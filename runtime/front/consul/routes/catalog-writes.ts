@@ -108,7 +108,7 @@ async function register(call: Call): Promise<Reply> {
   const { fields, node } = requestOf(call);
   const givenInstances = fields.objects("service");
   const givenChecks = [...fields.objects("check"), ...fields.objects("checks", "check")];
-  // Rights come first, since the other errors tell what the catalogue holds.
+  // Rights come first, since the other errors tell what the catalog holds.
   if (givenInstances.length > 0) requireWrite(principal, "catalog_instances");
   if (givenChecks.length > 0) requireWrite(principal, "catalog_checks");
   if (givenInstances.length + givenChecks.length === 0) requireWrite(principal, "catalog_nodes");

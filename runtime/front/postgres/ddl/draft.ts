@@ -250,7 +250,7 @@ export class Draft extends Definitions implements DraftState {
 
   refuseBuiltIn(name: string): void {
     if (catalogIn(this.objects).some((one) => one.name === foldCase(name)))
-      throw new PgError("42501", `permission denied: "${name}" belongs to the service catalogue`);
+      throw new PgError("42501", `permission denied: "${name}" belongs to the service catalog`);
   }
 
   putList(kind: ListKind, subject: string, items: readonly string[]): void {

@@ -12,7 +12,7 @@ import {
 import type { MemberState } from "../../../../core/node/event.ts";
 import { createRng } from "../../../../sim/kernel/rng.ts";
 
-/** Keepers that share one catalogue and one member list. Entries and removals are those of node `a`. */
+/** Keepers that share one catalog and one member list. Entries and removals are those of node `a`. */
 class Bench {
   readonly members = new Map<Address, { name: string; state: MemberState }>();
   readonly holders = new Map<string, Address | null>();
@@ -276,7 +276,7 @@ describe("the reaper", () => {
   });
 });
 
-test("CA08: an event costs a few reads however large the catalogue is, and repairs come in batches", () => {
+test("CA08: an event costs a few reads however large the catalog is, and repairs come in batches", () => {
   const bench = started(["a", ...Array.from({ length: 800 }, (_, i) => `n${i}`)]);
   for (let i = 0; i < 10_000; i++) bench.setEntry(`web${i}`, `r${i}`, null);
   bench.reads = 0;

@@ -1,4 +1,4 @@
-/** The catalogue's part of the main API. */
+/** The catalog's part of the main API. */
 import { expect, test } from "vitest";
 import { CatalogApi } from "../../../../../runtime/engine/catalog/catalog-api.ts";
 import { operator, type Principal } from "../../../../../runtime/engine/rights/authenticator.ts";

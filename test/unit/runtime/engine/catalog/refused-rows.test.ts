@@ -1,4 +1,4 @@
-/** The user's schema may add indexes, triggers and foreign keys that refuse the catalogue's rows. */
+/** The user's schema may add indexes, triggers and foreign keys that refuse the catalog's rows. */
 import { expect, onTestFinished, test, vi } from "vitest";
 import { instance, ttlCheck } from "../../../../support/small-catalog.ts";
 import { idsOf, smallConsul } from "../../../../support/small-consul.ts";

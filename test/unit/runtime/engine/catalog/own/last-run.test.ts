@@ -116,7 +116,7 @@ test("a TTL runs from the last heartbeat across restarts, and its end is written
   expect(listed(await reopen())).toEqual(["web critical"]);
 });
 
-test("a check that release 0.3.0 stored keeps the catalogue's status", async () => {
+test("a check that release 0.3.0 stored keeps the catalog's status", async () => {
   const { catalog, sql, reopen } = await withWeb();
   await catalog.change(() => catalog.checks.heartbeat("beat", "warning", ""));
   await sql("UPDATE catalog_registrations SET definition = json_remove(definition, '$.last')");

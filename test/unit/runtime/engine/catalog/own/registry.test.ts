@@ -91,7 +91,7 @@ test("keys keep any bytes and all 64 bits of their flags, and text is TEXT for S
   expect(rows("SELECT value FROM catalog_keys WHERE key = 'k0'")).toEqual([{ value: "007" }]);
 });
 
-test("the first failure of a critical check reaches the catalogue, also after a restart or a new definition", async () => {
+test("the first failure of a critical check reaches the catalog, also after a restart or a new definition", async () => {
   const small = await smallCatalog();
   let { catalog } = small;
   const shownAfter = async (output: string) => {

@@ -38,7 +38,7 @@ const silence = { cause: "host", watcher: "w", witness: "v" } as Silence;
 const seenAs = (name: string, state: MemberState | "silent") =>
   state === "silent" ? { ...member(name, "alive"), silence } : member(name, state);
 
-test("the catalogue in memory agrees with the view catalog_health, and reports each service that changes", async () => {
+test("the catalog in memory agrees with the view catalog_health, and reports each service that changes", async () => {
   const small = await smallCatalog();
   const { state } = small.catalog;
   const listing = (name: string) =>

@@ -64,7 +64,7 @@ test("a restart keeps the ranks, but a node discards those of another node's bac
   expect(await after(6, {})).toBe("c:0:0 a:1: b:1: d:1: n0:1:");
 });
 
-test("an export leaves out a catalogue with or without the table", () => {
+test("an export leaves out a catalog with or without the table", () => {
   const all = objectsOf([catalogSchema.text]);
   expect(withoutCatalog(all)).toEqual([]);
   expect(withoutCatalog(all.filter(({ name }) => name !== "catalog_distances"))).toEqual([]);

@@ -2,7 +2,7 @@ import { expect, test, vi } from "vitest";
 import { TimeSlice } from "../../../../../../runtime/base/process/time-slice.ts";
 import { smallCatalog } from "../../../../../support/small-catalog.ts";
 
-test("OR01: the catalogue shows only states of the database, however slowly it reads them", async () => {
+test("OR01: the catalog shows only states of the database, however slowly it reads them", async () => {
   const small = await smallCatalog();
   const { state } = small.catalog;
   const add = (id: number) => ({
