@@ -196,6 +196,7 @@ export class Copy {
       },
       declare: (id: number, list: () => Declaration[]) => variables.declare(list, { url, id }),
       touch: variables.touch,
+      hold: (object: unknown) => variables.hold(object),
       expose: exposePrivateFields,
     };
   }

@@ -32,9 +32,10 @@ export class Edits {
     this.#edits.push({ start: offset, end: offset, text, order: [inserting, 0] });
   }
 
+  /** Of two wraps around one span, the later is the inner. */
   wrap({ start, end }: Span, before: string, after: string): void {
     this.#edits.push({ start, end: start, text: before, order: [opening, -end] });
-    this.#edits.push({ start: end, end, text: after, order: [closing, -start] });
+    this.#edits.unshift({ start: end, end, text: after, order: [closing, -start] });
   }
 
   /** Keeps the span's line breaks, and its width if `text` fits. */

@@ -41,6 +41,7 @@ export class Probes {
     this.#reportReceivers();
     for (const [scope, statements] of this.#statements)
       if (scope !== source.scopes[0]) beginWith(source, edits, scope, statements);
+    holdInstances(source, edits);
   }
 
   /** The statement that declares the variables of the top level. */
@@ -79,15 +80,23 @@ export class Probes {
   #reportReceivers(): void {
     const { tree, scopes } = this.#source;
     const users = new Set<unknown>();
+    /** The functions whose `this` an arrow function may keep. */
+    const lenders = new Set<unknown>();
     ancestor(tree, {
-      ThisExpression: (_node, _state, ancestors) =>
-        void users.add(ancestors.findLast((one) => "params" in one)),
+      ThisExpression(_node, _state, ancestors) {
+        const user = ancestors.findLast((one) => "params" in one);
+        users.add(user);
+        if (user?.type === "ArrowFunctionExpression")
+          lenders.add(ancestors.findLast(({ type }) => type.startsWith("Function")));
+      },
       MethodDefinition({ kind, value }) {
-        if (kind === "constructor") users.delete(value);
+        if (kind === "constructor") for (const set of [users, lenders]) set.delete(value);
       },
     });
     for (const scope of scopes) {
-      if (scope.type !== "function" || !users.has(scope.block)) continue;
+      if (scope.type !== "function") continue;
+      if (lenders.has(scope.block)) this.#add(scope, "$patina.hold(this)");
+      if (!users.has(scope.block)) continue;
       // An arrow function may be called before `super()`, when reading `this` would throw.
       const isArrow = scope.block.type === "ArrowFunctionExpression";
       this.#add(scope, isArrow ? "try{$patina.touch?.(this)}catch{}" : "$patina.touch?.(this)");
@@ -145,6 +154,19 @@ function beginWith(
     const arrow = nextToken(source, node.params.at(-1)?.end ?? node.start, "=>");
     edits.wrap({ start: arrow.end, end: node.end }, `{${code}return(`, ")}");
   }
+}
+
+/** An instance may live on only as the `this` of its arrow functions, as after `const { add } = new Monitor()`. */
+function holdInstances({ tree, scopes: [top] }: Source, edits: Edits): void {
+  const globals = new Set<unknown>(top.through.map(({ identifier }) => identifier));
+  ancestor(tree, {
+    NewExpression(node, _state, ancestors) {
+      const isCallee = ancestors.some(
+        (outer) => outer.type === "NewExpression" && outer.callee.start === node.start,
+      );
+      if (!isCallee && !globals.has(node.callee)) edits.wrap(node, "$patina.hold(", ")");
+    },
+  });
 }
 
 function exposePrivateFields({ body, end }: ClassBody, edits: Edits): void {

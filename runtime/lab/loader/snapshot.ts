@@ -17,6 +17,27 @@ export function exposePrivateFields(
   privateFields.set(owner, read).set(owner.prototype, read);
 }
 
+/** For a result of `bind`, its receiver and arguments, which JavaScript does not reveal. */
+const boundValues = new WeakMap<object, readonly unknown[]>();
+
+/** Runs `work`, and remembers what the functions hold that it binds. */
+export function exposingBoundValues<T>(work: () => T): T {
+  const original: (...values: unknown[]) => object = Reflect.get(Function.prototype, "bind");
+  Reflect.set(Function.prototype, "bind", function bind(this: unknown, ...values: unknown[]) {
+    const bound = original.apply(this, values);
+    boundValues.set(
+      bound,
+      values.filter((value) => value !== globalThis),
+    );
+    return bound;
+  });
+  try {
+    return work();
+  } finally {
+    Reflect.set(Function.prototype, "bind", original);
+  }
+}
+
 export interface Recorded {
   /** The way from the variable to the object, which is the same in every copy. */
   readonly path: string;
@@ -68,7 +89,7 @@ function partsOf(object: object): unknown[] {
     return [inspect(object, { showHidden: true, showProxy: true, customInspect: false })];
   if (types.isArrayBufferView(object)) return [hash("sha1", object)];
   if (Array.isArray(object)) return Array.from(object);
-  const parts: unknown[] = [Object.getPrototypeOf(object)];
+  const parts: unknown[] = [Object.getPrototypeOf(object), ...(boundValues.get(object) ?? [])];
   for (const key of Reflect.ownKeys(object)) {
     // `twins.ts` adds this key to classes.
     if (key !== Symbol.hasInstance)

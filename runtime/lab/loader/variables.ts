@@ -1,6 +1,7 @@
 /** The state of one copy: the variables that were made while its files loaded, at the top level or in closures. */
 import { defaultVariable } from "./links.ts";
 import { cached } from "./program.ts";
+import { exposingBoundValues } from "./snapshot.ts";
 
 export type Declaration = readonly [name: string, read: () => unknown, isAssigned: boolean];
 
@@ -13,6 +14,8 @@ export interface Variable {
   /** Whether a function assigns to it. */
   readonly isAssigned: boolean;
   readonly read: () => unknown;
+  /** It stands for an object that no variable may hold, and is watched only if none does. */
+  readonly isUnnamed?: true;
   /** Whether a function that names it has run since the files were loaded. */
   isUsed: boolean;
 }
@@ -51,7 +54,7 @@ export class Variables {
     const outer = this.#loadingUrl;
     this.#loadingUrl = url;
     try {
-      return work();
+      return outer === null ? exposingBoundValues(work) : work();
     } finally {
       this.#loadingUrl = outer;
       if (outer === null && this.#new.length > 0) this.#listener?.loaded(this.#new.splice(0));
@@ -87,6 +90,19 @@ export class Variables {
     }));
     this.#new.push(...variables);
     return { use: (index) => this.#use(variables[index] as Variable) };
+  }
+
+  /** Called with an object that may be reachable only as `this`. Returns it. */
+  hold(object: unknown): unknown {
+    const url = this.#loadingUrl;
+    if (url === null || typeof object !== "object" || object === null || object === globalThis)
+      return object;
+    const name = `an instance of ${Object.getPrototypeOf(object)?.constructor?.name ?? "Object"}`;
+    const key = this.nextKey(name, maxClosuresOfScope);
+    const read = (): object => object;
+    if (key !== null)
+      this.#new.push({ key, name, url, read, isAssigned: false, isUsed: false, isUnnamed: true });
+    return object;
   }
 
   #use(variable: Variable): void {

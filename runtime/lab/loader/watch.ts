@@ -75,7 +75,13 @@ export class Watch {
 
   observerVariables(): Variables {
     return new Variables({
-      loaded: (variables) => variables.forEach((one) => this.#addOfObserver(one)),
+      loaded: (variables) => {
+        for (const one of variables) if (!one.isUnnamed) this.#addOfObserver(one);
+        // An object is complete after its parts, so the last one covers the most.
+        for (const one of variables.toReversed())
+          if (one.isUnnamed && !this.#observersObjects.has(one.read() as object))
+            this.#addOfObserver(one);
+      },
       holders: this.#observersObjects,
       used: (variable) => this.#used(this.#familyOf(variable)),
     });
@@ -130,6 +136,7 @@ export class Watch {
 
   #addOfNode(variable: Variable): void {
     const family = this.#familyOf(variable);
+    if (variable.isUnnamed && family.observer === undefined) return;
     const snapshot = new Snapshot(variable.read(), (object) => {
       if (this.#observersObjects.has(object)) this.#common.add(object);
       return this.#common.has(object);

@@ -47,6 +47,21 @@ export const blindModules: Readonly<Record<string, Files>> = {
   "a private field": electing(monitorClass, "monitor.add()", "() => monitor.isSafe()"),
   "a bound method": electing(monitorClass, "monitor.add()", "monitor.isSafe.bind(monitor)"),
   "an arrow function of an instance": electing(monitorClass, "monitor.add()", "monitor.check"),
+  "an instance of which only arrow functions remain": electing(
+    "class M { n = 0; add = () => this.n++; ok = () => this.n <= 1; } const make = ()=>new M(); const { add, ok } = make();",
+    "add()",
+    "ok",
+  ),
+  "an object of which only bound methods remain": electing(
+    "const all = []; const add = all.push.bind(all); const at = all.at.bind(all);",
+    "add(node.n)",
+    "() => at(1) === undefined",
+  ),
+  "an object that its method's arrow functions keep": electing(
+    "const [add, ok] = { n: 0, both() { return [() => this.n++, () => this.n <= 1]; } }.both();",
+    "add()",
+    "ok",
+  ),
   "a static field": electing(
     "class Leader { static n = 0; id = Leader.n++; }",
     "new Leader()",
