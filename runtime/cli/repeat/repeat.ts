@@ -77,6 +77,7 @@ async function repeat(
   const say: Job["say"] = (...lines) => {
     if (flags.json !== true) for (const line of lines) terminal.print(line);
   };
+  terminal.talk(`module ${setup.use}`);
   const job = { subject, setup, out: flags.out ?? dirname(first), flags, terminal, say };
   const judgement = await allowAwait(() => {
     if (!("steps" in source)) return withEarlierShrink(job, judgeRecording(subject, source, flags));
@@ -108,19 +109,25 @@ async function repeat(
 }
 
 /** Any change may make a long run miss its bug by chance. The shrunk run aims at the bug, so it must pass too. */
-function withEarlierShrink({ subject, out }: Job, whole: Judgement): Judgement {
-  const path = join(out, shrunkName);
-  if (whole.violations.length > 0 || whole.exact || !existsSync(path)) return whole;
-  const earlier = readSchedule(path);
-  if (
-    earlier.setup.seed !== subject.seed ||
-    earlier.machines.length !== whole.schedule.machines.length
-  )
-    return whole;
+function withEarlierShrink(job: Job, whole: Judgement): Judgement {
+  const { subject } = job;
+  const earlier = whole.violations.length > 0 || whole.exact ? null : earlierShrink(job, whole);
+  if (earlier === null) return whole;
   const failing = failingNear(subject, earlier, earlier.violation);
   if (failing === null) return whole;
   const { schedule, violations, run, trace } = judgeSchedule(subject, failing);
   return { ...whole, schedule, violations, run, trace };
+}
+
+/** What an earlier command has shrunk this recording to. */
+function earlierShrink({ subject, out }: Job, whole: Judgement): ScheduleFile | null {
+  const path = join(out, shrunkName);
+  if (!existsSync(path)) return null;
+  const earlier = readSchedule(path);
+  const isOfThisRun =
+    earlier.setup.seed === subject.seed &&
+    earlier.machines.length === whole.schedule.machines.length;
+  return isOfThisRun ? earlier : null;
 }
 
 async function shrink(job: Job, whole: Judgement, violation: Violation): Promise<object> {
@@ -129,9 +136,16 @@ async function shrink(job: Job, whole: Judgement, violation: Violation): Promise
     if (runs % 20 === 0)
       terminal.progress(`shrinking: ${formatCount(runs)} runs, down to ${plural(steps, "step")}`);
   };
-  const shrunk = await allowAwait(() =>
-    shrinkSchedule(subject, whole.schedule, violation, { maxRuns: flags.maxRuns, progress }),
-  );
+  terminal.talk("shrinking; --no-shrink skips this, and --max-runs limits it");
+  const shrunk = await allowAwait(() => {
+    // Going on from an earlier result never replaces it with a longer one.
+    const earlier = earlierShrink(job, whole);
+    const stillFails =
+      earlier !== null &&
+      judgeSchedule(subject, earlier).violations.some((one) => isSameFailure(one, violation));
+    const start = stillFails ? earlier : whole.schedule;
+    return shrinkSchedule(subject, start, violation, { maxRuns: flags.maxRuns, progress });
+  });
   terminal.clearProgress();
   if (shrunk === null) {
     say("", "not shrunk: the recorded order of events alone does not cause the failure");

@@ -12,6 +12,7 @@ import { moduleOf, planned, protocols } from "../sim/module-file.ts";
 import { openScenario, resolveScenario } from "../sim/scenario-source.ts";
 import { fitModule } from "../sim/sim-options.ts";
 import type { RepeatFlags } from "./command.ts";
+import { relative } from "node:path";
 
 export function changedSetup(setup: Setup, flags: RepeatFlags): Setup {
   const { set } = readChanges(flags);
@@ -19,7 +20,14 @@ export function changedSetup(setup: Setup, flags: RepeatFlags): Setup {
   if (other !== undefined)
     throw usageError(`--set ${other}: only params can be changed; the rest is recorded`);
   const source = { ...openScenario(`json:${JSON.stringify(setup.scenario)}`), set };
-  return { ...setup, use: flags.use ?? setup.use, scenario: resolveScenario(source, null, "") };
+  const { useFromProject = setup.use } = setup;
+  const use = flags.use ?? (existsSync(useFromProject) ? useFromProject : setup.use);
+  return {
+    ...setup,
+    use,
+    useFromProject: relative(".", use),
+    scenario: resolveScenario(source, null, ""),
+  };
 }
 
 export function scenarioOf(setup: Setup, flags: RepeatFlags, module: SimModule): Scenario {

@@ -2,6 +2,7 @@
 import { formatCount, formatDuration, plural } from "../common/format.ts";
 import type { Paint } from "../common/terminal.ts";
 import { type Judgement, recurring } from "./judge.ts";
+import { hasServed } from "../../../sim/shrink/shrink.ts";
 
 const sentences = {
   repeats: "the failure repeats",
@@ -25,7 +26,8 @@ export function verdictOf(judgement: Judgement, mayBeMended: boolean): Verdict {
   if (violations.length > 0) return hadFailed ? "fails-otherwise" : "fails";
   if (gaps.length > 0) return "incomplete";
   if (!exact && !mayBeMended) return "diverged";
-  if (hadFailed) return "gone";
+  // A protocol that refuses every call passes any check of its answers.
+  if (hadFailed) return run.history.length > 0 && !hasServed(run) ? "untested" : "gone";
   return run.done && run.result().untested !== undefined ? "untested" : "passes";
 }
 
@@ -45,7 +47,10 @@ export function verdictLines(verdict: Verdict, judgement: Judgement, paint: Pain
     details.push(
       "no verdict was recorded, so the checks ran on a simulation that follows the recorded order of events",
     );
-  if (verdict === "gone") details.push("other runs may still fail: search with patina sim --runs");
+  if (verdict === "gone")
+    details.push("other runs may still fail: search with patina sim --use MODULE --runs 1000");
+  if (verdict === "untested" && judgement.recorded?.length)
+    details.push("no call succeeded; to judge a mend, repeat the whole recording");
   if (verdict === "diverged")
     details.push(
       "unless the module has changed, the run depends on something that is not recorded, such as a file or a signal",

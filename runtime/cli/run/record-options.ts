@@ -1,6 +1,6 @@
 /** Where `patina run` records, and the command that repeats a recording. */
 import { accessSync, constants, mkdirSync, readdirSync } from "node:fs";
-import { resolve } from "node:path";
+import { relative, resolve } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import { shellWord } from "../../../core/base/shell-word.ts";
 import type { SimModule } from "../../../sim/module/api.ts";
@@ -23,6 +23,7 @@ export function setupOf(
   const params = Object.fromEntries(given);
   return {
     use: resolve(use),
+    useFromProject: relative(".", use),
     files: moduleFingerprint(use),
     workload,
     seed,

@@ -11,6 +11,8 @@ export const recordingSuffix = ".recording";
 export interface Setup {
   /** The module's absolute path. */
   readonly use: string;
+  /** Its path from the working directory, by which a copy of the project finds its own module. */
+  readonly useFromProject?: string | undefined;
   /** Hashes of the module's files. */
   readonly files: readonly string[];
   readonly workload?: string | undefined;

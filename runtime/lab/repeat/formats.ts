@@ -34,6 +34,7 @@ const header = {
   format: v.literal(recordingFormat, "another release of Patina has written it"),
   setup: v.object({
     use: v.string(),
+    useFromProject: v.optional(v.string()),
     files: v.array(v.string()),
     workload: v.optional(v.string()),
     seed: v.string(),

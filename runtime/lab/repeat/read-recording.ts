@@ -68,7 +68,9 @@ export function readRecording(paths: readonly string[]): Recording {
         "no node's recording is among the files; copy each host's n*.recording from its --dir",
     );
   const nodes = first.peers.map((_, n) => processesOf(files.get(n)?.lines ?? []));
-  for (const n of nodes.keys()) if (!files.has(n)) gaps.push(`the recording of n${n} is missing`);
+  for (const n of nodes.keys())
+    if (!files.has(n))
+      gaps.push(`the recording of n${n} is missing, or ends before its first step`);
   const watch = (files.get("run")?.lines ?? []) as RunLine[];
   const { setup } = watch[0]?.k === "run" ? watch[0] : first;
   if (setup.scenario.nodes.length !== nodes.length)
@@ -87,7 +89,10 @@ function linesOf(path: string): Line[] {
     try {
       given = JSON.parse(text);
     } catch {
-      if (!text.startsWith("{")) throw new RecordingError(`${place}: not a line of a recording`);
+      if (!text.startsWith("{"))
+        throw new RecordingError(
+          `${place}: not a line of a recording; name the folder of a recording, or its shrunk.json`,
+        );
       tornAt ??= place;
       continue;
     }

@@ -100,6 +100,15 @@ test("a failure repeats with its clocks and random numbers, shrinks, and is gone
   });
   expect(readFileSync(join(dir, "shrunk.html"), "utf8")).toContain("patina-trace");
   expect(await repeat(join(dir, "shrunk.json"))).toMatchObject({ verdict: "repeats" });
+  const shrunkFile = join(dir, "shrunk.json");
+  const { steps } = JSON.parse(readFileSync(shrunkFile, "utf8"));
+  expect(await repeat(dir, "--max-runs", "1")).toMatchObject({ shrunk: { steps: steps.length } });
+  const mute = moduleFile(
+    "mute.ts",
+    `import clashes from "./clashes.ts";
+    export default { ...clashes, protocol: () => ({ request() {} }) };`,
+  );
+  expect(await repeat(shrunkFile, "--use", mute)).toMatchObject({ ok: false, verdict: "untested" });
   write("0", 2e7);
   expect(await repeat(dir, "--no-shrink")).toMatchObject({
     verdict: "still-fails",

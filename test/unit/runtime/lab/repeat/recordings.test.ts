@@ -73,7 +73,7 @@ test("a recording stays within its limit through restarts, and says that it ends
   expect(statSync(path).size).toBeLessThanOrEqual(limitBytes);
   expect(readRecording([path]).gaps).toEqual([
     `${path} ends early; raise --record-limit`,
-    "the recording of n1 is missing",
+    "the recording of n1 is missing, or ends before its first step",
   ]);
 });
 
