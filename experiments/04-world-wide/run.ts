@@ -55,7 +55,7 @@ function cells(size: Size, seed: string): Cell[] {
     { ...full, mode: "flood", commits: 200 },
     { ...full, nodes: 160, writers: 160, commits: 100 },
   ];
-  return withSeeds(all, seed, () => 1);
+  return withSeeds(all, seed, (cell) => (cell === full ? 6 : 3));
 }
 
 function summarise(rows: readonly (Cell & Row)[]): Summary {
