@@ -219,6 +219,7 @@ describe("control", () => {
       marks: [],
       origins: [],
       kin: [],
+      claims: [[1, 2 ** 40, 2 ** 52]],
       history: "none",
       role: "joiner",
       expects: "nothing",
