@@ -30,7 +30,7 @@ export interface ArrivalFacts {
 }
 
 /** How long silent seeds are waited for before a cluster is founded without them. */
-const withoutSilentMs = 10_000;
+export const withoutSilentMs = 10_000;
 /** A headless service of Kubernetes has no name until its first pod is ready. */
 const withoutNamesMs = 30_000;
 /** In a large new cluster, this many empty members stand for all. */

@@ -14,7 +14,7 @@ import type { Replica } from "../node/replica.ts";
 import { Whereabouts } from "../swim/whereabouts.ts";
 import type { Condition, PeerHoldings } from "../sync/peer-holdings.ts";
 import { VersionSet } from "../sync/version-set.ts";
-import { Arrival, type Seeds } from "./arrival.ts";
+import { Arrival, type Seeds, withoutSilentMs } from "./arrival.ts";
 import { addressesOf, type Group, groupsOf, unsharedIn } from "./copies.ts";
 import { Departure, type HandedOver } from "./departure.ts";
 import { Inquiry, pausesMs } from "./inquiry.ts";
@@ -47,8 +47,8 @@ export const starting: LifeState = {
 };
 const ready: LifeState = { phase: "ready", why: null, hasData: true };
 
-/** How long a client's write waits for the node to become ready. A node with data starts alone well within it. */
-export const holdWritesMs = 10_000;
+/** How long a client's write waits for the node to become ready. A seed that starts alone is ready well within it. */
+export const holdWritesMs = withoutSilentMs + 5000;
 /** A backlog that is fetched within this time does not make the node unready. */
 const behindAfterMs = 500;
 /** A node is shut out if it reaches nobody and this many peers refuse it. A single one may be at fault itself. */

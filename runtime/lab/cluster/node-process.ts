@@ -122,9 +122,17 @@ export class NodeProcess {
   }
 
   /** Takes statements in any form that the API accepts. @returns the response's JSON. */
+  /** Returns the answer, even if it is a refusal. */
   async transact(statements: readonly unknown[], query = ""): Promise<TransactionAnswer> {
     const answer = await this.post(`/v1/transactions${query}`, statements);
     return (await answer.json()) as TransactionAnswer;
+  }
+
+  /** For callers that do not read the answer, to whom a refusal would look like a lost write. @throws Error */
+  async commit(statements: readonly unknown[], query = ""): Promise<void> {
+    const answer = await this.post(`/v1/transactions${query}`, statements);
+    const body = await answer.text();
+    if (!answer.ok) throw new Error(`${this.name}: ${answer.status} ${body}`);
   }
 
   /** Returns all rows of a query. @throws Error with the node's message. */

@@ -82,7 +82,7 @@ test("voters in three regions keep their votes through a restore, collection and
     .transact([
       "WITH RECURSIVE s(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM s WHERE i < 3000) INSERT INTO kv SELECT i, '' FROM s",
     ]);
-  await cluster.node(1).transact(["DELETE FROM kv"], "?wait=all&wait_timeout=60");
+  await cluster.node(1).commit(["DELETE FROM kv"], "?wait=all&wait_timeout=60");
   const tombstones = () =>
     Promise.all(cluster.nodes.map((node) => node.metric("patina_db_tombstones")));
   const rounds = () =>

@@ -28,7 +28,7 @@ test("CA01, CA02, CA03, CA05: a killed node leaves the answers, is reaped, retur
 
   await cluster.node(1).end("SIGKILL");
   await health().toBe("a,critical,node is down; b,critical,node is down");
-  await cluster.node(0).transact([
+  await cluster.node(0).commit([
     "DELETE FROM catalog_instances WHERE id = 'b'",
     // As if other nodes had counted the minute.
     "REPLACE INTO catalog_absences VALUES ('n1', 60000)",

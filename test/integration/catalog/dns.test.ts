@@ -25,7 +25,7 @@ async function served(nodes: number, count: number) {
   );
   const owner = cluster.node(nodes - 1);
   const insert = "INSERT INTO catalog_instances (node, id, service, port) VALUES (?, ?, 'web', ?)";
-  await owner.transact(
+  await owner.commit(
     Array.from({ length: count }, (_, i) => [insert, [owner.name, `web-${i}`, 1001 + i]]),
   );
   const resolver = new Resolver();
@@ -98,7 +98,7 @@ listen web
     const servers = async () =>
       (await text(connect(socket).end("show servers state\n"))).match(/ 127\.0\.0\.1 2 /g)?.length;
     await expect.poll(servers).toBe(20);
-    await owner.transact(["DELETE FROM catalog_instances WHERE port > 1015"]);
+    await owner.commit(["DELETE FROM catalog_instances WHERE port > 1015"]);
     await expect.poll(servers).toBe(15);
   },
 );

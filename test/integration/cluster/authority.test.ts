@@ -65,7 +65,7 @@ async function insert(
   query: string,
 ): Promise<void> {
   const key = `${what} of n${node}`;
-  await cluster.node(node).transact([["INSERT INTO kv VALUES (?, '1')", [key]]], query);
+  await cluster.node(node).commit([["INSERT INTO kv VALUES (?, '1')", [key]]], query);
 }
 
 async function trust(cluster: LocalCluster, ca: string): Promise<void> {

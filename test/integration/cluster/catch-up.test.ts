@@ -31,7 +31,7 @@ test("a node that missed thousands of one-row versions has them soon after its s
   let id = 0;
   const write = async (): Promise<void> => {
     while (id < versions) {
-      await writer.transact([statementOf(id++)]);
+      await writer.commit([statementOf(id++)]);
     }
   };
   await Promise.all(Array.from({ length: writers }, write));

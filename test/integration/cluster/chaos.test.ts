@@ -46,7 +46,7 @@ describe("network namespaces", skipFor(whyNoNamespaces()), () => {
     await cluster.start(0, ["--set", "gossip.bootstrap="]);
     network.hosts(1, `${network.place(0).gossip} seed.patina.test\n`);
     await expect.poll(() => aliveOf(alone)).toBe(2);
-    await alone.transact([["INSERT INTO kept VALUES ('a', 1)", []]], "?wait=1&wait_timeout=60");
+    await alone.commit([["INSERT INTO kept VALUES ('a', 1)", []]], "?wait=1&wait_timeout=60");
     expect(await cluster.node(0).rows("SELECT k FROM kept")).toEqual([["a"]]);
   });
 });

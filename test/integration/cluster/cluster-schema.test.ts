@@ -57,7 +57,7 @@ test("SC21: a large table keeps its values under another default, without a rewr
   expect(plan).toMatchObject({ rewrites: [], notes: [expect.stringContaining("old default")] });
   expect(await client.applySchema(next, plan)).toEqual(plan.steps);
   await cluster.agree();
-  await two.transact(["INSERT INTO kv (k) VALUES ('new')"]);
+  await two.commit(["INSERT INTO kv (k) VALUES ('new')"]);
   expect(await two.rows("SELECT owner, count(*) FROM kv GROUP BY 1")).toEqual([
     ["nobody", 5000],
     ["root", 1],

@@ -17,13 +17,13 @@ test.each([false, true])(
     const seed = ["--set", `gossip.bootstrap=${cluster.plans[0]?.gossip}`];
     const first = await cluster.start(0, seed);
     const second = await cluster.start(1, seed);
-    await first.transact([[fill, []]]);
+    await first.commit([[fill, []]]);
     await cluster.agree();
-    await second.transact([["DELETE FROM kv WHERE k <> 'k7'", []]]);
+    await second.commit([["DELETE FROM kv WHERE k <> 'k7'", []]]);
     await cluster.agree();
     const left = (): Promise<unknown> => first.rows("SELECT count(*) FROM kv");
     await expect.poll(left, { interval: 50 }).toEqual([[1]]);
-    await first.transact([["INSERT INTO kv VALUES ('k8', 'again')", []]]);
+    await first.commit([["INSERT INTO kv VALUES ('k8', 'again')", []]]);
     // The node that leads a round counts it.
     const inAll = async (name: string): Promise<number> =>
       (await first.metric(name)) + (await second.metric(name));
@@ -37,7 +37,7 @@ test.each([false, true])(
       ["k8", "again"],
     ];
     await expect.poll(rows, { timeout: 120_000, interval: 100 }).toEqual(whole);
-    await third.transact([["INSERT INTO kv VALUES ('k9', 'of the third')", []]]);
+    await third.commit([["INSERT INTO kv VALUES ('k9', 'of the third')", []]]);
     await cluster.agree();
     expect(await first.rows("SELECT count(*) FROM kv")).toEqual([[3]]);
     expect(cluster.log(2)).toMatch(/was rebuilt from/);
@@ -51,7 +51,7 @@ test.each([false, true])(
     const cluster = await plannedCluster({ plaintext });
     const seed = ["--set", `gossip.bootstrap=${cluster.plans[0]?.gossip}`];
     const [first, second] = [await cluster.start(0, seed), await cluster.start(1, seed)];
-    await second.transact([["INSERT INTO kv VALUES ('old', 'row')", []]]);
+    await second.commit([["INSERT INTO kv VALUES ('old', 'row')", []]]);
     await cluster.agree();
     // Histories that begin within a second count as equally old.
     await setTimeout(1100);
@@ -60,8 +60,8 @@ test.each([false, true])(
     const path = cluster.plans[0]?.dbPath as string;
     for (const suffix of ["", "-wal", "-shm", "-peers"]) rmSync(path + suffix, { force: true });
     const empty = await cluster.start(0, seed);
-    await empty.transact([[fill, []]]);
-    await empty.transact([["DELETE FROM kv WHERE k <> 'k7'", []]]);
+    await empty.commit([[fill, []]]);
+    await empty.commit([["DELETE FROM kv WHERE k <> 'k7'", []]]);
     const rounds = (): Promise<number> => empty.metric("patina_collections_total");
     await expect.poll(rounds, { timeout: 120_000, interval: 100 }).toBeGreaterThan(0);
     const intact = await cluster.start(1, seed);
@@ -79,8 +79,8 @@ test("TR04: a node that is killed before it has installed its snapshot does not 
   const cluster = await plannedCluster({ nodes: 2, settings: { "log.level": "info" } });
   const patience = { timeout: 120_000, interval: 100 };
   const first = await cluster.start(0, ["--set", `gossip.bootstrap=${cluster.plans[0]?.gossip}`]);
-  await first.transact([fill]);
-  await first.transact(["DELETE FROM kv WHERE k <> 'k7'"]);
+  await first.commit([fill]);
+  await first.commit(["DELETE FROM kv WHERE k <> 'k7'"]);
   await expect.poll(() => first.metric("patina_collections_total"), patience).toBeGreaterThan(0);
   // Without the column v, the node cannot finish.
   const narrow = `${cluster.dir}/narrow.sql`;
@@ -111,7 +111,7 @@ function spoil(path: string): void {
 test("SY25: a node whose rows disagree with its versions repairs itself", async () => {
   const cluster = await plannedCluster();
   const [, , odd] = [await cluster.start(0), await cluster.start(1), await cluster.start(2)];
-  await odd.transact([["INSERT INTO kv VALUES ('a', 'b')", []]]);
+  await odd.commit([["INSERT INTO kv VALUES ('a', 'b')", []]]);
   await cluster.agree();
   await odd.end("SIGTERM");
   spoil(cluster.plans[2]?.dbPath as string);

@@ -53,7 +53,7 @@ function write(actor: string, version: number, key: string): Chunk {
 test("garbage crashes no node, and forged writes are neither applied nor forwarded", async () => {
   const cluster = await plannedCluster();
   const [a, b] = await Promise.all([cluster.start(0), cluster.start(1)]);
-  await a.transact([["INSERT INTO kv VALUES ('good', '1')", []]]);
+  await a.commit([["INSERT INTO kv VALUES ('good', '1')", []]]);
   await cluster.agree();
   const transport = await mallory(cluster);
   const to = address(cluster.plans[0]?.gossip as string);
@@ -114,7 +114,7 @@ test("garbage crashes no node, and forged writes are neither applied nor forward
 test("a node that signs refuses a database that was written without signatures", async () => {
   const cluster = await plannedCluster({ nodes: 1 });
   const plain = await cluster.start(0, ["--set", "gossip.sign=false"]);
-  await plain.transact([["INSERT INTO kv VALUES ('a', '1')", []]]);
+  await plain.commit([["INSERT INTO kv VALUES ('a', '1')", []]]);
   await plain.end("SIGTERM");
   await expect(cluster.start(0)).rejects.toThrow(/holds unsigned versions/);
 });

@@ -30,11 +30,11 @@ test("the only seed finds its peers after a clean restart, and a new node has al
   await untilReady(second);
   expect(await second.rows("SELECT count(*) FROM kv")).toEqual([[40_000]]);
   await first.end("SIGTERM");
-  await second.transact([["INSERT INTO kv VALUES ('meanwhile', '1')", []]]);
+  await second.commit([["INSERT INTO kv VALUES ('meanwhile', '1')", []]]);
   const again = await cluster.start(0, seed);
   await untilReady(again);
   expect(await again.rows("SELECT v FROM kv WHERE k = 'meanwhile'")).toEqual([["1"]]);
-  await again.transact([["INSERT INTO kv VALUES ('after', '1')", []]]);
+  await again.commit([["INSERT INTO kv VALUES ('after', '1')", []]]);
   await cluster.agree();
 });
 

@@ -12,8 +12,8 @@ test("RD04, RD06: a new node holds writes and gives no backup until it has the c
   const cluster = await plannedCluster({ nodes: 2, network, settings });
   cluster.argsOf = () => ["--set", `gossip.bootstrap=${cluster.plan(0).dialled}`];
   const first = await cluster.start(0);
-  await first.transact(["INSERT INTO kv VALUES ('web', 'old')"]);
-  await first.transact(["DELETE FROM kv"]);
+  await first.commit(["INSERT INTO kv VALUES ('web', 'old')"]);
+  await first.commit(["DELETE FROM kv"]);
   network.cut([[0], [1]]);
   const backUp = () =>
     patina(["backup", join(cluster.dir, "backups/"), "-c", cluster.plan(1).configFile]);
@@ -40,12 +40,12 @@ test("RD10, RD11: a node that cannot hand over its writes does not leave, and ex
   await cluster.agree();
   network.cut([[0], [1]]);
   const leave = () => patina(["leave", "-c", cluster.plan(1).configFile]);
-  await cluster.node(1).transact(["INSERT INTO kv VALUES ('a', '')"]);
+  await cluster.node(1).commit(["INSERT INTO kv VALUES ('a', '')"]);
   expect(await leave()).toMatchObject({
     status: 1,
     stderr: expect.stringContaining("the node stays"),
   });
-  await cluster.node(1).transact(["INSERT INTO kv VALUES ('b', '')"]);
+  await cluster.node(1).commit(["INSERT INTO kv VALUES ('b', '')"]);
   await expect.poll(() => cluster.node(1).metric("patina_unshared_versions")).toBe(2);
   expect(await cluster.node(1).end("SIGTERM")).toMatchObject({ code: 10 });
   expect(cluster.log(1)).toContain("could not hand over acknowledged writes");
@@ -63,6 +63,6 @@ test("RD10, RD11: a node that cannot hand over its writes does not leave, and ex
   const { problems } = await cluster.node(0).status();
   expect(problems?.filter(({ code }) => /^(member|writes)_/.test(code))).toEqual([]);
   // If the other were still a member, this write would be owed to it.
-  await cluster.node(0).transact(["INSERT INTO kv VALUES ('c', '')"]);
+  await cluster.node(0).commit(["INSERT INTO kv VALUES ('c', '')"]);
   expect(await cluster.node(0).end("SIGTERM")).toMatchObject({ code: 0 });
 });

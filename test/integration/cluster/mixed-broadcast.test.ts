@@ -20,7 +20,7 @@ describe.each(["fa794c8d", "4683c439"] as const)("release %s", async (release) =
       await expect.poll(() => cluster.isReady(), { timeout: 60_000 }).toBe(true);
       for (const node of cluster.nodes) {
         for (const bytes of [10, 1500, 50_000]) {
-          await node.transact([
+          await node.commit([
             [
               "INSERT INTO kv (k, v) VALUES (?, hex(randomblob(?)))",
               [`${node.name}/${bytes}`, bytes],

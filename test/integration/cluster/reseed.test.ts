@@ -45,7 +45,7 @@ test("a cluster is reset to a backup, and no node brings back the discarded writ
   await cluster.start(1);
   await expect.poll(() => keysAt(1)).toEqual(["kept"]);
   expect(await keysAt(0)).toEqual(["kept"]);
-  await cluster.node(1).transact(["INSERT INTO kv VALUES ('new', '1')"]);
+  await cluster.node(1).commit(["INSERT INTO kv VALUES ('new', '1')"]);
   await expect.poll(() => keysAt(0)).toEqual(["kept", "new"]);
   expect(await keysAt(2)).toEqual(["kept", "left out", "left out too"]);
 

@@ -30,7 +30,7 @@ test("a running node loads new certificates, and keeps its peers and its writes"
   expect(await b.rows("SELECT count(*) FROM kv")).toEqual([[2]]);
   // Whoever comes later meets the new one.
   await b.end("SIGKILL");
-  await a.transact([["INSERT INTO kv VALUES ('alone', '1')", []]]);
+  await a.commit([["INSERT INTO kv VALUES ('alone', '1')", []]]);
   await cluster.start(1);
   await cluster.agree();
   expect(await cluster.node(1).rows("SELECT count(*) FROM kv")).toEqual([[3]]);
@@ -43,7 +43,7 @@ test("a running node loads new certificates, and keeps its peers and its writes"
 test("under load, new certificates on all nodes cost no connection and no write", async () => {
   const cluster = await startedCluster();
   for (const [i, node] of cluster.nodes.entries())
-    await node.transact(
+    await node.commit(
       [["INSERT INTO kv VALUES (?, '1')", [`first/${i}`]]],
       "?wait=all&wait_timeout=60",
     );

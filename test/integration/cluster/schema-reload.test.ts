@@ -58,7 +58,7 @@ test("a version that waits for a schema does not count as applied until its rows
   // The same where the new files are there at the next start.
   writeFileSync(files[0] as string, grown.replace("owner", "owner TEXT, more"));
   expect((await writer.post("/v1/reload", {})).status).toBe(200);
-  await writer.transact(["INSERT INTO kv (k, more) VALUES ('b', 2)"]);
+  await writer.commit(["INSERT INTO kv (k, more) VALUES ('b', 2)"]);
   await expect.poll(async () => (await behind.status()).db.quarantined).toBe(1);
   await behind.end("SIGTERM");
   writeFileSync(files[1] as string, grown.replace("owner", "owner TEXT, more"));
@@ -138,7 +138,7 @@ test("log, status and metrics report how the schemas of nodes differ, and when t
 test("full-text search added by a reload finds existing rows and other nodes' writes", async () => {
   const cluster = await startedCluster({ nodes: 2 });
   const [a, b] = cluster.nodes as [NodeProcess, NodeProcess];
-  await a.transact(["INSERT INTO kv VALUES ('1', 'red fox'), ('2', 'blue fox')"]);
+  await a.commit(["INSERT INTO kv VALUES ('1', 'red fox'), ('2', 'blue fox')"]);
   const search =
     "SELECT k FROM kv_fts JOIN kv ON kv.rowid = kv_fts.rowid WHERE kv_fts MATCH 'fox' ORDER BY k";
   writeFileSync(
@@ -147,9 +147,9 @@ test("full-text search added by a reload finds existing rows and other nodes' wr
   );
   for (const node of [a, b]) expect((await node.post("/v1/reload", {})).status).toBe(200);
   await expect.poll(() => b.rows(search)).toEqual([["1"], ["2"]]);
-  await a.transact(["DELETE FROM kv WHERE k = '1'", "INSERT INTO kv VALUES ('3', 'a fox')"]);
+  await a.commit(["DELETE FROM kv WHERE k = '1'", "INSERT INTO kv VALUES ('3', 'a fox')"]);
   await expect.poll(() => b.rows(search)).toEqual([["2"], ["3"]]);
-  await b.transact(["UPDATE kv SET v = 'hen' WHERE k = '3'"]);
+  await b.commit(["UPDATE kv SET v = 'hen' WHERE k = '3'"]);
   await expect.poll(() => a.rows(search)).toEqual([["2"]]);
 });
 
@@ -169,7 +169,7 @@ test("a writer process that is started again keeps the schema of the last reload
     body: JSON.stringify([endless]),
   });
   expect(await cut.json()).toMatchObject({ code: "timeout" });
-  await node.transact(["INSERT INTO more VALUES ('a')", "INSERT INTO kv VALUES ('a', 'b', 'c')"]);
+  await node.commit(["INSERT INTO more VALUES ('a')", "INSERT INTO kv VALUES ('a', 'b', 'c')"]);
   expect(await node.rows("SELECT * FROM kv, more")).toEqual([["a", "b", "c", "a"]]);
 });
 

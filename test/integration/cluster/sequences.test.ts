@@ -82,7 +82,7 @@ test("SQ06: a restored single node has small numbers left, and doctor names the 
   expect(await node.rows("SELECT max(id) FROM small")).toEqual([[257]]);
   const doctor = async () => (await run("doctor")).stdout;
   await expect.poll(doctor).toMatch(/ok +sequences.*: 32510, for small_id_seq/);
-  await node.transact(["SELECT setval('item_id_seq', 2147483647)"]);
+  await node.commit(["SELECT setval('item_id_seq', 2147483647)"]);
   await expect.poll(doctor).toMatch(/problem +sequences.*: 0, for item_id_seq/);
 });
 
@@ -95,7 +95,7 @@ test("an export covers the numbers that another node gave, and leaves a SMALLSER
   for (const i of [0, 1]) for (const table of ["item", "small"]) await writes.insert(i, table);
   await cluster.agree();
   const given = Number((await cluster.node(0).rows("SELECT max(id) FROM item"))[0]?.[0]);
-  await cluster.node(0).transact(["DELETE FROM item"]);
+  await cluster.node(0).commit(["DELETE FROM item"]);
   await cluster.agree();
   for (const i of [0, 1]) {
     const file = join(cluster.dir, `${i}.db`);
@@ -128,7 +128,7 @@ test("SQ01, SQ07: two nodes that are cut off give distinct keys, also after a cr
   network.heal();
   await cluster.meet();
   await Promise.all([0, 1].map((i) => writes.insert(i, "wide", 5000)));
-  await cluster.node(0).transact(["SELECT setval('small_id_seq', 32766)"]);
+  await cluster.node(0).commit(["SELECT setval('small_id_seq', 32766)"]);
   await cluster.agree();
   const last = await Promise.all([0, 1].map((i) => writes.attempt(i, "small", 1)));
   expect(last.sort()).toEqual(["ok", expect.stringContaining("no other node can spare one")]);

@@ -23,7 +23,7 @@ function operate(cluster: LocalCluster) {
   const found = async (i: number, key: string) => {
     const node = await restart(i, [i]);
     await unready(i).toBe(null);
-    await node.transact([`INSERT INTO kv VALUES ('${key}', '')`]);
+    await node.commit([`INSERT INTO kv VALUES ('${key}', '')`]);
     return node;
   };
   return { restart, unready, keys, found };
@@ -48,7 +48,7 @@ test("LN01: a stranger's delete is refused, and so is its voter's file without t
   const cluster = await plannedCluster({ nodes: 2, settings });
   const { restart, unready, keys, found } = operate(cluster);
   const [, stranger] = await Promise.all([found(0, "a"), found(1, "a")]);
-  await stranger.transact(["DELETE FROM kv"]);
+  await stranger.commit(["DELETE FROM kv"]);
   await restart(1, [0]);
   await unready(1).toMatch(refusal);
   await restart(1, [1]);

@@ -30,7 +30,7 @@ test("pings are answered while statements never end, a client reads nothing, and
     node.transact([`INSERT INTO kv (k) ${endless}`], "?timeout=0"),
   ]).catch(String);
   await untilWriting(pinged.dbPath);
-  await peer.transact([`INSERT INTO kv (k) ${counting} SELECT x FROM c LIMIT 20000`]);
+  await peer.commit([`INSERT INTO kv (k) ${counting} SELECT x FROM c LIMIT 20000`]);
 
   await pinger.take();
   let answers = 0;

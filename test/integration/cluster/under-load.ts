@@ -40,8 +40,8 @@ export async function cutAndStorm(cluster: LocalCluster, network: BadNetwork): P
   const all = cluster.plans.map((_, i) => i);
   network.cut([all.slice(0, half), all.slice(half)]);
   const [first, last] = [cluster.node(0), cluster.node(all.length - 1)];
-  await first.transact([["INSERT INTO kept VALUES ('across', 0)", []]]);
-  await last.transact([["INSERT INTO kept VALUES ('back', 0)", []]]);
+  await first.commit([["INSERT INTO kept VALUES ('across', 0)", []]]);
+  await last.commit([["INSERT INTO kept VALUES ('back', 0)", []]]);
   const seenOn = (node: NodeProcess): Promise<unknown> =>
     node.rows("SELECT k FROM kept WHERE k IN ('across', 'back') ORDER BY k");
   // The partition lasts until failure detection has noticed it.

@@ -72,7 +72,7 @@ test("the catalog follows the agent, and what the node registered stays as it is
   expect(await health()).toEqual(first);
   mock.fault = null;
 
-  await node.transact(["DELETE FROM catalog_instances WHERE id = 'a'"]);
+  await node.commit(["DELETE FROM catalog_instances WHERE id = 'a'"]);
   expect([await round(), await health()]).toEqual([1, first]);
 
   // A check moves away from an instance that is deleted.
@@ -108,7 +108,7 @@ test("Corrosion's tables are filled as by Corrosion, without the catalog", async
   const { round, clock } = rounds(mock.address, node.api);
   const insert = "INSERT INTO consul_services (node, id, source) VALUES (?, ?, ?)";
   const host = hostname();
-  await node.transact([
+  await node.commit([
     [insert, [host, "stale", null]],
     [insert, [host, "theirs", "nomad"]],
     [insert, [host, "taken", "nomad"]],

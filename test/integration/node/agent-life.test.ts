@@ -95,7 +95,7 @@ test("a node that starts on a copy of a running node's files leaves that node al
   const [from, to] = cluster.plans.map(({ dbPath }) => `${dbPath}-progress`) as [string, string];
   copyFileSync(from, to);
   await cluster.start(1);
-  await original.transact(["INSERT INTO kv VALUES ('a', '1')"]);
+  await original.commit(["INSERT INTO kv VALUES ('a', '1')"]);
   expect(cluster.log(0)).not.toContain("the writer process exited");
 });
 
@@ -133,14 +133,14 @@ test("a transaction with an idempotency key runs once, even across a kill", asyn
 test("a new node starts from a backup of a running node", async () => {
   const cluster = await plannedCluster({ nodes: 2 });
   const node = await cluster.start(0);
-  await node.transact(["INSERT INTO kv VALUES ('a', '1')"]);
+  await node.commit(["INSERT INTO kv VALUES ('a', '1')"]);
   const file = join(cluster.dir, "copy.db");
   const backup = await patina(["backup", file, "--api-addr", node.api]);
   expect([backup.status, backup.stdout]).toEqual([
     0,
     `${file}: written; use patina restore to create a node from it\n`,
   ]);
-  await node.transact(["INSERT INTO kv VALUES ('b', '2')"]);
+  await node.commit(["INSERT INTO kv VALUES ('b', '2')"]);
 
   const running = await patina([
     "restore",
@@ -163,7 +163,7 @@ test("a new node starts from a backup of a running node", async () => {
 test("a killed node restarts, even if it was running an endless statement", async () => {
   const cluster = await plannedCluster({ nodes: 1 });
   const node = await cluster.start(0);
-  await node.transact(["INSERT INTO kv VALUES ('a', '1')"]);
+  await node.commit(["INSERT INTO kv VALUES ('a', '1')"]);
   const lost = node.post("/v1/transactions", [endless]).catch(() => null);
   await untilWriting(cluster.plans[0]?.dbPath as string);
   await node.end("SIGKILL");

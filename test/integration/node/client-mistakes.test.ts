@@ -9,7 +9,7 @@ test("a client's mistake leaves the node ready, and nothing of its transaction o
   const cluster = await startedCluster({ nodes: 2, schema });
   const node = cluster.node(0);
   const first = "INSERT INTO hits VALUES ('home', 3), ('far', -9223372036854775807)";
-  await node.transact([first], "?wait=all&wait_timeout=60");
+  await node.commit([first], "?wait=all&wait_timeout=60");
   const mistakes: readonly (readonly [sql: string, ...parameters: unknown[]])[] = [
     ["UPDATE hits SET n = n * 1.1 WHERE page = 'home'"],
     ["UPDATE hits SET n = 5 WHERE page = 'far'"],

@@ -17,7 +17,7 @@ const settingsOf = (cluster: LocalCluster, i: number): string =>
 
 async function backedUp(cluster: LocalCluster, place: readonly string[]): Promise<void> {
   const node = await cluster.start(0, place);
-  await node.transact([fill]);
+  await node.commit([fill]);
   await expect.poll(() => cluster.node(0).metric("patina_backups_total")).toBe(1);
   expect(await cluster.node(0).metric("patina_backup_timestamp_seconds")).toBeGreaterThan(1.7e9);
   expect(await cluster.node(0).metric("patina_backup_failing")).toBe(0);

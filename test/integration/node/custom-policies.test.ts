@@ -36,13 +36,13 @@ test("CR31, CR33: a joined cell survives a wrong module, a purge, a snapshot and
   const stream = await first.post("/v1/subscriptions", "SELECT tags FROM photo WHERE id = 1");
   const lines = (stream.body as ReadableStream<Uint8Array>).getReader();
   onTestFinished(() => lines.cancel().catch(() => {}));
-  await first.transact([add("a")]);
-  await first.transact([add("b")]);
+  await first.commit([add("a")]);
+  await first.commit([add("b")]);
   for (let seen = ""; !seen.includes(JSON.stringify('{"a":"red","b":"red"}')); )
     seen += Buffer.from((await lines.read()).value as Uint8Array).toString();
 
   // The nodes hold back each other's writes, which makes them concurrent.
-  await cluster.node(1).transact([add("c")]);
+  await cluster.node(1).commit([add("c")]);
   const mismatch = /merge policy tags has version (\w+) here, not (\w+)/;
   await expect.poll(() => cluster.log(0), patience).toMatch(mismatch);
   await shows(0, "a", "b");
@@ -61,7 +61,7 @@ test("CR31, CR33: a joined cell survives a wrong module, a purge, a snapshot and
     .transact([
       "WITH RECURSIVE s(i) AS (SELECT 2 UNION ALL SELECT i + 1 FROM s WHERE i < 3000) INSERT INTO photo SELECT i, '{}' FROM s",
     ]);
-  await cluster.node(0).transact(["DELETE FROM photo WHERE id > 1"]);
+  await cluster.node(0).commit(["DELETE FROM photo WHERE id > 1"]);
   const rounds = async () =>
     Math.max(
       ...(await Promise.all(cluster.nodes.map((node) => node.metric("patina_collections_total")))),
@@ -79,7 +79,7 @@ test("CR31, CR33: a joined cell survives a wrong module, a purge, a snapshot and
   expect(await patina(["restore", backup, "-c", configFile])).toMatchObject({ status: 0 });
   const lacking = await cluster.start(2, [...seed, "--set", "db.merge_modules="]);
   await cluster.agree();
-  await cluster.node(0).transact([add("d")]);
+  await cluster.node(0).commit([add("d")]);
   await expect
     .poll(async () => (await lacking.status()).db.quarantined_for?.join(), patience)
     .toContain("not loaded");

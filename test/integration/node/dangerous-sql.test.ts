@@ -41,7 +41,7 @@ test("neither the API nor the command line lets dangerous SQL through, virtual t
   outside.close();
 
   const node = await cluster.start(0, args);
-  await node.transact([["INSERT INTO kv VALUES ('a', '1')", []]]);
+  await node.commit([["INSERT INTO kv VALUES ('a', '1')", []]]);
   for (const sql of dangerous) {
     for (const door of ["/v1/transactions", "/v1/queries"]) {
       const answer = await node.post(door, door === "/v1/queries" ? sql : [sql]);

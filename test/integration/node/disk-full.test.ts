@@ -23,7 +23,7 @@ test("a full disk stops one node's writes, not the cluster", needsSmallDisk, asy
     cluster.start(1, ["--set", `db.path=${join(mounted, "n1.db")}`]),
     cluster.start(2),
   ]);
-  await a.transact([["INSERT INTO kv VALUES ('first', '1')", []]], "?wait=all&wait_timeout=60");
+  await a.commit([["INSERT INTO kv VALUES ('first', '1')", []]], "?wait=all&wait_timeout=60");
   const half = "x".repeat(512 * 1024);
   for (let i = 0; i < 40; i++) {
     const { version } = await a.transact([["INSERT INTO kv VALUES (?, ?)", [`big${i}`, half]]]);
@@ -143,7 +143,7 @@ test(
     const kept = join(cluster.dir, "kept");
     mkdirSync(kept);
     const node = await cluster.start(0, ["--set", `backup.target=${kept}`]);
-    await node.transact(["INSERT INTO kv VALUES ('large', hex(randomblob(2000000)))"]);
+    await node.commit(["INSERT INTO kv VALUES ('large', hex(randomblob(2000000)))"]);
     await expect.poll(() => cluster.log(0)).toContain("a backup was made");
     const file = join(cluster.dir, "copy.db");
     expect((await node.post("/v1/backup", { path: file })).status).toBe(200);

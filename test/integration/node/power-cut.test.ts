@@ -106,7 +106,7 @@ describe("a power cut", skipFor(whyNoRecordedDisk()), () => {
       env: disk.environment,
     });
     onTestFinished(() => running.poke("SIGKILL"));
-    await running.transact(["INSERT INTO kv VALUES ('a', '1')"]);
+    await running.commit(["INSERT INTO kv VALUES ('a', '1')"]);
     const run = async (...args: string[]): Promise<void> => {
       const { status, stderr } = await patina([...args, "--quiet"], { env: disk.environment });
       expect([status, stderr]).toEqual([0, ""]);

@@ -37,7 +37,7 @@ test("is looked at, given certificates, backed up and restored from a shell that
   const options = { name: "n0", configFile: at("etc/node.toml"), logFile: at("log"), env };
   const node = await NodeProcess.start(options);
   onTestFinished(() => node.poke("SIGKILL"));
-  await node.transact(["INSERT INTO kv VALUES ('a', '1')"]);
+  await node.commit(["INSERT INTO kv VALUES ('a', '1')"]);
   const run = async (...args: string[]): Promise<readonly [number | null, string]> => {
     const { status, stdout, stderr } = await patina([...args, "-c", "../etc/node.toml"], {
       cwd: at("shell"),
@@ -84,7 +84,7 @@ test("stops cleanly even if the span collector does not answer", async () => {
     settings: { "telemetry.otlp_endpoint": endpoint },
   });
   const node = await cluster.start(0);
-  await node.transact(["INSERT INTO kv VALUES ('a', '1')"]);
+  await node.commit(["INSERT INTO kv VALUES ('a', '1')"]);
   expect(await node.end("SIGTERM")).toEqual({ code: 0, signal: null });
   const db = new Database(cluster.plans[0]?.dbPath, { readonly: true });
   expect(db.prepare("SELECT clean FROM patina_state").pluck().get()).toBe(1);
@@ -122,7 +122,7 @@ test(
       under,
     });
     onTestFinished(() => node.poke("SIGKILL"));
-    await node.transact(["INSERT INTO kv VALUES ('a', '1')"]);
+    await node.commit(["INSERT INTO kv VALUES ('a', '1')"]);
     for (const name of ["closed/copy.db", "shared/copy.db"]) {
       const { status, stderr } = await patina(["backup", at(name), "-c", configFile]);
       expect([status, stderr]).toEqual([0, ""]);

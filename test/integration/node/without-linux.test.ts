@@ -43,7 +43,7 @@ describe("without /proc, setpriv and 127.0.0.2", needs("ps", "bash"), () => {
     };
 
     const first = await cluster.start(0, [], { env });
-    await first.transact(["INSERT INTO kv VALUES ('a', '')"]);
+    await first.commit(["INSERT INTO kv VALUES ('a', '')"]);
     const endless =
       "WITH RECURSIVE c(i) AS (SELECT 1 UNION ALL SELECT i FROM c) SELECT count(*) FROM c";
     first.transact([`INSERT INTO kv VALUES ('b', (${endless}))`]).catch(() => {});
@@ -51,7 +51,7 @@ describe("without /proc, setpriv and 127.0.0.2", needs("ps", "bash"), () => {
     await end("SIGKILL");
 
     const second = await cluster.start(0, [], { env });
-    await second.transact(["INSERT INTO kv VALUES ('c', '')"]);
+    await second.commit(["INSERT INTO kv VALUES ('c', '')"]);
     expect((await run("query", "SELECT k FROM kv ORDER BY k")).stdout).toBe("a\nc\n");
     expect(await run("backup", join(folder, "backup.db"))).toMatchObject({ status: 0 });
     expect(await run("reload")).toMatchObject({ status: 0 });

@@ -111,7 +111,7 @@ test("a real node has every series of the rules and the dashboard", {
     schema: "CREATE TABLE item (id SERIAL PRIMARY KEY, v TEXT);",
     settings: { "backup.target": ".", "issuer.key_file": "ca.key" },
   });
-  await cluster.node(0).transact(["INSERT INTO item (v) VALUES ('x')"]);
+  await cluster.node(0).commit(["INSERT INTO item (v) VALUES ('x')"]);
   const config = {
     global: { scrape_interval: "1s", evaluation_interval: "1s" },
     rule_files: [rulesFile],

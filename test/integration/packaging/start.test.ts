@@ -29,7 +29,7 @@ test("a node that has answered a write and a query has loaded few files, and no 
   const env = { NODE_OPTIONS: `--import=${hook.href}`, PATINA_TEST_LOADS: cluster.dir };
   const node = await cluster.start(0, [], { env });
   await cluster.meet();
-  await node.transact(["INSERT INTO t VALUES (1)"]);
+  await node.commit(["INSERT INTO t VALUES (1)"]);
   expect(await node.rows("SELECT sum(id) FROM t")).toEqual([[1]]);
 
   const answeredMs = Date.now();

@@ -207,7 +207,7 @@ test("a row written over HTTP on another node reads right here, and is announced
     .on("notification", ({ payload }) => heard.push(JSON.parse(payload ?? "")))
     .query("LISTEN samples");
   const values = [5, true, 2, "2024-02-29T13:34:56.789+01:00", '{"b":1,"a":2}'];
-  await other.transact([
+  await other.commit([
     ["INSERT INTO samples (id, flag, ratio, at, doc) VALUES (?, ?, ?, ?, ?)", values],
   ]);
   await expect.poll(() => heard).toEqual([{ type: "insert", key: [5] }]);

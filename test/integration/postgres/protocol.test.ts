@@ -254,7 +254,7 @@ describe("LISTEN", () => {
   test("a table's channel carries its updates", async () => {
     const listener = await open();
     await listener.ask("LISTEN accounts");
-    await cluster.node(0).transact(["INSERT INTO accounts (id) VALUES (7)"]);
+    await cluster.node(0).commit(["INSERT INTO accounts (id) VALUES (7)"]);
     expect(await listener.next()).toBe('notified accounts {"type":"insert","key":[7]}');
   });
 });

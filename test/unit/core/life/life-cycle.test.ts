@@ -1,7 +1,7 @@
 /** The life cycle beside real replicas. */
 import { describe, expect, test } from "vitest";
 import { handOverMs } from "../../../../core/life/departure.ts";
-import { LifeCycle } from "../../../../core/life/life-cycle.ts";
+import { holdWritesMs, LifeCycle } from "../../../../core/life/life-cycle.ts";
 import { createRng } from "../../../../sim/kernel/rng.ts";
 import { Cluster, identityOf } from "../node/cluster.ts";
 
@@ -147,6 +147,12 @@ describe("arrival", () => {
     lists.split(" ").forEach((list, n) => fleet.arrive(n, list.split("").map(Number)));
     expect(fleet.pass((afterSec ?? 120) * 1000).join()).not.toContain("ready");
     for (const phases of fleet.pass(3000)) expect(phases.endsWith("ready")).toBe(afterSec !== null);
+  });
+
+  test("RD04: a first seed that starts alone is ready seconds before it would refuse a held write", () => {
+    const fleet = new Fleet(0);
+    fleet.arrive(0, [0, 1, 2]);
+    expect(fleet.pass(holdWritesMs - 3000)).toEqual(["joining ready"]);
   });
 });
 
