@@ -1,5 +1,6 @@
 /** Runs a custom failure detector in place of the probe cycle (SW40). Rumors, refutation and joining stay as they are. */
 import type { Address } from "../base/ids.ts";
+import { nearest } from "../base/nearest.ts";
 import { decodeUtf8, encodeUtf8 } from "../base/utf8.ts";
 import type { Effect, Now } from "../node/event.ts";
 import { envelopeBytes, wireVersion } from "../wire/envelope.ts";
@@ -10,6 +11,7 @@ import type { Detector, DetectorNode, DetectorSetup } from "./detector.ts";
 import type { Prober } from "./prober.ts";
 
 const longestMs = 86_400_000;
+const handlers = ["tick", "heard", "message", "suspicionMs"] as const;
 
 export class OwnDetector {
   readonly #setup: DetectorSetup;
@@ -40,11 +42,7 @@ export class OwnDetector {
     this.#handle("detector", now, out, () => {
       const made = this.#setup.make(this.#api());
       if (made === null) return;
-      if (typeof made?.tick !== "function")
-        throw new Error("must return an object with a function tick(), or null");
-      for (const name of ["tick", "heard", "message", "suspicionMs"] as const)
-        if (made[name]?.constructor.name === "AsyncFunction")
-          throw new Error(`${name} must not be async`);
+      checkHandlers(made);
       this.#tickMs = checkedMs(made.tickMs ?? context.config.periodMs, 1, "tickMs");
       this.#detector = made;
       if (made.suspicionMs !== undefined) this.#claims.ownTimeout = this.#suspicionMs.bind(this);
@@ -163,6 +161,20 @@ export class OwnDetector {
       },
       suspect: (member) => towards(member, (now, slot, out) => this.#claims.accuse(now, slot, out)),
     };
+  }
+}
+
+function checkHandlers(detector: Detector): void {
+  if (typeof detector?.tick !== "function")
+    throw new Error("must return an object with a function tick(), or null");
+  for (const name of handlers)
+    if (detector[name]?.constructor.name === "AsyncFunction")
+      throw new Error(`${name} must not be async`);
+  // A detector may have helpers of its own, so only a name that resembles a missing handler is a mistake.
+  const missing = handlers.filter((name) => detector[name] === undefined);
+  for (const [name, value] of Object.entries(detector)) {
+    const meant = typeof value === "function" ? nearest(name, missing) : null;
+    if (meant !== null) throw new Error(`no such handler: ${name}; did you mean ${meant}?`);
   }
 }
 

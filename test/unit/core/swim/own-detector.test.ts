@@ -67,6 +67,8 @@ test.each<[string, DetectorSetup["make"]]>([
   ["tickMs must be from 1", () => ({ tickMs: 0, tick() {} })],
   ["a function tick()", () => ({}) as never],
   ["must not be async", () => ({ async tick() {} }) as never],
+  ["did you mean heard?", () => ({ tick() {}, hear() {} })],
+  ["did you mean message?", () => ({ tick() {}, onMessage() {} })],
   ["exceed a datagram", (node) => ({ tick: () => node.send("n0", "x".repeat(1200)) })],
   ["not NaN", (node) => ({ ...accrual.make(node)!, suspicionMs: () => NaN })],
 ])("SW40: SWIM takes over from a faulty detector: %s", (text, make) => {
