@@ -1,7 +1,7 @@
 /** Commander's `Command`, with what all of Patina's commands share. */
 import { Command } from "commander";
 import type { ExitCode } from "./exit-codes.ts";
-import { repeated } from "./options.ts";
+import { repeated, wholeNumber } from "./options.ts";
 import type { Terminal } from "./terminal.ts";
 
 /** Adds one command to the program. */
@@ -71,6 +71,16 @@ export class PatinaCommand extends Command {
       "override a setting of the files and the environment; may be repeated",
       repeated,
     );
+  }
+
+  /** For commands that serve a web page. */
+  pageOptions(): this {
+    return this.option(
+      "--port <N>",
+      "the port to listen on; 0 picks a free one",
+      wholeNumber("--port", 0, 65_535),
+      0,
+    ).option("--host <ADDRESS>", "the address to listen on", "127.0.0.1");
   }
 
   /** Loads the command's code only when it runs, so that `--help` and a mistyped option answer at once. */

@@ -1,6 +1,5 @@
 /** `patina replay`. */
 import type { AddCommand } from "../common/patina-command.ts";
-import { wholeNumber } from "../common/options.ts";
 
 export const add: AddCommand = (program) => {
   program
@@ -19,13 +18,7 @@ export const add: AddCommand = (program) => {
       "show the live trace of these comma-separated nodes instead of a file",
     )
     .option("--token <TOKEN>", "API token for --live (default: PATINA_TOKEN)")
-    .option(
-      "--port <N>",
-      "the port to listen on; 0 picks a free one",
-      wholeNumber("--port", 0, 65_535),
-      0,
-    )
-    .option("--host <ADDRESS>", "the address to listen on", "127.0.0.1")
+    .pageOptions()
     .outputOptions("print one JSON object with the address")
     .examples(
       "patina sim split-heal --seed 42 --trace run.ndjson.gz && patina replay run.ndjson.gz",
