@@ -31,6 +31,8 @@ export interface ShrinkOptions
 export interface ShrinkProgress {
   readonly runs: number;
   readonly size: ScenarioSize;
+  /** The smallest failing scenario so far. */
+  readonly scenario?: Scenario;
 }
 
 export interface ScenarioSize {
@@ -189,7 +191,7 @@ class Search {
   #failingRun(candidate: Scenario): Run | null {
     if (this.spent >= 1) return null;
     const run = this.#createRun(candidate, false);
-    this.#options.progress?.({ runs: this.runs, size: sizeOf(this.best) });
+    this.#options.progress?.({ runs: this.runs, size: sizeOf(this.best), scenario: this.best });
     if (this.#wanted.check.startsWith("finally:")) run.step(Infinity);
     while (!run.done && this.#violationIn(run) === undefined) run.step(run.nowUs + sliceUs);
     this.#events += run.world.kernel.taken;

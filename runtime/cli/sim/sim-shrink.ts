@@ -1,9 +1,10 @@
 /** `patina sim --shrink FILE`: from a failing run to a small scenario file that still fails. */
-import { writeFileSync } from "node:fs";
+import { statSync, writeFileSync } from "node:fs";
 import { shellWord } from "../../../core/base/shell-word.ts";
 import { shrinkWith } from "../../../sim/shrink/shrink.ts";
 import type { ScenarioSize, ShrinkProgress } from "../../../sim/shrink/shrink.ts";
 import { createRun } from "../../../sim/run/run.ts";
+import type { Scenario } from "../../../sim/scenario/scenario.ts";
 import { shortStory } from "../../lab/run/short-story.ts";
 import { guardFor } from "../../lab/run/guard.ts";
 import { formatCount, plural } from "../common/format.ts";
@@ -21,10 +22,17 @@ export async function shrinkRun(
 ): Promise<void> {
   const { scenario, newModule } = await runSeed(plan, seed, { trace: null, dump: null });
   let shownMs = 0;
-  const progress = ({ runs, size }: ShrinkProgress): void => {
+  let saved: Scenario | undefined;
+  const save = (best: Scenario | undefined): void => {
+    if (best !== saved) writeFileSync(file, `${JSON.stringify(best, null, 2)}\n`);
+    saved = best;
+  };
+  const progress = ({ runs, size, scenario: best }: ShrinkProgress): void => {
     const nowMs = performance.now();
     if (nowMs - shownMs < 80) return;
     shownMs = nowMs;
+    // So that Ctrl-C keeps what has been reached. A pipe must get only the result.
+    if (statSync(file, { throwIfNoEntry: false })?.isFile() !== false) save(best);
     terminal.progress(`shrinking: ${formatCount(runs)} runs, down to ${sizeText(size)}`);
   };
   const [use, guard] = [newModule(), guardFor(scenario.nodes.length)];
@@ -36,7 +44,7 @@ export async function shrinkRun(
     terminal.talk("nothing to shrink: no check failed");
     return;
   }
-  writeFileSync(file, `${JSON.stringify(shrunk.scenario, null, 2)}\n`);
+  save(shrunk.scenario);
   terminal.talk(
     `shrunk in ${plural(shrunk.runs, "run")} to ${sizeText(shrunk.size)} that still break ${shrunk.check}: ${file}`,
   );

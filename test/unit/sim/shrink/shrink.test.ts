@@ -46,6 +46,20 @@ test("SI26: a store that forgets deletes is shown by a few writes on two nodes",
   expect(runScenario(parsed.scenario, { seed: "shrink" }).ok).toBe(true);
 });
 
+test("SI26: each scenario that is reported on the way fails by itself", () => {
+  const storeFactory = forgetsDeletes(isDelete);
+  const reported = new Set<Scenario>();
+  shrink(nemesis(), {
+    seed: "shrink",
+    storeFactory,
+    maxRuns: 6,
+    progress: ({ scenario }) => reported.add(scenario!),
+  });
+  expect(reported.size).toBeGreaterThan(1);
+  for (const scenario of reported)
+    expect(runScenario(scenario, { seed: scenario.seed!, storeFactory }).ok).toBe(false);
+});
+
 test("SI26: a run that does not fail is not shrunk", () => {
   expect(shrink({ ...nemesis(), durationMs: 3000, faults: [] }, { seed: "fine" })).toBeNull();
 });
