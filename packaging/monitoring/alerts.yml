@@ -63,7 +63,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} receives writes late"
           description: >-
-            `patina sync-state` shows the lag of each author. If one stands out, check its clock and network. If all do,
+            `patina sync-state` shows the lag of each actor. If one stands out, check its clock and network. If all do,
             this node's disk or CPU is too slow for the cluster's writes.
       - alert: PatinaPeerStalled
         expr: patina_transport_stalled_peers > 0

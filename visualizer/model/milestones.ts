@@ -114,7 +114,7 @@ export function milestoneTitle(trace: Trace, i: number): string | null {
     case Kind.snapshot:
       return `${name} is rebuilt from a snapshot of ${nodeName(trace, trace.peer[i] as number)}`;
     case Kind.restart:
-      return isRebuild(trace, i) ? `${name} continues from the snapshot, as a new author` : null;
+      return isRebuild(trace, i) ? `${name} continues from the snapshot, as a new actor` : null;
     case Kind.move:
       return `${name} has moved to region ${String(field("region"))}`;
     default:

@@ -14,7 +14,7 @@ export const add: AddCommand = (program) => {
     )
     .option(
       "--join <ADDRESS,…>",
-      "members to join through, as HOST or HOST:PORT; at later starts, further seeds",
+      "members to join through, as HOST or HOST:PORT; at later starts, further bootstrap nodes",
     )
     .option("--token <TOKEN>", "join token (default: PATINA_JOIN_TOKEN)")
     .option(

@@ -32,7 +32,7 @@ export function formerSignatures(path: string, { gossip }: NodeConfig): string |
     throw error;
   }
   if (former === 0) return null;
-  const who = former === 1 ? "one author" : `${former} authors`;
+  const who = former === 1 ? "one actor" : `${former} actors`;
   return (
     `${who} signed under an authority that ${tls.caFile} does not contain: their rows are ` +
     "kept, and joining nodes copy them from members"

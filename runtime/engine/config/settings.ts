@@ -255,7 +255,7 @@ export const settings: Readonly<Record<string, Setting>> = {
     form: "list",
     schema: v.array(hostPort, 'must be a list of "host:port"'),
     initial: [],
-    about: "seeds in another cluster, whose rows are to be merged with this one's",
+    about: "bootstrap nodes in another cluster, whose rows are to be merged with this one's",
   },
   "gossip.cluster_id": {
     form: "number",
@@ -323,7 +323,7 @@ export const settings: Readonly<Record<string, Setting>> = {
     form: "flag",
     schema: flag,
     initial: true,
-    about: "with TLS: changes carry their author's signature and are checked",
+    about: "with TLS: changes carry their actor's signature and are checked",
   },
   "gossip.auto_renew": {
     form: "flag",

@@ -177,7 +177,7 @@ export class NodeMetrics {
     this.#set("patina_apply_queue", "Received changes that wait to be applied.", status.queueSize);
     this.#set(
       "patina_propagation_lag_p99_seconds",
-      "Time from the commit on another node to the apply here, 99th percentile over all authors.",
+      "Time from the commit on another node to the apply here, 99th percentile over all actors.",
       status.p99Lag,
     );
     this.#set("patina_db_bytes", "Size of the database file.", db.bytes);
@@ -209,7 +209,7 @@ export class NodeMetrics {
         this.#written.inc({ table, source }, count);
     const states = this.#labelled("patina_members", "Members by state.", ["state"]);
     for (const [state, count] of Object.entries(members)) states.set({ state }, count);
-    const heads = this.#labelled("patina_head_version", "Highest version held of each author.", [
+    const heads = this.#labelled("patina_head_version", "Highest version held of each actor.", [
       "actor",
     ]);
     for (const [actor, version] of Object.entries(status.heads)) heads.set({ actor }, version);
@@ -262,12 +262,12 @@ export class NodeMetrics {
   #takeLag(lag: NodeStatus["lag"]): void {
     const seconds = this.#labelled(
       "patina_peer_lag_seconds",
-      "Time from a version's commit on its author until it is applied here.",
+      "Time from a version's commit on another node until it is applied here.",
       ["actor", "quantile"],
     );
     const behind = this.#labelled(
       "patina_peer_versions_behind",
-      "Known versions of an author that this node has not applied yet.",
+      "Known versions of an actor that this node has not applied yet.",
       ["actor"],
     );
     for (const { actorId: actor, p50, p99, versionsBehind } of lag) {

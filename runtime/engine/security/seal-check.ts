@@ -37,7 +37,7 @@ interface Entry extends Omit<Signed, "bytes"> {
 
 /** The reason for rejecting a version that may yet be valid. The peer that sent it is not penalized. */
 export const unconfirmed =
-  "it is signed under a former authority, and neither its author nor a second member has offered it";
+  "it is signed under a former authority, and neither the node that wrote it nor a second member has offered it";
 
 /** The verdict on a chunk that cannot be checked until its author's credential arrives. */
 export const unknownKey = "it is signed with an unknown key";
@@ -130,7 +130,7 @@ export class SealCheck {
     const isRegional = this.#options.regionalOf?.(owner.actor) === chunk.actor;
     const author = isRegional ? { ...owner, actor: chunk.actor } : owner;
     if (author.actor !== chunk.actor)
-      return `it is signed by ${author.name}, who is not its author`;
+      return `it is signed by ${author.name}, which did not write it`;
     if (author.former && !mayTake(author, chunk.version)) return unconfirmed;
     const { clusterId, giveWay } = this.#options;
     const signed = { seal, author, bytes: chunk.seal };

@@ -24,7 +24,7 @@ export class Backlog {
     const isSlow = missing > usualBacklog && p99Lag * 1000 >= longWaitMs;
     if (!isStuck && !isSlow) return [];
     const remedy =
-      "see patina sync-state for their authors; reconnect a member that has them, or check this node's disk and CPU";
+      "see patina sync-state for their actors; reconnect a member that has them, or check this node's disk and CPU";
     return [
       problem("versions_missing", `the node is ${plural(missing, "version")} behind`, remedy),
     ];

@@ -137,7 +137,7 @@ function overStamp(winner: Candidate, rival: Candidate): string {
   if (apart > 0) {
     const order =
       winner.committedAt < rival.committedAt
-        ? ` (although ${winner.name} was written earlier: its author's clock was ahead)`
+        ? ` (although ${winner.name} was written earlier: its node's clock was ahead)`
         : "";
     return `${over}, but its stamp is ${formatDuration(apart * 1000)} older, and the later stamp wins${order}.`;
   }
@@ -156,7 +156,7 @@ function whoKnew(
   winner: Candidate,
   rival: Candidate,
 ): string {
-  if (winner.actor === rival.actor) return "One author wrote both, one after the other.";
+  if (winner.actor === rival.actor) return "One node wrote both, one after the other.";
   const knew = (one: Candidate, other: Candidate): boolean => {
     const commit = versions.commit[one.version] as number;
     return holds(heldSince(held, one.author, commit), other.version, commit);
@@ -165,7 +165,7 @@ function whoKnew(
   // A write normally has a later stamp than those its author held; a badly skewed clock may break
   // that.
   if (knew(rival, winner)) return `${rival.name} was written by a node that had ${winner.name}.`;
-  return "They were concurrent: neither author had the other's write.";
+  return "They were concurrent: neither node had the other's write.";
 }
 
 /** At most this many missing writes are described in sentences; the table lists them all. */

@@ -41,7 +41,7 @@ export class Authorship {
     store.renew(sinceMs, (answer) => {
       if (answer.type !== "renewed") {
         const description = answer.type === "failed" ? answer.why : answer.type;
-        this.#failed(`could not switch to a new author id: ${description}`);
+        this.#failed(`could not switch to a new actor: ${description}`);
         return;
       }
       const { actor, credential } = answer;

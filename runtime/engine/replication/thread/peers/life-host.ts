@@ -44,7 +44,7 @@ const expiredMessage =
 const unmetMessage =
   "some members known before the restart have not been seen yet: wait=decided answers 202 until they are";
 const foundedMessage =
-  "the node begins without some seeds or members, which have not answered: if they hold data, start them before clients write here";
+  "the node begins without some bootstrap nodes or members, which have not answered: if they hold data, start them before clients write here";
 
 export class LifeHost {
   readonly life: LifeCycle;
@@ -125,7 +125,7 @@ export class LifeHost {
             ? { type: "seeds", seeds }
             : { type: "start", seeds, known, absent, former, retired },
         );
-        if (begun) reports.log("info", "the seeds have changed", { seeds });
+        if (begun) reports.log("info", "the bootstrap addresses have changed", { seeds });
         begun = true;
       },
       failing: (name, why) => {

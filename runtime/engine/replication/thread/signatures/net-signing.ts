@@ -31,12 +31,12 @@ export function makeSigning(
     },
     unproven: ({ address, name }) => {
       const message =
-        "a peer has not sent an author's credential; its versions will be fetched again";
+        "a peer has not sent an actor's credential; its versions will be fetched again";
       parts.reports.rareLog("warn", message, { from: address, name });
     },
     tooManyMarkers: () => {
       const message =
-        "too many overwritten versions wait for a second peer to confirm them; if this node does not catch up, start their author or another node that has them";
+        "too many overwritten versions wait for a second peer to confirm them; if this node does not catch up, start the node that wrote them or another that has them";
       parts.reports.rareLog("warn", message, {});
     },
     others: (ofRegion = false) => {

@@ -91,7 +91,7 @@ describe("seals", () => {
     expect(await check.check([sealed(signer, own), here, there])).toEqual([
       null,
       null,
-      expect.stringContaining("not its author"),
+      expect.stringContaining("did not write it"),
     ]);
   });
 
@@ -149,7 +149,7 @@ describe("seals", () => {
       "it is not signed",
       "its signature has an unknown format",
       "it is signed with an unknown key",
-      "it is signed by alice, who is not its author",
+      "it is signed by alice, which did not write it",
       "it is signed with an unknown key",
       "it is signed with an unknown key",
     ]);
