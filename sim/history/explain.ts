@@ -20,12 +20,14 @@ const maxNamed = 12;
  * @param stuckAt the time that the search did not get past
  * @param isWrong whether a history is proved not linearizable
  * @param given each call as the user wrote it
+ * @param failed the calls that were reported to have had no effect
  */
 export function explain(
   calls: readonly Interval[],
   stuckAt: number,
   isWrong: (calls: readonly Interval[]) => boolean,
   given: (call: Interval) => Operation,
+  failed: readonly Operation[],
 ): Verdict {
   const answered = calls.filter(({ outcome }) => outcome === "ok").sort((a, b) => a.end - b.end);
   const weakened = calls.map(
@@ -53,12 +55,12 @@ export function explain(
   const isFew = needed.length < maxNamed;
   const culprit = isFew || length < answered.length ? last : (answered[passed] as Interval);
   const name = (call: Interval): string => `call ${call.id} (${operationText(given(call))})`;
-  const say = (reason: string, others: readonly Interval[]): Verdict =>
-    violation(
-      `impossible ${culprit.op}`,
-      `not linearizable: ${reason}`,
-      [...others, culprit].map(given),
-    );
+  const say = (reason: string, others: readonly Interval[], ...more: Operation[]): Verdict =>
+    violation(`impossible ${culprit.op}`, `not linearizable: ${reason}`, [
+      ...others.map(given),
+      ...more,
+      given(culprit),
+    ]);
   if (!isFew) {
     const near = answered.filter((call) => call !== culprit && call.end <= culprit.end);
     const shown = near.slice(-5);
@@ -68,6 +70,17 @@ export function explain(
     );
   }
   const [other] = needed;
+  const source = sourceOf(culprit, calls);
+  const refused = sourceOf(
+    culprit,
+    failed.filter(({ key }) => isEqual(key, culprit.key)),
+  );
+  if (other === undefined && source === undefined && refused !== undefined)
+    return say(
+      `${name(culprit)} shows the value of call ${refused.id}, which failed; a call that may still take effect must report an unknown outcome`,
+      [],
+      refused,
+    );
   if (other === undefined)
     return say(
       `${name(culprit)} is impossible, whichever of the calls that began before it ended took effect`,
@@ -77,7 +90,6 @@ export function explain(
   const reason = isAfter
     ? `${name(culprit)} is impossible after ${name(other)}, which ended before it began`
     : `no order of calls ${needed.map(({ id }) => id).join(", ")} and ${culprit.id} fits their results and times`;
-  const source = sourceOf(culprit, calls);
   if (source === undefined || needed.includes(source))
     return say(`${reason}, whatever the other calls did`, needed);
   return say(
@@ -87,7 +99,10 @@ export function explain(
 }
 
 /** The last call that wrote the value which another returned. A reader looks for it, though the proof may not need it. */
-function sourceOf(reader: Interval, calls: readonly Interval[]): Interval | undefined {
+function sourceOf<Call extends Operation>(
+  reader: Interval,
+  calls: readonly Call[],
+): Call | undefined {
   if ((reader.result ?? null) === null || (reader.value ?? null) !== null) return undefined;
   return calls.findLast(({ op, value, result, start }) => {
     const isWrite = ["write", "cas", "enqueue"].includes(op) && result !== false;

@@ -65,7 +65,8 @@ export function checkLinearizable<State>(
       left -= meter.steps + some.length;
       return typeof found === "object";
     };
-    return explain(calls, stuck.end, isWrong, (call) => given.get(call) as Operation);
+    const failed = operations.filter(({ outcome }) => outcome === "fail");
+    return explain(calls, stuck.end, isWrong, (call) => given.get(call) as Operation, failed);
   };
   let parts = own.byKey === true ? [...groupBy(all, ({ key }) => key).values()] : [all];
   let left = budget;

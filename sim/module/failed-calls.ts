@@ -8,6 +8,7 @@ const leastShare = 0.1;
 const enoughForWorkload = 20;
 /** Fewer calls of one op may all fail by chance. */
 const leastOfOp = 10;
+const casHint = " (if the protocol has no cas, give its workload the option cas: false)";
 
 /** Describes the calls that failed; null if enough succeeded. */
 export function failedCalls(history: readonly Call[], hasWorkload: boolean): string | null {
@@ -21,7 +22,10 @@ export function failedCalls(history: readonly Call[], hasWorkload: boolean): str
   if (calls.length > 0 && (ok === 0 || isFew)) return describe(calls, "calls");
   for (const [op, some] of groupBy(calls, (call) => call.data?.op ?? call.op)) {
     const least = some[0]?.op === "execute" ? 1 : leastOfOp;
-    if (some.length >= least && !some.some(isOk)) return describe(some, `calls of ${op}`);
+    if (some.length >= least && !some.some(isOk)) {
+      const hint = hasWorkload && some[0]?.data?.op === "cas" ? casHint : "";
+      return describe(some, `calls of ${op}`) + hint;
+    }
   }
   return null;
 }
@@ -36,7 +40,12 @@ function failureOf({ answer }: Call): Failure | null {
 
 function describe(calls: readonly Call[], what: string): string {
   const failed = calls.filter((call) => !isOk(call));
-  const errors = groupBy(failed, (call) => failureOf(call)?.error ?? "no answer");
+  // A redirect only leads to the node at which the call fails.
+  const direct = failed.filter((call) => failureOf(call)?.redirect === undefined);
+  const errors = groupBy(
+    direct.length > 0 ? direct : failed,
+    (call) => failureOf(call)?.error ?? "no answer",
+  );
   const [commonest] = [...errors].sort(([, a], [, b]) => b.length - a.length);
   return `${failed.length} of ${calls.length} ${what} failed, most often with ${commonest?.[0]}`;
 }

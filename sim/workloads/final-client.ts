@@ -113,7 +113,9 @@ export class FinalClient {
   }
 
   #stuck(what: string, calls: readonly Asked[]): Verdict {
-    const named = calls.slice(0, 3);
+    // A redirect only leads to the node at which the call fails.
+    const direct = calls.filter(({ redirect }) => redirect === undefined);
+    const named = (direct.length > 0 ? direct : calls).slice(0, 3);
     const errors = [...new Set(named.flatMap(({ error }) => error ?? []))].join("; ");
     const hint = errors.includes("no answer from")
       ? " (a slow protocol needs a longer timeoutMs; a handler must call reply, or be async and return a value or null)"

@@ -166,7 +166,12 @@ export class CellReader {
     const asNull = /^(?:null|nan?|n\/a|#n\/a|none|\\N|-)$/i.test(text)
       ? `--null '${text}' reads it as NULL, `
       : "";
-    throw new WrongCell(`${shownText(text)} ${what} (${asNull}--keep-text stores it as it is)`);
+    // An INTEGER PRIMARY KEY cannot hold text.
+    const isIntegerKey = this.#column.isKey && this.#kind === "integer";
+    const asText = isIntegerKey
+      ? "a key of type TEXT can hold it"
+      : "--keep-text stores it as it is";
+    throw new WrongCell(`${shownText(text)} ${what} (${asNull}${asText})`);
   }
 
   #tooLong(text: string): WrongCell {

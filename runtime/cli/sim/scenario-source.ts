@@ -117,6 +117,10 @@ function baseOf({ path, text, title }: Extract<Origin, { kind: "file" }>): Scena
     return base;
   } catch (error) {
     if (error instanceof ScenarioError) throw new CliError(exitCodes.configuration, error.message);
+    if (/\.[cm]?[jt]s$/.test(path)) {
+      const why = `${title} is a module, not a scenario; run it with --use ${title}`;
+      throw new CliError(exitCodes.configuration, why);
+    }
     const parsed = parseScenarioText(text, title);
     throw parsed.ok ? error : new CliError(exitCodes.configuration, parsed.error);
   }

@@ -82,7 +82,9 @@ export class Copy {
       if (binding.name === null || !program.isModule(binding.url)) return [local, binding] as const;
       const origin = program.exportsOf(binding.url).get(binding.name);
       if (origin) return [local, origin] as const;
-      throw new SyntaxError(`${binding.url} does not provide an export named '${binding.name}'`);
+      throw new SyntaxError(
+        `${binding.url} does not provide an export named '${binding.name}'; if it is a type, write import type`,
+      );
     });
     const steps = (bind(this.#liveObject(imports))(this.#host(url)) as ModuleBody)();
     const getters = steps.next().value as Getters;

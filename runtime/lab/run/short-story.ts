@@ -134,7 +134,7 @@ function linesOf(
         )
           .map(operationText)
           .join();
-        const end = call.answer?.ok === true ? `, at ${call.endMs?.toFixed(1)} ms` : "";
+        const end = call.answer?.ok === true ? `, answered at ${call.endMs?.toFixed(1)} ms` : "";
         return line(rank, `${call.client} asks ${name(call.node)}: ${text}${end}`);
       }
       default:

@@ -103,6 +103,11 @@ test.each([
   },
 );
 
+test("a module in the place of a scenario is answered with --use", async () => {
+  const { status, stderr } = await patina(["sim", import.meta.filename]);
+  expect([status, stderr]).toEqual([3, expect.stringContaining("run it with --use")]);
+});
+
 test("a file that is not JSON is not a scenario: exit 3", async () => {
   const file = folder.path("broken.json");
   writeFileSync(file, "{");

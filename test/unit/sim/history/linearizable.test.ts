@@ -160,3 +160,16 @@ test.each<[Model, RegExp]>([
 ])("a model that modifies its state or returns none is refused (%#)", (model, message) => {
   expect(() => checkLinearizable(model, serial({}))).toThrow(message);
 });
+
+test("a read of a value that only a failed write of its key gave names that write", () => {
+  const write = { client: "a", op: "write", value: 5, start: 0, end: 1, outcome: "fail" } as const;
+  const verdict = checkLinearizable("kv", [
+    { ...write, id: 0, key: "x" },
+    { ...write, id: 1, key: "y" },
+    { id: 2, client: "b", op: "read", key: "x", result: 5, start: 2, end: 3, outcome: "ok" },
+  ]);
+  expect(verdict).toMatchObject({
+    calls: [0, 2],
+    text: expect.stringContaining("call 0, which failed"),
+  });
+});

@@ -82,6 +82,24 @@ describe("a run that tested nothing", () => {
     expect(run(use, { ...more, expect: { allow: [reason] } }).ok).toBe(true);
   });
 
+  test("redirects do not hide why the calls failed", () => {
+    const behindRedirects = (broken: string): SimModule => ({
+      workload: "kv",
+      protocol: ({ n, disk }) => ({
+        request({ op, key, value }, reply) {
+          if (n !== 4) return reply(refusal("not the leader", { redirect: 4 }));
+          if (op === "cas" || op === broken) return reply(refusal("broken"));
+          if (op === "write") disk.set(key, value);
+          reply(disk.get(key) ?? null);
+        },
+      }),
+    });
+    const withoutCas = run(behindRedirects("cas"), { nodes: 5 });
+    expect(withoutCas.untested?.["failed-calls"]).toMatch(/with "broken".*cas: false/);
+    const { violations } = run(behindRedirects("read"), { nodes: 5 });
+    expect(violations.map(({ detail }) => detail).join()).toMatch(/no read succeeded.*: broken/);
+  });
+
   test("beside properties, a client that is cut off is a warning, unless it loops", () => {
     function* loop(client: Client) {
       for (;;) yield* client.sleep(600);
