@@ -94,7 +94,7 @@ describe("a run that tested nothing", () => {
         },
       }),
     });
-    const withoutCas = run(behindRedirects("cas"), { nodes: 5 });
+    const withoutCas = run(behindRedirects("cas"), { nodes: 5, durationMs: 20_000 });
     expect(withoutCas.untested?.["failed-calls"]).toMatch(/with "broken".*cas: false/);
     const { violations } = run(behindRedirects("read"), { nodes: 5 });
     expect(violations.map(({ detail }) => detail).join()).toMatch(/no read succeeded.*: broken/);
