@@ -1,6 +1,6 @@
 /** Lists the backups in a target, and picks the one requested. */
 import { regionText } from "../store/copies/backup-origin.ts";
-import { beginsAnew } from "./lineage.ts";
+import { beginsAnew, isBehind } from "./lineage.ts";
 import { type Head, readHead } from "./manifest.ts";
 import { BackupError, byTime, type Stored, type Target, timeOf } from "./target.ts";
 
@@ -172,8 +172,13 @@ function doubtAbout(found: ReadableBackup, earlier: readonly ReadableBackup[]): 
   }
   const last = lastReseed(due);
   const reseeded = due.find((one) => reseedOf(one) === last);
-  if (reseeded === undefined || reseeded === found) return null;
-  return `the newest backup is of a node that missed reseed ${last}, and an earlier one is of the reseeded cluster. ${choice(reseeded)}`;
+  if (reseeded !== undefined && reseeded !== found)
+    return `the newest backup is of a node that missed reseed ${last}, and an earlier one is of the reseeded cluster. ${choice(reseeded)}`;
+  const [fullest] = earlier
+    .filter(({ head }) => isBehind(found.head, head))
+    .sort((a, b) => (b.head.versions ?? 0) - (a.head.versions ?? 0));
+  if (fullest === undefined) return null;
+  return `the newest backup lacks writes that an earlier one has: ${found.head.node.name} was cut off, or had gone back to older data. ${choice(fullest)}`;
 }
 
 /**

@@ -1,13 +1,19 @@
 /**
  * Determines whether a backup continues an earlier one. A node that loses its disk starts again empty, and its backups
  * are then the newest without having any of the rows. Each head has a sample of the authors whose versions the database
- * holds: those with the smallest hashes, so that the samples of related databases overlap.
+ * holds: those with the smallest hashes, so that the samples of related databases overlap. A node that is cut off
+ * also goes on making backups, so each head counts its versions too.
  */
 import { hash } from "node:crypto";
+import type { ActorId } from "../../../core/base/ids.ts";
+import { isOfRegion, markOf } from "../../../core/node/region.ts";
 import type { Db } from "../../base/sqlite/db.ts";
+import { decodeRanges } from "../store/log/actor-table.ts";
 import type { Head } from "./manifest.ts";
 
 const sampleSize = 16;
+/** Healthy nodes differ for less than this, through replication and their clocks. */
+const usualLagMs = 30_000;
 
 export type Lineage = Pick<Head, "node" | "cluster" | "authors">;
 
@@ -18,6 +24,35 @@ export function sampleAuthors(db: Db): string[] {
   const authors = db.prepare(select).pluck().all() as string[];
   const hashes = authors.map((actor) => hash("sha256", actor).slice(0, 12));
   return hashes.sort().slice(0, sampleSize);
+}
+
+/** Leaves out regional versions, so that the counts of all nodes can be compared. */
+export function countSharedVersions(db: Db, region: string): number {
+  const select = `SELECT a.actor, a.held, coalesce(l.versions, '[]') FROM patina_actor AS a
+    LEFT JOIN (
+      SELECT actor, json_group_array(version) AS versions FROM patina_log
+      WHERE id > (SELECT folded FROM patina_state) AND version > 0 GROUP BY actor
+    ) AS l ON l.actor = a.n`;
+  const rows = db.prepare(select).raw().all() as [ActorId, Uint8Array, string][];
+  const mark = markOf(region);
+  let count = 0;
+  for (const [actor, folded, unfolded] of rows) {
+    if (isOfRegion(actor, mark)) continue;
+    const held = decodeRanges(folded);
+    for (const version of JSON.parse(unfolded) as number[]) held.add(version);
+    count += held.count;
+  }
+  return count;
+}
+
+/** Whether `newer` has fewer versions than another node had well before, with no reseed between the two. */
+export function isBehind(newer: Head, older: Head): boolean {
+  if (newer.versions === undefined || older.versions === undefined) return false;
+  if (newer.node.id === older.node.id || newer.cluster.reseedId !== older.cluster.reseedId)
+    return false;
+  return (
+    newer.versions < older.versions && Date.parse(newer.made) - Date.parse(older.made) > usualLagMs
+  );
 }
 
 /** Whether `older` has writes and `newer` has none of them, with no reseed between the two. */

@@ -15,7 +15,7 @@ import { writeGently } from "../store/file/gentle-sync.ts";
 import { copyOwner } from "../store/copies/backup-access.ts";
 import { regionalOf } from "../store/copies/backup-origin.ts";
 import { PageSnapshot } from "../store/copies/page-snapshot.ts";
-import { sampleAuthors } from "./lineage.ts";
+import { countSharedVersions, sampleAuthors } from "./lineage.ts";
 import {
   type Block,
   digestOf,
@@ -93,11 +93,13 @@ export async function makeBackup(options: MakeOptions): Promise<Made> {
   let isNeeded = false;
   try {
     const regional = regionalOf(snapshot.db);
+    // A node that moves keeps the rows of its former region for a while.
+    const region = regional?.region ?? about.node.region;
     const contents = {
-      // A node that moves keeps the rows of its former region for a while.
-      node: { ...about.node, region: regional?.region ?? about.node.region },
+      node: { ...about.node, region },
       regional: [...(regional?.tables ?? [])],
       authors: sampleAuthors(snapshot.db),
+      versions: countSharedVersions(snapshot.db, region),
     };
     const { pageBytes, bytes, mark } = snapshot;
     const blockBytes = Math.max(thresholds.backupBlockBytes, pageBytes);

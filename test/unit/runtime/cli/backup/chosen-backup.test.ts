@@ -137,6 +137,25 @@ describe.each([
     expect(restoredRows()).toEqual([]);
   });
 
+  test.each(["open", "closed"])(
+    "does not take a node that was cut off, with its file %s",
+    async (state) => {
+      const [a, b] = [written("a"), written("b")];
+      sync(a, b);
+      sync(b, a);
+      for (const id of "cd") sql(b, ["INSERT INTO t VALUES (?)", id]);
+      sql(a, "INSERT INTO t VALUES ('apart')");
+      if (state === "closed") b.close();
+      const good = await backUp("b");
+      await backUp("a");
+      await expect(run()).rejects.toThrow(new RegExp(`was cut off.*Add --name ${good}`));
+      sync(state === "closed" ? node("b") : b, a);
+      await backUp("a");
+      await run();
+      expect(restoredRows()).toHaveLength(5);
+    },
+  );
+
   test("does not take a node that missed a reseed", async () => {
     const [a, b] = [written("a"), node("b")];
     sync(a, b);
