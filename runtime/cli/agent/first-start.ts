@@ -81,6 +81,10 @@ export async function foundCluster(
   if (!existsSync("ca.pem") && !existsSync("ca.key")) {
     const made = await makeLastingAuthority(cluster, nowMs);
     write({ "ca.key": made.key, "ca.pem": made.cert });
+    if (restored !== null)
+      terminal.talk(
+        "The folder had no ca.pem and ca.key, so the cluster has a new certificate authority, and its former API tokens do not work. To keep both, restore into an empty folder, and copy the saved files there before --init.",
+      );
   }
   const hint = "an authority of your own needs both ca.pem and ca.key";
   const ca = readTextFile("ca.pem", hint);

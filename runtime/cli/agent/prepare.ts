@@ -1,12 +1,13 @@
 /** What `patina agent` does before the node starts: it founds or joins a cluster, or renews an expired certificate. */
 import { createPrivateKey } from "node:crypto";
-import { readFileSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { isIP } from "node:net";
 import { dirname, join, resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { ConfigErrors } from "../../engine/config/config-error.ts";
 import { readDecrees } from "../../engine/config/decree-file.ts";
 import { gatherConfig, type LoadedConfig, usualFiles } from "../../engine/config/load-config.ts";
+import { pathOf } from "../../engine/config/member-files.ts";
 import type { NodeConfig, TlsFiles } from "../../engine/config/node-config.ts";
 import { readTls } from "../../engine/config/tls-files.ts";
 import { Contacts } from "../../engine/joining/contacts.ts";
@@ -109,6 +110,10 @@ async function prepareFolder<Flags extends StartFlags>(
   const { config } = loaded;
   // Before a renewal, which may wait for ever.
   refuseIfLeft(config.db.path);
+  if (config.gossip.tls === null && existsSync(pathOf("restored", config.db.path)))
+    terminal.complain(
+      "this database was restored from a cluster with certificates, but the node starts without them and without that cluster's API tokens; to recover the cluster, stop the node and add --init or --join",
+    );
   await checkCertificate(config, given, token, terminal);
   return {
     flags,

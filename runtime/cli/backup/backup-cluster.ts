@@ -34,7 +34,7 @@ export function acceptOwnCluster(
   const refusal = (other: string): CliError =>
     new CliError(
       exitCodes.failure,
-      `this is a backup of ${other}, but this node belongs to ${clusterText({ id, name })}: its rows would replicate to all nodes. If you intend that, add --other-cluster`,
+      `this is a backup of ${other}, but this node belongs to ${clusterText({ id, name })}: its rows would replicate to all nodes. If you intend that, add --other-cluster. To recover the backup's own cluster, restore into an empty folder with --dir`,
     );
   return (backup) => {
     if (typeof backup !== "string") {

@@ -175,6 +175,9 @@ export async function tokenRevokeCommand(
       ? JSON.stringify({ revoked: name, unreached })
       : `revoked ${name} in the cluster`,
   );
+  terminal.talk(
+    "if you keep a copy of the decrees file for recovery, copy it again: the old one still grants this token",
+  );
   warnOfUnreached(unreached, terminal);
   return exitCodes.ok;
 }

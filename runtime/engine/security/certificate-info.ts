@@ -129,7 +129,7 @@ export function refusalOf(
   const path =
     pathTo([certificate, ...intermediates.filter(isValid)], authorities.filter(isValid)) ??
     pathTo([certificate, ...intermediates], authorities);
-  if (path === null) return "its certificate was not issued by this cluster's authority";
+  if (path === null) return otherAuthority;
   for (const one of path) {
     const which = one === certificate ? "its certificate" : "the authority's certificate";
     if (nowMs < Date.parse(one.validFrom)) return `${which} is not valid yet; check the clocks`;
@@ -137,6 +137,8 @@ export function refusalOf(
   }
   return null;
 }
+
+export const otherAuthority = "its certificate was not issued by this cluster's authority";
 
 /** The certificates that follow the first in a PEM text. @throws CertificateError */
 export function intermediatesIn(pem: string): readonly X509Certificate[] {

@@ -8,10 +8,14 @@ import {
   intermediatesIn,
   parseCertificate,
   parseCertificates,
+  otherAuthority,
   refusalOf,
 } from "../security/certificate-info.ts";
 import { parseHostPort, withoutZone } from "./address.ts";
 import type { TransportTls } from "./transport.ts";
+
+const otherAuthorityHint =
+  "put the matching CA certificate back, or replace the node's certificate; on a node that was set up with --init or --join, remove it and start the node again";
 
 export class Credentials {
   readonly tls: TransportTls;
@@ -37,7 +41,10 @@ export class Credentials {
     }
     const intermediates = named("cert", () => intermediatesIn(tls.cert));
     const refusal = refusalOf(this.certificate, this.authorities, nowMs, intermediates);
-    if (refusal !== null) throw new CertificateError(`no peer would accept this node: ${refusal}`);
+    if (refusal !== null) {
+      const hint = refusal === otherAuthority ? `; ${otherAuthorityHint}` : "";
+      throw new CertificateError(`no peer would accept this node: ${refusal}${hint}`);
+    }
     this.cluster = describeCertificate(this.certificate).cluster;
   }
 

@@ -127,6 +127,7 @@ export const cannotRun: Readonly<Record<string, string>> = {
   "docs/operate/canaries.md: patina canary release kv": canaries,
   "docs/operate/backup.md: patina backup /mnt/backups/": backups,
   "docs/operate/backup.md: patina backup verify /mnt/backups/": backups,
+  "docs/operate/recover.md: patina members revoke db-1   # and likewise db-2 and db-3": procedure,
   "docs/operate/recover.md: cp /mnt/safe/* /var/lib/patina/": procedure,
   "docs/operate/recover.md: patina agent --dir /var/lib/patina --join 10.0.0.4 --token TOKEN":
     procedure,

@@ -183,6 +183,8 @@ test("after all hosts are lost, a backup brings back rows, tokens, revocations a
   await replicates("recovered", second, first);
   await expect.poll(() => statusWith(appToken, second), patience).toBe(200);
   await expect.poll(() => second.metric("revoked_members"), patience).toBe(1);
+  await new Procedure("operate/recover.md", "Finish the recovery", { "db-1": "a" }).on(first, 1);
+  await expect.poll(() => second.metric("revoked_members"), patience).toBe(2);
   await new Procedure("discovery/voters.md", "When the majority is lost", {
     "db-4 db-5 db-6": "d",
   }).on(first);
