@@ -1,9 +1,10 @@
 /** Puts one mutant into a copy of the source and finds out who notices: first the simulator, then the tests. */
 import { readFileSync } from "node:fs";
 import { join, relative } from "node:path";
+import type { Project } from "typescript/unstable/sync";
 import type { Mutant } from "./mutant.ts";
 import type { ProbeLine } from "./probe.ts";
-import { type Ended, Workspace } from "./workspace.ts";
+import type { Ended, Workspace } from "./workspace.ts";
 
 export interface Verdict {
   readonly mutant: Mutant;
@@ -21,53 +22,50 @@ export interface Verdict {
 }
 
 export interface HuntOptions {
-  /** The source without a fault, which nobody edits meanwhile. */
-  readonly source: Workspace;
+  /** A copy without a fault, which no other hunt uses meanwhile. It is left as it was. */
+  readonly workspace: Workspace;
   /** A program that runs longer is taken to hang. */
   readonly limitMs: number;
   readonly progress: (mutant: Mutant, doing: string) => void;
 }
 
 /** Errors of the compiler that say that the fault is no program, rather than a wrong one. */
-const noProgram = /error TS(2304|2305|2339|2551|2552|2554|18004)\b/;
+const noProgram = [2304, 2305, 2339, 2551, 2552, 2554, 18004];
 
 export async function hunt(mutant: Mutant, options: HuntOptions): Promise<Verdict> {
   const startedMs = performance.now();
-  const workspace = new Workspace(options.source.folder);
+  const { workspace } = options;
   const verdict = (caught: Verdict["caught"], runs: number): Verdict => ({
     mutant,
     caught,
     runs,
     seconds: (performance.now() - startedMs) / 1000,
   });
+  const undo = workspace.apply(mutant);
   try {
-    workspace.apply(mutant);
     options.progress(mutant, "compiling");
-    await expectProgram(workspace, mutant, options);
+    expectProgram(workspace, mutant);
     const sim = await probe(workspace, mutant, options);
     if (sim.caught !== null) return verdict(sim.caught, sim.runs);
     return verdict(await runTests(workspace, mutant, options), sim.runs);
   } finally {
-    workspace.remove();
+    undo();
   }
 }
 
 /** @throws Error when the mutated file names things that are not there: any test would fail then. */
-async function expectProgram(
-  workspace: Workspace,
-  { name, file }: Mutant,
-  { limitMs }: HuntOptions,
-): Promise<void> {
-  const room = file.split("/", 1)[0] as string;
-  const config = room === "core" || room === "sim" ? `${room}/tsconfig.json` : "tsconfig.json";
-  const { output } = await workspace.run(
-    ["node_modules/typescript/bin/tsc", "-p", config, "--pretty", "false"],
-    limitMs,
-  );
-  const wrong = output
-    .split("\n")
-    .find((line) => line.startsWith(`${file}(`) && noProgram.test(line));
-  if (wrong !== undefined) throw new Error(`${name}: ${wrong}`);
+function expectProgram({ folder, compiler }: Workspace, { name, file }: Mutant): void {
+  const config = join(folder, "tsconfig.json");
+  using snapshot = compiler.updateSnapshot({
+    openProjects: [config],
+    fileChanges: { invalidateAll: true },
+  });
+  const { program } = snapshot.getProject(config) as Project;
+  // Checking the whole project would take longer than most hunts.
+  const wrong = program
+    .getSemanticDiagnostics(join(folder, file))
+    .find(({ code }) => noProgram.includes(code));
+  if (wrong !== undefined) throw new Error(`${name}: ${file}: ${wrong.text}`);
 }
 
 async function probe(

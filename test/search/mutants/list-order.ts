@@ -12,7 +12,7 @@ export const orderMutants: readonly Mutant[] = [
     file: "core/order/arrivals.ts",
     find: "if (completes(port, fresh)) continue;",
     replace:
-      "if (completes(port, fresh) && port.heldOf(fresh[0].actor)?.max !== version - 2) continue;",
+      "if (completes(port, fresh) && port.heldOf(fresh[0].actor)?.max !== fresh[0].version - 2) continue;",
     fault: "a version is applied although the one before it is missing",
     ...everything,
   },

@@ -112,11 +112,11 @@ async function huntAll(chosen: readonly Mutant[], jobs: number, limitMs: number)
     process.stderr.write(`\r\x1b[K${line.slice(0, (process.stderr.columns ?? 80) - 1)}`);
   };
   const queue = [...chosen];
-  const source = new Workspace();
-  const work = async (): Promise<void> => {
+  const workspaces = Array.from({ length: Math.min(jobs, chosen.length) }, () => new Workspace());
+  const work = async (workspace: Workspace): Promise<void> => {
     for (let mutant = queue.shift(); mutant !== undefined; mutant = queue.shift()) {
       const verdict = await hunt(mutant, {
-        source,
+        workspace,
         limitMs,
         progress: ({ name }, what) => {
           doing.set(name, what);
@@ -131,9 +131,9 @@ async function huntAll(chosen: readonly Mutant[], jobs: number, limitMs: number)
     }
   };
   try {
-    await Promise.all(Array.from({ length: Math.min(jobs, chosen.length) }, work));
+    await Promise.all(workspaces.map(work));
   } finally {
-    source.remove();
+    for (const workspace of workspaces) workspace.remove();
   }
   if (process.stderr.isTTY) process.stderr.write("\r\x1b[K");
   return verdicts;

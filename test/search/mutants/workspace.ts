@@ -4,6 +4,7 @@ import { cpSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync }
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { API } from "typescript/unstable/sync";
 import { type Mutant, mutate } from "./mutant.ts";
 
 export const root = fileURLToPath(new URL("../../..", import.meta.url));
@@ -32,12 +33,12 @@ export interface Ended {
 
 export class Workspace {
   readonly folder: string;
+  readonly compiler = new API({ cwd: root });
 
-  /** @param from the repository, or another copy of it. */
-  constructor(from: string = root) {
+  constructor() {
     this.folder = mkdtempSync(join(tmpdir(), "patina-mutant-"));
     for (const name of copied) {
-      cpSync(join(from, name), join(this.folder, name), {
+      cpSync(join(root, name), join(this.folder, name), {
         recursive: true,
         filter: (path) => !path.includes("node_modules"),
       });
@@ -63,7 +64,12 @@ export class Workspace {
       const child = spawn(process.execPath, args, {
         cwd: this.folder,
         stdio: ["ignore", "pipe", "pipe"],
-        env: { ...process.env, NO_COLOR: "1", FORCE_COLOR: "0" },
+        env: {
+          ...process.env,
+          NO_COLOR: "1",
+          FORCE_COLOR: "0",
+          NODE_COMPILE_CACHE: join(this.folder, "compiled"),
+        },
       });
       let output = "";
       let errors = "";
@@ -91,6 +97,7 @@ export class Workspace {
   }
 
   remove(): void {
+    this.compiler.close();
     rmSync(this.folder, { recursive: true, force: true });
   }
 }
