@@ -64,6 +64,8 @@ export class LifeCycle {
   seeds: Seeds = { others: [], place: "first" };
   /** If the node has found no peer with the data in this run, and gone on: the seeds and members that were silent. */
   foundedWithout: readonly Address[] | null = null;
+  /** The same, if the node went on from a backup. They may have joined the cluster since it was made (SQ12). */
+  restoredWithout: readonly Address[] = [];
   /** Set by the host: see `Lineage.isBound`. */
   isBound = false;
   /** Set by the host: why the node must be rebuilt from a snapshot, and why its certificate is not valid. */
@@ -228,6 +230,7 @@ export class LifeCycle {
       const [refusal] = membership.aliveCount > 0 ? [] : readiness.refusals(absent, false);
       if (refusal !== undefined || why !== null) return refusal ?? why;
       if (this.#arrival.hasFounded) this.foundedWithout = absent;
+      if (this.#arrival.hasOnlyBackup) this.restoredWithout = absent;
       this.#arrival = null;
       if (peerHoldings.reports.values().some((one) => !one.isIncomplete)) membership.trustPeers();
     }

@@ -19,6 +19,8 @@ export interface MemberView {
   readonly up: readonly Address[];
   readonly down: readonly Address[];
   readonly left: readonly Address[];
+  /** The seeds that were silent when the node went on from a backup. */
+  readonly unheard?: readonly Address[] | undefined;
   /** Declared gone for good by an operator. */
   readonly forgotten: readonly Address[];
   /** The claims that peers have named in their greetings, which come before their rows. */
@@ -58,7 +60,8 @@ export class Peers {
     this.view = view;
     // A witness has voted with all that matter. To a newcomer, one that left may be the only owner of numbers.
     const left = this.ranges.witnesses.length > 0 ? [] : view.left;
-    this.enrol([...view.up, ...view.down, ...left]);
+    const unheard = this.ranges.term > 0 ? [] : (view.unheard ?? []);
+    this.enrol([...view.up, ...view.down, ...left, ...unheard]);
     const moves = followMoves(this.ranges, view.self, view.members ?? []);
     this.ranges.strike([view.self, ...view.forgotten]);
     return moves;

@@ -190,7 +190,7 @@ export class Numbers implements Check, Histories {
   }
 }
 
-function viewOf({ address: self, replica, seeds }: SimNode): MemberView {
+function viewOf({ address: self, replica, seeds, waits }: SimNode): MemberView {
   const { membership, retired } = replica as Replica;
   const members = membership.members();
   const others = members.filter(({ address }) => address !== self && !retired.has(address));
@@ -204,6 +204,7 @@ function viewOf({ address: self, replica, seeds }: SimNode): MemberView {
     up: inState("alive", "suspect"),
     down: inState("down"),
     left: inState("left"),
+    unheard: waits?.life.restoredWithout,
     forgotten: retired.list().map(({ address }) => address),
   };
 }

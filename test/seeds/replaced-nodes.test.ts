@@ -4,6 +4,11 @@ import { runScenario } from "../../sim/run/run.ts";
 
 test.each([
   ["SQ08: newcomers that became witnesses stay so when they are rebuilt", "336", 3],
+  [
+    "SQ12: a restored host does not claim the numbers of a seed that joined after its backup",
+    "mutant-364",
+    3,
+  ],
   ["RD06: restored and empty hosts that are cut off do not purge", "sweep/4941", 3],
   ["SW39: a host that is rebuilt and moves is not left listed as down", "292", 4],
   ["CT16: a delete holds after both sides have purged", "mutant-7", 3],

@@ -184,6 +184,7 @@ export class LifeHost {
       up: inState("alive", "suspect"),
       down: [...inState("down"), ...this.life.unmet(performance.now())],
       left: inState("left").filter((address) => !leftEarlier.includes(address)),
+      unheard: this.life.restoredWithout,
       forgotten: retired.list().map(({ address }) => address),
     };
   }
