@@ -10,6 +10,7 @@ CREATE TABLE seat (id INTEGER PRIMARY KEY, buyer TEXT);
 CREATE TABLE invoices (id SERIAL PRIMARY KEY, customer TEXT);
 CREATE TABLE users (id INTEGER PRIMARY KEY, email TEXT);
 CREATE TABLE members (id INTEGER PRIMARY KEY, team TEXT, deleted_at TEXT);
+CREATE TABLE receipts (id INTEGER PRIMARY KEY, body TEXT);
 `;
 
 /** Pages whose programs need their own tables. recipes.test.ts runs them. */
