@@ -118,10 +118,9 @@ export class Claimant {
     const missing = absent.filter((one) => !isVacant(one));
     if (missing.length === 0) return true;
     const witnesses = votes.filter((vote) => vote.isWitness).length;
-    // If most witnesses have lost their disks, they may have made others that no voter knows of.
-    const isComplete = votes.every((vote) => vote.witnesses <= 2 * witnesses);
-    const isExcused = (one: Address): boolean =>
-      isComplete && votes.every((vote) => vote.excused.includes(one));
+    // Witnesses that are forgotten or have lost their disks may first have won a claim together with the absent.
+    if (votes.some((vote) => vote.witnesses > 2 * witnesses)) return false;
+    const isExcused = (one: Address): boolean => votes.every((vote) => vote.excused.includes(one));
     return witnesses > missing.filter((one) => !isExcused(one)).length;
   }
 

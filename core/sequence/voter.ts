@@ -43,7 +43,8 @@ export class Voter {
     }
     const roster = hash === claim.hash ? [] : voters;
     const granted = ranges.granted.ranges();
-    const standing = { term: ranges.term, isWitness, excused, witnesses: witnesses.length };
+    const known = witnesses.length + [...rivals].filter((one) => !present.has(one)).length;
+    const standing = { term: ranges.term, isWitness, excused, witnesses: known };
     const vacated = absent.filter((one) => ranges.holders.get(one) === null);
     return { kind: "vote", id, hash, isGranted, granted, roster, vacated, ...standing };
   }

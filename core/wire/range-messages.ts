@@ -31,7 +31,7 @@ const fieldsOf = {
     term: "number",
     /** The absent that cannot be witnesses, as far as the voter knows. */
     excused: "addresses",
-    /** How many witnesses it expects among the voters. */
+    /** How many witnesses there may be, including absent and forgotten ones. Release 0.4.0 counts only voters. */
     witnesses: "number",
     /** The absent whose nodes are in the roster under another address. */
     vacated: "addresses",

@@ -47,6 +47,22 @@ export const sequenceMutants: readonly Mutant[] = [
     ...byScript,
   },
   {
+    name: "sequence-lost-witnesses-do-not-count",
+    file: "core/sequence/claimant.ts",
+    find: "vote.witnesses > 2 * witnesses",
+    replace: "false",
+    fault: "a minority claims once the majority has lost enough hosts",
+    ...byScript,
+  },
+  {
+    name: "sequence-restored-node-ignores-seeds",
+    file: "core/sequence/peers.ts",
+    find: "...left, ...unheard]",
+    replace: "...left]",
+    fault: "a restored node claims the numbers of a seed that joined after its backup",
+    ...byScript,
+  },
+  {
     name: "sequence-ignores-roster",
     file: "core/sequence/peers.ts",
     find: "this.ranges.strike([view.self, ...view.forgotten]);",

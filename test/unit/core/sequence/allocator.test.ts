@@ -136,6 +136,33 @@ test("SQ03: a node that has lost its disk is no witness", () => {
   expect(cluster.claims("bc")).toBe(false);
 });
 
+test.each([
+  ["cd", ""],
+  ["c", "d"],
+  ["", "cd"],
+])(
+  "SQ03: a minority does not win when the majority loses hosts (forgotten: '%s', emptied: '%s')",
+  (forgotten, emptied) => {
+    const cluster = new Cluster("abcde");
+    expect(cluster.claims("cde")).toBe(true);
+    for (const name of emptied) cluster.nodes.delete(name);
+    expect(cluster.claims(`ab${emptied}`, { forgotten: list(forgotten) })).toBe(false);
+    expect(cluster.nodes.get("a")?.awaited).toEqual(["e"]);
+    expect(cluster.claims(`abe${emptied}`, { forgotten: list(forgotten) })).toBe(true);
+  },
+);
+
+test("SQ03: a minority claims once all absent members are forgotten", () => {
+  expect(new Cluster("abcde").claims("ab", { forgotten: list("cde") })).toBe(true);
+});
+
+test("SQ12: a restored node claims nothing until a silent seed has voted or is forgotten", () => {
+  const unheard = list("c");
+  expect(new Cluster().claims("ab", { unheard })).toBe(false);
+  expect(new Cluster().claims("abc", { unheard })).toBe(true);
+  expect(new Cluster().claims("ab", { unheard, forgotten: unheard })).toBe(true);
+});
+
 test("SQ03: a fleet that replaces all its nodes one by one can still claim", () => {
   const cluster = new Cluster("abc");
   for (const side of ["bcd", "cde", "def"]) cluster.run(side, {}, 70_000);
