@@ -2,6 +2,7 @@
 import { readFileSync } from "node:fs";
 import { join, relative } from "node:path";
 import type { Project } from "typescript/unstable/sync";
+import { simEngineOptions } from "../../../runtime/lab/run/sim-engine.ts";
 import type { Mutant } from "./mutant.ts";
 import type { ProbeLine } from "./probe.ts";
 import type { Ended, Workspace } from "./workspace.ts";
@@ -24,10 +25,13 @@ export interface Verdict {
 export interface HuntOptions {
   /** A copy without a fault, which no other hunt uses meanwhile. It is left as it was. */
   readonly workspace: Workspace;
-  /** A program that runs longer is taken to hang. */
+  /** A program that is silent for longer is taken to hang. */
   readonly limitMs: number;
   readonly progress: (mutant: Mutant, doing: string) => void;
 }
+
+/** In nodes, roughly. It only tunes the garbage collector. */
+const largestCluster = 50;
 
 /** Errors of the compiler that say that the fault is no program, rather than a wrong one. */
 const noProgram = [2304, 2305, 2339, 2551, 2552, 2554, 18004];
@@ -78,7 +82,11 @@ async function probe(
   let last: ProbeLine | null = null;
   let where = mutant.sim[0]?.scenario ?? "";
   const ended = await workspace.run(
-    ["test/search/mutants/probe.ts", JSON.stringify(mutant.sim)],
+    [
+      ...simEngineOptions(largestCluster),
+      "test/search/mutants/probe.ts",
+      JSON.stringify(mutant.sim),
+    ],
     limitMs,
     (text) => {
       const line = JSON.parse(text) as ProbeLine;
@@ -133,8 +141,9 @@ async function runTests(
       "--bail=1",
       // A busy machine is no fault: only the limit for the whole program says that it hangs.
       `--testTimeout=${limitMs}`,
+      "--reporter=dot",
       "--reporter=json",
-      `--outputFile=${report}`,
+      `--outputFile.json=${report}`,
     ],
     limitMs,
   );

@@ -143,9 +143,9 @@ export const bookMutants: readonly Mutant[] = [
   },
   {
     name: "books-drop-markers-of-an-answer",
-    file: "core/node/run-store.ts",
-    find: "store.receive(wallMs, request.chunks, request.overwritten)",
-    replace: "store.receive(wallMs, request.chunks, [])",
+    file: "core/order/merge-batch.ts",
+    find: "receive(this.#wallMs, this.#chunks, overwritten)",
+    replace: "receive(this.#wallMs, this.#chunks, [])",
     fault: "the books count markers that the store never took",
     sim: cuts,
     tests: syncTests,

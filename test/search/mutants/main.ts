@@ -15,7 +15,7 @@ const help = `usage: npm run sim:mutants -- [options]
 
   --only NAME    hunt this mutant alone, or those whose name begins so; may be repeated
   --jobs N       at the same time; all cores by default
-  --limit S      seconds after which a program is taken to hang (default 600)
+  --limit S      seconds of silence after which a program is taken to hang (default 600)
   --list         print the mutants and what is wrong with each
   --no-control   leave out the run without any fault
 `;

@@ -54,7 +54,7 @@ export class Workspace {
     return () => writeFileSync(path, source);
   }
 
-  /** Runs a Node.js program here. @param onLine is told each line of its output as it comes. */
+  /** Runs a Node.js program here, until it ends or is silent for `limitMs`. @param onLine is told each line of its output as it comes. */
   async run(
     args: readonly string[],
     limitMs: number,
@@ -80,6 +80,7 @@ export class Workspace {
         child.kill("SIGKILL");
       }, limitMs);
       child.stdout.setEncoding("utf8").on("data", (text: string) => {
+        limit.refresh();
         output += text;
         const lines = (partial + text).split("\n");
         partial = lines.pop() as string;
