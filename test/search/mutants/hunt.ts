@@ -156,13 +156,11 @@ async function runTests(
       const detail = failed.failureMessages?.[0]?.split("\n")[0] ?? "";
       return { by: `test ${failed.title}`, where: relative(workspace.folder, name), detail };
     }
-    if (message !== undefined && message !== "") {
-      return {
-        by: "test file",
-        where: relative(workspace.folder, name),
-        detail: message.split("\n")[0] as string,
-      };
-    }
+    // A file that does not load would seem to catch every mutant.
+    if (message !== undefined && message !== "")
+      throw new Error(
+        `${mutant.name}: ${relative(workspace.folder, name)} does not load: ${message}`,
+      );
   }
   throw new Error(`${mutant.name}: vitest failed without a failed test: ${ended.errors}`);
 }

@@ -42,6 +42,16 @@ test("RG01: nodes hold the rows of their own region, also where two regions have
   expect(run.result().ok).toBe(true);
 });
 
+test("RG01: a node that moves counts as a peer in its new region, and no longer in the old one", () => {
+  const faults = [{ kind: "move", atMs: 2000, node: 0, region: "iad" }];
+  const run = createRun(scenario({ workload: [write(1000, 0, "a")], faults }), { seed: "1" });
+  const peers = () => run.world.nodes.map(({ replica }) => replica?.regional?.peers);
+  run.step(1_900_000);
+  expect(peers()).toEqual([1, 1, 1, 1]);
+  run.step(9_900_000);
+  expect(peers()).toEqual([2, 0, 2, 2]);
+});
+
 test("RG03: a node moves only once another one has what it wrote", () => {
   const cut = { kind: "partition", atMs: 900, untilMs: 6000, groups: [[0], [1, 2, 3]] };
   const run = createRun(
