@@ -13,7 +13,7 @@ import { CertificateError, readCertificate } from "../../security/certificate-in
 import { signingKeyOf } from "../../writer/signing-key.ts";
 import type { StoreAnswer } from "../../writer/messages.ts";
 import { type Opened, StoreClient } from "../../writer/client/store-client.ts";
-import { ClockReports } from "./monitoring/clock-reports.ts";
+import { ClockReports, clockPeersOf } from "./monitoring/clock-reports.ts";
 import { LoadReports } from "./monitoring/load-reports.ts";
 import { SnapshotExchange } from "./snapshots/exchange.ts";
 import { LifeHost } from "./peers/life-host.ts";
@@ -106,9 +106,9 @@ export class NetNode {
       lifeHost: null,
       sealing: null,
     };
-    this.#clocks = new ClockReports(this.#reports, (actor) => {
-      const members = this.#parts.host?.replica.membership.members() ?? [];
-      return members.find((member) => member.actor === actor)?.name ?? actor;
+    this.#clocks = new ClockReports(this.#reports, () => {
+      const { host } = this.#parts;
+      return host === null ? [] : clockPeersOf(host.replica);
     });
     this.#certificates = new OwnCertificates(options, this.#parts);
     this.#members = new MemberReports(this.#parts);

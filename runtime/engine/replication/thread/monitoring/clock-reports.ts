@@ -1,6 +1,7 @@
 /** Logs when this machine's or a peer's clock is far off, and when the clocks agree again. */
-import type { ActorId } from "../../../../../core/base/ids.ts";
-import type { ClockWatch } from "./clock-watch.ts";
+import { regionalAuthor } from "../../../../../core/node/region.ts";
+import type { Replica } from "../../../../../core/node/replica.ts";
+import type { ClockPeer, ClockWatch } from "./clock-watch.ts";
 import type { Reports } from "../reports.ts";
 
 const pollEveryMs = 5000;
@@ -11,16 +12,24 @@ function clockOff(off: number): string {
   return `this machine's clock is ${Math.abs(off)} s ${side} those of its peers: set it, and synchronize it with NTP or chrony`;
 }
 
+export function clockPeersOf({ membership, regional }: Replica): ClockPeer[] {
+  const running = membership.aliveAddresses().flatMap((one) => membership.memberOf(one) ?? []);
+  return running.map(({ name, actor }) => ({
+    name,
+    actors: regional === null ? [actor] : [actor, regionalAuthor(actor, regional.mark)],
+  }));
+}
+
 export class ClockReports {
   readonly #reports: Pick<Reports, "log" | "send">;
-  readonly #nameOf: (actor: ActorId) => string;
+  readonly #peers: () => readonly ClockPeer[];
   #checkedMs = -Infinity;
-  /** Authors whose clocks were reported as off; "" is this machine. */
+  /** Peers whose clocks were reported as off; "" is this machine. */
   #reported: ReadonlySet<string> = new Set();
 
-  constructor(reports: Pick<Reports, "log" | "send">, nameOf: (actor: ActorId) => string) {
+  constructor(reports: Pick<Reports, "log" | "send">, peers: () => readonly ClockPeer[]) {
     this.#reports = reports;
-    this.#nameOf = nameOf;
+    this.#peers = peers;
   }
 
   poll(nowMs: number, clocks: ClockWatch): void {
@@ -28,14 +37,14 @@ export class ClockReports {
     this.#checkedMs = nowMs;
     const reported = new Set<string>();
     let own: number | null = null;
-    for (const finding of clocks.findings(nowMs)) {
+    for (const finding of clocks.findings(nowMs, this.#peers())) {
       const { type, seconds } = finding;
-      const key = type === "own" ? "" : finding.actor;
+      const key = type === "own" ? "" : finding.peer;
       reported.add(key);
       if (type === "own") own = seconds;
       if (this.#reported.has(key)) continue;
       if (type === "own") this.#reports.log("warn", clockOff(seconds));
-      else this.#warnOfPeer(this.#nameOf(finding.actor), seconds);
+      else this.#warnOfPeer(finding.peer, seconds);
     }
     if (own !== null || this.#reported.has(""))
       this.#reports.send({ type: "clock", offSeconds: own });
