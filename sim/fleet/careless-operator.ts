@@ -253,6 +253,9 @@ export class CarelessOperator implements Check {
   /** A refusal is right only if each side has something to lose. */
   #noteRefusal(hosts: readonly SimNode[]): void {
     this.#refused = hosts;
+    // A host may take a write just before it learns its side's origin.
+    for (const host of this.#fleet.running)
+      if ((host.store?.holdings().length ?? 0) > 0) this.#written.add(this.#originOf(host));
     // A host that is yielding already greets for its new side, before its disk says so.
     const greetsFor = (host: SimNode) =>
       this.#parts.handshakes.lineageOf(host).greeting(host.address).origins?.[0];

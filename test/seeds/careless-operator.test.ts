@@ -13,6 +13,11 @@ test.each([
   ["RD06: a member's report of the shared tables does not stand for its region's", "b/6477", 4],
   ["LN08: hosts that went on from a backup refuse an old disk with the same keys", "mutant-82", 3],
   ["LN07: a third side refuses an empty node that is yielding to one with keys", "d0/715", 5],
+  [
+    "LN07: a row counts as history although it was written before the origin was known",
+    "sweep/3543",
+    4,
+  ],
   ["LN01: emptying one of two sides without origins ends their refusal", "d1/324", 3],
   ["SW20: a node whose former peers are all forgotten joins through a new one", "20", 5],
 ])("%s (seed %s)", (_title, seed, nodes) => {
