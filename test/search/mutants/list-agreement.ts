@@ -1,4 +1,4 @@
-/** Faults in agreement. They name no tests, because the simulator must catch each. */
+/** Faults in agreement. The simulator must catch each, unless it names a test. */
 import type { Mutant } from "./mutant.ts";
 
 const within = (name: string) => ({
@@ -21,6 +21,9 @@ export const agreementMutants: readonly Mutant[] = [
     replace: "",
     fault: "an old group goes on beside its recovery",
     ...within("agreement"),
+    // It takes two recoveries in a row, the first of them interrupted. A thousand seeds do not find it.
+    sim: [],
+    tests: ["test/unit/core/agreement/agreement.test.ts"],
   },
   {
     name: "agreement-vote-for-lower-position",
