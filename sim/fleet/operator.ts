@@ -209,7 +209,9 @@ export class Operator {
   /** Runs `patina members forget` for the hosts that are gone. */
   *tidying(): Script {
     for (; !this.#isGentle; yield 500) {
-      const { running } = this.#fleet;
+      const { running, nowMs, world } = this.#fleet;
+      if (nowMs > world.scenario.durationMs + graceMs && !running.some(isReady))
+        this.#forgetVacated(running);
       for (const [node, orLeft] of this.#gone) {
         this.#forget(
           running,
@@ -218,6 +220,16 @@ export class Operator {
         );
       }
     }
+  }
+
+  /** Without a complete peer, a new host waits for a seed that has moved away, and asks to have it forgotten (RD06). */
+  #forgetVacated(running: readonly SimNode[]): void {
+    const vacated = new Set([...this.#movedFrom.values()].flat());
+    for (const host of this.#fleet.hosts) vacated.delete(host.address);
+    for (const host of running)
+      for (const one of host.waits?.life.awaited ?? [])
+        if (vacated.has(one) && host.seeds.includes(one))
+          host.signal({ type: "retire", address: one });
   }
 
   /** By name, or by an address that a node says it waits for. */

@@ -10,6 +10,11 @@ test.each([
     3,
   ],
   ["SQ03: a minority does not claim after most of the majority is forgotten", "sweep/781", 5],
+  [
+    "RD06: new hosts go on when the former address of the only host with data is forgotten",
+    "sweep/8594",
+    4,
+  ],
   ["RD06: restored and empty hosts that are cut off do not purge", "sweep/4941", 3],
   ["SW39: a host that is rebuilt and moves is not left listed as down", "292", 4],
   ["CT16: a delete holds after both sides have purged", "mutant-7", 3],
