@@ -109,7 +109,7 @@ function countReplaced({ state, nodes }: User, node: number): void {
 }
 
 function drawNodes({ rng, nodes }: User): number[] {
-  const count = rng.pick([1, 3, 3, 3, 3, 5, 5].filter((size) => size <= nodes.length));
+  const count = rng.pick([1, 2, 3, 3, 3, 4, 5, 5].filter((size) => size <= nodes.length));
   return rng.sample(nodes, count).map(({ n }) => n);
 }
 
@@ -213,6 +213,9 @@ function* demandProgress(user: User): Steps {
     state.stuck = what;
     while (state.isViable && !(yield* attempt())) yield* user.sleep(50);
   }
+  // Without any group, all that follows would pass unchecked.
+  state.stuck = "no group can be founded";
+  while (state.group === undefined) yield* recover(user);
   yield* until("the wanted voters are not all healthy voters", function* () {
     const result = yield* ask(user, anyNode(user), { op: "status" });
     if (result?.is !== "status" || result.status.group === null) return false;

@@ -112,9 +112,16 @@ this.#endsAtMs[table].set(name, kept.get(name));
   {
     name: "agreement-half-is-majority",
     find: ".length > voters.length",
-    replace: ".length >= voters.length",
+    replace: ".length >= Math.max(1, voters.length)",
     fault: "half of an even number of voters decides",
     ...within("state"),
+  },
+  {
+    name: "agreement-recovery-always-refused",
+    find: "leader !== null || isMajority(old.voters, serves)",
+    replace: "true",
+    fault: "no group is ever founded",
+    ...within("recover"),
   },
   {
     name: "agreement-unsynced-ack",

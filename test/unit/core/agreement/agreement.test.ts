@@ -26,6 +26,13 @@ test.each([
   expect(outcome(cluster.ask(set("k"), 0, 1000))).toBe(expected);
 });
 
+test.each([2, 4])("AG04: half of %i voters commit nothing", (voters) => {
+  const cluster = new Cluster(voters);
+  expect(outcome(cluster.ask(set("k"), 0, 1000))).toBe("ok");
+  for (let n = voters / 2; n < voters; n++) cluster.hung.add(n);
+  expect(outcome(cluster.ask(set("k", 2), 0, 1000))).toBe("waiting");
+});
+
 test("AG05: reads and renewals need a majority, but no disk", () => {
   const cluster = new Cluster();
   cluster.ask(create("s"));
