@@ -118,8 +118,8 @@ this.#endsAtMs[table].set(name, kept.get(name));
   },
   {
     name: "agreement-recovery-always-refused",
-    find: "leader !== null || isMajority(old.voters, serves)",
-    replace: "true",
+    find: "isMajority(old.voters, serves)",
+    replace: "old.voters.length >= 0",
     fault: "no group is ever founded",
     ...within("recover"),
   },
