@@ -164,6 +164,8 @@ this.#endsAtMs[table].set(name, kept.get(name));
     replace: "if (nowMs >= deadlineMs && !isBlocking(command))",
     fault: "a holder that is cut off does not learn of it",
     ...within("forwarder"),
+    sim: [],
+    tests: ["test/unit/core/agreement/agreement.test.ts"],
   },
   {
     name: "agreement-no-lock-delay",
