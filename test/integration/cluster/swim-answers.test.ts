@@ -11,6 +11,10 @@ const counting = "WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM c
 test("pings are answered while statements never end, a client reads nothing, and rows wait to be merged", async () => {
   const cluster = await plannedCluster();
   const [node, peer] = await Promise.all([cluster.start(0), cluster.start(1)]);
+  // If both nodes found the cluster at once, one hears nobody until its writer has yielded (LN07).
+  await cluster.meet();
+  await node.commit(["INSERT INTO kv (k) VALUES ('first')"]);
+  await cluster.agree();
   // The pinger takes the address and the certificate of the third node, which does not run.
   const [pinged, , third] = cluster.plans as [NodePlan, NodePlan, NodePlan];
   const read = (name: string): string => readFileSync(join(cluster.dir, name), "utf8");
