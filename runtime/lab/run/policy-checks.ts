@@ -40,7 +40,7 @@ export class PolicyChecks {
   /** For values that cells hold. */
   checkStates(a: PolicyValue, b: PolicyValue, c: PolicyValue): void {
     this.#expectEqual("join is not idempotent", {}, { a, "join(a, a)": this.join(a, a) });
-    this.#checkCommutative(a, b);
+    this.checkCommutative(a, b);
     this.#checkAssociative(a, b, c);
     if (valuesEqual(a, b) || !this.equal(a, b)) return;
     // A node keeps only one of two equal writes.
@@ -53,7 +53,7 @@ export class PolicyChecks {
    * change: it needs no canonical form, and a policy may refuse it without the state that it builds on.
    */
   checkWrite(value: PolicyValue, written: PolicyValue, other: PolicyValue): void {
-    unlessRefused(() => this.#checkCommutative(value, written));
+    unlessRefused(() => this.checkCommutative(value, written));
     unlessRefused(() => this.#checkAssociative(other, written, value));
     this.checkRetry(value, written);
   }
@@ -82,7 +82,7 @@ export class PolicyChecks {
     });
   }
 
-  #checkCommutative(a: PolicyValue, b: PolicyValue): void {
+  checkCommutative(a: PolicyValue, b: PolicyValue): void {
     const sides = { "join(a, b)": this.join(a, b), "join(b, a)": this.join(b, a) };
     this.#expectEqual("join is not commutative", { a, b }, sides);
   }

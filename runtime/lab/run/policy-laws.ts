@@ -15,6 +15,8 @@ interface Step {
   readonly at: number;
   readonly from: number | null;
   readonly picks: readonly number[];
+  /** Chooses the one pick in which a concurrent edit differs. */
+  readonly varied: number;
 }
 
 /** What the three replicas hold after some number of edits. */
@@ -34,6 +36,7 @@ const step: fc.Arbitrary<Step> = fc.record({
   at: replica,
   from: fc.option(replica, { freq: 2 }),
   picks: fc.array(fc.nat(), { size: "max", maxLength: 16 }),
+  varied: fc.nat(15),
 });
 
 /** Policies that need `equal` load a whole document for each call, which costs far more than a small join. */
@@ -103,10 +106,9 @@ async function search(
 
 function replay(checks: PolicyChecks, start: Start, steps: readonly Step[]): void {
   const states = [...start.states];
-  for (const [n, { at, from, picks }] of steps.entries()) {
+  for (const [n, { at, from, picks, varied }] of steps.entries()) {
     const value = states[at] ?? null;
-    let drawn = 0;
-    const pick = (count: number): number => (picks[drawn++] ?? 0) % count;
+    const pick = pickerOf(picks);
     const written =
       from === null ? checks.edit(value, pick, start.edits + n + 1) : (states[from] ?? null);
     if (written === null) continue;
@@ -116,11 +118,26 @@ function replay(checks: PolicyChecks, start: Start, steps: readonly Step[]): voi
     checks.checkDeterministic(a, b);
     checks.checkStates(a, b, c);
     checks.checkShow(a);
+    if (from === null && pick.drawn > 0) {
+      // Independent edits seldom tie, as on a timestamp, so this one repeats all choices but one.
+      const index = varied % pick.drawn;
+      const others = [...picks];
+      others[index] = (picks[index] ?? 0) + 1;
+      const rival = checks.edit(value, pickerOf(others), start.edits + steps.length + n + 1);
+      checks.checkCommutative(a, checks.join(value ?? rival, rival));
+    }
     if (value === null) continue;
     // A stale write may also arrive after its successor.
     checks.checkStates(value, a, c);
     if (from === null) checks.checkWrite(value, written, b);
   }
+}
+
+/** The `pick` of an edit, which takes its choices from a list and counts them. */
+function pickerOf(picks: readonly number[]): { (count: number): number; drawn: number } {
+  const pick = (count: number): number => (picks[pick.drawn++] ?? 0) % count;
+  pick.drawn = 0;
+  return pick;
 }
 
 /**

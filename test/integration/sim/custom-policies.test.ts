@@ -92,6 +92,15 @@ test.each<[Bug, string, string]>([
   await assertLaws(policiesWith()[name] as CustomPolicy, options);
 });
 
+test.each([1, 2, 3, 4, 5])("the laws find a tie that is rare by chance, seed %i", async (seed) => {
+  const timeOf = (value: string | null) => Number.parseInt(value ?? "0");
+  const policy: CustomPolicy<string> = {
+    join: (a, b) => (timeOf(a) >= timeOf(b) ? a : b),
+    edit: (value, pick) => `${timeOf(value) + 1 + pick(1_000_000)} ${pick(100)}`,
+  };
+  await expect(assertLaws(policy, { seed, numRuns: 10 })).rejects.toThrow("not commutative");
+});
+
 const union = (a: string, b: string) =>
   [...new Set(`${a} ${b}`.trim().split(/ +/))].sort().join(" ");
 const ids: CustomPolicy<string> = { join: union, edit: (_value, _pick, id) => `u${id}` };
