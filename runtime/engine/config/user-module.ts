@@ -2,7 +2,7 @@
 import { readFileSync, realpathSync } from "node:fs";
 import { createRequire, type ModuleHooks, registerHooks } from "node:module";
 import { extname, join } from "node:path";
-import { pathToFileURL } from "node:url";
+import { fileURLToPath, pathToFileURL } from "node:url";
 import { programFolder } from "../../base/program-folder.ts";
 import { ConfigError } from "./config-error.ts";
 
@@ -30,7 +30,10 @@ export function loadDefault(setting: string, path: string, note: Note = () => {}
 export function hookUserImports(note: Note): ModuleHooks {
   return registerHooks({
     resolve(specifier, context, next) {
-      const found = next(ownEntry(specifier) ?? specifier, context);
+      const own = ownEntry(specifier);
+      // `require` takes no URL.
+      const isRequired = own !== null && [...context.conditions].includes("require");
+      const found = next(isRequired ? fileURLToPath(own) : (own ?? specifier), context);
       note(found.url, specifier, context.parentURL);
       const format = formatOf(found.url);
       return format === null ? found : { ...found, format };
