@@ -14,6 +14,8 @@ export interface DetectionReport {
   readonly declared: DetectionTimes;
   /** From a crash until all nodes that have been up since then have declared it. */
   readonly knownToAll: DetectionTimes;
+  /** How often a running, reachable member was suspected. A suspicion counts once, however far it spreads. */
+  readonly falseSuspicions: number;
   /** How often a running, reachable member was declared down. A verdict counts once, however far it spreads. */
   readonly falseDeaths: number;
   /** How often a living member was declared down because it or its accuser was paused or cut off. */
@@ -58,6 +60,7 @@ export function addDetection(
     suspected: addTimes(a.suspected, b.suspected),
     declared: addTimes(a.declared, b.declared),
     knownToAll: addTimes(a.knownToAll, b.knownToAll),
+    falseSuspicions: a.falseSuspicions + b.falseSuspicions,
     falseDeaths: a.falseDeaths + b.falseDeaths,
     unreachableDeaths: a.unreachableDeaths + b.unreachableDeaths,
     bytes: a.bytes + b.bytes,

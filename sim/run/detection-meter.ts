@@ -84,6 +84,7 @@ export class DetectionMeter implements Check {
       missed: missedMs.length,
       longestMissedMs: missedMs.reduce((a, b) => Math.max(a, b), 0),
       ...this.#times,
+      falseSuspicions: [...this.#accusations.values()].filter((one) => !one.wasUnreachable).length,
       ...this.#deaths,
       bytes: traffic.planes.swim.bytes,
       nodeMs: Math.round(kernel.nowUs / 1000) * scenario.nodes.length,

@@ -14,6 +14,7 @@ const rows: Readonly<Record<string, (report: DetectionReport) => string>> = {
   "first suspected after": ({ suspected }) => timesText(suspected),
   "first declared after": ({ declared }) => timesText(declared),
   "known to all after": ({ knownToAll }) => timesText(knownToAll),
+  "false suspicions": ({ falseSuspicions }) => formatCount(falseSuspicions),
   "false deaths": ({ falseDeaths }) => formatCount(falseDeaths),
   "deaths by cut or pause": ({ unreachableDeaths }) => formatCount(unreachableDeaths),
   "traffic per node": ({ bytes, nodeMs }) =>

@@ -85,7 +85,7 @@ export function cellText(cell: Changes): string {
 }
 
 const detectionColumns =
-  "crashes missed suspected.meanMs declared.meanMs declared.maxMs knownToAll.meanMs falseDeaths unreachableDeaths";
+  "crashes missed suspected.meanMs declared.meanMs declared.maxMs knownToAll.meanMs falseSuspicions falseDeaths unreachableDeaths";
 
 /**
  * Each column is named by the path of its value in a run's result, except `violations` and
