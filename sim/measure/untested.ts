@@ -12,6 +12,7 @@ export const reasonTexts: Readonly<Record<UntestedReason, string>> = {
   "no-faults": "faults were asked for, but none began",
   "no-nodes": "no node was alive at the end",
   "no-properties": "the module has no workload and no property",
+  "shared-variables": "the nodes behave differently because they share variables",
   "unfinished-clients": "clients were cut off at durationMs",
 };
 

@@ -85,6 +85,7 @@ export const untestedReasons = [
   "no-faults",
   "no-nodes",
   "no-properties",
+  "shared-variables",
   "unfinished-clients",
 ] as const;
 

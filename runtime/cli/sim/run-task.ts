@@ -6,7 +6,7 @@ import { writeFileSync } from "node:fs";
 import { shellWord } from "../../../core/base/shell-word.ts";
 import { stretched } from "../../../sim/run/stretch.ts";
 import { firstSqlEntry } from "../../../sim/run/needs-sql.ts";
-import { excused } from "../../../sim/measure/untested.ts";
+import { excused, judged } from "../../../sim/measure/untested.ts";
 import type { RunResult } from "../../../sim/measure/result.ts";
 import type { SimModule } from "../../../sim/module/api.ts";
 import { createRun } from "../../../sim/run/run.ts";
@@ -92,7 +92,7 @@ export async function runAlone(
 
 /** A run of a sweep. It writes its files only if it fails, with its number before the extension. */
 export async function runOfSweep(plan: RunPlan, seed: string, run: number): Promise<TaskResult> {
-  const first = excused(await runOnce(plan, seed, { trace: null, dump: null }));
+  const first = excused(await runOnce(plan, seed, noFiles));
   const result: TaskResult = {
     run,
     ...withRepro(plan, seed, plan.doublecheck ? await withDoublecheck(plan, seed, first) : first),
@@ -120,6 +120,8 @@ interface Files {
   readonly dump: string | null;
 }
 
+const noFiles: Files = { trace: null, dump: null };
+
 interface SeedRun {
   readonly scenario: Scenario;
   readonly result: TaskResult;
@@ -135,7 +137,7 @@ async function runOnce(...given: Parameters<typeof runSeed>): Promise<TaskResult
   // Clients and fault scripts stay. Properties may rely on the detector, and one that throws would end the run.
   const module = { ...newModule(), detector: undefined, always: {}, sometimes: {} };
   const subject = { module, measureDetection: true };
-  const builtIn = await runScenario(plan, scenario, seed, subject, { trace: null, dump: null });
+  const builtIn = await runScenario(plan, scenario, seed, subject, noFiles);
   return { ...result, builtInDetection: builtIn.detection };
 }
 
@@ -154,10 +156,12 @@ export async function runSeed(
     return { scenario: usual, result, newModule: () => module };
   }
   for (let scenario = usual; ; ) {
-    const sighted = await runSighted(own, ({ module: whole, follow }) =>
-      runScenario(plan, scenario, seed, { module: planned(whole, plan), follow }, files, progress),
-    );
-    const { result, shared } = sighted;
+    const sighted = await runSighted(own, ({ module: whole, follow }, isTrial) => {
+      const subject = { module: planned(whole, plan), follow };
+      return runScenario(plan, scenario, seed, subject, isTrial ? noFiles : files, progress);
+    });
+    const { shared } = sighted;
+    const result = judged(sighted.result, scenario, sighted.untested);
     const canStretch = result.ownProtocol && mayStretch(plan);
     const next = canStretch ? stretched(usual, result, own.guessTimeoutsMs(usual.params)) : null;
     if (next === null) {
@@ -235,7 +239,7 @@ function writeDump(run: Run, path: string): void {
 }
 
 async function withDoublecheck(plan: RunPlan, seed: string, first: RunResult): Promise<TaskResult> {
-  const second = await runOnce(plan, seed, { trace: null, dump: null });
+  const second = await runOnce(plan, seed, noFiles);
   const equal = withoutWallTime(first) === withoutWallTime(second);
   const outside = outsideCalls();
   const doublecheck = {

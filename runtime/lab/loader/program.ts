@@ -31,6 +31,8 @@ export class Program {
   readonly #natives = new Map<string, Namespace>();
   readonly #json = new Map<string, string>();
   readonly #resolved = new Map<string, string>();
+  /** By the text of a function. */
+  readonly #foreign = new Map<string, boolean>();
   readonly #dependencies = new Map<string, Set<string>>();
   readonly #exports = new Map<string, ReadonlyMap<string, Binding>>();
 
@@ -158,6 +160,15 @@ export class Program {
       for (const other of this.#dependencies.get(url) ?? [])
         if (this.isCopied(other)) all.add(other);
     return all;
+  }
+
+  /** Whether a function or class was written outside the copied files, and is not built into JavaScript. */
+  isForeign(code: Function): boolean {
+    const text = Function.prototype.toString.call(code);
+    return cached(this.#foreign, text, () => {
+      const isOwn = [...this.files.values()].some((file) => file.code.includes(text));
+      return !isOwn && !text.endsWith("{ [native code] }");
+    });
   }
 
   /** Whether the file is copied, and is an ES module. */

@@ -2,6 +2,7 @@
  * Finds, during one run, what the observer misses because the nodes have copies of their own. The observer is the copy
  * that runs a module's properties, clients and other functions outside the nodes.
  */
+import { types } from "node:util";
 import { cached } from "./program.ts";
 import { Snapshot } from "./snapshot.ts";
 import { pairClasses } from "./twins.ts";
@@ -11,8 +12,10 @@ import { type Variable, Variables } from "./variables.ts";
  * - `channel`: one side changes the variable, and the other only reads it, as with a monitor.
  * - `both`: each side changes its own. It may be a common log, or only a cache.
  * - `identity`: a node shows an object of the variable, which the observer may compare with its own.
+ * - `unseen`: both sides use the variable, and it has not changed visibly. But it holds state that cannot be seen, or
+ *   it might have changed if the nodes had shared their other variables.
  */
-export type CrossingKind = "channel" | "both" | "identity";
+export type CrossingKind = "channel" | "both" | "identity" | "unseen";
 
 export interface Crossing {
   readonly kind: CrossingKind;
@@ -47,6 +50,8 @@ export interface WatchOptions {
   readonly common: WeakSet<object>;
   /** Whether the files may tell classes apart by other means than `instanceof`. */
   readonly comparesClasses: boolean;
+  /** Whether a function or class is a package's, so that its closure and private fields cannot be seen. */
+  readonly isForeign: (code: Function) => boolean;
   /** If false, the watch only pairs classes, and finds no crossing. */
   readonly keepsNodes: boolean;
 }
@@ -58,6 +63,7 @@ export class Watch {
   readonly recognized = new Set<string>();
   readonly #common: WeakSet<object>;
   readonly #comparesClasses: boolean;
+  readonly #isForeign: WatchOptions["isForeign"];
   readonly #keepsNodes: boolean;
   readonly #families = new Map<string, Family>();
   readonly #observersObjects = new Map<object, { variable: Variable; path: string }>();
@@ -67,7 +73,8 @@ export class Watch {
   readonly #pairedPrototypes = new WeakSet<object>();
   #shownCredit = firstCredit;
 
-  constructor({ common, comparesClasses, keepsNodes }: WatchOptions) {
+  constructor({ common, comparesClasses, isForeign, keepsNodes }: WatchOptions) {
+    this.#isForeign = isForeign;
     this.#keepsNodes = keepsNodes;
     this.#common = common;
     this.#comparesClasses = comparesClasses;
@@ -99,7 +106,7 @@ export class Watch {
     if (used.length > 0) this.#findShown();
     return used.flatMap((family) => {
       compare(family);
-      const kind = kindOf(family);
+      const kind = kindOf(family) ?? (this.#mayHideChange(family) ? "unseen" : null);
       return kind === null ? [] : { kind, variable: (family.observer as Watched).variable };
     });
   }
@@ -113,11 +120,22 @@ export class Watch {
 
   /** The variables that the observer has read and not changed, although they are assigned to somewhere, or empty. */
   awaited(): Variable[] {
-    return [...this.#families.values()].flatMap(({ observer }) => {
-      if (!observer?.variable.isUsed || hasChanged(observer)) return [];
-      const { variable } = observer;
-      return variable.isAssigned || isEmptyCollection(variable.read()) ? variable : [];
-    });
+    return [...this.#families.values()].flatMap(({ observer }) =>
+      observer?.variable.isUsed && isAwaited(observer) ? observer.variable : [],
+    );
+  }
+
+  #mayHideChange({ observer, nodes }: Family): boolean {
+    if (observer === undefined || !nodes.some(({ variable }) => variable.isUsed)) return false;
+    if (isAwaited(observer) && this.ownOfNodes().length > 0) return true;
+    return [...observer.snapshot.objects.keys()].some((object) => this.#isOpaque(object));
+  }
+
+  #isOpaque(object: object): boolean {
+    if (types.isGeneratorObject(object)) return true;
+    const code: unknown =
+      typeof object === "function" ? object : Object.getPrototypeOf(object)?.constructor;
+    return typeof code === "function" && this.#isForeign(code);
   }
 
   #familyOf({ key }: Variable): Family {
@@ -176,6 +194,11 @@ export class Watch {
 function hasChanged(watched: Watched): boolean {
   watched.hasChanged ||= watched.snapshot.differsFrom(watched.variable.read());
   return watched.hasChanged;
+}
+
+function isAwaited(observer: Watched): boolean {
+  const { variable } = observer;
+  return !hasChanged(observer) && (variable.isAssigned || isEmptyCollection(variable.read()));
 }
 
 /** Notes whether each side has changed its variable. @returns the work done, at most */

@@ -106,7 +106,12 @@ export class ProtocolFiles {
   }
 
   #newWatch(keepsNodes: boolean): Watch {
-    return new Watch({ common: this.#common, comparesClasses: this.#comparesClasses, keepsNodes });
+    return new Watch({
+      common: this.#common,
+      comparesClasses: this.#comparesClasses,
+      isForeign: (code) => this.program.isForeign(code),
+      keepsNodes,
+    });
   }
 
   #evaluate(watch: Watch, shared: ReadonlySet<string>): SimModule {

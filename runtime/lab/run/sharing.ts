@@ -1,5 +1,6 @@
 /** Keeps properties from passing only because they have variables of their own. See `runtime/lab/loader/DESIGN.md`. */
 import type { RunResult } from "../../../sim/measure/result.ts";
+import type { Untested } from "../../../sim/measure/untested.ts";
 import type { Variable } from "../loader/variables.ts";
 import type { Crossing, Watch } from "../loader/watch.ts";
 import type { Instance, ProtocolFiles } from "./protocol-files.ts";
@@ -9,7 +10,12 @@ export interface Sighted<Result> {
   /** The files that all nodes shared in the last attempt. */
   readonly shared: ReadonlySet<string>;
   readonly warnings: readonly string[];
+  /** Why the result must not pass. */
+  readonly untested: Untested;
 }
+
+/** @param isTrial whether the run only answers a question, and so must write no files */
+type Attempt<Result> = (instance: Instance, isTrial: boolean) => Promise<Result>;
 
 /**
  * Makes a run with variables for each process. If properties or clients missed something for that reason, repeats it
@@ -17,41 +23,85 @@ export interface Sighted<Result> {
  */
 export async function runSighted<Result extends RunResult>(
   files: ProtocolFiles,
-  attempt: (instance: Instance) => Promise<Result>,
+  attempt: Attempt<Result>,
 ): Promise<Sighted<Result>> {
-  const shared = new Set<string>();
-  const warnings = [...files.warnings];
+  const sharing = new Sharing(files, attempt);
   for (;;) {
+    const { shared } = sharing;
     const instance = files.instance(shared);
-    const result = await attempt(instance);
+    const result = await attempt(instance, false);
     // A workload's checker reads no variable, so what it finds is real, and sharing could only hide it.
     if (result.violations.some(({ check }) => check === `finally:${result.workload?.name}`))
-      return { result, shared, warnings };
-    const crossings = instance.watch.crossings();
-    const own = crossings.length === 0 ? [] : instance.watch.ownOfNodes();
-    const sharedBefore = shared.size;
+      return { result, shared, warnings: sharing.warnings, untested: {} };
     const doubts: string[] = [];
-    for (const crossing of crossings) {
-      if (shared.has(crossing.variable.url)) continue;
-      const urls = files.program.withDependencies([crossing.variable.url]);
-      const name = nameOf(files, crossing.variable);
-      const affected = own.filter(({ url }) => urls.has(url)).map((one) => nameOf(files, one));
-      // Sharing would change what the nodes do, which a mere suspicion does not justify.
-      if (crossing.kind !== "channel" && affected.length > 0)
-        doubts.push(doubtText(crossing, name));
-      else {
-        for (const url of urls) shared.add(url);
-        warnings.push(
-          `${files.sharingText(urls)}, because ${reasonText(crossing, name, instance)}`,
-        );
-        if (affected.length > 0)
-          warnings.push(
-            `the verdict may be wrong, since nodes now also share ${affected.join(", ")}`,
-          );
+    for (const crossing of instance.watch.crossings()) {
+      const doubt = await sharing.consider(crossing, instance, result);
+      if (doubt !== null) doubts.push(doubt);
+    }
+    if (sharing.shared !== shared) continue;
+    const warnings = [...new Set([...sharing.warnings, ...doubts])];
+    return { result, shared, warnings, untested: sharing.untested };
+  }
+}
+
+/** Decides which files all nodes share in one seed's run. */
+class Sharing {
+  /** Replaced when it grows. */
+  shared: ReadonlySet<string> = new Set();
+  readonly warnings: string[];
+  untested: Untested = {};
+  readonly #files: ProtocolFiles;
+  readonly #attempt: Attempt<RunResult>;
+  /** The files that were shared in a trial, which found nothing. */
+  readonly #cleared = new Set<string>();
+
+  constructor(files: ProtocolFiles, attempt: Attempt<RunResult>) {
+    this.#files = files;
+    this.#attempt = attempt;
+    this.warnings = [...files.warnings];
+  }
+
+  /** Shares the variable's file if that is needed. @returns a warning if it may be needed, but would do harm */
+  async consider(crossing: Crossing, instance: Instance, seen: RunResult): Promise<string | null> {
+    const files = this.#files;
+    const { kind, variable } = crossing;
+    if (this.shared.has(variable.url)) return null;
+    const urls = files.program.withDependencies([variable.url]);
+    const wider = new Set([...this.shared, ...urls]);
+    if (kind === "unseen") {
+      if (seen.violations.length > 0 || this.#cleared.has(variable.url)) return null;
+      const { violations } = await this.#attempt(files.instance(wider), true);
+      if (violations.length === 0) {
+        this.#cleared.add(variable.url);
+        return null;
       }
     }
-    if (shared.size === sharedBefore)
-      return { result, shared, warnings: [...new Set([...warnings, ...doubts])] };
+    const name = nameOf(files, variable);
+    const mixed = instance.watch.ownOfNodes().filter(({ url }) => urls.has(url));
+    const mayDistort = mixed.length > 0 || kind === "unseen";
+    const distorts =
+      mayDistort && (await this.#courseOf(this.shared)) !== (await this.#courseOf(wider));
+    // A mere suspicion does not justify changing what the nodes do.
+    if (distorts && kind !== "channel") return doubtText(crossing, name);
+    this.shared = wider;
+    this.warnings.push(
+      `${files.sharingText(urls)}, because ${reasonText(crossing, name, instance)}`,
+    );
+    if (distorts) {
+      const names = mixed.map((one) => nameOf(files, one)).join(", ");
+      this.warnings.push(`the verdict may be wrong, since nodes now also share ${names}`);
+      this.untested = {
+        "shared-variables": `the nodes behave differently now that they share ${names}; move ${name} into a file of its own`,
+      };
+    }
+    return null;
+  }
+
+  /** A hash of what the nodes do. It is taken without properties, since one that fails would end the run. */
+  async #courseOf(shared: ReadonlySet<string>): Promise<string> {
+    const instance = this.#files.instance(shared);
+    const module = { ...instance.module, always: {}, eventually: {}, finally: {}, sometimes: {} };
+    return (await this.#attempt({ ...instance, module }, true)).traceHash;
   }
 }
 
@@ -88,6 +138,8 @@ function reasonText({ kind }: Crossing, name: string, { module }: Instance): str
 }
 
 function doubtText({ kind }: Crossing, name: string): string {
+  if (kind === "unseen")
+    return `each node has its own copy of ${name} and of the variables beside it, so a property that reads it may check nothing; keep a monitor in a file of its own`;
   return kind === "identity"
     ? `each node has its own copy of ${name}, so comparing its state with that by identity checks nothing; compare plain values instead`
     : `properties and clients do not see what nodes change in ${name}; if they should, keep it in a file of its own`;

@@ -125,5 +125,33 @@ export const blindModules: Readonly<Record<string, Files>> = {
     "role = leading",
     atMostOne("role === leading"),
   ),
+  "a verdict that depends on a variable which only nodes use": electing(
+    "const leaders = new Set(), faults = [];",
+    "if (leaders.add(node.n).size > 1) faults.push(node.n)",
+    "() => faults.length === 0",
+  ),
+  "such a flag in a second file": {
+    ...electing('import { elected, isSafe } from "./b.mjs";', "elected()", "isSafe"),
+    "b.mjs":
+      "let n = 0, isBad = false; export function elected() { isBad = ++n > 1; } export const isSafe = () => !isBad;",
+  },
+  "a package's closure": {
+    ...electing(
+      'import { store } from "./node_modules/store.mjs"; const { get, set } = store(0);',
+      "set(get() + 1)",
+      "() => get() <= 1",
+    ),
+    "node_modules/store.mjs":
+      "export const store = (value) => ({ get: () => value, set: (next) => { value = next; } });",
+  },
+  "a package's private field": {
+    ...electing(
+      'import { Counter } from "./node_modules/counter.mjs"; const counter = new Counter();',
+      "counter.add()",
+      "() => counter.read() <= 1",
+    ),
+    "node_modules/counter.mjs":
+      "export class Counter { #n = 0; add() { this.#n++; } read() { return this.#n; } }",
+  },
   "a top-level await": electing("let n = await 0;", "n++", "() => n <= 1"),
 };

@@ -26,6 +26,7 @@ function watchedVariables() {
   return new Watch({
     common: new WeakSet(),
     comparesClasses: true,
+    isForeign: () => false,
     keepsNodes: true,
   }).observerVariables();
 }

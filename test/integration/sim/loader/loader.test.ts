@@ -1,7 +1,7 @@
 /** The simulator runs a module's files as Node.js would, once for each process, and its properties stay sighted. */
 import { fork } from "node:child_process";
 import { once } from "node:events";
-import { realpathSync, writeFileSync } from "node:fs";
+import { mkdirSync, realpathSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, describe, expect, test } from "vitest";
 import { detectionWarnings } from "../../../../runtime/cli/sim/detection-text.ts";
@@ -30,6 +30,7 @@ async function ask<Name extends keyof Requests>(
 /** @returns the path of the first file */
 function write(files: Files): string {
   const folder = realpathSync(testFolder());
+  mkdirSync(join(folder, "node_modules"));
   for (const [name, text] of Object.entries(files)) writeFileSync(join(folder, name), text);
   return join(folder, Object.keys(files)[0] as string);
 }
@@ -123,11 +124,57 @@ describe("properties", () => {
   test("an object that may be compared is only warned of if sharing would change the nodes", async () => {
     const files = electing(
       "const leader = {}; let n = 0;",
-      "n++; role = leader",
+      "if (++n === 1) role = leader",
       atMostOne("role === leader"),
     );
     const { warnings } = await ask("simulate", write(files));
     expect(warnings).toEqual([expect.stringContaining("its own copy of leader")]);
+  });
+
+  test("a run does not pass if sharing a monitor's file has changed what the nodes do", async () => {
+    const files = electing(
+      "const seen = []; let n = 0;",
+      "if (++n === 1) role = seen.push(1)",
+      "() => seen.length <= 1",
+    );
+    const path = write(files);
+    expect(await ask("simulate", path)).toMatchObject({
+      violations: [],
+      untested: { "shared-variables": expect.stringContaining("share n; move seen") },
+    });
+    const allowing = { expect: { allow: ["shared-variables"] } };
+    expect((await ask("simulate", path, allowing)).untested).toBeUndefined();
+  });
+
+  test.each([
+    ["is changed", "seen.push(1)"],
+    ["stays empty", "if (leaders.size > 9) seen.push(1)"],
+  ])("a correct module passes with a monitor that %s", async (_, lead) => {
+    const files = electing(
+      "const leaders = new Set(), seen = [];",
+      `leaders.add(node.n); ${lead}`,
+      "() => seen.length <= 3",
+    );
+    const { violations, untested } = await ask("simulate", write(files));
+    expect([violations, untested]).toEqual([[], undefined]);
+  });
+
+  test("a check of each node's own variables raises no false alarm", async () => {
+    const files = electing(
+      "let n = 0; const faults = [];",
+      "role = ++n; if (n > 1) faults.push(n)",
+      "() => faults.length === 0",
+    );
+    expect(await ask("simulate", write(files))).toMatchObject({
+      violations: [],
+      warnings: [expect.stringContaining("its own copy of faults")],
+    });
+  });
+
+  test("a CommonJS module may require patina/sim", async () => {
+    const text = `const { defineModule } = require("patina/sim");
+      module.exports = defineModule({ protocol: () => ({}), always: { one: () => false } });`;
+    expect((await ask("simulate", write({ "a.cjs": text }))).violations).toMatchObject(found);
   });
 
   test("sharing does not hide what a workload finds", async () => {
@@ -205,6 +252,14 @@ describe("detectors", () => {
     expect(totals.detection).toMatchObject({ missed: 2, longestMissedMs: 14_000 });
     expect(totals.builtInDetection?.declared.meanMs).toBe(result.builtInDetection?.declared.maxMs);
     expect(detectionWarnings(totals)).toEqual([expect.stringContaining("2 against 0")]);
+  });
+
+  test("suspicions that the members refute are counted", async () => {
+    const text = `export default { detector: (node) => ({ suspicionMs: () => 0,
+      tick() { for (const peer of node.peers) node.suspect(peer); } }) };`;
+    const result = await ask("simulate", write({ "a.mjs": text }), { durationMs: 5000 });
+    expect(result.detection?.falseSuspicions).toBeGreaterThan(5);
+    expect(result.builtInDetection?.falseSuspicions).toBe(0);
   });
 
   test("a false death counts once, however many nodes believe it", async () => {
