@@ -1,9 +1,17 @@
 /**
- * Our own UTF-8 (RFC 3629), because the core may not use the host's TextEncoder. Encoding replaces a lone surrogate by
- * U+FFFD, as SQLite's bindings do. Decoding refuses every sequence that a correct encoder never produces: overlong
- * forms, surrogates, values past U+10FFFF.
+ * UTF-8 (RFC 3629). Encoding replaces a lone surrogate by U+FFFD, as SQLite's bindings do. Decoding refuses every
+ * sequence that a correct encoder never produces: overlong forms, surrogates, values past U+10FFFF.
  */
-import { filledArray } from "./arrays.ts";
+
+/** The one API of its host that the core uses. The WHATWG Encoding Standard fixes its every result. */
+declare const TextDecoder: new (
+  encoding: "utf-8",
+  options: { fatal: boolean; ignoreBOM: boolean },
+) => { decode(bytes: Uint8Array): string };
+
+const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
+/** ASCII of up to this length is built faster here than by a call into the host. */
+const maxShortBytes = 32;
 
 const replacement = 0xfffd;
 
@@ -67,14 +75,22 @@ export function decodeUtf8(
   from: number = 0,
   to: number = bytes.length,
 ): string | null {
-  return isAscii(bytes, from, to) ? decodeAscii(bytes, from, to) : decodeMixed(bytes, from, to);
+  if (isShortAscii(bytes, from, to)) return shortAscii(bytes, from, to);
+  try {
+    return decoder.decode(bytes.subarray(from, to));
+  } catch (error) {
+    // The error of another realm, such as a test runner's, is no instance of this realm's class.
+    if ((error as Error).name !== "TypeError") throw error;
+    return null;
+  }
 }
 
 export function isUtf8(bytes: Uint8Array, from: number, to: number): boolean {
-  return isAscii(bytes, from, to) || decodeMixed(bytes, from, to) !== null;
+  return isShortAscii(bytes, from, to) || decodeUtf8(bytes, from, to) !== null;
 }
 
-function isAscii(bytes: Uint8Array, from: number, to: number): boolean {
+function isShortAscii(bytes: Uint8Array, from: number, to: number): boolean {
+  if (to - from > maxShortBytes) return false;
   let bits = 0;
   for (let i = from; i < to; i++) bits |= bytes[i] as number;
   return bits < 0x80;
@@ -85,30 +101,6 @@ function isPairAt(text: string, i: number, unit: number): boolean {
   if (unit < 0xd800 || unit > 0xdbff) return false;
   // Past the end charCodeAt gives NaN, whose bits are 0.
   return (text.charCodeAt(i + 1) & 0xfc00) === 0xdc00;
-}
-
-/** Code units passed to String.fromCharCode at once; more could overflow the stack. */
-const unitsAtOnce = 4096;
-
-const maxListedUnits = 192;
-/** A list of each length, to pass to `apply`: it reads an array in place, but first copies a typed array into a new one. */
-const unitLists = filledArray<number[] | null>(maxListedUnits + 1, null);
-
-function decodeAscii(bytes: Uint8Array, from: number, to: number): string {
-  if (to - from <= 16) return shortAscii(bytes, from, to);
-  let text = "";
-  for (let at = from; at < to; at += maxListedUnits) {
-    const length = Math.min(maxListedUnits, to - at);
-    const units = (unitLists[length] ??= filledArray(length, 0));
-    for (let i = 0; i < length; i++) units[i] = bytes[at + i] as number;
-    text += String.fromCharCode.apply(null, units);
-  }
-  return text;
-}
-
-/** `apply` accepts a typed array as an array-like, although its TypeScript signature does not. */
-function fromUnits(units: Uint16Array): string {
-  return String.fromCharCode.apply(null, units as unknown as number[]);
 }
 
 /** Four at a time: String.fromCharCode with few arguments is compiled to a plain allocation. */
@@ -125,41 +117,4 @@ function shortAscii(b: Uint8Array, from: number, to: number): string {
   }
   for (; i < to; i++) text += String.fromCharCode(b[i] as number);
   return text;
-}
-
-function decodeMixed(bytes: Uint8Array, from: number, to: number): string | null {
-  const units = new Uint16Array(Math.min(to - from, unitsAtOnce));
-  let text = "";
-  let n = 0;
-  let i = from;
-  while (i < to) {
-    if (n + 2 > units.length && n > 0) {
-      text += fromUnits(units.subarray(0, n));
-      n = 0;
-    }
-    const lead = bytes[i++] as number;
-    if (lead < 0x80) {
-      units[n++] = lead;
-      continue;
-    }
-    const extra = lead < 0xc2 ? 0 : lead < 0xe0 ? 1 : lead < 0xf0 ? 2 : lead < 0xf5 ? 3 : 0;
-    if (extra === 0 || i + extra > to) return null;
-    let code = lead & (0x3f >> extra);
-    for (let k = 0; k < extra; k++) {
-      const next = bytes[i++] as number;
-      if ((next & 0xc0) !== 0x80) return null;
-      code = (code << 6) | (next & 0x3f);
-    }
-    if (extra === 1) {
-      units[n++] = code;
-    } else if (extra === 2) {
-      if (code < 0x800 || (code >= 0xd800 && code <= 0xdfff)) return null;
-      units[n++] = code;
-    } else {
-      if (code < 0x10000 || code > 0x10ffff) return null;
-      units[n++] = 0xd800 + ((code - 0x10000) >> 10);
-      units[n++] = 0xdc00 + ((code - 0x10000) & 0x3ff);
-    }
-  }
-  return text + fromUnits(units.subarray(0, n));
 }

@@ -150,8 +150,8 @@ export const wireMutants: readonly Mutant[] = [
   {
     name: "wire-surrogates-read-as-text",
     file: "core/base/utf8.ts",
-    find: "if (code < 0x800 || (code >= 0xd800 && code <= 0xdfff)) return null;",
-    replace: "if (code < 0x800) return null;",
+    find: 'new TextDecoder("utf-8", { fatal: true,',
+    replace: 'new TextDecoder("utf-8", { fatal: false,',
     fault: "text that no SQLite can hold is let in",
     sim: [],
     tests: ["test/unit/core/base", ...wireTests],

@@ -65,8 +65,8 @@ describe("UTF-8", () => {
     expect(decodeUtf8(Uint8Array.from(bytes))).toBeNull();
   });
 
-  test("long text keeps its surrogate pairs intact across the decoder's batches", () => {
-    for (const pad of [4094, 4095, 4096, 4097, 8191]) {
+  test("text is the same on either side of the length from which the host decodes it", () => {
+    for (const pad of [31, 32, 33, 8191]) {
       const ascii = "x".repeat(pad);
       expect(decodeUtf8(encoder.encode(ascii))).toBe(ascii);
       const mixed = `é${ascii}😀${ascii}€`;
