@@ -187,6 +187,8 @@ function alternativeNames(certificate: X509Certificate): string[] {
     const [, value] = /^(?:DNS|IP Address):(.+)$/.exec(entry) ?? [];
     if (value === undefined) return [];
     // The shortest form, as people write it: OpenSSL spells out every zero.
-    return isIP(value) === 6 ? [new URL(`http://[${value}]`).hostname.slice(1, -1)] : [value];
+    return entry.startsWith("IP") && value.includes(":")
+      ? [new URL(`http://[${value}]`).hostname.slice(1, -1)]
+      : [value];
   });
 }
