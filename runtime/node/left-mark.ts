@@ -15,11 +15,15 @@ export function markLeft(dbPath: string): void {
   replaceFile(leftMarkOf(dbPath), text);
 }
 
+/** Why the node will not start; null unless it has left. */
+export function whyLeft(dbPath: string): string | null {
+  const mark = leftMarkOf(dbPath);
+  if (!existsSync(mark)) return null;
+  return `this node has left its cluster with patina leave; remove its service, or, to make it a member again, remove ${mark}`;
+}
+
 /** @throws ConfigError */
 export function refuseIfLeft(dbPath: string): void {
-  const mark = leftMarkOf(dbPath);
-  if (!existsSync(mark)) return;
-  throw new ConfigError(
-    `this node has left its cluster with patina leave; remove its service, or, to make it a member again, remove ${mark}`,
-  );
+  const why = whyLeft(dbPath);
+  if (why !== null) throw new ConfigError(why);
 }

@@ -22,6 +22,7 @@ import { type ExitCode, exitCodes } from "../common/exit-codes.ts";
 import { shownLine } from "../../engine/observe/terminal-escape.ts";
 import type { Style, Terminal } from "../common/terminal.ts";
 import { tokenBeside, tokenOf } from "../common/find-node.ts";
+import { whyLeft } from "../../node/left-mark.ts";
 import { runningPid } from "../../node/pid-file.ts";
 
 export interface DoctorFlags extends ConfigFlags {
@@ -80,6 +81,8 @@ async function* checkMachine(loaded: LoadedConfig, deep: boolean): AsyncGenerato
   yield checkSources(loaded);
   const tooLittle = whyTooLittleMemory(config.memoryBytes);
   if (tooLittle !== null) yield { check: "memory", verdict: "warning", what: tooLittle };
+  const left = whyLeft(config.db.path);
+  if (left !== null) yield { check: "members", verdict: "problem", what: left };
   yield* checkDisk(config);
   yield* checkDatabase(config, deep);
   yield* await checkPorts(config);

@@ -13,20 +13,13 @@ export function* catalogProblems(
   members: readonly MemberInfo[],
 ): Generator<NodeProblem> {
   const alive = members.filter(({ state }) => state === "alive");
-  const byName = Map.groupBy(alive, ({ name }) => name);
-  const without = [...byName.keys()].filter((name) => name !== self && !nodes.get(name)?.record);
+  const names = new Set(alive.map(({ name }) => name));
+  const without = [...names].filter((name) => name !== self && !nodes.get(name)?.record);
   if (without.length > 0)
     yield problem(
       "catalog_missing",
       `${plural(without.length, "peer")} without the catalog: ${listed(without)}`,
       "add [catalog] there",
-    );
-  const shared = [...byName].flatMap(([name, holders]) => (holders.length > 1 ? name : []));
-  if (shared.length > 0)
-    yield problem(
-      "name_shared",
-      `${plural(shared.length, "name")} used by several running nodes: ${listed(shared)}`,
-      "rename them",
     );
   const critical = [...(nodes.get(self)?.checks.values() ?? [])]
     .filter(({ status }) => status === "critical")

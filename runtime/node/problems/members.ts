@@ -68,6 +68,19 @@ export function* memberProblems(
     );
 }
 
+/** Only for nodes whose names identify them: by default, all nodes of one machine have its host name. */
+export function* sharedNameProblems(members: readonly Member[]): Generator<NodeProblem> {
+  const alive = members.filter(({ state }) => state === "alive");
+  const byName = Map.groupBy(alive, ({ name }) => name);
+  const shared = [...byName].flatMap(([name, holders]) => (holders.length > 1 ? name : []));
+  if (shared.length > 0)
+    yield problem(
+      "name_shared",
+      `${plural(shared.length, "name")} used by several running nodes: ${listed(shared)}`,
+      "rename them",
+    );
+}
+
 function sentence(members: readonly Member[], state: string): string {
   const names = listed(members.map(({ name }) => name).toSorted());
   return members.length === 1 ? `member ${names} is ${state}` : `members ${names} are ${state}`;

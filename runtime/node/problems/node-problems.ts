@@ -6,7 +6,7 @@ import type { LocalNode } from "../local-node.ts";
 import { Backlog } from "./backlog.ts";
 import { catalogProblems, voterProblems } from "./catalog.ts";
 import { fileProblems, liveProblems, vitalProblems } from "./host.ts";
-import { memberProblems } from "./members.ts";
+import { memberProblems, sharedNameProblems } from "./members.ts";
 import { Probe } from "./probe.ts";
 import type { NodeProblem } from "../../engine/observe/problem.ts";
 import { SchemaFiles } from "./schema-files.ts";
@@ -47,10 +47,12 @@ export class NodeProblems {
       .filter(({ addr, state }) => state === "alive" || !retired.has(addr));
     const unlikeLoaded = net.store?.unlikeFiles ?? [];
     const { catalog } = node.agreement;
+    const hasOwnName = catalog?.unready === null || this.config?.().gossip.autoRenew === true;
     const problems = [
       ...vitalProblems(node, status),
       ...fileProblems(status),
       ...memberProblems(status, [...members, ...(net.unlisted ?? [])]),
+      ...(hasOwnName ? sharedNameProblems(members) : []),
       ...writeProblems(status, members, Date.now()),
       ...this.#backlog.look(status, performance.now()),
       // A node that has yet to join has no numbers, and says why already.

@@ -109,7 +109,7 @@ export function* sequenceProblems(
   const message = `${publicMessage}, for ${sequences.find((one) => one.left === left)?.name}`;
   const remedy = away
     ? `new ones may wait for members that are away: ${away} (${listed(awaited)}); start them, or run patina members forget`
-    : "let the node join its cluster, or give the sequence a wider type";
+    : "run patina doctor on the other members, since one may wait for a member that is away; if no node has numbers left, give the sequence a wider type";
   const code = left === 0 ? "sequence_exhausted" : "sequence_low";
   yield { ...problem(code, message, remedy), publicMessage };
 }

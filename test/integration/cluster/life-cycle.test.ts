@@ -60,6 +60,10 @@ test("RD10, RD11: a node that cannot hand over its writes does not leave, and ex
     status: 3,
     stderr: expect.stringMatching(/has left its cluster.*remove \S+-left$/m),
   });
+  expect(await patina(["doctor", "-c", cluster.plan(1).configFile])).toMatchObject({
+    status: 1,
+    stdout: expect.stringMatching(/problem +members +this node has left/),
+  });
   const { problems } = await cluster.node(0).status();
   expect(problems?.filter(({ code }) => /^(member|writes)_/.test(code))).toEqual([]);
   // If the other were still a member, this write would be owed to it.
