@@ -56,7 +56,7 @@ export interface LineageHost {
   /** When the stage leaves `new`, the node must also greet again those peers that had no marks. */
   save(lineage: SavedLineage): void;
   /**
-   * Unless the history has become exclusive meanwhile: gives up the node's numbers (`Ranges.yieldTo`), and then stores
+   * Once all versions that have arrived are stored, and unless the history has become exclusive: gives up the node's numbers (`Ranges.yieldTo`), and then stores
    * the lineage. After `done`, the node must greet all peers again.
    */
   yieldTo(peer: Address, lineage: SavedLineage, done: (hasYielded: boolean) => void): void;
@@ -140,7 +140,10 @@ export class Lineage {
     const { stage, marks, foundedAt, origins = [], kin = [], isExclusive = false } = this.#saved;
     if (stage === "new") return { marks, history: "none", role: "joiner", expects: "nothing" };
     const authors = this.#host.authors();
-    const history = isExclusive ? "exclusive" : this.#host.history();
+    const own = this.#host.history();
+    // A node without the sequence's table does not follow its claims, but may hold its rows.
+    const mayHoldKeys = own === "rows" && this.claims.length > 0;
+    const history = isExclusive || mayHoldKeys ? "exclusive" : own;
     // A member is bound before the first row arrives, or it could connect two clusters.
     const isBound = stage === "member" || (stage === "founding" && authors.length > 0);
     return {

@@ -225,6 +225,11 @@ export class Replica {
     return this.#all.state.quarantined || this.#region?.waiting === true;
   }
 
+  /** Whether any chunks have arrived that the store has not been given yet. */
+  get hasUnstoredChunks(): boolean {
+    return this.stats().queues.some(({ name, size }) => name.endsWith("inbox") && size > 0);
+  }
+
   /** The group for this node's region; null if there are no regional tables. */
   get regional(): RegionalGroup | null {
     return this.#region;

@@ -133,7 +133,9 @@ export class NetNode {
     if (opened === null) return;
     const { tls } = this.#options;
     if (this.#certificates.signing !== null && tls !== null) {
-      this.#parts.sealing = makeSigning(this.#parts, this.#certificates.signing, tls.ca, opened);
+      const { signing } = this.#certificates;
+      const hears = (peer: Address): boolean => this.#admission.lineage?.hears(peer) === true;
+      this.#parts.sealing = makeSigning(this.#parts, signing, tls.ca, opened, hears);
     }
     if (tls !== null) {
       this.#parts.decrees = new DecreeHost({

@@ -36,6 +36,7 @@ import type {
   TransactAnswer,
 } from "../messages.ts";
 import { ChangeReports } from "./change-reports.ts";
+import { HistoryWatch } from "./history-watch.ts";
 import { NodeStore } from "./node-store.ts";
 import { CommandRefusedError } from "./command-refusals.ts";
 import type { UpgradeCopy } from "../../store/copies/upgrade-copy.ts";
@@ -47,7 +48,7 @@ import { thresholds } from "../../../base/process/thresholds.ts";
 import { classOfCode } from "../../../base/sqlite/error-class.ts";
 import { addedLabel } from "../../store/schema/change-summary.ts";
 import type { History } from "../../../../core/lineage/greeting.ts";
-import { historyOf, readLineage, writeLineage } from "../../store/database/lineage-table.ts";
+import { readLineage, writeLineage } from "../../store/database/lineage-table.ts";
 import { readRevocations, writeRevocation } from "../../store/database/revocation-table.ts";
 import type { OwnHeads } from "../../../../core/turn/port.ts";
 import type { Claim } from "../../../../core/sequence/claims.ts";
@@ -75,7 +76,7 @@ export class StoreServer {
   #path = "";
   /** Whether the author that this node writes as is settled. */
   #isAdmitted = false;
-  #history: History = "none";
+  #history: HistoryWatch | null = null;
   #claims: readonly Claim[] = [];
   /** The mode of the database file at the last check. */
   #mode: number | undefined;
@@ -140,10 +141,8 @@ export class StoreServer {
 
   /** The database's history, if it has grown since the last call. */
   takeHistory(): History | null {
-    if (this.#store === null || this.#history === "exclusive" || this.kept?.isMigration)
-      return null;
-    const history = historyOf(this.#store.sqlite.engine);
-    return history === "none" || history === this.#history ? null : (this.#history = history);
+    if (this.#store === null || this.kept?.isMigration) return null;
+    return this.#history?.take() ?? null;
   }
 
   /** The won claims to numbers, if they have changed since the last call. */
@@ -236,6 +235,7 @@ export class StoreServer {
     const { sqlite: store, maintenance } = node;
     switch (command.type) {
       case "protocol":
+        if (command.request.type === "receive") this.#history?.arrived(command.request.chunks);
         return { type: "protocol", response: protocol(store, command.request) };
       case "ranges":
         // Until the author is settled, the file's numbers may be another node's.
@@ -245,7 +245,7 @@ export class StoreServer {
         writeLineage(store.engine.db, command.lineage);
         return { type: "done" };
       case "yield":
-        if (historyOf(store.engine) === "exclusive")
+        if (this.#history?.history === "exclusive")
           return { type: "failed", why: "the node has given keys meanwhile", code: "schema" };
         node.numbers.yieldTo(command.peer);
         writeLineage(store.engine.db, command.lineage);
@@ -373,6 +373,7 @@ export class StoreServer {
     const { sqlite: store } = node;
     const { renewal } = store;
     this.#store = node;
+    this.#history = new HistoryWatch(store);
     store.engine.numbers.source = node.numbers;
     this.#followMode();
     this.#signing = options.signing;
@@ -389,7 +390,7 @@ export class StoreServer {
       epoch: store.epoch,
       lineage: readLineage(store.engine.db),
       revocations: readRevocations(store.engine.db),
-      history: historyOf(store.engine),
+      history: this.#history.history,
       claims: store.engine.numbers.ranges.claims,
       renewal: renewal === null ? null : { ...renewal, why: why ?? renewal.why },
       holdings,

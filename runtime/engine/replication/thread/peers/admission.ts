@@ -1,5 +1,6 @@
 /** Runs `core/lineage` for the transport's handshakes, and stores its state. */
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
+import { setTimeout as sleep } from "node:timers/promises";
 import type { Address } from "../../../../../core/base/ids.ts";
 import type { Greeting, History } from "../../../../../core/lineage/greeting.ts";
 import {
@@ -16,6 +17,7 @@ import type { NodeParts } from "../net-requests.ts";
 import type { Claim } from "../../../../../core/sequence/claims.ts";
 
 const retryMs = 1000;
+const drainPollMs = 10;
 /** How long a refusal is reported. Seeds are dialled again well within this time. */
 const reportedMs = 300_000;
 
@@ -118,13 +120,15 @@ export class Admission {
     return marks === null ? null : { ...newLineage, stage: "member", marks, origins };
   }
 
-  /** The writer process has the last word, since a statement may be taking a key at this moment. */
+  /** The writer process has the last word, since a statement may be taking a key, or a row arriving, at this moment. */
   async #yieldTo(
     peer: Address,
     lineage: SavedLineage,
     done: (hasYielded: boolean) => void,
   ): Promise<void> {
-    const { store, transport } = this.#parts;
+    const { store, transport, host } = this.#parts;
+    // No peer is heard any more, so this ends.
+    while (host?.replica.hasUnstoredChunks === true) await sleep(drainPollMs, null, { ref: false });
     const answer = await store?.call({ type: "yield", peer, lineage });
     if (answer?.type === "done") {
       this.#saved = lineage;
@@ -141,7 +145,7 @@ export class Admission {
       const answer = await this.#parts.store?.call({ type: "saveLineage", lineage });
       if (answer?.type !== "failed") return;
       this.#warn(answer.why);
-      await new Promise((resolve) => setTimeout(resolve, retryMs).unref());
+      await sleep(retryMs, null, { ref: false });
     }
   }
 

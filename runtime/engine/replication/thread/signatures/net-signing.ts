@@ -1,4 +1,5 @@
 /** Signed versions on the network thread: sets up the checks in front of the replica, and rotates the signing key. */
+import type { Address } from "../../../../../core/base/ids.ts";
 import { regionalAuthor } from "../../../../../core/node/region.ts";
 import { readCertificate } from "../../../security/certificate-info.ts";
 import { Signing } from "./signing.ts";
@@ -6,12 +7,16 @@ import type { SigningKey } from "../../../writer/signing-key.ts";
 import type { Opened } from "../../../writer/client/store-client.ts";
 import { isReachable, type NodeParts } from "../net-requests.ts";
 
-/** @param parts the node's components; its replica and transport may be set later */
+/**
+ * @param parts the node's components; its replica and transport may be set later
+ * @param hears see `Lineage.hears`. The node may yield to another cluster while a message waits for its check.
+ */
 export function makeSigning(
   parts: NodeParts,
   signing: SigningKey,
   ca: string,
   opened: Opened,
+  hears: (peer: Address) => boolean,
 ): Signing {
   const headAtStart = new Map(opened.holdings.map(({ actor, head }) => [actor, head]));
   return new Signing({
@@ -20,7 +25,9 @@ export function makeSigning(
     ca,
     credentials: opened.credentials,
     nowMs: () => performance.now(),
-    deliver: ({ address }, channel, bytes) => parts.host?.message(address, channel, bytes),
+    deliver: ({ address }, channel, bytes) => {
+      if (hears(address)) parts.host?.message(address, channel, bytes);
+    },
     rejected: ({ address, name }, why, count) => {
       parts.reports.rareLog("warn", "rejected data without a valid signature", {
         from: address,

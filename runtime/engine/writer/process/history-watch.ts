@@ -1,0 +1,62 @@
+/**
+ * Follows the database's history, which decides whether the node may yield to another cluster (LN07). A row counts from
+ * its arrival: one that waits in quarantine or on the stage would be applied in the other cluster, and overwrite its keys.
+ */
+import { type History, historyWith } from "../../../../core/lineage/greeting.ts";
+import type { Chunk } from "../../../../core/node/store.ts";
+import { outlineChanges } from "../../../../core/wire/changes.ts";
+import { WireError } from "../../../../core/wire/wire-error.ts";
+import type { SqliteStore } from "../../store/sqlite-store.ts";
+
+/** A node describes itself in these tables without being asked, and only under its own name. */
+const selfDescribing = new Set(["catalog_nodes", "catalog_instances", "catalog_checks"]);
+
+export class HistoryWatch {
+  readonly #store: SqliteStore;
+  #hasRows: boolean;
+  #reported: History = "none";
+
+  constructor(store: SqliteStore) {
+    this.#store = store;
+    // Versions that have waited since the last run are not read again.
+    this.#hasRows =
+      store.waitingVersions().length > 0 ||
+      store.gate.staged().length > 0 ||
+      store.holdings().some(({ partial }) => partial.length > 0);
+  }
+
+  get history(): History {
+    this.#hasRows ||= this.#showsRows();
+    return historyWith(this.#hasRows, this.#store.engine.numbers.ranges);
+  }
+
+  /** Call before the chunks of peers are stored. */
+  arrived(chunks: readonly Chunk[]): void {
+    this.#hasRows ||= chunks.some(writesRows);
+  }
+
+  /** The history, if it has grown since the last call. */
+  take(): History | null {
+    if (this.#reported === "exclusive") return null;
+    const { history } = this;
+    return history === "none" || history === this.#reported ? null : (this.#reported = history);
+  }
+
+  #showsRows(): boolean {
+    const { plans, collected } = this.#store.engine;
+    if (collected.collection.era > 0) return true;
+    for (const { schema, sum, dead } of plans.values())
+      if (sum.rows + dead > 0 && !selfDescribing.has(schema.name)) return true;
+    return false;
+  }
+}
+
+function writesRows({ payload }: Chunk): boolean {
+  try {
+    return outlineChanges(payload).some(({ table }) => !selfDescribing.has(table));
+  } catch (error) {
+    // The store rejects such a chunk.
+    if (error instanceof WireError) return false;
+    throw error;
+  }
+}
