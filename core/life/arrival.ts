@@ -23,6 +23,8 @@ export interface ArrivalFacts {
   readonly recalled: readonly Recalled[];
   /** Whether the node has been admitted to a cluster that has data. */
   readonly isBound: boolean;
+  /** See `LifeCycle.hasLostDatabase`. */
+  readonly hasLostDatabase: boolean;
   /** How many versions any peers have listed that this node lacks. */
   readonly missing: number;
   /** The time since data last arrived. */
@@ -131,7 +133,8 @@ export class Arrival {
     });
   }
 
-  #mayFound(nowMs: number, { seeds, absent }: ArrivalFacts): boolean {
+  #mayFound(nowMs: number, { seeds, absent, hasLostDatabase }: ArrivalFacts): boolean {
+    if (hasLostDatabase) return false;
     const { peerHoldings, membership } = this.#replica;
     const { reports } = peerHoldings;
     const waitedMs = nowMs - this.#beganMs;

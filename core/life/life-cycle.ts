@@ -68,6 +68,11 @@ export class LifeCycle {
   restoredWithout: readonly Address[] = [];
   /** Set by the host: see `Lineage.isBound`. */
   isBound = false;
+  /**
+   * Set by the host: the database is in no cluster, and the seeds are not configured, but are members that the node
+   * remembers. So a cluster exists, and neither this node nor a seed of it may found another (RD07).
+   */
+  hasLostDatabase = false;
   /** Set by the host: why the node must be rebuilt from a snapshot, and why its certificate is not valid. */
   readonly faults: Record<"rebuild" | "certificate", string | null> = {
     rebuild: null,
@@ -224,6 +229,7 @@ export class LifeCycle {
         absent,
         recalled: this.join.recalled(nowMs),
         isBound: this.isBound,
+        hasLostDatabase: this.hasLostDatabase,
         missing: Math.max(catchUp.missing(), ahead === null ? 0 : peerHoldings.lacking(ahead.held)),
         idleMs: nowMs - this.#progressMs,
       });
@@ -317,7 +323,7 @@ export class LifeCycle {
       isIncomplete: !this.isComplete,
       isLeaving: this.#departure !== null,
       awaits: this.#awaits,
-      listsAsker: this.seeds.others.includes(asker),
+      listsAsker: !this.hasLostDatabase && this.seeds.others.includes(asker),
     };
   }
 

@@ -353,7 +353,8 @@ function netOptions(
   const { addr, bootstrap, clusterId, region, profile, broadcast, transport } = gossip;
   const contacts = gossip.autoRenew === true ? new Contacts(db.path).addresses : [];
   // The founder has no seeds. If it loses its database, it must not found a second cluster.
-  const seeds = bootstrap.length === 0 ? contacts : bootstrap;
+  const bootstrapsByContacts = bootstrap.length === 0 && contacts.length > 0;
+  const seeds = bootstrapsByContacts ? contacts : bootstrap;
   return {
     db: {
       path: db.path,
@@ -372,6 +373,7 @@ function netOptions(
       externalAddr,
       bootstrap: [...new Set([...seeds, ...(gossip.mergeWith ?? [])])],
       contacts,
+      bootstrapsByContacts,
       mergeWith: gossip.mergeWith,
       clusterId,
       reseedId,

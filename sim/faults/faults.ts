@@ -306,6 +306,7 @@ export class Faults {
   /** The bootstrap addresses of a starting node. */
   seedsOf(node: SimNode): Address[] {
     const { nodes, scenario } = this.#world;
+    if (node.contacts !== undefined) return [...node.contacts];
     if (this.bootstrap !== null)
       return [...this.bootstrap].flatMap((other) => (other === node ? [] : other.address));
     if (scenario.seeds !== undefined) {

@@ -44,6 +44,8 @@ export class CarelessOperator implements Check {
   /** The origins of the sides to which clients have written. */
   readonly #written = new Set<string | undefined>();
   #refused: readonly SimNode[] = [];
+  /** If the hosts join by token: the one that has no seeds, and remembers some members when its database is lost. */
+  #founder: SimNode | undefined;
 
   constructor(fleet: Fleet, faults: Faults, parts: CarelessParts, rng: Rng) {
     this.#fleet = fleet;
@@ -85,6 +87,7 @@ export class CarelessOperator implements Check {
     const { nodes } = this.#fleet.world;
     const seeds = nodes.slice(0, pick(this.#rng, [1, 2, 3, nodes.length]));
     this.#faults.bootstrap = new Set(seeds);
+    if (seeds.length === 1 && this.#rng.fork("founder").below(2) === 0) this.#founder = seeds[0];
     for (const node of nodes) {
       this.#fleet.hosts.add(node);
       node.place = node === seeds[0] ? "first" : seeds.includes(node) ? "listed" : "unlisted";
@@ -150,7 +153,8 @@ export class CarelessOperator implements Check {
     const hasHandedOver = fate === "stopped" && (yield* this.#terminate(host));
     if (fate !== "stopped") this.#kill(host, keepsDisk ? "kept" : "lost");
     // `patina leave` is a complete hand-over, after which the host is forgotten and thrown away.
-    if ((fate === "wiped" || hasHandedOver) && host.place === "unlisted" && rng.below(3) === 0) {
+    const isSeed = host.place !== "unlisted" || host === this.#founder;
+    if ((fate === "wiped" || hasHandedOver) && !isSeed && rng.below(3) === 0) {
       if (hasHandedOver) this.#parts.rows.dying(host, "lost");
       this.#fleet.hosts.delete(host);
       this.#lost.add(host);
@@ -211,9 +215,17 @@ export class CarelessOperator implements Check {
 
   #kill(host: SimNode, disk: "kept" | "lost"): void {
     const atMs = this.#fleet.nowMs;
+    if (host === this.#founder) this.#rememberContacts(host);
     const id = this.#faults.inject({ kind: "crash", atMs, node: host.n, disk, stays: true });
     if (id !== null) this.#crashes.set(host, id);
     this.#faults.lift(this.#clocks.get(host) ?? 0);
+  }
+
+  #rememberContacts(founder: SimNode): void {
+    const alive = founder.replica?.membership.aliveAddresses() ?? [];
+    if (alive.length === 0 || this.#fleet.nowMs === 0) return;
+    founder.contacts = [...new Set([...alive, ...(founder.contacts ?? [])])];
+    founder.place = "unlisted";
   }
 
   #start(host: SimNode): void {

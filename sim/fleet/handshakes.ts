@@ -93,7 +93,11 @@ export class Handshakes implements Check {
     const boots = (this.#processes[node.n] ??= []);
     const own = (boots[node.boot] ??= this.#start(node));
     if (isReady(node)) own.lineage.ready();
-    if (node.waits !== null) node.waits.life.isBound = own.lineage.isBound;
+    if (node.waits !== null) {
+      const { life } = node.waits;
+      life.isBound = own.lineage.isBound;
+      life.hasLostDatabase = node.contacts !== undefined && !own.lineage.isInCluster;
+    }
     return own;
   }
 

@@ -190,7 +190,8 @@ export class Numbers implements Check, Histories {
   }
 }
 
-function viewOf({ address: self, replica, seeds, waits }: SimNode): MemberView {
+function viewOf({ address: self, replica, seeds, contacts, waits }: SimNode): MemberView {
+  const seedCount = contacts !== undefined && waits?.life.isComplete === true ? 0 : seeds.length;
   const { membership, retired } = replica as Replica;
   const members = membership.members();
   const others = members.filter(({ address }) => address !== self && !retired.has(address));
@@ -198,8 +199,8 @@ function viewOf({ address: self, replica, seeds, waits }: SimNode): MemberView {
     others.flatMap(({ state, address }) => (states.includes(state) ? address : []));
   return {
     self,
-    seeds: seeds.length,
-    hasJoined: seeds.length === 0 || (!membership.joining && membership.size > 1),
+    seeds: seedCount,
+    hasJoined: seedCount === 0 || (!membership.joining && membership.size > 1),
     members,
     up: inState("alive", "suspect"),
     down: inState("down"),

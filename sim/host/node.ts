@@ -76,6 +76,8 @@ export class SimNode extends Host {
   seeds: readonly Address[] = [];
   /** Its place in that list, if not the one that the scenario implies. */
   place?: Seeds["place"];
+  /** The members that a founder without seeds remembers beside its database, and uses as seeds. */
+  contacts?: readonly Address[];
   /** The rest of what a host of a fleet saves with its known peers. */
   #away: Pick<Extract<Event, { type: "start" }>, "absent" | "retired"> = {};
   formerMembers: readonly FormerMember[] = [];

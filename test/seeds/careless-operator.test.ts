@@ -20,6 +20,7 @@ test.each([
   ],
   ["LN01: emptying one of two sides without origins ends their refusal", "d1/324", 3],
   ["SW20: a node whose former peers are all forgotten joins through a new one", "20", 5],
+  ["RD07: a founder gives numbers when all members that it remembers are forgotten", "sweep/19", 3],
 ])("%s (seed %s)", (_title, seed, nodes) => {
   const scenario = buildScenario(findBuiltIn("careless-operator") as BuiltIn, nodes);
   expect(runScenario(scenario, { seed })).toMatchObject({ ok: true, violations: [] });

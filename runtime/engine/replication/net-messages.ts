@@ -45,6 +45,8 @@ export interface NetOptions {
     readonly bootstrap: readonly string[];
     /** Where a node that renews its certificate last saw other members. */
     readonly contacts?: readonly string[];
+    /** Whether `bootstrap` consists of the contacts, because no seeds are configured. */
+    readonly bootstrapsByContacts?: boolean;
     readonly mergeWith?: readonly string[] | undefined;
     /** The id that signatures cover. It never changes. */
     readonly clusterId: number;

@@ -125,6 +125,16 @@ describe("arrival", () => {
     expect(fleet.life(0).awaited).toEqual([at(1)]);
   });
 
+  test("RD07: a node that remembers members of a lost database waits until they are forgotten", () => {
+    const fleet = new Fleet(0);
+    fleet.arrive(0, [1, 2]).hasLostDatabase = true;
+    fleet.arrive(1, [0]);
+    expect(fleet.pass(30_000)).toEqual(["joining", "joining"]);
+    expect(fleet.life(0).awaited).toEqual([at(2)]);
+    fleet.handle(0, { type: "retire", address: at(2) });
+    for (const phases of fleet.pass(10_000)) expect(phases).toMatch(/ready$/);
+  });
+
   test("RD06: a peer of an older release counts as complete", () => {
     const fleet = new Fleet(1);
     fleet.node(0).replica.peerHoldings.condition = null;

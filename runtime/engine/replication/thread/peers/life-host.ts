@@ -175,10 +175,13 @@ export class LifeHost {
     // The first view is taken when the schema has a sequence. Members that left before that own no numbers.
     const isLater = performance.now() > this.#settledMs + schemaKnownMs;
     const leftEarlier = (this.#leftEarlier ??= isLater ? inState("left") : []);
+    // Contacts stand in for seeds only until the database is complete: they may all be gone for good.
+    const hasNoSeeds =
+      this.#watch.isEmpty || (net.gossip.bootstrapsByContacts === true && this.life.isComplete);
     return {
       self,
-      seeds: this.#watch.isEmpty ? 0 : net.gossip.bootstrap.filter((seed) => seed !== self).length,
-      hasJoined: this.#watch.isEmpty || (hasPeers && admission.lineage?.isInCluster === true),
+      seeds: hasNoSeeds ? 0 : net.gossip.bootstrap.filter((seed) => seed !== self).length,
+      hasJoined: hasNoSeeds || (hasPeers && admission.lineage?.isInCluster === true),
       claims: admission.lineage?.claims ?? [],
       members,
       up: inState("alive", "suspect"),
@@ -222,6 +225,8 @@ export class LifeHost {
     const nowMs = performance.now();
     life.seeds = this.#watch.list(net.gossip.addr);
     life.isBound = admission.lineage?.isBound === true;
+    life.hasLostDatabase =
+      net.gossip.bootstrapsByContacts === true && admission.lineage?.isInCluster === false;
     life.faults.certificate = Date.now() > expiresMs() ? expiredMessage : null;
     life.policyFault = this.#options.policyFault();
     for (const event of life.step(nowMs)) host.handle(event);
