@@ -3,6 +3,7 @@ import { mkdtempDisposableSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { parseArgs } from "node:util";
+import { percentile } from "../../runtime/cli/common/format.ts";
 import { formatTable } from "../../runtime/cli/common/table.ts";
 import { has } from "../common/installed.ts";
 import { buildProgram } from "../common/programs.ts";
@@ -16,6 +17,7 @@ import {
   type Part,
   parts,
   type Plan,
+  type Rows,
 } from "./parts.ts";
 
 const usage = `usage: npm run bench cost -- [PART…] [OPTION…]
@@ -65,8 +67,15 @@ interface Subject {
   readonly isForRequestsOnly?: boolean;
 }
 
-/** By label, the figure of each subject. */
-type Figures = Map<string, (number | undefined)[]>;
+/** One subject at one stage. */
+interface Run {
+  readonly name: string;
+  readonly column: number;
+  readonly rows: Rows;
+}
+
+/** By label, the values of each subject. The table shows their median. */
+type Samples = Map<string, (number[] | undefined)[]>;
 
 export async function run(args: readonly string[]): Promise<void> {
   const { values, positionals } = parseArgs({ args: [...args], allowPositionals: true, options });
@@ -120,41 +129,65 @@ function refuse(text: string): void {
   process.exitCode = 2;
 }
 
-/** The subjects take turns at each stage, because the machine's speed drifts. A failure leaves cells empty. */
-async function measure(subjects: readonly Subject[], plan: Plan): Promise<Figures> {
-  const figures: Figures = new Map();
+/**
+ * The machine's speed drifts by more than releases differ, so the subjects take turns at each stage. At requests they
+ * do so after every row, since one idle node does not disturb another.
+ */
+async function measure(subjects: readonly Subject[], plan: Plan): Promise<Samples> {
+  const samples: Samples = new Map();
   for (const [stage, itsParts] of stages) {
     const chosen = itsParts.filter((part) => plan.parts.includes(part));
-    for (const [column, { name, system, isForRequestsOnly }] of subjects.entries()) {
-      if (chosen.length === 0 || (isForRequestsOnly && stage !== measureRequests)) continue;
-      process.stderr.write(`${name}: ${chosen.join(", ")}…\n`);
-      try {
-        for await (const [label, value] of stage(system, plan)) {
-          const row = figures.get(label) ?? subjects.map(() => undefined);
-          figures.set(label, row.with(column, value));
-        }
-      } catch (error) {
-        process.stderr.write(`${name} failed: ${(error as Error).message}\n`);
-        process.exitCode = 1;
-      }
+    const runs = subjects.flatMap(({ name, system, isForRequestsOnly }, column) => {
+      if (chosen.length === 0 || (isForRequestsOnly && stage !== measureRequests)) return [];
+      return { name, column, rows: stage(system, plan) };
+    });
+    for (const together of stage === measureRequests ? [runs] : runs.map((run) => [run])) {
+      const running = new Set(together);
+      for (const { name } of running) process.stderr.write(`${name}: ${chosen.join(", ")}…\n`);
+      while (running.size > 0)
+        for (const run of running) if (!(await takeRow(run, samples))) running.delete(run);
     }
   }
-  return figures;
+  return samples;
 }
 
-function print(others: readonly Subject[], figures: Figures): void {
+/** @returns false if the run has ended. A failure leaves its cells empty. */
+async function takeRow({ name, column, rows }: Run, samples: Samples): Promise<boolean> {
+  try {
+    const next = await rows.next();
+    if (next.done === true) return false;
+    const [label, value] = next.value;
+    const row = samples.get(label) ?? [];
+    (row[column] ??= []).push(value);
+    samples.set(label, row);
+    return true;
+  } catch (error) {
+    process.stderr.write(`${name} failed: ${(error as Error).message}\n`);
+    process.exitCode = 1;
+    return false;
+  }
+}
+
+function print(others: readonly Subject[], samples: Samples): void {
   const head = ["for each node", "Patina", ...others.flatMap(({ name }) => [name, "ratio"])];
-  const rows = [...figures].map(([label, [own, ...theirs]]) => [
-    label,
-    shown(own),
-    ...theirs.flatMap((other) => [shown(other), own && other ? (own / other).toFixed(2) : ""]),
-  ]);
+  const rows = [...samples].map(([label, columns]) => {
+    const own = medianOf(columns[0]);
+    const compared = others.flatMap((_, i) => {
+      const other = medianOf(columns[i + 1]);
+      return [shown(other), own && other ? (own / other).toFixed(2) : ""];
+    });
+    return [label, shown(own), ...compared];
+  });
   const lines = formatTable(
     [head, ...rows],
     head.map((_, i) => (i === 0 ? "left" : "right")),
   );
   if (others.length > 0) lines.push("", "A ratio is Patina's figure divided by the other's.");
   process.stdout.write(`${lines.join("\n")}\n`);
+}
+
+function medianOf(values: readonly number[] | undefined): number | undefined {
+  return values && percentile(values, 0.5);
 }
 
 function shown(value: number | undefined): string {

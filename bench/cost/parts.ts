@@ -25,7 +25,8 @@ export interface Plan {
   readonly dir: string;
 }
 
-type Rows = AsyncGenerator<readonly [label: string, value: number]>;
+/** A label may come several times. */
+export type Rows = AsyncGenerator<readonly [label: string, value: number]>;
 
 /** Writes a second, times the nodes that apply them: a load that two cores can take. */
 const warmUpLoad = 300;
@@ -87,10 +88,12 @@ export async function* measureRequests(system: System, plan: Plan): Rows {
   for (const [what, load] of Object.entries(loads)) {
     const take = (seconds: number) =>
       takeLoad(fleet.first.api, load(), connections, Math.ceil(seconds));
-    await take(plan.warmUpSeconds / 10);
-    const { result, cpuMs } = await usedBy(fleet.pids, () => take(plan.seconds / 5));
-    yield [`one node, ${what}: a second`, result.perSecond];
-    yield [`one node, ${what}: CPU of each, µs`, (1000 * cpuMs) / result.requests];
+    await take(plan.warmUpSeconds / 5);
+    for (let round = 0; round < plan.seconds / 2; round++) {
+      const { result, cpuMs } = await usedBy(fleet.pids, () => take(1));
+      yield [`one node, ${what}: a second`, result.perSecond];
+      yield [`one node, ${what}: CPU of each, µs`, (1000 * cpuMs) / result.requests];
+    }
   }
 }
 
