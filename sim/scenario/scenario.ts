@@ -85,8 +85,8 @@ export const untestedReasons = [
   "no-faults",
   "no-nodes",
   "no-properties",
-  "shared-variables",
   "unfinished-clients",
+  "shared-variables",
 ] as const;
 
 /** Why a run tested nothing. */

@@ -66,7 +66,7 @@ const dumps = "it needs PostgreSQL; test/integration/postgres/import.test.ts doe
 const voters = "it takes several nodes; test/integration/agreement/operators.test.ts has its like";
 const real =
   "it takes real time or several hosts; test/integration/sim/real-run.test.ts has its like";
-const joins = "it takes several hosts; test/integration/cluster/join-tokens.test.ts has its like";
+const joins = "it takes several hosts; test/integration/joining/join-tokens.test.ts has its like";
 const canaries = "it takes several nodes; test/integration/cluster/canary.test.ts has its like";
 const backups =
   "it needs a mounted folder; test/integration/node/continuous-backup.test.ts has its like";

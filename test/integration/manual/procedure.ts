@@ -3,7 +3,7 @@ import { execFile } from "node:child_process";
 import { promisify } from "node:util";
 import { expect } from "vitest";
 import { main } from "../../support/patina-process.ts";
-import type { Host } from "../cluster/hosts.ts";
+import type { Host } from "../joining/hosts.ts";
 import { textOf } from "./examples.ts";
 
 export class Procedure {

@@ -3,7 +3,7 @@ import { copyFileSync, existsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test, vi } from "vitest";
 import { suiteFolder } from "../../support/folders.ts";
-import { type Host, hostMaker, kvTable, patience } from "../cluster/hosts.ts";
+import { type Host, hostMaker, kvTable, patience } from "../joining/hosts.ts";
 import { Procedure } from "./procedure.ts";
 
 vi.setConfig({ testTimeout: 180_000 });

@@ -6,7 +6,7 @@ import tags from "../../../experiments/examples/tags.ts";
 import { releasedProgram } from "../../releases/sources.ts";
 import { skipFor } from "../../support/needs.ts";
 import { patina } from "../../support/patina-process.ts";
-import { type Host, hostMaker, kvTable } from "../cluster/hosts.ts";
+import { type Host, hostMaker, kvTable } from "../joining/hosts.ts";
 
 const released = await releasedProgram("4683c439");
 const program = released ?? "";
