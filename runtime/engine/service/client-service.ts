@@ -275,8 +275,18 @@ export class ClientService {
       }
       if (withdrawal.why !== null) throw withdrawal.why;
     };
+    // A node that is still joining may lack the statements' tables, which is no fault of the client's (RD04).
+    const permitOnceReady = (): Promise<void> =>
+      permitAll().catch(async (error: unknown) => {
+        const isInvalid = error instanceof ServiceError && error.code === "sql";
+        if (!isInvalid || this.node.unready === null) throw error;
+        refused = null;
+        // An empty transaction is held and refused like any other.
+        await this.node.transact({ statements: [], timeoutMs, idempotencyKey: null, withdrawal });
+        await permitAll();
+      });
     try {
-      return await withCurrentSchema(this.node, permitAll, async (_, schemaVersion) => {
+      return await withCurrentSchema(this.node, permitOnceReady, async (_, schemaVersion) => {
         const asked: TransactRequest = {
           statements,
           timeoutMs,

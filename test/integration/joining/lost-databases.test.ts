@@ -44,11 +44,20 @@ test("RD07: a founder that remembers its members waits for the one that has the 
   const ready = Promise.all([member.restart(), founder.restart()]);
   const why = async () => (await founder.ask("/readyz")).text();
   await expect.poll(why, patience).toContain(`waiting for ${survivor.gossip}`);
-  await sleep(withoutSilentMs + 2000);
+  const insert = ["INSERT INTO kv (k) VALUES ('row 3')"];
+  // The founder lacks the table, but must not blame the statement.
+  const refused = await founder.ask("/v1/transactions?timeout=1", insert);
+  expect([refused.status, await refused.text()]).toEqual([503, expect.stringContaining("joined")]);
+  await sleep(withoutSilentMs + 1000);
   for (const host of [founder, member]) expect((await host.ask("/readyz")).status).toBe(503);
+  const held = founder.ask("/v1/transactions", ["UPDATE kv SET k = k"]);
   await Promise.all([survivor.restart(), ready]);
+  // On a slow machine the survivor may come too late for it.
+  expect([200, 503]).toContain((await held).status);
+  await founder.write("row 3");
+  await member.awaitRow("row 3");
   for (const host of [founder, member])
-    expect(await keysOf(host)).toEqual(["row 0", "row 1", "row 2"]);
+    expect(await keysOf(host)).toEqual(["row 0", "row 1", "row 2", "row 3"]);
 });
 
 test("a founder gives keys again when it has forgotten all members that it remembers", async () => {
