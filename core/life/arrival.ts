@@ -85,7 +85,7 @@ export class Arrival {
     this.awaited = facts.absent;
     const otherwise =
       isFirst && known === 0
-        ? "; to found a new cluster here, put this node's address first in gossip.bootstrap"
+        ? "; to found a new cluster here, put this node's address first in gossip.bootstrap, and start it without --join"
         : "";
     return `${waits} (waiting for ${some(facts.absent)}); ${remedy}${otherwise}`;
   }
