@@ -75,7 +75,7 @@ export function decodeUtf8(
   from: number = 0,
   to: number = bytes.length,
 ): string | null {
-  if (isShortAscii(bytes, from, to)) return shortAscii(bytes, from, to);
+  if (to - from <= maxShortBytes && isAscii(bytes, from, to)) return shortAscii(bytes, from, to);
   try {
     return decoder.decode(bytes.subarray(from, to));
   } catch (error) {
@@ -85,12 +85,12 @@ export function decodeUtf8(
   }
 }
 
+/** Builds no string for ASCII, since a value may have 64 MiB. */
 export function isUtf8(bytes: Uint8Array, from: number, to: number): boolean {
-  return isShortAscii(bytes, from, to) || decodeUtf8(bytes, from, to) !== null;
+  return isAscii(bytes, from, to) || decodeUtf8(bytes, from, to) !== null;
 }
 
-function isShortAscii(bytes: Uint8Array, from: number, to: number): boolean {
-  if (to - from > maxShortBytes) return false;
+function isAscii(bytes: Uint8Array, from: number, to: number): boolean {
   let bits = 0;
   for (let i = from; i < to; i++) bits |= bytes[i] as number;
   return bits < 0x80;

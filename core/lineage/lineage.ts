@@ -56,8 +56,8 @@ export interface LineageHost {
   /** When the stage leaves `new`, the node must also greet again those peers that had no marks. */
   save(lineage: SavedLineage): void;
   /**
-   * Once all versions that have arrived are stored, and unless the history has become exclusive: gives up the node's numbers (`Ranges.yieldTo`), and then stores
-   * the lineage. After `done`, the node must greet all peers again.
+   * First stores all versions that have arrived. Then, unless the history has become exclusive, gives up the node's
+   * numbers (`Ranges.yieldTo`) and stores the lineage. After `done`, the node must greet all peers again.
    */
   yieldTo(peer: Address, lineage: SavedLineage, done: (hasYielded: boolean) => void): void;
   /** See `LifeCycle.joinAgain`. */
