@@ -116,7 +116,7 @@ export const swimMutants: readonly Mutant[] = [
     name: "swim-last-words-are-not-asked-for",
     file: "core/swim/claims.ts",
     find: "    if (words.open) words.questions(now, questions);\n",
-    replace: "",
+    replace: "    if (words.open) words.questions(now, []);\n",
     fault: "members that can be reached again are held for dead by what came before",
     sim: [],
     tests: testsOf("last-words"),
@@ -256,8 +256,20 @@ export const swimMutants: readonly Mutant[] = [
     find: 'if (exchanged || roster.stateAt(slot) !== "suspect") return false;',
     replace: 'if (exchanged && roster.stateAt(slot) !== "suspect") return true;',
     fault: "a death heard of in a state exchange is believed with no time for the member to speak",
-    sim: [{ scenario: "healing-halves", seeds: 8 }],
+    sim: [],
     tests: testsOf("judging", "pitfalls-healing"),
+  },
+  {
+    name: "swim-believes-every-death",
+    file: "core/swim/claims.ts",
+    find: '    } else if (\n      state === "down" &&',
+    replace: `    } else if (state === "down") {
+      this.#become(now, slot, entry, state, incarnation, ageSec, out);
+    } else if (
+      state === "down" &&`,
+    fault: "when a partition heals, each side declares its own members down on the other's word",
+    sim: [{ scenario: "healing-halves", seeds: 8 }],
+    tests: [],
   },
   {
     name: "swim-judges-after-a-standstill",
