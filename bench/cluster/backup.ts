@@ -11,6 +11,11 @@ import { LocalCluster } from "../../runtime/lab/cluster/local-cluster.ts";
 import { callChild } from "../../runtime/base/process/child.ts";
 import { writeDuring } from "../common/steady-writes.ts";
 
+const usage = `npm run bench backup -- [--mb N] [--rate N] [--seconds N] [--part a,b]
+  --mb       the size of the database (default 1000)
+  --rate     writes a second (default 200)
+  --seconds  how long writes are measured without a backup (default 20)
+  --part     of file, folder (default both)`;
 const schema = "CREATE TABLE item (id INTEGER PRIMARY KEY NOT NULL, body BLOB, n INTEGER);";
 const rowBytes = 1000;
 const settleMs = 5000;
@@ -24,8 +29,10 @@ export async function run(args: readonly string[]): Promise<void> {
       rate: { type: "string", default: "200" },
       seconds: { type: "string", default: "20" },
       part: { type: "string", default: "file,folder" },
+      help: { type: "boolean" },
     },
   });
+  if (values.help === true) return console.log(usage);
   const [mb, rate, seconds] = [values.mb, values.rate, values.seconds].map(Number) as [
     number,
     number,

@@ -55,6 +55,7 @@ function rateText(counts: readonly number[]): string {
 
 export async function run(args: readonly string[]): Promise<void> {
   const rounds = Number(args[0] ?? 4);
+  if (!(rounds >= 1)) return console.log("usage: npm run bench recording [ROUNDS]    default 4");
   await withScratchFolder(tmpdir(), async (folder) => {
     const program = await buildProgram(folder);
     const dir = join(folder, "recording");

@@ -7,6 +7,7 @@ const sale = fc.tuple(fc.constantFrom("ada", "bob"), fc.nat(1));
 
 export async function run(args: readonly string[]): Promise<void> {
   const numRuns = Number(args[0] ?? 300);
+  if (!(numRuns >= 1)) return console.log("usage: npm run bench testing [CASES]    default 300");
   const [startMs, startCpu] = [performance.now(), process.threadCpuUsage()];
   await assertCluster(
     {
