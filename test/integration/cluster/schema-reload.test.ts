@@ -102,9 +102,11 @@ test("log, status and metrics report how the schemas of nodes differ, and when t
     for (const node of nodes) await expect.poll(() => told(node)).toEqual([[], "0"]);
   };
   // They were started with different files.
-  await expect
-    .poll(() => schemaLines(0), { timeout })
-    .toEqual(["WARN  [n0] nodes have different schemas"]);
+  for (const i of [0, 1]) {
+    await expect
+      .poll(() => schemaLines(i), { timeout })
+      .toEqual([`WARN  [n${i}] nodes have different schemas`]);
+  }
   await reload(0, "schema.sql", grown);
   await over();
   // New files reach one after the other.
