@@ -104,13 +104,15 @@ export function isUnmet(port: OrderPort, batch: MergeBatch, need: Need): boolean
   return withoutRow(port, rules, [need.change]).length > 0;
 }
 
-/** A table that is held back already needs no wait: the version joins the others in quarantine (OR05). */
+/**
+ * A missing column of a table that is held back already needs no wait: the version joins the others in quarantine
+ * (OR05). A missing table always does, since without its columns an update cannot be told from an insert, and would
+ * leave the quarantine without its row.
+ */
 function awaitsSchema(port: OrderPort, table: string, column: string | null): boolean {
   const rules = port.rulesOf(table);
-  const isKnown =
-    rules === undefined
-      ? port.isDropped(table)
-      : column === null || rules.position(column) !== undefined || rules.gone.has(column);
+  if (rules === undefined) return !port.isDropped(table);
+  const isKnown = column === null || rules.position(column) !== undefined || rules.gone.has(column);
   return !isKnown && !port.holdsBack(table);
 }
 

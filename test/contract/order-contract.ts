@@ -162,6 +162,52 @@ export function orderContract(tested: StoreUnderTest): void {
       expect(rows(store)).toEqual([["a", "a", 7, "x"]]);
     });
 
+    test("OR02, OR05: while a table and then its column arrive, no row appears without its insert", () => {
+      const property = fc.property(fc.noBias(fc.infiniteStream(fc.nat(1000))), (draws) => {
+        const draw = (below: number) => (draws.next().value as number) % below;
+        const authors = [open(bob, [wideKv]), open(carol, [wideKv])];
+        const history = Array.from({ length: 8 }, (_, i) => {
+          const [author, other] = draw(2) === 0 ? authors : authors.toReversed();
+          const k = "ab"[draw(2)];
+          const changes: Op[] = [
+            ["update", "kv", { k }, { n: i }],
+            ["update", "kv", { k }, { extra: `${i}` }],
+            ["delete", "kv", { k }],
+          ];
+          const exists = rows(author).some(([key]) => key === k);
+          const op = exists ? changes[draw(3)] : ["insert", "kv", { k, v: "written" }];
+          const chunks = commit(author, t0, op);
+          deliver(other, chunks);
+          return chunks;
+        }).flat();
+        const store = open(alice, [link]);
+        const late = draw(history.length);
+        const tableAt = draw(history.length * 2);
+        const vouch = (chunks: readonly Chunk[]) => {
+          const vouched = chunks.map(({ actor, version: n }) => ({ actor, from: n, to: n }));
+          deliver(store, [], { vouched });
+        };
+        const expectInserted = () => {
+          for (const [, v] of rows(store)) expect(v).toBe("written");
+        };
+        for (const [i, chunk] of history.entries()) {
+          if (i === tableAt) store.migrate(t0, [link, kv]);
+          if (i !== late) deliver(store, [chunk]);
+          // No peer can vouch for a version that is still on its way, or for those after it.
+          vouch(history.slice(0, Math.min(i + 1, late)));
+        }
+        for (const table of [kv, wideKv]) {
+          store.migrate(t0, [link, table]);
+          expectInserted();
+        }
+        deliver(store, [history[late]]);
+        expectInserted();
+        vouch(history);
+        expect(rows(store)).toEqual(rows(authors[0]));
+      });
+      fc.assert(property, { numRuns: 25 });
+    });
+
     test("OR06: abandoned versions leave the stage, and can still be applied if they come again in order", () => {
       const store = open();
       deliver(store, inserts(2, "b", "c"));

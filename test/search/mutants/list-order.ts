@@ -25,6 +25,15 @@ export const orderMutants: readonly Mutant[] = [
     ...everything,
   },
   {
+    name: "order-missing-table-takes-any-update",
+    file: "core/order/needs.ts",
+    find: "return !port.isDropped(table);",
+    replace: "return !port.isDropped(table) && !port.holdsBack(table);",
+    fault: "when a table arrives, its quarantined updates are applied without their rows",
+    sim: [],
+    tests: everything.tests,
+  },
+  {
     name: "order-wait-counts-staged-version",
     file: "core/wait/waits.ts",
     find: "return isHeld && !isQuarantined(actor, version, version);",
