@@ -88,6 +88,8 @@ class Tasks {
   async restart(): Promise<void> {
     await this.#cluster.stopAll("SIGKILL");
     await this.#measure("start after kill -9", [], () => this.#cluster.start(0));
+    // The node looks for its absent peer before it accepts writes. That wait is no part of the next task.
+    await this.#write(0, "REPLACE INTO beat VALUES (0, 0)");
   }
 
   async backUp(reseeds: boolean): Promise<void> {

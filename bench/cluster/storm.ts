@@ -12,9 +12,9 @@ import { NodeProcess } from "../../runtime/lab/cluster/node-process.ts";
 import { benchSchema } from "../common/cluster-driver.ts";
 import { startCorrosion } from "../common/corrosion.ts";
 import { cpuOfTree } from "../common/process-use.ts";
+import { buildProgram } from "../common/programs.ts";
 
-const usage =
-  "npm run bench storm -- [--nodes 48] [--program dist/runtime/cli/main.js] [--corrosion] [--keep]";
+const usage = "npm run bench storm -- [--nodes 48] [--program PATH] [--corrosion] [--keep]";
 /** The fleet is calm when it uses less than this share of the machine, and every node sees all others alive. */
 const calmShare = 0.7;
 const sampleMs = 5000;
@@ -39,10 +39,11 @@ export async function run(args: readonly string[]): Promise<void> {
   const dir = mkdtempSync(join(tmpdir(), "patina-storm-"));
   const names = Array.from({ length: Number(values.nodes) }, (_, n) => `n${n}`);
   const plans = await writeCluster({ dir, names, schema: benchSchema });
-  const fleet = new Fleet(
-    plans,
-    values.corrosion === true ? corrosion(plans) : patina(values.program),
-  );
+  const system =
+    values.corrosion === true
+      ? corrosion(plans)
+      : patina(values.program ?? (await buildProgram(join(dir, "program"))));
+  const fleet = new Fleet(plans, system);
   try {
     await fleet.recover("all start at once", () => fleet.start());
     await fleet.measureWrites();
@@ -77,7 +78,7 @@ interface System {
   alive(node: Running, log: string): Promise<number> | number;
 }
 
-function patina(program: string | undefined): System {
+function patina(program: string): System {
   return {
     async start({ name, configFile, dbPath }) {
       const node = await NodeProcess.start({
