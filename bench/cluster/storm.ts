@@ -143,7 +143,8 @@ class Fleet {
     await Promise.all(this.nodes.splice(-count).map((node) => node.stop()));
     const all = before + count * this.nodes.length;
     while (this.#deaths() < all && performance.now() - begunMs < giveUpMs) await sleep(500);
-    print(`${count} killed: known to all after ${secondsSince(begunMs)} s`);
+    const known = this.#deaths() < all ? "not known" : "known";
+    print(`${count} killed: ${known} to all after ${secondsSince(begunMs)} s`);
     for (let i = 0; i < 50; i++) await this.#write(0, "");
   }
 
