@@ -165,17 +165,17 @@ export function orderContract(tested: StoreUnderTest): void {
     test("OR02, OR05: while a table and then its column arrive, no row appears without its insert", () => {
       const property = fc.property(fc.noBias(fc.infiniteStream(fc.nat(1000))), (draws) => {
         const draw = (below: number) => (draws.next().value as number) % below;
-        const authors = [open(bob, [wideKv]), open(carol, [wideKv])];
+        const [one, two] = [open(bob, [wideKv]), open(carol, [wideKv])];
         const history = Array.from({ length: 8 }, (_, i) => {
-          const [author, other] = draw(2) === 0 ? authors : authors.toReversed();
-          const k = "ab"[draw(2)];
+          const [author, other] = draw(2) === 0 ? [one, two] : [two, one];
+          const k = draw(2) === 0 ? "a" : "b";
           const changes: Op[] = [
             ["update", "kv", { k }, { n: i }],
             ["update", "kv", { k }, { extra: `${i}` }],
             ["delete", "kv", { k }],
           ];
           const exists = rows(author).some(([key]) => key === k);
-          const op = exists ? changes[draw(3)] : ["insert", "kv", { k, v: "written" }];
+          const op: Op = exists ? (changes[draw(3)] as Op) : ["insert", "kv", { k, v: "written" }];
           const chunks = commit(author, t0, op);
           deliver(other, chunks);
           return chunks;
@@ -200,10 +200,10 @@ export function orderContract(tested: StoreUnderTest): void {
           store.migrate(t0, [link, table]);
           expectInserted();
         }
-        deliver(store, [history[late]]);
+        deliver(store, history.slice(late, late + 1));
         expectInserted();
         vouch(history);
-        expect(rows(store)).toEqual(rows(authors[0]));
+        expect(rows(store)).toEqual(rows(one));
       });
       fc.assert(property, { numRuns: 25 });
     });
