@@ -15,7 +15,7 @@ const usage = `npm run bench backup -- [--mb N] [--rate N] [--seconds N] [--part
   --mb       the size of the database (default 1000)
   --rate     writes a second (default 200)
   --seconds  how long writes are measured without a backup (default 20)
-  --part     of file, folder (default both)`;
+  --part     file, folder, or both with a comma between them (default both)`;
 const schema = "CREATE TABLE item (id INTEGER PRIMARY KEY NOT NULL, body BLOB, n INTEGER);";
 const rowBytes = 1000;
 const settleMs = 5000;
