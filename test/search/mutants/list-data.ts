@@ -112,7 +112,7 @@ export const bookMutants: readonly Mutant[] = [
         held += ledger.hold(actor, 1, version);`,
     fault: "a version that overtook others takes them for held",
     sim: cuts,
-    tests: syncTests,
+    tests: ["test/unit/core/sync/inbox"],
   },
   {
     name: "books-miss-own-commits",
@@ -199,7 +199,7 @@ export const syncMutants: readonly Mutant[] = [
     replace: "const partial = i >= 0 ? [] : parts.slice(0, maxRangesPerEntry).map(toPart);",
     fault: "chunks of a version that nobody holds whole are never found",
     sim: [],
-    tests: syncTests,
+    tests: ["test/unit/core/sync/anti-entropy"],
   },
   {
     name: "sync-tells-nobody-that-it-is-behind",
@@ -208,7 +208,7 @@ export const syncMutants: readonly Mutant[] = [
     replace: 'if (digest.reply) this.#sendDigest(from, "reply", out);',
     fault: "a node that is behind is not told of it by the one whose digest it sent",
     sim: [],
-    tests: syncTests,
+    tests: ["test/unit/core/sync/anti-entropy"],
   },
   {
     name: "sync-answers-agreement",
@@ -236,7 +236,7 @@ export const syncMutants: readonly Mutant[] = [
     replace: "if (!this.#mark(chunk)) {",
     fault: "a slow store lets what waits for it grow without end",
     sim: [],
-    tests: syncTests,
+    tests: ["test/unit/core/sync/inbox"],
   },
   {
     name: "sync-suspects-first",
@@ -245,7 +245,7 @@ export const syncMutants: readonly Mutant[] = [
     replace: "if (this.#suspects.has(peer)) return peer;",
     fault: "where many crash at once, those left over ask the crashed for what they lack",
     sim: [],
-    tests: syncTests,
+    tests: ["test/unit/core/sync/contacts"],
   },
   {
     name: "sync-grows-quiet-in-trouble",
@@ -254,7 +254,7 @@ export const syncMutants: readonly Mutant[] = [
     replace: "if (this.#suspects.size >= 0) {",
     fault: "digests grow rare while most of them go where nobody is",
     sim: [],
-    tests: syncTests,
+    tests: ["test/unit/core/sync/contacts"],
   },
   {
     name: "sync-never-repairs",
@@ -275,7 +275,7 @@ export const gossipMutants: readonly Mutant[] = [
     replace: "if (to !== from) continue;",
     fault: "nobody is pushed anything; only sync spreads versions",
     sim: [],
-    tests: gossipTests,
+    tests: ["test/unit/core/gossip/batching"],
   },
   {
     name: "gossip-hops-not-counted",
@@ -284,7 +284,7 @@ export const gossipMutants: readonly Mutant[] = [
     replace: "hops === expressHops ? 2 : hops;",
     fault: "every path looks one hop long",
     sim: [],
-    tests: gossipTests,
+    tests: ["test/unit/core/gossip/broadcast"],
   },
   {
     name: "gossip-accepts-conflicting-chunks",
@@ -293,7 +293,7 @@ export const gossipMutants: readonly Mutant[] = [
     replace: 'if (verdict === "conflict" && header.hops < 0) {',
     fault: "a chunk with another count than its version's is taken",
     sim: [{ scenario: "hostile-bytes", seeds: 10 }],
-    tests: gossipTests,
+    tests: ["test/unit/core/gossip/broadcast"],
   },
   {
     name: "gossip-announces-nothing",
@@ -302,7 +302,7 @@ export const gossipMutants: readonly Mutant[] = [
     replace: "",
     fault: "a broken tree is never mended by announcements",
     sim: [],
-    tests: gossipTests,
+    tests: ["test/unit/core/gossip/broadcast"],
   },
   {
     name: "gossip-never-asks-for-what-was-announced",
@@ -311,7 +311,7 @@ export const gossipMutants: readonly Mutant[] = [
     replace: "",
     fault: "what was announced and did not come is not asked for",
     sim: [],
-    tests: gossipTests,
+    tests: ["test/unit/core/gossip/broadcast"],
   },
   {
     name: "gossip-outbox-without-a-bound",
@@ -320,7 +320,7 @@ export const gossipMutants: readonly Mutant[] = [
     replace: "",
     fault: "what waits to leave grows without end",
     sim: [],
-    tests: gossipTests,
+    tests: ["test/unit/core/gossip/parts"],
   },
   {
     name: "gossip-sends-no-spare-copies",
@@ -329,7 +329,7 @@ export const gossipMutants: readonly Mutant[] = [
     replace: "",
     fault: "a lost packet or a dead gateway delays a whole region",
     sim: [],
-    tests: gossipTests,
+    tests: ["test/unit/core/gossip/routes"],
   },
   {
     name: "gossip-grafts-batched-versions",
@@ -338,7 +338,7 @@ export const gossipMutants: readonly Mutant[] = [
     replace: "",
     fault: "versions that wait in batches are asked for again",
     sim: [],
-    tests: gossipTests,
+    tests: ["test/unit/core/gossip/batching"],
   },
   {
     name: "gossip-batches-ignore-the-flag",
@@ -347,7 +347,7 @@ export const gossipMutants: readonly Mutant[] = [
     replace: "this.#intervalMs(atMs)",
     fault: "an author's batch waits again at other nodes",
     sim: [],
-    tests: gossipTests,
+    tests: ["test/unit/core/gossip/batching"],
   },
   {
     name: "gossip-batches-wait-at-every-hop",
@@ -356,7 +356,7 @@ export const gossipMutants: readonly Mutant[] = [
     replace: "false",
     fault: "a node keeps its own time although its parent sets the pace",
     sim: [],
-    tests: gossipTests,
+    tests: ["test/unit/core/gossip/batching"],
   },
   {
     name: "gossip-batches-climb-slowly",
@@ -365,7 +365,7 @@ export const gossipMutants: readonly Mutant[] = [
     replace: "",
     fault: "pushes to the parent wait for the parent's batch",
     sim: [],
-    tests: gossipTests,
+    tests: ["test/unit/core/gossip/batching"],
   },
   {
     name: "gossip-batches-follow-any-pace",
@@ -374,7 +374,7 @@ export const gossipMutants: readonly Mutant[] = [
     replace: "",
     fault: "a parent that does not batch makes its whole branch store each version alone",
     sim: [],
-    tests: gossipTests,
+    tests: ["test/unit/core/gossip/batching"],
   },
   {
     name: "sync-fetches-batched-versions",
@@ -383,7 +383,7 @@ export const gossipMutants: readonly Mutant[] = [
     replace: "",
     fault: "versions on their way are fetched, and then not forwarded",
     sim: [],
-    tests: gossipTests,
+    tests: ["test/unit/core/gossip/batching"],
   },
   {
     name: "gossip-announces-bulk",
@@ -392,7 +392,7 @@ export const gossipMutants: readonly Mutant[] = [
     replace: "",
     fault: "a large version is requested while it is on its way",
     sim: [],
-    tests: gossipTests,
+    tests: ["test/unit/core/gossip/broadcast"],
   },
   {
     name: "sync-fetches-pushed-chunks",
@@ -401,7 +401,7 @@ export const gossipMutants: readonly Mutant[] = [
     replace: "false",
     fault: "a large version arrives by broadcast and again by sync",
     sim: [],
-    tests: gossipTests,
+    tests: ["test/unit/core/gossip/broadcast"],
   },
   {
     name: "gossip-express-by-streams",
@@ -410,7 +410,7 @@ export const gossipMutants: readonly Mutant[] = [
     replace: 'plane: "gossip", reliable: true, kind, bytes',
     fault: "spare copies wait behind what was lost before them",
     sim: [],
-    tests: gossipTests,
+    tests: ["test/unit/core/gossip/routes"],
   },
   {
     name: "gossip-near-regions-count-as-far",
@@ -419,7 +419,7 @@ export const gossipMutants: readonly Mutant[] = [
     replace: "if (ms <= rttMs) return true;",
     fault: "spare copies are sent in a LAN, and not around the world",
     sim: [],
-    tests: gossipTests,
+    tests: ["test/unit/core/gossip/routes"],
   },
   {
     name: "gossip-returns-to-its-region",
@@ -437,7 +437,7 @@ export const gossipMutants: readonly Mutant[] = [
     replace: "true",
     fault: "pushes keep going to a gateway that cannot be reached",
     sim: [],
-    tests: gossipTests,
+    tests: ["test/unit/core/gossip/routes"],
   },
   {
     name: "gossip-asks-over-the-ocean",
@@ -446,6 +446,6 @@ export const gossipMutants: readonly Mutant[] = [
     replace: "!overlay.isNear(source)",
     fault: "what is missing is asked for in other regions, although a neighbour has it",
     sim: [],
-    tests: gossipTests,
+    tests: ["test/unit/core/gossip/broadcast"],
   },
 ];
