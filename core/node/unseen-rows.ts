@@ -7,6 +7,7 @@ import { encodeKeyText } from "../crdt/key.ts";
 import { VersionSet } from "../sync/version-set.ts";
 import type { RowChange } from "../wire/changes.ts";
 import type { LeftOutReason, RowSides } from "./left-out.ts";
+import { Reinserts } from "./reinserts.ts";
 import { RowBirths } from "./row-births.ts";
 import type { Store } from "./store.ts";
 import {
@@ -18,8 +19,11 @@ import {
   type UnseenVersion,
 } from "./unseen-versions.ts";
 
-/** `new`: the snapshot never had the row. `merge`: the snapshot has it. `done`: both sides have deleted it. */
-export type Verdict = "new" | "merge" | "done" | LeftOutReason;
+/**
+ * `new`: the snapshot never had the row. `merge`: the snapshot has it. `reinserted`: the same, but another returning
+ * node may delete it by mistake. `done`: both sides have deleted it, or this side has purged it.
+ */
+export type Verdict = "new" | "merge" | "reinserted" | "done" | LeftOutReason;
 
 export interface UnseenRow extends RowSides {
   /** The row's last causal length on the side that was left behind; 0 if nothing of the row remains. */
@@ -54,6 +58,7 @@ export class UnseenRows {
   /** The two sides have no version in common, so the snapshot's side has deleted none of these rows. */
   readonly #isUnrelated: boolean;
   readonly #hasPurgedApart: boolean;
+  readonly #reinserts: Reinserts | null;
   readonly #revoked: ReadonlySet<string>;
   /** Whether the snapshot lacks versions of other nodes, which may return with them. */
   readonly #wasInCompany: boolean;
@@ -75,6 +80,7 @@ export class UnseenRows {
     this.#waiting = VersionSet.of(from.waitingVersions());
     this.#isUnrelated = held.common(known).ranges().length === 0;
     this.#hasPurgedApart = hasPurgedApart;
+    this.#reinserts = hasPurgedApart ? new Reinserts(from, into, held, known) : null;
     this.#revoked = revoked;
     this.#wasInCompany = held
       .without(known)
@@ -102,12 +108,12 @@ export class UnseenRows {
       stored !== null && stampsOf(stored).some(({ actor }) => this.#revoked.has(actor));
     const ours = isTainted ? null : stored;
     const all = this.#writes.get(name) ?? [];
+    // A purged delete is left to `findPurgedDeletes`, since its causal length might end a row inserted since.
     let causalLength = ours?.causalLength ?? 0;
     for (const { version, change } of all) {
-      // The store has no state for this row if the version is still quarantined or the tombstone was forgotten.
+      // The store has no state for this row if the version is still quarantined.
       const isApart = before === undefined || this.#waiting.has(version.actor, version.version);
-      if (isApart || isTainted || (ours === null && change.causalLength % 2 === 0))
-        causalLength = Math.max(causalLength, change.causalLength);
+      if (isApart || isTainted) causalLength = Math.max(causalLength, change.causalLength);
     }
     const writes = all.filter(({ change }) => change.causalLength === causalLength);
     const verdict = writes.length === 0 ? "done" : this.#judge(writes, ours, theirs);
@@ -123,7 +129,8 @@ export class UnseenRows {
     const { version, change } = writes.at(-1) as Write;
     const [length, theirLength] = [change.causalLength, theirs?.causalLength ?? 0];
     const [isAlive, isTheirsAlive] = [length % 2 === 1, theirLength % 2 === 1];
-    if (length === theirLength) return isAlive ? "merge" : "done";
+    if (length === theirLength && !isAlive) return "done";
+    if (length === theirLength) return this.#reinserts?.isAtRisk(change) ? "reinserted" : "merge";
     if (length < theirLength) return isAlive ? "deleted" : isTheirsAlive ? "newer row" : "done";
     // The other side may have collected the row that was deleted here, and then inserted a new one.
     if (isTheirsAlive && theirs !== null && isAllLater(theirs, version.hlc)) return "newer row";

@@ -181,7 +181,7 @@ class Sorting {
       return isOfRebuild ? [] : [change];
     }
     if (verdict === "done") return [];
-    if (verdict !== "new" && verdict !== "merge") {
+    if (verdict !== "new" && verdict !== "merge" && verdict !== "reinserted") {
       list(change, verdict);
       return [];
     }
@@ -193,6 +193,7 @@ class Sorting {
     const cells = change.cells.filter(
       (cell) => !("add" in cell) && !(isOfRebuild && unknown.includes(cell)),
     );
+    if (verdict === "reinserted") list({ ...change, cells }, "maybe deleted");
     // An insert creates its row even if none of its cells is kept.
     const isEmpty = cells.length === 0 && change.cells.length > 0 && verdict !== "new";
     return isEmpty ? [] : [{ ...change, cells }];

@@ -18,6 +18,7 @@ test.each([
   ["RD06: restored and empty hosts that are cut off do not purge", "sweep/4941", 3],
   ["SW39: a host that is rebuilt and moves is not left listed as down", "292", 4],
   ["CT16: a delete holds after both sides have purged", "mutant-7", 3],
+  ["CT20: an inferred delete does not end a reinserted row in silence", "mutant-373", 3],
   ["CT17: a transaction that a lost host has sent in part does not stop purging", "mutant-8", 3],
   ["CT18: a backup taken during a round does not delete a newer row", "sweep/9760", 4],
   [

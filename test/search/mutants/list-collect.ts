@@ -158,4 +158,13 @@ export const collectMutants: readonly Mutant[] = [
     sim: [],
     tests: ["test/unit/core/node/write-unseen"],
   },
+  {
+    name: "collect-reinserts-are-not-listed",
+    file: "core/node/unseen-rows.ts",
+    find: "this.#reinserts?.isAtRisk(change)",
+    replace: "false",
+    fault: "a node that returns deletes, in silence, a row that its neighbour has inserted again",
+    sim: [],
+    tests: ["test/property/returning-together"],
+  },
 ];
