@@ -76,7 +76,9 @@ export function chooseSource(
     if (isAgreed(old, key) && table.get(ephemeralKey(key)) === undefined)
       keys.push({ ...blankEntry(key, 0), value: row.value, flags: row.flags });
   }
-  const isTorn = checkpoint !== null && checkpoint.digest !== String(digest);
+  // A group begins without keys. Only a release that keeps no origin writes keys without a checkpoint.
+  const expected = checkpoint?.digest ?? (old.origin === undefined ? null : "0");
+  const isTorn = expected !== null && expected !== String(digest);
   return isTorn && forced === undefined ? { is: "torn" } : { is: "mirror", keys };
 }
 

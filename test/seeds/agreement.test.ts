@@ -45,6 +45,10 @@ test("AG01, AG02, AG03, AG04, AG05, AG09, AG10, AG12: agreement is safe under fa
   );
 });
 
+test("AG23: a recovery refuses a backup that has part of a transaction and no checkpoint (seed 253)", () => {
+  expect(runAgreement("253").result.violations).toEqual([]);
+});
+
 test("AG12: the model refuses a lock that is granted twice", () => {
   const verdicts = grantedTwice().map((history) => checkLinearizable(model, history).verdict);
   expect(new Set(verdicts)).toEqual(new Set(["violation"]));

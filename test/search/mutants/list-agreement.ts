@@ -239,7 +239,7 @@ this.#endsAtMs[table].set(name, kept.get(name));
   },
   {
     name: "agreement-recovery-takes-torn-mirror",
-    find: "checkpoint.digest !== String(digest)",
+    find: "expected !== String(digest)",
     replace: "false",
     fault: "a recovery takes a mixture of two states",
     ...within("recovery"),

@@ -58,6 +58,15 @@ test.each([
   },
 );
 
+test("AG23: a mirror without a checkpoint must be empty if the group has an origin", () => {
+  const own = { ...group, origin: group.id };
+  const table = Object.assign(new Map([["plain", row]]), { group: own });
+  expect(chooseSource(own, [], table)).toEqual({ is: "mirror", keys: [] });
+  table.set("k", row);
+  expect(chooseSource(own, [], table).is).toBe("torn");
+  expect(chooseSource(own, [], table, "mirror")).toMatchObject({ keys: [{ key: "k" }] });
+});
+
 test("AG24: ids rise by the clock alone, also above a group that an older release has recovered", () => {
   let nowMs = 1.8e12;
   const backup = 20 * nowMs + 3.3e10;
