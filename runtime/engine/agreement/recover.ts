@@ -104,7 +104,7 @@ function refusalOf(
       );
     case "torn":
       return unfitMirror(
-        "the mirror does not match its checkpoint, so it may hold part of a transaction",
+        "the mirror does not match its checkpoint or has none, so it may hold part of a transaction",
         outcome.copies,
       );
   }
