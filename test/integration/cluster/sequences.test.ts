@@ -50,8 +50,10 @@ class Writes {
   }
 }
 
-async function reservesFill({ nodes }: LocalCluster): Promise<void> {
-  for (const node of nodes)
+async function reservesFill(cluster: LocalCluster): Promise<void> {
+  // A reserve may fill before its node has caught up. If a restored node is cut off then, it refuses writes.
+  await cluster.meet();
+  for (const node of cluster.nodes)
     await expect.poll(async () => (await node.status()).counters["sequence_reserve_low"]).toBe(0);
 }
 
