@@ -15,6 +15,7 @@ import {
   writeSegment,
 } from "./database/stage-table.ts";
 import type { GuardedWork } from "./guarded-work.ts";
+import { asLongMerge } from "./merge/long-merge.ts";
 import { deleteParts } from "./merge/parts.ts";
 import { heldBackIn } from "./merge/quarantine.ts";
 import { EngineTables } from "./merge/table-view.ts";
@@ -63,7 +64,7 @@ export class SqliteOrderPort extends EngineTables implements OrderPort {
   atomically(work: () => void): void {
     const end = this.#schemaChanges.enclose();
     try {
-      work();
+      asLongMerge(this.#engine, work);
       end(true);
     } catch (error) {
       end(false);

@@ -34,6 +34,15 @@ export const tableMutants: readonly Mutant[] = [
     tests,
   },
   {
+    name: "tables-long-merge-settles-nothing",
+    file: "runtime/engine/store/merge/long-merge.ts",
+    find: "if (isKept && retries.postponed.length > 0)",
+    replace: "if (isKept && retries.postponed.length > 999)",
+    fault: "after a merge of many calls, rows stand aside although their UNIQUE values are theirs",
+    sim: [],
+    tests: ["test/property/store/unique-winners.test.ts"],
+  },
+  {
     name: "tables-triggers-fire-again",
     file: "runtime/engine/store/capture/capture.ts",
     find: 'db.function("patina_is_local", () => (this.on && this.firesTriggers ? 1 : 0));',

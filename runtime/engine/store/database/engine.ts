@@ -35,6 +35,7 @@ import { VersionLog } from "../log/version-log.ts";
 import { ClockBuffer } from "./clock-buffer.ts";
 import { Collected } from "./collected.ts";
 import type { Isolation } from "./isolation.ts";
+import type { Retries } from "./retries.ts";
 import type { Roots } from "./roots.ts";
 import { StoredRegion } from "./stored-region.ts";
 import type { Thresholds } from "../../../base/process/thresholds.ts";
@@ -93,6 +94,8 @@ export class Engine {
   readonly region: StoredRegion;
   /** While this store is rebuilt from another store's versions: the origins of that store's rows. Otherwise null. */
   roots: Roots | null = null;
+  /** The retries of a merge that spans several calls (`long-merge.ts`). Otherwise null. */
+  retries: Retries | null = null;
   /** Quarantines versions whose merge fails. If null, such a failure is thrown, so that tests see it. */
   isolation: Isolation | null = null;
   identity: StoreIdentity;

@@ -15,7 +15,9 @@ import type { Engine } from "../database/engine.ts";
 import type { ChunkList } from "../log/chunk-list.ts";
 import type { LogOrigin } from "../log/log-origin.ts";
 import type { RowKeys, RowRoots } from "../database/roots.ts";
+import { Retries } from "../database/retries.ts";
 import { RowBatch } from "./row-batch.ts";
+import { settlePostponed } from "./row-places.ts";
 import type { TablePlan } from "../tables/table-plan.ts";
 import { assert } from "../../../../core/base/assert.ts";
 import { mark } from "../../../base/process/marks.ts";
@@ -111,6 +113,8 @@ export class VersionMerge {
   /** The number of changes merged in earlier batches. */
   #merged = 0;
   #tallies: Tally[] = [];
+  /** The retries since the last flush, unless this is part of a long merge. */
+  #retries: Retries | null = null;
   /** Which of the gathered changes to merge, per table and in order; null means all. */
   #roots: Map<TableRules, { readonly has: RowRoots; at: number }> | null = null;
 
@@ -153,6 +157,8 @@ export class VersionMerge {
 
   flush(): void {
     this.#mergeGathered();
+    if (this.#retries !== null) settlePostponed(this.#engine, this.#retries);
+    this.#retries = null;
     for (const { won, pieces, done } of this.#tallies) done(won, pieces - won);
     this.#tallies = [];
   }
@@ -190,9 +196,12 @@ export class VersionMerge {
         tally.pieces += piecesOf(change);
       }
     }
-    for (const rows of sets.values()) {
-      rows.flush();
-    }
+    for (const rows of sets.values())
+      rows.flush(rows.plan.hasAside ? this.#currentRetries() : null);
+  }
+
+  #currentRetries(): Retries {
+    return this.#engine.retries ?? (this.#retries ??= new Retries());
   }
 
   #shouldMerge({ rules }: PreparedChange, origin: LogOrigin): boolean {

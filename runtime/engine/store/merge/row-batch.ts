@@ -28,6 +28,7 @@ import type { Engine } from "../database/engine.ts";
 import type { LogOrigin } from "../log/log-origin.ts";
 import { MissingAsideTableError, type RowStore } from "../tables/row-store.ts";
 import type { NewRow } from "../tables/row-table.ts";
+import type { Retries } from "../database/retries.ts";
 import { RowPlaces } from "./row-places.ts";
 import { isAboutRow } from "../../../base/sqlite/store-error.ts";
 import type { TablePlan } from "../tables/table-plan.ts";
@@ -296,7 +297,7 @@ export class RowBatch {
   }
 
   /** Writes the rows that changed, and their clocks. Then forgets all rows. */
-  flush(): void {
+  flush(retries: Retries | null = null): void {
     const { plan } = this;
     const dense = this.#isDense();
     for (const { dirty, alive, clockBefore } of this.#list) {
@@ -314,7 +315,7 @@ export class RowBatch {
       this.#engine.putClock(plan, key, rowKey, this.#cellOf(held), dense);
     }
     this.#engine.waiting.flush();
-    if (plan.hasAside) this.#place();
+    if (plan.hasAside) this.#place(retries);
     else this.#write();
     this.#clear();
   }
@@ -425,11 +426,12 @@ export class RowBatch {
   }
 
   /** Like `#write`, for a table whose rows may have to stand aside. */
-  #place(): void {
-    const places = new RowPlaces(this.#engine, this.plan, (rowKey) => {
+  #place(retries: Retries | null): void {
+    const known = (rowKey: RowKey): Row | null => {
       const held = this.#rows.get(rowKey);
       return held === undefined ? null : this.#rowOf(held);
-    });
+    };
+    const places = new RowPlaces(this.#engine, this.plan, known, retries);
     const moving: HeldRow[] = [];
     const staying: HeldRow[] = [];
     for (const held of this.#list) {

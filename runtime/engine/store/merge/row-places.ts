@@ -25,6 +25,7 @@ import { fromSqlExact, type SqlValue, toSql } from "../../../base/sqlite/sql-val
 import { isAboutRow } from "../../../base/sqlite/store-error.ts";
 import type { TablePlan } from "../tables/table-plan.ts";
 import type { UniqueIndex } from "../tables/unique-index.ts";
+import type { Retries } from "../database/retries.ts";
 
 /** Rows that a transaction has merged, by key: newer than what the clock table says. */
 export type KnownRows = (rowKey: RowKey) => Row | null;
@@ -47,11 +48,13 @@ export class RowPlaces {
   readonly #rows: RowStore;
   readonly #aside: RowTable;
   readonly #known: KnownRows;
+  readonly #retries: Retries | null;
   readonly #seekers = new Heap(compareSeekers);
   /** Rows whose values SQLite rejected. No change to other rows can fix that. */
   readonly #refused = new Set<string>();
 
-  constructor(engine: Engine, plan: TablePlan, known: KnownRows) {
+  /** @param retries those of a merge, which must end with `settlePostponed` */
+  constructor(engine: Engine, plan: TablePlan, known: KnownRows, retries: Retries | null = null) {
     const rows = engine.rows(plan);
     assert(rows.aside !== null, "the table has an aside table");
     this.#engine = engine;
@@ -59,6 +62,8 @@ export class RowPlaces {
     this.#rows = rows;
     this.#aside = rows.aside;
     this.#known = known;
+    this.#retries = retries;
+    retries?.begin(plan, rows.asideCount);
   }
 
   /** Removes rows from the table, and requeues the rows that stood aside because of their values. */
@@ -70,7 +75,7 @@ export class RowPlaces {
 
   /** Requeues the rows that stand aside and have this row's unique values. */
   callRivals(key: readonly Value[], values: readonly Value[]): void {
-    if (this.#rows.asideCount === 0) return;
+    if (this.#rows.asideCount === 0 || this.#retries?.postpones(this.#plan)) return;
     if (this.#plan.worksOut) {
       for (const rival of waitingFor(this.#engine.statements, this.#plan, key)) {
         this.callAside(rival);
@@ -150,6 +155,10 @@ export class RowPlaces {
       return;
     }
     for (let seeker = this.#seekers.pop(); seeker !== undefined; seeker = this.#seekers.pop()) {
+      if (this.#retries?.postpones(this.#plan)) {
+        this.#insert(seeker.row);
+        continue;
+      }
       if (this.#plan.worksOut) {
         this.#claim(seeker);
         continue;
@@ -157,9 +166,7 @@ export class RowPlaces {
       const { row } = seeker;
       const rivals = this.#rivalsInTable(row);
       if (rivals.some((rival) => compareSeekers(rival, seeker) < 0)) {
-        const why = this.#whyRefused(row, rivals);
-        this.#rows.putAside(row, why);
-        if (why !== null) this.#refused.add(row.keyText);
+        this.#yield(row, this.#whyRefused(row, rivals));
         continue;
       }
       this.#rows.table.removeAll(rivals.map((rival) => rival.row.key));
@@ -176,7 +183,10 @@ export class RowPlaces {
       // With a single unique index, rows that conflicted with the displaced row also conflict with its replacement, and
       // rank after it.
       if (heir === null || uniques.length > 1) this.callRivals(key, values);
-      else if (worksOut) inheritRivals(this.#engine.statements, this.#plan, key, heir.key);
+      else if (worksOut) {
+        const inherited = inheritRivals(this.#engine.statements, this.#plan, key, heir.key);
+        this.#retries?.spend(this.#plan, inherited);
+      }
     }
   }
 
@@ -210,8 +220,14 @@ export class RowPlaces {
       this.#requeueDisplaced(rivals, row);
       return;
     }
-    this.#rows.putAside(row, why, first?.row.key);
+    this.#yield(row, why, first?.row.key);
+  }
+
+  /** Puts a row aside after it was ranked. The parameters are those of `RowStore.putAside`. */
+  #yield(row: Row, why: string | null, rival?: readonly Value[]): void {
+    this.#rows.putAside(row, why, rival);
     if (why !== null) this.#refused.add(row.keyText);
+    this.#retries?.spend(this.#plan, 1);
   }
 
   /** Inserts the queued rows of a table without unique constraints. */
@@ -301,6 +317,7 @@ export class RowPlaces {
     const row = this.#load(key);
     this.liftAside(key);
     this.seek(row);
+    this.#retries?.spend(this.#plan, 1);
   }
 
   /** Loads a live row, with its values. */
@@ -334,6 +351,15 @@ export class RowPlaces {
 export function settleAll(engine: Engine): void {
   for (const plan of engine.plans.values()) {
     if (engine.rows(plan).asideCount > 0) new RowPlaces(engine, plan, () => null).settleAll();
+  }
+}
+
+/** At the end of a merge, makes the retries that it has postponed. */
+export function settlePostponed(engine: Engine, { postponed }: Retries): void {
+  for (const id of postponed) {
+    const plan = engine.byId.get(id);
+    if (plan !== undefined && engine.rows(plan).asideCount > 0)
+      new RowPlaces(engine, plan, () => null).settleAll();
   }
 }
 

@@ -36,7 +36,9 @@ export class IndexKeeping {
     try {
       return work();
     } catch (error) {
-      if (!isAboutRow(error)) throw error;
+      // Virtual tables have no unique indexes, so the conflict is in the table itself.
+      const isConflict = (error as { code?: unknown }).code === "SQLITE_CONSTRAINT_UNIQUE";
+      if (isConflict || !isAboutRow(error)) throw error;
       return this.#atomically(() => {
         for (const { name } of triggers) this.#db.exec(`DROP TRIGGER IF EXISTS ${quoteName(name)}`);
         const done = work();

@@ -42,13 +42,13 @@ export function waitingFor(
   return keys.map((bytes) => decodeKey(bytes, keyAffinities) as Value[]);
 }
 
-/** Makes the rows that wait for `rival` wait for `heir` instead. */
+/** Makes the rows that wait for `rival` wait for `heir` instead. @returns how many there are */
 export function inheritRivals(
   statements: StatementCache,
   { n }: TablePlan,
   rival: readonly Value[],
   heir: readonly Value[],
-): void {
+): number {
   const sql = "UPDATE patina_rival SET rival = ? WHERE n = ? AND rival = ?";
-  statements.get(sql).run(encodeKey(heir), n, encodeKey(rival));
+  return statements.get(sql).run(encodeKey(heir), n, encodeKey(rival)).changes;
 }

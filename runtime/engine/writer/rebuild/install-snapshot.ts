@@ -15,6 +15,7 @@ import { keepLeftOut } from "../../store/database/left-out-table.ts";
 import { SchemaRefusedError } from "../../store/schema/schema-refusal.ts";
 import type { SchemaSource } from "../../../../core/schema/schema-source.ts";
 import { readIsComplete, writeIsComplete } from "../../store/database/complete.ts";
+import { asLongMerge } from "../../store/merge/long-merge.ts";
 import { openStoreFile } from "../../store/open-file.ts";
 import type { SqliteStore } from "../../store/sqlite-store.ts";
 import { takeFreshActor } from "../process/author-key.ts";
@@ -99,7 +100,9 @@ export async function installSnapshot(
   into.engine.renew(randomHexId() as ActorId, rebuiltNodeId(from.nodeId, into.nodeId));
   if (signing !== null) takeFreshActor(into, signing);
   const voided = signing === null ? undefined : carryRevocations(from, into, signing.clusterId);
-  const { versions, leftOut } = carryOver(from, into, Date.now(), into.sealed.bind(into), voided);
+  const { versions, leftOut } = asLongMerge(into.engine, () =>
+    carryOver(from, into, Date.now(), into.sealed.bind(into), voided),
+  );
   keepLeftOut(into.engine.db, from.engine.db, leftOut);
   const corrected = into.schemaChanges.lateWrites.settleRebuilt(Date.now(), from.engine);
   if (corrected?.type === "failed") throw new StoreOpenError(`${next}: ${corrected.error}`);

@@ -3,6 +3,7 @@ import { reseededEra } from "../../../../core/node/collection.ts";
 import { copyRegion, regionalVersions } from "../../../../core/node/copy-region.ts";
 import { VersionSet } from "../../../../core/sync/version-set.ts";
 import type { SqliteStore } from "../../store/sqlite-store.ts";
+import { asLongMerge } from "../../store/merge/long-merge.ts";
 
 /**
  * Where a backup waits for the node's first snapshot. If its region has forgotten tombstones, its versions cannot wait
@@ -39,6 +40,8 @@ export function takeRegionBackup(
   into.engine.inTransaction(() => {
     for (const credential of credentials) save.run(credential);
   });
-  copyRegion(from, into, Date.now(), region && { ...region, era: reseededEra });
+  asLongMerge(into.engine, () =>
+    copyRegion(from, into, Date.now(), region && { ...region, era: reseededEra }),
+  );
   return "taken";
 }

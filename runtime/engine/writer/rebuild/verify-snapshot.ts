@@ -15,6 +15,7 @@ import { createLike } from "../../store/copies/backup-access.ts";
 import { reseedIdOf, writeReseedId } from "../../store/database/reseed-id.ts";
 import { syncFile } from "../../store/file/sync.ts";
 import { versionKey } from "../../store/database/isolation.ts";
+import { beginLongMerge } from "../../store/merge/long-merge.ts";
 import { receiveVersions } from "../../store/merge/receive.ts";
 import {
   failedVersions,
@@ -27,7 +28,6 @@ import { openStoreFile } from "../../store/open-file.ts";
 import type { SqliteStore } from "../../store/sqlite-store.ts";
 import type { SigningKey } from "../signing-key.ts";
 import { removeDatabase } from "./database-files.ts";
-import { thresholds } from "../../../base/process/thresholds.ts";
 
 /** What this node trusts, independently of the snapshot. */
 export interface Trust {
@@ -131,7 +131,7 @@ export async function rebuild(from: SqliteStore, into: SqliteStore, check: Check
     failure?: string,
   ) => {
     for (let left = wants; left.length > 0; ) {
-      const { chunks, overwritten, rest } = from.serve(left, thresholds.snapshotVerifyBytes);
+      const { chunks, overwritten, rest } = from.serve(left, into.copyBytes);
       const why = await check(chunks);
       if (why !== null) return why;
       if (failure !== undefined) receiveVersions(into.engine, Date.now(), chunks, [], failure);
@@ -145,12 +145,14 @@ export async function rebuild(from: SqliteStore, into: SqliteStore, check: Check
   const isApplied = (chunk: Chunk): boolean => !isWaiting.has(versionKey(chunk));
   into.enterRegion(from.region);
   into.engine.roots = new Roots(from.engine);
+  const endMerge = beginLongMerge(into.engine);
   let why = await take(
     all.filter((want) => !isRegional(want)),
     isApplied,
   );
   // Regional versions come after the others, which include the cluster's schema.
   why ??= await take(all.filter(isRegional), isApplied);
+  endMerge(why === null);
   into.engine.roots = null;
   const lacking = missingInSchema(into.engine);
   // Versions that the sender had in quarantine come last: it never applied their rows.
