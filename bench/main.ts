@@ -29,6 +29,7 @@ const benches: Readonly<Record<string, () => Promise<Bench>>> = {
   schema: () => import("./cluster/schema.ts"),
   sign: () => import("./store/sign.ts"),
   sim: () => import("./sim/main.ts"),
+  sizing: () => import("./cluster/sizing.ts"),
   store: () => import("./store/main.ts"),
   storm: () => import("./cluster/storm.ts"),
   swim: () => import("./sim/swim.ts"),

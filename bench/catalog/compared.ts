@@ -6,7 +6,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
 import { formatCount, median, percentile } from "../../runtime/cli/common/format.ts";
 import { until } from "../../runtime/lab/cluster/until.ts";
-import { cpuOfTree } from "../common/process-use.ts";
+import { cpuOfTree, threadsOf } from "../common/process-use.ts";
 import { type Fleet, serviceCount } from "./fleets.ts";
 
 export type Figure = readonly [label: string, value: string, aim?: string];
@@ -75,11 +75,11 @@ export async function watch(fleet: Fleet, { seconds }: Plan): Promise<Figure[]> 
   const [watcher, writer] = [fleet.server(0), fleet.server(1)];
   const times: number[] = [];
   const count = 40 * seconds;
-  let before = 0;
+  let before = cpuByKindOfThread(fleet);
   let { index } = await watcher.get("health/service/watched");
   for (let port = 1; port <= 2 * count; port++) {
     // The first half is a warm-up.
-    if (port === count + 1) [before, times.length] = [fleet.cpu(), 0];
+    if (port === count + 1) [before, times.length] = [cpuByKindOfThread(fleet), 0];
     const seen = (async () => {
       for (;;) {
         const reply = await watcher.get(`health/service/watched?index=${index}&wait=10s`);
@@ -92,12 +92,33 @@ export async function watch(fleet: Fleet, { seconds }: Plan): Promise<Figure[]> 
     const written = writer.put("agent/service/register", { Name: "watched", Port: port });
     times.push((await Promise.all([seen, written]))[0] - beganMs);
   }
+  const now = cpuByKindOfThread(fleet);
+  const each = (kind: keyof ThreadKinds) => ms((now[kind] - before[kind]) / times.length);
   const what = "a registration reaches a watcher elsewhere";
   return [
     [`${what}: median`, ms(median(times)), "half of Consul"],
     [`${what}: p90`, ms(percentile(times, 0.9))],
-    [`${what}: CPU of all three`, ms(((fleet.cpu() - before) * 1000) / times.length)],
+    [`${what}: CPU of all three`, each("all")],
+    ["  in their main threads", each("main")],
+    ["  in other threads of their main processes", each("other")],
+    ["  in their child processes", each("children")],
   ];
+}
+
+type ThreadKinds = Record<"all" | "main" | "other" | "children", number>;
+
+/** Milliseconds of CPU that the servers' living threads have used so far. */
+function cpuByKindOfThread(fleet: Fleet): ThreadKinds {
+  const used = { all: 0, main: 0, other: 0, children: 0 };
+  for (const { pid } of fleet.servers) {
+    for (const [path, { cpuMs }] of threadsOf([pid])) {
+      used.all += cpuMs;
+      if (path === `/proc/${pid}/task/${pid}`) used.main += cpuMs;
+      else if (path.startsWith(`/proc/${pid}/`)) used.other += cpuMs;
+      else used.children += cpuMs;
+    }
+  }
+  return used;
 }
 
 export async function twoDown(fleet: Fleet): Promise<Figure[]> {
