@@ -8,6 +8,7 @@
 import { assert } from "../base/assert.ts";
 import { mix32 } from "../base/hash.ts";
 import type { Address } from "../base/ids.ts";
+import type { ByRegion } from "../swim/by-region.ts";
 import type { GossipConfig } from "./config.ts";
 import type { RecentMessages } from "./recent.ts";
 
@@ -16,6 +17,8 @@ export interface Peers {
   /** The alive members; may include this node. The same array until they change. */
   aliveAddresses(): readonly Address[];
   regionOf(address: Address): string;
+  /** The alive members and this node, if they are at hand in this form. The same object until they change. */
+  aliveByRegion?(): ByRegion;
 }
 
 export interface Neighbour {
@@ -140,6 +143,10 @@ export class Overlay {
     this.changes++;
     if (isSilent) this.#silent.add(member);
     else this.#silent.delete(member);
+  }
+
+  silentMembers(): Iterable<Address> {
+    return this.#silent;
   }
 
   isSilent(member: Address): boolean {

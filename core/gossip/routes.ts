@@ -5,8 +5,11 @@
  * sends to one member of each other region, and that one sends to the rest of its region. Silent members come last in
  * every tree: they still get each write, but nobody depends on them.
  */
+import { assert } from "../base/assert.ts";
 import type { Address } from "../base/ids.ts";
+import { type ByRegion, groupByRegion } from "../swim/by-region.ts";
 import type { Overlay, Peers } from "./overlay.ts";
+import { RegionOrder, search } from "./region-order.ts";
 
 /** The children of a place in each tree. A node sends at most twice as many copies in that tree. */
 export const fanouts = { regions: 48, members: 16, bulk: 2 } as const;
@@ -15,19 +18,18 @@ export const fanouts = { regions: 48, members: 16, bulk: 2 } as const;
 export type Entry = readonly [gateway: Address, deputy: Address];
 
 /** What routes must go around. */
-export type RouteHealth = Pick<Overlay, "changes" | "isSuspended" | "isSilent">;
+export type RouteHealth = Pick<Overlay, "changes" | "isSuspended" | "isSilent" | "silentMembers">;
 
 interface Layout {
   /** The value of `Overlay.changes` for which this was computed. */
   readonly changes: number;
   /** This node's region. Its own move is not among those changes. */
   readonly own: string;
-  readonly names: readonly string[];
-  /** The members of each region of `names`. */
-  readonly regions: readonly (readonly Address[])[];
-  /** The members of this node's region, itself included: first the `answering` ones, then the silent. */
-  readonly near: readonly Address[];
-  readonly answering: number;
+  /** The members from which this was computed. */
+  readonly source: ByRegion | readonly Address[];
+  readonly regions: ByRegion;
+  /** The members of this node's region, itself included. */
+  readonly near: RegionOrder;
   /** This node's place in `near`. */
   readonly place: number;
 }
@@ -36,9 +38,6 @@ export class Routes {
   readonly #self: Address;
   readonly #peers: Peers;
   readonly #overlay: RouteHealth;
-  #alive: readonly Address[] = [];
-  /** The members of `#alive` and this node, in order of address. */
-  #sorted: readonly Address[] = [];
   #known: Layout | null = null;
 
   constructor(self: Address, peers: Peers, overlay: RouteHealth) {
@@ -50,7 +49,7 @@ export class Routes {
   /** This node's parent in its region's tree; null at the root. */
   get parent(): Address | null {
     const { near, place } = this.#layout();
-    return near[parentOf(place, fanouts.members)] ?? null;
+    return place === 0 ? null : near.memberAt(parentOf(place, fanouts.members));
   }
 
   /**
@@ -60,20 +59,21 @@ export class Routes {
    */
   members(from: Address | null, kind: "small" | "batched" | "bulk"): Address[] {
     const layout = this.#layout();
-    const { near, answering } = layout;
+    const { near } = layout;
+    const { answering } = near;
     const turned = (place: number): number =>
       kind === "bulk" && place >= 0 && place < answering ? answering - 1 - place : place;
     const fanout = kind === "bulk" ? fanouts.bulk : fanouts.members;
-    const sender = from === null ? null : turned(placeIn(layout, from));
-    const places = onward(near.length, fanout, turned(layout.place), sender, kind !== "batched");
-    return places.map((place) => near[turned(place)] as Address);
+    const sender = from === null ? null : turned(near.placeOf(from));
+    const places = onward(near.size, fanout, turned(layout.place), sender, kind !== "batched");
+    return places.map((place) => near.memberAt(turned(place)));
   }
 
   /** Whether small messages come from `member` by their route: it is this node's parent, sibling or child. */
   isAdjacent(member: Address): boolean {
     const layout = this.#layout();
     const own = layout.place;
-    const other = placeIn(layout, member);
+    const other = layout.near.placeOf(member);
     const ownParent = parentOf(own, fanouts.members);
     const otherParent = parentOf(other, fanouts.members);
     return other === ownParent || otherParent === ownParent || otherParent === own;
@@ -84,7 +84,8 @@ export class Routes {
    * @param from the member of another region that sent it; null at its author
    */
   regions(from: Address | null, isBulk: boolean): Entry[] {
-    const { names, regions } = this.#layout();
+    const { regions } = this.#layout();
+    const { names } = regions;
     if (names.length === 1) return [];
     const placeOf = (member: Address): number => search(names, this.#peers.regionOf(member));
     const sender = from === null ? null : placeOf(from);
@@ -92,7 +93,7 @@ export class Routes {
     if (sender === -1) return [];
     const fanout = isBulk ? fanouts.bulk : fanouts.regions;
     return onward(names.length, fanout, placeOf(this.#self), sender, true).map((place) => {
-      const members = regions[place] as readonly Address[];
+      const members = regions.members[place] as readonly Address[];
       const order = isBulk ? members.toReversed() : members;
       const isReached = (member: Address): boolean =>
         !this.#overlay.isSuspended(member) && !this.#overlay.isSilent(member);
@@ -102,45 +103,26 @@ export class Routes {
   }
 
   #layout(): Layout {
-    const alive = this.#peers.aliveAddresses();
+    const shared = this.#peers.aliveByRegion?.();
+    const source = shared ?? this.#peers.aliveAddresses();
     const { changes } = this.#overlay;
     const own = this.#peers.regionOf(this.#self);
-    if (alive === this.#alive && this.#known?.own === own && this.#known.changes === changes)
-      return this.#known;
-    if (alive !== this.#alive)
-      this.#sorted = [...alive.filter((member) => member !== this.#self), this.#self].sort();
-    const byName = new Map<string, Address[]>();
-    for (const member of this.#sorted) {
-      const name = this.#peers.regionOf(member);
-      const members = byName.get(name);
-      if (members === undefined) byName.set(name, [member]);
-      else members.push(member);
-    }
-    const membersOf = (name: string): Address[] => byName.get(name) as Address[];
-    const names = [...byName.keys()].sort();
-    const answering: Address[] = [];
-    const silent: Address[] = [];
-    for (const member of membersOf(own))
-      (this.#overlay.isSilent(member) ? silent : answering).push(member);
-    const near = silent.length === 0 ? membersOf(own) : answering.concat(silent);
-    this.#alive = alive;
-    this.#known = {
-      changes,
-      own,
-      names,
-      regions: names.map(membersOf),
-      near,
-      place: near.indexOf(this.#self),
-      answering: answering.length,
-    };
+    const known = this.#known;
+    if (known?.source === source && known.own === own && known.changes === changes) return known;
+    const regions = shared ?? this.#group();
+    const members = regions.members[search(regions.names, own)];
+    assert(members !== undefined, "this node is among the alive members");
+    const near = new RegionOrder(members, this.#overlay.silentMembers());
+    this.#known = { changes, own, source, regions, near, place: near.placeOf(this.#self) };
     return this.#known;
   }
-}
 
-/** A member's place in the tree of this region, or −1. */
-function placeIn({ near, answering }: Layout, member: Address): number {
-  const place = search(near, member, answering);
-  return place >= 0 ? place : near.indexOf(member, answering);
+  #group(): ByRegion {
+    const peers = this.#peers;
+    const others = peers.aliveAddresses().filter((member) => member !== this.#self);
+    const all = [...others, this.#self].sort();
+    return groupByRegion(all.map((address) => ({ address, region: peers.regionOf(address) })));
+  }
 }
 
 /**
@@ -172,15 +154,4 @@ function onward(
 
 function parentOf(place: number, fanout: number): number {
   return Math.floor((place - 1) / fanout);
-}
-
-/** The index of `wanted` among the first `count` items, which are sorted, or −1. */
-function search(sorted: readonly string[], wanted: string, count = sorted.length): number {
-  let low = 0;
-  for (let high = count; low < high; ) {
-    const middle = (low + high) >>> 1;
-    if ((sorted[middle] as string) < wanted) low = middle + 1;
-    else high = middle;
-  }
-  return sorted[low] === wanted ? low : -1;
 }

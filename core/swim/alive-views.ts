@@ -36,13 +36,13 @@ export class AliveViews {
   }
 }
 
-/** The index of `address` in `sorted`, or the index at which it would be inserted. */
-export function placeAmong(sorted: readonly Address[], address: Address): number {
+/** The index of `wanted` in `sorted`, or the index at which it would be inserted. */
+export function placeAmong(sorted: readonly string[], wanted: string): number {
   let low = 0;
   let high = sorted.length;
   while (low < high) {
     const middle = (low + high) >>> 1;
-    if ((sorted[middle] as Address) < address) low = middle + 1;
+    if ((sorted[middle] as string) < wanted) low = middle + 1;
     else high = middle;
   }
   return low;

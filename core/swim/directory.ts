@@ -9,6 +9,7 @@ import { hashText, mix32 } from "../base/hash.ts";
 import { type Address, compareIds, type NodeId, stemOf } from "../base/ids.ts";
 import { Writer } from "../wire/writer.ts";
 import { AliveViews } from "./alive-views.ts";
+import { MemberViews } from "./member-views.ts";
 import type { SeededList } from "./roster.ts";
 import { type Identity, type Tag, tagOf, writeIdentity } from "./identity.ts";
 
@@ -43,6 +44,8 @@ export class Directory {
   readonly #slotOf = new Map<Address, number>();
   /** Shared sorted arrays of alive members. */
   readonly alive = new AliveViews();
+  /** Shared views of the members, such as by region. */
+  readonly views = new MemberViews();
   /** A template, copied by the next list that is seeded with the same members. */
   seeded: SeededList | null = null;
   #addressHis = new Int32Array(initialCapacity);

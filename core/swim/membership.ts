@@ -36,6 +36,8 @@ import type { MemberKey } from "./whereabouts.ts";
 import { maxRelays, Relays } from "./relay.ts";
 import { Retention } from "./retention.ts";
 import type { Member } from "./roster.ts";
+import { aliveByRegion, type ByRegion } from "./by-region.ts";
+import type { ViewDefinition } from "./member-views.ts";
 
 export interface MembershipOptions {
   readonly self: Identity;
@@ -80,6 +82,7 @@ export class Membership {
   #phase: Phase = "new";
   /** The time up to which stalls have been accounted for. */
   #stalledMs = -Infinity;
+  #byRegion: (() => ByRegion) | undefined;
 
   constructor(options: MembershipOptions) {
     const { config, directory, rng, self } = options;
@@ -361,6 +364,17 @@ export class Membership {
   /** The other alive members, in code unit order. Returns the same array until they change, and never modifies it. */
   aliveAddresses(): readonly Address[] {
     return this.#context.roster.aliveAddresses();
+  }
+
+  /** The alive members, this node included. Returns the same object until they change. */
+  aliveByRegion(): ByRegion {
+    this.#byRegion ??= this.view(aliveByRegion);
+    return this.#byRegion();
+  }
+
+  /** Returns a function that gives the current view: the same object until its members change. */
+  view<View extends object>(definition: ViewDefinition<View>): () => View {
+    return this.#context.roster.view(definition);
   }
 
   /** All known members, this node included, by address in code unit order. A new array at each call. */

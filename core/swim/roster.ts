@@ -13,6 +13,7 @@ import type { MemberState } from "../node/event.ts";
 import type { Directory } from "./directory.ts";
 import type { Identity } from "./identity.ts";
 import { AliveSet } from "./alive-set.ts";
+import type { MemberSet, ViewDefinition } from "./member-views.ts";
 import { SlotList } from "./slot-list.ts";
 
 /** The number of groups in the finest digest. Coarser digests are sums of these groups. */
@@ -36,6 +37,9 @@ const suspect = 1;
 const down = 2;
 const left = 3;
 
+/** The tag of an identity has 48 bits. */
+const tagRange = 2 ** 48;
+
 /** A member as shown to users and tests. */
 export interface Member extends Identity {
   readonly state: MemberState;
@@ -50,6 +54,7 @@ export interface SeededList {
   readonly slots: Int32Array;
   readonly groups: Uint32Array;
   readonly root: number;
+  readonly setDigests: Readonly<Record<MemberSet, number>>;
   readonly living: AliveSet;
   /** Memory for the lists that copy this template. */
   readonly room: Arena;
@@ -65,6 +70,8 @@ export class Roster {
   #capacity: number;
   readonly #groups = new Uint32Array(digestGroups);
   #root = 0;
+  /** The sum of the tags of each set's identities. */
+  #setDigests: Record<MemberSet, number> = { alive: 0, peers: 0 };
   #known = 0;
   #suspects = 0;
   /** The other members that are alive or suspect. Those before the cursor were probed in this pass. */
@@ -261,6 +268,7 @@ export class Roster {
       slots: Int32Array.from(entries, (entry) => directory.slotOfEntry(entry)),
       groups: this.#groups.slice(),
       root: this.#root,
+      setDigests: { ...this.#setDigests },
       living: this.#living.clone(),
       room: new Arena(),
     };
@@ -289,6 +297,7 @@ export class Roster {
     this.#peers.adopt(peers);
     this.#groups.set(pattern.groups);
     this.#root = pattern.root;
+    this.#setDigests = { ...pattern.setDigests };
     this.#known = slots.length;
     this.#living.copy(pattern.living);
     return true;
@@ -343,6 +352,29 @@ export class Roster {
     return this.#living.others(this.#isAlive);
   }
 
+  /** Returns a function that gives the current view: the same object until its members change. */
+  view<View extends object>(definition: ViewDefinition<View>): () => View {
+    const members = (): Identity[] => this.#identitiesIn(definition.of);
+    let last: { digest: number; view: View } | undefined;
+    return () => {
+      const digest = this.#setDigests[definition.of];
+      if (last?.digest !== digest)
+        last = { digest, view: this.directory.views.find(definition, digest, members) };
+      return last.view;
+    };
+  }
+
+  #identitiesIn(set: MemberSet): Identity[] {
+    const identities: Identity[] = [];
+    for (const slot of this.directory.sortedSlots())
+      if (this.#isIn(set, slot)) identities.push(this.directory.identityOf(this.entryAt(slot)));
+    return identities;
+  }
+
+  #isIn(set: MemberSet, slot: number): boolean {
+    return slot === this.selfSlot || (set === "alive" ? this.#isAlive(slot) : this.isPeer(slot));
+  }
+
   memberAt(slot: number): Member {
     const identity = this.directory.identityOf(this.entryAt(slot));
     return { ...identity, state: this.stateAt(slot), incarnation: this.incarnationAt(slot) };
@@ -358,6 +390,11 @@ export class Roster {
     const group = this.directory.groupOf(slot);
     this.#groups[group] = ((this.#groups[group] as number) + share) >>> 0;
     this.#root = (this.#root + share) >>> 0;
+    const wholeTag = this.directory.tagHi(entry) * 2 ** 32 + this.directory.tagLo(entry);
+    const change = tagRange + sign * wholeTag;
+    const digests = this.#setDigests;
+    if (this.#isIn("alive", slot)) digests.alive = (digests.alive + change) % tagRange;
+    if (this.#isIn("peers", slot)) digests.peers = (digests.peers + change) % tagRange;
   }
 
   #move(slot: number, before: number, rank: number, rng: Rng): void {

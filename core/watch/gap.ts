@@ -23,26 +23,26 @@ export function findGap(
   isJudged: (subject: Subject) => boolean,
 ): Gap {
   const answers = (member: Address): boolean => contacts.silentMs(now, member) < answeringMs;
-  const seats = ring.seats();
   const subjects: Subject[] = [];
   let likelyEnd: Address | null = null;
-  for (let i = 0; i < seats.length; i++) {
-    const { address, region } = seats[i] as Seat;
+  for (let i = 0; i < ring.size; i++) {
+    const { address, region } = ring.seatAt(i) as Seat;
     if (answers(address)) return { subjects, end: address, likelyEnd };
     if (subjects.length >= width) break;
     const host = hostSubject(address);
     const whole = regionSubject(region);
-    const entersRegion = region !== members.identity.region && region !== seats[i - 1]?.region;
+    const entersRegion =
+      region !== members.identity.region && region !== ring.seatAt(i - 1)?.region;
     const inRegion = entersRegion ? ring.membersOf(whole) : [];
     const isWhole = isJudged(whole) || (inRegion.length > 1 && !inRegion.some(answers));
-    if (subjects.length === 0) likelyEnd = seats[i + 1]?.address ?? null;
+    if (subjects.length === 0) likelyEnd = ring.seatAt(i + 1)?.address ?? null;
     // The first host is probed beside its region, since usually it has failed alone.
     const isProbed = !isWhole || (subjects.length === 0 && !isJudged(whole));
     if (isProbed && !isJudged(host)) subjects.push(host);
     if (!isWhole) continue;
     if (subjects.length >= width) break;
     if (!isJudged(whole)) subjects.push(whole);
-    while (seats[i + 1]?.region === region) i++;
+    while (ring.seatAt(i + 1)?.region === region) i++;
   }
   return { subjects, end: null, likelyEnd };
 }

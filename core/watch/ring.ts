@@ -2,8 +2,10 @@
  * The order in which members watch each other: by region, and within a region by a hash of the address. So nearly all
  * watchers are close to their hosts, and a failed rack or subnet leaves many short gaps instead of a long one.
  */
+import { assert } from "../base/assert.ts";
 import type { Address } from "../base/ids.ts";
 import { placeOf } from "../gossip/overlay.ts";
+import type { ViewDefinition } from "../swim/member-views.ts";
 import type { Membership } from "../swim/membership.ts";
 import {
   hostSubject,
@@ -21,42 +23,61 @@ export interface Seat {
 
 const salt = 0x2000;
 
+/** Members join and die far more rarely than they are suspected, so few rings are in use at a time. */
+const seating: ViewDefinition<readonly Seat[]> = {
+  of: "peers",
+  maxCached: 16,
+  make: (members) =>
+    members
+      .map(({ address, region }) => seatOf(address, region))
+      .sort((a, b) => (isBefore(a, b) ? -1 : 1)),
+};
+
 export class Ring {
   readonly #members: Membership;
   readonly #isSilent: (member: Address) => boolean;
-  #own: Seat;
-  #successor: Seat | null = null;
-  #predecessor: Seat | null = null;
-  #isStale = true;
-  /** Only a node with an inquiry needs more than its neighbours, so these are computed on demand. */
-  #seats: readonly Seat[] | null = null;
+  readonly #currentSeats: () => readonly Seat[];
+  /** All seats, and the index of this node's. */
+  #seats: readonly Seat[] = [];
+  #own = 0;
   #regions: ReadonlyMap<string, readonly Address[]> | null = null;
 
   constructor(members: Membership, isSilent: (member: Address) => boolean) {
     this.#members = members;
     this.#isSilent = isSilent;
-    this.#own = this.#seatOf(members.identity.address);
+    this.#currentSeats = members.view(seating);
+  }
+
+  /** The number of other members that are alive or suspect. */
+  get size(): number {
+    return this.#currentSeats().length - 1;
   }
 
   /** The member that this node watches. */
   get successor(): Address | null {
-    this.#refresh();
-    return this.#successor?.address ?? null;
+    return this.seatAt(0)?.address ?? null;
   }
 
   /** The member that watches this node: the last one before it that is not silent. */
   get predecessor(): Address | null {
-    this.#refresh();
-    return this.#predecessor?.address ?? null;
+    for (let i = this.size - 1; i >= 0; i--) {
+      const { address } = this.seatAt(i) as Seat;
+      if (!this.#isSilent(address)) return address;
+    }
+    return null;
   }
 
-  /** The other members that are alive or suspect, beginning with the successor. */
-  seats(): readonly Seat[] {
-    this.#refresh();
-    return (this.#seats ??= this.#members
-      .peerAddresses()
-      .map((address) => this.#seatOf(address))
-      .sort((a, b) => this.#compare(a, b)));
+  /** The seats of the other members are numbered from 0, beginning with the successor. */
+  seatAt(index: number): Seat | undefined {
+    const seats = this.#currentSeats();
+    if (index < 0 || index >= seats.length - 1) return undefined;
+    if (seats !== this.#seats) {
+      const { address } = this.#members.identity;
+      this.#seats = seats;
+      this.#own = indexOf(seats, seatOf(address, this.#members.regionOf(address)));
+      assert(seats[this.#own]?.address === address, "this node has a seat");
+    }
+    return seats[(this.#own + 1 + index) % seats.length];
   }
 
   /** The other members that the subject covers, if they are alive or suspect. */
@@ -79,49 +100,23 @@ export class Ring {
   }
 
   /** Call when a member's state or identity has changed. */
-  memberChanged(about: Address): void {
-    this.#seats = null;
+  memberChanged(): void {
     this.#regions = null;
-    this.reconsider(about);
   }
+}
 
-  /** Call when a member may have become a neighbour, or ceased to be one. */
-  reconsider(about: Address): void {
-    if (this.#isStale) return;
-    if (about === this.#successor?.address || about === this.#predecessor?.address)
-      this.#isStale = true;
-    else if (this.#members.isPeer(about)) this.#consider(this.#seatOf(about));
-  }
+function seatOf(address: Address, region: string): Seat {
+  return { address, region, place: placeOf(address, salt) };
+}
 
-  #refresh(): void {
-    const { address, region } = this.#members.identity;
-    // Neither this node's own move nor a warm start brings a notice.
-    if (!this.#isStale && region === this.#own.region && this.#successor !== null) return;
-    this.#isStale = false;
-    this.#own = this.#seatOf(address);
-    this.#seats = null;
-    this.#successor = null;
-    this.#predecessor = null;
-    for (const member of this.#members.peerAddresses()) this.#consider(this.#seatOf(member));
+function indexOf(seats: readonly Seat[], wanted: Seat): number {
+  let low = 0;
+  for (let high = seats.length; low < high; ) {
+    const middle = (low + high) >>> 1;
+    if (isBefore(seats[middle] as Seat, wanted)) low = middle + 1;
+    else high = middle;
   }
-
-  #consider(seat: Seat): void {
-    if (this.#successor === null || this.#compare(seat, this.#successor) < 0)
-      this.#successor = seat;
-    const isLast = this.#predecessor === null || this.#compare(seat, this.#predecessor) > 0;
-    if (isLast && !this.#isSilent(seat.address)) this.#predecessor = seat;
-  }
-
-  /** Orders seats by their distance from this node. */
-  #compare(a: Seat, b: Seat): number {
-    const aWraps = isBefore(a, this.#own);
-    if (aWraps !== isBefore(b, this.#own)) return aWraps ? 1 : -1;
-    return isBefore(a, b) ? -1 : 1;
-  }
-
-  #seatOf(address: Address): Seat {
-    return { address, region: this.#members.regionOf(address), place: placeOf(address, salt) };
-  }
+  return low;
 }
 
 function isBefore(a: Seat, b: Seat): boolean {

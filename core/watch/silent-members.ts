@@ -40,6 +40,10 @@ export class SilentMembers {
     return this.#silentCount > 0 && this.#entries.get(member)?.state === "silent";
   }
 
+  list(): Address[] {
+    return [...this.#entries.keys()].filter((member) => this.isSilent(member));
+  }
+
   silenceOf(member: Address): Silence | null {
     const entry = this.#entries.get(member);
     return entry?.state === "silent" || entry?.state === "held" ? entry.silence : null;

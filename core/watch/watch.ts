@@ -55,6 +55,7 @@ export class Watch {
     changes: 0,
     isSuspended: () => false,
     isSilent: (member: Address) => this.#silent.isSilent(member),
+    silentMembers: () => this.#silent.list(),
   };
   #beatDueMs = Infinity;
   /** Until then this node may not have read what arrived while it was late. */
@@ -110,7 +111,7 @@ export class Watch {
 
   memberChanged(now: Now, { about, state, incarnation }: MemberNotice, out: Effect[]): void {
     this.#health.changes++;
-    this.#parts.ring.memberChanged(about);
+    this.#parts.ring.memberChanged();
     if (state === "alive" && incarnation === 0) this.#started(now, about, out);
     else if (state === "alive") this.#signOfLife(now, about, out);
     else if (state !== "suspect") this.#silent.gone(now, about, out);
@@ -237,10 +238,9 @@ export class Watch {
   }
 
   #silenceChanged(now: Now, about: Address, out: Effect[]): void {
-    const { ring, members } = this.#parts;
+    const { members } = this.#parts;
     const silence = this.silenceOf(about);
     this.#health.changes++;
-    ring.reconsider(about);
     if (silence === null && members.isPeer(about)) {
       members.reprieve(now, about, out);
       this.#rulings.repeatWithin(now, healingMs);

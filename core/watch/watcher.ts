@@ -223,8 +223,7 @@ export class Watcher {
   /** The end of the gap must agree. Now and then a near member and a distant one are asked too, and may object. */
   #witnesses({ end, likelyEnd }: Gap): Set<Address> {
     const { ring } = this.#parts;
-    const seats = ring.seats();
-    const opposite = seats[seats.length >> 1]?.address ?? null;
+    const opposite = ring.seatAt(ring.size >> 1)?.address ?? null;
     const further = this.#inquiries++ % askAllEvery === 0 ? [ring.predecessor, opposite] : [];
     return new Set([end ?? likelyEnd, ...further].filter((one) => one !== null));
   }

@@ -7,6 +7,7 @@ import { type Address, address } from "../../../../core/base/ids.ts";
 import { lanGossip } from "../../../../core/gossip/config.ts";
 import { Overlay } from "../../../../core/gossip/overlay.ts";
 import { RecentMessages } from "../../../../core/gossip/recent.ts";
+import { RegionOrder } from "../../../../core/gossip/region-order.ts";
 import { fanouts, Routes } from "../../../../core/gossip/routes.ts";
 import { maxSpareBytes } from "../../../../core/gossip/spare-copies.ts";
 import { type Profile, profileConfig } from "../../../../core/node/config.ts";
@@ -47,6 +48,20 @@ test("GO08, GO20: in any layout a message reaches each member once and enters ea
       expect([unreached.size, entered]).toEqual([0, Math.min(nodes, regions)]);
     }),
     { numRuns: 40 },
+  );
+});
+
+test("GO20: the silent members of a region take the last places of its tree", () => {
+  const all = Array.from({ length: 20 }, (_, n) => address(`n${n}`)).sort();
+  fc.assert(
+    fc.property(fc.subarray(all), fc.shuffledSubarray(all), (members, silent) => {
+      const order = new RegionOrder(members, silent);
+      const answering = members.filter((one) => !silent.includes(one));
+      const expected = [...answering, ...members.filter((one) => silent.includes(one))];
+      expect(order.answering).toBe(answering.length);
+      expect(members.map((_, place) => order.memberAt(place))).toEqual(expected);
+      expect(all.map((one) => order.placeOf(one))).toEqual(all.map((one) => expected.indexOf(one)));
+    }),
   );
 });
 

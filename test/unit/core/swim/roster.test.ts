@@ -2,6 +2,7 @@ import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import type { MemberState } from "../../../../core/node/event.ts";
 import { Directory } from "../../../../core/swim/directory.ts";
+import type { Identity } from "../../../../core/swim/identity.ts";
 import { Roster } from "../../../../core/swim/roster.ts";
 import { createRng } from "../../../../sim/kernel/rng.ts";
 import { identity } from "./solo.ts";
@@ -200,5 +201,54 @@ describe("living addresses", () => {
     expect(f.directory.size).toBe(31);
     f.roster.dispose();
     expect(f.directory.size).toBe(0);
+  });
+});
+
+describe.each(["alive", "peers"] as const)("views of the set %s", (of) => {
+  const included: readonly MemberState[] = of === "alive" ? ["alive"] : ["alive", "suspect"];
+  const definition = { of, maxCached: 3, make: (members: readonly Identity[]) => members };
+  const names = ["a", "b", "c", "d"];
+
+  /** Lists of the first two members, as after a warm start. */
+  function seededLists() {
+    const directory = new Directory();
+    const entries = directory.internAll(names.map((name) => identity(name)));
+    return names.slice(0, 2).map((name) => {
+      const roster = new Roster(directory, directory.intern(identity(name)));
+      roster.seedAll(entries);
+      return { name, roster, view: roster.view(definition) };
+    });
+  }
+
+  test("SW28: lists with the same members share one view", () => {
+    expect(new Set(seededLists().map(({ view }) => view())).size).toBe(1);
+  });
+
+  test("SW28: each list sees its own members, whatever another list has cached", () => {
+    const change = fc.record({
+      at: fc.constantFrom("a", "b"),
+      about: fc.constantFrom(...names),
+      state: fc.constantFrom(...states, "forget" as const),
+      region: fc.constantFrom("", "far"),
+    });
+    fc.assert(
+      fc.property(fc.array(change, { maxLength: 60, size: "max" }), (changes) => {
+        const lists = seededLists();
+        const rng = createRng("views");
+        for (const { at, about, state, region } of changes) {
+          const { roster, view } = lists.find(({ name }) => name === at) ?? expect.unreachable();
+          const { directory, selfSlot } = roster;
+          const entry = directory.intern(identity(about, { region }));
+          const slot = directory.slotOfEntry(entry);
+          if (state !== "forget") roster.set(slot, entry, state, 0, rng);
+          else if (slot !== selfSlot && roster.entryAt(slot) >= 0) roster.forget(slot);
+          const expected = [...directory.sortedSlots()]
+            .filter((one) => roster.entryAt(one) >= 0)
+            .filter((one) => one === selfSlot || included.includes(roster.stateAt(one)))
+            .map((one) => directory.identityOf(roster.entryAt(one)));
+          expect(view()).toEqual(expected);
+        }
+      }),
+    );
   });
 });
