@@ -23,6 +23,7 @@ import * as first from "./programs/3340753.ts";
 import * as third from "./programs/3bc6da54.ts";
 import * as fifth from "./programs/4683c439.ts";
 import * as fourth from "./programs/fa794c8d.ts";
+import * as unreleased from "./programs/unreleased.ts";
 import { recorded, recordedSurface, root, type Surface, surfaceOf } from "./surface.ts";
 import { type Exports, typeBreaks } from "./type-breaks.ts";
 
@@ -177,7 +178,7 @@ test("the comparison of types finds breaks in both directions, and lets addition
   expect(found).toEqual(changes.map(([, , line]) => (line === null ? [] : [line])));
 });
 
-describe.each(Object.entries(programs))("release %s", (release, program) => {
+describe.each(releases)("release %s", (release) => {
   test("every value that it exported is exported", () => {
     expect(surfaces.get("today")?.entries).toMatchObject(Object.fromEntries(entriesOf(release)));
   });
@@ -191,30 +192,38 @@ describe.each(Object.entries(programs))("release %s", (release, program) => {
     const errors = project.program.getSemanticDiagnostics(join(dir, name, programOf(release)));
     expect(errors.map(({ text }) => text)).toEqual([]);
   });
-
-  test("the programs use every value of it, and every member of its classes", () => {
-    const text = releases.map((one) => readFileSync(join(root, programOf(one)), "utf8")).join();
-    const exports = exportsOf(release);
-    const names = entriesOf(release).flatMap(([entry, { values }]) =>
-      Object.keys(values).flatMap((name) => {
-        const members = exports.get(`${entry} ${name}`)?.getMembers().values() ?? [];
-        const own = [...members].filter(({ flags }) => flags & SymbolFlags.ClassMember);
-        return [
-          name,
-          ...own.map((member) => `.${member.name}`).filter((one) => /^\.[a-z]/.test(one)),
-        ];
-      }),
-    );
-    expect(names.length).toBeGreaterThan(100);
-    expect(names.filter((name) => !new RegExp(`${RegExp.escape(name)}\\b`).test(text))).toEqual([]);
-  });
-
-  test.each(Object.entries<(dir: string) => unknown>(program))(
-    "its program runs: %s",
-    async (_, part) => {
-      await expect(
-        (async () => await part(mkdtempSync(join(dir, "run-"))))(),
-      ).resolves.toBeUndefined();
-    },
-  );
 });
+
+describe.each(Object.entries({ ...programs, today: unreleased }))(
+  "version %s",
+  (release, program) => {
+    test("the programs use every value of it, and every member of its classes", () => {
+      const users = release === "today" ? [...releases, "unreleased"] : releases;
+      const text = users.map((one) => readFileSync(join(root, programOf(one)), "utf8")).join();
+      const exports = exportsOf(release);
+      const names = entriesOf(release).flatMap(([entry, { values }]) =>
+        Object.keys(values).flatMap((name) => {
+          const members = exports.get(`${entry} ${name}`)?.getMembers().values() ?? [];
+          const own = [...members].filter(({ flags }) => flags & SymbolFlags.ClassMember);
+          return [
+            name,
+            ...own.map((member) => `.${member.name}`).filter((one) => /^\.[a-z]/.test(one)),
+          ];
+        }),
+      );
+      expect(names.length).toBeGreaterThan(100);
+      expect(names.filter((name) => !new RegExp(`${RegExp.escape(name)}\\b`).test(text))).toEqual(
+        [],
+      );
+    });
+
+    test.each(Object.entries<(dir: string) => unknown>(program))(
+      "its program runs: %s",
+      async (_, part) => {
+        await expect(
+          (async () => await part(mkdtempSync(join(dir, "run-"))))(),
+        ).resolves.toBeUndefined();
+      },
+    );
+  },
+);
