@@ -38,6 +38,7 @@ import { NodeMetrics } from "../engine/observe/metrics.ts";
 import { noSpans, type SpanOptions, startSpans } from "../engine/observe/spans.ts";
 import { expiryWarningMs, readCertificate } from "../engine/security/certificate-info.ts";
 import { releaseChild, signal } from "../base/process/child.ts";
+import { limitDeadBuffers } from "../base/process/dead-buffers.ts";
 import { collectSparingly, giveBackSignal } from "../base/process/idle-gc.ts";
 import { measureMemory } from "../base/process/memory-use.ts";
 import { removeLeftovers } from "../engine/store/copies/backup-leftovers.ts";
@@ -319,6 +320,8 @@ function guardMemory(
 ): MemoryGuard {
   const tooLittle = whyTooLittleMemory(config.memoryBytes);
   if (tooLittle !== null) log.warn(tooLittle);
+  // On a busy machine, the guard's next collection may come after large answers have filled the node with garbage.
+  limitDeadBuffers(fitPeerBuffers(config.memoryBytes));
   const guard = new MemoryGuard({
     limitBytes: config.memoryBytes,
     measure: measureMemory,

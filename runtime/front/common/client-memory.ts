@@ -1,6 +1,7 @@
 /** Limits on the memory that all clients of a front end together hold: in what they send, and in what they do not read. */
 import type { ServerResponse } from "node:http";
 import type { Readable } from "node:stream";
+import { noteBuffers } from "../../base/process/dead-buffers.ts";
 import { expectGrowth } from "../../base/process/memory-use.ts";
 import { TaskQueue } from "../../base/process/time-slice.ts";
 
@@ -28,6 +29,7 @@ export class InputBudget {
       if (more > 0) {
         if (this.isShort || this.#bytes + more > this.#maxBytes) throw this.#refusal();
         expectGrowth();
+        noteBuffers(more);
       }
       this.#bytes += more;
       held += more;
@@ -53,6 +55,7 @@ export class Backlogs {
     if (bytes === 0) return void this.#held.delete(holder);
     this.#held.set(holder, { bytes, drop });
     expectGrowth();
+    noteBuffers(bytes);
     while (this.#bytes > this.#maxBytes && this.#held.size > 1) {
       const [oldest, backlog] = this.#held.entries().next().value!;
       this.set(oldest, 0);

@@ -3,6 +3,7 @@ import { once } from "node:events";
 import type { ServerResponse } from "node:http";
 import { type AddressInfo, connect, type Socket } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
+import { limitDeadBuffers } from "../../../../../runtime/base/process/dead-buffers.ts";
 import { Backlogs } from "../../../../../runtime/front/common/client-memory.ts";
 import { defaultTimeouts } from "../../../../../runtime/front/common/client-timeouts.ts";
 import { createHttp1 } from "../../../../../runtime/front/common/plain-http.ts";
@@ -67,4 +68,19 @@ test("a shared body counts once, and beyond the limit its readers are dropped be
     await once(socket, "readable");
     expect(responses.map(({ destroyed }) => destroyed)).toEqual(dropped);
   }
+});
+
+test("the answers of dropped clients are freed without a turn of the event loop", () => {
+  const mib = 2 ** 20;
+  limitDeadBuffers(6 * mib);
+  onTestFinished(() => limitDeadBuffers(Infinity));
+  const backlogs = new Backlogs(8 * mib);
+  let [least, grown] = [Infinity, 0];
+  for (let i = 0; i < 100; i++) {
+    backlogs.set(Buffer.alloc(mib), mib);
+    const { arrayBuffers } = process.memoryUsage();
+    least = Math.min(least, arrayBuffers);
+    grown = Math.max(grown, arrayBuffers - least);
+  }
+  expect(grown / mib).toBeLessThan(32);
 });
