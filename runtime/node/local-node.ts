@@ -25,6 +25,7 @@ import { TransactionClient } from "../engine/writer/client/transaction-client.ts
 import type { ApiWorkers } from "../front/workers/api-workers.ts";
 import { MemberList } from "./member-list.ts";
 import { NodeSchema } from "./node-schema.ts";
+import { RecentCommits } from "./recent-commits.ts";
 import { statusReport } from "./status-report.ts";
 import { DiskHealth } from "./disk-health.ts";
 import { WriteGate } from "./write-gate.ts";
@@ -115,6 +116,7 @@ export class LocalNode implements NodeService, ReleasedService {
   readonly #schemas: NodeSchema;
   readonly #disk: DiskHealth;
   readonly #gate = new WriteGate();
+  readonly #commits = new RecentCommits();
   #isComplete = false;
   #needsRebuild = false;
   #leaves: Promise<readonly string[]> | null = null;
@@ -287,8 +289,10 @@ export class LocalNode implements NodeService, ReleasedService {
     const result = await (request.replay?.onlyReads === true
       ? this.#readers.rehearse(request, request.replay)
       : this.turn.fences.transact(request));
-    if (result.type === "committed" && result.version !== null && result.author === undefined)
-      this.turn.committed(result.version);
+    if (result.type === "committed" && result.version !== null) {
+      this.#commits.add(result.author ?? this.actorId, result.version);
+      if (result.author === undefined) this.turn.committed(result.version);
+    }
     if (result.type === "failed") this.#schema.learnFrom(result.error);
     else if (request.replay?.migration) await this.#schemas.changed(result.schema ?? this.schema());
     this.#disk.transacted(result);
@@ -415,6 +419,7 @@ export class LocalNode implements NodeService, ReleasedService {
   };
 
   async status(isBrief = false): Promise<NodeStatus> {
+    if (!isBrief) await this.#commits.reported(this);
     const net = await this.#net.call("status");
     const { name, gossip } = this.#options.net;
     const { hash, tables } = this.#schema.now;
