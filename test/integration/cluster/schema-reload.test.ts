@@ -6,12 +6,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { createToken } from "../../../runtime/engine/rights/token.ts";
 import type { NodePlan } from "../../../runtime/lab/cluster/cluster-files.ts";
 import type { NodeProcess } from "../../../runtime/lab/cluster/node-process.ts";
-import {
-  kvSchema,
-  plannedCluster,
-  startedCluster,
-  untilWriting,
-} from "../../support/node-process.ts";
+import { kvSchema, plannedCluster, startedCluster } from "../../support/node-process.ts";
 
 const grown = "CREATE TABLE kv (k TEXT PRIMARY KEY NOT NULL, v TEXT, owner TEXT);";
 const insert = JSON.stringify(["INSERT OR REPLACE INTO kv VALUES ('a', '1', 'x')"]);
@@ -199,26 +194,30 @@ test("a queued write does not run if its token is revoked while it waits", async
     });
     return { status: answer.status, text: await answer.text() };
   };
-  const long = `INSERT INTO kv SELECT 'first', max(x) FROM (WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM c LIMIT 6000000) SELECT x FROM c)`;
-  const first = write(boss as object, long);
-  await untilWriting(dbPath);
-  // The writer process gets the first of these at once. One that arrives after the reload is refused as well.
+  // No write can run until the test releases the lock, however late the reload is.
+  const db = new Database(dbPath);
+  onTestFinished(() => void db.close());
+  db.exec("BEGIN IMMEDIATE");
+  // The first waits in the writer process, the others in the queue. One that arrives after the reload is refused as well.
   const late = [];
   for (const i of [1, 2, 3]) {
     late.push(write(team as object, `INSERT INTO kv VALUES ('late ${i}', 'x')`));
     await new Promise((resolve) => setTimeout(resolve, 50));
   }
+  const allowed = write(boss as object, "INSERT INTO kv VALUES ('allowed', 'x')");
   withTokens(["boss"]);
   const reload = { method: "POST", headers: boss as Record<string, string>, body: "{}" };
-  expect((await fetch(`${node.api}/v1/reload`, reload)).status).toBe(200);
+  const reloaded = fetch(`${node.api}/v1/reload`, reload);
   for (const { status } of await Promise.all(late)) expect(status).toBe(401);
-  expect((await first).status).toBe(200);
+  db.exec("ROLLBACK");
+  expect((await reloaded).status).toBe(200);
+  expect((await allowed).status).toBe(200);
   const answer = await fetch(`${node.api}/v1/queries`, {
     ...reload,
     body: JSON.stringify("SELECT k FROM kv"),
   });
   const told = await answer.text();
-  expect(told).toContain('"first"');
+  expect(told).toContain('"allowed"');
   expect(told).not.toContain("late");
 });
 

@@ -283,7 +283,7 @@ export class TransactionClient {
       const isRehearsed = first?.type === "failed" && first.replay?.end === "rehearsed";
       const kept = isRehearsed ? keptBy(members[0] as Waiting) : null;
       this.#kept = kept && { ...kept, answeredMs: this.#answeredMs };
-      this.#queue.putBack(
+      this.#retry(
         members.filter((member, i) => {
           const result = answer.results[i] as PlainResult;
           if (this.#mayTryAgain(member, result)) return true;
@@ -303,6 +303,12 @@ export class TransactionClient {
   #mayTryAgain({ answered, transaction }: Waiting, result: PlainResult): boolean {
     if (result.type !== "failed" || classOfCode(result.error.sqlite) !== "locked") return false;
     return !answered && !this.#closing && machineMs() < (transaction.deadlineMs ?? Infinity);
+  }
+
+  /** Queues transactions again, except those that were withdrawn while they were in flight. */
+  #retry(members: readonly Waiting[]): void {
+    for (const member of members.filter(isWithdrawn)) this.#refuse(member, refusals.withdrawn);
+    this.#queue.putBack(members.filter((member) => !isWithdrawn(member)));
   }
 
   #reply(member: Waiting, result: PlainResult): void {
@@ -331,8 +337,7 @@ export class TransactionClient {
     for (const { group } of committed) this.#queue.numberAfter(group);
     for (const [member, result] of found.replies) this.#reply(member, result);
     for (const [member, why] of found.refused) this.#refuse(member, why);
-    for (const member of found.again.filter(isWithdrawn)) this.#refuse(member, refusals.withdrawn);
-    this.#queue.putBack(found.again.filter((member) => !isWithdrawn(member)));
+    this.#retry(found.again);
     this.#ready = true;
     this.listeners.renew();
     this.fence.renew();
