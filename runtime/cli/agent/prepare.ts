@@ -14,8 +14,12 @@ import { Contacts } from "../../engine/joining/contacts.ts";
 import { JoinError, joinAgainHint } from "../../engine/joining/messages.ts";
 import { isIssuing } from "../../engine/joining/own-authority.ts";
 import { finishKeyChange, renew, retireAuthorities } from "../../engine/joining/renew.ts";
-import { type JoinToken, parseToken } from "../../engine/joining/token.ts";
-import { CertificateError, readCertificate } from "../../engine/security/certificate-info.ts";
+import { type JoinToken, parseToken, pinOf } from "../../engine/joining/token.ts";
+import {
+  CertificateError,
+  parseCertificates,
+  readCertificate,
+} from "../../engine/security/certificate-info.ts";
 import { subjectOfName, successionsIn } from "../../engine/security/rulings.ts";
 import { makeFolder } from "../../engine/store/file/sync.ts";
 import { formatHostPort, parseHostPort } from "../../engine/transport/address.ts";
@@ -115,6 +119,7 @@ async function prepareFolder<Flags extends StartFlags>(
       "this database was restored from a cluster with certificates, but the node starts without them and without that cluster's API tokens; to recover the cluster, stop the node and add --init or --join",
     );
   await checkCertificate(config, given, token, terminal);
+  if (seeds.length > 0) warnOfForeignToken(config, token, terminal);
   return {
     flags,
     loaded,
@@ -178,6 +183,25 @@ async function checkCertificate(
   });
 }
 
+/** Not an error: after the authority is replaced, a member's command line may still hold its first token. */
+function warnOfForeignToken(config: NodeConfig, token: () => JoinToken, terminal: Terminal): void {
+  const { tls } = config.gossip;
+  if (tls === null) return;
+  let pin: string;
+  try {
+    pin = token().pin;
+  } catch {
+    // A member starts although its token is gone.
+    return;
+  }
+  const { ca, cert } = readTls(tls);
+  const { name, cluster } = readCertificate(cert);
+  if (parseCertificates(ca).some((root) => pinOf(root, cluster) === pin)) return;
+  terminal.complain(
+    `the join token is ignored: ${dirname(tls.certFile)} already belongs to the member ${name}, and the token is from another cluster or certificate authority; to join another cluster, choose an empty folder with --dir`,
+  );
+}
+
 /** The first of the files that is missing or damaged. One that merely cannot be read is reported later. */
 function lostFileOf({ caFile, certFile, keyFile }: TlsFiles): string | null {
   for (const path of [caFile, keyFile, certFile]) {
@@ -238,7 +262,7 @@ async function repeat(
   }
 }
 
-/** The token is read only when it is needed, so a member starts although its token is gone. */
+/** Reads the token on demand, since a member starts without one. */
 function tokenSource({ token, tokenFile, join: seeds, init }: StartFlags): () => JoinToken {
   if ((token ?? tokenFile) !== undefined && seeds === undefined && init !== true)
     throw usageError("a token needs --join ADDRESS");
