@@ -177,5 +177,5 @@ function reason(error: unknown): string {
   const { code, message } = error as NodeJS.ErrnoException;
   if (code === "ENOENT") return "no such file";
   if (code === "EACCES") return "permission denied";
-  return code === "EISDIR" ? "it is a folder" : message;
+  return code === "EISDIR" ? "it is a folder; name the file in it, usually patina.toml" : message;
 }
