@@ -5,7 +5,14 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 
 /** Oldest first. */
-export const releases = ["3340753", "0de9324", "3bc6da54", "fa794c8d", "4683c439"] as const;
+export const releases = [
+  "3340753",
+  "0de9324",
+  "3bc6da54",
+  "fa794c8d",
+  "4683c439",
+  "316f28c5",
+] as const;
 export type Release = (typeof releases)[number];
 
 const root = join(import.meta.dirname, "../..");

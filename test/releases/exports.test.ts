@@ -24,6 +24,7 @@ import * as third from "./programs/3bc6da54.ts";
 import * as fifth from "./programs/4683c439.ts";
 import * as fourth from "./programs/fa794c8d.ts";
 import * as unreleased from "./programs/unreleased.ts";
+import * as sixth from "./programs/316f28c5.ts";
 import { recorded, recordedSurface, root, type Surface, surfaceOf } from "./surface.ts";
 import { type Exports, typeBreaks } from "./type-breaks.ts";
 
@@ -33,6 +34,7 @@ const programs = {
   "3bc6da54": third,
   fa794c8d: fourth,
   "4683c439": fifth,
+  "316f28c5": sixth,
 };
 const releases = Object.keys(programs);
 

@@ -1,23 +1,30 @@
 /** Stores of the last releases beside today's: they must merge each other's versions to the same state. */
 import { rmSync } from "node:fs";
 import { createRequire } from "node:module";
+import { join } from "node:path";
 import { afterAll, describe, expect, onTestFinished, test } from "vitest";
 import tags from "../../experiments/examples/tags.ts";
 import { actorId } from "../../core/base/ids.ts";
 import type { SqliteStore } from "../../runtime/engine/store/sqlite-store.ts";
+import { suiteFolder } from "../support/folders.ts";
 import { fullState, rows, sql, storeMaker, sync, t0 } from "../unit/runtime/engine/store/stores.ts";
 import { releases, unpackRelease } from "../../bench/common/releases.ts";
 import { installPolicies } from "../../core/crdt/custom-policy.ts";
 
 const open = storeMaker();
+const folder = suiteFolder();
 const load = createRequire(import.meta.url);
 
-function openReleased(dir: string | null, schema: readonly string[] = []): SqliteStore {
+function openReleased(
+  dir: string | null,
+  schema: readonly string[] = [],
+  path = ":memory:",
+): SqliteStore {
   const released = load(`${dir}/runtime/engine/store/sqlite-store.ts`) as {
     SqliteStore: typeof SqliteStore;
   };
   const store = new released.SqliteStore({
-    path: ":memory:",
+    path,
     actor: actorId("c".repeat(32)),
     schema,
   });
@@ -122,6 +129,28 @@ describe.each(releases.slice(releases.indexOf("fa794c8d")))("release %s", (relea
       expect(rows(old, "photo")).toEqual([]);
       expect(old.counts().quarantined).toBe(1);
       expect(rows(b, "photo")).toEqual([[1, '{"a":"red"}']]);
+    },
+  );
+
+  // Earlier releases applied writes as they arrived.
+  if (releases.indexOf(release) < releases.indexOf("316f28c5")) return;
+
+  test.skipIf(dir === null)(
+    "OR01: a write that waits in a released file is applied after the upgrade",
+    () => {
+      const schema = ["CREATE TABLE t (k INT PRIMARY KEY)"];
+      const path = join(folder, `${release}.db`);
+      const writer = open("a", schema);
+      const earlier = sql(writer, "INSERT INTO t VALUES (1)");
+      const later = sql(writer, "INSERT INTO t VALUES (2)");
+      const old = openReleased(dir, schema, path);
+      old.gate.receive(old, t0, { chunks: later, overwritten: [] });
+      old.close();
+
+      const upgraded = open("c", schema, { path });
+      expect(rows(upgraded, "t")).toEqual([]);
+      upgraded.gate.receive(upgraded, t0, { chunks: earlier, overwritten: [] });
+      expect(rows(upgraded, "t")).toEqual([[1], [2]]);
     },
   );
 });

@@ -4,7 +4,7 @@ import { releasedProgram } from "../../releases/sources.ts";
 import { skipFor } from "../../support/needs.ts";
 import { kvSchema, plannedCluster } from "../../support/node-process.ts";
 
-describe.each(["fa794c8d", "4683c439"] as const)("release %s", async (release) => {
+describe.each(["fa794c8d", "4683c439", "316f28c5"] as const)("release %s", async (release) => {
   const released = await releasedProgram(release);
 
   test(
