@@ -81,7 +81,7 @@ export default defineConfig({
   test: {
     projects: [...projectsOf("quick"), ...projectsOf("long")],
     // The first fixes the seed of every random test.
-    setupFiles: ["test/depth.ts", "test/usual-allocator.ts"],
+    setupFiles: ["test/depth.ts", "test/usual-allocator.ts", "test/cpu/worker-times.ts"],
     // These limits only end a test that hangs: a slow or busy machine must not reach them.
     testTimeout: 300_000 * Math.max(1, depth),
     hookTimeout: 300_000,

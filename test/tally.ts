@@ -1,9 +1,15 @@
 /**
- * A reporter for `.ci/run`. It appends the outcome of each test and the duration of each file to the file
- * PATINA_TEST_REPORT. It does so as each file ends, so that a run that is cut short leaves a report.
+ * A reporter for `.ci/run`. It appends the outcome of each test and the CPU time and duration of each file to
+ * the file PATINA_TEST_REPORT. It does so as each file ends, so that a run that is cut short leaves a report.
  */
 import { appendFileSync } from "node:fs";
 import type { Reporter, TestModule } from "vitest/node";
+import { CpuMeter } from "./cpu/meter.ts";
+import { allPids, timesOf } from "./cpu/process-times.ts";
+
+const report = process.env["PATINA_TEST_REPORT"];
+/** A sample takes about a millisecond. */
+const sampleEveryMs = 250;
 
 /** Often only the end of a run's output is kept, so the reason stands beside the title. */
 function reasonOf([error]: readonly { message: string }[]): string {
@@ -26,24 +32,32 @@ function linesOf(module: TestModule): string[] {
 }
 
 /** Includes loading the file, which is most of the time of a short one. */
-function durationOf(module: TestModule): string {
+function costOf(module: TestModule, cpuSeconds: number): string {
   const { setupDuration, collectDuration, duration } = module.diagnostic();
   const seconds = (setupDuration + collectDuration + duration) / 1000;
-  return `took ${seconds.toFixed(1).padStart(6)} s  ${module.relativeModuleId}`;
+  const column = (value: number): string => value.toFixed(1).padStart(6);
+  return `took ${column(cpuSeconds)} s of CPU in ${column(seconds)} s  ${module.relativeModuleId}`;
 }
 
 function append(lines: readonly string[]): void {
-  const path = process.env["PATINA_TEST_REPORT"];
-  if (path === undefined) return;
-  appendFileSync(path, lines.map((line) => `${line.replaceAll("\n", " ")}\n`).join(""));
+  if (report === undefined) return;
+  appendFileSync(report, lines.map((line) => `${line.replaceAll("\n", " ")}\n`).join(""));
 }
 
 export default class Tally implements Reporter {
   readonly #ended = new Set<string>();
+  readonly #meter = new CpuMeter(process.pid, timesOf);
+
+  onInit(): void {
+    if (report === undefined) return;
+    setInterval(() => this.#meter.sample(allPids()), sampleEveryMs).unref();
+  }
 
   onTestModuleEnd(module: TestModule): void {
     this.#ended.add(module.id);
-    append([...linesOf(module), durationOf(module)]);
+    const { workerTimes } = module.meta();
+    const cpuSeconds = workerTimes === undefined ? 0 : this.#meter.take(workerTimes);
+    append([...linesOf(module), costOf(module, cpuSeconds)]);
   }
 
   onTestRunEnd(modules: readonly TestModule[], errors: readonly { message: string }[]): void {
