@@ -6,6 +6,7 @@ import { appendFileSync } from "node:fs";
 import type { Reporter, TestModule } from "vitest/node";
 import { CpuMeter } from "./cpu/meter.ts";
 import { allPids, timesOf } from "./cpu/process-times.ts";
+import { costLine } from "./cpu/record.ts";
 
 const report = process.env["PATINA_TEST_REPORT"];
 /** A sample takes about a millisecond. */
@@ -34,9 +35,8 @@ function linesOf(module: TestModule): string[] {
 /** Includes loading the file, which is most of the time of a short one. */
 function costOf(module: TestModule, cpuSeconds: number): string {
   const { setupDuration, collectDuration, duration } = module.diagnostic();
-  const seconds = (setupDuration + collectDuration + duration) / 1000;
-  const column = (value: number): string => value.toFixed(1).padStart(6);
-  return `took ${column(cpuSeconds)} s of CPU in ${column(seconds)} s  ${module.relativeModuleId}`;
+  const wallSeconds = (setupDuration + collectDuration + duration) / 1000;
+  return `took ${costLine(module.relativeModuleId, { cpuSeconds, wallSeconds })}`;
 }
 
 function append(lines: readonly string[]): void {
