@@ -30,7 +30,7 @@ const floors: Readonly<Record<string, readonly string[]>> = {
     "agreement completion consul docs experiment left-out lock quarantine query replay schema sim status template tls token",
     "common",
   ],
-  "runtime/lab": ["repeat", "study real", "run", "cluster disk loader plot"],
+  "runtime/lab": ["repeat", "study real", "run", "whole", "os", "cluster disk loader plot"],
   "runtime/front": ["workers", "admin consul dns http postgres", "common"],
   "runtime/engine": [
     "joining replication",

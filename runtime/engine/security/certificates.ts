@@ -184,7 +184,7 @@ export async function issueCertificate(authority: Authority, subject: Subject): 
       notBefore: new Date(nowMs - backdatedMs),
       notAfter: new Date(Math.min(nowMs + subject.lifetimeMs, issuer.notAfter.getTime())),
       publicKey,
-      signingKey: authority.key.toCryptoKey(signingAlgorithm, false, ["sign"]) as CryptoKey,
+      signingKey: authority.key.toCryptoKey(signingAlgorithm, true, ["sign"]) as CryptoKey,
       signingAlgorithm,
       extensions: [
         new BasicConstraintsExtension(false, undefined, true),

@@ -31,8 +31,14 @@ export class Links {
   hasUnnamedFunction = false;
   readonly #source: Source;
   readonly #edits: Edits;
+  readonly #resolve: (specifier: string) => string;
 
-  constructor(source: Source, edits: Edits) {
+  constructor(
+    source: Source,
+    edits: Edits,
+    resolve = (specifier: string): string => resolveImport(source.url, specifier).url,
+  ) {
+    this.#resolve = resolve;
     this.#source = source;
     this.#edits = edits;
     for (const node of source.tree.body) {
@@ -51,7 +57,7 @@ export class Links {
   }
 
   #request(specifier: Literal): string {
-    const { url } = resolveImport(this.#source.url, nameOf(specifier));
+    const url = this.#resolve(nameOf(specifier));
     this.requested.add(url);
     return url;
   }

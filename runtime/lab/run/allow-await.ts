@@ -7,6 +7,7 @@ import { createHook } from "node:async_hooks";
 import { setImmediate } from "node:timers";
 import { ambient, type RealWait } from "../../../sim/protocol/ambient.ts";
 import { callerOf } from "../../../sim/protocol/user-code.ts";
+import { drainMicrotasks, drainName } from "../os/kernel/turns.ts";
 
 /** What has happened while a handler and its continuations ran. */
 interface Turn {
@@ -15,9 +16,6 @@ interface Turn {
 }
 
 let turn: Turn | null = null;
-
-/** The only way that Node.js has to empty the queue synchronously. Its documentation deprecates it (DEP0134). */
-const drainName = "_tickCallback";
 
 /** Node's types of resources that call back in real time. Those of `crypto` also serve its synchronous functions. */
 const realPattern = /^(Timeout|Immediate|FSREQ|GETADDRINFO|TCP|UDP|PROCESS|WORKER)/;
@@ -61,7 +59,7 @@ export function allowAwait<T>(work: () => T): Promise<T> {
 }
 
 function withTurns<T>(work: () => T): T {
-  const drain = Reflect.get(process, drainName) as (() => void) | undefined;
+  const drain = drainMicrotasks;
   ambient.whyNoAwait = drain
     ? null
     : `Node.js ${process.versions.node} lacks process.${drainName}, so use Node.js 24 or 26`;

@@ -1,0 +1,55 @@
+/** The globals through which a program could reach the real machine. Each file of a program gets these in their place. */
+import { notSimulated } from "../kernel/errors.ts";
+import { acting, running } from "../kernel/thread.ts";
+import { performance, SimulatedDate } from "./clocks.ts";
+import { webcrypto } from "./crypto.ts";
+import { timeoutSignal, timers } from "./timers.ts";
+
+/** A copy of one of JavaScript's namespaces, whose members are not enumerable. */
+function withMembers(namespace: object, members: object): object {
+  const names = Object.getOwnPropertyNames(namespace);
+  const own = Object.fromEntries(names.map((name) => [name, Reflect.get(namespace, name)]));
+  return { ...own, ...members };
+}
+
+/** Otherwise the real garbage collector would decide what a program does. */
+class StrongRef<T> {
+  readonly #target: T;
+
+  constructor(target: T) {
+    this.#target = target;
+  }
+
+  deref(): T {
+    return this.#target;
+  }
+}
+
+/** Those that all threads share. */
+export const globals: Readonly<Record<string, unknown>> = {
+  ...timers,
+  performance,
+  crypto: webcrypto,
+  fetch: notSimulated("fetch"),
+  // An exception from the real one would end the real process.
+  queueMicrotask: (callback: () => void) => void Promise.resolve().then(callback),
+  Date: SimulatedDate,
+  Math: withMembers(Math, { random: () => running().rng.unit() }),
+  Atomics: withMembers(Atomics, {
+    wait(_array: Int32Array, _index: number, _value: number, ms: number): string {
+      acting().block(ms * 1000);
+      return "timed-out";
+    },
+  }),
+  AbortSignal: new Proxy(AbortSignal, {
+    get: (target, key) => (key === "timeout" ? timeoutSignal : Reflect.get(target, key)),
+  }),
+  WeakRef: StrongRef,
+  FinalizationRegistry: class {
+    register(): void {}
+    unregister(): void {}
+  },
+  WebSocket: undefined,
+};
+
+export const globalNames: readonly string[] = [...Object.keys(globals), "process", "globalThis"];

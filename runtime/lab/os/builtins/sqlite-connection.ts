@@ -1,0 +1,86 @@
+/** What the simulation does around each statement on a real SQLite connection: time, locks and a full disk. */
+import Database from "better-sqlite3";
+import type { Db } from "../../../base/sqlite/db.ts";
+import { costs } from "../kernel/costs.ts";
+import { halted } from "../kernel/errors.ts";
+import { acting } from "../kernel/thread.ts";
+import { sync } from "./fs.ts";
+
+/** A write with this comment or string never ends, as if it had billions of rows. Its process can only be killed. */
+export const endlessMark = "simulated: endless";
+
+export type StatementKind = "read" | "write" | "alter" | "commit" | "endless";
+
+export function kindOf(sql: string, isReadonly: boolean): StatementKind {
+  const word = /^\s*(\w*)/.exec(sql)?.[1]?.toUpperCase() ?? "";
+  if (word === "COMMIT" || word === "END") return "commit";
+  if (word === "VACUUM") return "alter";
+  if (
+    isReadonly ||
+    /^(BEGIN|SAVEPOINT|RELEASE|ROLLBACK|PRAGMA|EXPLAIN|ATTACH|DETACH|SELECT)$/.test(word)
+  )
+    return "read";
+  if (sql.includes(endlessMark)) return "endless";
+  // Temporary objects are not in the database's file.
+  if (/^[^(]*?\btemp(orary)?\b/i.test(sql.slice(0, 80))) return "read";
+  return /^(CREATE|ALTER|DROP)$/.test(word) ? "alter" : "write";
+}
+
+export class Connection {
+  readonly db: Db;
+  readonly iterators = new Set<Iterator<unknown>>();
+  /** SQLite itself must not wait: the holder of the lock runs on the same real thread. */
+  busyTimeoutMs: number;
+  readonly #isFile: boolean;
+  #hasWritten = false;
+
+  constructor(db: Db, busyTimeoutMs: number) {
+    this.db = db;
+    this.busyTimeoutMs = busyTimeoutMs;
+    this.#isFile = !db.memory;
+  }
+
+  run<T>(kind: StatementKind, statement: () => T): T {
+    const thread = acting();
+    thread.work(costs.statementUs);
+    if (!this.#isFile) return statement();
+    if (kind === "endless") {
+      thread.halt();
+      throw halted;
+    }
+    const isOpen = (kind !== "read" || this.#hasWritten) && this.db.inTransaction;
+    this.#hasWritten &&= isOpen;
+    const writes = kind === "write" || kind === "alter";
+    const commits = kind === "commit" ? this.#hasWritten : writes && !isOpen;
+    if (commits && thread.machine.disk.isFull) {
+      if (isOpen) this.db.exec("ROLLBACK");
+      throw new Database.SqliteError("database or disk is full", "SQLITE_FULL");
+    }
+    const result = this.#waitingForLocks(statement);
+    if (commits) sync();
+    else if (writes)
+      this.#hasWritten ||= kind === "alter" || (result as Database.RunResult)?.changes !== 0;
+    return result;
+  }
+
+  /** Closes the connection whatever it is doing, as the end of its process does. */
+  abandon(): void {
+    for (const iterator of this.iterators) iterator.return?.();
+    this.db.close();
+  }
+
+  #waitingForLocks<T>(statement: () => T): T {
+    try {
+      return statement();
+    } catch (error) {
+      if ((error as { code?: unknown } | null)?.code !== "SQLITE_BUSY") throw error;
+      const thread = acting();
+      const lock = thread.machine.disk.foreignLock;
+      const leftUs = Math.max(0, (lock?.untilUs ?? Infinity) - thread.nowUs);
+      thread.block(Math.min(leftUs, this.busyTimeoutMs * 1000));
+      if (lock === null || thread.nowUs < lock.untilUs) throw error;
+      lock.release();
+      return statement();
+    }
+  }
+}

@@ -1,0 +1,153 @@
+/**
+ * A simulated thread: an event loop on virtual time. A turn runs in one piece, and adds up the time that it takes. What
+ * it sends leaves at the time that it has reached, and what arrives meanwhile waits.
+ */
+import { assert } from "../../../../core/base/assert.ts";
+import type { Rng } from "../../../../core/base/rng.ts";
+import { costs } from "./costs.ts";
+import { halted } from "./errors.ts";
+import type { Machine } from "./machine.ts";
+import type { Process } from "./process.ts";
+import type { Scheduler } from "./scheduler.ts";
+import { runTurn } from "./turns.ts";
+
+let current: Thread | null = null;
+
+/** The thread whose turn it is. */
+export function running(): Thread {
+  assert(current !== null, "the simulated system is called from a simulated thread");
+  return current;
+}
+
+/** As `running`, for a call with an effect that others could see at once. @throws if the thread has halted */
+export function acting(): Thread {
+  const thread = running();
+  if (thread.hasHalted) throw halted;
+  return thread;
+}
+
+export class Thread {
+  readonly process: Process;
+  readonly machine: Machine;
+  readonly rng: Rng;
+  readonly startedUs: number;
+  /** The time that its turns have taken. */
+  workedUs = 0;
+  /** Gets an exception or rejection that nothing has handled. */
+  uncaught: (error: unknown) => void;
+  readonly #scheduler: Scheduler;
+  readonly #waiting: (() => void)[] = [];
+  readonly #resources = new Set<() => void>();
+  #busyUntilUs = 0;
+  #haltedUs = Infinity;
+  #isWakeDue = false;
+
+  constructor(process: Process, rng: Rng) {
+    this.process = process;
+    this.machine = process.machine;
+    this.rng = rng;
+    this.#scheduler = process.machine.scheduler;
+    this.startedUs = this.#scheduler.nowUs;
+    this.uncaught = (error) => process.crash(error);
+  }
+
+  /** Within a turn, the time that the turn has reached. */
+  get nowUs(): number {
+    return current === this ? this.#busyUntilUs : this.#scheduler.nowUs;
+  }
+
+  get hasHalted(): boolean {
+    return this.#haltedUs !== Infinity;
+  }
+
+  /** Takes time of the processor, within a turn. */
+  work(us: number): void {
+    const slowedUs = Math.ceil(us * this.machine.slowFactor);
+    this.workedUs += slowedUs;
+    this.#busyUntilUs += slowedUs;
+  }
+
+  /** Blocks, within a turn. */
+  block(us: number): void {
+    this.#busyUntilUs += Math.ceil(us);
+  }
+
+  /** Gives `callback` a turn, no sooner than after `afterUs`. */
+  post(callback: () => void, afterUs = 0): void {
+    if (!this.hasHalted) this.#scheduler.at(this.nowUs + afterUs, () => this.deliver(callback));
+  }
+
+  /** Gives `callback` a turn now, or queues it if the thread is not free. Only for events of the scheduler. */
+  deliver(callback: () => void): void {
+    if (this.hasHalted) return;
+    if (this.#waiting.length === 0 && this.#isFree) this.#run(callback);
+    else {
+      this.#waiting.push(callback);
+      this.wake();
+    }
+  }
+
+  /** Has the system do `effect` at the time that the turn has reached, unless the thread is killed before. */
+  output(effect: () => void): void {
+    if (this.hasHalted) return;
+    const atUs = this.nowUs;
+    this.#scheduler.at(atUs, () => {
+      if (atUs <= this.#haltedUs) effect();
+    });
+  }
+
+  /** Call when the thread may have become free. */
+  wake(): void {
+    if (this.#isWakeDue || this.#waiting.length === 0 || this.process.isStopped) return;
+    this.#isWakeDue = true;
+    this.#scheduler.at(this.#busyUntilUs, () => {
+      this.#isWakeDue = false;
+      const next = this.#isFree ? this.#waiting.shift() : undefined;
+      if (next !== undefined) this.#run(next);
+      this.wake();
+    });
+  }
+
+  /** Has `release` called when the thread ends. @returns a function that cancels this */
+  hold(release: () => void): () => void {
+    this.#resources.add(release);
+    return () => void this.#resources.delete(release);
+  }
+
+  /** The thread does nothing more, but keeps its files, locks and connections. */
+  halt(): void {
+    this.#haltedUs = Math.min(this.#haltedUs, this.nowUs);
+    this.#waiting.length = 0;
+  }
+
+  /** Halts the thread, and releases what it holds. */
+  end(): void {
+    this.halt();
+    this.#scheduler.at(this.nowUs, () => {
+      this.#busyUntilUs = 0;
+      // In a turn, because Node.js frees its HTTP parsers only when their sockets report the close.
+      for (const release of this.#resources) this.#run(release);
+      this.#resources.clear();
+    });
+  }
+
+  get #isFree(): boolean {
+    return this.#busyUntilUs <= this.#scheduler.nowUs && !this.process.isStopped;
+  }
+
+  #run(callback: () => void): void {
+    this.#busyUntilUs = this.#scheduler.nowUs;
+    this.work(costs.turnUs);
+    // oxlint-disable-next-line typescript/no-this-alias -- the point of `current`
+    current = this;
+    try {
+      runTurn(callback, this.#failed);
+    } finally {
+      current = null;
+    }
+  }
+
+  readonly #failed = (error: unknown): void => {
+    if (!this.hasHalted) this.uncaught(error);
+  };
+}

@@ -1,0 +1,119 @@
+/**
+ * Compiles a file of the node's program into a function that each simulated thread calls, with its own globals. Unlike
+ * the loader of users' modules, it makes imports plain variables: a node has too much code to call a getter at each use.
+ */
+import { hash } from "node:crypto";
+import { mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { runInThisContext } from "node:vm";
+import { threadId } from "node:worker_threads";
+import { simple } from "acorn-walk";
+import { compileCacheFolder } from "../../../base/process/compile-cache.ts";
+import { type Edited, Edits } from "../../loader/edits.ts";
+import { type Binding, Links } from "../../loader/links.ts";
+import { hasTopLevelAwait, readSource, readText, type Source } from "../../loader/source.ts";
+import { globalNames } from "../builtins/globals.ts";
+
+export type Exports = Record<string, unknown>;
+
+/** What a compiled file knows as `$patina`. */
+export interface FileHost {
+  readonly meta: object;
+  /** Evaluates an imported file, and calls `bind` with its exports. In a cycle it calls it again when they are complete. */
+  link(specifier: string, bind: (exports: Exports) => void): void;
+  export(exports: Exports): void;
+  import(specifier: string): Promise<Exports>;
+  commonJs(body: (...parameters: unknown[]) => void): void;
+}
+
+/** Returns a promise if the file has a top-level `await`. */
+export type FileBody = (host: FileHost, globals: object) => Promise<void> | undefined;
+
+const parameters = `($patina,{${globalNames.join()}})`;
+
+/** The code of a `FileBody`. Every line stays where it is. */
+export function rewrite(source: Source): Edited {
+  const edits = new Edits(source.text);
+  if (source.text.startsWith("#!")) edits.replace({ start: 0, end: 2 }, "//");
+  simple(source.tree, {
+    ImportExpression: ({ start }) =>
+      edits.replace({ start, end: start + "import".length }, "$patina.import"),
+    MetaProperty({ meta }) {
+      if (meta.name === "import") edits.replace(meta, "$patina");
+    },
+  });
+  if (source.format === "commonjs") {
+    const wrapper = "function(exports,require,module,__filename,__dirname){";
+    return edits.apply(`${parameters}=>$patina.commonJs(${wrapper}`, "\n})");
+  }
+  const links = new Links(source, edits, (specifier) => specifier);
+  const locals = [...links.exports].filter(
+    (entry): entry is [string, string] => typeof entry[1] === "string",
+  );
+  // A file in a cycle may take these before this one is evaluated.
+  const hoisted = locals.filter(
+    ([, local]) => source.scopes[0].set.get(local)?.defs[0]?.type === "FunctionName",
+  );
+  const head = [
+    `${parameters}=>(${hasTopLevelAwait(source) ? "async " : ""}function(){"use strict";`,
+    links.imports.size > 0 ? `var ${[...links.imports.keys()].join()};` : "",
+    exportCode(hoisted),
+    ...Array.from(links.requested, (specifier) => linkCode(links, specifier)),
+  ];
+  return edits.apply(head.join(""), `\n;${exportCode(locals)}})()`);
+}
+
+function exportCode(entries: readonly (readonly [name: string, value: string])[]): string {
+  const fields = entries.map(([name, value]) => `${JSON.stringify(name)}:${value}`);
+  return fields.length === 0 ? "" : `$patina.export({${fields.join()}});`;
+}
+
+function linkCode({ imports, exports, stars }: Links, specifier: string): string {
+  const takenBy = (bindings: Iterable<[string, string | Binding]>): [string, string][] =>
+    [...bindings].flatMap(([name, from]) => {
+      if (typeof from === "string" || from.url !== specifier) return [];
+      const member = from.name === null ? "" : `[${JSON.stringify(from.name)}]`;
+      return [[name, `$patinaFrom${member}`]];
+    });
+  const steps = [
+    ...takenBy(imports).map(([local, value]) => `${local}=${value};`),
+    stars.includes(specifier) ? "$patina.export($patinaFrom);" : "",
+    exportCode(takenBy(exports)),
+  ];
+  return `$patina.link(${JSON.stringify(specifier)},$patinaFrom=>{${steps.join("")}});`;
+}
+
+/** Names a compiled file in stack traces and in V8's coverage, apart from the one that Node.js may have loaded. */
+export const compiledSuffix = "?simulated";
+
+export function compile(url: string): FileBody {
+  return runInThisContext(cachedCode(url), { filename: url + compiledSuffix });
+}
+
+let compilerHash: string | undefined;
+
+/** Parsing all of a node takes far longer than a run. */
+function cachedCode(url: string): string {
+  const folder = compileCacheFolder({});
+  if (folder === undefined) return rewrite(readSource(url)).code;
+  compilerHash ??= hash("sha1", readText(import.meta.url) + parameters);
+  const path = join(folder, "simulated", hash("sha1", compilerHash + readText(url)));
+  try {
+    return readFileSync(path, "utf8");
+  } catch {
+    const { code } = rewrite(readSource(url));
+    keep(path, code);
+    return code;
+  }
+}
+
+function keep(path: string, code: string): void {
+  const partial = `${path}-${process.pid}-${threadId}`;
+  try {
+    mkdirSync(dirname(path), { recursive: true });
+    writeFileSync(partial, code);
+    renameSync(partial, path);
+  } catch {
+    // The next process parses the file again.
+  }
+}

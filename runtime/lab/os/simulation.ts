@@ -1,0 +1,105 @@
+/** Simulated machines and the network between them, from one seed. */
+import { accessSync, constants, mkdtempSync, realpathSync, rmSync, statfsSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
+import type { Rng } from "../../../core/base/rng.ts";
+import { WallClock } from "../../../sim/host/wall-clock.ts";
+import { costs } from "./kernel/costs.ts";
+import { Machine, type Paths, type System } from "./kernel/machine.ts";
+import type { Process, ProcessOptions } from "./kernel/process.ts";
+import { Scheduler } from "./kernel/scheduler.ts";
+import type { Thread } from "./kernel/thread.ts";
+import { ThreadModules } from "./program/thread-modules.ts";
+
+export class Simulation implements System {
+  readonly scheduler = new Scheduler();
+  readonly paths: Paths;
+  readonly machines: Machine[] = [];
+  /** Runs the code that drives the simulation, such as clients. It takes no time, and no fault reaches it. */
+  readonly outside: Thread;
+  /** Hears of each exception that a program has not caught. */
+  uncaught: (process: Process, error: unknown) => void = () => {};
+  readonly #rng: Rng;
+  readonly #folder = realpathSync(mkdtempSync(join(fastFolder(), "patina-hosts-")));
+  #failure: { readonly error: unknown } | null = null;
+
+  constructor(rng: Rng, paths: Paths) {
+    this.#rng = rng;
+    this.paths = paths;
+    const machine = this.#newMachine(-1, "outside", new WallClock(0, 0));
+    machine.slowFactor = 0;
+    this.outside = machine.addProcess({ args: [], env: {}, cwd: "/", print() {} }).main;
+    this.outside.uncaught = (error) => (this.#failure ??= { error });
+  }
+
+  addMachine(name: string, clock: WallClock = new WallClock(0, 0)): Machine {
+    const machine = this.#newMachine(this.machines.length, name, clock);
+    this.machines.push(machine);
+    return machine;
+  }
+
+  find(host: string): Machine | undefined {
+    return this.machines.findLast(({ ip, name }) => ip === host || name === host);
+  }
+
+  evaluate(thread: Thread, script: URL, worker?: object): Promise<unknown> {
+    return new ThreadModules(thread, worker).import(script.href);
+  }
+
+  /** Starts a program as from a shell. It exits when its script, which may `await`, has been evaluated. */
+  spawn(machine: Machine, script: URL, options: ProcessOptions): Process {
+    const args = [fileURLToPath(script), ...options.args];
+    const process = machine.addProcess({ ...options, args });
+    const start = async (): Promise<void> => {
+      await this.evaluate(process.main, script);
+      const { exitCode: code = 0 } = process.signals as { exitCode?: number };
+      process.exit({ code, signal: null });
+    };
+    process.main.post(() => void start(), costs.processStartUs);
+    return process;
+  }
+
+  /** Advances to `untilUs`, or until `isOver` holds. @throws what the outside thread has not caught */
+  run(untilUs: number, isOver: () => boolean = () => false): void {
+    this.scheduler.run(untilUs, () => this.#failure !== null || isOver());
+    if (this.#failure !== null) throw this.#failure.error;
+  }
+
+  /** Runs `work` on the outside thread, and advances until it is done. It must await nothing that is not simulated. */
+  complete<T>(work: () => Promise<T>, limitMs: number): T {
+    const results: T[] = [];
+    this.outside.post(() => void work().then((result) => results.push(result)));
+    this.run(this.scheduler.nowUs + limitMs * 1000, () => results.length > 0);
+    if (results.length > 0) return results[0] as T;
+    throw new Error(`the script has not ended after ${limitMs / 1000} s of virtual time`);
+  }
+
+  /** Ends all processes, and removes the machines' files. */
+  close(): void {
+    try {
+      for (const machine of [this.outside.machine, ...this.machines]) machine.powerOff();
+      this.scheduler.run(Infinity);
+    } finally {
+      rmSync(this.#folder, { recursive: true, force: true });
+    }
+  }
+
+  #newMachine(n: number, name: string, clock: WallClock): Machine {
+    const ip = `10.0.${(n + 1) >> 8}.${(n + 1) & 255}`;
+    const [folder, rng] = [join(this.#folder, String(n)), this.#rng.fork(`machine/${n}`)];
+    return new Machine(this, { n, name, ip, clock, folder, rng });
+  }
+}
+
+/** Nodes sync each commit, which takes no real time in memory. Containers often have too little of it. */
+function fastFolder(): string {
+  const memory = "/dev/shm";
+  try {
+    accessSync(memory, constants.W_OK);
+    const { bavail, bsize } = statfsSync(memory);
+    return process.env["TMPDIR"] === undefined && bavail * bsize > 2 ** 30 ? memory : tmpdir();
+  } catch {
+    return tmpdir();
+  }
+}

@@ -1,0 +1,107 @@
+/** Hosts that form a cluster as the manual says: the first runs `patina agent --init`, and the others join with its token. */
+import type { WallClock } from "../../../../sim/host/wall-clock.ts";
+import { sleep } from "../../os/builtins/timers.ts";
+import { running } from "../../os/kernel/thread.ts";
+import type { Simulation } from "../../os/simulation.ts";
+import { nodeFolder, type NodeSettings, ports, WholeHost } from "./host.ts";
+
+export interface ClusterOptions {
+  /** The text of the first host's schema file. */
+  readonly schema?: string;
+  /** For all hosts. */
+  readonly settings?: NodeSettings;
+  /** Whether the nodes keep the service catalog, and answer DNS and Consul's API. */
+  readonly catalog?: boolean;
+}
+
+export const schemaFile = "/etc/patina/schema.sql";
+
+/** All other settings are the defaults. QUIC is native code, and API workers are handed real sockets. */
+const ofSimulation: NodeSettings = {
+  "gossip.transport": "tcp",
+  "api.workers": 0,
+  "api.pg.addr": `127.0.0.1:${ports.postgres}`,
+};
+
+const ofCatalog: NodeSettings = {
+  "catalog.enabled": true,
+  "catalog.http_addr": `127.0.0.1:${ports.consul}`,
+  "catalog.dns_addr": `127.0.0.1:${ports.dns}`,
+};
+
+/** Methods that return a promise must be called on the simulation's outside thread. */
+export class WholeCluster {
+  readonly simulation: Simulation;
+  /** By the numbers of their machines. */
+  readonly hosts: WholeHost[] = [];
+  readonly #options: ClusterOptions;
+  #joinToken = "";
+
+  constructor(simulation: Simulation, options: ClusterOptions = {}) {
+    this.simulation = simulation;
+    this.#options = options;
+  }
+
+  get nowMs(): number {
+    return this.simulation.scheduler.nowUs / 1000;
+  }
+
+  /** Adds a machine on which no node runs yet. */
+  addHost(name: string, own: NodeSettings = {}, clock?: WallClock): WholeHost {
+    const { catalog = false, settings } = this.#options;
+    const all = { ...ofSimulation, ...(catalog && ofCatalog), ...settings, ...own };
+    const host = new WholeHost(this.simulation, this.simulation.addMachine(name, clock), all);
+    this.hosts.push(host);
+    return host;
+  }
+
+  /** Starts all hosts, and waits until they are ready and know each other. */
+  async found(): Promise<void> {
+    const [founder, ...others] = this.hosts as [WholeHost, ...WholeHost[]];
+    founder.machine.disk.write(schemaFile, this.#options.schema ?? "");
+    founder.args = ["--init", "--set", `db.schema_paths=${schemaFile}`];
+    founder.start();
+    await this.ready(founder);
+    this.#joinToken = founder.machine.disk.read(`${nodeFolder}/join.token`).trim();
+    for (const host of others) this.join(host);
+    for (const host of this.hosts) {
+      await this.ready(host);
+      const knowsAll = async (): Promise<boolean> =>
+        (await host.status()).members.alive === this.hosts.length;
+      await until(`${host.name} knows all members`, knowsAll);
+    }
+  }
+
+  /** Starts a new host's node, with the cluster's first join token. */
+  join(host: WholeHost, through: WholeHost = this.hosts[0] as WholeHost): void {
+    host.args = ["--join", through.address, "--token", this.#joinToken];
+    host.start();
+  }
+
+  /** @throws Error with the end of the node's log if it exits, or is not ready in time */
+  async ready(host: WholeHost, withinMs?: number): Promise<void> {
+    const isOver = async (): Promise<boolean> => !host.isRunning || (await host.isReady());
+    if ((await within(withinMs ?? 120_000, isOver)) && host.isRunning) return;
+    const end = host.log.trim().split("\n").slice(-3).join("\n");
+    throw new Error(`${host.name} ${host.isRunning ? "is not ready" : "has exited"}: ${end}`);
+  }
+}
+
+type Condition = () => boolean | Promise<boolean>;
+
+/** Whether the condition comes true within this much virtual time. It is tried less often as time goes on. */
+export async function within(ms: number, condition: Condition): Promise<boolean> {
+  const beganUs = running().nowUs;
+  while (!(await condition())) {
+    const pastMs = (running().nowUs - beganUs) / 1000;
+    if (pastMs >= ms) return false;
+    await sleep(Math.min(Math.max(50, pastMs / 8), ms - pastMs));
+  }
+  return true;
+}
+
+/** @param what the condition in words @throws Error unless it comes true in time */
+export async function until(what: string, condition: Condition, withinMs = 60_000): Promise<void> {
+  if (!(await within(withinMs, condition)))
+    throw new Error(`waited in vain for ${withinMs / 1000} s until ${what}`);
+}
