@@ -6,6 +6,7 @@ export { createRun, Run, type RunOptions, runScenario } from "../../sim/run/run.
 export type * from "../../sim/measure/result.ts";
 export { ScenarioError } from "../../sim/scenario/json-reader.ts";
 export { defineScenario, parseScenario, parseScenarioText } from "../../sim/scenario/parse.ts";
+export type { HostFault, HostFaultKind } from "../../sim/scenario/host-faults.ts";
 export type * from "../../sim/scenario/scenario.ts";
 export { shrink, type ShrinkOptions, type Shrunk } from "../../sim/shrink/shrink.ts";
 export type * from "../../sim/store/store-factory.ts";

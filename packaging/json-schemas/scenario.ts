@@ -17,6 +17,8 @@ import {
   triggerActions,
   untestedReasons,
 } from "../../sim/scenario/scenario.ts";
+import { hostFaultVariants, isHostFaultKind } from "../../sim/scenario/host-faults.ts";
+import { migrationTools } from "../../sim/scenario/whole-nodes.ts";
 
 type Schema = Readonly<Record<string, unknown>>;
 type Fields = Readonly<Record<string, Schema>>;
@@ -136,6 +138,11 @@ const requiredOfFaults = "atMs node groups from to jumpMs factor schema change s
 const faults = Object.entries(faultKeys).map(([kind, keys]) => {
   if (kind === "trigger") return [kind, object(pick(triggerFields, keys), "on", "action")] as const;
   if (kind === "swarm") return [kind, object(pick(faultFields, keys))] as const;
+  if (isHostFaultKind(kind)) {
+    const variants: readonly string[] = hostFaultVariants[kind];
+    const variant = about("which form it takes", choice(...variants), variants[0]);
+    return [kind, object(pick({ ...faultFields, variant }, keys), "atMs", "node")] as const;
+  }
   const required = keys.filter((key) => kind === "move" || requiredOfFaults.includes(key));
   return [kind, object(pick(faultFields, keys), ...required)] as const;
 });
@@ -283,6 +290,15 @@ const fields: Fields = {
         { type: "boolean" },
         false,
       ),
+    }),
+  ),
+  wholeNodes: about("each node runs the whole of patina agent", flag, false),
+  nodeSettings: about("for whole nodes: values of their configuration", { type: "object" }),
+  application: about(
+    "for whole nodes: a service, its clients and its migration tool run on every host",
+    object({
+      tool: about("whose statements the tool sends", choice(...migrationTools), migrationTools[0]),
+      allowAbsent: about("the tool sets patina.allow_absent", flag, false),
     }),
   ),
   cpu: about(

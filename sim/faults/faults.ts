@@ -16,6 +16,7 @@ import { SwarmNemesis } from "./swarm.ts";
 import { Triggers, watcherOf } from "./triggers.ts";
 import { migrationSteps, schemaEdit } from "../store/schema-edits.ts";
 import type { SimWorld } from "../world/world.ts";
+import { type HostFault, isHostFault, lasts } from "../scenario/host-faults.ts";
 
 export interface ActiveFault {
   readonly id: number;
@@ -147,6 +148,7 @@ export class Faults {
 
   #carryOutOn(fault: Extract<Fault, { node: number }>, node: SimNode | undefined): boolean {
     if (node === undefined || this.#endsStaying(fault)) return false;
+    if (isHostFault(fault)) return this.#afflict(fault, node);
     if (fault.stays === true) this.#makeRoomFor(fault, node);
     const { up } = node;
     switch (fault.kind) {
@@ -254,6 +256,15 @@ export class Faults {
     }
   }
 
+  #afflict(fault: HostFault, node: SimNode): boolean {
+    if (this.on(fault.kind, node.n) !== undefined) return false;
+    const lift = node.afflict(fault);
+    if (lift === null) return false;
+    if (lasts(fault.kind)) this.#begin(fault, lift);
+    else this.#recordInstant(fault);
+    return true;
+  }
+
   /** Whether the fault would end a permanent one, as the nemesis and modules may request. */
   #endsStaying({ kind, node }: Extract<Fault, { node: number }>): boolean {
     return this.active.some(
@@ -329,7 +340,7 @@ export class Faults {
     this.#active.set(id, { id, fault, fromUs: kernel.nowUs, lift });
     const untilMs =
       fault.kind === "hostile" ? fault.toMs : "untilMs" in fault ? fault.untilMs : null;
-    if (untilMs !== null) kernel.schedule(untilMs * 1000, evLift, id, 0, 0, null);
+    if (untilMs != null) kernel.schedule(untilMs * 1000, evLift, id, 0, 0, null);
     this.#count(fault.kind);
     this.#traceFault("fault", id, fault);
     this.#world.disturbed();

@@ -18,7 +18,8 @@ export class Partitions {
 
   /** Call just before a partition that began at `fromUs` ends. */
   ends(fault: Extract<Fault, { kind: "partition" }>, fromUs: number): void {
-    if (this.reports.length >= maxReports) return;
+    // A whole node does not show its ledger.
+    if (this.reports.length >= maxReports || this.#world.scenario.wholeNodes === true) return;
     const live = this.#world.nodes.filter((node) => node.live && node.replica !== null);
     const held = (node: SimNode): number => node.replica?.ledger.heldVersions ?? 0;
     const sorted = [...live].sort((a, b) => held(a) - held(b) || a.n - b.n);

@@ -36,6 +36,11 @@ export const builtInChecks = [
   "region-detours",
   "write-order",
   "silences",
+  "progress",
+  "discovery",
+  "problems",
+  "migrations",
+  "operations",
 ] as const;
 
 export type BuiltInCheck = (typeof builtInChecks)[number];
@@ -83,6 +88,8 @@ export interface Check {
   /** Called before a node carries its writes over to a snapshot. @returns what to call afterwards */
   rebuilding?(node: SimNode, former: Store, snapshot: Store): (carried: CarriedOver) => void;
   booted?(node: SimNode): void;
+  /** Called when the data of the whole node with this number has changed. */
+  changed?(n: number): void;
   /** Called when a node has become ready by catching up with its peers. Only in runs with a module. */
   caughtUp?(node: SimNode): void;
   /**

@@ -40,6 +40,7 @@ import { NodeWaits } from "./waits.ts";
 import type { WallClock } from "./wall-clock.ts";
 import type { World } from "./world-port.ts";
 import { bracket } from "../../core/order/brackets.ts";
+import type { HostFault } from "../scenario/host-faults.ts";
 
 /** Tombstones removed per checkpoint. */
 const forgottenAtOnce = 16;
@@ -281,6 +282,11 @@ export class SimNode extends Host {
     assert(this.life === "running", "only a running node can leave");
     this.leaving = true;
     this.signal({ type: "leave" });
+  }
+
+  /** Begins a fault of a whole node. @returns the function that ends it; null if it does not apply now */
+  afflict(_fault: HostFault): (() => void) | null {
+    return null;
   }
 
   checkpointDue(): void {

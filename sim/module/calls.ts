@@ -28,6 +28,7 @@ import { frozenCopy, type GrowingList } from "./read-only.ts";
 import { objectsOf, storeForm, tagged } from "./statements.ts";
 import type { UserCode } from "../protocol/user-code.ts";
 import { nodeOf, sqlStoreOf } from "./views.ts";
+import { WholeNode } from "./whole-node.ts";
 
 export type Request = Pick<Call, "client" | "op" | "data" | "statements" | "options">;
 
@@ -81,6 +82,7 @@ export class Calls {
     const refusal = this.#refusal(node);
     if (refusal !== null) this.#answer(pending, refusal, refusalUs);
     else if (node instanceof OwnNode) this.#request(pending, node);
+    else if (node instanceof WholeNode) this.#send(pending, node);
     else if (call.op === "query") this.#read(pending);
     else this.#write(pending);
   }
@@ -125,6 +127,13 @@ export class Calls {
     const readOnly = options.readOnly === true;
     if (node.request({ client, data: exactJson(data, "request"), readOnly, reply })) return;
     this.#answer(pending, overloaded(node), refusalUs);
+  }
+
+  #send(pending: Pending, node: WholeNode): void {
+    node.call(pending.call, (answer) => {
+      if (!answer.ok) this.#noteMistake(pending, taskFailureOf(answer));
+      this.#deliver(pending, answer);
+    });
   }
 
   #write(pending: Pending, heldMs = 0): void {
@@ -205,10 +214,12 @@ export class Calls {
   }
 
   #fail(pending: Pending, outcome: TaskFailure): void {
-    const { code, error } = outcome;
-    if (isMistake(code) && !ofDataPattern.test(error))
-      this.mistake ??= { call: pending.call, error };
+    this.#noteMistake(pending, outcome);
     this.#answer(pending, failureOf(outcome));
+  }
+
+  #noteMistake({ call }: Pending, { code, error }: TaskFailure): void {
+    if (isMistake(code) && !ofDataPattern.test(error)) this.mistake ??= { call, error };
   }
 
   /** Sends the answer, which takes a moment. It is lost if the process ends first. */
@@ -262,7 +273,11 @@ export function readOptions(given: unknown, op: Call["op"], path: string): Call[
   return { ...o };
 }
 
-function success(results: StatementResult[], actor: string, version: number | null): Success {
+export function success(
+  results: StatementResult[],
+  actor: string,
+  version: number | null,
+): Success {
   const last = results.at(-1) as StatementResult;
   return { ok: true, status: 200, ...last, results, actor, version };
 }
@@ -292,6 +307,13 @@ const httpErrors: Readonly<Record<string, readonly [status: number, code: string
 function failureOf({ code: sqlite, error }: TaskFailure): Failure {
   const [status, code] = httpErrors[sqlite] ?? [400, "sql"];
   return { ...failure(status, code, error), ...(code === "sql" ? { sqlite } : {}) };
+}
+
+/** The reverse of `failureOf`, for the answer of a whole node. */
+export function taskFailureOf({ status, code, error, sqlite }: Failure): TaskFailure {
+  const known = Object.keys(httpErrors).find((key) => httpErrors[key]?.[1] === code);
+  const other = status === 400 ? "SQLITE_MISUSE" : code;
+  return { type: "failed", code: sqlite ?? known ?? other, error };
 }
 
 function callLine(

@@ -10,10 +10,12 @@ import type { Fault } from "../scenario/scenario.ts";
 import type { SimWorld } from "../world/world.ts";
 import type { FaultInput, Observer } from "./api.ts";
 import { type Seen, SimView, withNodeNumbers } from "./views.ts";
+import { checkFaultFits } from "../scenario/whole-nodes.ts";
 
 /** @throws ScenarioError */
 export function readInjected(given: FaultInput, { scenario, nodes, kernel }: SimWorld): Fault {
   const fault = readFaultNow(withNodeNumbers(given), kernel.nowUs / 1000, scenario, nodes.length);
+  checkFaultFits(fault, "fault", scenario);
   if (nodes[0] instanceof OwnNode) nodes[0].checkFault(fault, "fault");
   else checkPatinasFault(fault, "fault");
   return fault;

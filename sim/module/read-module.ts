@@ -21,6 +21,7 @@ import { frozenCopy } from "./read-only.ts";
 import { readStatements } from "./statements.ts";
 import { whyNotPolicies } from "../../core/crdt/custom-policy.ts";
 import { policyWorkloads } from "./policies.ts";
+import { fitNodes } from "../scenario/whole-nodes.ts";
 
 const namedFunctions = [
   "filters",
@@ -140,7 +141,8 @@ const scriptForm =
  * `clients` in any case, so that it is not run without the module by mistake.
  * @throws ScenarioError if the scenario names something that the module does not have
  */
-export function withModule(given: Scenario, module: SimModule | undefined): Scenario {
+export function withModule(written: Scenario, module: SimModule | undefined): Scenario {
+  const given = fitNodes(written, module);
   if (module?.protocol === undefined)
     given.faults.forEach((fault, i) => checkPatinasFault(fault, `faults[${i}]`));
   if (module === undefined) {

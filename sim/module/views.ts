@@ -12,6 +12,7 @@ import type { Random } from "../protocol/api.ts";
 import { randomOf } from "../protocol/random.ts";
 import { frozenCopy, type GrowingList } from "./read-only.ts";
 import { objectsOf, readStatement, storeForm } from "./statements.ts";
+import { WholeNode } from "./whole-node.ts";
 
 /** What all views of one run have in common. */
 export interface Seen {
@@ -109,18 +110,23 @@ class ViewOfNode implements NodeView {
   }
 
   get ready(): boolean {
-    return this.#node.live && (this.#node.waits?.isReady ?? true);
+    const node = this.#node;
+    return node.live && (node instanceof WholeNode ? node.isReady : (node.waits?.isReady ?? true));
   }
 
   query<R>(sql: string, params?: SqlParams): R[] {
     const statement = storeForm(readStatement(sql, params, "query"));
     const wallMs = this.#node.clock.read(this.#world.kernel.nowUs);
-    const outcome = sqlStoreOf(this.#store("query")).query(wallMs, statement);
+    const outcome =
+      this.#whole?.query(statement) ?? sqlStoreOf(this.#store("query")).query(wallMs, statement);
     if (outcome.type === "failed") throw new ScenarioError("query", outcome.error);
     return objectsOf(outcome) as R[];
   }
 
   rows<R>(table: string): R[] {
+    const whole = this.#whole;
+    if (whole !== null)
+      return objectsOf(whole.rowsOf(readOneOf(table, "rows", whole.tableNames()))) as R[];
     const store = this.#store("rows");
     const names = store.tables.map(({ name }) => name);
     const schema = store.tables[names.indexOf(readOneOf(table, "rows", names))];
@@ -132,6 +138,11 @@ class ViewOfNode implements NodeView {
       return this.query(`SELECT * FROM ${quoted(table)} ORDER BY ${key}`);
     }
     return objectsOf({ columns, rows: [...store.rows(table)] }) as R[];
+  }
+
+  /** Null unless it is a whole node, and has opened its file. */
+  get #whole(): WholeNode | null {
+    return this.#node instanceof WholeNode && this.#node.live ? this.#node : null;
   }
 
   #store(path: string): SimStore {

@@ -3,6 +3,7 @@ import { tagValue, type TaggedValue } from "../../core/trace/tagged-value.ts";
 import type { SimNode } from "../host/node.ts";
 import { readableJson } from "../scenario/json-values.ts";
 import { OwnNode } from "../protocol/node.ts";
+import { WholeNode } from "../module/whole-node.ts";
 
 export interface DumpTable {
   readonly columns: readonly string[];
@@ -35,6 +36,12 @@ function dumpNode(node: SimNode): DumpNode {
       columns: table.columns.map((column) => column.name),
       rows: Array.from(store?.rows(table.name) ?? [], (row) => row.map(tagValue)),
     };
+  }
+  if (node instanceof WholeNode && node.live) {
+    for (const name of node.tableNames()) {
+      const { columns, rows } = node.rowsOf(name);
+      tables[name] = { columns, rows: rows.map((row) => row.map(tagValue)) };
+    }
   }
   const own = node instanceof OwnNode ? { state: JSON.parse(readableJson(node.state)) } : {};
   return { node: node.n, alive: node.live, tables, ...own };

@@ -19,7 +19,8 @@ export function storeFor(scenario: Scenario, module: SimModule = {}): "memory" |
 }
 
 /** The path of the scenario's first entry that needs an SQL store, or null. */
-export function firstSqlEntry({ schema, workload, faults }: Scenario): string | null {
+export function firstSqlEntry({ schema, workload, faults, wholeNodes }: Scenario): string | null {
+  if (wholeNodes === true) return "wholeNodes";
   const work = workload.findIndex(({ kind }) => kind === "sql");
   if (work >= 0) return `workload[${work}]`;
   const entry = schema.findIndex(needsSqlite);

@@ -65,6 +65,7 @@ import {
   PolicyError,
 } from "../../core/crdt/custom-policy.ts";
 import { traced } from "../module/policies.ts";
+import { type WholeRun, wholeStoresOf } from "./whole-run.ts";
 
 /** The options of a simulated run. Only `seed` is required. */
 export interface RunOptions {
@@ -142,6 +143,7 @@ export class Run {
   readonly #meter: WindowMeter | null;
   readonly #detection: DetectionMeter | null;
   readonly #module: ModuleRun | null;
+  readonly #whole: WholeRun | null;
   readonly #fleet: Fleet | undefined;
   readonly #kernel = new Kernel();
   readonly #drivers: Drivers;
@@ -187,7 +189,17 @@ export class Run {
     this.#partitions = new Partitions(this.world);
     this.faults.watch = this.#partitions;
     this.#drivers = new Drivers(this.world, this.faults, rng);
-    const checks = module?.protocol === undefined ? options.checks : [];
+    this.#whole =
+      scenario.wholeNodes === true
+        ? wholeStoresOf(options.storeFactory).host(
+            this.world,
+            this.faults,
+            rng.fork("whole"),
+            options.checks,
+          )
+        : null;
+    // The usual checks look into replicas and stores.
+    const checks = module?.protocol === undefined && this.#whole === null ? options.checks : [];
     this.#suite = createSuite(this.world, scenario, checks);
     this.#module =
       module === undefined
@@ -204,7 +216,7 @@ export class Run {
       scenario.catalog === undefined
         ? null
         : new CatalogRun(this.world, scenario.catalog, rng.fork("catalog"), isChecked);
-    const others = [this.#module, this.#meter, this.#detection, catalog].filter(
+    const others = [this.#module, this.#meter, this.#detection, catalog, this.#whole].filter(
       (check) => check !== null,
     );
     const replaced =
@@ -218,7 +230,7 @@ export class Run {
     this.#fleet = replaced?.fleet;
     if (this.#fleet !== undefined) this.#fleet.isChecked = checks?.includes("fleet") ?? true;
     this.world.checks = [...this.#suite.checks, ...others, ...(replaced?.checks ?? [])];
-    this.#guarded(() => this.#begin());
+    this.#guarded(() => this.#begin(module));
   }
 
   /** The calls of a module's clients so far. */
@@ -319,10 +331,11 @@ export class Run {
     };
   }
 
-  #begin(): void {
+  #begin(module: SimModule | undefined): void {
     const { scenario, world } = this;
     for (const spec of scenario.nodes) world.boot(world.addNode(spec));
     checkStore(world, this.#options.storeFactory?.name);
+    this.#whole?.found(module?.setup);
     world.trace.header({
       trace: traceFormat,
       source: "sim",
@@ -336,7 +349,7 @@ export class Run {
         actor,
         ...(clock.rate !== 1 && { timerRate: clock.rate }),
       })),
-      schema: scenario.schema.filter((sql) => !isForSql(sql)),
+      schema: [...scenario.schema, ...(this.#whole?.tables ?? [])].filter((sql) => !isForSql(sql)),
       ...this.#module?.header(),
     });
     this.#module?.prepare();
@@ -464,11 +477,14 @@ export class Run {
         if (
           this.#module?.hasActiveScripts === true ||
           this.world.awaited.size > 0 ||
-          this.#fleet?.isOver === false
+          (this.#fleet ?? this.#whole)?.isOver === false
         ) {
           this.#deadlineUs = nowUs + this.scenario.expect.convergeWithinMs * 1000;
         } else if (this.#settling !== null) {
           if (this.#settling.isOver(this.#deadlineUs)) this.#finish(true);
+        } else if (this.#whole !== null) {
+          if (this.#whole.isSettled || nowUs >= this.#deadlineUs)
+            this.#finish(this.#whole.isSettled);
         } else if (isCalm(this.world)) this.#watchQuiet();
         else if (nowUs >= this.#deadlineUs) this.#finish(false);
         return;
@@ -560,7 +576,8 @@ export class Run {
         if (fault.kind === "partition") this.#partitions.ends(fault, fromUs);
     }
     const sinceUs = this.#settling?.sinceUs ?? sameDataSinceUs(world);
-    this.#converged = !world.broken && sinceUs >= 0 && (calm || isCalm(this.world));
+    this.#converged =
+      !world.broken && sinceUs >= 0 && (calm || (this.#whole === null && isCalm(this.world)));
     const hash = this.#stateHash();
     world.trace.write({
       t: this.#kernel.nowUs,
@@ -580,6 +597,7 @@ export class Run {
   abandon(): void {
     forgetPushes();
     forgetPrepared();
+    this.#whole?.halt();
   }
 
   #stateHash(): string {
@@ -637,8 +655,8 @@ export class Run {
       writes: {
         ...world.writes,
         ...(world.unchanged === 0 ? {} : { unchanged: world.unchanged }),
-        lost: this.#suite.lostWrites?.lost ?? 0,
-        lostWithDisk: this.#suite.lostWrites?.lostWithDisk ?? 0,
+        lost: (this.#whole ?? this.#suite.lostWrites)?.lost ?? 0,
+        lostWithDisk: (this.#whole ?? this.#suite.lostWrites)?.lostWithDisk ?? 0,
       },
       violations: this.#violations(),
       planes: traffic.planes,

@@ -5,17 +5,23 @@
 import type { SimNode } from "../host/node.ts";
 import type { Fault } from "../scenario/scenario.ts";
 import type { SimWorld } from "../world/world.ts";
+import { isHostFault, isSickness } from "../scenario/host-faults.ts";
 
 /**
  * Null if no fault blocks messages between live nodes. Nodes that reach each other through others
  * are one side.
  */
 export function sidesOf(world: SimWorld, faults: readonly Fault[]): SimNode[][] | null {
-  if (faults.every(({ kind }) => kind === "crash" || kind === "clock")) return null;
+  if (!faults.some(separates)) return null;
+  const sick = faults
+    .filter(isHostFault)
+    .filter(separates)
+    .map(({ node }) => node);
   const { cuts } = world.network;
   const passes = (from: SimNode, to: SimNode): boolean =>
     from.life === "running" &&
     !from.blocked &&
+    !sick.includes(from.n) &&
     cuts.between(from.n, to.n) === null &&
     cuts.loss(from.n, to.n) < 1;
   const left = new Set(world.nodes.filter((node) => node.live));
@@ -32,4 +38,9 @@ export function sidesOf(world: SimWorld, faults: readonly Fault[]): SimNode[][] 
     sides.push(side);
   }
   return sides;
+}
+
+/** A node that cannot store is a side of its own. */
+function separates(fault: Fault): boolean {
+  return isHostFault(fault) ? isSickness(fault.kind) : !["crash", "clock"].includes(fault.kind);
 }

@@ -18,6 +18,7 @@ import { readNodeNumber, readSpan, readTime } from "./parse-workload.ts";
 import type { Fault, NetworkSpec, Scenario } from "./scenario.ts";
 import { diskFates, nemesisKinds, usualKinds } from "./scenario.ts";
 import { groupsOfShares } from "./shares.ts";
+import { hostFaultKeys, hostFaultVariants, isHostFaultKind, lasts } from "./host-faults.ts";
 
 export interface FaultContext {
   readonly durationMs: number;
@@ -65,6 +66,7 @@ export const faultKeys: Readonly<Record<Fault["kind"], readonly string[]>> = {
     "spare",
   ],
   swarm: ["atMs", "toMs", "actions", "disks", "spare"],
+  ...hostFaultKeys,
 };
 
 const faultKinds = Object.keys(faultKeys) as Fault["kind"][];
@@ -166,6 +168,18 @@ function readOfKind(
   );
   const node = (): number =>
     readNodeNumber(required(o["node"], at(path, "node")), at(path, "node"), context.nodeCount);
+  if (isHostFaultKind(kind)) {
+    const variants: readonly string[] = hostFaultVariants[kind];
+    const variant = o["variant"] ?? variants[0];
+    const untilMs = readUntil(o["untilMs"], at(path, "untilMs"), atMs, context.durationMs);
+    return {
+      kind,
+      atMs,
+      node: node(),
+      ...(variant !== undefined && { variant: readOneOf(variant, at(path, "variant"), variants) }),
+      ...(lasts(kind) && { untilMs }),
+    };
+  }
   switch (kind) {
     case "partition":
       return {

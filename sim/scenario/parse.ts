@@ -23,6 +23,7 @@ import { mergeSettings, readSettings } from "./parse-settings.ts";
 import type { PlannedCall, Scenario, ScenarioFile, WindowSpec } from "./scenario.ts";
 import { defaultSchema, maxCopies, untestedReasons } from "./scenario.ts";
 import { checkTimeline } from "./timeline.ts";
+import { readWholeKeys } from "./whole-nodes.ts";
 
 export type ParsedScenario =
   | { readonly ok: true; readonly scenario: Scenario }
@@ -52,6 +53,9 @@ const keys = [
   "collect",
   "catalog",
   "fleet",
+  "wholeNodes",
+  "nodeSettings",
+  "application",
   "signed",
   "cpu",
   "settings",
@@ -162,6 +166,7 @@ function readScenario(json: unknown, file: string): Scenario {
     ...(o["lateSyncMs"] === undefined
       ? {}
       : { lateSyncMs: readNumber(o["lateSyncMs"], "lateSyncMs", 0, 60_000) }),
+    ...readWholeKeys(o),
     ...readForModule(o),
     ...(o["calls"] === undefined ? {} : { calls: readCalls(o["calls"], nodeCount) }),
     ...(o["salt"] === undefined ? {} : { salt: readInteger(o["salt"], "salt", 0, 1e9) }),

@@ -9,6 +9,7 @@ import type { SwimConfig } from "../../core/swim/config.ts";
 import type { SyncConfig } from "../../core/sync/config.ts";
 import type { LatencySpec } from "../network/latency.ts";
 import type { TaggedValue } from "../../core/trace/tagged-value.ts";
+import type { HostFault } from "./host-faults.ts";
 
 /** The nodes, network, workload and faults of a run, checked and with the defaults filled in. */
 export interface Scenario {
@@ -55,6 +56,17 @@ export interface Scenario {
   readonly catalog?: CatalogSpec;
   /** Replaces every host again and again, while clients write at this rate, take locks and use a sequence. */
   readonly fleet?: { readonly ratePerSec: number; readonly careless?: boolean };
+  /** Whether each node runs the whole of `patina agent`, and not only the protocol and the store. False if absent. */
+  readonly wholeNodes?: boolean;
+  /** For whole nodes: values of their configuration, such as `api.max_concurrent`. */
+  readonly nodeSettings?: Readonly<Record<string, string | number | boolean>>;
+  /** For whole nodes: runs a service, its clients and its migration tool on every host, and judges by what they see. */
+  readonly application?: {
+    /** Whose statements the migration tool sends. */
+    readonly tool: "django" | "golang-migrate";
+    /** Whether the tool sets `patina.allow_absent`. */
+    readonly allowAbsent: boolean;
+  };
   /** Whether members behave as with signed versions, where one of them may lie. False if absent. */
   readonly signed?: boolean;
   /** Gives the nodes finite processors. If absent, work takes microseconds and nodes do not compete. */
@@ -370,6 +382,7 @@ export type Fault = FaultOfKind & { readonly stays?: boolean };
 type FaultOfKind =
   | Trigger
   | Swarm
+  | HostFault
   | {
       readonly kind: "partition";
       readonly atMs: number;

@@ -4,6 +4,7 @@
 import { unreachable } from "../../core/base/assert.ts";
 import { ScenarioError } from "./json-reader.ts";
 import type { Fault, Workload } from "./scenario.ts";
+import { isHostFault } from "./host-faults.ts";
 
 type Life = "running" | "crashed" | "paused" | "left";
 
@@ -156,6 +157,7 @@ function stepNode(fault: NodeFault, path: string, index: number, node: NodeLife)
     node.life = life;
     node.by = index;
   };
+  if (isHostFault(fault)) return;
   const { life } = node;
   switch (fault.kind) {
     case "crash":

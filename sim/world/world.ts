@@ -673,7 +673,8 @@ export class SimWorld implements World, NetworkPort, CheckContext {
     detail: string,
     more: Pick<Violation, "calls" | "kind"> = {},
   ): void {
-    const key = `${check}/${node}`;
+    // The judges of whole nodes find several sorts of failure, and a known one must not hide another.
+    const key = `${check}/${node}/${this.scenario.wholeNodes === true ? more.kind : ""}`;
     if (this.#reported.has(key) || this.violations.length >= maxViolations) return;
     this.#reported.add(key);
     const atMs = this.kernel.nowUs / 1000;

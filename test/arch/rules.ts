@@ -24,7 +24,7 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
   "runtime/cli": ["experiments", ...research, ...node],
   experiments: research,
   visualizer: ["sim", "runtime/client"],
-  "runtime/lab": ["sim", ...node.slice(2)],
+  "runtime/lab": ["sim", ...node],
   sim: [],
   "runtime/node": node.slice(1),
   "runtime/front": node.slice(2),

@@ -45,7 +45,8 @@ export class ForkDialog extends Dialog {
     this.#atMs = Math.round(app.state.t) / 1000;
     this.#kind = choice(kinds, "partition", () => this.#fill());
     const { options, seed } = loaded.trace.header;
-    const possible = Object.keys(options).length > 0 && seed !== null;
+    const isWhole = "wholeNodes" in options;
+    const possible = Object.keys(options).length > 0 && seed !== null && !isWhole;
     const runButton = textButton(
       "Run beside",
       () => this.#run(),
@@ -63,7 +64,9 @@ export class ForkDialog extends Dialog {
         : h(
             "p",
             { class: "note warn" },
-            "Only a simulated run can be forked: this trace does not say how to repeat it.",
+            isWhole
+              ? "Whole nodes do not run in a browser: add the fault to the scenario, and run patina sim."
+              : "Only a simulated run can be forked: this trace does not say how to repeat it.",
           ),
       field("Then", this.#kind),
       this.#fields,

@@ -46,6 +46,10 @@ export const add: AddCommand = (program) => {
       "clients and a checker for the module's protocol, or else for Patina: unique-ids, broadcast, counter, set, log, kv or lock",
     )
     .option("--baseline", "run Patina in place of the module's protocol, under the same workload")
+    .option(
+      "--whole-nodes",
+      "run the whole of patina agent on each node, not only the protocol and the store",
+    )
     .option("--seed <S>", "any text (default: a random seed, which is printed)")
     .option("--runs <K>", "run K seeds derived from the seed", wholeNumber("--runs", 1, 1e9))
     .option(
@@ -107,6 +111,7 @@ export const add: AddCommand = (program) => {
     .examples(
       "patina sim split-heal --seed 42",
       "patina sim random-nemesis --runs 1000 --nodes 3-9",
+      "patina sim sick-hosts --runs 20",
       "patina sim my-scenario.json --seed 7 --trace run.ndjson.gz",
       "patina sim my-scenario.json --use mine.ts --runs 100",
       "patina sim split-heal --vary network.loss=0,0.1,0.3 --vary nodes=5,10 --runs 30 --csv out.csv --plot out.svg",

@@ -13,7 +13,7 @@ import { createRun } from "../../../sim/run/run.ts";
 import type { Progress, Run } from "../../../sim/run/run.ts";
 import { ScenarioError } from "../../../sim/scenario/json-reader.ts";
 import type { Scenario } from "../../../sim/scenario/scenario.ts";
-import { guardFor } from "../../lab/run/guard.ts";
+import { guardOf } from "../../lab/run/guard.ts";
 import { outsideCalls } from "../../lab/run/outside-calls.ts";
 import type { Instance } from "../../lab/run/protocol-files.ts";
 import { runSighted } from "../../lab/run/sharing.ts";
@@ -200,7 +200,7 @@ async function runScenario(
 ): Promise<TaskResult> {
   const nodes = nodesOfSeed(plan.nodes, seed);
   if (use?.protocol === undefined) checkStoreFits(scenario, plan);
-  return await withStores(plan.store, (storeFactory) => {
+  return await withStores(plan.store, scenario, (storeFactory) => {
     const trace = files.trace === null ? null : new OutputFile(files.trace);
     const recorder = plan.course ? new CourseRecorder(scenario.durationMs) : null;
     const onLine = (line: string): void => {
@@ -214,7 +214,7 @@ async function runScenario(
         use,
         measure: plan.measure,
         measureDetection,
-        guard: guardFor(scenario.nodes.length),
+        guard: guardOf(scenario),
         wallClock: () => performance.now(),
         command: commandOf(plan, nodes),
         ...((trace ?? recorder) && { trace: onLine }),

@@ -15,6 +15,7 @@ import { readText } from "../../engine/config/read-text.ts";
 import { type Changes, ScenarioBase } from "../../lab/study/change.ts";
 import { cellText } from "../../lab/study/design.ts";
 import { CliError, exitCodes, systemReason, usageError } from "../common/exit-codes.ts";
+import { sickHosts, sickHostsScenario } from "../../../sim/built-in/sick-hosts.ts";
 
 /** `set` has the values that replace the scenario's. */
 export type ScenarioSource = Origin & { readonly set?: Changes };
@@ -32,13 +33,21 @@ type Origin =
       readonly title: string;
     };
 
+type Draw = (seed: string, nodes?: number) => Scenario;
+
+const draws = new Map<string, Draw>([
+  [randomSchemas.name, drawScenario],
+  [swarm.name, swarmScenario],
+  [sickHosts.name, sickHostsScenario],
+]);
+
 /** The minimum and maximum number of nodes; null for the scenario's own number. */
 export type NodeRange = readonly [least: number, most: number] | null;
 
 /** @throws CliError (exit 2) for an unknown name or a missing file. */
 export function openScenario(word: string): ScenarioSource {
   if (findBuiltIn(word) !== null) return { kind: "builtIn", name: word };
-  if (word === randomSchemas.name || word === swarm.name) return { kind: "drawn", name: word };
+  if (draws.has(word)) return { kind: "drawn", name: word };
   if (word.startsWith(inCommand))
     return { kind: "file", path: word, text: textOf(word), title: "scenario" };
   const looksLikePath = /[/\\]|\.json$/.test(word);
@@ -88,7 +97,7 @@ export function resolveScenario(
   }
   const isPlain = Object.keys(set).length === 0;
   if (source.kind === "drawn") {
-    const draw = source.name === swarm.name ? swarmScenario : drawScenario;
+    const draw = draws.get(source.name) as Draw;
     const drawn = withNodes(nodes, () => draw(seed, nodes ?? undefined));
     const { durationMs } = set;
     const isResized = source.name === swarm.name && typeof durationMs === "number";

@@ -30,6 +30,7 @@ export interface SimFlags extends PlotFlags {
   readonly vary?: readonly string[];
   readonly variant?: readonly string[];
   readonly baseline?: boolean;
+  readonly wholeNodes?: true;
   readonly measure?: readonly string[];
   readonly csv?: string;
   readonly store?: string;
@@ -98,7 +99,9 @@ export async function planScenarios(
   }
   // A merge policy is best tested by long partitions, purges and snapshots.
   const usual = modules.values().some((one) => one?.policies) ? "forgotten-rows" : swarm.name;
-  const planned = (words.length === 0 ? [usual] : words).map((word) =>
+  // The default faults strike at single messages, which a whole node sends in one stream.
+  const unnamed = flags.wholeNodes === true ? "split-heal" : usual;
+  const planned = (words.length === 0 ? [unnamed] : words).map((word) =>
     planScenario(word, words.length > 1, isStudy, flags, drawn, modules),
   );
   for (const { plan, shrink, plot, study, seedDrawn } of planned) {
@@ -144,6 +147,8 @@ function planScenario(
     if (origin.kind === "file")
       for (const one of sizes) for (const note of notesOn(one, given, origin.text)) notes.add(note);
     const scenario = fitModule(sizes[0] as Scenario, module);
+    if (scenario.wholeNodes === true && isStudy)
+      throw usageError("a study needs the light simulator; with whole nodes, use --runs and --set");
     const plan: RunPlan = {
       source,
       nodes,
@@ -166,7 +171,8 @@ function planScenario(
     checkStoreFits(scenario, plan);
     return plan;
   };
-  const cells = cellsOf(vary).map((values) => ({ values, plan: planOf({ ...set, ...values }) }));
+  const fixed = { ...set, ...(flags.wholeNodes && { wholeNodes: true }) };
+  const cells = cellsOf(vary).map((values) => ({ values, plan: planOf({ ...fixed, ...values }) }));
   const seed = flags.seed ?? given.seed ?? drawn ?? "";
   return {
     plan: cells[0]?.plan as RunPlan,

@@ -6,7 +6,7 @@ import type { ScenarioSize, ShrinkProgress } from "../../../sim/shrink/shrink.ts
 import { createRun } from "../../../sim/run/run.ts";
 import type { Scenario } from "../../../sim/scenario/scenario.ts";
 import { shortStory } from "../../lab/run/short-story.ts";
-import { guardFor } from "../../lab/run/guard.ts";
+import { guardOf } from "../../lab/run/guard.ts";
 import { formatCount, plural } from "../common/format.ts";
 import { ownWords, runSeed } from "./run-task.ts";
 import type { RunPlan } from "./run-task.ts";
@@ -22,7 +22,7 @@ export async function shrinkRun(
   terminal: Terminal,
 ): Promise<void> {
   const { scenario, newModule } = await runSeed(plan, seed, { trace: null, dump: null });
-  const [use, guard] = [newModule(), guardFor(scenario.nodes.length)];
+  const [use, guard] = [newModule(), guardOf(scenario)];
   let shownMs = 0;
   let saved: Scenario | undefined;
   const save = (best: Scenario | undefined): void => {
@@ -38,7 +38,7 @@ export async function shrinkRun(
     if (statSync(file, { throwIfNoEntry: false })?.isFile() !== false) save(best);
     terminal.progress(`shrinking: ${formatCount(runs)} runs, down to ${sizeText(size)}`);
   };
-  const shrunk = await withStores(plan.store, (storeFactory, afterRun) =>
+  const shrunk = await withStores(plan.store, scenario, (storeFactory, afterRun) =>
     shrinkWith(scenario, { seed, storeFactory, progress, use, guard, afterRun }, newModule),
   );
   terminal.clearProgress();
@@ -50,8 +50,8 @@ export async function shrinkRun(
   terminal.talk(
     `shrunk in ${plural(shrunk.runs, "run")} to ${sizeText(shrunk.size)} that still break ${shrunk.check}: ${file}`,
   );
-  if (use !== undefined) {
-    const story = await withStores(plan.store, (storeFactory) => {
+  if (use !== undefined || scenario.wholeNodes === true) {
+    const story = await withStores(plan.store, scenario, (storeFactory) => {
       const lines: string[] = [];
       const options = { storeFactory, use, guard, trace: (line: string) => lines.push(line) };
       const run = createRun(shrunk.scenario, { ...options, seed: shrunk.scenario.seed ?? seed });

@@ -14,6 +14,7 @@ import { sweep } from "./sweep.ts";
 import { resultJson } from "./result-json.ts";
 import type { Terminal } from "../common/terminal.ts";
 import { testLaws } from "./sim-laws.ts";
+import { sickHosts } from "../../../sim/built-in/sick-hosts.ts";
 
 /** @throws CliError for a usage error or an invalid scenario, before anything runs. */
 export async function simCommand(
@@ -42,7 +43,7 @@ export async function simCommand(
 }
 
 function printList(json: boolean, terminal: Terminal): void {
-  const list = [...builtIns, randomSchemas]
+  const list = [...builtIns, randomSchemas, sickHosts]
     .map(({ name, summary, nodes }) => ({ name, summary, nodes }))
     .sort((a, b) => (a.name < b.name ? -1 : 1));
   if (json) {

@@ -1,12 +1,13 @@
 /** The stores that simulated nodes can keep their data in, by the name that `--store` takes. */
 import { nearest } from "../../../core/base/nearest.ts";
-import type { StoreFactory } from "../../../sim/store/store-factory.ts";
+import type { GivenStoreFactory } from "../../../sim/store/store-factory.ts";
 import { memoryStores } from "../../../sim/store/memory-disk.ts";
 import { allowAwait } from "../../lab/run/allow-await.ts";
 import { usageError } from "../common/exit-codes.ts";
+import type { Scenario } from "../../../sim/scenario/scenario.ts";
 
 interface OpenStores {
-  readonly factory: StoreFactory;
+  readonly factory: GivenStoreFactory;
   /** Closes the stores made so far. */
   clear(): void;
   /** Removes the stores' files from the real disk. */
@@ -36,9 +37,15 @@ export function checkStoreName(name: string): void {
 /** Does `work` with fresh stores: no run ever sees the disks of another. */
 export async function withStores<T>(
   name: string,
-  work: (factory: StoreFactory, clear: () => void) => T,
+  { wholeNodes }: Scenario,
+  work: (factory: GivenStoreFactory, clear: () => void) => T,
 ): Promise<T> {
   checkStoreName(name);
+  if (wholeNodes === true) {
+    const { loadWholeNodes, withWholeStores } = await import("../../lab/whole/stores.ts");
+    await loadWholeNodes();
+    return await allowAwait(() => withWholeStores(work));
+  }
   const stores = await (openers[name] as () => Promise<OpenStores>)();
   try {
     return await allowAwait(() => work(stores.factory, () => stores.clear()));

@@ -35,7 +35,7 @@ export function unreachedLines(
 }
 
 /** By line, the offset of the word that decides it. */
-function judgedOffsets(source: Source): Map<number, number> {
+export function judgedOffsets(source: Source): Map<number, number> {
   const { tokens, tree } = source;
   const judged = new Map<number, number>();
   const lineOf = ({ loc }: Token | Node): number => loc?.start.line ?? 0;

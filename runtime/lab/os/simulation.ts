@@ -1,6 +1,5 @@
 /** Simulated machines and the network between them, from one seed. */
-import { accessSync, constants, mkdtempSync, realpathSync, rmSync, statfsSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { mkdtempSync, realpathSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import type { Rng } from "../../../core/base/rng.ts";
@@ -11,6 +10,8 @@ import type { Process, ProcessOptions } from "./kernel/process.ts";
 import { Scheduler } from "./kernel/scheduler.ts";
 import type { Thread } from "./kernel/thread.ts";
 import { ThreadModules } from "./program/thread-modules.ts";
+import { fastFolder } from "../disk/fast-folder.ts";
+import { fileAt } from "./program/files.ts";
 
 export class Simulation implements System {
   readonly scheduler = new Scheduler();
@@ -20,8 +21,11 @@ export class Simulation implements System {
   readonly outside: Thread;
   /** Hears of each exception that a program has not caught. */
   uncaught: (process: Process, error: unknown) => void = () => {};
+  tap: System["tap"] = () => false;
+  /** Whether threads share the files that have no state. That is faster, and must change nothing else. */
+  sharesFiles = true;
   readonly #rng: Rng;
-  readonly #folder = realpathSync(mkdtempSync(join(fastFolder(), "patina-hosts-")));
+  readonly #folder = realpathSync(mkdtempSync(join(fastFolder(2 ** 30), "patina-hosts-")));
   #failure: { readonly error: unknown } | null = null;
 
   constructor(rng: Rng, paths: Paths) {
@@ -44,7 +48,7 @@ export class Simulation implements System {
   }
 
   evaluate(thread: Thread, script: URL, worker?: object): Promise<unknown> {
-    return new ThreadModules(thread, worker).import(script.href);
+    return new ThreadModules(thread, this.sharesFiles, worker).import(fileAt(script.href));
   }
 
   /** Starts a program as from a shell. It exits when its script, which may `await`, has been evaluated. */
@@ -75,11 +79,16 @@ export class Simulation implements System {
     throw new Error(`the script has not ended after ${limitMs / 1000} s of virtual time`);
   }
 
+  /** Ends all processes. */
+  halt(): void {
+    for (const machine of [this.outside.machine, ...this.machines]) machine.powerOff();
+    this.scheduler.run(Infinity);
+  }
+
   /** Ends all processes, and removes the machines' files. */
   close(): void {
     try {
-      for (const machine of [this.outside.machine, ...this.machines]) machine.powerOff();
-      this.scheduler.run(Infinity);
+      this.halt();
     } finally {
       rmSync(this.#folder, { recursive: true, force: true });
     }
@@ -89,17 +98,5 @@ export class Simulation implements System {
     const ip = `10.0.${(n + 1) >> 8}.${(n + 1) & 255}`;
     const [folder, rng] = [join(this.#folder, String(n)), this.#rng.fork(`machine/${n}`)];
     return new Machine(this, { n, name, ip, clock, folder, rng });
-  }
-}
-
-/** Nodes sync each commit, which takes no real time in memory. Containers often have too little of it. */
-function fastFolder(): string {
-  const memory = "/dev/shm";
-  try {
-    accessSync(memory, constants.W_OK);
-    const { bavail, bsize } = statfsSync(memory);
-    return process.env["TMPDIR"] === undefined && bavail * bsize > 2 ** 30 ? memory : tmpdir();
-  } catch {
-    return tmpdir();
   }
 }

@@ -7,22 +7,29 @@ import {
   readOneOf,
 } from "../../../sim/scenario/json-reader.ts";
 import type { Fault, OfFile, ScenarioFile } from "../../../sim/scenario/scenario.ts";
+import { isHostFaultKind, sicknesses } from "../../../sim/scenario/host-faults.ts";
 
 /** The `network` of a scenario file. */
 export type Network = NonNullable<ScenarioFile["network"]>;
 
 const harmlessKinds = ["partition", "link", "pause", "crash", "clock"] as const;
-const faultKinds = [...harmlessKinds, "power-loss", "disk-loss"] as const;
+const faultKinds = [
+  ...harmlessKinds,
+  "power-loss",
+  "disk-loss",
+  ...sicknesses,
+  "idle-migration",
+] as const;
 
 /**
  * A kind of fault to draw. `crash` keeps the disk. `power-loss` and `disk-loss` may lose acknowledged writes, and must
- * be asked for.
+ * be asked for. So must those from `full-disk` on, which need a test with `wholeNodes`.
  */
 export type FaultName = (typeof faultKinds)[number];
 
 /** Limits on what `faults` draws. */
 export interface FaultConstraints {
-  /** The kinds of faults to draw. Default: all but `power-loss` and `disk-loss`. */
+  /** The kinds of faults to draw. Default: `partition`, `link`, `pause`, `crash` and `clock`. */
   readonly kinds?: readonly FaultName[];
   /** The maximum number of faults. Default: 3. */
   readonly maxFaults?: number;
@@ -144,6 +151,7 @@ function faultsOf(all: readonly Plan[], nodes: number, durationMs: number): OfFi
     const [atMs, untilMs, node] = [timeOf(from), timeOf(from + length), plan.node % nodes];
     const round = Array.from({ length: nodes }, (_, i) => (node + i) % nodes);
     const [flavour, size] = [variant % 4, 1 + (Math.floor(variant / 4) % (nodes - 1))];
+    if (isHostFaultKind(kind)) return [{ kind, atMs, untilMs, node }];
     if (kind === "clock") return [{ kind, atMs, untilMs, node, jumpMs: jumpsMs[flavour] }];
     if (kind === "partition") {
       const groups = [round.slice(0, size), round.slice(size)].map((g) => g.sort((a, b) => a - b));

@@ -1,5 +1,5 @@
 /** A fast-check property that runs an application's schema and transactions, or a protocol, on a simulated cluster. */
-import { accessSync, constants, mkdirSync, mkdtempSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join, resolve } from "node:path";
 import * as fc from "fast-check";
@@ -11,6 +11,7 @@ import type { RunResult } from "../../../sim/measure/result.ts";
 import type { RunOptions } from "../../../sim/run/run.ts";
 import { readChecks } from "../../../sim/run/run-options.ts";
 import {
+  readBoolean,
   readInteger,
   readObject,
   readString,
@@ -30,6 +31,8 @@ import { createRun, type Run } from "./run.ts";
 import { shortStory } from "./short-story.ts";
 import { TestTally } from "./test-tally.ts";
 import { type ClusterCase, type Transaction, TransactionClients } from "./transactions.ts";
+import type { GivenStoreFactory } from "../../../sim/store/store-factory.ts";
+import { fastFolder } from "../disk/fast-folder.ts";
 
 /** A module, and what fast-check draws for it. */
 export interface ClusterTest<Params, State> extends Omit<SimModule<Params, State>, "schema"> {
@@ -42,6 +45,8 @@ export interface ClusterTest<Params, State> extends Omit<SimModule<Params, State
   readonly cluster?: fc.Arbitrary<ScenarioFile> | ScenarioFile;
   /** Which of Patina's own checks run; none by default. */
   readonly checks?: RunOptions["checks"];
+  /** Whether each node runs the whole of `patina agent`. A case then takes seconds. Only for `assertCluster`. */
+  readonly wholeNodes?: boolean;
   /** Where a failure's trace goes; a new temporary folder by default. */
   readonly trace?: string;
 }
@@ -62,7 +67,7 @@ export type ClusterProperty = ReturnType<typeof fc.property<[ClusterCase]>>;
 
 type AnyTest = ClusterTest<Any, Any> | ProtocolTest<Any, Any>;
 
-const testKeys = ["transactions", "maxTransactions", "cluster", "checks", "trace"];
+const testKeys = ["transactions", "maxTransactions", "cluster", "checks", "wholeNodes", "trace"];
 /** The least common multiple of 1 to 6: taken modulo their number, the nodes of small clusters are equally likely. */
 const nodeDraws = 60;
 /** A property cannot tell which case is the last, so it gives up after half of fast-check's usual hundred. */
@@ -80,6 +85,7 @@ export function clusterProperty(test: AnyTest): unknown {
   if ("sometimes" in test) {
     throw new ScenarioError("sometimes", "applies to all cases together: use assertCluster");
   }
+  if (hasWholeNodes(test)) throw new ScenarioError("wholeNodes", "needs assertCluster");
   const { cases, check, tally } = prepare(test);
   let report: NodeJS.Immediate | undefined;
   let hasFailed = false;
@@ -135,11 +141,15 @@ export async function assertCluster(
   parameters?: fc.Parameters<[ClusterCase]>,
 ): Promise<void> {
   const { cases, check, tally } = prepare(test);
+  const checkOne = async (one: ClusterCase): Promise<void> => {
+    if (!hasWholeNodes(test) && one.cluster.wholeNodes !== true)
+      return await allowAwait(() => check(one));
+    const { loadWholeNodes, withWholeStores } = await import("../whole/stores.ts");
+    await loadWholeNodes();
+    await allowAwait(() => withWholeStores((stores) => check(one, stores)));
+  };
   try {
-    await fc.assert(
-      fc.asyncProperty(cases, (one) => allowAwait(() => check(one))),
-      parameters,
-    );
+    await fc.assert(fc.asyncProperty(cases, checkOne), parameters);
   } catch (error) {
     const { cause, message } = error as Error;
     // The test itself is wrong, as with a drawn cluster that is not valid. Some reporters show no cause.
@@ -149,6 +159,10 @@ export async function assertCluster(
   }
   if (tally.problem !== null) throw new Error(tally.problem);
   warn(tally.warning);
+}
+
+function hasWholeNodes(test: AnyTest): boolean {
+  return readBoolean((test as ClusterTest<Any, Any>).wholeNodes ?? false, "wholeNodes");
 }
 
 function warn(text: string | null): void {
@@ -164,12 +178,14 @@ function prepare(test: AnyTest) {
     maxTransactions = 10,
     cluster,
     checks = [],
+    wholeNodes,
     trace,
     ...rest
   } = test as Partial<ClusterTest<Any, Any>>;
   const module = readModule(rest);
   const hasProtocol = module.protocol !== undefined;
   const tables = hasProtocol ? {} : { schema: statementsOf(required(files, "schema") as string) };
+  const fixed = { ...tables, ...(wholeNodes !== undefined && { wholeNodes }) };
   const needsNone = transactions === undefined && (module.workload ?? module.clients) !== undefined;
   if (!needsNone && !isArbitrary(transactions)) {
     throw new ScenarioError("transactions", "must be an arbitrary, such as fc.constantFrom(…)");
@@ -177,7 +193,7 @@ function prepare(test: AnyTest) {
   readChecks(checks);
   if (trace !== undefined) readString(trace, "trace");
   if (cluster !== undefined && !isArbitrary(cluster)) {
-    withModule(defineScenario({ ...(cluster as ScenarioFile), ...tables }), module);
+    withModule(defineScenario({ ...(cluster as ScenarioFile), ...fixed }), module);
   }
   const stories = new WeakMap<ClusterCase, string>();
   const maxLength = readInteger(maxTransactions, "maxTransactions", 1, 10_000);
@@ -199,13 +215,13 @@ function prepare(test: AnyTest) {
   let fatal: Error | null = null;
   const tally = new TestTally(module, checks.length > 0 && !hasProtocol);
   const images = new EmptyImages();
-  const check = (one: ClusterCase): void => {
+  const check = (one: ClusterCase, wholeStores?: GivenStoreFactory): void => {
     if (fatal !== null) throw fatal;
-    const scenario = defineScenario({ name: "test", ...one.cluster, ...tables });
+    const scenario = defineScenario({ name: "test", ...one.cluster, ...fixed });
     const clients = new TransactionClients(one, hasProtocol);
     const use = { ...module, clients: { ...module.clients, ...clients.scripts } };
     const lines: string[] = [];
-    const storeFactory = hasProtocol ? undefined : storesFrom(images, {}, fastFolder());
+    const stores = hasProtocol || wholeStores ? undefined : storesFrom(images, {}, fastFolder(0));
     let run: Run;
     let result: RunResult;
     try {
@@ -214,7 +230,7 @@ function prepare(test: AnyTest) {
         seed,
         use,
         checks,
-        storeFactory,
+        storeFactory: wholeStores ?? stores,
         trace: (line) => void lines.push(line),
       });
       run.step(Infinity);
@@ -224,7 +240,7 @@ function prepare(test: AnyTest) {
       fatal = error as Error;
       throw error;
     } finally {
-      storeFactory?.dispose();
+      stores?.dispose();
     }
     fc.pre(!clients.isSkipped);
     const why = whyFailed(excused(result));
@@ -272,14 +288,4 @@ function whyFailed({ ok, violations: [first], errors = [] }: RunResult): string 
   return first === undefined
     ? "the cluster did not settle in time"
     : `${first.check}: ${first.detail}`;
-}
-
-/** A case's files are small and short-lived, so a memory-backed folder is used if there is one. */
-function fastFolder(): string {
-  try {
-    accessSync("/dev/shm", constants.W_OK);
-    return "/dev/shm";
-  } catch {
-    return tmpdir();
-  }
 }

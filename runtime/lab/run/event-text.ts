@@ -42,7 +42,7 @@ export function textOf(event: TraceEvent, name: (n: number) => string): string |
   }
 }
 
-function faultText(fault: Fault, begins: boolean, name: (n: number) => string): string {
+function faultText(fault: Fault, begins: boolean, name: (n: number) => string): string | null {
   switch (fault.kind) {
     case "partition": {
       const sides = fault.groups.map((group) => group.map(name).join(" ")).join(" | ");
@@ -62,6 +62,10 @@ function faultText(fault: Fault, begins: boolean, name: (n: number) => string): 
       return `${name(fault.node)} ${begins ? "is paused" : "resumes"}`;
     case "clock":
       return `the clock of ${name(fault.node)} ${begins ? `jumps by ${fault.jumpMs / 1000} s` : "is corrected"}`;
+    case "kill":
+    case "release":
+    case "operator":
+      return begins ? `${fault.kind} (${fault.variant}) on ${name(fault.node)}` : null;
     default:
       return `${fault.kind}${"node" in fault ? ` on ${name(fault.node)}` : ""} ${begins ? "begins" : "ends"}`;
   }

@@ -2,6 +2,7 @@
 import { createContext, Script } from "node:vm";
 import type { RunOptions } from "../../../sim/run/run.ts";
 import { ScenarioError } from "../../../sim/scenario/json-reader.ts";
+import type { Scenario } from "../../../sim/scenario/scenario.ts";
 
 /** The time limit for a batch of a thousand events: far more than they take on a busy machine. */
 const usualLimitMs = 20_000;
@@ -9,6 +10,13 @@ const usualLimitMs = 20_000;
 const moreMsPerNode = 50;
 
 let runner: { readonly script: Script; readonly context: { work?: () => unknown } } | null = null;
+
+/** One event may start a whole cluster, or merge a large transaction on each of its nodes. */
+const wholeLimitMs = 300_000;
+
+export function guardOf({ nodes, wholeNodes }: Scenario): NonNullable<RunOptions["guard"]> {
+  return guardFor(nodes.length, wholeNodes === true ? wholeLimitMs : usualLimitMs);
+}
 
 export function guardFor(nodes: number, limitMs = usualLimitMs): NonNullable<RunOptions["guard"]> {
   const timeout = limitMs + nodes * moreMsPerNode;

@@ -15,7 +15,7 @@ import {
   type Shrunk,
 } from "../../../sim/shrink/shrink.ts";
 import { type SqliteStores, sqliteStores } from "../disk/sqlite-disk.ts";
-import { guardFor } from "./guard.ts";
+import { guardOf } from "./guard.ts";
 import { interceptOutsideCalls } from "./outside-calls.ts";
 
 // On import, so that libraries that a program imports afterwards bind the wrapped functions.
@@ -51,7 +51,7 @@ function completed<Options extends RunOptions>(
   options: Options,
   stores: SqliteStores | null,
 ): Options {
-  const guard = guardFor(scenario.nodes.length);
+  const guard = guardOf(scenario);
   return { guard, ...options, ...(stores === null ? {} : { storeFactory: stores }) };
 }
 

@@ -85,6 +85,8 @@ class Port extends EventEmitter {
   }
 
   postMessage(message: unknown): void {
+    const answer = (value: unknown): void => this.announce("message", value);
+    if (this.thread.machine.system.tap(this.thread, message, answer)) return;
     const copy = structuredClone(message);
     this.thread.output(() => this.other.announce("message", copy));
   }

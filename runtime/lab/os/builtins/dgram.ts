@@ -19,7 +19,8 @@ export class UdpSocket extends EventEmitter {
     this.#machine = machine;
   }
 
-  bind(wanted = 0, host = "0.0.0.0"): this {
+  bind(wanted = 0, host = "0.0.0.0", listening?: () => void): this {
+    if (listening !== undefined) this.once("listening", listening);
     const { udpPorts } = this.#machine;
     if (udpPorts.has(wanted)) {
       nextTick(() => this.emit("error", systemError("EADDRINUSE", "bind", `${host}:${wanted}`)));

@@ -187,6 +187,10 @@ export class Socket extends Duplex {
   }
 }
 
+type ListenArguments =
+  | [where: string | ConnectOptions, listening?: () => void]
+  | [port: number, host: string, listening: () => void];
+
 export class Server extends EventEmitter {
   readonly #options: SocketOptions;
   readonly #sockets = new Set<Socket>();
@@ -198,7 +202,9 @@ export class Server extends EventEmitter {
     this.#options = { allowHalfOpen: options.allowHalfOpen ?? false };
   }
 
-  listen(where: string | ConnectOptions, listening?: () => void): this {
+  listen(...args: ListenArguments): this {
+    if (args.length === 3) return this.listen({ port: args[0], host: args[1] }, args[2]);
+    const [where, listening] = args;
     const thread = acting();
     const options = typeof where === "string" ? { path: where } : where;
     const { host = "0.0.0.0", path, machine = thread.machine } = options;

@@ -95,7 +95,8 @@ export class Database {
     const connection = new Connection(this.real, options.timeout ?? 5000);
     this.#connection = connection;
     this.#forget = thread.hold(() => connection.abandon());
-    if (isFile) replaceFunctions(this.real);
+    if (isFile)
+      replaceFunctions(this.real, thread.rng, () => thread.machine.clock.read(thread.nowUs));
   }
 
   prepare(sql: string): Statement {

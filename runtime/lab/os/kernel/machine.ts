@@ -26,6 +26,11 @@ export interface System {
   find(host: string): Machine | undefined;
   /** Evaluates a script, within a turn of a new thread. @param worker what `node:worker_threads` gives that thread */
   evaluate(thread: Thread, script: URL, worker?: object): Promise<unknown>;
+  /**
+   * Sees each message that a thread posts to another, and may answer it.
+   * @returns whether it has taken the message, which then does not arrive
+   */
+  tap(thread: Thread, message: unknown, answer: (message: unknown) => void): boolean;
   /** Hears of each exception that ends a thread or a process. */
   uncaught(process: Process, error: unknown): void;
 }

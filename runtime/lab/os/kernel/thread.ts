@@ -35,6 +35,7 @@ export class Thread {
   workedUs = 0;
   /** Gets an exception or rejection that nothing has handled. */
   uncaught: (error: unknown) => void;
+  beforeTurn: (() => void) | null = null;
   readonly #scheduler: Scheduler;
   readonly #waiting: (() => void)[] = [];
   readonly #resources = new Set<() => void>();
@@ -141,6 +142,7 @@ export class Thread {
     // oxlint-disable-next-line typescript/no-this-alias -- the point of `current`
     current = this;
     try {
+      this.beforeTurn?.();
       runTurn(callback, this.#failed);
     } finally {
       current = null;

@@ -5,6 +5,7 @@
 import { hash } from "node:crypto";
 import { mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
+import { pathToFileURL } from "node:url";
 import { runInThisContext } from "node:vm";
 import { threadId } from "node:worker_threads";
 import { simple } from "acorn-walk";
@@ -13,6 +14,8 @@ import { type Edited, Edits } from "../../loader/edits.ts";
 import { type Binding, Links } from "../../loader/links.ts";
 import { hasTopLevelAwait, readSource, readText, type Source } from "../../loader/source.ts";
 import { globalNames } from "../builtins/globals.ts";
+import { importsOfConstant } from "./constant-files.ts";
+import { programFolder } from "../../../base/program-folder.ts";
 
 export type Exports = Record<string, unknown>;
 
@@ -26,12 +29,17 @@ export interface FileHost {
   commonJs(body: (...parameters: unknown[]) => void): void;
 }
 
-/** Returns a promise if the file has a top-level `await`. */
-export type FileBody = (host: FileHost, globals: object) => Promise<void> | undefined;
+export interface Compiled {
+  /** Returns a promise if the file has a top-level `await`. */
+  readonly body: (host: FileHost, globals: object) => Promise<void> | undefined;
+  /** See `constant-files.ts`. */
+  readonly importsOfConstant?: readonly string[] | null;
+}
 
-const parameters = `($patina,{${globalNames.join()}})`;
+const opening = `({body:($patina,{${globalNames.join()}})=>`;
+const coreFolder = pathToFileURL(join(programFolder, "core/")).href;
 
-/** The code of a `FileBody`. Every line stays where it is. */
+/** The code of a `Compiled`. Every line stays where it is. */
 export function rewrite(source: Source): Edited {
   const edits = new Edits(source.text);
   if (source.text.startsWith("#!")) edits.replace({ start: 0, end: 2 }, "//");
@@ -44,7 +52,7 @@ export function rewrite(source: Source): Edited {
   });
   if (source.format === "commonjs") {
     const wrapper = "function(exports,require,module,__filename,__dirname){";
-    return edits.apply(`${parameters}=>$patina.commonJs(${wrapper}`, "\n})");
+    return edits.apply(`${opening}$patina.commonJs(${wrapper}`, "\n})})");
   }
   const links = new Links(source, edits, (specifier) => specifier);
   const locals = [...links.exports].filter(
@@ -55,12 +63,14 @@ export function rewrite(source: Source): Edited {
     ([, local]) => source.scopes[0].set.get(local)?.defs[0]?.type === "FunctionName",
   );
   const head = [
-    `${parameters}=>(${hasTopLevelAwait(source) ? "async " : ""}function(){"use strict";`,
+    `${opening}(${hasTopLevelAwait(source) ? "async " : ""}function(){"use strict";`,
     links.imports.size > 0 ? `var ${[...links.imports.keys()].join()};` : "",
     exportCode(hoisted),
     ...Array.from(links.requested, (specifier) => linkCode(links, specifier)),
   ];
-  return edits.apply(head.join(""), `\n;${exportCode(locals)}})()`);
+  const taken = importsOfConstant(source, links, source.url.startsWith(coreFolder));
+  const tail = `\n;${exportCode(locals)}})(),importsOfConstant:${JSON.stringify(taken)}})`;
+  return edits.apply(head.join(""), tail);
 }
 
 function exportCode(entries: readonly (readonly [name: string, value: string])[]): string {
@@ -86,17 +96,24 @@ function linkCode({ imports, exports, stars }: Links, specifier: string): string
 /** Names a compiled file in stack traces and in V8's coverage, apart from the one that Node.js may have loaded. */
 export const compiledSuffix = "?simulated";
 
-export function compile(url: string): FileBody {
+export function compile(url: string): Compiled {
   return runInThisContext(cachedCode(url), { filename: url + compiledSuffix });
 }
 
 let compilerHash: string | undefined;
 
+/** What decides the compiled code. In the package, all of it is in one file. */
+function compilerText(): string {
+  const others = ["./constant-files.ts", "../../loader/links.ts", "../../loader/edits.ts"];
+  const paths = import.meta.url.endsWith(".ts") ? ["", ...others] : [""];
+  return opening + paths.map((path) => readText(new URL(path, import.meta.url).href)).join();
+}
+
 /** Parsing all of a node takes far longer than a run. */
 function cachedCode(url: string): string {
   const folder = compileCacheFolder({});
   if (folder === undefined) return rewrite(readSource(url)).code;
-  compilerHash ??= hash("sha1", readText(import.meta.url) + parameters);
+  compilerHash ??= hash("sha1", compilerText());
   const path = join(folder, "simulated", hash("sha1", compilerHash + readText(url)));
   try {
     return readFileSync(path, "utf8");

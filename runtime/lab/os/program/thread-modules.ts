@@ -1,62 +1,34 @@
-/** The files that one simulated thread has evaluated. As with real threads, no variable is shared with another. */
-import { createRequire, isBuiltin } from "node:module";
-import { dirname } from "node:path";
-import { fileURLToPath, pathToFileURL } from "node:url";
-import { ownEntry } from "../../../engine/config/user-module.ts";
+/**
+ * The files that one simulated thread has evaluated. As with real threads, no variable is shared with another. A file
+ * without state is evaluated only once, and its imports are pointed at a thread's own files whenever that thread runs.
+ */
+import { createRequire } from "node:module";
+import { pathToFileURL } from "node:url";
 import { cached } from "../../loader/program.ts";
 import { globals } from "../builtins/globals.ts";
-import { copiedPackages, packageOf, replacedModules, sharedModules } from "../builtins/modules.ts";
+import { packageOf, replacedModules, sharedModules } from "../builtins/modules.ts";
 import { processOf } from "../builtins/process.ts";
 import { notSimulated } from "../kernel/errors.ts";
 import type { Thread } from "../kernel/thread.ts";
-import { compile, type Exports, type FileBody, type FileHost } from "./compile.ts";
+import type { Exports, FileHost } from "./compile.ts";
+import { fileAt, ofThread, ProgramFile } from "./files.ts";
 
-/** A file, as all threads know it. */
-interface ProgramFile {
-  readonly url: string;
-  readonly meta: { readonly url: string; readonly filename: string; readonly dirname: string };
-  readonly body: FileBody;
-  /** By specifier. Null stands for what is not evaluated for each thread. */
-  readonly imports: Map<string, ProgramFile | null>;
-}
+type Bind = (exports: Exports) => void;
 
 interface Evaluation {
   readonly exports: Exports;
+  /** Its imports. */
+  readonly links: [specifier: string, bind: Bind][];
   /** The `module` of a CommonJS file. */
   commonJs?: { exports: unknown };
   /** While the file is evaluated: the importers in a cycle with it. */
-  waiting: ((exports: Exports) => void)[] | null;
+  waiting: Bind[] | null;
   done?: Promise<void> | undefined;
 }
 
-const programFiles = new Map<string, ProgramFile>();
+const constants = new WeakMap<ProgramFile, Evaluation>();
 const sharedValues = new Map<string, unknown>();
 const namespaces = new WeakMap<object, Exports>();
-
-function fileAt(url: string): ProgramFile {
-  return cached(programFiles, url, () => {
-    const filename = fileURLToPath(url);
-    const meta = { url, filename, dirname: dirname(filename) };
-    return { url, meta, body: compile(url), imports: new Map() };
-  });
-}
-
-function resolve(parent: string, specifier: string): ProgramFile | null {
-  if (isBuiltin(specifier) || specifier.endsWith(".json")) return null;
-  const isCopied =
-    /^[./]/.test(specifier) ||
-    copiedPackages.has(packageOf(specifier)) ||
-    (isOfPackage(parent) && !sharedModules.has(packageOf(specifier)));
-  const own = ownEntry(specifier);
-  if (own === null && !isCopied) return null;
-  return fileAt(own ?? pathToFileURL(createRequire(parent).resolve(specifier)).href);
-}
-
-/** Whether the file belongs to a dependency. Patina itself may be installed among them. */
-function isOfPackage(url: string): boolean {
-  const folderOf = (file: string): unknown => /^.*\/node_modules\/[^/]+/.exec(file)?.[0];
-  return folderOf(url) !== undefined && folderOf(url) !== folderOf(import.meta.url);
-}
 
 function namespaceOf(value: object): Exports {
   if (!namespaces.has(value)) namespaces.set(value, { default: value, ...value });
@@ -64,19 +36,26 @@ function namespaceOf(value: object): Exports {
 }
 
 export class ThreadModules {
+  /** Those of the thread that runs. */
+  static #entered: ThreadModules;
+
   readonly #thread: Thread;
+  readonly #sharesFiles: boolean;
   readonly #globals: object;
   readonly #own: Readonly<Record<string, object>>;
   readonly #evaluations = new Map<ProgramFile, Evaluation>();
+  /** The imports of shared files that lead to this thread's own. */
+  readonly #bindings: (() => void)[] = [];
 
-  /** @param worker `parentPort` and `workerData`, unless it is the main thread */
-  constructor(thread: Thread, worker?: object) {
+  /** Call in a turn of the thread. @param worker `parentPort` and `workerData`, unless it is the main thread */
+  constructor(thread: Thread, sharesFiles: boolean, worker?: object) {
     const process = processOf(thread, (name) => this.#external(import.meta.url, name));
     const own = { ...globals, process };
     const scope = new Proxy(own, {
       get: (target, key) => Reflect.get(key in target ? target : globalThis, key),
     });
     this.#thread = thread;
+    this.#sharesFiles = sharesFiles;
     this.#globals = { ...own, globalThis: scope };
     this.#own = {
       process,
@@ -87,13 +66,11 @@ export class ThreadModules {
         registerHooks: () => ({ deregister() {} }),
       },
     };
+    thread.beforeTurn = () => this.#enter();
+    this.#enter();
   }
 
-  import(url: string): Promise<Exports> {
-    return this.#import(fileAt(url));
-  }
-
-  async #import(file: ProgramFile): Promise<Exports> {
+  async import(file: ProgramFile): Promise<Exports> {
     // The importer goes on first.
     await Promise.resolve();
     const { exports, done } = this.#evaluate(file);
@@ -101,45 +78,69 @@ export class ThreadModules {
     return exports;
   }
 
+  #enter(): void {
+    if (ThreadModules.#entered === this) return;
+    ThreadModules.#entered = this;
+    for (const bind of this.#bindings) bind();
+  }
+
+  #isShared(file: ProgramFile): boolean {
+    return this.#sharesFiles && file.isConstant;
+  }
+
   #evaluate(file: ProgramFile): Evaluation {
     const known = this.#evaluations.get(file);
     if (known !== undefined) return known;
-    const evaluation: Evaluation = { exports: Object.create(null), waiting: [] };
+    const shared = this.#isShared(file) ? constants.get(file) : undefined;
+    if (shared === undefined) return this.#run(file);
+    this.#evaluations.set(file, shared);
+    for (const [specifier, bind] of shared.links) this.#link(file, specifier, bind);
+    return shared;
+  }
+
+  #run(file: ProgramFile): Evaluation {
+    const evaluation: Evaluation = { exports: {}, links: [], waiting: [] };
+    const scope = this.#isShared(file) ? globals : this.#globals;
     this.#evaluations.set(file, evaluation);
     try {
-      evaluation.done = file.body(this.#hostOf(file, evaluation), this.#globals);
+      evaluation.done = file.compiled.body(ThreadModules.#hostOf(file, evaluation), scope);
     } catch (error) {
       this.#evaluations.delete(file);
       throw error;
     }
     for (const bind of evaluation.waiting ?? []) bind(evaluation.exports);
     evaluation.waiting = null;
+    if (this.#isShared(file)) constants.set(file, evaluation);
     return evaluation;
   }
 
-  #hostOf({ url, meta, imports }: ProgramFile, evaluation: Evaluation): FileHost {
-    const find = (name: string): ProgramFile | null => {
-      if (!imports.has(name)) imports.set(name, resolve(url, name));
-      return imports.get(name) ?? null;
-    };
-    const external = (name: string): Exports => namespaceOf(this.#external(url, name) as object);
+  #link(importer: ProgramFile, specifier: string, bind: Bind): void {
+    const file = importer.find(specifier);
+    const evaluation = file && this.#evaluate(file);
+    const exports = evaluation?.exports ?? this.#namespace(importer, specifier);
+    evaluation?.waiting?.push(bind);
+    bind(exports);
+    const isOwn = file === null ? ofThread.test(specifier) : !file.isConstant;
+    if (isOwn && this.#isShared(importer)) this.#bindings.push(bind.bind(null, exports));
+  }
+
+  /** Static, since a shared file outlives the thread that has evaluated it. */
+  static #hostOf(file: ProgramFile, evaluation: Evaluation): FileHost {
+    const { meta } = file;
     return {
       meta,
       export: (exports) => void Object.assign(evaluation.exports, exports),
-      import: async (name) => {
-        const file = find(name);
-        return file === null ? external(name) : await this.#import(file);
+      async import(specifier) {
+        const [modules, found] = [ThreadModules.#entered, file.find(specifier)];
+        return found === null ? modules.#namespace(file, specifier) : await modules.import(found);
       },
-      link: (name, bind) => {
-        const file = find(name);
-        if (file === null) return bind(external(name));
-        const { exports, waiting } = this.#evaluate(file);
-        waiting?.push(bind);
-        bind(exports);
+      link(specifier, bind) {
+        evaluation.links.push([specifier, bind]);
+        ThreadModules.#entered.#link(file, specifier, bind);
       },
-      commonJs: (body) => {
+      commonJs(body) {
         const module = { exports: {} };
-        const require = (name: string): unknown => this.#require(url, name, find(name));
+        const require = (name: string): unknown => ThreadModules.#entered.#require(file, name);
         evaluation.commonJs = module;
         body.call(module.exports, module.exports, require, module, meta.filename, meta.dirname);
         Object.assign(evaluation.exports, module.exports, { default: module.exports });
@@ -149,20 +150,24 @@ export class ThreadModules {
 
   /** @param from the URL of one of the program's files, or the path of a user's file on the simulated disk */
   #requireFrom(from: string): (specifier: string) => unknown {
-    if (from.startsWith("file:")) return (name) => this.#require(from, name, resolve(from, name));
-    return (path) => {
-      const { href } = pathToFileURL(this.#thread.machine.disk.realPath(path));
-      const file = fileAt(href);
-      // It may change before the next start.
-      programFiles.delete(href);
-      return this.#require(href, path, file);
-    };
+    if (from.startsWith("file:")) return (specifier) => this.#require(fileAt(from), specifier);
+    // A user's file is read anew, since it may have changed since the last start.
+    const { disk } = this.#thread.machine;
+    return (path) => this.#required(new ProgramFile(pathToFileURL(disk.realPath(path)).href));
   }
 
-  #require(parent: string, specifier: string, file: ProgramFile | null): unknown {
-    if (file === null) return this.#external(parent, specifier);
+  #require(importer: ProgramFile, specifier: string): unknown {
+    const file = importer.find(specifier);
+    return file === null ? this.#external(importer.meta.url, specifier) : this.#required(file);
+  }
+
+  #required(file: ProgramFile): unknown {
     const { commonJs, exports } = this.#evaluate(file);
     return commonJs === undefined ? exports : commonJs.exports;
+  }
+
+  #namespace(importer: ProgramFile, specifier: string): Exports {
+    return namespaceOf(this.#external(importer.meta.url, specifier) as object);
   }
 
   #external(parent: string, specifier: string): unknown {

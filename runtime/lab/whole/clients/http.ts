@@ -16,6 +16,8 @@ export interface HttpOptions {
   readonly line?: (line: string) => void;
 }
 
+const errorPattern = /"error":"((?:[^"\\]|\\.)*)"/;
+
 export class HttpAnswer {
   /** 0 if no complete response came. `text` then has the system's error code, or "timeout". */
   readonly status: number;
@@ -30,6 +32,14 @@ export class HttpAnswer {
 
   get json(): Any {
     return JSON.parse(this.text);
+  }
+
+  /** @throws Error unless the status is 200 */
+  required(): this {
+    if (this.status === 200) return this;
+    throw new Error(
+      `${this.status || "no answer:"} ${errorPattern.exec(this.text)?.[1] ?? this.text.trim()}`,
+    );
   }
 
   toString(): string {

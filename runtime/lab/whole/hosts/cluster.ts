@@ -82,8 +82,9 @@ export class WholeCluster {
   async ready(host: WholeHost, withinMs?: number): Promise<void> {
     const isOver = async (): Promise<boolean> => !host.isRunning || (await host.isReady());
     if ((await within(withinMs ?? 120_000, isOver)) && host.isRunning) return;
-    const end = host.log.trim().split("\n").slice(-3).join("\n");
-    throw new Error(`${host.name} ${host.isRunning ? "is not ready" : "has exited"}: ${end}`);
+    throw new Error(
+      `${host.name} ${host.isRunning ? "is not ready" : "has exited"}: ${host.lastWords}`,
+    );
   }
 }
 

@@ -42,6 +42,8 @@ export class WholeHost {
   args: readonly string[] = [];
   /** All that the agent and its children have printed. */
   log = "";
+  /** Hears of each addition to `log`. */
+  logged: (text: string) => void = () => {};
   readonly #simulation: Simulation;
   #agent: Process | null = null;
   #token: string | null = null;
@@ -79,6 +81,11 @@ export class WholeHost {
     return (this.#token ??= existsSync(disk.realPath(path)) ? disk.read(path).trim() : null);
   }
 
+  /** The last line of the log. */
+  get lastWords(): string {
+    return this.log.trim().split("\n").at(-1) ?? "";
+  }
+
   /** A running child of the agent. */
   child(part: "writer" | "readers" | "live"): Process | undefined {
     return this.machine.processes
@@ -90,7 +97,10 @@ export class WholeHost {
   start(): Process {
     this.machine.powerOn();
     this.#token = null;
-    this.#agent = this.#spawn(["agent", ...this.args], (_descriptor, text) => (this.log += text));
+    this.#agent = this.#spawn(["agent", ...this.args], (_descriptor, text) => {
+      this.log += text;
+      this.logged(text);
+    });
     return this.#agent;
   }
 
@@ -131,9 +141,7 @@ export class WholeHost {
 
   /** The answer of `/v1/status`. @throws Error if there is none */
   async status(): Promise<Any> {
-    const answer = await this.api.get("/v1/status", { timeoutMs: 10_000 });
-    if (answer.status !== 200) throw new Error(answer.toString());
-    return answer.json;
+    return (await this.api.get("/v1/status", { timeoutMs: 10_000 })).required().json;
   }
 
   async problems(): Promise<NodeProblem[]> {

@@ -1,0 +1,30 @@
+/** Something that a client does again and again, and how it is going. */
+import { sleep } from "../../os/builtins/timers.ts";
+import { running } from "../../os/kernel/thread.ts";
+
+const patienceUs = 2_000_000;
+
+export class Attempts {
+  #error: string | null = null;
+  #beganUs = Infinity;
+
+  /** Why the last attempt failed, or that the present one takes long; null if all is well. */
+  get trouble(): string | null {
+    return this.#error ?? (running().nowUs - this.#beganUs > patienceUs ? "no answer" : null);
+  }
+
+  /** @param attempt fails by throwing */
+  async repeat(everyMs: number, signal: AbortSignal, attempt: () => Promise<void>): Promise<void> {
+    const { rng } = running();
+    await sleep(rng.below(everyMs));
+    while (!signal.aborted) {
+      this.#beganUs = running().nowUs;
+      this.#error = await attempt().then(
+        () => null,
+        (error: Error) => error.message,
+      );
+      this.#beganUs = Infinity;
+      await sleep(everyMs * (0.75 + rng.unit() / 2));
+    }
+  }
+}

@@ -1,0 +1,138 @@
+/** Compares what one host's clients see with what is really so, while the faults last. */
+import type { ProblemCode } from "../../../engine/observe/problem.ts";
+import type { Circumstances } from "../nodes/circumstances.ts";
+import type { HostedNode } from "../nodes/hosted-node.ts";
+import type { Deadlines } from "./deadlines.ts";
+import type { Instance } from "./instance.ts";
+import type { Records } from "./records.ts";
+import { dirtyMessage } from "./releases.ts";
+
+/** A migration that would convert rows is refused with this SQLSTATE while a member is absent. */
+const membersAbsent = "55000";
+
+/** These do not tell an operator why a node refuses writes. */
+const aboutOtherThings =
+  /^(member_|schema_files_differ|checks_critical|conflicts|writes_left_out|no_issuer|clock_off)/;
+
+export class Judges {
+  readonly #now: Circumstances;
+  readonly #deadlines: Deadlines;
+  readonly #records: Records;
+
+  constructor(now: Circumstances, deadlines: Deadlines, records: Records) {
+    this.#now = now;
+    this.#deadlines = deadlines;
+    this.#records = records;
+  }
+
+  judge(instance: Instance): void {
+    const { node } = instance;
+    instance.hasBeenReady ||= node.isReady;
+    if (!this.#now.runs(node)) return;
+    if (this.#mustServe(instance)) this.#judgeProgress(instance);
+    this.#judgeDiscovery(instance);
+    if (node.live) this.#judgeProblems(instance);
+  }
+
+  /** A node that starts or is rebuilt needs a peer with the cluster's data. */
+  #mustServe({ node, hasBeenReady }: Instance): boolean {
+    if (!this.#now.isHealthy(node)) return false;
+    return (
+      (hasBeenReady && !node.wasRebuilt) || this.#healthyAround(node).some((one) => one.isReady)
+    );
+  }
+
+  /** The healthy members that a node reaches, itself included. */
+  #healthyAround(node: HostedNode): HostedNode[] {
+    const now = this.#now;
+    return now.members.filter((other) => now.isHealthy(other) && now.reaches(node, other));
+  }
+
+  #judgeProgress({ node, lookups, writers, unmigrated }: Instance): void {
+    const [now, deadlines] = [this.#now, this.#deadlines];
+    for (const [way, { trouble }] of lookups)
+      if (trouble !== null) deadlines.wrong("reads", node, `${way} has failed: ${trouble}`, way);
+    const around = this.#healthyAround(node);
+    const { voters } = this.#records;
+    const votes = around.filter((one) => voters.includes(one.name) && one.lostDiskAfter === null);
+    const expected = [
+      ["writes", "writes to a table that nobody migrates", true],
+      ["migrated-writes", "writes to a migrated table", true],
+      // A claim of numbers needs the vote of every member.
+      ["serial-writes", "inserts with a SERIAL key", now.areAllPresent],
+      ["locks", "requests for a lock", 2 * votes.length > voters.length],
+    ] as const;
+    for (const [symptom, what, isExpected] of expected) {
+      const { trouble } = writers[symptom];
+      if (isExpected && trouble !== null)
+        deadlines.wrong(symptom, node, `${what} have failed: ${trouble}`);
+    }
+    if (unmigrated === null || unmigrated === dirtyMessage) return;
+    const isRefused = unmigrated.startsWith(membersAbsent) && around.length < now.members.length;
+    if (2 * around.length > now.members.length && !isRefused)
+      deadlines.wrong("migration", node, `the migration tool has failed: ${unmigrated}`);
+  }
+
+  #judgeDiscovery({ node, lookups }: Instance): void {
+    const now = this.#now;
+    // A node that is not ready, or cannot store, says so: its answers may be old.
+    if (!node.isReady || now.has("full-disk", node)) return;
+    for (const other of now.members) {
+      const symptom = this.#wrongAbout(other, node);
+      if (symptom === null) continue;
+      for (const [way, { trouble, offered }] of lookups) {
+        const isOffered = offered.includes(other.host.machine.ip);
+        if (trouble !== null || isOffered === (symptom === "healthy-service")) continue;
+        const text = {
+          "dead-host": `offered the instance on ${other.name}, whose node does not run`,
+          "dead-service": `offered the instance on ${other.name}, which is down`,
+          "healthy-service": `left out the instance on ${other.name}, which is healthy`,
+        }[symptom];
+        this.#deadlines.wrong(symptom, node, `${way} has ${text}`, `${way} ${other.n}`);
+      }
+    }
+  }
+
+  /** The mistake that `asked` could make about the instance on `other`; null if either answer is right. */
+  #wrongAbout(other: HostedNode, asked: HostedNode) {
+    const now = this.#now;
+    if (other.life !== "running") return "dead-host";
+    if (!now.reaches(asked, other)) return null;
+    if (now.has("service-down", other)) return "dead-service";
+    return now.isHealthy(other) && other.isReady && now.isHealthy(asked) ? "healthy-service" : null;
+  }
+
+  #judgeProblems({ node, problems, status, writers }: Instance): void {
+    const listed = status.trouble === null ? problems : [];
+    const refusal = writers.writes.trouble ?? writers["migrated-writes"].trouble;
+    if (refusal !== null && listed.every(({ code }) => aboutOtherThings.test(code))) {
+      const silence = status.trouble === null ? "no problem is listed" : "there is no status";
+      this.#deadlines.wrong("unreported", node, `writes have failed and ${silence}: ${refusal}`);
+    }
+    const now = this.#now;
+    if (!now.areAllPresent || now.inForce.some(({ kind }) => kind !== "load")) return;
+    for (const { code, message } of listed)
+      if (!this.#needsOperator(code as ProblemCode))
+        this.#deadlines.wrong(
+          "groundless",
+          node,
+          `a healthy cluster has listed ${code}: ${message}`,
+          code,
+        );
+  }
+
+  /** Whether something has happened after which this problem stays until an operator acts. */
+  #needsOperator(code: ProblemCode): boolean {
+    const now = this.#now;
+    const hasLostHost = now.nodes.some((one) => one.isRemoved || one.lostDiskAfter !== null);
+    const causes: Partial<Record<ProblemCode, boolean>> = {
+      schema_files_differ: now.hasHad("release") || now.hasHad("operator"),
+      writes_left_out: now.hasHad("release") || now.nodes.some(({ wasRebuilt }) => wasRebuilt),
+      conflicts: now.hasHad("load"),
+      authority_changing: now.hasHad("operator"),
+      voters_degraded: hasLostHost,
+      no_leader: hasLostHost,
+    };
+    return causes[code] === true;
+  }
+}

@@ -1,0 +1,205 @@
+/**
+ * What an operator does with the command line. Under faults any command may be refused, and the task then ends. What a
+ * command has reported as done must hold.
+ */
+import { pick } from "../../../../sim/kernel/rng.ts";
+import type { Variant } from "../../../../sim/scenario/host-faults.ts";
+import { sleep } from "../../os/builtins/timers.ts";
+import { running } from "../../os/kernel/thread.ts";
+import { within } from "../hosts/cluster.ts";
+import type { Circumstances } from "../nodes/circumstances.ts";
+import type { HostedNode } from "../nodes/hosted-node.ts";
+import type { Records } from "./records.ts";
+
+const effectWithinMs = 40_000;
+/** The exit code of `patina` for a command line that it does not understand. */
+const usageError = 2;
+
+class Refusal extends Error {}
+
+/** Each is added to the schema, filled, changed and undone. */
+const reports = [
+  ["(id INTEGER PRIMARY KEY, body TEXT)", "(id INTEGER PRIMARY KEY, body TEXT, seen INTEGER MAX)"],
+  ["(id INTEGER PRIMARY KEY, body TEXT)", "(id INTEGER PRIMARY KEY, body TEXT UNIQUE)"],
+  [
+    "(id INTEGER PRIMARY KEY, body TEXT)",
+    "(id INTEGER PRIMARY KEY, body INTEGER CHECK (body > 1))",
+  ],
+  [
+    "(id INTEGER PRIMARY KEY, body TEXT)",
+    "(id INTEGER PRIMARY KEY, note TEXT /* patina: was body */)",
+  ],
+  [
+    "(id INTEGER PRIMARY KEY, body TEXT)",
+    "(id INTEGER NOT NULL, body TEXT NOT NULL, PRIMARY KEY (body, id))",
+  ],
+  [
+    "(id INTEGER PRIMARY KEY, body TEXT, account INTEGER REFERENCES accounts)",
+    "(id INTEGER PRIMARY KEY)",
+  ],
+  [
+    "/* patina: regional */ (id INTEGER PRIMARY KEY, body TEXT)",
+    "/* patina: regional */ (id INTEGER PRIMARY KEY)",
+  ],
+] as const;
+
+export class Operator implements Record<Variant<"operator">, (node: HostedNode) => Promise<void>> {
+  /** How many tasks have not ended. */
+  busy = 0;
+  readonly #now: Circumstances;
+  readonly #records: Records;
+  #tasks = 0;
+
+  constructor(now: Circumstances, records: Records) {
+    this.#now = now;
+    this.#records = records;
+  }
+
+  async carryOut(task: Variant<"operator">, node: HostedNode): Promise<void> {
+    this.busy++;
+    this.#tasks++;
+    try {
+      await this[task](node);
+    } catch (error) {
+      if (!(error instanceof Refusal)) throw error;
+    } finally {
+      this.busy--;
+    }
+  }
+
+  async inspect(node: HostedNode): Promise<void> {
+    for (const path of ["/metrics", "/v1/health", "/v1/tables", "/v1/members"])
+      await node.host.api.get(path);
+    const commands = ["doctor", "status", "sync-state", "subs", "reload", "config check"];
+    await this.#run(node, pick(running().rng, commands));
+  }
+
+  async voters(node: HostedNode): Promise<void> {
+    const names = this.#now.members.slice(0, 3).map(({ name }) => name);
+    await this.#run(node, `agreement init ${names.join(" ")} --prefix locks/`);
+    this.#records.voters = names;
+  }
+
+  async token(): Promise<void> {
+    const name = `reader-${this.#tasks}`;
+    const token = await this.#run(this.#issuer, `token create ${name} --cluster --read items`);
+    const options = { headers: { authorization: `Bearer ${token}` }, timeoutMs: 2000 };
+    const accepts = async ({ host }: HostedNode): Promise<boolean> =>
+      (await host.api.post("/v1/queries", "SELECT id FROM items", options)).status !== 401;
+    await this.#expectOfAll("token", "refuses a new token of the cluster", accepts);
+    await this.#run(this.#issuer, `token revoke ${name} --cluster`);
+    await this.#expectOfAll(
+      "token",
+      "accepts a revoked token",
+      async (one) => !(await accepts(one)),
+    );
+  }
+
+  async authority(): Promise<void> {
+    await this.#run(this.#issuer, "tls replace-authority");
+  }
+
+  async backup(node: HostedNode): Promise<void> {
+    node.host.machine.disk.makeFolder("/var/backups");
+    const target = pick(running().rng, ["/var/backups/", `/var/backups/${this.#tasks}.db`]);
+    await this.#run(node, `backup ${target}`);
+    await this.#run(node, `backup verify ${target}`);
+  }
+
+  async schema(node: HostedNode): Promise<void> {
+    const table = `report_${this.#tasks}`;
+    for (const [i, definition] of pick(running().rng, reports).entries()) {
+      // An operator who applied old files would undo a release.
+      if (this.#now.bridge.world.scenario.faults.some(({ kind }) => kind === "release") && i > 0)
+        return;
+      const current = await this.#run(node, "schema show");
+      const others = current.replace(new RegExp(`CREATE TABLE "?${table}\\b[^;]*;`), "");
+      node.host.machine.disk.write(
+        `/tmp/${table}.sql`,
+        `${others}\nCREATE TABLE ${table} ${definition};`,
+      );
+      await this.#run(node, `schema apply /tmp/${table}.sql${i > 0 ? " --allow-destructive" : ""}`);
+      await sleep(1000);
+      for (const { host, n } of this.#now.members)
+        void host.write([`INSERT INTO ${table} (body) VALUES ('${n}'), ('1')`], "?timeout=5");
+    }
+    await this.#run(node, "schema undo");
+  }
+
+  async canary(node: HostedNode): Promise<void> {
+    await this.#run(node, "canary start events --release-after 3s");
+    await sleep(5000);
+    await this.#run(node, "canary stop events");
+  }
+
+  /** Deletes enough rows for a purge. A host that joins afterwards is rebuilt from a snapshot. */
+  async purge({ host }: HostedNode): Promise<void> {
+    const numbers = "WITH RECURSIVE s(i) AS (SELECT 100 UNION ALL SELECT i + 1 FROM s LIMIT 1200)";
+    await host.write([`INSERT INTO accounts (id) ${numbers} SELECT i FROM s`], "?timeout=5");
+    await host.write(["DELETE FROM accounts WHERE id >= 100"], "?timeout=5");
+  }
+
+  async leave(node: HostedNode): Promise<void> {
+    await this.#remove(node, () => this.#run(node, "leave"));
+  }
+
+  async revoke(node: HostedNode): Promise<void> {
+    await this.#remove(node, () => this.#run(this.#issuer, `members revoke ${node.name}`));
+    await sleep(5000);
+    const id = `revoked ${node.name}`;
+    await node.host.write([`INSERT INTO events (id) VALUES ('${id}')`], "", { timeoutMs: 2000 });
+    await sleep(2000);
+    const { world } = this.#now.bridge;
+    this.#now.bridge.inWorld(() => {
+      world.agreement.gone(node);
+      world.stop(node);
+    });
+    const lacksRow = async ({ host }: HostedNode): Promise<boolean> =>
+      (await host.rows(`SELECT 1 FROM events WHERE id = '${id}'`).catch(() => [])).length === 0;
+    await this.#expectOfAll("revocation", `holds a later write of ${node.name}`, lacksRow);
+  }
+
+  get #issuer(): HostedNode {
+    return this.#now.nodes[0] as HostedNode;
+  }
+
+  async #remove(node: HostedNode, command: () => Promise<string>): Promise<void> {
+    if (node === this.#issuer || node.isRemoved || this.#now.members.length < 3)
+      throw new Refusal();
+    node.isRemoved = true;
+    try {
+      await command();
+    } catch (error) {
+      node.isRemoved = node.life === "left";
+      throw error;
+    }
+  }
+
+  /** @returns what the command prints @throws Refusal */
+  async #run(node: HostedNode, command: string): Promise<string> {
+    const { n, name, host, life } = node;
+    if (life !== "running") throw new Refusal();
+    const { code, stdout, stderr } = await host.run(...command.split(" "));
+    const outcome = code === 0 ? "" : `: exit code ${code}: ${stderr.trim().split("\n")[0]}`;
+    this.#now.bridge.note(n, `the operator on ${name}`, `patina ${command}${outcome}`);
+    if (code === usageError && /unknown|missing required/.test(stderr)) throw new Error(stderr);
+    if (code !== 0) throw new Refusal();
+    return stdout.trim();
+  }
+
+  /** Requires something, in time, of each healthy member that reaches the issuer. */
+  async #expectOfAll(
+    kind: string,
+    otherwise: string,
+    holds: (node: HostedNode) => Promise<boolean>,
+  ): Promise<void> {
+    const [now, issuer] = [this.#now, this.#issuer];
+    for (const node of now.members) {
+      const isExcused = (): boolean =>
+        !now.isHealthy(node) || !now.isHealthy(issuer) || !now.reaches(issuer, node);
+      if (await within(effectWithinMs, () => isExcused() || holds(node))) continue;
+      const text = `after ${effectWithinMs / 1000} s, the node ${otherwise}`;
+      now.bridge.inWorld(() => now.report("operations", kind, node, text));
+    }
+  }
+}

@@ -1,0 +1,50 @@
+/** Asks a host's node where the service runs, in all the ways that a proxy might. */
+import { LiveRows } from "../clients/live-rows.ts";
+import type { WholeHost } from "../hosts/host.ts";
+import { Attempts } from "./attempts.ts";
+
+const routes = "SELECT address FROM catalog_health WHERE service = 'web' AND state <> 'critical'";
+const everyMs = 2000;
+const options = { timeoutMs: 5000 };
+
+/** One way to ask. */
+export class Lookup extends Attempts {
+  /** The addresses in the last answer. */
+  offered: readonly string[] = [];
+}
+
+/** Asks until the signal is aborted. @returns the lookups by name */
+export function startProxy(host: WholeHost, signal: AbortSignal): Map<string, Lookup> {
+  let live: LiveRows | null = null;
+  let whyEnded = "no rows yet";
+  const ways: Record<string, () => Promise<readonly string[]>> = {
+    SQL: async () => (await host.rows(routes, options)).flat(),
+    async DNS() {
+      const { code, addresses } = await host.dig("web.service.consul");
+      if (code !== "NOERROR" && code !== "NXDOMAIN") throw new Error(code);
+      return addresses;
+    },
+    async "Consul's API"() {
+      const answer = await host.consul.get("/v1/health/service/web?passing", options);
+      const entries = answer.required().json as { Node: { Address: string } }[];
+      return entries.map(({ Node }) => Node.Address);
+    },
+    "a live query"() {
+      if (live === null) {
+        live = new LiveRows(host.api, routes, signal);
+        void live.ended.then((answer) => ([live, whyEnded] = [null, answer.toString()]));
+      }
+      const { rows } = live;
+      return rows === null ? Promise.reject(new Error(whyEnded)) : Promise.resolve(rows.flat());
+    },
+  };
+  const lookups = new Map<string, Lookup>();
+  for (const [name, ask] of Object.entries(ways)) {
+    const lookup = new Lookup();
+    lookups.set(name, lookup);
+    void lookup.repeat(everyMs, signal, async () => {
+      lookup.offered = await ask();
+    });
+  }
+  return lookups;
+}

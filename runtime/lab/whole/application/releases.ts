@@ -1,0 +1,69 @@
+/** The application's migrations, and the tool that each host runs at every boot and for every release. */
+import type { Variant } from "../../../../sim/scenario/host-faults.ts";
+import type { Scenario } from "../../../../sim/scenario/scenario.ts";
+import { sleep } from "../../os/builtins/timers.ts";
+import { running } from "../../os/kernel/thread.ts";
+import type { PgSession } from "../clients/postgres.ts";
+
+export type ToolOptions = NonNullable<Scenario["application"]>;
+
+export interface Release {
+  readonly name: string;
+  readonly variant: Variant<"release">;
+}
+
+/** The statements of each kind of migration. `run` is different each time that a tool sends them. */
+const statements: Record<Release["variant"], (name: string, run: string) => string[]> = {
+  "add-column": (name) => [`ALTER TABLE items ADD COLUMN ${name} text`],
+  "two-tables": (name) => [
+    `ALTER TABLE items ADD COLUMN ${name} text`,
+    `CREATE INDEX ${name} ON roles (name)`,
+  ],
+  "type-change": () => ["ALTER TABLE items ALTER price TYPE bigint USING price * 10"],
+  backfill: () => ["UPDATE items SET price = price * 10"],
+  "seed-row": (name, run) => [`INSERT INTO roles (id, name) VALUES ('${run}', '${name}')`],
+  "new-table": (name) => [`CREATE TABLE ${name} (number bigserial PRIMARY KEY, id text)`],
+};
+
+export function multipliesPrices({ variant }: Release): boolean {
+  return variant === "type-change" || variant === "backfill";
+}
+
+/** golang-migrate has marked a migration as begun, and failed. It does nothing more until a person has looked. */
+export const dirtyMessage = "the database is dirty";
+
+/**
+ * Reads the history, plans for a moment, and runs what is missing.
+ * @param ran is told of each migration that it has run
+ * @throws Error at the first statement that fails
+ */
+export async function migrate(
+  session: PgSession,
+  releases: readonly Release[],
+  { tool, allowAbsent }: ToolOptions,
+  ran: (release: Release) => void,
+): Promise<void> {
+  const { rng } = running();
+  if (allowAbsent) await session.query("SET patina.allow_absent = on");
+  if (tool === "golang-migrate") await session.query("SELECT pg_advisory_lock(1486364155)");
+  const history = await session.query("SELECT name, dirty FROM schema_migrations");
+  if (history.some(([, dirty]) => dirty === "1")) throw new Error(dirtyMessage);
+  for (const release of releases) {
+    if (history.some(([name]) => name === release.name)) continue;
+    await sleep(rng.below(1000));
+    for (const sql of scriptOf(release, tool, rng.uint32().toString(36))) {
+      await session.query(sql);
+      await sleep(50 + rng.below(300));
+    }
+    ran(release);
+  }
+}
+
+function scriptOf({ name, variant }: Release, tool: ToolOptions["tool"], run: string): string[] {
+  const own = statements[variant](name, run);
+  const record = (dirty: number): string =>
+    `INSERT INTO schema_migrations (id, name, dirty) VALUES ('${run}', '${name}', ${dirty})`;
+  if (tool === "django") return ["BEGIN", ...own, record(0), "COMMIT"];
+  const clean = `UPDATE schema_migrations SET dirty = 0 WHERE id = '${run}'`;
+  return [`BEGIN; ${record(1)}; COMMIT`, own.join("; "), `BEGIN; ${clean}; COMMIT`];
+}

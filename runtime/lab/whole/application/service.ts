@@ -1,0 +1,32 @@
+/** One host's instance of the service `web`. Half of the hosts have it probed over HTTP, and the others send heartbeats. */
+import { createServer } from "../../os/builtins/net.ts";
+import { sleep } from "../../os/builtins/timers.ts";
+import type { WholeHost } from "../hosts/host.ts";
+
+const port = 80;
+const heartbeatMs = 1500;
+const probed = { http: `http://127.0.0.1:${port}/`, interval: "2s" };
+const beating = { ttl: "5s" };
+
+/** Runs until the signal is aborted. While `isUp` is false, the instance answers nobody and sends nothing. */
+export async function serve(
+  { machine, consul }: WholeHost,
+  isUp: () => boolean,
+  signal: AbortSignal,
+): Promise<void> {
+  const server = createServer((socket) => {
+    socket.on("error", () => {});
+    if (!isUp()) socket.destroy();
+    else socket.once("data", () => socket.end("HTTP/1.1 200 OK\r\ncontent-length: 0\r\n\r\n"));
+  }).listen({ machine, port });
+  signal.addEventListener("abort", () => server.close());
+  const check = machine.n % 2 === 0 ? probed : beating;
+  const instance = { name: "web", port, check: { ...check, status: "passing" } };
+  const put = async (path: string, body?: object): Promise<boolean> =>
+    (await consul.put(`/v1/agent/${path}`, body, { timeoutMs: heartbeatMs })).status === 200;
+  for (let isRegistered = false; !signal.aborted; await sleep(heartbeatMs)) {
+    if (!isUp()) continue;
+    if (!isRegistered) isRegistered = await put("service/register", instance);
+    else if (check === beating) await put("check/pass/service:web");
+  }
+}

@@ -1,0 +1,129 @@
+/** Hosts a run's nodes on simulated machines. */
+import type { Rng } from "../../../core/base/rng.ts";
+import type { Faults } from "../../../sim/faults/faults.ts";
+import type { CheckName } from "../../../sim/host/check.ts";
+import type { SimModule } from "../../../sim/module/api.ts";
+import { readStatements } from "../../../sim/module/statements.ts";
+import { sidesOf } from "../../../sim/run/sides.ts";
+import type { WholeRun } from "../../../sim/run/whole-run.ts";
+import { applicationEvents, type HostFault } from "../../../sim/scenario/host-faults.ts";
+import { ScenarioError } from "../../../sim/scenario/json-reader.ts";
+import { tablesOf } from "../../../sim/scenario/parse-schemas.ts";
+import type { SimWorld } from "../../../sim/world/world.ts";
+import type { ExitStatus } from "../os/kernel/process.ts";
+import { Simulation } from "../os/simulation.ts";
+import { Application } from "./application/application.ts";
+import { applicationTables } from "./application/schema.ts";
+import { WholeCluster } from "./hosts/cluster.ts";
+import { execute } from "./nodes/api-calls.ts";
+import { Bridge } from "./nodes/bridge.ts";
+import { Circumstances } from "./nodes/circumstances.ts";
+import { checkTables, checkWrites, whyUnsettled } from "./nodes/final-checks.ts";
+import { beginHostFault, type Lift } from "./nodes/host-faults.ts";
+import { HostedNode, type Hosting } from "./nodes/hosted-node.ts";
+import { Reports } from "./nodes/reports.ts";
+
+const foundingLimitMs = 600_000;
+/** Writes that waited for a fault commit just after its end. */
+const quietUs = 1_000_000;
+
+export class HostedRun implements WholeRun, Hosting {
+  readonly tables: readonly string[];
+  readonly bridge: Bridge;
+  readonly cluster: WholeCluster;
+  lost = 0;
+  lostWithDisk = 0;
+  readonly #schema: readonly string[];
+  readonly #now: Circumstances;
+  readonly #application: Application | undefined;
+
+  constructor(world: SimWorld, faults: Faults, rng: Rng, checks?: readonly CheckName[]) {
+    const { application, schema, profile, broadcast, nodeSettings, network } = world.scenario;
+    const { cuts, latency } = world.network;
+    const simulation = new Simulation(rng, { cuts, latency, loss: network.loss });
+    this.tables = application === undefined ? [] : applicationTables;
+    this.#schema = [...this.tables, ...schema];
+    this.bridge = new Bridge(world, simulation);
+    this.cluster = new WholeCluster(simulation, {
+      schema: this.#schema.map((sql) => `${sql}\n;\n`).join(""),
+      catalog: application !== undefined,
+      settings: { "gossip.profile": profile, "gossip.broadcast": broadcast, ...nodeSettings },
+    });
+    const now = new Circumstances(this.bridge, faults, checks);
+    this.#now = now;
+    this.#application = application && new Application(now, application, rng.fork("application"));
+    const reports = new Reports(this.bridge, now.nodes);
+    simulation.tap = (...given) => reports.tap(...given);
+    simulation.uncaught = ({ machine }, error) =>
+      this.bridge.inWorld(() => world.broke(now.nodes[machine.n] as HostedNode, error));
+    world.makeNode = (...parts) => new HostedNode(this, parts);
+  }
+
+  get isOver(): boolean {
+    return this.#application?.isOver ?? true;
+  }
+
+  get isSettled(): boolean {
+    const { kernel, disturbedUs } = this.bridge.world;
+    return kernel.nowUs >= disturbedUs + quietUs && whyUnsettled(this.#now) === null;
+  }
+
+  /** @throws ScenarioError if a node refuses its settings or schema, or the setup fails */
+  found(setup: SimModule["setup"]): void {
+    const statements = setup === undefined ? [] : readStatements(setup, "setup");
+    const prepare = async (): Promise<void> => {
+      await this.cluster.found().catch(({ message }: Error) => {
+        throw new ScenarioError("wholeNodes", `the cluster did not start: ${message}`);
+      });
+      await this.#application?.prepare();
+      if (statements.length === 0) return;
+      const { api } = (this.#now.nodes[0] as HostedNode).host;
+      const options = { wait: "all", waitTimeoutMs: 60_000 } as const;
+      const answer = await execute(api, { op: "execute", statements, options });
+      if (!answer.ok) throw new ScenarioError("setup", answer.error);
+    };
+    this.cluster.simulation.complete(prepare, foundingLimitMs);
+    this.bridge.begin();
+    this.bridge.outside(() => this.#application?.run());
+  }
+
+  booted({ n }: { readonly n: number }): void {
+    const node = this.#now.nodes[n] as HostedNode;
+    if (this.bridge.hasBegun) this.bridge.outside(() => this.#application?.boot(node));
+  }
+
+  afflict(node: HostedNode, fault: HostFault): Lift | null {
+    if (fault.kind in applicationEvents) return this.#application?.begin(node, fault) ?? null;
+    return beginHostFault(this.bridge, node.host, fault, tablesOf(this.#schema)[0]?.name ?? "");
+  }
+
+  failed(node: HostedNode, { code, signal }: ExitStatus): void {
+    const text = `the agent exited with ${code ?? signal}: ${node.host.lastWords}`;
+    this.bridge.note(node.n, node.name, text);
+    if (this.#now.isHealthy(node)) this.#now.report("no-crash", "exit", node, text);
+  }
+
+  atEnd(): void {
+    const now = this.#now;
+    const { world } = this.bridge;
+    // Nodes have started since the faults were lifted.
+    world.sides = sidesOf(world, now.inForce);
+    world.trace.hash.text(this.cluster.simulation.scheduler.fingerprint);
+    const why = whyUnsettled(now);
+    if (why !== null) return now.report("converge", "unsettled", null, why);
+    checkTables(now, tablesOf(this.#schema));
+    const { lost, lostWithDisk } = checkWrites(now);
+    this.lost = lost + (this.#application?.checkRows() ?? 0);
+    this.lostWithDisk = lostWithDisk;
+  }
+
+  halt(): void {
+    this.cluster.simulation.halt();
+  }
+
+  /** Removes the hosts' files. */
+  close(): void {
+    for (const node of this.#now.nodes) node.file.close();
+    this.cluster.simulation.close();
+  }
+}

@@ -1,0 +1,103 @@
+/** Sends the calls of a module's clients, and the writes of a scenario's workload, to a node's HTTP API. */
+import type { Value } from "../../../../core/crdt/value.ts";
+import type { Op } from "../../../../core/node/store.ts";
+import { quoteName } from "../../../../core/sql/quoting.ts";
+import type { Answer, Call, Failure, SqlParams, Success } from "../../../../sim/module/api.ts";
+import { success } from "../../../../sim/module/calls.ts";
+import { objectsOf } from "../../../../sim/module/statements.ts";
+import type { SqlRows } from "../../../../sim/store/store-factory.ts";
+import { readLine } from "../../../client/answer-lines.ts";
+import { readTransaction } from "../../../client/transaction-answer.ts";
+import { exactText } from "../../../client/wire/value-text.ts";
+import type { HttpAnswer, HttpClient } from "../clients/http.ts";
+
+export type ApiCall = Pick<Call, "op" | "statements" | "options">;
+type Statement = Call["statements"][number];
+
+interface Committed extends Pick<Success, "version" | "peers"> {
+  readonly results: readonly (Partial<SqlRows> & { readonly rows_affected: number })[];
+  readonly actor_id: string;
+}
+
+export async function execute(api: HttpClient, { statements, options }: ApiCall): Promise<Answer> {
+  const { mustChange, wait, waitTimeoutMs } = options;
+  const query = new URLSearchParams({
+    infinity: "true",
+    ...(mustChange === true && { must_change: "true" }),
+    ...(wait !== undefined && { wait: String(wait) }),
+    ...(waitTimeoutMs !== undefined && { wait_timeout: String(waitTimeoutMs / 1000) }),
+  });
+  const body = `[${statements.map(statementText).join()}]`;
+  const answer = await api.send("POST", `/v1/transactions?${query.toString()}`, body);
+  const { status } = answer;
+  if (status !== 200 && status !== 202) return failureOf(answer);
+  const committed = readTransaction(answer.text, (value) => value) as Committed;
+  const { actor_id: actor, version, peers } = committed;
+  const results = committed.results.map(({ columns = [], rows = [], rows_affected }) => ({
+    rows: objectsOf({ columns, rows }),
+    rowsAffected: rows_affected,
+  }));
+  return { ...success(results, actor, version), status, ...(peers && { peers }) };
+}
+
+/** @param actor that of the node */
+export async function query(api: HttpClient, call: ApiCall, actor: string): Promise<Answer> {
+  const { minVersion: wanted, waitTimeoutMs } = call.options;
+  const headers = {
+    "x-patina-errors": "full",
+    ...(wanted?.version != null && { "x-patina-min-version": `${wanted.actor}:${wanted.version}` }),
+  };
+  const limit = waitTimeoutMs === undefined ? "" : `&timeout=${waitTimeoutMs / 1000}`;
+  const body = statementText(call.statements[0] as Statement);
+  const answer = await api.send("POST", `/v1/queries?infinity=true${limit}`, body, { headers });
+  if (answer.status !== 200) return { ...failureOf(answer), mayHaveRun: false };
+  const result = { columns: [] as readonly string[], rows: [] as (readonly Value[])[] };
+  for (const line of answer.text.trim().split("\n").map(readLine)) {
+    if (line.type === "error") return refusalOf(400, line);
+    if (line.type === "columns") result.columns = line.columns;
+    else if (line.type === "row") result.rows.push(line.row);
+  }
+  return success([{ rows: objectsOf(result), rowsAffected: 0 }], actor, null);
+}
+
+function failureOf(answer: HttpAnswer): Failure {
+  const { status, text } = answer;
+  if (status !== 0) return refusalOf(status, answer.json.results?.[0] ?? answer.json);
+  const mayHaveRun = text !== "ECONNREFUSED";
+  const error = mayHaveRun ? "the connection was lost" : "the node does not listen";
+  return { ok: false, status, code: "unreachable", error, mayHaveRun };
+}
+
+function refusalOf(status: number, { code = "", error = "", sqlite }: Partial<Failure>): Failure {
+  return { ok: false, status, code, error, ...(sqlite && { sqlite }), mayHaveRun: false };
+}
+
+function statementText({ sql, params = [] }: Statement): string {
+  const text = (value: unknown): string =>
+    exactText(value === Infinity || value === -Infinity ? { real: value } : (value as Value));
+  if (Array.isArray(params)) return `[${JSON.stringify(sql)},[${params.map(text).join()}]]`;
+  const named = Object.entries(params).map(([name, value]) => {
+    // Modules may leave out the prefix, which the API requires.
+    const whole = new RegExp(`[:@$]${RegExp.escape(name)}\\b`).exec(sql)?.[0] ?? name;
+    return `${JSON.stringify(whole)}:${text(value)}`;
+  });
+  return `[${JSON.stringify(sql)},{${named.join()}}]`;
+}
+
+/** An operation of a workload in SQL. */
+export function statementOfOp([verb, name, row, set = {}]: Op): Statement {
+  const table = quoteName(name);
+  const columns = Object.keys(row).map(quoteName);
+  const params = [...Object.values(set), ...Object.values(row)] as SqlParams;
+  const where = `WHERE ${columns.map((column) => `${column} = ?`).join(" AND ")}`;
+  const insert = `INSERT INTO ${table} (${columns.join()}) VALUES (${columns.map(() => "?").join()})`;
+  const excluded = columns.map((column) => `${column} = excluded.${column}`);
+  const assignments = Object.keys(set).map((column) => `${quoteName(column)} = ?`);
+  const forms = {
+    insert,
+    upsert: `${insert} ON CONFLICT DO UPDATE SET ${excluded.join()}`,
+    update: `UPDATE ${table} SET ${assignments.join()} ${where}`,
+    delete: `DELETE FROM ${table} ${where}`,
+  };
+  return { sql: forms[verb], params };
+}

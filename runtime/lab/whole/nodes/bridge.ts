@@ -1,0 +1,67 @@
+/**
+ * Keeps the simulated machines in step with a run's world, and passes work between the two. The machines have their own
+ * queue of events, because their cluster is formed before the run's time begins.
+ */
+import { evCall } from "../../../../sim/kernel/event-kinds.ts";
+import type { SimWorld } from "../../../../sim/world/world.ts";
+import type { Simulation } from "../../os/simulation.ts";
+
+/** A run changes its phase at multiples of this, without an event that the machines could wait for. */
+const stepUs = 50_000;
+
+export class Bridge {
+  readonly world: SimWorld;
+  readonly simulation: Simulation;
+  /** The machines' time at which the run began; null before. */
+  #originUs: number | null = null;
+  #isWorldDue = false;
+
+  constructor(world: SimWorld, simulation: Simulation) {
+    this.world = world;
+    this.simulation = simulation;
+  }
+
+  get hasBegun(): boolean {
+    return this.#originUs !== null;
+  }
+
+  /** The run's time, as the machines have reached it. */
+  get nowMs(): number {
+    return this.#nowUs / 1000;
+  }
+
+  begin(): void {
+    this.#originUs = this.simulation.scheduler.nowUs;
+    this.world.after(0, () => this.#advance());
+  }
+
+  /** Has `work` done in an event of the world, at the machines' present time. */
+  inWorld(work: () => void): void {
+    this.#isWorldDue = true;
+    this.world.kernel.schedule(this.#nowUs, evCall, 0, 0, 0, work);
+  }
+
+  /** Starts `work` on the outside thread. */
+  outside(work: () => unknown): void {
+    this.simulation.outside.post(work);
+  }
+
+  /** Writes a note to the trace. */
+  note(n: number, client: string, text: string): void {
+    const { trace, kernel } = this.world;
+    this.inWorld(() => trace.write({ t: kernel.nowUs, k: "note", n, client, text }));
+  }
+
+  get #nowUs(): number {
+    return this.#originUs === null ? 0 : this.simulation.scheduler.nowUs - this.#originUs;
+  }
+
+  #advance(): void {
+    const { nowUs, nextUs } = this.world.kernel;
+    const afterStepUs = Math.ceil(nowUs / stepUs) * stepUs + 1;
+    const untilUs = (this.#originUs as number) + Math.min(nextUs, afterStepUs);
+    this.#isWorldDue = false;
+    this.simulation.run(untilUs, () => this.#isWorldDue);
+    this.inWorld(() => this.#advance());
+  }
+}

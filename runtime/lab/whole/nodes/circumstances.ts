@@ -1,0 +1,90 @@
+/** What the faults in force allow a judge to expect of each node. */
+import type { Faults } from "../../../../sim/faults/faults.ts";
+import type { CheckName } from "../../../../sim/host/check.ts";
+import { sidesOf } from "../../../../sim/run/sides.ts";
+import { isSickness } from "../../../../sim/scenario/host-faults.ts";
+import type { Fault, FaultKind } from "../../../../sim/scenario/scenario.ts";
+import type { Bridge } from "./bridge.ts";
+import type { HostedNode } from "./hosted-node.ts";
+
+export class Circumstances {
+  readonly bridge: Bridge;
+  readonly #faults: Faults;
+  readonly #checks: readonly CheckName[] | undefined;
+
+  /** @param checks those that may report; all by default */
+  constructor(bridge: Bridge, faults: Faults, checks?: readonly CheckName[]) {
+    this.bridge = bridge;
+    this.#faults = faults;
+    this.#checks = checks;
+  }
+
+  get nodes(): readonly HostedNode[] {
+    return this.bridge.world.nodes as HostedNode[];
+  }
+
+  /** The nodes that have joined, and have not been removed. */
+  get members(): HostedNode[] {
+    return this.nodes.filter(({ isRemoved, host }) => !isRemoved && host.token !== null);
+  }
+
+  get inForce(): Fault[] {
+    return this.#faults.active.map(({ fault }) => fault);
+  }
+
+  /** The groups of healthy nodes that reach each other. */
+  get sides(): HostedNode[][] {
+    const sides = sidesOf(this.bridge.world, this.inForce) ?? [this.nodes];
+    return (sides as HostedNode[][])
+      .map((side) => side.filter((node) => node.live && this.isHealthy(node)))
+      .filter((side) => side.length > 0);
+  }
+
+  /** Whether every member runs, and reaches every other. Some may be sick. */
+  get areAllPresent(): boolean {
+    const { cuts } = this.bridge.world.network;
+    return !cuts.active && this.members.every((node) => this.runs(node));
+  }
+
+  /** @param node any node by default */
+  has(kind: FaultKind, node?: HostedNode): boolean {
+    const faults = node === undefined ? this.inForce : this.#faultsOn(node);
+    return faults.some((fault) => fault.kind === kind);
+  }
+
+  hasHad(kind: FaultKind): boolean {
+    return this.#faults.begun[kind] !== undefined;
+  }
+
+  /** Whether the node is a member whose agent is meant to run now. */
+  runs({ life, leaving, isRemoved, host }: HostedNode): boolean {
+    return life === "running" && !leaving && !isRemoved && host.token !== null;
+  }
+
+  isSick(node: HostedNode): boolean {
+    return this.#faultsOn(node).some(({ kind }) => isSickness(kind) || kind === "slow");
+  }
+
+  isHealthy(node: HostedNode): boolean {
+    return this.runs(node) && !this.isSick(node);
+  }
+
+  reaches(a: HostedNode, b: HostedNode): boolean {
+    return !this.bridge.world.apart(a.n, b.n);
+  }
+
+  /** Reports a violation, with the faults in force. Only in an event of the world. @param kind the sort of failure */
+  report(check: CheckName, kind: string, node: HostedNode | null, detail: string): void {
+    if (check !== "no-crash" && this.#checks?.includes(check) === false) return;
+    const faults = this.inForce.map((fault) => {
+      const variant = "variant" in fault ? ` (${fault.variant})` : "";
+      return fault.kind + variant + ("node" in fault ? ` on ${this.nodes[fault.node]?.name}` : "");
+    });
+    const text = faults.length === 0 ? detail : `${detail}; in force: ${faults.join(", ")}`;
+    this.bridge.world.report(check, node?.n ?? null, text, { kind });
+  }
+
+  #faultsOn({ n }: HostedNode): Fault[] {
+    return this.inForce.filter((fault) => "node" in fault && fault.node === n);
+  }
+}

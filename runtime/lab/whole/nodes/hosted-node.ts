@@ -1,0 +1,223 @@
+/** A run's node on a simulated host. It turns the run's faults and calls into what an operator or a client would do. */
+import type { Event } from "../../../../core/node/event.ts";
+import type { NodeParts } from "../../../../sim/host/node.ts";
+import type { Read, Task } from "../../../../sim/host/task.ts";
+import type { Answer, SqlParams, Written } from "../../../../sim/module/api.ts";
+import { taskFailureOf } from "../../../../sim/module/calls.ts";
+import { WholeNode } from "../../../../sim/module/whole-node.ts";
+import type { HostFault } from "../../../../sim/scenario/host-faults.ts";
+import type { DiskFate } from "../../../../sim/scenario/scenario.ts";
+import type { SqlRows } from "../../../../sim/store/store-factory.ts";
+import { parseStatement } from "../../../engine/store/local/statement-form.ts";
+import type { QueryOutcome } from "../../disk/simulated-sql.ts";
+import type { ExitStatus } from "../../os/kernel/process.ts";
+import type { WholeCluster } from "../hosts/cluster.ts";
+import { databaseFile, type WholeHost } from "../hosts/host.ts";
+import { type ApiCall, execute, query, statementOfOp } from "./api-calls.ts";
+import type { Bridge } from "./bridge.ts";
+import { NodeFile } from "./node-file.ts";
+
+/** As in `packaging/patina.service`. */
+const restartUs = 1_000_000;
+
+/** How a node's log tells of an exception that it has caught. */
+const bugPattern = /a bug in Patina|internal error|"stack":/;
+
+export interface Hosting {
+  readonly bridge: Bridge;
+  readonly cluster: WholeCluster;
+  afflict(node: HostedNode, fault: HostFault): (() => void) | null;
+  /** Called when the agent has failed by itself. */
+  failed(node: HostedNode, status: ExitStatus): void;
+}
+
+export class HostedNode extends WholeNode {
+  readonly host: WholeHost;
+  readonly file: NodeFile;
+  /** The writes that it has acknowledged through `call`. */
+  readonly acknowledged: Written[] = [];
+  /** How many of them came before the last loss of its disk; null if it never lost one. */
+  lostDiskAfter: number | null = null;
+  /** Whether an operator has begun to take it out of the cluster. */
+  isRemoved = false;
+  // What its network thread has reported (`reports.ts`).
+  isOpen = false;
+  isReady = false;
+  wasRebuilt = false;
+  heads: Readonly<Record<string, number>> = {};
+  readonly #hosting: Hosting;
+
+  constructor(hosting: Hosting, parts: NodeParts) {
+    super(...parts);
+    this.#hosting = hosting;
+    this.host = hosting.cluster.addHost(this.name, {}, this.clock);
+    this.file = new NodeFile(this.host.machine);
+    this.host.logged = (text) => this.#noteWarning(text);
+    // The fault `slow` sets a field.
+    Object.defineProperty(this.host.machine, "slowFactor", { get: () => this.slowFactor });
+  }
+
+  /** False until the node has opened its database. */
+  override get live(): boolean {
+    return super.live && this.isOpen;
+  }
+
+  override boots(): void {
+    this.boot++;
+    this.launch({ handle() {} });
+    if (this.region !== "")
+      this.host.settings = { ...this.host.settings, "gossip.region": this.region };
+  }
+
+  override begin(): void {
+    const { host, boot } = this;
+    const { bridge, cluster } = this.#hosting;
+    if (host.agent === null) cluster.join(host);
+    else if (!host.isRunning) host.start();
+    host.agent?.onExit((status) =>
+      bridge.inWorld(() => {
+        if (this.boot === boot && this.up) this.#exited(status);
+      }),
+    );
+  }
+
+  /** With `kept`, only the agent is killed. Otherwise the machine loses its power. */
+  override crash(fate: DiskFate): void {
+    const { machine } = this.host;
+    this.#end("crashed");
+    if (fate !== "kept") machine.powerOff();
+    if (fate !== "lost") return;
+    this.lostDiskAfter = this.acknowledged.length;
+    for (const suffix of ["", "-wal", "-shm"]) machine.disk.remove(databaseFile + suffix);
+  }
+
+  override leave(): void {
+    this.leaving = true;
+    this.host.agent?.kill("SIGTERM");
+  }
+
+  override stop(): void {
+    this.#end("left");
+  }
+
+  override pause(): void {
+    super.pause();
+    this.host.machine.isPaused = true;
+  }
+
+  override resume(): void {
+    super.resume();
+    this.host.machine.isPaused = false;
+  }
+
+  override afflict(fault: HostFault): (() => void) | null {
+    return this.#hosting.afflict(this, fault);
+  }
+
+  override checkpointDue(): void {
+    // The node syncs each commit itself.
+  }
+
+  /** Only the fault `forget` signals a whole node. */
+  override signal(event: Event): void {
+    if (event.type !== "retire") return;
+    const { bridge } = this.#hosting;
+    const name = bridge.world.nodes[bridge.world.numberOf(event.address)]?.name;
+    bridge.outside(() => this.host.api.post("/v1/members/forget", { name }));
+  }
+
+  override submit(task: Task | Read): boolean {
+    if (!this.up || (task.type !== "ops" && task.type !== "sql")) return false;
+    const { ranTasks, kernel } = this.#hosting.bridge.world;
+    if (task.type === "ops" && task.planned !== true)
+      ranTasks?.push({ atUs: kernel.nowUs, node: this.n, ops: task.ops });
+    const statements =
+      task.type === "ops"
+        ? task.ops.map(statementOfOp)
+        : task.statements
+            .map(parseStatement)
+            .map((one) => ({ sql: one?.sql ?? "", params: (one?.parameters ?? []) as SqlParams }));
+    this.call({ op: "execute", statements, options: {} }, () => {});
+    return true;
+  }
+
+  call(call: ApiCall, answered: (answer: Answer) => void): void {
+    const { bridge } = this.#hosting;
+    const { api } = this.host;
+    bridge.outside(async () => {
+      const answer = await (call.op === "query"
+        ? query(api, call, this.actor)
+        : execute(api, call));
+      bridge.inWorld(() => {
+        this.#count(call, answer);
+        answered(answer);
+      });
+    });
+  }
+
+  query(statement: unknown): QueryOutcome {
+    return this.file.query(statement);
+  }
+
+  tableNames(): string[] {
+    return this.file.tableNames();
+  }
+
+  rowsOf(table: string): SqlRows {
+    return this.file.rowsOf(table);
+  }
+
+  /** Copies a warning or an error from the log into the trace. */
+  #noteWarning(line: string): void {
+    if (!/^\{"level":"(warn|error|fatal)"/.test(line)) return;
+    // A stack has the paths of the real machine.
+    const {
+      msg,
+      level: _level,
+      time: _time,
+      node: _node,
+      ...fields
+    } = JSON.parse(line.replace(/\\n\s+at [^"]*/g, ""));
+    const { bridge } = this.#hosting;
+    const text = Object.keys(fields).length === 0 ? msg : `${msg} ${JSON.stringify(fields)}`;
+    bridge.note(this.n, `the log of ${this.name}`, text);
+    if (bugPattern.test(line))
+      bridge.inWorld(() => bridge.world.report("no-crash", this.n, text, { kind: "logged" }));
+  }
+
+  #count({ op }: ApiCall, answer: Answer): void {
+    const { world } = this.#hosting.bridge;
+    if (op === "query") {
+      if (!answer.ok) world.errors.add(taskFailureOf(answer), this.name, world.kernel.nowUs);
+    } else if (!answer.ok) world.writeFailed(this, undefined, taskFailureOf(answer));
+    else if (answer.version === null) world.unchanged++;
+    else {
+      world.writes.acked++;
+      this.acknowledged.push({ actor: answer.actor, version: answer.version });
+    }
+  }
+
+  #exited(status: ExitStatus): void {
+    const { world } = this.#hosting.bridge;
+    world.agreement.gone(this);
+    if (this.leaving || this.isRemoved) return world.stop(this);
+    this.isOpen = this.isReady = false;
+    this.#hosting.failed(this, status);
+    const { boot } = this;
+    world.after(restartUs, () => {
+      if (this.boot === boot && this.up) {
+        if (this.leaving) world.stop(this);
+        else this.begin();
+      }
+    });
+  }
+
+  #end(life: "crashed" | "left"): void {
+    this.life = life;
+    this.leaving = this.isOpen = this.isReady = false;
+    this.file.close();
+    this.host.machine.isPaused = false;
+    this.host.agent?.kill("SIGKILL");
+    this.halt();
+  }
+}

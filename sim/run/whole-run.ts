@@ -1,0 +1,35 @@
+/** What a run needs of the host of its whole nodes. It comes with the stores, which are what a caller already provides. */
+import type { Rng } from "../../core/base/rng.ts";
+import type { Faults } from "../faults/faults.ts";
+import type { Check, CheckName } from "../host/check.ts";
+import type { SimModule } from "../module/api.ts";
+import { ScenarioError } from "../scenario/json-reader.ts";
+import type { GivenStoreFactory } from "../store/store-factory.ts";
+import type { SimWorld } from "../world/world.ts";
+
+export interface WholeRun extends Check {
+  /** The tables that the nodes have besides the scenario's. */
+  readonly tables: readonly string[];
+  /** Whether the clients and judges have finished. */
+  readonly isOver: boolean;
+  /** Whether the nodes that should be ready are, and hold the same versions. */
+  readonly isSettled: boolean;
+  /** How many acknowledged writes are missing at the end. */
+  readonly lost: number;
+  readonly lostWithDisk: number;
+  /** Forms a cluster of the world's nodes. That happens before the run's time begins. */
+  found(setup: SimModule["setup"]): void;
+  /** Ends all processes. The files stay until the stores are cleared. */
+  halt(): void;
+}
+
+export interface WholeStores extends GivenStoreFactory {
+  /** Sets `world.makeNode`. @param checks those that may report; all by default */
+  host(world: SimWorld, faults: Faults, rng: Rng, checks?: readonly CheckName[]): WholeRun;
+}
+
+/** @throws ScenarioError */
+export function wholeStoresOf(stores: GivenStoreFactory | undefined): WholeStores {
+  if (stores !== undefined && "host" in stores) return stores as WholeStores;
+  throw new ScenarioError("wholeNodes", "such nodes run only in patina sim and patina/testing");
+}

@@ -1,0 +1,160 @@
+/** Small programs print the same on a simulated machine as on this one. */
+import { execFileSync } from "node:child_process";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { pathToFileURL } from "node:url";
+import { expect, onTestFinished, test } from "vitest";
+import { Simulation } from "../../../../../runtime/lab/os/simulation.ts";
+import { allowAwait } from "../../../../../runtime/lab/run/allow-await.ts";
+import { createRng } from "../../../../../sim/kernel/rng.ts";
+import { Cuts } from "../../../../../sim/network/cuts.ts";
+import { createLatencyModel } from "../../../../../sim/network/latency.ts";
+
+const preamble = `
+  import { once } from "node:events";
+  import { writeSync } from "node:fs";
+  import { setTimeout as sleep } from "node:timers/promises";
+  export function print(text) { writeSync(1, text + " "); }`;
+
+function folderWith(files: Record<string, string>): string {
+  const folder = mkdtempSync(join(tmpdir(), "patina-program-"));
+  onTestFinished(() => rmSync(folder, { recursive: true }));
+  writeFileSync(join(folder, "package.json"), '{"type": "module"}');
+  for (const [name, text] of Object.entries(files))
+    writeFileSync(join(folder, `${name}.js`), `${preamble}\n${text}`);
+  return folder;
+}
+
+function simulated(folder: string, seed = "1"): Promise<string> {
+  return allowAwait(() => {
+    const latency = createLatencyModel({ min: 1, max: 1 }, () => 0);
+    const simulation = new Simulation(createRng(seed), { cuts: new Cuts(), latency, loss: 0 });
+    let printed = "";
+    const print = (_descriptor: number, text: string) => void (printed += text);
+    const script = pathToFileURL(join(folder, "main.js"));
+    simulation.spawn(simulation.addMachine("a"), script, { args: [], env: {}, cwd: "/tmp", print });
+    simulation.run(Infinity);
+    simulation.close();
+    return printed.trim();
+  });
+}
+
+test.each<[string, Record<string, string>, string]>([
+  [
+    "ticks come before promises, and those before immediates and timers",
+    {
+      main: `await new Promise((done) => setTimeout(() => {
+        setTimeout(() => done(print("timer")), 20);
+        clearTimeout(setTimeout(() => print("cleared")));
+        setImmediate(() => print("immediate"));
+        Promise.resolve().then(() => process.nextTick(print, "late")).then(() => print("promise"));
+        process.nextTick(print, "tick");
+      }));`,
+    },
+    "tick promise late immediate timer",
+  ],
+  [
+    "a socket holds back its writer, keeps its order, and ends; a closed port refuses",
+    {
+      main: `import { connect, createServer } from "node:net";
+      const server = createServer().listen({ host: "127.0.0.1", port: 0 });
+      await once(server, "listening");
+      const where = { host: "127.0.0.1", port: server.address().port };
+      const client = connect(where).resume();
+      const [socket] = await once(server, "connection");
+      client.write(Buffer.alloc(30e6), () => print("written"));
+      client.end("!");
+      await sleep(20);
+      print("reading");
+      const all = Buffer.concat(await socket.toArray());
+      print(all.length + all.toString("latin1", 30e6));
+      server.close();
+      print((await once(connect(where), "error"))[0].code);`,
+    },
+    "reading written 30000001! ECONNREFUSED",
+  ],
+  [
+    "a child's output arrives before its close, and nothing after process.exit",
+    {
+      main: `import { spawn } from "node:child_process";
+      const stdio = ["ignore", "inherit", "inherit", "pipe"];
+      const child = spawn(process.execPath, [import.meta.dirname + "/child.js"], { stdio });
+      child.stdio[3].on("data", print);
+      print((await once(child, "close"))[0]);`,
+      child: `import { Socket } from "node:net";
+      const pipe = new Socket({ fd: 3 });
+      pipe.write("before");
+      try { process.exit(7); } catch { pipe.write("after"); }`,
+    },
+    "before 7",
+  ],
+  [
+    "threads share no variable, even through a file that has none",
+    {
+      main: `import { Worker } from "node:worker_threads";
+      import { next } from "./constant.js";
+      print(next());
+      const worker = new Worker(new URL("./worker.js", import.meta.url));
+      print((await once(worker, "message"))[0]);
+      print(next());`,
+      worker: `import { parentPort } from "node:worker_threads";
+      import { next } from "./constant.js";
+      parentPort.postMessage([next(), next(), next()].join("+"));`,
+      constant: `import { a } from "./a.js"; import { b } from "./b.js"; import { C } from "./c.js";
+      export const next = () => "" + a() + b() + new C().n;`,
+      a: "let count = 0; export const a = () => ++count;",
+      b: "const state = { seen: [] }; export const b = () => state.seen.push(0);",
+      c: "export class C { static made = 0; n = ++C.made; }",
+    },
+    "111 111+222+333 222",
+  ],
+  [
+    "a file keeps its inode when it is renamed, and a copy has another",
+    {
+      main: `import { copyFileSync, statSync } from "node:fs";
+      import { readFile, rename, writeFile } from "node:fs/promises";
+      await writeFile("a", "text");
+      const { ino } = statSync("a");
+      await rename("a", "b");
+      copyFileSync("b", "c");
+      for (const name of ["b", "c"]) print(statSync(name).ino === ino);
+      for (const name of ["a", "c"]) print(await readFile(name).catch(({ code }) => code));`,
+    },
+    "true false ENOENT text",
+  ],
+])("%s", async (_title, files, expected) => {
+  const cwd = folderWith(files);
+  const real = execFileSync(process.execPath, ["main.js"], { cwd, encoding: "utf8" }).trim();
+  expect({ real, simulated: await simulated(cwd) }).toEqual({
+    real: expected,
+    simulated: expected,
+  });
+});
+
+test("clocks are virtual, and all randomness comes from the seed, in SQL too", async () => {
+  const folder = folderWith({
+    main: `import { randomUUID } from "node:crypto";
+    import Database from "better-sqlite3";
+    await sleep(7 * 86_400_000);
+    const [day, number] = new Database("a.db").prepare("SELECT date(), random()").raw().get();
+    print([new Date().toISOString().slice(0, 10), day, number, Math.random(), randomUUID()]);`,
+  });
+  const [first, again, other] = [
+    await simulated(folder),
+    await simulated(folder),
+    await simulated(folder, "2"),
+  ];
+  expect(again).toBe(first);
+  const common = first.split(",").filter((part) => other.split(",").includes(part));
+  expect(common).toEqual(["2026-01-08", "2026-01-08"]);
+});
+
+test("a program reaches neither the real machine's files nor its other modules", async () => {
+  const folder = folderWith({
+    main: `import { existsSync } from "node:fs";
+    print(existsSync("../../../.." + import.meta.filename));
+    await import("node:cluster").catch(({ message }) => print(message));`,
+  });
+  expect(await simulated(folder)).toBe("false node:cluster is not available on a simulated host");
+});
