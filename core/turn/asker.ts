@@ -18,6 +18,8 @@ const patienceMs = {
 };
 /** Nodes that have waited for the same turn must not all ask everybody at once. */
 const backOffMsPerMember = 10;
+/** Several ticks. Otherwise two rivals retry in step, and the senior always finds that the junior has granted itself. */
+const rivalBackOffMs = 400;
 /** A digest that makes every member list all its heads. */
 const unlikeAny = 2 ** 33;
 
@@ -89,7 +91,8 @@ export class Asker {
     if (this.#failed.get(from) === "unreachable") this.#failed.delete(from);
     if (!this.#isAwaited) return;
     const isOwn = from === this.#view.self;
-    if (isOwn ? isRefusal(answer.state) : answer.state === "yield") return this.#giveWay(now, out);
+    if (isOwn && isRefusal(answer.state)) return this.#giveWay(now, 0, out);
+    if (answer.state === "yield") return this.#giveWay(now, rivalBackOffMs, out);
     if (asked.lacking.length > 0) out.push({ type: "catchUp" });
     if (isOwn) this.#askAll(now.monoMs, out);
     this.settle(now.monoMs, out);
@@ -209,10 +212,11 @@ export class Asker {
     this.#rank = Math.max(1, Math.floor(wallMs));
   }
 
-  #giveWay(now: Now, out: TurnEffect[]): void {
+  #giveWay(now: Now, backOffMs: number, out: TurnEffect[]): void {
     if (this.#rank === 0) this.#queueUp(now);
     this.#giveBack(out);
-    this.#notBeforeMs = now.monoMs + this.#rng.unit() * backOffMsPerMember * this.#members.length;
+    const maxMs = backOffMs + backOffMsPerMember * this.#members.length;
+    this.#notBeforeMs = now.monoMs + this.#rng.unit() * maxMs;
   }
 
   #giveBack(out: TurnEffect[]): void {
