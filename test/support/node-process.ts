@@ -2,8 +2,9 @@
 import Database from "better-sqlite3";
 import { expect, onTestFinished } from "vitest";
 import { type ClusterOptions, LocalCluster } from "../../runtime/lab/cluster/local-cluster.ts";
+import { kvSchema } from "./kv-schema.ts";
 
-export const kvSchema = "CREATE TABLE kv (k TEXT PRIMARY KEY NOT NULL, v TEXT);";
+export { kvSchema };
 
 /** Waits until a transaction is running: another connection cannot get the database's write lock. */
 export async function untilWriting(dbPath: string): Promise<void> {
