@@ -1,6 +1,4 @@
-/** Agreement beside the database's own events, and beside the last release. */
-import { globSync, rmSync } from "node:fs";
-import { join } from "node:path";
+/** Agreement beside SQL clients, and beside older releases. */
 import { Client } from "pg";
 import { expect, onTestFinished, test } from "vitest";
 import { freePorts } from "../../../runtime/lab/cluster/free-ports.ts";
@@ -8,7 +6,6 @@ import { releasedProgram } from "../../releases/sources.ts";
 import { agreementCluster, withConsulApi } from "../../support/agreement-cluster.ts";
 import { needsLinux } from "../../support/needs.ts";
 import { kvSchema, plannedCluster } from "../../support/node-process.ts";
-import { printedJson } from "../../support/patina-process.ts";
 import { clientsOf, pauseWriter } from "./keys.ts";
 
 test(
@@ -58,68 +55,6 @@ test(
     expect(await node.metric("patina_agreement_mirror_repairs_total")).toBe(0);
   },
 );
-
-test("voters in three regions keep their votes through a restore, collection and a rebuild, but not a reseed", async () => {
-  const group = await withConsulApi(
-    await plannedCluster({ settings: { "catalog.enabled": true } }),
-  );
-  const { cluster, order } = group;
-  const { put, get, acquire, mirror, run } = clientsOf(group);
-  const { argsOf } = cluster;
-  cluster.argsOf = (i) => [...argsOf(i), "--set", `gossip.region=r${i}`];
-  await cluster.startAll();
-  await expect.poll(() => cluster.isReady()).toBe(true);
-  const voters = ["n0", "n1", "n2"];
-  await order({ order: "init", voters, prefixes: ["locks/"] });
-  await put(1, "locks/a", "old");
-  await expect.poll(() => mirror(0)).toEqual({ "locks/a": "old" });
-  const backup = join(cluster.dir, "backup.db");
-  expect((await run(0, "backup", backup)).status).toBe(0);
-  expect(await acquire(1, "locks/a")).toBe(true);
-
-  await cluster
-    .node(1)
-    .transact([
-      "WITH RECURSIVE s(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM s WHERE i < 3000) INSERT INTO kv SELECT i, '' FROM s",
-    ]);
-  await cluster.node(1).commit(["DELETE FROM kv"], "?wait=all&wait_timeout=60");
-  const tombstones = () =>
-    Promise.all(cluster.nodes.map((node) => node.metric("patina_db_tombstones")));
-  const rounds = () =>
-    Promise.all(cluster.nodes.map((node) => node.metric("patina_collections_total")));
-  await expect.poll(rounds, { timeout: 120_000 }).not.toEqual([0, 0, 0]);
-  await expect.poll(tombstones).toEqual([0, 0, 0]);
-  await cluster.stop(0);
-  for (const file of globSync(`${cluster.plan(0).dbPath}*`)) rmSync(file, { recursive: true });
-  const region = ["--set", "gossip.region=r0"];
-  expect((await run(0, "restore", backup, ...region)).status).toBe(0);
-  await cluster.start(0);
-  expect((await get(0, "locks/a")).value).toBe("held");
-  await expect.poll(() => cluster.log(0)).toContain("was rebuilt from");
-  await cluster.stop(1);
-  expect(await acquire(0, "locks/a")).toBe(false);
-  await expect.poll(() => mirror(0)).toEqual({ "locks/a": "held" });
-  const { index } = await get(0, "locks/a");
-
-  await cluster.stopAll("SIGKILL");
-  const id = String(printedJson(await run(0, "reseed", backup, "--json", ...region))["reseed_id"]);
-  for (const i of [1, 2]) await run(i, "reseed", "--join", id);
-  await cluster.startAll();
-  await expect.poll(() => cluster.isReady()).toBe(true);
-  await expect.poll(() => cluster.log(1)).toContain("predates a reseed");
-  const { notes } = await order({
-    order: "recover",
-    voters: voters.toReversed(),
-    old_voters_are_gone: true,
-    delay_ms: 0,
-  });
-  expect(notes[0]).toContain("from catalog_keys");
-  expect(await get(1, "locks/a")).toEqual({
-    value: "old",
-    index: expect.toSatisfy((n: number) => n > index),
-  });
-  expect(await acquire(1, "locks/a")).toBe(true);
-});
 
 test("init names a node of 0.3.0, which carries the mirror, and whose writes to it are undone", async ({
   skip,

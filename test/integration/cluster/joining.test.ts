@@ -1,4 +1,4 @@
-/** Nodes that come into a cluster, or come back to it: through whom, and when programs may be sent to them. */
+/** A real node that its seeds refuse. */
 import { expect, test } from "vitest";
 import type { NodeProcess } from "../../../runtime/lab/cluster/node-process.ts";
 import { plannedCluster } from "../../support/node-process.ts";
@@ -10,33 +10,6 @@ async function readyz(node: NodeProcess): Promise<{ status: number; why: string 
   const { why } = (await answer.json()) as { why?: string };
   return { status: answer.status, why };
 }
-
-async function untilReady(node: NodeProcess): Promise<void> {
-  const status = async (): Promise<number> => (await readyz(node)).status;
-  await expect.poll(status, { interval: 20 }).toBe(200);
-}
-
-const fill = `WITH RECURSIVE s(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM s WHERE i < 2000)
-  INSERT INTO kv SELECT ? || i, 'row' FROM s`;
-
-test("the only seed finds its peers after a clean restart, and a new node has all rows when it is ready", async () => {
-  const cluster = await plannedCluster({ plaintext: true });
-  const seed = ["--set", `gossip.bootstrap=${cluster.plans[0]?.gossip}`];
-  const first = await cluster.start(0, seed);
-  // Nobody is there to wait for.
-  await untilReady(first);
-  for (let i = 0; i < 20; i++) await first.transact([[fill, [`a${i}-`]]]);
-  const second = await cluster.start(1, seed);
-  await untilReady(second);
-  expect(await second.rows("SELECT count(*) FROM kv")).toEqual([[40_000]]);
-  await first.end("SIGTERM");
-  await second.commit([["INSERT INTO kv VALUES ('meanwhile', '1')", []]]);
-  const again = await cluster.start(0, seed);
-  await untilReady(again);
-  expect(await again.rows("SELECT v FROM kv WHERE k = 'meanwhile'")).toEqual([["1"]]);
-  await again.commit([["INSERT INTO kv VALUES ('after', '1')", []]]);
-  await cluster.agree();
-});
 
 test("a node that every seed turns away is not ready, and says why", async () => {
   const cluster = await plannedCluster();

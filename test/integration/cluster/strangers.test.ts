@@ -1,148 +1,18 @@
-/** Real nodes that have the same certificates and cluster id, but no common past. */
-import { rmSync } from "node:fs";
-import { join } from "node:path";
+/** Real nodes that found a cluster at the same time. */
 import { expect, test } from "vitest";
-import { voterFileOf } from "../../../runtime/engine/agreement/lazy-host.ts";
-import { removeDatabase } from "../../../runtime/engine/writer/rebuild/database-files.ts";
-import type { LocalCluster } from "../../../runtime/lab/cluster/local-cluster.ts";
 import { plannedCluster } from "../../support/node-process.ts";
-import { patina } from "../../support/patina-process.ts";
-
-const settings = { "gossip.profile": "fast", "catalog.enabled": true };
-const refusal = /another cluster.*voter-\* files away.*gossip.merge_with/;
-
-function operate(cluster: LocalCluster) {
-  const restart = async (i: number, seeds: number[], key = "bootstrap") => {
-    await cluster.stop(i);
-    const list = seeds.map((seed) => cluster.plan(seed).dialled).join(",");
-    return await cluster.start(i, ["--set", `gossip.${key}=${list}`]);
-  };
-  const unready = (i: number) => expect.poll(async () => (await cluster.node(i).status()).unready);
-  const keys = async (i: number) =>
-    (await cluster.node(i).rows("SELECT k FROM kv ORDER BY k")).join("");
-  const found = async (i: number, key: string) => {
-    const node = await restart(i, [i]);
-    await unready(i).toBe(null);
-    await node.commit([`INSERT INTO kv VALUES ('${key}', '')`]);
-    return node;
-  };
-  return { restart, unready, keys, found };
-}
-
-test("LN01, LN02, LN05: two clusters stay apart, also with a common newcomer, until they are merged", async () => {
-  const cluster = await plannedCluster({ settings });
-  const { restart, unready, keys, found } = operate(cluster);
-  await Promise.all([found(0, "a"), found(1, "x"), restart(2, [2])]);
-  await restart(2, [0, 1]);
-  await unready(2).toBe(null);
-  await expect.poll(() => cluster.log(2)).toMatch(refusal);
-  expect([await keys(0), await keys(1)]).toEqual(["a", "x"]);
-  expect(await keys(2)).toMatch(/^[ax]$/);
-  const doctor = await patina(["doctor", "-c", cluster.plan(2).configFile]);
-  expect(doctor.stdout).toMatch(refusal);
-  await restart(1, [0], "merge_with");
-  for (const i of [0, 1, 2]) await expect.poll(() => keys(i)).toBe("ax");
-});
-
-test("LN01: a stranger's delete is refused, and so is its voter's file without the database", async () => {
-  const cluster = await plannedCluster({ nodes: 2, settings });
-  const { restart, unready, keys, found } = operate(cluster);
-  const [, stranger] = await Promise.all([found(0, "a"), found(1, "a")]);
-  await stranger.commit(["DELETE FROM kv"]);
-  await restart(1, [0]);
-  await unready(1).toMatch(refusal);
-  await restart(1, [1]);
-  await unready(1).toBe(null);
-  const init = { order: "init", voters: ["n1"], prefixes: ["locks/"] };
-  expect((await cluster.node(1).post("/v1/agreement", init)).status).toBe(200);
-  await cluster.stop(1);
-  removeDatabase(cluster.plan(1).dbPath);
-  await restart(1, [0]);
-  await unready(1).toMatch(refusal);
-  await unready(0).toBe(null);
-  await cluster.stop(1);
-  removeDatabase(cluster.plan(1).dbPath);
-  rmSync(voterFileOf(cluster.plan(1).dbPath));
-  await restart(1, [0]);
-  await expect.poll(() => keys(1)).toBe("a");
-});
-
-test("AG28: a stranger's sole voter serves no lock while it is refused, but does when its peers are merely absent", async () => {
-  const cluster = await plannedCluster({ nodes: 2, settings });
-  const { restart, found } = operate(cluster);
-  const [, stranger] = await Promise.all([found(0, "a"), found(1, "x")]);
-  const init = { order: "init", voters: ["n1"], prefixes: ["locks/"] };
-  expect((await stranger.post("/v1/agreement", init)).status).toBe(200);
-  const openAfterRestart = async () => {
-    const answer = await (await restart(1, [0])).post("/v1/locks/open", { ttl: 5 });
-    return [answer.status, await answer.text()];
-  };
-  expect(await openAfterRestart()).toEqual([503, expect.stringContaining("another cluster")]);
-  await cluster.stop(0);
-  await expect.poll(openAfterRestart).toEqual([200, expect.stringContaining("session")]);
-});
-
-test("LN01: another cluster's backup joins only if it was restored with --other-cluster", async () => {
-  const cluster = await plannedCluster({ nodes: 2, settings });
-  const { restart, unready, keys, found } = operate(cluster);
-  await Promise.all([found(0, "a"), found(1, "x")]);
-  const args = [join(cluster.dir, "backup.db"), "-c", cluster.plan(1).configFile];
-  await patina(["backup", ...args]);
-  const restore = async (...flags: string[]) => {
-    await cluster.stop(1);
-    removeDatabase(cluster.plan(1).dbPath);
-    expect((await patina(["restore", ...args, ...flags])).status).toBe(0);
-    await restart(1, [0]);
-  };
-  await restore();
-  await unready(1).toMatch(refusal);
-  await restore("--other-cluster");
-  await expect.poll(() => keys(0)).toBe("ax");
-});
 
 test("LN03: founders with a sequence and different lists of seeds become one cluster", async () => {
   const cluster = await plannedCluster({
     nodes: 2,
     schema: "CREATE TABLE t (id SERIAL PRIMARY KEY);",
   });
-  const { restart } = operate(cluster);
-  const nodes = await Promise.all([restart(0, [1]), restart(1, [0])]);
+  const start = (i: number, seed: number) =>
+    cluster.start(i, ["--set", `gossip.bootstrap=${cluster.plan(seed).dialled}`]);
+  const nodes = await Promise.all([start(0, 1), start(1, 0)]);
   for (const node of nodes)
     await expect
       .poll(async () => (await node.transact(["INSERT INTO t DEFAULT VALUES"])).version)
       .toBeTypeOf("number");
   for (const node of nodes) await expect.poll(() => node.rows("SELECT id FROM t")).toHaveLength(2);
-});
-
-test("LN08: a node that went on from a backup refuses a member that has given the same keys", async () => {
-  const cluster = await plannedCluster({
-    nodes: 2,
-    settings,
-    schema: "CREATE TABLE kv (id SERIAL PRIMARY KEY, k TEXT);",
-  });
-  const { restart, keys } = operate(cluster);
-  const args = [join(cluster.dir, "backup.db"), "-c", cluster.plan(0).configFile];
-  const insert = (k: string) => cluster.node(0).transact([`INSERT INTO kv (k) VALUES ('${k}')`]);
-  const goBackAndInsert = async (k: string) => {
-    await cluster.stop(0);
-    removeDatabase(cluster.plan(0).dbPath);
-    rmSync(`${cluster.plan(0).dbPath}-peers`, { force: true });
-    expect((await patina(["restore", ...args])).status).toBe(0);
-    await restart(0, [0]);
-    await insert(k);
-  };
-  await restart(0, [0]);
-  await insert("a");
-  await patina(["backup", ...args]);
-  await goBackAndInsert("b");
-  await restart(1, [0]);
-  await expect.poll(() => keys(1)).toBe("ab");
-  await cluster.stop(1);
-  await goBackAndInsert("c");
-  await restart(1, [0]);
-  for (const i of [0, 1]) await expect.poll(() => cluster.log(i)).toMatch(refusal);
-  expect((await patina(["doctor", "-c", cluster.plan(1).configFile])).stdout).toMatch(refusal);
-  expect([await keys(0), await keys(1)]).toEqual(["ac", "ab"]);
-  const ids = (i: number) => cluster.node(i).rows("SELECT id FROM kv ORDER BY id");
-  expect(await ids(0)).toEqual(await ids(1));
 });

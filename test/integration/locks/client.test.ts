@@ -17,38 +17,6 @@ function clientAt(address: string | string[], more: Partial<ClientOptions> = {})
 const tryOnce = { ttl: 60, wait: 0 };
 const lossOf = (lock: Lock) => expect.poll(() => String(lock.signal.reason));
 
-test("holders take turns with rising tokens; when the leader hangs, only a holder without another node loses", async () => {
-  const { cluster, leader } = await agreementCluster();
-  const apis = cluster.plans.map(({ api }) => api);
-  const tokens: number[] = [];
-  const takeTurns = async (client: PatinaClient) => {
-    for (let i = 0; i < 5; i++) {
-      const lock = await client.lock("turns");
-      expect(lock.token).toBeGreaterThan(tokens.at(-1) ?? 0);
-      tokens.push(lock.token);
-      await sleep(10);
-      expect(tokens.at(-1)).toBe(lock.token);
-      await lock.release();
-    }
-  };
-  await Promise.all([...apis, ...apis].map((api) => takeTurns(clientAt(api))));
-
-  const at = await leader();
-  const [hung, other] = [cluster.plan(at).api, cluster.plan((at + 1) % 3).api];
-  const kept = [await clientAt([hung, other]).lock("a"), await clientAt(other).lock("b")];
-  const { signal, token } = await clientAt(hung).lock("c", { ttl: 8 });
-  cluster.node(at).poke("SIGSTOP");
-  const next = await clientAt(other).lock("c");
-  expect(String(signal.reason)).toContain("not renewed for 8 s");
-  expect(next.token).toBeGreaterThan(token);
-  expect(kept.map((lock) => lock.signal.reason as unknown)).toEqual([undefined, undefined]);
-
-  await cluster.stop((at + 2) % 3, "SIGKILL");
-  await expect(clientAt(other).lock("d", tryOnce)).rejects.toThrow(
-    /no leader|unknown|did not answer/,
-  );
-});
-
 test("a holder learns that its key or session is gone, and a failed acquire leaves nothing", async () => {
   const { cluster, consul } = await agreementCluster({ nodes: 1, settings: { "api.workers": 2 } });
   const { api } = cluster.plan(0);

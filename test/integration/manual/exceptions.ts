@@ -63,10 +63,12 @@ const service =
   "it changes the system's own folders and services; test/integration/node/service.test.ts has its like";
 const proxies = "it runs for ever; test/integration/cli/templates.test.ts does the same";
 const dumps = "it needs PostgreSQL; test/integration/postgres/import.test.ts does the same";
-const voters = "it takes several nodes; test/integration/agreement/operators.test.ts has its like";
+const voters =
+  "it takes several nodes; test/integration/whole/agreement/operators.test.ts has its like";
 const real =
   "it takes real time or several hosts; test/integration/sim/real-run.test.ts has its like";
-const joins = "it takes several hosts; test/integration/joining/join-tokens.test.ts has its like";
+const joins =
+  "it takes several hosts; test/integration/whole/joining/join-tokens.test.ts has its like";
 const canaries = "it takes several nodes; test/integration/cluster/canary.test.ts has its like";
 const backups =
   "it needs a mounted folder; test/integration/node/continuous-backup.test.ts has its like";
@@ -105,11 +107,11 @@ export const cannotRun: Readonly<Record<string, string>> = {
   'docs/develop/live-queries.md: const query = new URLSearchParams({ query: "SELECT name FROM services WHERE port > ?", params: "[8000]" });':
     "it is for a page in a browser; test/e2e/follow.test.ts has its like",
   "docs/operate/membership.md: patina leave -c node.toml":
-    "it needs a peer, and ends the node; test/integration/cluster/life-cycle.test.ts runs it",
+    "it needs a peer, and ends the node; test/integration/whole/cluster/life-cycle.test.ts runs it",
   "docs/operate/security.md: patina members revoke edge-7   # on an issuer; elsewhere add --dir, the folder with ca.key":
-    "it needs a second member; test/integration/cli/revoke.test.ts runs it",
+    "it needs a second member; test/integration/whole/cluster/revoke.test.ts runs it",
   "docs/operate/membership.md: patina members forget edge-7   # its name or gossip address":
-    "it needs a dead member; test/integration/cluster/operator-limits.test.ts has one",
+    "it needs a dead member; test/integration/whole/cluster/operator-limits.test.ts has one",
   "docs/operate/install.md: npm ci && npm pack                         # in a clone: patina-VERSION.tgz":
     "it installs the package, as test/integration/packaging/package.test.ts does",
   'docs/operate/install.md: cp "$(npm root -g)/patina/packaging/patina.service" /etc/systemd/system/':

@@ -1,0 +1,64 @@
+/** What an operator can do about a lost host and a greedy writer. */
+import { appendFileSync, readFileSync } from "node:fs";
+import { expect, test } from "vitest";
+import { hashToken } from "../../../../runtime/engine/rights/token.ts";
+import { simulated } from "../../../support/whole-cluster.ts";
+import { fetch } from "../../../support/whole/fetch.ts";
+import { plannedCluster, startedCluster } from "../../../support/whole/planned-cluster.ts";
+import { poll } from "../../../support/whole/poll.ts";
+
+test("CT15: once a lost member is forgotten, wait=decided is met on every node, also after a restart", () =>
+  simulated(async () => {
+    const cluster = await startedCluster({ nodes: 3 });
+    const forget = (name: string) => cluster.run(0, "members", "forget", name);
+    expect((await forget("n0")).stderr).toContain("member n0 is not down");
+    expect(await forget("n9")).toMatchObject({ status: 6 });
+    await cluster.node(2).end("SIGKILL");
+    let n = 0;
+    const decide = () =>
+      cluster
+        .node(1)
+        .transact([["INSERT INTO kv VALUES (?, '')", [`k${n++}`]]], "?wait=decided&wait_timeout=2");
+    expect(await decide()).toMatchObject({ peers: { wanted: 2 } });
+    await poll(() => forget("n2")).toMatchObject({ status: 0 });
+    await poll(decide).toMatchObject({ peers: { wanted: 1, applied: 1 } });
+    await cluster.node(1).end("SIGTERM");
+    expect(JSON.parse(readFileSync(`${cluster.plan(1).dbPath}-peers`, "utf8"))).toMatchObject({
+      absent: [],
+      retired: ["", "/n2"].map((end) => ({ address: cluster.plan(2).gossip + end })),
+    });
+    await cluster.start(1);
+    await poll(decide).toMatchObject({ peers: { wanted: 1, applied: 1 } });
+  }));
+
+test("a token's writes are limited in size and rate, and counted by table on each node", () =>
+  simulated(async () => {
+    const cluster = await plannedCluster({ nodes: 2 });
+    const entry = (name: string, more: string) =>
+      `\n[[api.tokens]]\nname = "${name}"\nhash = "${hashToken(name)}"\nadmin = true\n${more}\n`;
+    appendFileSync(
+      cluster.plan(0).configFile,
+      entry("app", 'max_write = "10kB"\nwrite_rate = 10') + entry("free", ""),
+    );
+    await Promise.all([cluster.start(0), cluster.start(1)]);
+    const ask = async (node: number, path: string, token: string, more: RequestInit = {}) => {
+      const headers = { authorization: `Bearer ${token}`, "content-type": "application/json" };
+      const answer = await fetch(cluster.node(node).api + path, { headers, ...more });
+      return `${answer.status} ${await answer.text()}`;
+    };
+    const write = (token: string, bytes: number) => {
+      const body = JSON.stringify([
+        `INSERT INTO kv VALUES ('k${bytes}', hex(zeroblob(${bytes / 2})))`,
+      ]);
+      return ask(0, "/v1/transactions", token, { method: "POST", body });
+    };
+    expect(await write("app", 20_000)).toMatch(/^400 .*max_write of token app is 10240/);
+    expect(await write("app", 9000)).toMatch(/^200/);
+    expect(await write("app", 2)).toMatch(/^503 .*write_rate/);
+    expect(await write("free", 20_000)).toMatch(/^200/);
+    for (const [node, source] of ["local", "peer"].entries()) {
+      await poll(() => ask(node, "/metrics", "free")).toContain(
+        `patina_table_writes_total{table="kv",source="${source}"} 2\n`,
+      );
+    }
+  }));

@@ -1,0 +1,70 @@
+/** A whole cluster goes back to a backup while one of its nodes is forgotten, and still runs. */
+import { existsSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { printedJson } from "../../../support/patina-process.ts";
+import { simulated } from "../../../support/whole-cluster.ts";
+import { startedCluster } from "../../../support/whole/planned-cluster.ts";
+import { poll } from "../../../support/whole/poll.ts";
+
+test("a cluster is reset to a backup, and no node brings back the discarded writes", () =>
+  simulated(async () => {
+    const cluster = await startedCluster({ nodes: 3 });
+    const keysAt = async (i: number): Promise<unknown> =>
+      (await cluster.node(i).rows("SELECT k FROM kv ORDER BY k")).flat();
+    const write = (i: number, key: string): Promise<unknown> =>
+      cluster
+        .node(i)
+        .transact([["INSERT INTO kv VALUES (?, '1')", [key]]], "?wait=all&wait_timeout=60");
+    await write(0, "kept");
+    const file = join(cluster.dir, "copy.db");
+    expect((await cluster.run(0, "backup", file)).status).toBe(0);
+    await write(0, "left out");
+    await write(1, "left out too");
+    const running = await cluster.run(0, "reseed", file);
+    expect([running.status, running.stderr]).toEqual([1, expect.stringContaining("stop it")]);
+    await cluster.node(0).end("SIGTERM");
+    await cluster.node(1).end("SIGKILL");
+
+    // What cannot be put in place changes nothing.
+    const scrap = join(cluster.dir, "scrap.db");
+    writeFileSync(scrap, Buffer.from(readFileSync(file)).fill(1, 8000, 40_000));
+    const damaged = await cluster.run(0, "reseed", scrap);
+    expect([damaged.status, damaged.stderr]).toEqual([1, expect.stringContaining("is damaged")]);
+    expect(existsSync(join(cluster.dir, "n0.db"))).toBe(true);
+
+    // The third one still runs.
+    const first = await cluster.run(0, "reseed", file, "--json");
+    expect(first.stderr).toMatch(/kv +1 +rows/);
+    const { reseed_id: id, former } = printedJson(first) as { reseed_id: number; former: string };
+    expect(existsSync(join(former, "n0.db"))).toBe(true);
+    await cluster.start(0);
+    const second = await cluster.run(1, "reseed", "--join", `${id}`);
+    expect([second.status, second.stdout]).toEqual([0, expect.stringContaining("n1.db: empty")]);
+    const again = await cluster.run(1, "reseed", "--join", `${id}`);
+    expect([again.status, again.stdout]).toEqual([
+      0,
+      expect.stringContaining("nothing was changed"),
+    ]);
+    await cluster.start(1);
+    await poll(() => keysAt(1)).toEqual(["kept"]);
+    expect(await keysAt(0)).toEqual(["kept"]);
+    await cluster.node(1).commit(["INSERT INTO kv VALUES ('new', '1')"]);
+    await poll(() => keysAt(0)).toEqual(["kept", "new"]);
+    expect(await keysAt(2)).toEqual(["kept", "left out", "left out too"]);
+
+    await poll(() => cluster.log(2)).toContain(`reseed --join ${id}`);
+
+    // It is told of the others by a configuration for all, and still cannot bring its rows along.
+    await cluster.node(2).end("SIGTERM");
+    const told = ["--set", `gossip.reseed_id=${id}`];
+    const refusal: unknown = await cluster.start(2, told).catch((error: unknown) => error);
+    expect(refusal).toMatchObject({
+      exitCode: 3,
+      message: expect.stringContaining(`patina reseed --join ${id}`),
+    });
+    expect((await cluster.run(2, "reseed", "--join", `${id}`)).status).toBe(0);
+    await cluster.start(2, told);
+    await poll(() => keysAt(2)).toEqual(["kept", "new"]);
+    await cluster.agree();
+  }));

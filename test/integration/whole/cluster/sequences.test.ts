@@ -1,0 +1,140 @@
+/** The keys of SERIAL columns. */
+import { copyFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { removeDatabase } from "../../../../runtime/engine/writer/rebuild/database-files.ts";
+import { schema, withoutSmall, Writes } from "../../../support/serial-writes.ts";
+import { simulated } from "../../../support/whole-cluster.ts";
+import { plannedCluster, startedCluster } from "../../../support/whole/planned-cluster.ts";
+import { poll } from "../../../support/whole/poll.ts";
+
+test("SQ06: a single node counts from 1 without gaps, also across claims and a restart", () =>
+  simulated(async () => {
+    const cluster = await startedCluster({ nodes: 1, schema });
+    const writes = new Writes(cluster, poll);
+    await writes.insert(0, "wide", 3000);
+    await writes.insert(0);
+    await cluster.stop(0);
+    const node = await cluster.start(0);
+    await writes.insert(0);
+    expect(await node.rows("SELECT min(id), max(id) FROM item")).toEqual([[1, 20]]);
+    expect(await node.rows("SELECT max(id) FROM wide")).toEqual([[2_999_001]]);
+  }));
+
+test("SQ06: a restored single node has small numbers left, and doctor names the sequence that has none", () =>
+  simulated(async () => {
+    const cluster = await startedCluster({ nodes: 1, schema });
+    const run = (...args: string[]) => cluster.run(0, ...args);
+    const writes = new Writes(cluster, poll);
+    for (const table of ["item", "small"]) await writes.insert(0, table);
+    const backup = join(cluster.dir, "backup.db");
+    await run("backup", backup);
+    await cluster.stop(0);
+    removeDatabase(cluster.plan(0).dbPath);
+    await run("restore", backup);
+    const node = await cluster.start(0);
+    await writes.insert(0, "small", 1);
+    expect(await node.rows("SELECT max(id) FROM small")).toEqual([[257]]);
+    const doctor = async () => (await run("doctor")).stdout;
+    await poll(doctor).toMatch(/ok +sequences.*: 32510, for small_id_seq/);
+    await node.commit(["SELECT setval('item_id_seq', 2147483647)"]);
+    await poll(doctor).toMatch(/problem +sequences.*: 0, for item_id_seq/);
+  }));
+
+test("an export covers the numbers that another node gave, and leaves a SMALLSERIAL its range", () =>
+  simulated(async () => {
+    const [cluster, target] = [
+      await startedCluster({ nodes: 2, schema }),
+      await startedCluster({ nodes: 1, schema }),
+    ];
+    const writes = new Writes(cluster, poll);
+    for (const i of [0, 1]) for (const table of ["item", "small"]) await writes.insert(i, table);
+    await cluster.agree();
+    const given = Number((await cluster.node(0).rows("SELECT max(id) FROM item"))[0]?.[0]);
+    await cluster.node(0).commit(["DELETE FROM item"]);
+    await cluster.agree();
+    for (const i of [0, 1]) {
+      const file = `${i}.db`;
+      await cluster.run(i, "export", file);
+      copyFileSync(join(cluster.dir, file), join(target.dir, file));
+      await target
+        .node(0)
+        .transact(["DELETE FROM item", "DELETE FROM small", "SELECT restartval('item_id_seq')"]);
+      expect(await target.run(0, "import", file)).toMatchObject({
+        status: 0,
+      });
+      for (const table of ["item", "small"]) await new Writes(target, poll).insert(0, table, 1);
+      expect(await target.node(0).rows(`SELECT id > ${given} AND id < 3e6 FROM item`)).toEqual([
+        [1],
+      ]);
+    }
+  }));
+
+test("SQ01, SQ07: two nodes that are cut off give distinct keys, also after a crash, until they run out", () =>
+  simulated(async () => {
+    const cluster = await startedCluster({ nodes: 2, schema });
+    const writes = new Writes(cluster, poll);
+    await writes.reservesFill();
+    cluster.cut([[0], [1]]);
+    for (const i of [0, 1]) for (const table of ["item", "small"]) await writes.insert(i, table);
+    await cluster.stop(1, "SIGKILL");
+    await cluster.start(1);
+    await writes.insert(1);
+    const refusal = await writes.attempt(1, "wide", 5000);
+    expect(refusal).toContain(`is waiting for ${cluster.plan(0).dialled}`);
+    const doctor = await cluster.run(1, "doctor");
+    expect(doctor.stdout).toMatch(/sequences.*members that are away: 1/);
+    cluster.heal();
+    await cluster.meet();
+    await Promise.all([0, 1].map((i) => writes.insert(i, "wide", 5000)));
+    await cluster.node(0).commit(["SELECT setval('small_id_seq', 32766)"]);
+    await cluster.agree();
+    const last = await Promise.all([0, 1].map((i) => writes.attempt(i, "small", 1)));
+    expect(last.sort()).toEqual(["ok", expect.stringContaining("no other node can spare one")]);
+    await writes.expectAllKept();
+  }));
+
+test("SQ01, SQ03, SQ04: a restored backup, a copied file and a newcomer beside a dead host get keys of their own", () =>
+  simulated(async () => {
+    // Two restores may leave too few small numbers to fill every reserve.
+    const cluster = await plannedCluster({ nodes: 4, schema: withoutSmall });
+    const writes = new Writes(cluster, poll);
+    const run = async (i: number, ...args: string[]): Promise<void> => {
+      const finished = await cluster.run(i, ...args);
+      expect(finished).toMatchObject({ status: 0 });
+    };
+    const allWriteApart = async (...nodes: number[]): Promise<void> => {
+      await writes.reservesFill();
+      cluster.cut(nodes.map((i) => [i]));
+      for (const i of nodes) await writes.insert(i);
+      cluster.heal();
+      await writes.expectAllKept();
+    };
+    await Promise.all([0, 1, 2].map((i) => cluster.start(i)));
+    await allWriteApart(0, 1, 2);
+    const backup = join(cluster.dir, "backup.db");
+    await run(1, "backup", backup);
+    await allWriteApart(0, 1, 2);
+
+    await cluster.stopAll("SIGTERM");
+    for (const i of [1, 2]) removeDatabase(cluster.plan(i).dbPath);
+    await run(1, "restore", backup);
+    copyFileSync(cluster.plan(0).dbPath, cluster.plan(2).dbPath);
+    cluster.cut([[0], [1], [2]]);
+    await Promise.all([0, 1, 2].map((i) => cluster.start(i)));
+    for (const refusal of await Promise.all([1, 2].map((i) => writes.attempt(i, "item", 1))))
+      expect(refusal).toContain("has not joined");
+    cluster.heal();
+    await allWriteApart(0, 1, 2);
+
+    await cluster.stop(0, "SIGKILL");
+    await cluster.start(3);
+    for (const i of [1, 2, 3]) await writes.insert(i);
+    const dead = cluster.plan(0).dialled;
+    await poll(() => writes.attempt(3, "wide", 5000)).toContain(`is waiting for ${dead}`);
+    // It is refused while the member is only suspect.
+    const forget = () => cluster.node(3).post("/v1/members/forget", { name: dead });
+    await poll(async () => (await forget()).status).toBe(200);
+    await writes.insert(3, "wide", 5000);
+    await writes.expectAllKept();
+  }));
