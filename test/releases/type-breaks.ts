@@ -43,6 +43,11 @@ class Comparison {
   /** Whether the walk is within a class that is not exported. */
   #isInner = false;
   readonly #properties = new Map<number, Map<string, Property>>();
+  readonly #text = remembered((type) => this.#checker.typeToString(type));
+  readonly #kinds = remembered((type) => this.#findKinds(type));
+  readonly #isAssignable = remembered((from) =>
+    remembered((to) => this.#checker.isTypeAssignableTo(from, to)),
+  );
 
   constructor(checker: Checker, released: Exports, today: Exports) {
     this.#checker = checker;
@@ -72,10 +77,6 @@ class Comparison {
     return this.#checker.getTypeOfSymbol(symbol) as Type;
   }
 
-  #text(type: Type): string {
-    return this.#checker.typeToString(type);
-  }
-
   #compare(at: string, was: Type, is: Type, use: Use): void {
     const key = `${was.id} ${is.id} ${use}`;
     if (was.id === is.id || this.#seen.has(key)) return;
@@ -103,7 +104,10 @@ class Comparison {
     // Type arguments are the program's choice.
     if ((to.flags & TypeFlags.Void) !== 0 || from.isTypeParameter() || to.isTypeParameter())
       return true;
-    return this.#checker.isTypeAssignableTo(from, to) || this.#text(from) === this.#text(to);
+    // Matching two unions asks this for every pair of their members.
+    if (from.isStringLiteralType() && to.isStringLiteralType() && from.value !== to.value)
+      return false;
+    return this.#isAssignable(from)(to) || this.#text(from) === this.#text(to);
   }
 
   #unions(path: string, was: Type, is: Type, use: Use): void {
@@ -155,7 +159,7 @@ class Comparison {
   }
 
   /** The properties that tell the members of a union apart, such as `type: "failed"`. */
-  #kinds(type: Type): [name: string, value: Type][] {
+  #findKinds(type: Type): [name: string, value: Type][] {
     if (!isStructured(type) || (isOfLibrary(type) && !this.#checker.isTupleType(type))) return [];
     return [...this.#propertiesOf(type)].flatMap(([name, { type }]) =>
       type.isBooleanLiteralType() || membersOf(type).every((one) => one.isStringLiteralType())
@@ -276,14 +280,23 @@ interface Property {
   readonly isOptional: boolean;
 }
 
-function membersOf(type: Type): readonly Type[] {
-  return type.isUnionType() ? type.getTypes() : [type];
+/** Each question is a round trip to the compiler's process, and the walk repeats most of them many times. */
+function remembered<T>(ask: (type: Type) => T): (type: Type) => T {
+  const answers = new WeakMap<Type, T>();
+  return (type) => {
+    if (!answers.has(type)) answers.set(type, ask(type));
+    return answers.get(type) as T;
+  };
 }
 
+const membersOf = remembered((type): readonly Type[] =>
+  type.isUnionType() ? type.getTypes() : [type],
+);
+
 /** Not so for a branded string. */
-function isStructured(type: Type): boolean {
-  return type.isIntersectionType() ? type.getTypes().every(isStructured) : type.isObjectType();
-}
+const isStructured = remembered((type): boolean =>
+  type.isIntersectionType() ? type.getTypes().every(isStructured) : type.isObjectType(),
+);
 
 function isOfLibrary(type: Type): type is TypeReference {
   if (!type.isTypeReference()) return false;
