@@ -17,9 +17,9 @@ describe.each(builtIns.map((builtIn) => [builtIn.name, builtIn] as const))(
   (_name, builtIn) => {
     const scenario = buildScenario(builtIn, nodesHere[builtIn.name]);
     const lines: string[] = [];
-    const run = createRun(scenario, { seed: "1", trace: (line) => lines.push(line) });
 
     test("SI27: ends as it expects", () => {
+      const run = createRun(scenario, { seed: "1", trace: (line) => lines.push(line) });
       run.step(Infinity);
       const result = run.result();
       expect(result.violations).toEqual([]);
@@ -32,7 +32,8 @@ describe.each(builtIns.map((builtIn) => [builtIn.name, builtIn] as const))(
     });
 
     test("SI15: its trace keeps the promises of the format", () => {
-      const [header, ...events] = lines.map((line) => JSON.parse(line) as unknown);
+      // Traces that stayed in memory would slow every later collection and fork of this worker.
+      const [header, ...events] = lines.splice(0).map((line) => JSON.parse(line) as unknown);
       const trace = { header, lines: events } as Trace;
       expect(trace.header.options).toEqual(JSON.parse(JSON.stringify(scenario)));
       expect(checkTrace(trace)).toEqual([]);
