@@ -37,7 +37,7 @@ export async function keptBuild(
 }
 
 /** Node.js has no file locks. SQLite's are released even if their process is killed. */
-async function takeLock(path: string): Promise<{ close(): void }> {
+export async function takeLock(path: string): Promise<{ close(): void }> {
   const db = new Database(path, { timeout: 0 });
   for (;;) {
     try {

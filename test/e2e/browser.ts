@@ -13,6 +13,7 @@ import {
   chromium as playwright,
   type Page,
 } from "playwright-core";
+import { takeLock } from "../../packaging/kept-builds.ts";
 import { type Assets, ensureBundle, readAssets } from "../../runtime/front/http/pages/bundle.ts";
 import { type ReplayServer, startReplayServer } from "../../runtime/cli/replay/server.ts";
 import { createRun } from "../../sim/run/run.ts";
@@ -134,8 +135,14 @@ const installed = [
 export const hasBrowser = usesPackaged || installed !== undefined;
 export const noBrowser = "needs Chrome or Chromium: install it, or set CHROME_PATH";
 
+/** The package takes a file that another test is still unpacking for the finished program. */
+async function unpackedChromium(): Promise<string> {
+  const lock = await takeLock(join(tmpdir(), `patina-chromium-${process.geteuid?.()}.lock`));
+  return await chromium.executablePath().finally(() => lock.close());
+}
+
 export async function launch(): Promise<Browser> {
-  const executablePath = usesPackaged ? await chromium.executablePath() : installed;
+  const executablePath = usesPackaged ? await unpackedChromium() : installed;
   if (!executablePath) throw new Error(noBrowser);
   return await playwright.launch({
     executablePath,
