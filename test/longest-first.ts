@@ -1,53 +1,26 @@
 /** The order of the test files. */
+import { relative } from "node:path";
 import { BaseSequencer, type TestSpecification } from "vitest/node";
+import { recordedCosts } from "./cpu/record.ts";
 
-/** Begun last, one of them would run on alone. Those that wait much stand beside those that compute. */
-export const longest = [
-  "test/integration/postgres/frameworks/frameworks",
-  "test/e2e/visualizer",
-  // It builds the site, for which later tests would wait.
-  "test/integration/manual/site",
-  "test/releases/taken-names",
-  "test/releases/exports",
-  "test/releases/postgres-migrations",
-  "test/releases/postgres-values",
-  "test/integration/cluster/agent",
-  "test/integration/sim/stores",
-  "test/integration/cluster/nemesis",
-  "test/property/store/thresholds",
-  "test/contract/sqlite-store",
-  "test/integration/cluster/partition",
-  "test/integration/cluster/collection",
-  "test/integration/cluster/chaos",
-  "test/integration/cluster/machine-image",
-  "test/integration/packaging/package",
-  "test/integration/manual/examples",
-  "test/integration/cluster/schema-reload",
-  "test/integration/sim/experiments",
-  "test/integration/cli/demo",
-  "test/integration/node/agent-life",
-  "test/integration/sim/scenarios",
-  "test/integration/cluster/rotation",
-  "test/integration/node/continuous-backup",
-  "test/integration/cluster/hostile-peer",
-  "test/integration/live/live-queries",
-  "test/integration/client/failover",
-  "test/integration/cli/sweep",
-  "test/integration/node/disk-full",
-  "test/integration/node/power-cut",
-  "test/integration/cli/sim",
-  "test/integration/store/store-faults",
-  // Far from the first browser test, which unpacks Chromium: another would start the unfinished file.
-  "test/e2e/client",
-];
+/**
+ * Vitest ends a shared worker when the next file is of another project, and a new one takes seconds to load and compile
+ * the same code. So projects are not mixed. The short files of the last one keep all cores busy until the end.
+ */
+const projects = ["long-alone", "quick-alone", "long", "quick"];
+/** A file that is not yet recorded runs after the longest ones, but before most. */
+const assumedSeconds = 20;
 
 export class LongestFirst extends BaseSequencer {
-  /** All others by how long they took here before, or else by their size. */
+  /** A long file that began last would run on alone. */
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
-    const others = await super.sort(files);
-    const first = longest.flatMap((name) =>
-      others.filter(({ moduleId }) => moduleId.endsWith(`/${name}.test.ts`)),
+    const costs = recordedCosts();
+    const rankOf = ({ project }: TestSpecification): number => projects.indexOf(project.name);
+    const secondsOf = ({ moduleId }: TestSpecification): number =>
+      costs.get(relative(this.ctx.config.root, moduleId).replaceAll("\\", "/"))?.wallSeconds ??
+      assumedSeconds;
+    return (await super.sort(files)).sort(
+      (a, b) => rankOf(a) - rankOf(b) || secondsOf(b) - secondsOf(a),
     );
-    return [...first, ...others.filter((file) => !first.includes(file))];
   }
 }

@@ -1,13 +1,12 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { longest } from "../longest-first.ts";
 import { exceptions, suiteOf } from "../suites.ts";
 
-test("the lists of exceptions and of the longest tests name files that exist", () => {
+test("the list of exceptions names files that exist", () => {
   const exists = (path: string): boolean =>
     existsSync(join(import.meta.dirname, "../..", `${path}.test.ts`));
-  const listed = [...Object.keys(exceptions).map((path) => `test/${path}`), ...longest];
+  const listed = Object.keys(exceptions).map((path) => `test/${path}`);
   expect(listed.filter((path) => !exists(path))).toEqual([]);
 });
 
