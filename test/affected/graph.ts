@@ -33,7 +33,7 @@ export class Graph {
       for (const [path, by] of queue) {
         if (!reached.has(path)) reached.set(path, by);
         // Another test in a folder of fixtures is not run by this one.
-        if (followed.has(path) || (isTest(path) && path !== test)) continue;
+        if (followed.has(path) || (isTest(path) && !this.#tree.files.has(by ?? test))) continue;
         const skipped = this.#known[by ?? ""]?.neverLoads;
         const all = this.#edgesOf(path);
         const edges = skipped === undefined ? all : all.filter((next) => next !== skipped);

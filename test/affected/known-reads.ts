@@ -31,7 +31,10 @@ export const knownReads: Readonly<Record<string, KnownReads>> = {
   "runtime/cli/demo/proxy-demo.ts": nothing,
   "runtime/cli/experiment/experiment-source.ts": nothing,
   "runtime/front/postgres/system-catalogs/catalog.ts": nothing,
+  "runtime/lab/os/builtins/fs.ts": nothing,
+  "runtime/lab/os/program/compile.ts": nothing,
   "test/releases/sources.ts": nothing,
+  "test/support/whole-cluster.ts": nothing,
 
   // It also hashes all code, but no test can expect a certain hash.
   "runtime/cli/common/version.ts": { paths: ["docs/schemas"] },
@@ -45,6 +48,7 @@ export const knownReads: Readonly<Record<string, KnownReads>> = {
     onlyIf: /html|\/ui\b|assets|ensureBundle|playwright|"(replay|repeat|demo)"/i,
   },
   "runtime/lab/cluster/node-process.ts": { paths: [], neverLoads: "runtime/cli/program.ts" },
+  "runtime/lab/whole/hosts/host.ts": { paths: ["runtime/cli/main.ts"] },
   "experiments/framework/folder.ts": { paths: ["experiments"], onlyIf: /experiment/ },
 
   "bench/common/programs.ts": { paths: code },

@@ -61,6 +61,11 @@ test.each(["package-lock.json", "core/tsconfig.json", "test/x.ts"])(
   },
 );
 
+test("a test that imports another depends on what that one does", () => {
+  const files = { [a]: 'import "../b/b.test.ts";', [b]: 'import "./x.ts";' };
+  expect(Object.keys(choose(files, "test/b/x.ts"))).toEqual([a, b]);
+});
+
 test("data that no test names affects the nearest tests", () => {
   expect(Object.keys(choose({}, "test/b/data/x.bin"))).toEqual([b]);
   expect(Object.keys(choose({}, "test/data/x.bin"))).toEqual([a, b]);
@@ -130,7 +135,7 @@ describe("in this repository", () => {
     ],
     ["runtime/cli/doctor/command.ts", "integration/cli/usage", "integration/postgres/protocol"],
     ["visualizer/index.html", "e2e/visualizer", "integration/postgres/protocol"],
-    ["docs/operate/backup.md", "e2e/site", "integration/postgres/protocol"],
+    ["docs/operate/backup.md", "e2e/site", "integration/cli/tls"],
     ["packaging/patina.service", "integration/packaging/package", "golden/conversations"],
     ["test/golden/graft.txt", "golden/conversations", "integration/packaging/package"],
   ])("%s affects %s, but not %s", (changed, affected, spared) => {
