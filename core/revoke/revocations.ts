@@ -178,7 +178,7 @@ export class Revocations {
     // A member that has not heard still counts the revoked host, so both sides of a partition could have a majority.
     if (others.some(({ state }) => state === "suspect" || state === "down")) return;
     for (const one of membership.members())
-      if (one.state === "down" && this.#isRevoked(one) && !retired.has(one.address))
+      if (!isUp(one) && this.#isRevoked(one) && !retired.has(one.address))
         this.host.retire(one.address);
   }
 
