@@ -1,7 +1,7 @@
 /** A small fault put into the source on purpose: whatever watches over the protocol must notice it. */
 import { stripTypeScriptTypes } from "node:module";
 
-export interface Mutant {
+export interface Mutation {
   /** Kebab-case, its room first: `merge-lower-causal-length-wins`. */
   readonly name: string;
   /** From the root of the repository. */
@@ -9,6 +9,9 @@ export interface Mutant {
   /** Stands in the file exactly once. */
   readonly find: string;
   readonly replace: string;
+}
+
+export interface Mutant extends Mutation {
   /** What goes wrong because of it, in a sentence. */
   readonly fault: string;
   /** Scenarios that should meet it, tried in turn; none: no run of the simulator could. */
@@ -24,7 +27,7 @@ export interface SimTry {
 }
 
 /** The source with the fault in it. @throws Error when the text is not there exactly once, or what comes out is no program. */
-export function mutate(mutant: Mutant, source: string): string {
+export function mutate(mutant: Mutation, source: string): string {
   const { name, file, find, replace } = mutant;
   const at = source.indexOf(find);
   if (find === "" || at < 0) throw new Error(`${name}: ${file} does not hold the text to replace`);
