@@ -7,6 +7,7 @@ import { model } from "../search/agreement/model.ts";
 import { askPorcupine } from "../search/agreement/porcupine.ts";
 import { runAgreement } from "../search/agreement/search.ts";
 import { situations } from "../search/agreement/witness.ts";
+import { loadSwitchable } from "../search/mutants/switchable.ts";
 import { skipFor } from "../support/needs.ts";
 
 let runs: ReturnType<typeof runAgreement>[];
@@ -45,8 +46,22 @@ test("AG01, AG02, AG03, AG04, AG05, AG09, AG10, AG12: agreement is safe under fa
   );
 });
 
-test("AG23: a recovery refuses a backup that has part of a transaction and no checkpoint (seed 253)", () => {
+test("AG23: a recovery refuses a backup that has part of a transaction and no checkpoint (seed 253)", async () => {
   expect(runAgreement("253").result.violations).toEqual([]);
+  const mutant = {
+    name: "agreement-recovery-needs-no-checkpoint",
+    file: "core/agreement/recovery.ts",
+    find: '(old.origin === undefined ? null : "0")',
+    replace: "null",
+  };
+  const copy = await loadSwitchable<{ runAgreement: typeof runAgreement }>(
+    "test/search/agreement/search.ts",
+    [mutant],
+  );
+  const { result } = copy.withMutant(mutant.name, () => copy.module.runAgreement("253"));
+  expect(result.violations, "the seed no longer leads to such a backup").toMatchObject([
+    { check: "finally:recovered" },
+  ]);
 });
 
 test("AG12: the model refuses a lock that is granted twice", () => {

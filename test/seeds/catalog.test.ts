@@ -11,15 +11,6 @@ test("CA09: under the nemesis no living instance is lost, and no removed one ret
   }
 });
 
-test.each([2462, 4821, 6172, 8274, 9614])(
-  "CA09: seed sweep/%i: a node that waits for a dead peer's versions enters itself once it is ready",
-  (n) => expect(runScenario(scenario, { seed: `sweep/${n}` }).violations).toEqual([]),
-);
-
-test("CA02: seed sweep/8148: a returning node publishes an instance whose removal a namesake has deleted", () => {
-  expect(runScenario(scenario, { seed: "sweep/8148" }).violations).toEqual([]);
-});
-
 test("CT14: seed sweep/9888: two nodes that lost their disks and collected in a partition are rebuilt, not the others", () => {
   const run = createRun(scenario, { seed: "sweep/9888" });
   const rebuilt = new Set<number>();

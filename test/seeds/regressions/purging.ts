@@ -1,0 +1,114 @@
+/** Regressions in purging deleted rows, and in rebuilding the nodes that have missed a purge. */
+import { listed, type Regression } from "../replay/regression.ts";
+
+export const purging: readonly Regression[] = [
+  {
+    title: "CT03: a minority of the members of an unfinished first round does not begin another",
+    mutant: {
+      name: "collect-first-round-tells-nothing",
+      file: "core/collect/electorate.ts",
+      find: "collection.agreed?.members ?? []",
+      replace: "collection.members",
+    },
+    symptom: "another trace",
+  },
+  {
+    title: "CT04: a host that is restored at once does not bring back a purged row",
+    mutant: {
+      name: "collect-restored-node-is-unannounced",
+      file: "core/collect/collector.ts",
+      find: "this.isRestored && !this.#admission.hasReported(from)",
+      replace: "false",
+    },
+    symptom: /the versions held make no such row/,
+  },
+  {
+    title: "CT04: a member is not admitted only because a later round lists it",
+    mutant: {
+      name: "collect-later-round-admits",
+      file: "core/collect/admission.ts",
+      find: "before === 0 || known.upTo >= before",
+      replace: "true",
+    },
+    symptom: "another trace",
+  },
+  {
+    title: "CT06: a rebuilt node keeps the tombstone of a row whose insert the snapshot lacks",
+    mutant: {
+      name: "collect-rebuild-drops-tombstone",
+      file: "core/node/unseen-rows.ts",
+      find: "const birth = this.#birthOf(writes, ours);",
+      replace:
+        'if (!isAlive && theirs === null) return "done";\nconst birth = this.#birthOf(writes, ours);',
+    },
+    symptom: /^rebuilds: .* has lost its delete/,
+  },
+  {
+    title: "CT16: a delete holds after both sides have purged",
+    mutant: listed("fleet-purged-deletes-are-dropped"),
+    symptom: /^fleet: delete .* is lost/,
+  },
+  {
+    title: "CT17: a transaction that a lost host has sent in part does not stop purging",
+    mutant: listed("fleet-half-sent-version-is-awaited"),
+    symptom: /does not purge deleted rows/,
+  },
+  {
+    title: "CT20: an inferred delete does not end a reinserted row in silence",
+    mutant: listed("collect-reinserts-are-not-listed"),
+    symptom: /^fleet: upsert .* is lost/,
+  },
+  {
+    title: "OR06: versions that wait in a snapshot are released by those carried over",
+    mutant: {
+      name: "order-rebuild-releases-nothing",
+      file: "core/node/carry-over.ts",
+      find: "(into.gate?.staged().length ?? 0) > 0",
+      replace: "false",
+    },
+    symptom: /^write-order: .* still waits/,
+  },
+  {
+    title: "RD06: a restored or empty host does not purge before it has the data",
+    mutant: {
+      name: "collect-incomplete-node-leads",
+      file: "core/node/replica.ts",
+      find: "this.peerHoldings.condition?.(this.membership.identity.address).isIncomplete === true",
+      replace: "false",
+    },
+    symptom: "another trace",
+  },
+  {
+    title: "RG10: a returning node is not rebuilt again and again while a round does not end",
+    mutant: {
+      name: "region-rebuild-awaits-round",
+      file: "core/node/carry-over.ts",
+      find: "const isBehind = isAhead(into.collection, own, mark);",
+      replace:
+        "const isNew = VersionSet.of(regional).common(knownTo(into, regional)).count === 0;\nconst isTooSoon = isNew && own.region === undefined && ownAgreed(into.collection, mark) !== 0;\nconst isBehind = isAhead(into.collection, own, mark) && !isTooSoon;",
+    },
+    symptom: /rebuilt \d{2,} times/,
+    atMost: { rebuilds: 3 },
+  },
+  {
+    title: "RG10: a returning node's old versions do not arrive in the midst of a round",
+    mutant: {
+      name: "region-old-versions-come-in-round",
+      file: "core/node/carry-over.ts",
+      find: " && ownAgreed(into.collection, mark) === 0",
+      replace: "",
+    },
+    symptom: /^whole-versions: row \["near"/,
+  },
+  {
+    title:
+      "SI27: followers leave a round that cannot end, and so take the data of members that restart",
+    mutant: {
+      name: "collect-follower-stays-in-round",
+      file: "core/collect/collector.ts",
+      find: "this.#follower.memberChanged(now, notice, out);",
+      replace: "",
+    },
+    symptom: /^converge: /,
+  },
+];

@@ -1,0 +1,53 @@
+/** Regressions in how versions, verdicts and registrations spread. */
+import { listed, type Regression } from "../replay/regression.ts";
+
+export const spreading: readonly Regression[] = [
+  {
+    title: "CA02: a returning node publishes an instance whose removal a namesake has deleted",
+    mutant: {
+      name: "catalog-withdrawn-removal-is-missed",
+      file: "core/catalog/owner.ts",
+      find: "isUnpublished || ",
+      replace: "",
+    },
+    symptom: /the living instance .* is missing/,
+  },
+  {
+    title:
+      "GO10, GO20: a node that has moved to another region since its graft gets no pushes unasked",
+    mutant: {
+      name: "gossip-pushes-to-moved-node",
+      file: "core/gossip/tree.ts",
+      find: "if (!overlay.isNear(neighbour.address)) continue;",
+      replace: "",
+    },
+    symptom: /^region-detours: /,
+  },
+  {
+    title:
+      "OR02: an update of a table that a node lacks does not show before its insert when the table arrives",
+    mutant: listed("order-missing-table-takes-any-update"),
+    symptom: /^write-order: .* nobody wrote that/,
+  },
+  {
+    title: "SY12: staged versions do not wait for the timeout of a question that a peer dropped",
+    mutant: {
+      name: "sync-questions-are-not-repeated",
+      file: "core/sync/sync.ts",
+      find: "if (peers.length > 0) this.#pulls.repeatAsks(now, out);",
+      replace: "",
+    },
+    symptom: /converges only after [3-5]\d{3}/,
+    atMost: { convergedAfterMs: 500 },
+  },
+  {
+    title: "WA04: two hosts that hear again keep their last verdicts to themselves",
+    mutant: {
+      name: "watch-sends-stale-verdicts",
+      file: "core/watch/courier.ts",
+      find: "this.#silent.wasApart(now, to)",
+      replace: "false",
+    },
+    symptom: /^silences: .* after an outage of 0 ms/,
+  },
+];
