@@ -47,9 +47,17 @@ export function sickHostsScenario(seed: string, nodes?: number): Scenario {
   const plan = new Plan(rng, count);
   for (let left = pick(rng, [1, 1, 2, 2, 3]); left > 0; left--) plan.add(pick(rng, faultKinds));
   for (let left = pick(rng, [2, 3, 4]); left > 0; left--) plan.add(pick(rng, eventKinds));
+  // In a cluster that has purged, a host that joins or has lost its disk is rebuilt from a snapshot.
+  if (rng.below(4) === 0)
+    plan.faults.push({ kind: "operator", atMs: 0, node: 0, variant: "purge" });
+  const inRegions = range(0, count).map((n) => ({
+    name: `n${n}`,
+    region: n % 2 === 0 ? "fra" : "iad",
+  }));
   return defineScenario({
     ...sickHosts,
-    nodes: count,
+    nodes: rng.below(3) === 0 ? inRegions : count,
+    broadcast: rng.below(8) === 0 ? "flood" : "tree",
     durationMs,
     wholeNodes: true,
     application: { tool: pick(rng, migrationTools), allowAbsent: rng.below(2) === 0 },

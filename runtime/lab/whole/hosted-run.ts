@@ -94,7 +94,8 @@ export class HostedRun implements WholeRun, Hosting {
 
   afflict(node: HostedNode, fault: HostFault): Lift | null {
     if (fault.kind in applicationEvents) return this.#application?.begin(node, fault) ?? null;
-    return beginHostFault(this.bridge, node.host, fault, tablesOf(this.#schema)[0]?.name ?? "");
+    const table = this.#application === undefined ? tablesOf(this.#schema)[0]?.name : "items";
+    return beginHostFault(this.bridge, node.host, fault, table as string);
   }
 
   failed(node: HostedNode, { code, signal }: ExitStatus): void {

@@ -16,13 +16,13 @@ import { fs } from "./fs.ts";
 import { http, https } from "./http.ts";
 import { net } from "./net.ts";
 import { residentBytes } from "./process.ts";
-import { Database } from "./sqlite.ts";
+import { Database, DatabaseSync } from "./sqlite.ts";
 import { sleep, timerPromises, timers } from "./timers.ts";
 import { tls } from "./tls.ts";
 
 /** Exports that only compute. */
 function real(module: string, ...lines: string[]): object {
-  const all = process.getBuiltinModule(module) as Record<string, unknown>;
+  const all = process.getBuiltinModule(`node:${module}`) as Record<string, unknown>;
   const names = lines.flatMap((line) => line.split(" "));
   return Object.fromEntries(names.map((name) => [name, all[name]]));
 }
@@ -94,6 +94,7 @@ export const replacedModules: Readonly<Record<string, object | undefined>> = {
     relative: (from: string, to: string) => path.relative(resolve(from), resolve(to)),
   },
   perf_hooks: perfHooks,
+  sqlite: { ...real("sqlite", "constants"), DatabaseSync },
   timers,
   "timers/promises": timerPromises,
   tls,
@@ -113,7 +114,7 @@ export const replacedModules: Readonly<Record<string, object | undefined>> = {
 /** Modules and packages that only compute, so that all threads can share the real ones. */
 export const sharedModules: ReadonlySet<string> = new Set(
   [
-    "assert buffer diagnostics_channel events querystring readline sqlite stream string_decoder url util",
+    "assert buffer diagnostics_channel events querystring readline stream string_decoder url util",
     "@peculiar/x509 aws4fetch cors csv-parse dns-packet libpg-query prom-client re2js",
     "reflect-metadata smol-toml sodium-native string-width valibot",
   ].flatMap((line) => line.split(" ")),

@@ -1,4 +1,5 @@
 /** better-sqlite3 on the disk of the running thread's machine. */
+import { DatabaseSync as RealSync, type DatabaseSyncOptions } from "node:sqlite";
 import Real from "better-sqlite3";
 import type { Any } from "../../../../sim/protocol/api.ts";
 import type { Db } from "../../../base/sqlite/db.ts";
@@ -166,3 +167,15 @@ forward(
   ["aggregate", "defaultSafeIntegers", "explain", "function", "serialize", "table", "unsafeMode"],
   ["inTransaction", "memory", "open", "readonly"],
 );
+
+/** `node:sqlite`, which a node uses only in memory. While it is open, its callbacks keep all of their thread from the collector. */
+export class DatabaseSync extends RealSync {
+  constructor(path: string, options: DatabaseSyncOptions = {}) {
+    super(path === ":memory:" ? path : realPath(path), options);
+    running().hold(() => {
+      if (!this.isOpen) return;
+      this.setAuthorizer(null);
+      this.close();
+    });
+  }
+}

@@ -11,6 +11,7 @@ export const bounds = {
   "serial-writes": ["progress", 20],
   locks: ["progress", 30],
   migration: ["progress", 30],
+  join: ["progress", 30],
   "dead-service": ["discovery", 10],
   "dead-host": ["discovery", 15],
   "healthy-service": ["discovery", 15],

@@ -97,7 +97,10 @@ export class Instance {
       this.signal.addEventListener("abort", close);
       this.unmigrated ??= "no answer";
       try {
-        await migrate(session, releases, this.#tool, (release) => note(`ran ${release.name}`));
+        await migrate(session, releases, this.#tool, (release) => {
+          this.#records.migrated.add(release);
+          note(`ran ${release.name}`);
+        });
         this.#migrated = releases;
         close();
       } catch (error) {

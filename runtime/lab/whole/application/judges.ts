@@ -28,10 +28,19 @@ export class Judges {
   judge(instance: Instance): void {
     const { node } = instance;
     instance.hasBeenReady ||= node.isReady;
+    if (node.host.token === null) this.#judgeJoining(node);
     if (!this.#now.runs(node)) return;
     if (this.#mustServe(instance)) this.#judgeProgress(instance);
     this.#judgeDiscovery(instance);
     if (node.live) this.#judgeProblems(instance);
+  }
+
+  #judgeJoining(node: HostedNode): void {
+    const now = this.#now;
+    const issuer = now.nodes[0] as HostedNode;
+    const isAble = node.life === "running" && !now.isSick(node) && this.#records.isJoinTokenValid;
+    if (isAble && issuer.isReady && now.isHealthy(issuer) && now.reaches(node, issuer))
+      this.#deadlines.wrong("join", node, `the host has not joined: ${node.host.lastWords}`);
   }
 
   /** A node that starts or is rebuilt needs a peer with the cluster's data. */
@@ -69,8 +78,10 @@ export class Judges {
     }
     if (unmigrated === null || unmigrated === dirtyMessage) return;
     const isRefused = unmigrated.startsWith(membersAbsent) && around.length < now.members.length;
+    // Each migration has the whole time.
+    const progress = String(this.#records.migrated.size);
     if (2 * around.length > now.members.length && !isRefused)
-      deadlines.wrong("migration", node, `the migration tool has failed: ${unmigrated}`);
+      deadlines.wrong("migration", node, `the migration tool has failed: ${unmigrated}`, progress);
   }
 
   #judgeDiscovery({ node, lookups }: Instance): void {

@@ -68,8 +68,12 @@ export class Operator implements Record<Variant<"operator">, (node: HostedNode) 
   }
 
   async inspect(node: HostedNode): Promise<void> {
-    for (const path of ["/metrics", "/v1/health", "/v1/tables", "/v1/members"])
-      await node.host.api.get(path);
+    const { api } = node.host;
+    for (const path of ["/metrics", "/v1/health", "/v1/tables", "/v1/members"]) await api.get(path);
+    await api.post("/v1/table_stats", { tables: ["items"] });
+    await api.post("/v1/origins?table=items", ["first"]);
+    await api.post("/v1/parameters", "UPDATE items SET price = ? WHERE id = ?");
+    await api.post("/v1/queries", ["SELECT * FROM items WHERE id = :id", { id: "first" }]);
     const commands = ["doctor", "status", "sync-state", "subs", "reload", "config check"];
     await this.#run(node, pick(running().rng, commands));
   }
@@ -96,7 +100,11 @@ export class Operator implements Record<Variant<"operator">, (node: HostedNode) 
   }
 
   async authority(): Promise<void> {
-    await this.#run(this.#issuer, "tls replace-authority");
+    const issuer = this.#issuer;
+    this.#records.isJoinTokenValid = false;
+    await this.#run(issuer, "tls replace-authority");
+    issuer.cluster.joinToken = await this.#run(issuer, "join-token create");
+    this.#records.isJoinTokenValid = true;
   }
 
   async backup(node: HostedNode): Promise<void> {

@@ -12,10 +12,14 @@ interface Insert {
 
 export class Records {
   readonly releases: Release[] = [];
+  /** The releases that some tool has run. */
+  readonly migrated = new Set<Release>();
   /** The names of the voters, once an operator has started their group. */
   voters: readonly string[] = [];
   /** The highest fencing token that a client has been given. */
   lastToken = 0;
+  /** A change of the authority ends all join tokens. */
+  isJoinTokenValid = true;
   readonly #now: Circumstances;
   readonly #inserts: Insert[] = [];
   #lastId = 0;

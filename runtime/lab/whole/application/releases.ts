@@ -53,7 +53,7 @@ export async function migrate(
     await sleep(rng.below(1000));
     for (const sql of scriptOf(release, tool, rng.uint32().toString(36))) {
       await session.query(sql);
-      await sleep(50 + rng.below(300));
+      await sleep(200 + rng.below(200));
     }
     ran(release);
   }

@@ -34,8 +34,9 @@ export class WholeCluster {
   readonly simulation: Simulation;
   /** By the numbers of their machines. */
   readonly hosts: WholeHost[] = [];
+  /** At first the one that `--init` has made. */
+  joinToken = "";
   readonly #options: ClusterOptions;
-  #joinToken = "";
 
   constructor(simulation: Simulation, options: ClusterOptions = {}) {
     this.simulation = simulation;
@@ -62,7 +63,7 @@ export class WholeCluster {
     founder.args = ["--init", "--set", `db.schema_paths=${schemaFile}`];
     founder.start();
     await this.ready(founder);
-    this.#joinToken = founder.machine.disk.read(`${nodeFolder}/join.token`).trim();
+    this.joinToken = founder.machine.disk.read(`${nodeFolder}/join.token`).trim();
     for (const host of others) this.join(host);
     for (const host of this.hosts) {
       await this.ready(host);
@@ -72,9 +73,9 @@ export class WholeCluster {
     }
   }
 
-  /** Starts a new host's node, with the cluster's first join token. */
+  /** Starts a new host's node, with the join token. */
   join(host: WholeHost, through: WholeHost = this.hosts[0] as WholeHost): void {
-    host.args = ["--join", through.address, "--token", this.#joinToken];
+    host.args = ["--join", through.address, "--token", this.joinToken];
     host.start();
   }
 

@@ -57,6 +57,10 @@ export class HostedNode extends WholeNode {
     Object.defineProperty(this.host.machine, "slowFactor", { get: () => this.slowFactor });
   }
 
+  get cluster(): WholeCluster {
+    return this.#hosting.cluster;
+  }
+
   /** False until the node has opened its database. */
   override get live(): boolean {
     return super.live && this.isOpen;
@@ -72,8 +76,10 @@ export class HostedNode extends WholeNode {
   override begin(): void {
     const { host, boot } = this;
     const { bridge, cluster } = this.#hosting;
-    if (host.agent === null) cluster.join(host);
-    else if (!host.isRunning) host.start();
+    if (!host.isRunning) {
+      if (host.token === null) cluster.join(host);
+      else host.start();
+    }
     host.agent?.onExit((status) =>
       bridge.inWorld(() => {
         if (this.boot === boot && this.up) this.#exited(status);
