@@ -4,6 +4,7 @@
  */
 import { readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { commandLineOf } from "../base/process/process-table.ts";
+import { processExists } from "../base/process/exists.ts";
 
 /** The outcome of a reload. */
 export interface ReloadOutcome {
@@ -36,13 +37,7 @@ export function runningPid(dbPath: string): number | null {
 /** Pids are reused, so on systems that expose a process's command line it must also be an agent's. */
 function isRunning(pid: number): boolean {
   const words = commandLineOf(pid);
-  if (words !== null) return words.includes("agent");
-  try {
-    process.kill(pid, 0);
-    return true;
-  } catch (error) {
-    return (error as NodeJS.ErrnoException).code === "EPERM";
-  }
+  return words === null ? processExists(pid) : words.includes("agent");
 }
 
 /** Ignores write errors: opening the database reports the cause. */

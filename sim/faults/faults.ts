@@ -256,8 +256,12 @@ export class Faults {
     }
   }
 
-  #afflict(fault: HostFault, node: SimNode): boolean {
-    if (this.on(fault.kind, node.n) !== undefined) return false;
+  #afflict(fault: Fault & HostFault, node: SimNode): boolean {
+    const earlier = this.on(fault.kind, node.n);
+    if (earlier !== undefined) {
+      if (fault.stays !== true || earlier.fault.stays === true) return false;
+      this.lift(earlier.id);
+    }
     const lift = node.afflict(fault);
     if (lift === null) return false;
     if (lasts(fault.kind)) this.#begin(fault, lift);

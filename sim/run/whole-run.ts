@@ -33,3 +33,6 @@ export function wholeStoresOf(stores: GivenStoreFactory | undefined): WholeStore
   if (stores !== undefined && "host" in stores) return stores as WholeStores;
   throw new ScenarioError("wholeNodes", "such nodes run only in patina sim and patina/testing");
 }
+
+/** Whole nodes cannot start with the scenario's names, settings or schema, whatever the seed. */
+export class StartError extends ScenarioError {}

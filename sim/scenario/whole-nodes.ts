@@ -15,11 +15,16 @@ export const maxWholeNodes = 32;
 export const migrationTools = ["django", "golang-migrate"] as const;
 
 const needsWhole = "needs whole nodes: add --whole-nodes, or set wholeNodes to true";
-const needsLight = "is not available with whole nodes; remove it, or use the light simulator";
+const needsLight =
+  "is not available with whole nodes; use a scenario without it, or the light simulator";
 
 /** The faults that reach into a replica, a store or single messages. */
 const lightKinds: readonly string[] =
   "block unblock hostile schema alter canary bitrot trigger swarm".split(" ");
+
+/** The simulator must find each node's files, ports and log, and has neither QUIC nor API workers. */
+const fixedSettings =
+  /^(name|db\.(path|schema_paths)|gossip\.(bootstrap|transport|region)|api\.(workers|tokens|pg)|log\.(format|level))$|addr$|\.tls\./i;
 
 export function readWholeKeys(o: JsonObject): Partial<Scenario> {
   const { wholeNodes = false, nodeSettings, application } = o;
@@ -41,11 +46,19 @@ function readSettings(json: unknown, section: string): NonNullable<Scenario["nod
   const entries = Object.entries(readObject(json, path, Object.keys(json ?? {})));
   return Object.fromEntries(
     entries.flatMap(([key, value]) =>
-      typeof value === "object"
+      typeof value === "object" && !Array.isArray(value)
         ? Object.entries(readSettings(value, at(section, key)))
-        : [[at(section, key), value as string]],
+        : [[at(section, key), readSetting(at(section, key), value)]],
     ),
   );
+}
+
+/** A list becomes text, as in an environment variable. */
+function readSetting(key: string, value: unknown): string {
+  if (fixedSettings.test(key))
+    throw new ScenarioError(at("nodeSettings", key), "is chosen by the simulator; remove it");
+  if (!Array.isArray(value)) return value as string;
+  return value.every((item) => typeof item === "string") ? value.join() : JSON.stringify(value);
 }
 
 function readApplication(json: unknown): NonNullable<Scenario["application"]> {

@@ -12,13 +12,13 @@ export async function withWholeNodes<T>(work: (stores: WholeStores, clear: () =>
   return await allowAwait(() => withWholeStores(work));
 }
 
-export function runWhole(
+export async function runWhole(
   file: ScenarioFile,
   options: Partial<RunOptions> = {},
 ): Promise<RunResult> {
   const scenario = defineScenario({ wholeNodes: true, ...file });
   const seed = scenario.seed ?? "1";
-  return withWholeNodes((storeFactory) =>
+  return await withWholeNodes((storeFactory) =>
     runScenario(scenario, { seed, ...options, storeFactory }),
   );
 }

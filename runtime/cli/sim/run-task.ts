@@ -11,6 +11,7 @@ import type { RunResult } from "../../../sim/measure/result.ts";
 import type { SimModule } from "../../../sim/module/api.ts";
 import { createRun } from "../../../sim/run/run.ts";
 import type { Progress, Run } from "../../../sim/run/run.ts";
+import { StartError } from "../../../sim/run/whole-run.ts";
 import { ScenarioError } from "../../../sim/scenario/json-reader.ts";
 import type { Scenario } from "../../../sim/scenario/scenario.ts";
 import { guardOf } from "../../lab/run/guard.ts";
@@ -109,6 +110,7 @@ export async function runOfSweep(plan: RunPlan, seed: string, run: number): Prom
 export function checkStoreFits(scenario: Scenario, plan: RunPlan): void {
   const sql = firstSqlEntry(scenario);
   if (sql === null || plan.store === "sqlite") return;
+  if (scenario.wholeNodes === true) throw usageError("whole nodes use SQLite: leave out --store");
   throw usageError(
     `${sourceName(plan.source)}: ${sql} is SQL, which --store ${plan.store} does not ` +
       "support: use --store sqlite",
@@ -225,6 +227,7 @@ async function runScenario(
       if (files.dump !== null) writeDump(run, files.dump);
       return { ...run.result(), ...(recorder && { course: recorder.course() }) };
     } catch (error) {
+      if (error instanceof StartError) throw new CliError(exitCodes.configuration, error.message);
       if (!(error instanceof ScenarioError)) throw error;
       const repeat = `${commandOf(plan, nodes)} --seed ${shellWord(seed)}`;
       throw new CliError(exitCodes.failure, `${error.message}; repeat with: ${repeat}`);

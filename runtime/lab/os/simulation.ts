@@ -1,5 +1,5 @@
 /** Simulated machines and the network between them, from one seed. */
-import { mkdtempSync, realpathSync, rmSync } from "node:fs";
+import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import type { Rng } from "../../../core/base/rng.ts";
@@ -10,7 +10,7 @@ import type { Process, ProcessOptions } from "./kernel/process.ts";
 import { Scheduler } from "./kernel/scheduler.ts";
 import type { Thread } from "./kernel/thread.ts";
 import { ThreadModules } from "./program/thread-modules.ts";
-import { fastFolder } from "../disk/fast-folder.ts";
+import { makeHostsFolder } from "./hosts-folder.ts";
 import { fileAt } from "./program/files.ts";
 
 export class Simulation implements System {
@@ -25,7 +25,7 @@ export class Simulation implements System {
   /** Whether threads share the files that have no state. That is faster, and must change nothing else. */
   sharesFiles = true;
   readonly #rng: Rng;
-  readonly #folder = realpathSync(mkdtempSync(join(fastFolder(2 ** 30), "patina-hosts-")));
+  readonly #folder = makeHostsFolder();
   #failure: { readonly error: unknown } | null = null;
 
   constructor(rng: Rng, paths: Paths) {

@@ -5,7 +5,7 @@ import type { CheckName } from "../../../sim/host/check.ts";
 import type { SimModule } from "../../../sim/module/api.ts";
 import { readStatements } from "../../../sim/module/statements.ts";
 import { sidesOf } from "../../../sim/run/sides.ts";
-import type { WholeRun } from "../../../sim/run/whole-run.ts";
+import { StartError, type WholeRun } from "../../../sim/run/whole-run.ts";
 import { applicationEvents, type HostFault } from "../../../sim/scenario/host-faults.ts";
 import { ScenarioError } from "../../../sim/scenario/json-reader.ts";
 import { tablesOf } from "../../../sim/scenario/parse-schemas.ts";
@@ -40,8 +40,12 @@ export class HostedRun implements WholeRun, Hosting {
   constructor(world: SimWorld, faults: Faults, rng: Rng, checks?: readonly CheckName[]) {
     const { application, schema, profile, broadcast, nodeSettings, network } = world.scenario;
     const { cuts, latency } = world.network;
-    const simulation = new Simulation(rng, { cuts, latency, loss: network.loss });
     this.tables = application === undefined ? [] : applicationTables;
+    const taken = tablesOf(applicationTables).map(({ name }) => name);
+    const clash = tablesOf(schema).find(({ name }) => taken.includes(name.toLowerCase()));
+    if (application !== undefined && clash !== undefined)
+      throw new StartError("schema", `the application has a table ${clash.name}; rename yours`);
+    const simulation = new Simulation(rng, { cuts, latency, loss: network.loss });
     this.#schema = [...this.tables, ...schema];
     this.bridge = new Bridge(world, simulation);
     this.cluster = new WholeCluster(simulation, {
@@ -73,7 +77,12 @@ export class HostedRun implements WholeRun, Hosting {
     const statements = setup === undefined ? [] : readStatements(setup, "setup");
     const prepare = async (): Promise<void> => {
       await this.cluster.found().catch(({ message }: Error) => {
-        throw new ScenarioError("wholeNodes", `the cluster did not start: ${message}`);
+        // The node has got its settings as environment variables.
+        const why = message.replace(
+          /PATINA(__\w+)/g,
+          (_all, key: string) => `nodeSettings${key.replaceAll("__", ".").toLowerCase()}`,
+        );
+        throw new StartError("wholeNodes", `the cluster did not start: ${why}`);
       });
       await this.#application?.prepare();
       if (statements.length === 0) return;
@@ -107,6 +116,7 @@ export class HostedRun implements WholeRun, Hosting {
   atEnd(): void {
     const now = this.#now;
     const { world } = this.bridge;
+    for (const node of now.nodes) node.giveUpWrites();
     // Nodes have started since the faults were lifted.
     world.sides = sidesOf(world, now.inForce);
     world.trace.hash.text(this.cluster.simulation.scheduler.fingerprint);

@@ -88,6 +88,20 @@ test("a module's clients get the real API's answers under each fault of a host",
   expect(violations).toEqual([]);
 });
 
+test("writes that are never answered count as failed, under a fault that has replaced a passing one", async () => {
+  const { writes, untested } = await runWhole({
+    nodes: 1,
+    durationMs: 2000,
+    workload: [{ kind: "sql", atMs: 1500, node: 0, statements: ["INSERT INTO kv (k) VALUES (1)"] }],
+    faults: [
+      { kind: "hung-writer", atMs: 0, node: 0, untilMs: 1000 },
+      { kind: "hung-writer", atMs: 500, node: 0, stays: true },
+    ],
+  });
+  expect(writes).toMatchObject({ acked: 0, failed: 1 });
+  expect(untested).toHaveProperty("failed-calls");
+});
+
 test("a failure shrinks to the fault that causes it", async () => {
   const use = defineModule({
     clients: {
@@ -134,7 +148,10 @@ test.each<[Partial<ScenarioFile>, string]>([
   [{ faults: [{ kind: "release", atMs: 0, node: 0 }] }, "needs the key application"],
   [{ collect: { everyMs: 1000 } }, "collect: is not available with whole nodes"],
   [{ nodes: 33 }, "at most 32 whole nodes"],
-  [{ nodeSettings: { "api.max_concurent": 5 } }, "max_concurrent"],
+  [{ nodeSettings: { "api.max_concurent": 5 } }, "nodeSettings.api.max_concurent"],
+  [{ nodeSettings: { "db.path": "other.db" } }, "db.path: is chosen by the simulator"],
+  [{ nodeSettings: { "catalog.dns_addr": "127.0.0.1:53" } }, "is chosen by the simulator"],
+  [{ application: {}, schema: ["CREATE TABLE Items (id INTEGER PRIMARY KEY)"] }, "rename yours"],
 ])("%j is refused", async (more, message) => {
   await expect(runWhole({ nodes: 1, durationMs: 1, ...more })).rejects.toThrow(message);
 });

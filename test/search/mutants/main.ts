@@ -44,8 +44,11 @@ function controlOf(chosen: readonly Mutant[]): Mutant {
 
 const controlName = "control";
 
-/** Every check of the simulator: each must prove itself on a mutant. */
-const checkNames: Readonly<Record<BuiltInCheck, true>> = {
+/** Mutants run in the light simulator, which does not have these checks. */
+type WholeCheck = "discovery" | "migrations" | "operations" | "problems" | "progress";
+
+/** Every other check must prove itself on a mutant. */
+const checkNames: Readonly<Record<Exclude<BuiltInCheck, WholeCheck>, true>> = {
   converge: true,
   "equal-tables": true,
   "no-lost-write": true,

@@ -67,7 +67,8 @@ export const knownFaults: Readonly<Record<string, KnownFault>> = {
   },
   "an idle migration stops writes and migrations everywhere, and no problem is listed": {
     explains: ({ is, says }) =>
-      is("migrated-writes", "unreported", "migration") && says(/no answer.*idle-migration/),
+      says(/idle-migration/) &&
+      (is("migration") || (is("migrated-writes", "unreported") && says(/no answer/))),
     scenario: { faults: [idle] },
   },
   "one member that cannot store stops all migrations": {

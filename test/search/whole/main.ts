@@ -6,6 +6,7 @@ import { once } from "node:events";
 import { appendFileSync, writeFileSync } from "node:fs";
 import { availableParallelism } from "node:os";
 import { parseArgs } from "node:util";
+import { setFlagsFromString } from "node:v8";
 import { runOnThreads } from "../../../runtime/cli/common/thread-pool.ts";
 import { rangesText } from "../../../runtime/cli/sim/module-text.ts";
 import type { RunPlan, TaskResult } from "../../../runtime/cli/sim/run-task.ts";
@@ -78,13 +79,15 @@ function reportCoverage(file: string): void {
   console.log(`${file} lists the other lines`);
 }
 
+// Pauses do not matter here, and code that one run does not use is needed by a later one.
+setFlagsFromString("--no-incremental-marking --no-flush-bytecode --initial-old-space-size=1000");
 await runOnThreads<number, TaskResult | string>({
   worker: new URL("./worker.ts", import.meta.url),
   shared: { plan, seed: values.seed, isCovered: values.coverage !== undefined },
   taskCount: Number(values.runs),
   task: (index) => Number(values.from) + index,
   threads: Number(values.jobs),
-  nodes: Infinity,
+  nodes: 5,
   onAnswer: (index, result) => take(Number(values.from) + index, result),
   async finish(thread) {
     thread.postMessage("coverage");

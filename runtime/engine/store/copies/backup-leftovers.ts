@@ -6,6 +6,7 @@ import { lstatSync, readdirSync, readFileSync, rmSync, writeFileSync } from "nod
 import { rm } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import { partialOf } from "./backup.ts";
+import { processExists } from "../../../base/process/exists.ts";
 
 /**
  * Temporary files older than this are removed even if a process has their id: ids are reused, and no backup takes this
@@ -73,11 +74,7 @@ function isFormerSpool(path: string, ending: string): boolean {
 }
 
 function isRunning(pid: number): boolean {
-  try {
-    return pid !== process.pid && process.kill(pid, 0);
-  } catch (error) {
-    return (error as NodeJS.ErrnoException).code === "EPERM";
-  }
+  return pid !== process.pid && processExists(pid);
 }
 
 /** Runs `act` and ignores its errors: a failed cleanup must not fail a backup or a start. */

@@ -74,10 +74,11 @@ export function processOf(thread: Thread, getBuiltinModule: (name: string) => un
       fs.accessSync(path);
       own.cwd = resolve(own.cwd, path);
     },
-    kill(pid: number, signal: NodeJS.Signals | 0 = "SIGTERM"): void {
+    kill(pid: number, signal: NodeJS.Signals | 0 = "SIGTERM"): true {
       const target = machine.processes.get(pid);
       if (target === undefined) throw systemError("ESRCH", "kill");
       if (signal !== 0) thread.output(() => target.kill(signal));
+      return true;
     },
     exit(code = 0): never {
       if (thread.hasHalted) throw halted;

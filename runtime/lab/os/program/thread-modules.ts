@@ -15,10 +15,17 @@ import { fileAt, ofThread, ProgramFile } from "./files.ts";
 
 type Bind = (exports: Exports) => void;
 
+/** One import of a file. */
+interface Link {
+  readonly specifier: string;
+  readonly bind: Bind;
+  /** What the file's variables now hold. */
+  bound: Exports | null;
+}
+
 interface Evaluation {
   readonly exports: Exports;
-  /** Its imports. */
-  readonly links: [specifier: string, bind: Bind][];
+  readonly links: Link[];
   /** The `module` of a CommonJS file. */
   commonJs?: { exports: unknown };
   /** While the file is evaluated: the importers in a cycle with it. */
@@ -45,7 +52,7 @@ export class ThreadModules {
   readonly #own: Readonly<Record<string, object>>;
   readonly #evaluations = new Map<ProgramFile, Evaluation>();
   /** The imports of shared files that lead to this thread's own. */
-  readonly #bindings: (() => void)[] = [];
+  readonly #bindings: { readonly link: Link; readonly exports: Exports }[] = [];
 
   /** Call in a turn of the thread. @param worker `parentPort` and `workerData`, unless it is the main thread */
   constructor(thread: Thread, sharesFiles: boolean, worker?: object) {
@@ -81,7 +88,8 @@ export class ThreadModules {
   #enter(): void {
     if (ThreadModules.#entered === this) return;
     ThreadModules.#entered = this;
-    for (const bind of this.#bindings) bind();
+    for (const { link, exports } of this.#bindings)
+      if (link.bound !== exports) link.bind((link.bound = exports));
   }
 
   #isShared(file: ProgramFile): boolean {
@@ -94,7 +102,7 @@ export class ThreadModules {
     const shared = this.#isShared(file) ? constants.get(file) : undefined;
     if (shared === undefined) return this.#run(file);
     this.#evaluations.set(file, shared);
-    for (const [specifier, bind] of shared.links) this.#link(file, specifier, bind);
+    for (const link of shared.links) this.#link(file, link);
     return shared;
   }
 
@@ -114,14 +122,15 @@ export class ThreadModules {
     return evaluation;
   }
 
-  #link(importer: ProgramFile, specifier: string, bind: Bind): void {
+  #link(importer: ProgramFile, link: Link): void {
+    const { specifier, bind } = link;
     const file = importer.find(specifier);
     const evaluation = file && this.#evaluate(file);
     const exports = evaluation?.exports ?? this.#namespace(importer, specifier);
     evaluation?.waiting?.push(bind);
-    bind(exports);
+    bind((link.bound = exports));
     const isOwn = file === null ? ofThread.test(specifier) : !file.isConstant;
-    if (isOwn && this.#isShared(importer)) this.#bindings.push(bind.bind(null, exports));
+    if (isOwn && this.#isShared(importer)) this.#bindings.push({ link, exports });
   }
 
   /** Static, since a shared file outlives the thread that has evaluated it. */
@@ -135,8 +144,9 @@ export class ThreadModules {
         return found === null ? modules.#namespace(file, specifier) : await modules.import(found);
       },
       link(specifier, bind) {
-        evaluation.links.push([specifier, bind]);
-        ThreadModules.#entered.#link(file, specifier, bind);
+        const link = { specifier, bind, bound: null };
+        evaluation.links.push(link);
+        ThreadModules.#entered.#link(file, link);
       },
       commonJs(body) {
         const module = { exports: {} };

@@ -8,9 +8,9 @@ export class Attempts {
   #error: string | null = null;
   #beganUs = Infinity;
 
-  /** Why the last attempt failed, or that the present one takes long; null if all is well. */
+  /** That the present attempt takes long, or else why the last one failed; null if all is well. */
   get trouble(): string | null {
-    return this.#error ?? (running().nowUs - this.#beganUs > patienceUs ? "no answer" : null);
+    return running().nowUs - this.#beganUs > patienceUs ? "no answer" : this.#error;
   }
 
   /** @param attempt fails by throwing */

@@ -17,6 +17,7 @@ const statusEveryMs = 4000;
 const migrateAgainMs = 2000;
 /** A program that starts with its host connects as soon as the port is open. */
 const connectAgainMs = 100;
+const adminShutdown = "57P01";
 
 export class Instance {
   readonly node: HostedNode;
@@ -106,7 +107,7 @@ export class Instance {
       } catch (error) {
         const { message } = error as Error;
         close();
-        const isDown = message.startsWith(connectionFailure);
+        const isDown = message.startsWith(connectionFailure) || message.startsWith(adminShutdown);
         if (message !== this.unmigrated && !isDown) note(`failed: ${message}`);
         this.unmigrated = isDown ? "no answer" : message;
         await sleep(isDown && this.node.up ? connectAgainMs : migrateAgainMs);

@@ -38,7 +38,8 @@ export class Judges {
   #judgeJoining(node: HostedNode): void {
     const now = this.#now;
     const issuer = now.nodes[0] as HostedNode;
-    const isAble = node.life === "running" && !now.isSick(node) && this.#records.isJoinTokenValid;
+    const isAble =
+      node.life === "running" && !now.isSick(node) && !this.#records.isAuthorityChanging;
     if (isAble && issuer.isReady && now.isHealthy(issuer) && now.reaches(node, issuer))
       this.#deadlines.wrong("join", node, `the host has not joined: ${node.host.lastWords}`);
   }
@@ -140,7 +141,8 @@ export class Judges {
       schema_files_differ: now.hasHad("release") || now.hasHad("operator"),
       writes_left_out: now.hasHad("release") || now.nodes.some(({ wasRebuilt }) => wasRebuilt),
       conflicts: now.hasHad("load"),
-      authority_changing: now.hasHad("operator"),
+      authority_changing: this.#records.isAuthorityChanging,
+      other_authority: this.#records.isAuthorityChanging,
       voters_degraded: hasLostHost,
       no_leader: hasLostHost,
     };

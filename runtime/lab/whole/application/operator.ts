@@ -101,10 +101,10 @@ export class Operator implements Record<Variant<"operator">, (node: HostedNode) 
 
   async authority(): Promise<void> {
     const issuer = this.#issuer;
-    this.#records.isJoinTokenValid = false;
+    this.#records.isAuthorityChanging = true;
     await this.#run(issuer, "tls replace-authority");
     issuer.cluster.joinToken = await this.#run(issuer, "join-token create");
-    this.#records.isJoinTokenValid = true;
+    this.#records.isAuthorityChanging = false;
   }
 
   async backup(node: HostedNode): Promise<void> {

@@ -18,8 +18,8 @@ export class Records {
   voters: readonly string[] = [];
   /** The highest fencing token that a client has been given. */
   lastToken = 0;
-  /** A change of the authority ends all join tokens. */
-  isJoinTokenValid = true;
+  /** Whether an operator has begun to replace the authority, and has not finished. No join token is valid then. */
+  isAuthorityChanging = false;
   readonly #now: Circumstances;
   readonly #inserts: Insert[] = [];
   #lastId = 0;

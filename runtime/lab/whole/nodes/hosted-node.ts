@@ -46,6 +46,7 @@ export class HostedNode extends WholeNode {
   wasRebuilt = false;
   heads: Readonly<Record<string, number>> = {};
   readonly #hosting: Hosting;
+  readonly #unanswered = new Set<ApiCall>();
 
   constructor(hosting: Hosting, parts: NodeParts) {
     super(...parts);
@@ -150,15 +151,25 @@ export class HostedNode extends WholeNode {
   call(call: ApiCall, answered: (answer: Answer) => void): void {
     const { bridge } = this.#hosting;
     const { api } = this.host;
+    if (call.op !== "query") this.#unanswered.add(call);
     bridge.outside(async () => {
       const answer = await (call.op === "query"
         ? query(api, call, this.actor)
         : execute(api, call));
       bridge.inWorld(() => {
+        this.#unanswered.delete(call);
         this.#count(call, answer);
         answered(answer);
       });
     });
+  }
+
+  /** At the end of the run, the writes that still wait count as failed. */
+  giveUpWrites(): void {
+    const error = "no answer until the end of the run";
+    for (const call of this.#unanswered)
+      this.#count(call, { ok: false, status: 0, code: "timeout", error, mayHaveRun: true });
+    this.#unanswered.clear();
   }
 
   query(statement: unknown): QueryOutcome {

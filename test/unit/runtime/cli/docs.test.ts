@@ -37,7 +37,12 @@ test("the manual names scenarios and scripts that exist", () => {
     ([, name = ""]) => name,
   );
   expect(scenarios.length).toBeGreaterThan(5);
-  const known = [...[...builtIns, randomSchemas].map(({ name }) => name), "swarm", "sick-hosts", "merge"];
+  const known = [
+    ...[...builtIns, randomSchemas].map(({ name }) => name),
+    "swarm",
+    "sick-hosts",
+    "merge",
+  ];
   expect(scenarios.filter((name) => !known.includes(name))).toEqual([]);
   const { scripts } = JSON.parse(readFileSync(join(root, "package.json"), "utf8")) as {
     scripts: Record<string, string>;
