@@ -22,8 +22,8 @@ export const sickHosts = {
   nodes: 3,
 };
 
-const durationMs = 20_000;
-const lastStartMs = 12_000;
+const durationMs = 15_000;
+const lastStartMs = 7000;
 
 const faultKinds = [
   ...sicknesses,
@@ -40,7 +40,8 @@ type Kind = (typeof faultKinds | typeof eventKinds)[number];
 
 export function sickHostsScenario(seed: string, nodes?: number): Scenario {
   const rng = createRng(seed).fork(sickHosts.name);
-  const drawnNodes = pick(rng, [3, 3, 3, 3, 4, 5]);
+  // Five nodes cost twice as much as three, and few faults need them.
+  const drawnNodes = rng.below(6) === 0 ? pick(rng, [4, 5]) : 3;
   const count = nodes ?? drawnNodes;
   if (count < 3 || count > maxWholeNodes)
     throw new RangeError(`${sickHosts.name} takes 3 to ${maxWholeNodes} nodes, not ${count}`);
@@ -122,7 +123,9 @@ class Plan {
       case "clock":
         return [{ kind, atMs, untilMs, node, jumpMs: pick(rng, [-60_000, -2000, 2000, 60_000]) }];
       case "join":
-        return [{ kind, atMs }];
+        return this.#nodes.length >= 5 || this.faults.some((one) => one.kind === kind)
+          ? []
+          : [{ kind, atMs }];
       default:
         return this.#outage(kind, atMs, pick(rng, [untilMs, durationMs - 1]));
     }

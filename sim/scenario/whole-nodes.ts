@@ -10,7 +10,7 @@ import {
 } from "./json-reader.ts";
 import type { Fault, Scenario } from "./scenario.ts";
 
-/** Each costs about 50 MB. */
+/** Each has several threads with their own copies of the program, and their own connections to SQLite. */
 export const maxWholeNodes = 32;
 export const migrationTools = ["django", "golang-migrate"] as const;
 
