@@ -228,7 +228,7 @@ export class Collector {
   giveSnapshot(): boolean {
     if (this.outdated) {
       // If all that are ahead are gone, the others would wait for each other forever.
-      const { peers } = this.#ahead();
+      const peers = this.#ahead().peers.filter((peer) => !this.#leftBehind.isSaidByFormer(peer));
       return this.#options.members
         .members()
         .every(

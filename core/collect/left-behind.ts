@@ -3,7 +3,7 @@
  * what no other node has. If members are not trusted, one member's claim is not enough for that: several must confirm
  * it.
  */
-import type { Address } from "../base/ids.ts";
+import type { Address, NodeId } from "../base/ids.ts";
 import type { Rng } from "../base/rng.ts";
 import type { Cluster } from "./context.ts";
 
@@ -23,8 +23,11 @@ export interface LeftBehindOptions {
 
 export class LeftBehind {
   readonly #options: LeftBehindOptions;
-  /** Members that claim that this node was left behind, and their eras. */
-  readonly #ahead = new Map<Address, number>();
+  /** Members that claim that this node was left behind, with their eras and who they were at the time. */
+  readonly #ahead = new Map<
+    Address,
+    { readonly era: number; readonly nodeId: NodeId | undefined }
+  >();
   /**
    * Members that cannot know whether this node was left behind: they have just started empty, or were left behind too.
    */
@@ -43,10 +46,16 @@ export class LeftBehind {
     return this.#ahead.has(member);
   }
 
+  /** Whether the claim from this address was that of another node, as before the loss of a disk. */
+  isSaidByFormer(member: Address): boolean {
+    const nodeId = this.#ahead.get(member)?.nodeId;
+    return nodeId !== undefined && nodeId !== this.#options.members.identityOf(member)?.nodeId;
+  }
+
   says(member: Address, era: number): void {
     this.#unknowing.delete(member);
     this.#ahead.delete(member);
-    this.#ahead.set(member, era);
+    this.#ahead.set(member, { era, nodeId: this.#options.members.identityOf(member)?.nodeId });
     if (this.#ahead.size > maxAhead) this.#ahead.delete(this.#ahead.keys().next().value as Address);
     this.#judge();
   }
@@ -75,7 +84,7 @@ export class LeftBehind {
 
   /** The latest era that enough of the confirming members have reached. */
   get era(): number {
-    const eras = [...this.#ahead.values()].sort((a, b) => b - a);
+    const eras = Array.from(this.#ahead.values(), ({ era }) => era).sort((a, b) => b - a);
     return eras[Math.min(this.#needed, eras.length) - 1] ?? 0;
   }
 

@@ -1,11 +1,8 @@
 /** Faults that are not mended. Each test fails once its fault is gone; move it to `regressions` then. */
-import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { createRun } from "../../sim/run/run.ts";
 import { defineScenario } from "../../sim/scenario/parse.ts";
 import type { ScenarioFile } from "../../sim/scenario/scenario.ts";
-import { readSchedule } from "./replay/schedule-file.ts";
-import { outcomeOf } from "./replay/simulator.ts";
 
 describe("a partition into three parts (docs/promises.md)", () => {
   // Node 4 receives a delete and goes down. Nodes 2 and 3 purge, insert the key again, and purge once more. Nodes 0 and
@@ -63,11 +60,4 @@ describe("a partition into three parts (docs/promises.md)", () => {
     expect(seed).toBeDefined();
     expect(fateOfNewRow({ ...threeParts, collect: undefined }, seed as number)).toBe("kept");
   });
-});
-
-test("known fault: three nodes that lose their disks in pairs do not converge (emptied-nodes, seed 387)", () => {
-  const schedule = readSchedule(
-    join(import.meta.dirname, "known-faults/emptied-nodes-differ.json"),
-  );
-  expect(outcomeOf(schedule).failure).toMatch(/^converge: differs/);
 });

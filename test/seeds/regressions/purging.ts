@@ -111,4 +111,15 @@ export const purging: readonly Regression[] = [
     },
     symptom: /^converge: /,
   },
+  {
+    title:
+      "CT11: a node that was left behind gives snapshots once the member ahead has lost its disk",
+    mutant: {
+      name: "collect-emptied-member-stays-ahead",
+      file: "core/collect/collector.ts",
+      find: "this.#leftBehind.isSaidByFormer(peer)",
+      replace: "false",
+    },
+    symptom: /^converge: differs/,
+  },
 ];
