@@ -276,6 +276,13 @@ frontend in
     );
     await expect.poll(() => said.at(0)).toMatchObject({ changed: true, error: null });
     const { pid } = proxy("haproxy", ["-W", ...files]);
+    // While it starts, HAProxy dies of the signal to reload, or misses it.
+    await expect
+      .poll(
+        async () =>
+          (await fetch(`http://127.0.0.1:${port}/`, { headers: { connection: "close" } })).status,
+      )
+      .toBe(503);
     writeFileSync(at("haproxy.pid"), String(pid));
     await follows(port, write);
   });
