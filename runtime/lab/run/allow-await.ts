@@ -7,7 +7,7 @@ import { createHook } from "node:async_hooks";
 import { setImmediate } from "node:timers";
 import { ambient, type RealWait } from "../../../sim/protocol/ambient.ts";
 import { callerOf } from "../../../sim/protocol/user-code.ts";
-import { drainMicrotasks, drainName } from "../os/kernel/turns.ts";
+import { drainName, findDrain } from "../os/kernel/turns.ts";
 
 /** What has happened while a handler and its continuations ran. */
 interface Turn {
@@ -59,7 +59,7 @@ export function allowAwait<T>(work: () => T): Promise<T> {
 }
 
 function withTurns<T>(work: () => T): T {
-  const drain = drainMicrotasks;
+  const drain = findDrain();
   ambient.whyNoAwait = drain
     ? null
     : `Node.js ${process.versions.node} lacks process.${drainName}, so use Node.js 24 or 26`;

@@ -6,8 +6,12 @@ import { ScenarioError } from "../../../../sim/scenario/json-reader.ts";
 
 /** The only way that Node.js has to empty the microtask queue synchronously. Its documentation deprecates it (DEP0134). */
 export const drainName = "_tickCallback";
-export const drainMicrotasks = Reflect.get(process, drainName) as (() => void) | undefined;
 
+export function findDrain(): (() => void) | undefined {
+  return Reflect.get(process, drainName) as (() => void) | undefined;
+}
+
+const drainMicrotasks = findDrain();
 let ticks: (() => void)[] = [];
 let failed: (error: unknown) => void = () => {};
 
