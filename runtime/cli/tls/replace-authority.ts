@@ -105,8 +105,9 @@ async function replace(client: PatinaClient, files: OwnFiles, flags: ReplaceFlag
     nameGiven(name, keys, Date.now(), known),
   ]);
 
+  // A suspect member may have taken the decree, and only be slow.
   const alive = (await client.members())
-    .filter(({ state }) => state === "alive")
+    .filter(({ state }) => state === "alive" || state === "suspect")
     .map((member) => member.name);
   const movedNow = (): string[] => [...new Set([name, ...certifiedUnder(authority.root, files)])];
   await within(() => new Set(alive).isSubsetOf(new Set(movedNow())));

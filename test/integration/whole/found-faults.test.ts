@@ -25,3 +25,16 @@ test("RV08 a member that is revoked while it is stopped is no longer waited for"
     },
     /patina members revoke n1"/,
   ));
+
+test("a replacement of the authority waits for a suspect member, and leaves no problem listed", () =>
+  expectToPass(
+    {
+      nodes: 2,
+      faults: [
+        { kind: "link", atMs: 0, untilMs: 4000, from: 0, to: 1, latencyMs: 800 },
+        { kind: "operator", atMs: 500, node: 0, variant: "authority" },
+        { kind: "join", atMs: 600 },
+      ],
+    },
+    /refused by this node: the certificate was not issued.*patina tls replace-authority"/s,
+  ));

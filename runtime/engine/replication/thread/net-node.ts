@@ -115,7 +115,12 @@ export class NetNode {
     this.#authorship = new Authorship(this.#parts, (why) => {
       if (!this.#stopping) this.#fail(why, "disk");
     });
-    this.#requests = new NetRequests(this.#parts, (tls) => this.#certificates.rotate(tls));
+    this.#requests = new NetRequests(this.#parts, async (tls) => {
+      const ca = this.#certificates.tls?.ca;
+      const why = await this.#certificates.rotate(tls);
+      if (why === null && tls.ca !== ca) this.#admission.authoritiesChanged();
+      return why;
+    });
     this.#snapshots = new SnapshotExchange(options.db.path, this.#parts, this.#members.rtts);
     this.#requests.snapshots = this.#snapshots;
     this.#admission = this.#requests.admission = new Admission(options, this.#parts);

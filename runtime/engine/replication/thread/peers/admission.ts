@@ -97,6 +97,11 @@ export class Admission {
     if (isOtherAuthorityReason(why)) this.#otherAuthorityMs = performance.now();
   }
 
+  /** An earlier refusal may have concerned a member that was only ahead in replacing the authority. A stranger will dial again. */
+  authoritiesChanged(): void {
+    this.#otherAuthorityMs = -Infinity;
+  }
+
   /** Call whenever the group of voters changes. */
   sawGroup(): void {
     this.#hasGroup = true;
