@@ -53,12 +53,15 @@ export const knownFaults: Readonly<Record<string, KnownFault>> = {
   },
   "a node whose writer is busy keeps dead hosts and services in its answers": {
     explains: ({ is, says, sick }) =>
-      sick.asked && (is("dead-service") || (is("dead-host") && says(/SQL|live query/))),
+      sick.asked &&
+      (is("dead-service") || (is("dead-host", "dead-host-alone") && says(/SQL|live query/))),
     scenario: { faults: [longWrite, { kind: "crash", atMs: 1000, node: 0, stays: true }] },
   },
   "an open migration that has read the catalog freezes health checks": {
     explains: ({ is, says }) =>
-      is("dead-service", "healthy-service") && says(/idle-migration \(catalog\)/),
+      // A node that starts answers Consul's API only after a write to the catalog.
+      (is("dead-service", "healthy-service") || says(/Consul's API has failed: no answer/)) &&
+      says(/idle-migration \(catalog\)/),
     scenario: { faults: [{ ...idle, variant: "catalog" }, serviceDown] },
   },
   "a node whose writer is stuck lists no problem": {

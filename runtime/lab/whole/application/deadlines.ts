@@ -14,6 +14,7 @@ export const bounds = {
   join: ["progress", 30],
   "dead-service": ["discovery", 10],
   "dead-host": ["discovery", 15],
+  "dead-host-alone": ["discovery", 40],
   "healthy-service": ["discovery", 15],
   unreported: ["problems", 20],
   groundless: ["problems", 30],

@@ -97,6 +97,7 @@ export class Judges {
         if (trouble !== null || isOffered === (symptom === "healthy-service")) continue;
         const text = {
           "dead-host": `offered the instance on ${other.name}, whose node does not run`,
+          "dead-host-alone": `offered the instance on ${other.name}, whose node does not run`,
           "dead-service": `offered the instance on ${other.name}, which is down`,
           "healthy-service": `left out the instance on ${other.name}, which is healthy`,
         }[symptom];
@@ -108,7 +109,12 @@ export class Judges {
   /** The mistake that `asked` could make about the instance on `other`; null if either answer is right. */
   #wrongAbout(other: HostedNode, asked: HostedNode) {
     const now = this.#now;
-    if (other.life !== "running") return "dead-host";
+    if (other.life !== "running") {
+      // Without a witness, a node must wait until membership declares the host down.
+      const isWitness = (one: HostedNode): boolean =>
+        one !== asked && now.runs(one) && now.reaches(asked, one);
+      return now.members.some(isWitness) ? "dead-host" : "dead-host-alone";
+    }
     if (!now.reaches(asked, other)) return null;
     if (now.has("service-down", other)) return "dead-service";
     return now.isHealthy(other) && other.isReady && now.isHealthy(asked) ? "healthy-service" : null;
