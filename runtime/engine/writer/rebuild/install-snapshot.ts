@@ -15,6 +15,7 @@ import { keepLeftOut } from "../../store/database/left-out-table.ts";
 import { SchemaRefusedError } from "../../store/schema/schema-refusal.ts";
 import type { SchemaSource } from "../../../../core/schema/schema-source.ts";
 import { readIsComplete, writeIsComplete } from "../../store/database/complete.ts";
+import { readLineage, writeLineage } from "../../store/database/lineage-table.ts";
 import { asLongMerge } from "../../store/merge/long-merge.ts";
 import { openStoreFile } from "../../store/open-file.ts";
 import type { SqliteStore } from "../../store/sqlite-store.ts";
@@ -113,6 +114,9 @@ export async function installSnapshot(
   if (hasRegionalTables(into) && !readIsComplete(from.engine.db))
     writeIsComplete(into.engine.db, false);
   into.saveEpoch(from.epoch);
+  // A verified snapshot holds only versions. Without its origin, the node would make all members give up theirs (LN07).
+  const lineage = readLineage(into.engine.db) ?? readLineage(from.engine.db);
+  if (lineage !== null) writeLineage(into.engine.db, lineage);
   into.engine.numbers.inherit(from.engine.numbers);
   carryAnswers(from, into);
   const former = new FormerTables(from.engine.db, into.engine.db);
