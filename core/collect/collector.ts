@@ -244,6 +244,10 @@ export class Collector {
     if (!this.outdated && this.#follower.round === 0) this.#leader.collect(now, out);
   }
 
+  stallChanged(now: Now, out: Effect[]): void {
+    this.#leader.stallChanged(now, out);
+  }
+
   /** Called when the regional tables have enough tombstones for a round. */
   collectRegion(now: Now, out: Effect[]): void {
     const { self, members } = this.#options;

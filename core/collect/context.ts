@@ -11,6 +11,7 @@ import type { Member } from "../swim/roster.ts";
 import type { Ledger } from "../sync/ledger.ts";
 import type { StateView } from "../sync/state-view.ts";
 import { type CollectMessage, encodeCollect, kindOfCollect } from "../wire/collect-messages.ts";
+import type { StallOf } from "../stall/stall.ts";
 
 /** What a collector needs from membership. */
 export interface Cluster {
@@ -38,6 +39,7 @@ export interface CollectorOptions extends CollectConfig {
     list(): readonly RetiredMember[];
     learn(now: Now, heard: readonly RetiredMember[], out: Effect[]): void;
   };
+  readonly stallOf?: StallOf;
   readonly ledger: Ledger;
   readonly state: StateView;
   /** Returns the node's regional state, or null if there are no regional tables. */

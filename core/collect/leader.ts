@@ -115,6 +115,8 @@ export class Leader {
       tell(0, participants.ok ? "versions are waiting to be applied" : participants.why, out);
       return;
     }
+    const stalled = this.#whoIsStalled(participants.members);
+    if (stalled !== null) return tell(0, stalled, out);
     const round = new Round(this.#nextRound(now), participants.members);
     this.#round = round;
     this.heardOf(round.id);
@@ -139,8 +141,21 @@ export class Leader {
     if (this.#electorate.speakFor(now, mark, present, last)) this.collect(now, out);
   }
 
+  /** While a round lasts, its members take no data from newcomers. So none waits for a stalled member (CT21). */
+  stallChanged(now: Now, out: Effect[]): void {
+    const stalled = this.#round && this.#whoIsStalled(this.#round.members);
+    if (stalled !== null && this.#round?.step !== "begin") this.#giveUp(now, stalled, out);
+  }
+
+  #whoIsStalled(members: readonly Participant[]): string | null {
+    const stalled = members.find(({ address }) => this.#options.stallOf?.(address));
+    return stalled === undefined ? null : `${stalled.address} is stalled`;
+  }
+
   timer(now: Now, token: number, out: Effect[]): void {
-    if (this.#timer.take(token)) this.#giveUp(now, "not all members have answered", out);
+    if (!this.#timer.take(token)) return;
+    const [silent = "a member"] = this.#round?.waiting.keys() ?? [];
+    this.#giveUp(now, `${silent} has not answered`, out);
   }
 
   answered(now: Now, from: Address, answer: CollectAnswer, out: Effect[]): void {

@@ -102,6 +102,15 @@ export class Routes {
     });
   }
 
+  /** The members that get a small message which is for all, spare copies included. @param from null at its author */
+  everywhere(from: Address | null): Address[] {
+    const isNear = from !== null && this.#peers.regionOf(from) === this.#peers.regionOf(this.#self);
+    const all = isNear
+      ? this.members(this.isAdjacent(from) ? from : null, "small")
+      : [...new Set(this.regions(from, false).flat()), ...this.members(null, "small")];
+    return all.filter((to) => to !== from);
+  }
+
   #layout(): Layout {
     const shared = this.#peers.aliveByRegion?.();
     const source = shared ?? this.#peers.aliveAddresses();

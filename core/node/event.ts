@@ -94,6 +94,8 @@ export type Event =
     }
   /** Somebody waits for a version, or the host is about to stop: versions that wait for their batch leave now. */
   | { readonly type: "hurry" }
+  /** `Replica.stallOf` has changed. */
+  | { readonly type: "stall" }
   /** The life cycle wants a report of what this peer holds. */
   | { readonly type: "askHoldings"; readonly peer: Address }
   /** The operator says that an absent member is gone for good. */

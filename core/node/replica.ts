@@ -36,6 +36,7 @@ import { KnownAuthors } from "./known-authors.ts";
 import { hasWatch, Watch } from "../watch/watch.ts";
 import { isWatchMessage } from "../wire/watch-messages.ts";
 import type { KnownMember } from "../wire/known-members.ts";
+import type { StallOf } from "../stall/stall.ts";
 
 /** What a `Replica` starts from: its identity, its store's state and its settings. */
 export interface ReplicaOptions {
@@ -107,6 +108,8 @@ export class Replica {
   readonly membership: Membership;
   readonly ledger: Ledger;
   readonly retired: RetiredMembers;
+  /** Why a member's store makes no progress. A host that runs `core/stall` sets this. */
+  stallOf: StallOf = () => null;
   /** The group for the tables that all members share. */
   readonly #all: ReplicationGroup;
   readonly #watch: Watch | null;
@@ -159,6 +162,7 @@ export class Replica {
     this.retired = new RetiredMembers(this.membership, rng.fork("retired"), ids);
     this.#collector = new Collector({
       retired: this.retired,
+      stallOf: (member) => this.stallOf(member),
       self: self.address,
       members: this.membership,
       ledger: this.ledger,
@@ -248,6 +252,12 @@ export class Replica {
   /** The ledger entry of an author, regional or not. */
   booksOf(actor: ActorId): ActorLedger | undefined {
     return this.ledger.get(actor) ?? this.#region?.ledger.get(actor);
+  }
+
+  /** Whether the store holds a version, or never will because its author was revoked. Version 0 is always held. */
+  holds({ actor, version }: { readonly actor: ActorId; readonly version: number }): boolean {
+    if (version === 0 || this.ledger.voided?.has(actor, version) === true) return true;
+    return this.booksOf(actor)?.held.has(version) === true;
   }
 
   /** How many versions of an author this node knows of and still expects. */
@@ -378,6 +388,9 @@ export class Replica {
         break;
       case "hurry":
         this.#hurry(now, out);
+        break;
+      case "stall":
+        this.#collector.stallChanged(now, out);
         break;
       case "leave":
         this.#hurry(now, out);

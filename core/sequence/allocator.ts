@@ -8,6 +8,7 @@ import { answerMs, type Envelope, type MemberView, Peers, slowMs } from "./peers
 import { type Need, type Ranges, small } from "./ranges.ts";
 import { Voter } from "./voter.ts";
 import { Succession } from "./succession.ts";
+import { type Mandate, mandateOf } from "./stand-in.ts";
 
 export interface AllocatorInput {
   readonly view: MemberView;
@@ -63,7 +64,13 @@ export class Allocator {
   get awaited(): Address[] {
     const { away, leader, view } = this.peers;
     if (away.length > 0) return away;
+    if (view.stalled?.length) return [...view.stalled];
     return leader === view.self ? this.#claimant.silent : [leader];
+  }
+
+  /** For `standIn`, once the ranges are stored. A node that is alone may gain numbers between two steps. */
+  get mandate(): Mandate | null {
+    return this.isAlone ? null : mandateOf(this.peers.ranges, this.#claimant.claimId);
   }
 
   /** Call when a statement has found no number, and then call `step`. */
@@ -81,7 +88,9 @@ export class Allocator {
   ): AllocatorOutput {
     if (this.#succession.hasLeft) return { sends: [], delayMs: null, hasLeft: true };
     this.#nowMs = nowMs;
-    if (this.#search === null && view.up.length > this.peers.view.up.length) this.#restart();
+    const before = this.peers.view;
+    const hasStalled = (view.stalled?.length ?? 0) > (before.stalled?.length ?? 0);
+    if (hasStalled || (this.#search === null && view.up.length > before.up.length)) this.#restart();
     if (this.peers.see(view).size > 0) this.#claimant.beginAnew();
     for (const [from, message] of heard) this.#receive(from, message);
     for (const [max, want] of this.#lacking) if (this.#isMet(want)) this.#lacking.delete(max);

@@ -26,6 +26,10 @@ export class Claimant {
     return this.#claim === null ? Infinity : this.#nextMs;
   }
 
+  get claimId(): number | undefined {
+    return this.#claim?.id;
+  }
+
   get silent(): Address[] {
     const claim = this.#claim;
     if (claim === null) return [];

@@ -17,10 +17,14 @@ export interface MemberView {
   /** All entries of the member list, this node's too. Without them, a node that moves counts as another one. */
   readonly members?: readonly Listed[];
   readonly up: readonly Address[];
+  /** The members that answer, but whose stores make no progress. */
+  readonly stalled?: readonly Address[];
   readonly down: readonly Address[];
   readonly left: readonly Address[];
   /** The seeds that were silent when the node went on from a backup. */
   readonly unheard?: readonly Address[] | undefined;
+  /** The nodes through which it would join if it restarted now. */
+  readonly remembered?: readonly Address[];
   /** Declared gone for good by an operator. */
   readonly forgotten: readonly Address[];
   /** The claims that peers have named in their greetings, which come before their rows. */
@@ -61,7 +65,7 @@ export class Peers {
     // A witness has voted with all that matter. To a newcomer, one that left may be the only owner of numbers.
     const left = this.ranges.witnesses.length > 0 ? [] : view.left;
     const unheard = this.ranges.term > 0 ? [] : (view.unheard ?? []);
-    this.enrol([...view.up, ...view.down, ...left, ...unheard]);
+    this.enrol([...view.up, ...(view.stalled ?? []), ...view.down, ...left, ...unheard]);
     const moves = followMoves(this.ranges, view.self, view.members ?? []);
     this.ranges.strike([view.self, ...view.forgotten]);
     return moves;
@@ -101,10 +105,15 @@ export class Peers {
     return this.lenders.reduce((a, b) => (a < b ? a : b), this.view.self);
   }
 
-  /** The addresses of the roster that are not up. */
+  /** The addresses of the roster that a claim leaves out. Only witnesses can do without a stalled member (SQ13). */
   get away(): Address[] {
-    const up = new Set(this.view.up);
-    return [...this.ranges.roster].filter((one) => !up.has(one)).sort();
+    const { up, stalled = [] } = this.view;
+    const voting = new Set(this.ranges.isBeforeFirstClaim ? [...up, ...stalled] : up);
+    return [...this.ranges.roster].filter((one) => !voting.has(one)).sort();
+  }
+
+  isStalled(member: Address): boolean {
+    return this.view.stalled?.includes(member) === true;
   }
 
   /** Random, so that an answer to an earlier process matches nothing. */

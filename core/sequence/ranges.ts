@@ -93,6 +93,11 @@ export class Ranges {
     this.pending = own?.pending ?? own?.roster ?? [];
   }
 
+  /** Whether the node knows of no won claim, and so of no witness. */
+  get isBeforeFirstClaim(): boolean {
+    return this.term === 0 && this.witnesses.length === 0;
+  }
+
   /** A node that has missed a won claim is no witness any more. */
   learnTerm(term: number): void {
     if (term <= this.term) return;

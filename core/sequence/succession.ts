@@ -62,11 +62,12 @@ export class Succession {
     const leads = leader === view.self;
     const members = `${ranges.term} ${view.up.length} ${away.length} ${leader}`;
     if (members !== this.#members) [this.#members, this.#backOff] = [members, 1];
+    const hasLeft = (one: Address): boolean =>
+      !view.down.includes(one) && !this.#peers.isStalled(one);
     const isStale =
       ranges.pending.length > 0 ||
       [view.self, ...view.up].some((one) => !witnesses.has(one)) ||
-      (leads &&
-        (this.#askedInTerm === ranges.term || away.some((one) => !view.down.includes(one))));
+      (leads && (this.#askedInTerm === ranges.term || away.some(hasLeft)));
     if (!isStale || ranges.roster.size === 0 || ranges.granted.isEmpty) {
       this.#renewMs = Infinity;
       return;

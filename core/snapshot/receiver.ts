@@ -71,7 +71,8 @@ export class TransferReceiver {
     if (download !== null && nowMs - this.#askedMs >= askAgainMs) {
       this.#requestWindow(nowMs, download, out);
     }
-    if (nowMs - this.#heardMs < askNextMs) return;
+    const isAskedGone = download === null && this.#asked !== null && !senders.includes(this.#asked);
+    if (nowMs - this.#heardMs < askNextMs && !isAskedGone) return;
     const fit = senders.filter(
       (peer) => peer !== download?.from && (this.#refusedUntilMs.get(peer) ?? -Infinity) <= nowMs,
     );

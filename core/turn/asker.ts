@@ -1,21 +1,23 @@
-/** The migrating node's part: it collects the members' grants and their writes (TU01, TU02, TU05). */
-import type { Head, TurnAnswer, TurnAsk } from "../wire/turn-messages.ts";
+/** The migrating node's part: it collects the members' grants and their writes (TU01, TU02, TU05, TU08). */
+import type { Head, TurnAnswer, TurnAsk, TurnTerminate } from "../wire/turn-messages.ts";
 import { type Absentee, leaseMs, type TurnEffect, type TurnMember, type TurnView } from "./port.ts";
 import type { Rng } from "../base/rng.ts";
 import type { Address } from "../base/ids.ts";
 import type { Now } from "../node/event.ts";
 import { assert } from "../base/assert.ts";
+import type { Stall } from "../stall/stall.ts";
+import { answerMs, catchUpMs, stallMs } from "./patience.ts";
 
-export type TurnWish = Pick<TurnAsk, "names" | "after">;
+export interface TurnWish extends Pick<TurnAsk, "names" | "after"> {
+  /** Whether clients' writes wait for the fence, and so for every member that this node waits for. */
+  readonly blocksWrites?: boolean;
+}
+
+type Lateness = Extract<Absentee["why"], "unreachable" | "behind">;
 
 const renewMs = 1000;
 /** Allows for clocks that run at different rates, and for the time to a commit. */
 const trustedMs = leaseMs - 2000;
-/** How long a member may take to answer, and to exchange versions. Less if it has failed that before. */
-const patienceMs = {
-  unreachable: { first: 5000, again: 500 },
-  behind: { first: 60_000, again: 1000 },
-};
 /** Nodes that have waited for the same turn must not all ask everybody at once. */
 const backOffMsPerMember = 10;
 /** Several ticks. Otherwise two rivals retry in step, and the senior always finds that the junior has granted itself. */
@@ -50,8 +52,8 @@ export class Asker {
   readonly #asked = new Map<Address, Asked>();
   /** All that may have granted this turn, in any round. */
   readonly #grantors = new Set<Address>();
-  /** The members that have used up the patience, also in earlier turns. */
-  readonly #failed = new Map<Address, keyof typeof patienceMs>();
+  /** The members that were waited for in vain, also in earlier turns, and have announced no stall. */
+  readonly #givenUp = new Map<Address, Lateness>();
 
   constructor(view: TurnView, rng: Rng) {
     this.#view = view;
@@ -88,7 +90,7 @@ export class Asker {
     asked.unansweredMs = null;
     asked.grantedUntilMs = answer.state === "granted" ? answer.sentMs + trustedMs : 0;
     asked.lacking = answer.heads.filter((head) => !this.#view.holds(head));
-    if (this.#failed.get(from) === "unreachable") this.#failed.delete(from);
+    if (this.#givenUp.get(from) === "unreachable") this.#givenUp.delete(from);
     if (!this.#isAwaited) return;
     const isOwn = from === this.#view.self;
     if (isOwn && isRefusal(answer.state)) return this.#giveWay(now, 0, out);
@@ -98,13 +100,17 @@ export class Asker {
     this.settle(now.monoMs, out);
   }
 
+  terminate({ id, session }: TurnTerminate, out: TurnEffect[]): void {
+    if (id === this.#id) out.push({ type: "terminate", session });
+  }
+
   /** Call when a member has shown that it does not know these messages. */
   metOlder(nowMs: number, member: Address, out: TurnEffect[]): void {
     const asked = this.#asked.get(member);
     if (asked !== undefined) asked.state = "older";
     this.#grantors.delete(member);
     // It limits how often it answers.
-    this.#failed.set(member, "unreachable");
+    this.#givenUp.set(member, "unreachable");
     this.settle(nowMs, out);
   }
 
@@ -112,8 +118,10 @@ export class Asker {
     if (this.#wish === null || now.monoMs < this.#notBeforeMs) return;
     this.#members = this.#view.members(now);
     const running = new Set(this.#members.filter(mayAnswer).map(({ address }) => address));
-    for (const address of this.#failed.keys())
-      if (!running.has(address)) this.#failed.delete(address);
+    for (const address of this.#givenUp.keys())
+      if (!running.has(address)) this.#givenUp.delete(address);
+    const stall = running.size > 0 ? this.#overlongStall(now.monoMs, this.#view.self) : null;
+    if (stall !== null) return this.#standDown(stall, out);
     this.#askAll(now.monoMs, out);
     this.settle(now.monoMs, out);
   }
@@ -138,35 +146,53 @@ export class Asker {
     }
     this.#isAwaited = false;
     this.#rank = 0;
-    const unheard = absent.filter(({ why }) => why !== "behind" && why !== "older");
-    const isCutOff = present === 1 ? unheard.length > 0 : apart.length >= present;
+    const isAnyUnheard = apart.length > 0 || absent.some(({ why }) => why === "stopped");
+    const isCutOff = present === 1 ? isAnyUnheard : apart.length >= present;
     out.push({ type: "held", turn: { absent, isCutOff } });
   }
 
   #standingOf(nowMs: number, member: TurnMember): Absentee["why"] | "present" | "awaited" {
     const { address, state } = member;
     if (this.#hasGranted(nowMs, address)) {
-      this.#failed.delete(address);
+      this.#givenUp.delete(address);
       return "present";
     }
     if (state === "down" || state === "stopped") return state;
     const asked = this.#asked.get(address);
     if (asked === undefined) return "awaited";
     if (asked.state === "older") return asked.state;
-    const isBehind = asked.state === "pending" || asked.lacking.length > 0;
-    const since = [
-      ["unreachable", asked.unansweredMs],
-      ["behind", isBehind ? asked.behindMs : null],
-    ] as const;
-    for (const [why, sinceMs] of since) {
-      const isSilent = why === "unreachable" && state === "silent";
-      const isKnown = isSilent || this.#failed.get(address) === why;
-      const limitMs = patienceMs[why][isKnown ? "again" : "first"];
-      if (sinceMs === null || nowMs - sinceMs < limitMs) continue;
-      this.#failed.set(address, why);
-      return why;
-    }
-    return "awaited";
+    const wasGivenUp = this.#givenUp.get(address);
+    const isKnownSilent = state === "silent" || wasGivenUp === "unreachable";
+    if (asked.unansweredMs !== null && nowMs - asked.unansweredMs >= answerMs(isKnownSilent))
+      return this.#giveUpOn(address, "unreachable");
+    if (asked.state !== "pending" && asked.lacking.length === 0) return "awaited";
+    if (this.#overlongStall(nowMs, address) !== null) return "stalled";
+    const limitMs = catchUpMs(this.#blocksWrites, wasGivenUp === "behind");
+    return nowMs - asked.behindMs < limitMs ? "awaited" : this.#giveUpOn(address, "behind");
+  }
+
+  #giveUpOn(member: Address, why: Lateness): Lateness {
+    this.#givenUp.set(member, why);
+    return why;
+  }
+
+  get #blocksWrites(): boolean {
+    return this.#wish?.blocksWrites === true;
+  }
+
+  /** The stall of a node that may hold up the others no longer; null if it still may. */
+  #overlongStall(nowMs: number, member: Address): Stall | null {
+    const stall = this.#view.stallOf(member);
+    if (stall === null || (member === this.#view.self && stall.cause === "migrating")) return null;
+    return nowMs - stall.sinceMs >= stallMs(stall.cause, this.#blocksWrites) ? stall : null;
+  }
+
+  /** Leaves the turn to the others (TU08). A request goes on waiting, unless only an operator can end the stall. */
+  #standDown(stall: Stall, out: TurnEffect[]): void {
+    if (this.#rank === 0 || stall.cause === "failing") {
+      this.release(out);
+      out.push({ type: "lost", stall });
+    } else if (this.#grantors.size > 0) this.#giveBack(out);
   }
 
   #hasGranted(nowMs: number, address: Address): boolean {
@@ -197,8 +223,9 @@ export class Asker {
     this.#asked.set(to, asked);
     this.#grantors.add(to);
     const message: TurnAsk = {
-      ...this.#wish,
       kind: "ask",
+      names: this.#wish.names,
+      after: this.#wish.after,
       id: this.#id,
       round: this.#round,
       rank: this.#rank,

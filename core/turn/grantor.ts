@@ -51,6 +51,14 @@ export class Grantor {
     if (grant?.holder === from && grant.ask.id === id && grant.ask.round <= round) this.#end(out);
   }
 
+  /** Passes an operator's order on to the holder. */
+  terminate(session: number, out: TurnEffect[]): void {
+    if (this.#grant === null) return;
+    const { holder: to, ask } = this.#grant;
+    const message = { kind: "terminate", id: ask.id, round: ask.round, session } as const;
+    out.push({ type: "send", to, message });
+  }
+
   /** Call when versions were applied. */
   moved(out: TurnEffect[]): void {
     const grant = this.#grant;

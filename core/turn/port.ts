@@ -2,6 +2,7 @@
 import type { Address } from "../base/ids.ts";
 import type { Now } from "../node/event.ts";
 import type { Head, TurnMessage } from "../wire/turn-messages.ts";
+import type { Stall } from "../stall/stall.ts";
 
 /** A grant ends this long after the last request for it. */
 export const leaseMs = 5000;
@@ -17,6 +18,8 @@ export interface TurnView {
   /** The other members, including the absent ones that may return. */
   members(now: Now): readonly TurnMember[];
   holds(head: Head): boolean;
+  /** Also of this node. */
+  stallOf(member: Address): Stall | null;
   /** What the node holds of all authors that write shared tables. */
   heads(): readonly Head[];
   /** A digest of the heads of the authors for which no member speaks. Never 0. */
@@ -34,7 +37,7 @@ export interface OwnHeads {
 export interface Absentee {
   readonly address: Address;
   readonly name: string;
-  readonly why: "down" | "stopped" | "unreachable" | "behind" | "older";
+  readonly why: "down" | "stopped" | "unreachable" | "stalled" | "behind" | "older";
 }
 
 export interface HeldTurn {
@@ -55,5 +58,9 @@ export type TurnEffect =
     }
   /** The node waits for versions, so an open migration must let its store merge. */
   | { readonly type: "catchUp" }
+  /** The node has given up the turn, or its request for it, because its own store is stalled. No `held` follows. */
+  | { readonly type: "lost"; readonly stall: Stall }
+  /** An operator at another node wants this session ended. */
+  | { readonly type: "terminate"; readonly session: number }
   /** Answers all calls of `hold` so far. */
   | { readonly type: "held"; readonly turn: HeldTurn };

@@ -7,6 +7,7 @@ import type { MemberState, Now } from "../node/event.ts";
 import { shownMembers, withoutFormerAddresses } from "../swim/whereabouts.ts";
 import type { Head } from "../wire/turn-messages.ts";
 import { hashText } from "../base/hash.ts";
+import type { Stall } from "../stall/stall.ts";
 
 export class ReplicaView implements TurnView {
   readonly #replica: Replica;
@@ -45,9 +46,12 @@ export class ReplicaView implements TurnView {
     return this.#replica.silenceOf(address) === null ? "up" : "silent";
   }
 
-  holds({ actor, version }: Head): boolean {
-    if (version === 0 || this.#replica.ledger.voided?.has(actor, version) === true) return true;
-    return this.#replica.booksOf(actor)?.held.has(version) === true;
+  holds(head: Head): boolean {
+    return this.#replica.holds(head);
+  }
+
+  stallOf(member: Address): Stall | null {
+    return this.#replica.stallOf(member);
   }
 
   heads(): Head[] {

@@ -28,13 +28,18 @@ export class Turn {
     return this.#asker.isActive || this.#grantor.holder !== null;
   }
 
-  /** Takes the turn, or changes what it fences. The effect `held` follows, unless `release` comes first. */
+  /** Takes the turn, or changes what it fences. The effect `held` follows, unless `release` or `lost` comes first. */
   hold(now: Now, wish: TurnWish): TurnEffect[] {
     return this.#run(now, (out) => this.#asker.hold(now, wish, out));
   }
 
   release(now: Now): TurnEffect[] {
     return this.#run(now, (out) => this.#asker.release(out));
+  }
+
+  /** Has the node that holds the turn end one of its sessions (TU09). */
+  terminate(now: Now, session: number): TurnEffect[] {
+    return this.#run(now, (out) => this.#grantor.terminate(session, out));
   }
 
   /** @param message null for the answer of a release that has no turns */
@@ -65,6 +70,7 @@ export class Turn {
     if (message === null) this.#asker.metOlder(now.monoMs, from, out);
     else if (message.kind === "ask") this.#grantor.asked(now.monoMs, from, message, out);
     else if (message.kind === "release") this.#grantor.released(from, message, out);
+    else if (message.kind === "terminate") this.#asker.terminate(message, out);
     else this.#asker.answered(now, from, message, out);
   }
 

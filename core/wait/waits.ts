@@ -10,6 +10,7 @@ import type { HostMessage } from "../wire/host-messages.ts";
 import { audienceOf, digestOf, type PeersWanted } from "./audience.ts";
 import type { JoinWatch } from "../life/join-watch.ts";
 import { type Awaited, VersionWaits } from "./version-waits.ts";
+import { cannotStore } from "../stall/stall.ts";
 
 export type WaitMessage = Extract<HostMessage, { kind: "askApplied" | "applied" }>;
 
@@ -155,6 +156,12 @@ export class Waits {
     for (const { peer, id } of this.#pasts.takeMet(actor)) this.#count(peer, id, out);
   }
 
+  /** Call when a member has stalled. */
+  stalled(out: WaitEffect[]): void {
+    for (const wait of this.#waits.values())
+      if (wait.asked !== null && this.#isOver(wait)) this.#end(wait, out);
+  }
+
   message(nowMs: number, peer: Address, message: WaitMessage, out: WaitEffect[]): void {
     const { id } = message;
     const ofPeer = { type: "peer", peer, id, untilMs: nowMs + ofPeerMs } as const;
@@ -223,7 +230,7 @@ export class Waits {
   #arrived(wait: Wait, out: WaitEffect[]): void {
     if (wait.peers === null) wait.applied.add(this.#replica.membership.identity.address);
     else if (wait.peers !== 0 && wait.canBeMet) this.#widen(wait, out);
-    if (!wait.canBeMet || wait.applied.size >= this.#wanted(wait)) this.#end(wait, out);
+    if (!wait.canBeMet || this.#isOver(wait)) this.#end(wait, out);
   }
 
   /** Asks further members, up to the wait's breadth. @returns the members that the wait concerns now */
@@ -234,7 +241,11 @@ export class Waits {
     const asked = (wait.asked ??= new Set());
     let peers = audience.filter((peer) => peer !== self && !asked.has(peer));
     const room = wait.breadth - asked.size;
-    if (peers.length > room) peers = this.#replica.nearestFirst(wait.actor, peers).slice(0, room);
+    if (peers.length > room) {
+      const lateness = (peer: Address): number => Number(this.#replica.stallOf(peer) !== null);
+      const nearest = this.#replica.nearestFirst(wait.actor, peers);
+      peers = nearest.sort((a, b) => lateness(a) - lateness(b)).slice(0, room);
+    }
     for (const peer of peers) {
       asked.add(peer);
       this.#ask(peer, wait, out);
@@ -274,7 +285,17 @@ export class Waits {
     const wait = this.#waits.get(id);
     if (wait === undefined) return;
     wait.applied.add(peer);
-    if (wait.applied.size >= this.#wanted(wait)) this.#end(wait, out);
+    if (this.#isOver(wait)) this.#end(wait, out);
+  }
+
+  /** A wait for all members also ends, unmet, when only those are missing that cannot store (WT11). */
+  #isOver(wait: Wait): boolean {
+    const { peers, asked, applied } = wait;
+    if (applied.size >= this.#wanted(wait)) return true;
+    if (typeof peers !== "string" || asked === null) return false;
+    return asked
+      .values()
+      .every((one) => applied.has(one) || cannotStore(this.#replica.stallOf(one)));
   }
 
   #wanted({ peers, asked, actor, canBeMet }: Wait): number {

@@ -165,12 +165,6 @@ export class Courier {
   }
 
   #recipients(from: Address | null): Address[] {
-    const { members } = this.#parts;
-    const routes = this.#routes;
-    const isNear = from !== null && members.regionOf(from) === members.identity.region;
-    const all = isNear
-      ? routes.members(routes.isAdjacent(from) ? from : null, "small")
-      : [...new Set(routes.regions(from, false).flat()), ...routes.members(null, "small")];
-    return all.filter((to) => to !== from && !this.#silent.isSilent(to));
+    return this.#routes.everywhere(from).filter((to) => !this.#silent.isSilent(to));
   }
 }

@@ -42,10 +42,16 @@ export interface TurnRelease extends Pick<TurnAsk, "id" | "round"> {
   readonly kind: "release";
 }
 
-export type TurnMessage = TurnAsk | TurnAnswer | TurnRelease;
+/** An operator's order to the holder of the turn, whose request `id` and `round` name. Release 0.5.0 ignores it. */
+export interface TurnTerminate extends Pick<TurnAsk, "id" | "round"> {
+  readonly kind: "terminate";
+  readonly session: number;
+}
+
+export type TurnMessage = TurnAsk | TurnAnswer | TurnRelease | TurnTerminate;
 
 /** The order is the format: only append. */
-const kinds = ["ask", "answer", "release"] as const;
+const kinds = ["ask", "answer", "release", "terminate"] as const;
 const maxItems = 65_536;
 const maxNameBytes = 65_536;
 
@@ -54,6 +60,7 @@ export function writeTurnMessage(w: Writer, message: TurnMessage): void {
   w.varint(message.id);
   w.varint(message.round);
   if (message.kind === "release") return;
+  if (message.kind === "terminate") return w.varint(message.session);
   w.varint(message.sentMs);
   if (message.kind === "answer") {
     w.u8(answerStates.indexOf(message.state));
@@ -74,6 +81,7 @@ export function readTurnMessage(r: Reader): TurnMessage | null {
   const id = r.varint();
   const round = r.varint();
   if (kind === "release") return { kind, id, round };
+  if (kind === "terminate") return { kind, id, round, session: r.varint() };
   const sentMs = r.varint();
   if (kind === "answer") {
     const state = answerStates[r.u8()];

@@ -408,6 +408,12 @@ export class PatinaClient {
     return changes;
   }
 
+  /** Ends the PostgreSQL session that the problem `migration_blocking` names, on whichever node. @returns what was done. */
+  async terminateSession(session: number): Promise<readonly string[]> {
+    return ((await this.#order("/v1/schema/terminate", { session })) as { changes: string[] })
+      .changes;
+  }
+
   /** Tells the cluster that the absent member with this name or gossip address is gone for good. @returns its addresses. */
   async forgetMember(name: string): Promise<readonly string[]> {
     return ((await this.#order("/v1/members/forget", { name })) as { forgotten: string[] })

@@ -294,6 +294,7 @@ async function startNode(
     ...hooks,
     left: options.left,
     net: { ...netOptions(config, reseedId, externalAddr), schema, tls, decrees },
+    hungAfterMs: config.watchdog.stuckMs,
     subscriptions: config.subscriptions,
     log: options.log.log,
     version: options.version,

@@ -23,11 +23,11 @@ import { refusals } from "../engine/writer/recovery.ts";
 import { progressPathOf } from "../engine/writer/client/store-client.ts";
 import { TransactionClient } from "../engine/writer/client/transaction-client.ts";
 import type { ApiWorkers } from "../front/workers/api-workers.ts";
-import { MemberList } from "./member-list.ts";
+import { MemberList, nameOfActor } from "./member-list.ts";
 import { NodeSchema } from "./node-schema.ts";
 import { RecentCommits } from "./recent-commits.ts";
 import { statusReport } from "./status-report.ts";
-import { DiskHealth } from "./disk-health.ts";
+import { StoreHealth } from "./store-health.ts";
 import { WriteGate } from "./write-gate.ts";
 import type {
   MainCalls,
@@ -58,12 +58,14 @@ import type { NodeService as ReleasedService } from "./released-service.ts";
 import { transientStates } from "../../core/life/readiness.ts";
 import type { HandedOver } from "../../core/life/departure.ts";
 import type { RevokeAnswer, RevokeRequest } from "../client/wire/revocation.ts";
-import { NodeTurn } from "../engine/service/turn/node-turn.ts";
-import { Fences, type TurnCalls } from "../engine/service/turn/fences.ts";
+import { NodeTurn, type TurnCalls, turnCalls } from "../engine/service/turn/node-turn.ts";
+import { Fences } from "../engine/service/turn/fences.ts";
 import { NodeProblems } from "./problems/node-problems.ts";
 import type { DecreesAnswer, SignedDecree } from "../client/wire/decrees.ts";
 import type { Authority } from "../engine/security/authority.ts";
 import { decreeFromJson } from "../engine/security/rulings.ts";
+import { CurrentOverlay } from "../engine/readers/overlay.ts";
+import { Notes } from "../engine/catalog/unstored/notes.ts";
 
 export interface LocalNodeOptions {
   readonly net: Omit<NetOptions, "clientSocket">;
@@ -76,6 +78,8 @@ export interface LocalNodeOptions {
   readonly liveRoom: LiveRoom;
   /** Implements `reload`: the service itself reads no configuration files. */
   readonly reload: () => Promise<readonly string[]>;
+  /** See `StoreHealthOptions`. Default: 10 s. */
+  readonly hungAfterMs?: number;
   /** How many times the node was rebuilt in this process. */
   readonly rebuilds: number;
   /** Called when a peer's snapshot has arrived and the node must be rebuilt from it. */
@@ -114,7 +118,7 @@ export class LocalNode implements NodeService, ReleasedService {
   readonly #members = new MemberList();
   readonly #trace: LiveTrace;
   readonly #schemas: NodeSchema;
-  readonly #disk: DiskHealth;
+  readonly #health: StoreHealth;
   readonly #gate = new WriteGate();
   readonly #commits = new RecentCommits();
   #isComplete = false;
@@ -139,6 +143,11 @@ export class LocalNode implements NodeService, ReleasedService {
   asked: () => void = () => {};
   readonly live: LiveProcess;
   readonly turn: NodeTurn;
+  /** With these two, the catalog's answers do not wait for any node's writer. */
+  readonly notes = new Notes((notes, withdrawn) =>
+    this.#net.send({ type: "notes", notes, withdrawn }),
+  );
+  readonly overlay = new CurrentOverlay();
   readonly problems: NodeProblems = new NodeProblems(this);
   readonly agreement: NodeAgreement;
   /** Null without `[catalog]`. */
@@ -153,14 +162,16 @@ export class LocalNode implements NodeService, ReleasedService {
     const { path } = options.net.db;
     this.#readers = new ReaderPool({
       path,
+      overlay: this.overlay,
       ...options.readers,
       idleMs: readerIdleMs,
       lastIdleMs: lastReaderIdleMs,
     });
-    this.#inlineReader = new InlineReader(path);
+    this.#inlineReader = new InlineReader(path, this.overlay);
     this.#schema = new KnownSchema(this.#inlineReader);
     this.live = new LiveProcess({
       node: this,
+      overlay: this.overlay,
       path,
       logPath: `${path}-live`,
       keepMs: options.subscriptions.keepMinutes * 60_000,
@@ -172,10 +183,19 @@ export class LocalNode implements NodeService, ReleasedService {
       progressPath: progressPathOf(path),
       // A client that got its answer must be able to read its write.
       answering: () => this.#inlineReader.refresh(),
+      asked: () => this.#health.asked(),
+      locked: (why) => this.#health.locked(why),
       restart: (why) => this.#net.send({ type: "restartStore", why }),
       ended: (end) => options.failed(end),
     });
-    this.#disk = new DiskHealth(options.log);
+    this.#health = new StoreHealth({
+      log: options.log,
+      hungAfterMs: options.hungAfterMs ?? 10_000,
+      clients: this.#transactions,
+      writer: () => this.#net.call("writerState"),
+      nameOf: (actor) => nameOfActor(this.members(), actor),
+      changed: (stall) => this.#net.send({ type: "stall", stall }),
+    });
     this.#net = new NetThread(
       { ...options.net, clientSocket: this.#transactions.key },
       () => this.#inlineReader.refresh(),
@@ -188,10 +208,11 @@ export class LocalNode implements NodeService, ReleasedService {
       options.log,
     );
     this.turn = new NodeTurn(
-      new Fences(this.#transactions, options.log),
+      new Fences(this.#transactions, options.net.name),
       {
         hold: (wish) => this.#net.call("holdTurn", wish),
         release: () => void this.#net.call("releaseTurn"),
+        terminate: (session) => void this.#net.call("terminateSession", session),
         ready: () => this.#gate.pass(),
       },
       () => this.actorId as ActorId,
@@ -242,7 +263,7 @@ export class LocalNode implements NodeService, ReleasedService {
   }
 
   get unready(): string | null {
-    return this.#gate.state.why ?? this.#disk.why;
+    return this.#gate.state.why ?? this.#health.unready;
   }
 
   /** Why the node is not ready, if it has no running peer either and is not just stopping. */
@@ -295,7 +316,7 @@ export class LocalNode implements NodeService, ReleasedService {
     }
     if (result.type === "failed") this.#schema.learnFrom(result.error);
     else if (request.replay?.migration) await this.#schemas.changed(result.schema ?? this.schema());
-    this.#disk.transacted(result);
+    this.#health.transacted(result);
     return result;
   }
 
@@ -361,6 +382,10 @@ export class LocalNode implements NodeService, ReleasedService {
     throw new ServiceError("refused", `member ${name} is not down`, { hint });
   }
 
+  terminateSession(id: number): Promise<string> {
+    return this.turn.terminate(id);
+  }
+
   isRevoked(name: string): Promise<boolean> {
     return this.#net.call("isRevoked", name);
   }
@@ -423,7 +448,13 @@ export class LocalNode implements NodeService, ReleasedService {
     const net = await this.#net.call("status");
     const { name, gossip } = this.#options.net;
     const { hash, tables } = this.#schema.now;
-    const counters = { ...net.counters, ...this.agreement.counters, ...this.backupCounts };
+    const counters = {
+      ...net.counters,
+      ...this.agreement.counters,
+      ...this.backupCounts,
+      stalled_members: this.members().filter(({ stall }) => stall).length,
+      stalled: Number(this.#health.stall !== null),
+    };
     const status = statusReport(
       { ...net, counters },
       {
@@ -438,7 +469,7 @@ export class LocalNode implements NodeService, ReleasedService {
         uptimeSeconds: (machineMs() - this.#beganMs) / 1000,
         unready: this.unready,
         phase: this.#gate.state.phase,
-        storeFailing: this.#disk.storeFailing,
+        storeFailing: this.#health.storeFailing,
         schema: { hash, tables },
         schemaDifferences: this.#schemas.differences.lines,
         schemaDifferingPeers: this.#schemas.differences.peers,
@@ -550,10 +581,10 @@ export class LocalNode implements NodeService, ReleasedService {
    */
   readonly endTransaction = (): boolean => this.#transactions.endTooLarge();
 
-  /** Reports how long the store has been running its current command. Also checks that the network thread responds. */
+  /** Reports how long the writer has stayed hung; one that is at work counts as 0. Also checks that the network thread responds. */
   async pulse(): Promise<{ readonly storeBusyMs: number }> {
-    const storeBusyMs = await this.#net.call("writerBusyMs");
-    return { storeBusyMs: this.#transactions.busyMs(storeBusyMs) };
+    await this.#net.call("writerState");
+    return { storeBusyMs: this.#health.hungMs };
   }
 
   /** Marks the node as not ready and refuses new requests. */
@@ -572,6 +603,7 @@ export class LocalNode implements NodeService, ReleasedService {
     await closed;
     await this.#transactions.drain(drainGraceMs);
     if (handsOver) await this.#handOver();
+    this.#health.close();
     const stopped = new Promise<void>((resolve) => {
       this.#stopped = resolve;
     });
@@ -591,6 +623,7 @@ export class LocalNode implements NodeService, ReleasedService {
 
   /** Ends threads and processes at once; the database is left as a crash would leave it. */
   async abandon(): Promise<void> {
+    this.#health.close();
     this.live.abandon();
     this.#readers.close();
     this.#inlineReader.close();
@@ -609,9 +642,9 @@ export class LocalNode implements NodeService, ReleasedService {
         this.#starting?.(report);
         break;
       case "call":
-        if (report.name === "fence" || report.name === "catchUp")
+        if (turnCalls.some((name) => name === report.name))
           answerCall<TurnCalls, string>(
-            this.turn.fences,
+            this.turn,
             report as Call<TurnCalls>,
             (reply) => this.#net.send(reply),
             String,
@@ -666,7 +699,13 @@ export class LocalNode implements NodeService, ReleasedService {
         void this.#schemas.answerLive(report);
         break;
       case "storing":
-        this.#disk.received(report.failing);
+        this.#health.received(report.failing);
+        break;
+      case "slowStore":
+        this.#health.slow();
+        break;
+      case "notes":
+        this.notes.take(report.about, report.values);
         break;
       case "shedding":
         this.sheds = report.sheds;

@@ -3,6 +3,7 @@ import type { Address } from "../../core/base/ids.ts";
 import type { LiveEvent, LiveNode } from "../engine/observe/live-trace.ts";
 import type { MemberInfo } from "../engine/service/node-service.ts";
 import { shownMembers } from "../../core/swim/whereabouts.ts";
+import { nodePrefixOf } from "../../core/node/region.ts";
 
 const newMs = 30_000;
 
@@ -79,4 +80,10 @@ export class MemberList {
   #sorted(): MemberInfo[] {
     return [...this.#members.values()].sort((a, b) => (a.addr < b.addr ? -1 : 1));
   }
+}
+
+/** The name of the member that writes, or once wrote, as this actor; the start of the id if there is none. */
+export function nameOfActor(members: readonly MemberInfo[], actor: string): string {
+  const member = members.find(({ actorId }) => nodePrefixOf(actorId) === nodePrefixOf(actor));
+  return member?.name ?? actor.slice(0, 8);
 }

@@ -20,6 +20,8 @@ export async function openCatalog(
   const catalog = await Catalog.open({
     config: config.catalog,
     node,
+    notes: node.notes,
+    overlay: node.overlay,
     path: config.db.path,
     self,
     log,

@@ -1,6 +1,6 @@
 /**
- * Detects a hung node: pings the network thread and asks how long the store has been running one command. A stuck part
- * is logged. If so configured, the process then exits so that its service manager restarts it.
+ * Detects a hung node: pings the network thread, and asks whether a hung writer could not be replaced (`store-health.ts`).
+ * A stuck part is logged. If so configured, the process then exits so that its service manager restarts it.
  */
 import type { Logger } from "../engine/observe/logger.ts";
 

@@ -12,6 +12,7 @@ export const protocolRooms = [
   "sequence",
   "life",
   "snapshot",
+  "stall",
   "swim",
   "sync",
   "wait",

@@ -7,9 +7,8 @@ export function loneTurn(): NodeTurn {
   const network = {
     hold: async () => ({ absent: [], isCutOff: false }),
     release() {},
+    terminate() {},
     async ready() {},
   };
-  return new NodeTurn(new Fences(null as never, null as never), network, () =>
-    actorId("1".repeat(32)),
-  );
+  return new NodeTurn(new Fences(null as never, "n0"), network, () => actorId("1".repeat(32)));
 }

@@ -66,6 +66,18 @@ export const add: AddCommand = (program) => {
     .loads(async () => (await import("./schema.ts")).schemaAdoptCommand);
 
   schema
+    .command("terminate")
+    .description(
+      "Ends a PostgreSQL session whose migration blocks others, on whichever node it runs. " +
+        "Its transaction is rolled back.",
+    )
+    .argument("<session>", "the session's number, as patina status shows it")
+    .nodeOptions()
+    .outputOptions()
+    .examples("patina schema terminate 48213")
+    .loads(async () => (await import("./schema.ts")).schemaTerminateCommand);
+
+  schema
     .command("show")
     .description("Prints a node's current schema, as a schema file.")
     .nodeOptions()

@@ -105,6 +105,23 @@ export async function schemaAdoptCommand(
 }
 
 /** @throws CliError */
+export async function schemaTerminateCommand(
+  session: string,
+  flags: SchemaFlags,
+  terminal: Terminal,
+): Promise<ExitCode> {
+  if (!/^[1-9]\d{0,9}$/.test(session))
+    throw new CliError(
+      exitCodes.usage,
+      `not a session's number: ${session}; patina status shows the session that blocks others`,
+    );
+  const changes = await withNode(flags, (client) => client.terminateSession(Number(session)));
+  if (flags.json === true) terminal.print(JSON.stringify({ changes }));
+  else for (const change of changes) terminal.print(change);
+  return exitCodes.ok;
+}
+
+/** @throws CliError */
 export async function schemaShowCommand(flags: SchemaFlags, terminal: Terminal): Promise<ExitCode> {
   const all = await withNode(flags, (client) => client.schema());
   const statements = isDevNode(flags) ? ownStatements(all) : all;

@@ -42,6 +42,8 @@ export async function membersCommand(flags: MembersFlags, terminal: Terminal): P
       for (const { name, addr, silence } of members)
         if (silence)
           terminal.talk(shownLine(`${name} (${addr}) is ${silenceText(silence, names)}`));
+      for (const { name, addr, stall } of members)
+        if (stall) terminal.talk(shownLine(`${name} (${addr}) is stalled: ${stall.detail}`));
     }
     return exitCodes.ok;
   });
@@ -57,8 +59,9 @@ const stateStyles: Readonly<Record<Member["state"], Style>> = {
 function memberLine(member: Member, terminal: Terminal): string {
   const [name, addr, state, incarnation, region, rtt] = memberCells(member).map(shownLine);
   const note = member.silence ? shownLine(`, ${silenceText(member.silence)}`) : "";
+  const stall = member.stall ? shownLine(`, stalled: ${member.stall.detail}`) : "";
   const shown = terminal.paint(stateStyles[member.state], state as string);
-  return `${name} ${addr} ${shown} (incarnation ${incarnation}, region ${region}, ${rtt})${note}`;
+  return `${name} ${addr} ${shown} (incarnation ${incarnation}, region ${region}, ${rtt})${note}${stall}`;
 }
 
 function silenceText(

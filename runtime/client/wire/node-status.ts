@@ -17,6 +17,12 @@ export interface Member {
     readonly watcher: string;
     readonly witness: string;
   };
+  /** Present while the member answers, but its store makes no progress. */
+  readonly stall?: {
+    /** With `failing` and `hung` the member is not ready. With the others, its writer is at work. */
+    readonly cause: "busy" | "merging" | "migrating" | "failing" | "hung";
+    readonly detail: string;
+  };
 }
 
 /** Something that is wrong, as one node sees it. */

@@ -35,12 +35,13 @@ export class CatalogApi {
   /** Resolves when the change is committed. @returns one line per change made @throws ServiceError */
   async change(principal: Principal, { action, body }: CatalogCommand): Promise<string[]> {
     const fields = new Fields(JSON.parse(body), action);
+    if (action === "heartbeat")
+      return await this.#catalog.report(() => this.#heartbeat(principal, fields));
     const removals: Statement[] = [];
     const change = {
       register: () => this.#register(principal, fields),
       deregister: () => this.#deregister(principal, fields, removals),
       maintenance: () => this.#maintenance(principal, fields),
-      heartbeat: () => this.#heartbeat(principal, fields),
     }[action];
     const changes = await this.#catalog.change(change);
     await this.#catalog.write(removals);

@@ -1,5 +1,6 @@
 /** A node's service catalog: the tables in memory, its own registrations, and the members that it sees. */
-import { rmSync } from "node:fs";
+import { stalledAfterMs } from "../../../core/stall/stall.ts";
+import { endsWithin } from "../../base/process/ends-within.ts";
 import { ConfigError } from "../config/config-error.ts";
 import { hostOf } from "../config/listen-guard.ts";
 import type { CatalogConfig } from "../config/node-config.ts";
@@ -13,7 +14,7 @@ import {
 import { CheckRunner } from "./checks/check-runner.ts";
 import { ProbeThread } from "./checks/probe-thread.ts";
 import { readDefinitions } from "./definitions/files.ts";
-import { carriedFileOf, readCarried } from "./own/carried.ts";
+import { CarriedFile, readCarried } from "./own/carried.ts";
 import type { Definitions } from "./own/definitions.ts";
 import { KeeperHost } from "./own/keeper-host.ts";
 import { loadLastRun } from "./own/last-run.ts";
@@ -27,6 +28,13 @@ import { MembersTable } from "./state/members-table.ts";
 import { TableFollower } from "./state/table-follower.ts";
 import { TableReader } from "./state/table-reader.ts";
 import { commit } from "./write-behind.ts";
+import type { CurrentOverlay } from "../readers/overlay.ts";
+import { Notes } from "./unstored/notes.ts";
+import { primaryKeyOf } from "./statements.ts";
+import { Deputy } from "./unstored/deputy.ts";
+import { NotedReader } from "./unstored/noted-reader.ts";
+import { NotedRows } from "./unstored/noted-rows.ts";
+import { overlayOf } from "./unstored/overlay.ts";
 
 export interface CatalogOptions {
   readonly config: CatalogConfig;
@@ -34,6 +42,9 @@ export interface CatalogOptions {
     NodeService,
     "transact" | "onChange" | "members" | "onMember" | "unready" | "hasCaughtUp" | "agreement"
   >;
+  /** Without these two, answers show only what the file has. */
+  readonly notes?: Notes;
+  readonly overlay?: CurrentOverlay;
   /** The database. */
   readonly path: string;
   /** This node: its id in hex, and the address that peers dial. */
@@ -44,6 +55,9 @@ export interface CatalogOptions {
 /** A restarted node continues above its last run. Indexes stay below 10^14, since Lua writes numbers with 14 digits. */
 const indexesPerMs = 20;
 const readyPollMs = 100;
+/** By then a change that is not stored shows in this node's answers, through its note. */
+const notedMs = 750;
+const carryMs = 10_000;
 
 export class Catalog {
   readonly config: CatalogConfig;
@@ -55,6 +69,11 @@ export class Catalog {
   readonly distances: Distances;
   readonly reader: TableReader;
   readonly #follower: TableFollower;
+  readonly #noted: NotedRows;
+  readonly #deputy: Deputy;
+  readonly #carried: CarriedFile;
+  readonly #overlay: CurrentOverlay | undefined;
+  #overlayDue: NodeJS.Immediate | null = null;
   readonly #members: MembersTable;
   readonly #distancesTable: DistancesTable;
   readonly #unsubscribe: () => void;
@@ -63,21 +82,39 @@ export class Catalog {
   #keeper: KeeperHost | null = null;
   #hasReread = false;
   #isComplete = false;
-  /** The file that a reseed has left, until its registrations are in the database. */
-  #carriedFile: string | null = null;
   /** Null while the keeper is not waited for. */
   #readyPoll: NodeJS.Timeout | null = null;
 
-  private constructor({ config, node, path, self, log }: CatalogOptions) {
+  private constructor(options: CatalogOptions) {
+    const { config, node, path, self, log, notes = new Notes(() => {}) } = options;
+    const { members } = this.state;
+    this.#overlay = options.overlay;
     this.config = config;
     this.node = node;
     this.#log = log;
     this.reader = new TableReader(path, log);
-    this.registry = new Registry({ self: recordOf(self, config), node, state: this.state, log });
+    this.registry = new Registry({
+      self: recordOf(self, config),
+      node,
+      state: this.state,
+      log,
+      tell: notes.tell,
+      // The write counts as done only after this call.
+      wrote: () =>
+        this.#carried.isInUse && setImmediate(() => void this.#carried.update().catch(() => {})),
+    });
+    const { registry, reader } = this;
+    this.#carried = new CarriedFile(path, () =>
+      registry.rows.hasUnwritten ? registry.storedRows() : null,
+    );
     this.checks = new CheckRunner(this.registry, this.#probes.probe, log);
     this.distances = new Distances(node, self);
-    this.#follower = new TableFollower(node, new TableReader(path, log), this.state, log);
-    this.#members = new MembersTable(node, this.reader, this.state.members, log);
+    const changed = this.#notedChanged.bind(this);
+    this.#noted = new NotedRows({ node, notes, members, reader, changed });
+    const { lacking } = this.#noted;
+    this.#deputy = new Deputy({ node, self: self.addr, members, lacking, log });
+    this.#follower = new TableFollower(node, new NotedReader(path, log, lacking), this.state, log);
+    this.#members = new MembersTable(node, reader, members, log, () => this.#renewOverlay());
     this.#distancesTable = new DistancesTable({
       self,
       nodes: () => [...this.state.nodes.values()].flatMap(({ record }) => record ?? []),
@@ -90,6 +127,9 @@ export class Catalog {
       this.state.setMember(member);
       this.state.publish();
       this.#members.mark(member.addr);
+      this.#noted.memberChanged(member.addr);
+      for (const name of member.addr === self.addr ? lacking.keys() : [member.name])
+        this.#deputy.review(name);
     };
     // The member list has this node only after its first report.
     seen({ ...self, state: "alive", actorId: "", incarnation: 0, epoch: 0, rttMs: null });
@@ -97,11 +137,24 @@ export class Catalog {
     this.#unsubscribe = node.onMember(seen);
   }
 
+  #notedChanged(name: string, keys: readonly string[]): void {
+    this.#follower.refresh(keys.map((key) => primaryKeyOf(name, key)));
+    this.#renewOverlay();
+    this.#deputy.review(name);
+  }
+
+  #renewOverlay(): void {
+    this.#overlayDue ??= setImmediate(() => {
+      this.#overlayDue = null;
+      this.#overlay?.set(overlayOf(this.#noted.lacking, this.#members.late));
+    });
+  }
+
   /** @throws ConfigError */
   static async open(options: CatalogOptions): Promise<Catalog> {
     const catalog = new Catalog(options);
     try {
-      await catalog.#start(carriedFileOf(options.path));
+      await catalog.#start();
       return catalog;
     } catch (error) {
       catalog.close();
@@ -109,7 +162,7 @@ export class Catalog {
     }
   }
 
-  async #start(carriedFile: string): Promise<void> {
+  async #start(): Promise<void> {
     const { reader, registry } = this;
     await this.#follower.settled();
     const { failure } = this.#follower;
@@ -122,11 +175,11 @@ export class Catalog {
     const stored = reader.snapshot(() =>
       reader.all<StoredRow>("SELECT * FROM catalog_registrations"),
     );
-    const carried = readCarried(carriedFile);
+    const carried = readCarried(this.#carried.path);
     const shown = this.state.nodes.get(registry.self.name)?.checks;
     loadLastRun(registry, { rows: carried ?? stored, files, shown }, this.#log);
     if (carried !== null) {
-      this.#carriedFile = carriedFile;
+      this.#carried.isInUse = true;
       for (const { kind, id } of [...stored, ...carried])
         if (kind === "instance" || kind === "check") registry.rows.mark(kind, id);
     }
@@ -137,7 +190,7 @@ export class Catalog {
       readyPollMs,
     ).unref();
     await this.#catchUp();
-    await this.#distancesTable.keep();
+    await endsWithin(this.#distancesTable.keep(), this.#waitMs);
   }
 
   /** Registers what the definition files say now. @returns whether that changed anything @throws ConfigError */
@@ -174,17 +227,49 @@ export class Catalog {
     return this.#isComplete ? null : this.#catchUp();
   }
 
-  /** Commits a client's change of the registry, whole or not at all, and resolves when it shows in `state`. @throws ServiceError */
+  /**
+   * Makes a client's change of the registry, whole or not at all. Resolves when it is on disk and shows in `state`: in the
+   * database or, if the writer takes too long, in the carried file.
+   * @throws ServiceError
+   */
   async change<T>(change: () => T): Promise<T> {
     if (this.#keeper === null) await this.#startKeeper();
-    const result = await this.registry.attempt(change);
-    if (this.#carriedFile !== null) rmSync(this.#carriedFile, { force: true });
-    this.#carriedFile = null;
+    const { result, isCommitted } = await this.registry.attempt(change, this.#waitMs);
+    if (!isCommitted || this.#carried.isInUse) await this.#carry();
     await this.#follower.settled();
     return result;
   }
 
-  /** Resolves when all registrations so far are committed and show in `state`. @throws ServiceError */
+  /** As `change`, for a heartbeat. The next one repeats it, so it succeeds whatever becomes of its write. */
+  async report<T>(heartbeat: () => T): Promise<T> {
+    const { rows } = this.registry;
+    const { changes } = rows;
+    const result = heartbeat();
+    if (rows.changes === changes) return result;
+    const shown = rows.written().then(() => this.#follower.settled());
+    await endsWithin(shown, this.#waitMs).catch(() => {});
+    return result;
+  }
+
+  /** How long a client waits for the writer. */
+  get #waitMs(): number {
+    return this.state.members.get(this.registry.self.member ?? "")?.stall
+      ? notedMs
+      : stalledAfterMs;
+  }
+
+  async #carry(): Promise<void> {
+    const why = await endsWithin(this.#carried.update(), carryMs).then(
+      (isDone) => (isDone ? null : "the disk is not responding"),
+      (error: NodeJS.ErrnoException) => error.code ?? error.message,
+    );
+    if (why === null) return;
+    throw new ServiceError("disk_full", `could not save the node's registrations: ${why}`, {
+      hint: "the change is in effect, but a restart may undo it",
+    });
+  }
+
+  /** Resolves when all registrations so far are on disk and show in `state`. @throws ServiceError */
   settled(): Promise<void> {
     return this.change(() => {});
   }
@@ -242,6 +327,9 @@ export class Catalog {
     this.#stopPolling();
     this.#keeper?.close();
     this.#unsubscribe();
+    clearImmediate(this.#overlayDue ?? undefined);
+    this.#noted.close();
+    this.#deputy.close();
     this.#members.close();
     this.#distancesTable.close();
     this.checks.close();

@@ -1,4 +1,5 @@
 /** The rows of the catalog's tables, as the rest of this folder and the front ends use them. */
+import { isDeepStrictEqual } from "node:util";
 
 export type Status = "passing" | "warning" | "critical";
 export type Meta = Readonly<Record<string, string>>;
@@ -48,6 +49,9 @@ export interface CheckRecord {
   readonly registration: string;
 }
 
+/** A row that a Patina node writes under its own name. */
+export type AnyRecord = NodeRecord | InstanceRecord | CheckRecord;
+
 export interface KeyRecord {
   readonly key: string;
   readonly value: Buffer;
@@ -64,4 +68,15 @@ export function worse(a: Status, b: Status): Status {
 
 export function isStatus(text: unknown): text is Status {
   return text === "passing" || text === "warning" || text === "critical";
+}
+
+/** Whether the row has the record's values. A check's output is written only with its status, so it may be older. */
+export function agrees(row: object | null | undefined, record: object): boolean {
+  if (row === null || row === undefined) return false;
+  // Through JSON, as the row went: that drops prototypes and undefined values.
+  const values: object = JSON.parse(JSON.stringify(record));
+  return Object.entries(values).every(
+    ([column, value]) =>
+      column === "output" || !(column in row) || isDeepStrictEqual(Reflect.get(row, column), value),
+  );
 }

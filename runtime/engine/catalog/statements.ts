@@ -2,7 +2,8 @@
 import { groupKey, reservedPrefix } from "../../../core/agreement/checkpoint.ts";
 import type { Value } from "../../../core/crdt/value.ts";
 import type { Statement } from "../service/node-service.ts";
-import type { CheckRecord, InstanceRecord, KeyRecord, NodeRecord } from "./records.ts";
+import { nodeKey, splitKey } from "./own/definitions.ts";
+import type { AnyRecord, CheckRecord, InstanceRecord, KeyRecord, NodeRecord } from "./records.ts";
 
 const sql = (text: string, ...parameters: Value[]): Statement => ({ sql: text, parameters });
 
@@ -28,45 +29,63 @@ export function whole(put: Statement): Statement {
   return { ...put, sql: `${put.sql} /* patina: whole rows */` };
 }
 
-export function putNode(node: NodeRecord): Statement {
-  const { name, id, address, region, member } = node;
-  const [meta, tagged_addresses] = [
-    JSON.stringify(node.meta),
-    JSON.stringify(node.taggedAddresses),
-  ];
-  return upsert("catalog_nodes", "name", {
-    name,
-    id,
-    address,
-    region,
-    meta,
-    tagged_addresses,
-    member,
-  });
-}
-
-export function putInstance(instance: InstanceRecord): Statement {
-  const { node, id, service, address, port, weights, registration } = instance;
-  return upsert("catalog_instances", "node, id", {
+/** The values of the table's columns. */
+export function rowOf(record: AnyRecord): Readonly<Record<string, Value>> {
+  if ("status" in record) {
+    const { node, id, instance, name, type, status, output, notes, registration } = record;
+    return { node, id, instance, name, type, status, output, notes, registration };
+  }
+  const { id, address } = record;
+  const meta = JSON.stringify(record.meta);
+  const tagged_addresses = JSON.stringify(record.taggedAddresses);
+  if (!("service" in record)) {
+    const { name, region, member } = record;
+    return { name, id, address, region, meta, tagged_addresses, member };
+  }
+  const { node, service, port, weights, registration } = record;
+  return {
     node,
     id,
     service,
-    tags: JSON.stringify(instance.tags),
+    tags: JSON.stringify(record.tags),
     address,
     port,
-    meta: JSON.stringify(instance.meta),
-    tagged_addresses: JSON.stringify(instance.taggedAddresses),
+    meta,
+    tagged_addresses,
     weight_passing: weights.passing,
     weight_warning: weights.warning,
-    tag_override: Number(instance.tagOverride),
+    tag_override: Number(record.tagOverride),
     registration,
-  });
+  };
+}
+
+export function putNode(node: NodeRecord): Statement {
+  return upsert("catalog_nodes", "name", rowOf(node));
+}
+
+export function putInstance(instance: InstanceRecord): Statement {
+  return upsert("catalog_instances", "node, id", rowOf(instance));
 }
 
 export function putCheck(check: CheckRecord): Statement {
-  const { node, id, instance, name, type, status, output, notes, registration } = check;
-  const row = { node, id, instance, name, type, status, output, notes, registration };
-  return upsert("catalog_checks", "node, id", row);
+  return upsert("catalog_checks", "node, id", rowOf(check));
+}
+
+/** @param key "node", "instance:ID" or "check:ID" */
+export function primaryKeyOf(
+  node: string,
+  key: string,
+): [table: string, string] | [table: string, string, string] {
+  const [kind, id] = splitKey(key);
+  return key === nodeKey ? ["catalog_nodes", node] : [`catalog_${kind}s`, node, id];
+}
+
+/** Writes a row as its owner does. @param record null deletes it, without leaving a removal */
+export function writeRow(node: string, key: string, record: AnyRecord | null): Statement[] {
+  const [kind, id] = splitKey(key);
+  if (record === null) return (kind === "check" ? dropCheck : dropInstance)(node, id);
+  if ("status" in record) return [putCheck(record)];
+  return ["service" in record ? putInstance(record) : putNode(record)];
 }
 
 /** Text is stored as TEXT, so that SQL and templates can use it. The flags are stored as a signed integer. */

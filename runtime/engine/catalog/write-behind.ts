@@ -4,7 +4,7 @@
  */
 import type { Logger } from "../observe/logger.ts";
 import { type NodeService, ServiceError, type Statement } from "../service/node-service.ts";
-import { isFileTrouble } from "../../base/sqlite/error-class.ts";
+import { classOfCode, isFileTrouble } from "../../base/sqlite/error-class.ts";
 
 const retryMs = 1000;
 const retryRefusedMs = 5000;
@@ -22,6 +22,13 @@ export async function commit(
   return result.version;
 }
 
+/** Whether a write has failed only because others kept the writer or the file for too long. */
+export function isDelay(error: unknown): boolean {
+  if (!(error instanceof ServiceError)) return false;
+  const { code, sqlite } = error;
+  return code === "timeout" || code === "overloaded" || classOfCode(sqlite) === "locked";
+}
+
 type Keys = readonly string[];
 
 export interface Entries {
@@ -33,6 +40,9 @@ export interface Entries {
   undo?(keys: Keys, why: Error): boolean;
   /** What to write in place of entries that stay refused. */
   fallback?(keys: Keys): readonly Statement[];
+  /** Called after a commit, with the keys that have not changed again since. */
+  stored?(keys: Keys, version: number | null): void;
+  refused?(keys: Keys): void;
 }
 
 export class WriteBehind {
@@ -47,6 +57,7 @@ export class WriteBehind {
   #running: Promise<void> = Promise.resolve();
   #next: Promise<void> | null = null;
   #retry: NodeJS.Timeout | undefined;
+  #isWriting = false;
   #isClosed = false;
   #failure: string | null = null;
 
@@ -60,6 +71,10 @@ export class WriteBehind {
   get failure(): string | null {
     const [refused] = this.#refused;
     return this.#failure ?? (refused ? `the schema refuses ${refused.join(": ")}` : null);
+  }
+
+  get hasUnwritten(): boolean {
+    return this.#isWriting || this.#changed.size > 0;
   }
 
   isRefused(key: string): boolean {
@@ -95,6 +110,7 @@ export class WriteBehind {
     const keys = [...this.#changed];
     this.#changed = new Set();
     this.#next = null;
+    this.#isWriting = true;
     try {
       await this.#writeApart(keys);
       this.#failure = null;
@@ -102,21 +118,29 @@ export class WriteBehind {
       for (const key of keys) this.#changed.add(key);
       const why = (error as Error).message;
       if (this.#isClosed) throw error;
-      // A node that stops or waits for a rebuild says so itself.
-      const isExpected = error instanceof ServiceError && error.code === "shutting_down";
+      // A node that stops, waits for a rebuild or is stalled says so itself.
+      const isStopping = error instanceof ServiceError && error.code === "shutting_down";
+      const isExpected = isStopping || isDelay(error);
       if (why !== this.#failure && !isExpected)
         this.#log.error({ why }, "could not write to the catalog; retrying");
-      this.#failure = why;
+      this.#failure = isDelay(error) ? null : why;
       clearTimeout(this.#retry);
       this.#retry = setTimeout(() => this.#schedule(), retryMs);
       throw error;
+    } finally {
+      this.#isWriting = false;
     }
   }
 
   /** Halves a refused write until the entries at fault are alone. */
   async #writeApart(keys: Keys): Promise<void> {
-    const refusal = await this.#refusalOf(this.#entries.statements(keys));
-    if (refusal === null) return keys.forEach((key) => this.#refused.delete(key));
+    const { refusal, version } = await this.#commit(this.#entries.statements(keys));
+    if (refusal === null) {
+      for (const key of keys) this.#refused.delete(key);
+      const unchanged = keys.filter((key) => !this.#changed.has(key));
+      if (!this.#isClosed) this.#entries.stored?.(unchanged, version);
+      return;
+    }
     const groups = groupsOf(keys, this.#entries.ties?.(keys) ?? []);
     if (groups.length > 1) {
       await this.#writeApart(groups.splice(0, groups.length >> 1).flat());
@@ -124,19 +148,21 @@ export class WriteBehind {
     } else if (this.#entries.undo?.(keys, refusal) === true) await this.#writeApart(keys);
     else {
       this.#retryLater(keys, refusal.message);
-      await this.#refusalOf(this.#entries.fallback?.(keys) ?? []);
+      await this.#commit(this.#entries.fallback?.(keys) ?? []);
+      this.#entries.refused?.(keys);
     }
   }
 
-  /** Null if the statements are committed. @throws errors that are not their fault */
-  async #refusalOf(statements: readonly Statement[]): Promise<ServiceError | null> {
+  /** @throws errors that are not the fault of the statements */
+  async #commit(
+    statements: readonly Statement[],
+  ): Promise<{ refusal: ServiceError | null; version: number | null }> {
     try {
-      await commit(this.#node, statements, { isOwn: true });
-      return null;
+      return { refusal: null, version: await commit(this.#node, statements, { isOwn: true }) };
     } catch (error) {
-      if (error instanceof ServiceError && error.code === "sql" && !isFileTrouble(error.sqlite))
-        return error;
-      throw error;
+      const isSql = error instanceof ServiceError && error.code === "sql";
+      if (!isSql || isFileTrouble(error.sqlite) || isDelay(error)) throw error;
+      return { refusal: error, version: null };
     }
   }
 

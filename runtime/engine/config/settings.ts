@@ -384,7 +384,7 @@ export const settings: Readonly<Record<string, Setting>> = {
     form: "number",
     schema: whole(1, 1_000_000),
     initial: 1024,
-    about: "maximum requests in progress; further ones get status 503",
+    about: "maximum requests of each kind in progress; further ones get status 503",
   },
   "api.max_streams": {
     form: "number",
@@ -622,13 +622,13 @@ export const settings: Readonly<Record<string, Setting>> = {
     form: "number",
     schema: whole(1000, 3_600_000),
     initial: 10_000,
-    about: "report an event loop or writer that makes no progress for this long",
+    about: "report an event loop, and replace a writer, that does nothing for this long",
   },
   "watchdog.restart": {
     form: "flag",
     schema: flag,
     initial: false,
-    about: "also restart whatever is stuck",
+    about: "exit if a part stays stuck, so that the service manager restarts the node",
   },
 };
 

@@ -337,10 +337,15 @@ function openLog(path: string | null, database?: string): Db {
   const boot = readBootId();
   if (isUsable(path, boot)) {
     const db = new Database(path, { timeout: busyMs });
-    // Sync `clean = 0` before anything is sent, or a file that looks clean could lack sent changes.
-    db.pragma("synchronous = FULL");
-    db.prepare("UPDATE life SET boot = ?, clean = 0").run(boot);
-    return setUp(db);
+    try {
+      // Sync `clean = 0` before anything is sent, or a file that looks clean could lack sent changes.
+      db.pragma("synchronous = FULL");
+      db.prepare("UPDATE life SET boot = ?, clean = 0").run(boot);
+      return setUp(db);
+    } catch {
+      // On a full disk, live queries go on without their past.
+      db.close();
+    }
   }
   try {
     removeLog(path);

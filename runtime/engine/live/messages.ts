@@ -9,6 +9,7 @@ import type { TableChange } from "../service/node-service.ts";
 import type { PlainError } from "../service/result.ts";
 import type { Begun } from "./host/stuck-query.ts";
 import type { Call, Reply } from "../../base/process/rpc.ts";
+import type { Overlay } from "../readers/overlay.ts";
 
 export interface LiveOptions {
   /** The database file. */
@@ -54,6 +55,7 @@ export type LiveCommand =
   | { readonly type: "open"; readonly options: LiveOptions }
   /** Tables or views have changed. */
   | { readonly type: "schema" }
+  | { readonly type: "overlay"; readonly overlay: Overlay | null }
   | Call<LiveCalls>
   | { readonly type: "read"; readonly reads: readonly PageRequest[] }
   /** May also come before the answer to `follow`, which is then a failure. */

@@ -76,6 +76,8 @@ export const counterHelp: Readonly<Record<string, string>> = {
   broadcast_batched_total: "Versions that waited on this node for a batch to leave.",
   broadcast_fresh_total: "New versions received by broadcast.",
   broadcast_duplicates_total: "Duplicate versions received by broadcast.",
+  stalled: "1 while this node's store makes no progress.",
+  stalled_members: "Members whose stores make no progress, this node included.",
   silent_members: "Members that are silent, but not down yet.",
   swim_pace: "How many times slower than configured membership runs. Above 1 the node sheds work.",
   agreement_voter: "1 if this node has a vote.",

@@ -16,6 +16,7 @@ import { bound, refuseWrites, sizeOf, sizeOfStatements } from "../service/query-
 import { ReadConnection } from "./read-connection.ts";
 import { explain, type Program } from "../../base/sqlite/analysis/bytecode.ts";
 import { lengthOf, type ProgramLength } from "../../base/sqlite/analysis/bounded-query.ts";
+import { CurrentOverlay } from "./overlay.ts";
 
 /** The size of the statement cache. It is cleared when full. */
 const maxKnown = 256;
@@ -38,6 +39,7 @@ interface Known {
 
 export class InlineReader {
   readonly #connection: ReadConnection;
+  readonly #overlay: CurrentOverlay;
   #risks: PlanRisks | null = null;
   /** Null marks a statement that cannot run inline. */
   readonly #known = new Map<string, Known | null>();
@@ -47,7 +49,8 @@ export class InlineReader {
   #ending = false;
   #closed = false;
 
-  constructor(path: string) {
+  constructor(path: string, overlay = new CurrentOverlay()) {
+    this.#overlay = overlay;
     this.#connection = new ReadConnection(path, cacheKiB);
   }
 
@@ -64,6 +67,7 @@ export class InlineReader {
       if (schemaVersion !== undefined && schemaVersion !== this.#connection.schemaVersion) {
         return null;
       }
+      if (this.#connection.isOverlaid(sql, this.#overlay.value)) return null;
       let known = this.#known.get(sql);
       if (known === undefined) {
         known = this.#analyze(query);

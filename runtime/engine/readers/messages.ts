@@ -1,10 +1,11 @@
-/** Messages between the main thread and a reader process. Every command but `cancel` gets one answer. */
+/** Messages between the main thread and a reader process. Every command but `cancel` and `overlay` gets one answer. */
 import type { Value } from "../../../core/crdt/value.ts";
 import type { Parameters } from "../service/node-service.ts";
 import type { Rehearsal } from "./rehearsal.ts";
 import type { SentRows } from "./sent-rows.ts";
 import type { PlainError, PlainResult } from "../service/result.ts";
 import type { BackupOrigin } from "../store/copies/backup-origin.ts";
+import type { Overlay } from "./overlay.ts";
 
 export type Row = readonly Value[];
 
@@ -26,6 +27,8 @@ export type ReaderCommand =
       /** If set, this runs instead of `sql`. */
       readonly rehearsal?: Rehearsal | undefined;
     }
+  /** For all queries that begin from now on. */
+  | { readonly type: "overlay"; readonly overlay: Overlay | null }
   /** Requests the next batch, once the previous rows have been consumed. */
   | { readonly type: "more"; readonly id: number }
   /** Drops the rest of a query. Its queued commands are skipped. */

@@ -3,6 +3,7 @@ import { assert } from "../../../core/base/assert.ts";
 import type { ReaderAnswer, ReaderCommand } from "./messages.ts";
 import type { PendingQuery } from "./pending-query.ts";
 import type { ReaderHost, ReaderProcess } from "./reader-host.ts";
+import type { Overlay } from "./overlay.ts";
 
 export interface ReaderOwner {
   /** The reader can take more work. */
@@ -44,6 +45,8 @@ export class PooledReader {
   #seen: { readonly run: Run; readonly atMs: number; readonly workedMs: number | null } | null =
     null;
   #failure: string | null = null;
+  /** The one that the process has been sent. */
+  #overlay: Overlay | null = null;
   idleSinceMs: number;
   /** When the reader started its current command. */
   headSinceMs = 0;
@@ -88,7 +91,9 @@ export class PooledReader {
     return this.#killed;
   }
 
-  begin(query: PendingQuery): void {
+  begin(query: PendingQuery, overlay: Overlay | null): void {
+    if (overlay !== this.#overlay) this.#process.send({ type: "overlay", overlay });
+    this.#overlay = overlay;
     const run: Run = { id: ++this.#lastRun, query, begun: false, dropped: false };
     query.reader = this;
     this.#runs.set(query, run);

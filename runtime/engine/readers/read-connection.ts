@@ -6,6 +6,8 @@
  */
 import type { Db, Statement } from "../../base/sqlite/db.ts";
 import { openReader } from "../store/local/reader.ts";
+import type { Overlay } from "./overlay.ts";
+import { Shadows } from "./shadows.ts";
 
 /** The size of the statement cache. It is cleared when full. */
 const maxPrepared = 128;
@@ -18,6 +20,8 @@ interface Open {
   readonly prepared: Map<string, Statement>;
   schemaVersion: number;
   hasSnapshot: boolean;
+  /** Absent until there has been an overlay. */
+  shadows?: Shadows;
 }
 
 /** Each fold records the next log id. Rows after that are not packed yet. */
@@ -60,6 +64,37 @@ export class ReadConnection {
     // Forces SQLite to load this snapshot's schema, whatever it had cached.
     open.db.prepare("SELECT 1 FROM sqlite_schema").get();
     return true;
+  }
+
+  /** As `begin`, for a statement that sees the overlay. One that needs real tables, as for `rowid`, sees only the file. */
+  beginFor(sql: string, overlay: Overlay | null): void {
+    if (overlay === null || /\bpragma/i.test(sql)) return this.#beginWith(null, sql);
+    try {
+      this.#beginWith(overlay, sql);
+      this.prepare(sql);
+    } catch {
+      this.close();
+      this.begin();
+    }
+  }
+
+  #beginWith(overlay: Overlay | null, sql: string): void {
+    for (this.begin(); ; this.begin()) {
+      const open = this.#connect();
+      const applied = open.shadows?.applied ?? null;
+      if (applied === overlay) return;
+      if (applied === null && !this.isOverlaid(sql, overlay)) return;
+      open.prepared.clear();
+      open.shadows?.apply(overlay);
+      this.end();
+    }
+  }
+
+  /** Whether the overlay may change the statement's result. Call within a snapshot. */
+  isOverlaid(sql: string, overlay: Overlay | null): boolean {
+    if (overlay === null) return false;
+    const open = this.#connect();
+    return (open.shadows ??= new Shadows(open.db)).concerns(overlay, sql);
   }
 
   /** Ends the snapshot, if one is open. */

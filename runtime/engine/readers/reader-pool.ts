@@ -22,9 +22,11 @@ import {
 } from "./pending-query.ts";
 import { PooledReader } from "./pooled-reader.ts";
 import { type ReaderHost, thisMachine } from "./reader-host.ts";
+import type { CurrentOverlay } from "./overlay.ts";
 
 export interface ReaderPoolOptions {
   readonly path: string;
+  readonly overlay?: CurrentOverlay | undefined;
   readonly maxReaders: number;
   /** The limit on open queries per reader, which are mostly waiting for their clients. Further queries are queued. */
   readonly maxOpen?: number;
@@ -194,7 +196,7 @@ export class ReaderPool implements QueryOwner {
       const reader = this.#choose();
       if (reader === null) break;
       const query = this.#queue.shift() as PendingQuery;
-      if (!query.over) reader.begin(query);
+      if (!query.over) reader.begin(query, this.#options.overlay?.value ?? null);
     }
     if (this.#queue.length > 0 && this.#mayStart()) this.#start();
     this.#schedule();

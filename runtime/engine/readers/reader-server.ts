@@ -31,6 +31,7 @@ import { ReadConnection } from "./read-connection.ts";
 import { type Rehearsal, rehearse } from "./rehearsal.ts";
 import { openReader } from "../store/local/reader.ts";
 import { hints } from "../service/hints.ts";
+import type { Overlay } from "./overlay.ts";
 
 /** Connections kept for the next query; more are closed. */
 const maxIdle = 2;
@@ -52,12 +53,13 @@ const changed = new Error(
 const otherSchema = new Error("the schema changed before the query could run");
 
 /** The commands that are queued and run in order. */
-type Step = Exclude<ReaderCommand, { type: "cancel" }>;
+type Step = Exclude<ReaderCommand, { type: "cancel" | "overlay" }>;
 
 export class ReaderServer {
   readonly #answer: (answer: ReaderAnswer) => void;
   readonly #soon: (step: () => void) => void;
   #path = "";
+  #overlay: Overlay | null = null;
   readonly #commands: Step[] = [];
   readonly #cancelled = new Set<number>();
   readonly #open = new Map<number, OpenQuery>();
@@ -84,6 +86,10 @@ export class ReaderServer {
   take(command: ReaderCommand): void {
     if (command.type === "cancel") {
       this.#cancel(command.id);
+      return;
+    }
+    if (command.type === "overlay") {
+      this.#overlay = command.overlay;
       return;
     }
     this.#commands.push(command);
@@ -155,7 +161,7 @@ export class ReaderServer {
     refuseWrites(sql);
     const connection = this.#idle.pop() ?? this.#connect();
     try {
-      connection.begin();
+      connection.beginFor(sql, this.#overlay);
       if (schemaVersion !== undefined && schemaVersion !== connection.schemaVersion) {
         throw after === null ? otherSchema : changed;
       }

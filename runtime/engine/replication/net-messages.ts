@@ -14,9 +14,10 @@ import type { Call, Reply } from "../../base/process/rpc.ts";
 import type { NetRequests } from "./thread/net-requests.ts";
 import type { Mention, StoredSchema, StoreInfo } from "../writer/messages.ts";
 import type { MemberInfo, NodeStatus, SchemaPlan } from "../service/node-service.ts";
-import type { TurnCalls } from "../service/turn/fences.ts";
+import type { TurnCalls } from "../service/turn/node-turn.ts";
 import type { Decree } from "../../../core/wire/decree-messages.ts";
 import type { Exclusion } from "../security/rulings.ts";
+import type { OwnNote } from "../../../core/stall/own-notes.ts";
 
 /** What the network thread is started with. */
 export interface NetOptions {
@@ -82,6 +83,8 @@ export interface NetStatus
   readonly retired: readonly string[];
   /** The members that have been down since before the running nodes started, and so are in no member list. */
   readonly unlisted?: readonly { addr: string; name: string; state: "down" | "left" }[];
+  /** Why this node's rounds of tombstone collection keep failing. */
+  readonly whyNoPurge?: string | null;
   readonly store: StoreInfo | null;
   readonly transport: TransportStats | null;
   /** The network thread's recent event loop delay, in ms. */
@@ -99,6 +102,7 @@ export type NetCalls = Pick<
   | "operate"
   | "holdTurn"
   | "releaseTurn"
+  | "terminateSession"
   | "tablesOf"
   | "origins"
   | "forgetMember"
@@ -114,7 +118,7 @@ export type NetCalls = Pick<
   | "askSchema"
   | "hintSchema"
   | "askLive"
-  | "writerBusyMs"
+  | "writerState"
 >;
 
 export type NetCommand =
@@ -133,6 +137,13 @@ export type NetCommand =
     }
   /** The received snapshot is unusable. */
   | { readonly type: "refuseSnapshot"; readonly why: string }
+  /** What to announce without the disk (`core/stall`). */
+  | { readonly type: "stall"; readonly stall: NonNullable<MemberInfo["stall"]> | null }
+  | {
+      readonly type: "notes";
+      readonly notes: readonly OwnNote[];
+      readonly withdrawn: readonly string[];
+    }
   /** End the writer process and start it again. */
   | { readonly type: "restartStore"; readonly why: string }
   | { readonly type: "stop"; readonly graceMs: number; readonly isForGood: boolean };
@@ -221,6 +232,10 @@ export type NetReport =
   | { readonly type: "leftBehind"; readonly why: string; readonly snapshot: PeerSnapshot | null }
   /** Why the store failed to write the latest data from peers; null once it works again. */
   | { readonly type: "storing"; readonly failing: string | null }
+  /** A command has waited for the store for a while. */
+  | { readonly type: "slowStore" }
+  /** All values of a member's rows that the file may lack. */
+  | { readonly type: "notes"; readonly about: string; readonly values: ReadonlyMap<string, string> }
   /** How far this machine's clock is ahead of most peers' clocks (negative: behind); null if it is close. */
   | { readonly type: "clock"; readonly offSeconds: number | null }
   | { readonly type: "shedding"; readonly sheds: boolean }

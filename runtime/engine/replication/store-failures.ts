@@ -51,25 +51,3 @@ export class StoreFailures {
     this.#state(why);
   }
 }
-
-/**
- * A failure expires after this long. Data from peers is retried every few seconds, so no new failure means that nothing
- * is waiting for the disk. The node then reports ready again, so that clients can retry.
- */
-const forgottenMs = 120_000;
-
-export class LastStoreFailure {
-  #why: string | null = null;
-  #reportedMs = 0;
-
-  /** @param why why the latest write failed; null if it succeeded */
-  note(nowMs: number, why: string | null): void {
-    this.#why = why;
-    this.#reportedMs = nowMs;
-  }
-
-  /** Why the store cannot write; null if it can. */
-  whyNot(nowMs: number): string | null {
-    return nowMs - this.#reportedMs < forgottenMs ? this.#why : null;
-  }
-}

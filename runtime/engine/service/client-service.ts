@@ -23,7 +23,7 @@ import {
 import { type CanaryRequest, canaryOrderOf } from "./canary-service.ts";
 import { answerKey } from "./request-fingerprint.ts";
 import { type CatalogCommand, catalogOff } from "./catalog-service.ts";
-import { ConcurrencyLimit } from "./concurrency-limit.ts";
+import { ConcurrencyLimit } from "./limits/concurrency-limit.ts";
 import { type HeldRight, HeldRights, whileHeld, withCurrentSchema } from "./held-rights.ts";
 import { withoutHiddenValues } from "./hidden-values.ts";
 import { hints } from "./hints.ts";
@@ -64,6 +64,8 @@ import { TimeSlice } from "../../base/process/time-slice.ts";
 import type { RevokeAnswer, RevokeRequest } from "../../client/wire/revocation.ts";
 import type { NodeTurn } from "./turn/node-turn.ts";
 import type { DecreesAnswer, SignedDecree } from "../../client/wire/decrees.ts";
+import { sizeOfStatements } from "./query-rules.ts";
+import { RequestSlots, type Slot } from "./limits/request-slots.ts";
 
 /** Default timeouts, in ms. */
 export const usualMs = {
@@ -81,7 +83,8 @@ const longestMs = 2 ** 31 - 1;
 export interface ClientServiceOptions {
   readonly node: NodeService;
   /** The API's tokens and limits, which apply to every front end. */
-  readonly config: Pick<ApiConfig, "tokens" | "maxConcurrent" | "maxStreams">;
+  readonly config: Pick<ApiConfig, "tokens" | "maxConcurrent" | "maxStreams"> &
+    Partial<Pick<ApiConfig, "heldBytes">>;
   /** While there are no tokens, true admits every client and false admits none. See `FrontEnds.mayBeOpen`. */
   readonly mayBeOpen: boolean;
   /** Called when a statement is refused for lack of permission. */
@@ -154,7 +157,8 @@ export class ClientService {
   readonly node: NodeService;
   readonly turn: NodeTurn | undefined;
   readonly tokens: Authenticator;
-  /** The limit on concurrent requests that use the database. */
+  readonly slots: RequestSlots;
+  /** The limit on requests that wait for nothing but a reader. */
   readonly running: ConcurrencyLimit;
   /** The limit on live streams and long-polling requests, which may stay open indefinitely. */
   readonly streams: ConcurrencyLimit;
@@ -172,8 +176,9 @@ export class ClientService {
     this.node = node;
     this.mayBeOpen = mayBeOpen;
     this.tokens = new Authenticator(config.tokens, mayBeOpen);
-    this.running = new ConcurrencyLimit(config.maxConcurrent, "requests");
-    this.streams = new ConcurrencyLimit(config.maxStreams, "live streams");
+    this.slots = new RequestSlots(config.maxConcurrent, config.heldBytes);
+    this.running = this.slots.of.running;
+    this.streams = new ConcurrencyLimit(config.maxStreams, "live streams in progress");
     this.#inspections = new Inspections(() => node.schema().statements);
     this.permissions = new Permissions(this.tokens, this.#inspections, denied);
     const { permissions } = this;
@@ -185,7 +190,7 @@ export class ClientService {
       permissions,
       binder: this.#binder,
       held: this.#held,
-      running: this.running,
+      slots: this.slots,
       holders: new LockHolders(),
       room,
       permit: (...args) => this.#permitWrite(...args),
@@ -220,12 +225,12 @@ export class ClientService {
   /** Runs the statements in one transaction. @throws ServiceError if no transaction was begun */
   async transact(caller: Caller, request: WriteRequest): Promise<WriteAnswer> {
     const { observer, wait } = request;
-    this.running.enter();
+    const slot = this.slots.take("writer");
     try {
       if (request.statements.length === 0) {
         throw new ServiceError("no_statements", "at least 1 statement is required");
       }
-      const result = await this.#run(caller, request);
+      const result = await this.#run(caller, request, slot);
       if (result.type === "failed") {
         observer?.failed(result.error.message);
         return { ...result, error: asRefusal(result.error), peers: null };
@@ -237,18 +242,18 @@ export class ClientService {
           () => observer.failed("the node stopped before every member had applied the write"),
         );
       }
-      const peers = wait === null ? null : await this.#wait(result, wait);
+      const peers = wait === null ? null : await this.#wait(result, wait, slot);
       return { peers, ...result };
     } catch (error) {
       observer?.failed((error as Error).message);
       throw error instanceof ServiceError ? asRefusal(error) : error;
     } finally {
-      this.running.leave();
+      slot.release();
     }
   }
 
   /** The caller may lose permission while the transaction is queued. It is then withdrawn. */
-  async #run(caller: Caller, request: WriteRequest): Promise<TransactResult> {
+  async #run(caller: Caller, request: WriteRequest, slot: Slot): Promise<TransactResult> {
     const { timeoutMs, mustChange, idempotencyKey: key } = request;
     const { name } = this.permissions.principalOf(caller);
     const idempotencyKey = key === null ? null : answerKey(name, key);
@@ -295,10 +300,11 @@ export class ClientService {
           withdrawal,
           limit: this.permissions.principalOf(caller).limit,
           schemaVersion,
+          atFence: "fail",
         };
         const fromMs = performance.now();
         let result = await this.node.transact(asked);
-        if (result.type === "failed") result = await this.#retryWithNumbers(asked, result, fromMs);
+        if (result.type === "failed") result = await this.#retry(asked, result, fromMs, slot);
         if (result.type === "committed") return result;
         const { code } = result.error;
         if (withdrawal.why !== null && code === "refused") throw withdrawal.why;
@@ -315,21 +321,34 @@ export class ClientService {
     }
   }
 
-  /** Runs a failed transaction again while it only lacks sequence numbers. @param fromMs when it first began */
-  async #retryWithNumbers(
+  /** Runs a failed transaction again while only a migration or a lack of sequence numbers stops it. @param fromMs when it first began */
+  async #retry(
     request: TransactRequest,
     failed: TransactResult,
     fromMs: number,
+    slot: Slot,
   ): Promise<TransactResult> {
+    const leftMs = (): number | null =>
+      request.timeoutMs && request.timeoutMs - (performance.now() - fromMs);
     let result = failed;
-    let { timeoutMs } = request;
-    for (let tries = 0; ; tries++) {
-      const wait = waitForNumbers(result, tries, timeoutMs);
-      if (wait === null) return result;
-      await wait;
-      timeoutMs = request.timeoutMs && request.timeoutMs - (performance.now() - fromMs);
-      result = await this.node.transact({ ...request, timeoutMs });
+    for (let tries = 0; result.type === "failed"; tries++) {
+      const { fence, error } = result;
+      const numbers = waitForNumbers(result, tries, leftMs());
+      if (numbers === null && fence === undefined) break;
+      slot.moveTo(numbers === null ? "migration" : "numbers", sizeOfStatements(request.statements));
+      await numbers;
+      result = await this.node.transact({
+        ...request,
+        timeoutMs: leftMs(),
+        atFence: fence ?? "fail",
+      });
+      if (fence === undefined || result.type === "committed" || result.fence === undefined)
+        continue;
+      // It has waited in vain. Only the first error names the table.
+      const { code, hint } = result.error;
+      return { ...result, error: new ServiceError(code, error.message, { hint }) };
     }
+    return result;
   }
 
   /** @param writes receives the tables that the statement writes. @returns whether it only reads */
@@ -360,10 +379,18 @@ export class ClientService {
   async #wait(
     { version, author }: Extract<TransactResult, { type: "committed" }>,
     { peers, timeoutMs }: NonNullable<WriteRequest["wait"]>,
+    slot: Slot,
   ): Promise<PeersReached> {
     // Nothing replicated changed, so there is nothing to wait for.
     if (version === null) return { wanted: 0, applied: 0 };
-    return await this.node.waitPeers(version, peers, timeoutMs ?? longestMs, author);
+    const hasRoom = slot.tryMoveTo(typeof peers === "number" ? "peers" : "members");
+    // The write is committed, so it cannot be refused any more. It is answered as at its timeout.
+    return await this.node.waitPeers(
+      version,
+      peers,
+      hasRoom ? (timeoutMs ?? longestMs) : 0,
+      author,
+    );
   }
 
   /** Runs one read-only statement. @throws ServiceError */
@@ -373,16 +400,17 @@ export class ClientService {
     const check = (): Permitted | Promise<Permitted> => this.permissions.read(caller, statement);
     let held: HeldRight | null = null;
     let inspecting: Promise<Permitted> | null = null;
-    this.running.enter();
+    const slot = this.slots.take("running");
     const close = (): void => {
       held?.release();
-      this.running.leave();
+      slot.release();
     };
     try {
       if (version !== null) {
         await check();
         held = this.#held.hold(check);
-        await this.#waitForVersion(version, held);
+        await this.#waitForVersion(version, held, slot);
+        slot.moveTo("running");
       }
       // A short query finishes without yielding, so the queries of one batch do not count against the limit together.
       const knownVersion = this.node.schema().version;
@@ -420,7 +448,11 @@ export class ClientService {
   async #waitForVersion(
     { actorId, version, waitMs }: NonNullable<ReadRequest["version"]>,
     held: HeldRight,
+    slot: Slot,
   ): Promise<void> {
+    // Requests that wait for one node's versions must not keep out those whose version is here.
+    if (this.slots.of.version.isFull && (await this.node.waitApplied(actorId, version, 0))) return;
+    slot.moveTo("version");
     const timeoutMs = waitMs ?? longestMs;
     if (await whileHeld(held, this.node.waitApplied(actorId, version, timeoutMs))) return;
     throw new ServiceError(
@@ -504,7 +536,7 @@ export class ClientService {
     const name = this.node.schema().tables.find((known) => foldCase(known) === folded);
     if (name === undefined)
       throw new ServiceError("not_found", `no such replicated table: ${table}`);
-    this.running.enter();
+    const slot = this.slots.take("writer");
     try {
       const origins = await this.node.origins?.(name, key);
       if (origins) return origins;
@@ -512,7 +544,7 @@ export class ClientService {
         hint: "send one value per key column, in the order of the PRIMARY KEY clause",
       });
     } finally {
-      this.running.leave();
+      slot.release();
     }
   }
 
@@ -580,9 +612,9 @@ export class ClientService {
     return await this.node.operate({ ...command, order: canaryOrderOf(this.node, command.order) });
   }
 
-  /** @returns one line per change made @throws ServiceError */
+  /** A heartbeat needs no slot: nothing may keep it out, and it never waits long. @returns one line per change made @throws ServiceError */
   async changeCatalog(caller: Caller, command: CatalogCommand): Promise<readonly string[]> {
-    this.running.enter();
+    const slot = command.action === "heartbeat" ? null : this.slots.take("catalog");
     try {
       const changes = await this.node.changeCatalog?.(
         this.permissions.principalOf(caller),
@@ -591,7 +623,7 @@ export class ClientService {
       if (changes) return changes;
       throw new ServiceError("refused", catalogOff.message, catalogOff);
     } finally {
-      this.running.leave();
+      slot?.release();
     }
   }
 
@@ -603,6 +635,14 @@ export class ClientService {
     throw new ServiceError("not_found", `no such member: ${name}`, {
       hint: "give a name or gossip address that patina members or patina doctor shows",
     });
+  }
+
+  /** See `NodeService.terminateSession`. */
+  async terminateSession(caller: Caller, id: number): Promise<string> {
+    this.permissions.access(caller, "admin");
+    const done = await this.node.terminateSession?.(id);
+    if (done === undefined) throw new ServiceError("refused", "this node has no sessions");
+    return done;
   }
 
   /** See `NodeService.revokeMember`. */

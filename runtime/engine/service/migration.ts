@@ -18,7 +18,8 @@ import type { Ran, RunOptions, TransactionHost } from "./open-transaction.ts";
 import type { Caller } from "./permissions.ts";
 import { cancelled, conflict, TransactionError } from "./transaction-error.ts";
 import { TransactionLog } from "./transaction-log.ts";
-import { type Claim, describeAbsent, type NodeTurn } from "./turn/node-turn.ts";
+import type { Claim } from "./turn/claim.ts";
+import { describeAbsent, type NodeTurn } from "./turn/node-turn.ts";
 import { assert } from "../../../core/base/assert.ts";
 import type { Absentee, HeldTurn } from "../../../core/turn/port.ts";
 
@@ -27,6 +28,9 @@ export const changeSchemaSql = "CHANGE SCHEMA";
 
 /** Rewriting one large table can take all the time that a transaction has for running again. */
 const minReplays = 10;
+
+/** Keeps a commit from starting once the turn is lost. No client sees it. */
+const turnLost = new ServiceError("refused", "the migration has lost its turn");
 
 /** What the transaction was before. */
 interface Start {
@@ -45,6 +49,9 @@ export class Migration {
   readonly #start: Start;
   readonly #turn: NodeTurn;
   #held: HeldTurn = { absent: [], isCutOff: false };
+  /** The cluster's migrations and the claim's losses when this one began, and the losses when it last held the turn. */
+  readonly #atStart: { readonly history: NodeTurn["history"]; readonly losses: number };
+  #lossesWhenHeld = 0;
   /** Whether the writer may be keeping it. */
   #mayBeOpen = false;
 
@@ -54,6 +61,7 @@ export class Migration {
     this.#host = host;
     this.#caller = caller;
     this.#start = start;
+    this.#atStart = { history: host.turn.history, losses: start.claim.losses };
     this.log = new TransactionLog(host.room);
   }
 
@@ -74,12 +82,38 @@ export class Migration {
         one.sql === changeSchemaSql ? one : this.#host.binder.bind(one),
       );
       if (!commits) this.log.admit(statements, true);
-      this.#held = await this.#hold(options);
-      return await this.#runUntilSettled(statements, options, commits);
+      return await this.#start.claim.during(() => this.#runInTurn(statements, options, commits));
     } catch (error) {
-      if (error instanceof ServiceError) return { results: [], error };
+      if (error instanceof ServiceError) return { results: [], error: this.#explained(error) };
       throw error;
     }
+  }
+
+  async #runInTurn(
+    statements: readonly Statement[],
+    options: RunOptions,
+    commits: boolean,
+  ): Promise<Ran> {
+    for (;;) {
+      await this.#hold(options);
+      try {
+        return await this.#runUntilSettled(statements, options, commits);
+      } catch (error) {
+        if (error !== turnLost) throw error;
+      }
+    }
+  }
+
+  get #hasLostTurn(): boolean {
+    return this.#start.claim.losses !== this.#atStart.losses;
+  }
+
+  /** Running it again would fail again, unless the client learns why others could write. */
+  #explained(error: ServiceError): ServiceError {
+    const isConflict = error instanceof TransactionError && error.reason === "conflict";
+    if (!isConflict || !this.#hasLostTurn) return error;
+    const why = `the migration had lost its turn, because ${this.#start.claim.whyLost}`;
+    return new TransactionError("conflict", `${error.message}: ${why}`, error.hint);
   }
 
   /**
@@ -129,14 +163,20 @@ export class Migration {
     options: RunOptions,
   ): Promise<void> {
     for (const table of tables) this.#start.claim.tables.add(table);
-    const { absent } = await this.#hold(options);
+    await this.#hold(options);
+    const { absent } = this.#held;
     if (converted.length > 0 && absent.length > 0 && options.allowsAbsent !== true)
       throw membersAbsent(converted, absent);
   }
 
-  #hold({ lockTimeoutMs, timeoutMs, signal }: RunOptions): Promise<HeldTurn> {
+  async #hold({ lockTimeoutMs, timeoutMs, signal }: RunOptions): Promise<void> {
+    const { claim } = this.#start;
     const limitMs = Math.min(lockTimeoutMs ?? Infinity, timeoutMs ?? Infinity);
-    return this.#turn.hold(this.#start.claim, limitMs, signal);
+    this.#held = await this.#turn.hold(claim, limitMs, signal);
+    this.#lossesWhenHeld = claim.losses;
+    // The client's list of the migrations that have run may be outdated.
+    if (this.#hasLostTurn && !isDeepStrictEqual(this.#turn.history, this.#atStart.history))
+      throw conflict("schema change");
   }
 
   async #committed(results: Ran["results"]): Promise<Ran> {
@@ -154,7 +194,7 @@ export class Migration {
     after: string | null,
   ): Promise<TransactResult> {
     const { node, permissions } = this.#host;
-    const { id, timeMs, schema, log: earlier } = this.#start;
+    const { id, timeMs, schema, log: earlier, claim } = this.#start;
     const { entries, ms: costMs } = this.log;
     const log = after === null ? [...earlier, ...entries.map(({ logged }) => logged)] : [];
     const { isCutOff, absent } = this.#held;
@@ -165,6 +205,8 @@ export class Migration {
     const cancel = (): void => withdrawal.withdraw(cancelled(), true);
     if (options.signal?.aborted) cancel();
     options.signal?.addEventListener("abort", cancel);
+    claim.lost = () => commits && withdrawal.withdraw(turnLost);
+    if (claim.losses !== this.#lossesWhenHeld) claim.lost();
     const permit = (): void => {
       permissions.access(this.#caller, "admin");
       if (!isDeepStrictEqual(node.schema().statements, schema)) throw conflict("schema change");
@@ -173,7 +215,9 @@ export class Migration {
       const { limit } = permissions.principalOf(this.#caller);
       const request = { statements, timeoutMs, withdrawal, schemaVersion, replay, limit };
       const result = await node.transact({ ...request, idempotencyKey: null });
-      if (result.type === "failed" && result.error.code === "schema_changed") throw result.error;
+      if (result.type === "committed") return result;
+      if (withdrawal.why === turnLost) throw turnLost;
+      if (result.error.code === "schema_changed") throw result.error;
       return result;
     }).finally(() => options.signal?.removeEventListener("abort", cancel));
   }

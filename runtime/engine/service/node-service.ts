@@ -131,6 +131,11 @@ export interface TransactRequest {
   readonly writesMirror?: boolean;
   /** Set by the node for its own registrations, which it repairs later: the write does not wait for readiness. */
   readonly isOwn?: boolean;
+  /**
+   * By default a write waits for a migration of its tables. With `fail` it returns that migration's `fence` instead.
+   * Given that number, it begins by waiting.
+   */
+  readonly atFence?: "fail" | number;
   readonly limit?: WriteLimit | undefined;
   readonly withdrawal?: Withdrawal;
   readonly schemaVersion?: SchemaInfo["version"];
@@ -294,6 +299,8 @@ export type TransactResult =
       readonly seconds: number;
       /** Present if the request has `replay` and began to run. */
       readonly replay?: ReplayReport;
+      /** Present if a migration has kept it out. See `TransactRequest.atFence`. */
+      readonly fence?: number;
     };
 
 /** A read-only statement and its limits, for `NodeService.query`. */
@@ -337,6 +344,8 @@ export interface MemberInfo {
   readonly rttMs: number | null;
   /** Why no request should be sent to the member, although it is alive or suspect. */
   readonly silence?: Silence | null;
+  /** Present while the member answers, but its store makes no progress. */
+  readonly stall?: NonNullable<Member["stall"]>;
 }
 
 /** How far this node is behind the writes of one actor. */
@@ -504,7 +513,7 @@ export interface NodeService {
   readonly actorId: string;
   /**
    * Why the node is not ready for requests; null if it is. It is not ready until the database is open and it has tried
-   * to join once, while it cannot store what peers send (its rows fall behind), and while it stops.
+   * to join once, while it cannot store (its rows fall behind), and while it stops.
    */
   readonly unready: string | null;
   /** Whether it has joined and needs no rebuild. It may still be unready, because its disk fails or it stops. */
@@ -566,6 +575,8 @@ export interface NodeService {
   origins?(table: string, key: readonly Value[]): Promise<readonly CellOrigin[] | null>;
   /** Tells the cluster that an absent member is gone for good. @returns its addresses @throws ServiceError */
   forgetMember?(nameOrAddress: string): Promise<readonly string[]>;
+  /** Ends a session that has the turn to migrate, on whichever node. @returns what was done @throws ServiceError */
+  terminateSession?(id: number): Promise<string>;
   /** Takes one step of revoking a member. @throws ServiceError */
   revokeMember?(request: RevokeRequest): Promise<RevokeAnswer>;
   /** Publishes these decrees, waits briefly for the members to confirm them, and lists all. @throws ServiceError */

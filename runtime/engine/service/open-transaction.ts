@@ -9,7 +9,7 @@ import { assert } from "../../../core/base/assert.ts";
 import { foldCase } from "../../../core/schema/parse-schema.ts";
 import { machineMs } from "../../base/process/clock.ts";
 import { TimeSlice } from "../../base/process/time-slice.ts";
-import type { ConcurrencyLimit } from "./concurrency-limit.ts";
+import type { RequestSlots, Slot } from "./limits/request-slots.ts";
 import { type HeldRights, withCurrentSchema } from "./held-rights.ts";
 import { waitForNumbers } from "../store/sequences/number-wait.ts";
 import { withoutHiddenValues } from "./hidden-values.ts";
@@ -31,8 +31,8 @@ import { cancelled, conflict, OutdatedTranslation, TransactionError } from "./tr
 import { type LogEntry, type LogRoom, TransactionLog } from "./transaction-log.ts";
 import { maySetSequence } from "../../base/sqlite/text/sequence-calls.ts";
 import { Migration } from "./migration.ts";
-import type { Claim, NodeTurn } from "./turn/node-turn.ts";
-import { isFenced } from "./turn/fences.ts";
+import type { Claim } from "./turn/claim.ts";
+import type { NodeTurn } from "./turn/node-turn.ts";
 import { storedObjects } from "../../../core/schema/schema-source.ts";
 import { namesAny } from "./schema-service.ts";
 
@@ -77,7 +77,7 @@ export interface TransactionHost {
   readonly permissions: Permissions;
   readonly binder: ParameterBinder;
   readonly held: HeldRights;
-  readonly running: ConcurrencyLimit;
+  readonly slots: RequestSlots;
   readonly holders: LockHolders;
   readonly room: LogRoom;
   /** @param writes receives the tables written @returns whether the statement only reads @throws ServiceError */
@@ -230,18 +230,18 @@ export class OpenTransaction {
   }
 
   async #sendUntilFree(call: Call): Promise<Ran> {
-    const { node, running, holders, turn } = this.#host;
+    const { node, slots, holders, turn } = this.#host;
     const { options, withdrawal } = call;
     let waitedMs = 0;
     for (let fromMs: number | undefined; ; waitedMs = machineMs() - fromMs) {
       const timeoutMs = options.timeoutMs === null ? null : options.timeoutMs - waitedMs;
-      // A waiting call does not count as running, or waiters could keep the holder from committing.
-      running.enter();
+      // A call that waits for a lock has no slot, or waiters could keep the holder from committing.
+      const slot = slots.take("running");
       const sent = await withCurrentSchema(
         node,
         () => this.#permit(call),
-        (batch, schemaVersion) => this.#send(call, batch, schemaVersion, timeoutMs),
-      ).finally(() => running.leave());
+        (batch, schemaVersion) => this.#send(call, slot, batch, schemaVersion, timeoutMs),
+      ).finally(() => slot.release());
       if ("results" in sent) return sent;
       fromMs ??= machineMs();
       if (sent.numbers !== undefined) await sent.numbers;
@@ -302,6 +302,7 @@ export class OpenTransaction {
 
   async #send(
     call: Call,
+    slot: Slot,
     { permitted, refusal }: Batch,
     schemaVersion: number,
     leftMs: number | null,
@@ -314,6 +315,7 @@ export class OpenTransaction {
     const { locks = [] } = call.options;
     for (const table of locks) this.#locked.add(table);
     const onlyReads = !writes && locks.length === 0 && this.#log.onlyReads;
+    if (!onlyReads) slot.moveTo("writer");
     // The statements before a refused one are rehearsed for their results.
     const commits = call.commits && refusal === null && !onlyReads;
     let timeoutMs = leftMs;
@@ -331,12 +333,11 @@ export class OpenTransaction {
     const request = { statements, timeoutMs, idempotencyKey: null, withdrawal, schemaVersion };
     const limit = commits ? permissions.principalOf(this.#caller).limit : undefined;
     try {
-      const fence = this.#host.turn?.fences.generation;
       const result = await node.transact({ ...request, replay, limit });
       if (result.type === "committed") return { results: result.results, error: null };
-      if (isFenced(result)) {
+      if (result.fence !== undefined) {
         holders.released(this.#holder);
-        return { by: [], request: 0, fence };
+        return { by: [], request: 0, fence: result.fence };
       }
       const { numberWaits = 0 } = call;
       const numbers = waitForNumbers(result, numberWaits, timeoutMs);

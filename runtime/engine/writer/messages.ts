@@ -34,6 +34,7 @@ import type { Revocation } from "../../../core/wire/revocation-messages.ts";
 import type { ChangeHistory } from "../store/migration/conversion/change-history.ts";
 import type { OwnHeads } from "../../../core/turn/port.ts";
 import type { Claim } from "../../../core/sequence/claims.ts";
+import type { Mandate } from "../../../core/sequence/stand-in.ts";
 
 /** The exit code with which the writer process asks for a successor. */
 export const restartExitCode = 75;
@@ -260,6 +261,7 @@ export type StoreAnswer =
       readonly revocations: readonly Revocation[];
       readonly history: History;
       readonly claims: readonly Claim[];
+      readonly mandate: Mandate | null;
       /** Why the node continues under a fresh actor or node id; null if it does not. */
       readonly renewal: { readonly why: string; readonly what: "actor" | "node" } | null;
       readonly staged: readonly VersionRange[];
@@ -322,7 +324,7 @@ export type StoreAnswer =
     }
   /** Unsolicited: sent after client transactions have run, in the order of the work. */
   | { readonly type: "committed"; readonly versions: readonly CommittedVersion[] }
-  | (AllocatorOutput & { readonly type: "ranges" })
+  | (AllocatorOutput & { readonly type: "ranges"; readonly mandate: Mandate | null })
   /** Unsolicited: asks for the command `ranges`. */
   | { readonly type: "wantsRanges" }
   /** Sent unasked when it has changed. */

@@ -23,14 +23,13 @@ export interface Progress {
   readonly member: number;
   /** Whether that group is finished and the store is running one of the node's own commands. */
   readonly job: boolean;
-  /** When that work began, by `machineMs`. For jobs, when the first one after a group began, or a recent merge. */
+  /** When that work began, by `machineMs`. For jobs, when the first one after a group began. */
   readonly sinceMs: number;
 }
 
 /** Group, member, job flag, start time and pid, as 64-bit floats. */
 const fieldCount = 5;
 const bytes = fieldCount * 8;
-const renewAfterMs = 250;
 
 export class ProgressWriter implements MergeJournal {
   readonly interrupted: Merging | null;
@@ -60,9 +59,6 @@ export class ProgressWriter implements MergeJournal {
   }
 
   merging(merging: Merging | null): void {
-    // A long catch-up is one command of many merges. The watchdog must see that it moves.
-    if (this.#fields[2] === 1 && machineMs() - (this.#fields[3] as number) >= renewAfterMs)
-      this.#write();
     const line = merging === null ? "\n" : lineOf(merging);
     try {
       writeSync(this.#file, line, bytes, "latin1");
@@ -88,6 +84,20 @@ export function readMerging(path: string): Merging | null {
   const text = existsSync(path) ? readFileSync(path).toString("latin1", bytes) : "";
   const [exits, ...versions] = /^\d+( .*)?(?=\n)/.exec(text)?.[0].split(" ") ?? [];
   return exits === undefined ? null : { versions, exits: Number(exits) };
+}
+
+/** Call when the node itself ends the writer process: a disk that hangs is no fault of the versions being merged. */
+export function forgetMerging(path: string): void {
+  try {
+    const file = openSync(path, "r+");
+    try {
+      writeSync(file, "\n", bytes, "latin1");
+    } finally {
+      closeSync(file);
+    }
+  } catch {
+    // The versions stay under suspicion, as after a crash.
+  }
 }
 
 /** Resets the file, except for an interrupted merge, when a node starts. @throws file system errors */

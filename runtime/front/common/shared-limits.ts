@@ -5,11 +5,13 @@
  * that the others do not know of yet.
  */
 import type { Shortage } from "../../engine/config/memory.ts";
-import type { ConcurrencyLimit } from "../../engine/service/concurrency-limit.ts";
+import type { ConcurrencyLimit } from "../../engine/service/limits/concurrency-limit.ts";
+import { places, type RequestSlots } from "../../engine/service/limits/request-slots.ts";
 
 /** The usage of one process, or the sum over several. */
 export interface Counts {
-  readonly requests: number;
+  /** In the order of `places`. */
+  readonly requests: readonly number[];
   readonly streams: number;
   /** The number of request bodies that are still arriving. */
   readonly bodies: number;
@@ -20,7 +22,7 @@ export interface Counts {
 }
 
 export const noCounts: Counts = {
-  requests: 0,
+  requests: places.map(() => 0),
   streams: 0,
   bodies: 0,
   bodyBytes: 0,
@@ -31,7 +33,7 @@ export const noCounts: Counts = {
 export function sumOf(all: Iterable<Counts>): Counts {
   let { requests, streams, bodies, bodyBytes, connections, isFull } = noCounts;
   for (const one of all) {
-    requests += one.requests;
+    requests = requests.map((count, i) => count + (one.requests[i] ?? 0));
     streams += one.streams;
     bodies += one.bodies;
     bodyBytes += one.bodyBytes;
@@ -43,7 +45,7 @@ export function sumOf(all: Iterable<Counts>): Counts {
 
 export function areSame(a: Counts, b: Counts): boolean {
   return (
-    a.requests === b.requests &&
+    a.requests.every((count, i) => count === b.requests[i]) &&
     a.streams === b.streams &&
     a.bodies === b.bodies &&
     a.bodyBytes === b.bodyBytes &&
@@ -69,7 +71,7 @@ export interface RequestBodies {
 }
 
 export interface LimitedParts {
-  readonly running: ConcurrencyLimit;
+  readonly slots: RequestSlots;
   readonly streams: ConcurrencyLimit;
   readonly bodies: RequestBodies;
   readonly listeners: { readonly connections: number };
@@ -77,6 +79,7 @@ export interface LimitedParts {
 
 export class SharedLimits {
   readonly #parts: LimitedParts;
+  readonly #requests: readonly ConcurrencyLimit[];
   #report: ((own: Counts) => void) | null = null;
   #reported = noCounts;
   #isFull = false;
@@ -85,12 +88,13 @@ export class SharedLimits {
 
   constructor(parts: LimitedParts) {
     this.#parts = parts;
+    this.#requests = places.map((place) => parts.slots.of[place]);
   }
 
   get own(): Counts {
-    const { running, streams, bodies, listeners } = this.#parts;
+    const { streams, bodies, listeners } = this.#parts;
     return {
-      requests: running.inside,
+      requests: this.#requests.map(({ inside }) => inside),
       streams: streams.inside,
       bodies: bodies.moving,
       bodyBytes: bodies.heldBytes,
@@ -104,8 +108,8 @@ export class SharedLimits {
     this.#report = report;
     this.#reported = noCounts;
     const changed = report === null ? (): void => {} : (): void => this.#changed();
-    const { running, streams, bodies } = this.#parts;
-    running.changed = changed;
+    const { streams, bodies } = this.#parts;
+    for (const limit of this.#requests) limit.changed = changed;
     streams.changed = changed;
     bodies.changed = changed;
     if (report !== null) this.reportNow();
@@ -122,7 +126,7 @@ export class SharedLimits {
   /** Records the usage of the other processes. */
   takeElsewhere({ requests, streams, bodies, bodyBytes, isFull }: Counts): void {
     this.#parts.streams.isLowered = this.#isFull || isFull;
-    this.#parts.running.elsewhere = requests;
+    for (const [i, limit] of this.#requests.entries()) limit.elsewhere = requests[i] ?? 0;
     this.#parts.streams.elsewhere = streams;
     this.#parts.bodies.elsewhere = { bodies, bytes: bodyBytes };
   }
@@ -139,8 +143,8 @@ export class SharedLimits {
 
   #changed(): void {
     if (this.#isReportScheduled) return;
-    const { running, streams, bodies } = this.#parts;
-    if (running.isNear || streams.isNear || bodies.isNear) {
+    const { streams, bodies } = this.#parts;
+    if (this.#requests.some(({ isNear }) => isNear) || streams.isNear || bodies.isNear) {
       this.#isReportScheduled = true;
       setImmediate(() => this.reportNow());
     } else if (this.#reportTimer === null) {

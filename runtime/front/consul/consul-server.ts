@@ -21,6 +21,7 @@ import { Queries } from "./queries.ts";
 import { indented, Refusal } from "./reply.ts";
 import type { Asked, Call, CallRoute, Route } from "./route.ts";
 import { findRoute } from "./find-route.ts";
+import type { Place } from "../../engine/service/limits/request-slots.ts";
 
 /** Longer than a restarted node waits for silent peers. */
 const holdMs = 7000;
@@ -65,7 +66,7 @@ export async function startConsulApi(
     route: CallRoute,
     asked: Asked,
     { headers }: IncomingMessage,
-    limit: typeof service.running | null,
+    place: Place | null,
   ): Promise<void> => {
     const hold = bodies.share();
     const admit = (bytes: number): void => {
@@ -73,7 +74,7 @@ export async function startConsulApi(
       if (bytes > maxBodyBytes) throw new Refusal(413, "the body is too large: over 512 KiB");
       hold(bytes);
     };
-    limit?.enter();
+    const slot = place && service.slots.take(place);
     try {
       const body = route.method === "PUT" ? await exchange.body(admit) : noBody;
       await turn();
@@ -83,7 +84,7 @@ export async function startConsulApi(
       exchange.send(asked.parameters.has("pretty") ? indented(reply) : reply);
     } finally {
       hold(0);
-      limit?.leave();
+      slot?.release();
     }
   };
 
@@ -133,7 +134,7 @@ export async function startConsulApi(
         if (forward(one)) return;
         if ("query" in route)
           queries.answer({ exchange, route, asked: one, forward: () => forward(one) });
-        else call(exchange, route, one, request, service.running).catch(fail);
+        else call(exchange, route, one, request, placeOf(route)).catch(fail);
       };
       // The leader's answers do not depend on what this node has received.
       if (route.agreed !== undefined && forward(meant())) return;
@@ -172,6 +173,12 @@ export async function startConsulApi(
       return server.close(graceMs);
     },
   };
+}
+
+/** Nothing may keep out a heartbeat, and nothing that applications do may keep out the node's own services. */
+function placeOf({ path, method, isHeartbeat }: CallRoute): Place | null {
+  if (isHeartbeat === true) return null;
+  return method === "GET" || path.startsWith("agent/") ? "catalog" : "writer";
 }
 
 /** Without tokens, only loopback protects the API, and any page in a browser on this machine can reach that. */

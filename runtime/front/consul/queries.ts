@@ -86,7 +86,7 @@ export class Queries {
     const { exchange } = request;
     // Other requests wait only until a large answer is built.
     const blocks = index >= kept.answer.index;
-    const limit = blocks ? this.#service.streams : this.#service.running;
+    const limit = blocks ? this.#service.streams : this.#service.slots.of.catalog;
     limit.enter();
     const release = (): boolean => {
       if (!this.#held.delete(held)) return false;

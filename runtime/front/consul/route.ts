@@ -61,6 +61,8 @@ export interface QueryRoute extends Path {
 }
 
 export interface CallRoute extends Path {
+  /** Whether it reports the status of a TTL check. */
+  readonly isHeartbeat?: boolean;
   /** Whether it needs no token. */
   readonly isOpen?: boolean;
   /** @throws Refusal or ServiceError */

@@ -27,6 +27,7 @@ import type {
 } from "../../engine/service/node-service.ts";
 import type { PlainError, PlainResult } from "../../engine/service/result.ts";
 import type { Call, Reply } from "../../base/process/rpc.ts";
+import type { Overlay } from "../../engine/readers/overlay.ts";
 
 export interface WorkerOptions {
   /** The path of the database file. */
@@ -143,6 +144,7 @@ export type ToWorker =
   | { readonly type: "facts"; readonly facts: NodeFacts }
   | { readonly type: "member"; readonly member: MemberInfo }
   | { readonly type: "schema"; readonly schema: SchemaInfo }
+  | { readonly type: "overlay"; readonly overlay: Overlay | null }
   | { readonly type: "tokens"; readonly tokens: readonly TokenConfig[] }
   | { readonly type: "certificate"; readonly tls: TlsPem }
   | { readonly type: "level"; readonly level: NodeConfig["log"]["level"] }

@@ -11,9 +11,10 @@ import {
   type ToWorker,
 } from "./messages.ts";
 import { answerCall } from "../../base/process/rpc.ts";
+import type { CurrentOverlay } from "../../engine/readers/overlay.ts";
 
 export interface NodeEndpointOptions {
-  readonly node: NodeService;
+  readonly node: NodeService & { readonly overlay?: CurrentOverlay };
   /** The metrics of the whole node, in Prometheus' text format. */
   readonly metrics: () => Promise<string>;
   readonly send: (message: ToWorker) => void;
@@ -64,6 +65,7 @@ export class NodeEndpoint {
     this.#forget = [
       node.onSchema(() => send({ type: "schema", schema: node.schema() })),
       node.onMember((member) => send({ type: "member", member })),
+      node.overlay?.follow((overlay) => send({ type: "overlay", overlay })) ?? (() => {}),
     ];
   }
 

@@ -23,6 +23,7 @@ import { errorOf, type PlainError, resultOf } from "../../engine/service/result.
 import { Calls } from "../../base/process/rpc.ts";
 import type { MainCalls, NodeFacts, SinkNumber, ToMain, ToWorker } from "./messages.ts";
 import { RemoteLive } from "./remote-live.ts";
+import { CurrentOverlay } from "../../engine/readers/overlay.ts";
 
 /** A worker's readers are stopped after this much idle time, because there may be many workers. */
 const readerIdleMs = 60_000;
@@ -34,6 +35,7 @@ export class RemoteNode implements NodeService {
   readonly agreement = new AgreementCaller((question) => this.#send(question));
   readonly #calls = new Calls<MainCalls, PlainError>((call) => this.#send(call), errorOf);
   readonly #send: (message: ToMain) => void;
+  readonly #overlay = new CurrentOverlay();
   readonly #inlineReader: InlineReader;
   readonly #schema: KnownSchema;
   readonly #readers: ReaderPool;
@@ -55,11 +57,12 @@ export class RemoteNode implements NodeService {
   constructor(path: string, send: (message: ToMain) => void) {
     this.#send = send;
     this.live = new RemoteLive(this.#calls, send, () => ++this.#lastSink);
-    this.#inlineReader = new InlineReader(path);
+    this.#inlineReader = new InlineReader(path, this.#overlay);
     this.#schema = new KnownSchema(this.#inlineReader);
     const maxReaders = (): number => this.#maxReaders;
     this.#readers = new ReaderPool({
       path,
+      overlay: this.#overlay,
       idleMs: readerIdleMs,
       lastIdleMs: readerIdleMs,
       get maxReaders() {
@@ -97,6 +100,9 @@ export class RemoteNode implements NodeService {
         return true;
       case "schema":
         this.#schema.take(message.schema);
+        return true;
+      case "overlay":
+        this.#overlay.set(message.overlay);
         return true;
       case "facts":
         this.#applyFacts(message.facts);
@@ -166,6 +172,7 @@ export class RemoteNode implements NodeService {
   readonly planSchema = this.#calls.method("planSchema");
   readonly origins = this.#calls.method("origins");
   readonly forgetMember = this.#calls.method("forgetMember");
+  readonly terminateSession = this.#calls.method("terminateSession");
   readonly revokeMember = this.#calls.method("revokeMember");
   readonly decrees = this.#calls.method("decrees");
   readonly leave = this.#calls.method("leave");

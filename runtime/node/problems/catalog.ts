@@ -6,6 +6,8 @@ import type { MemberInfo } from "../../engine/service/node-service.ts";
 import { listed, type NodeProblem, problem } from "../../engine/observe/problem.ts";
 
 const maxReasonLength = 80;
+/** Far more than one host runs. Every node keeps them in memory. */
+const crowdedRows = 10_000;
 
 export function* catalogProblems(
   { nodes }: Catalog["state"],
@@ -20,6 +22,18 @@ export function* catalogProblems(
       "catalog_missing",
       `${plural(without.length, "peer")} without the catalog: ${listed(without)}`,
       "add [catalog] there",
+    );
+  const crowded = [...nodes.values()]
+    .filter(({ instances, checks }) => Math.max(instances.size, checks.size) > crowdedRows)
+    .map(
+      ({ name, instances, checks }) =>
+        `${name} has ${instances.size} instances and ${checks.size} checks`,
+    );
+  if (crowded.length > 0)
+    yield problem(
+      "catalog_crowded",
+      listed(crowded, "; "),
+      "look there for a program that registers under ever new ids; every node holds them in memory",
     );
   const critical = [...(nodes.get(self)?.checks.values() ?? [])]
     .filter(({ status }) => status === "critical")

@@ -65,7 +65,7 @@ function unreadiness(why: string, status?: NodeStatus): NodeProblem {
     return problem(
       "store_failing",
       why.includes(storeFailing) ? why : `could not store writes: ${storeFailing}; ${why}`,
-      "free some disk space, or repair the disk; the node then catches up by itself",
+      "free some disk space, repair the disk, or end the program that locks the file; the node then catches up by itself",
     );
   if (why.startsWith(transientStates.joining) && uptimeSeconds > joinSeconds)
     return problem(

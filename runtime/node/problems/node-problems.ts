@@ -12,6 +12,7 @@ import type { NodeProblem } from "../../engine/observe/problem.ts";
 import { SchemaFiles } from "./schema-files.ts";
 import { schemaProblems } from "./schema.ts";
 import { sequenceProblems, writeProblems } from "./writes.ts";
+import { purgeProblems, stallProblems, turnProblems } from "./stalls.ts";
 
 /** Longer than `glanceAtVoters` takes. */
 const votersWaitMs = 3000;
@@ -38,7 +39,7 @@ export class NodeProblems {
 
   async addTo(
     status: NodeStatus,
-    net: Pick<NetStatus, "retired" | "store" | "unlisted">,
+    net: Pick<NetStatus, "retired" | "store" | "unlisted" | "whyNoPurge">,
   ): Promise<NodeStatus> {
     const node = this.#node;
     const retired = new Set(net.retired);
@@ -52,6 +53,9 @@ export class NodeProblems {
       ...vitalProblems(node, status),
       ...fileProblems(status),
       ...memberProblems(status, [...members, ...(net.unlisted ?? [])]),
+      ...stallProblems(status.addr, members),
+      ...turnProblems(node.turn.fences.turn, status.schema.tables),
+      ...purgeProblems(net.whyNoPurge ?? null, members),
       ...(hasOwnName ? sharedNameProblems(members) : []),
       ...writeProblems(status, members, Date.now()),
       ...this.#backlog.look(status, performance.now()),

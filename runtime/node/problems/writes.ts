@@ -1,10 +1,10 @@
 /** Problems with writes: those that the node's tables lack, and those that it cannot number. */
 import { isPolicyFault } from "../../../core/crdt/custom-policy.ts";
-import { nodePrefixOf } from "../../../core/node/region.ts";
 import { plural } from "../../base/plural.ts";
 import type { MemberInfo, NodeStatus } from "../../engine/service/node-service.ts";
 import { listed, type NodeProblem, problem } from "../../engine/observe/problem.ts";
 import type { RosterEntry } from "../../engine/writer/messages.ts";
+import { nameOfActor } from "../member-list.ts";
 
 /** A lost message is made up for well within this time. */
 export const longWaitMs = 10_000;
@@ -30,14 +30,11 @@ export function* writeProblems(
       `${plural(leftOut, "acknowledged write was", "acknowledged writes were")} left out`,
       "apply or discard each with patina left-out",
     );
-  const nameOf = (actor: string): string =>
-    members.find(({ actorId }) => nodePrefixOf(actorId) === nodePrefixOf(actor))?.name ??
-    actor.slice(0, 8);
   const waits = waiting
     .filter(({ sinceMs }) => nowMs - sinceMs >= longWaitMs)
     .map(
       ({ actor, versions, what }) =>
-        `${plural(versions, "version")} of ${nameOf(actor)} cannot be applied without ${what}`,
+        `${plural(versions, "version")} of ${nameOfActor(members, actor)} cannot be applied without ${what}`,
     );
   if (waits.length > 0)
     yield problem(

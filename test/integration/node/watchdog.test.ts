@@ -35,28 +35,33 @@ test("a hung network thread stops the node, which has all its rows after a resta
   expect((await again.transact(["INSERT INTO kv VALUES ('b', '1')"])).version).toBe(2);
 });
 
+function stopWriterOf({ pid: parent }: { pid: number }): number | undefined {
+  const writer = childrenOf(parent).find((pid) =>
+    /runtime\/(engine\/)?writer\//.test(commandOf(pid)),
+  );
+  if (writer !== undefined) process.kill(writer, "SIGSTOP");
+  return writer;
+}
+
 test(
-  "a hung writer process stops the node, and does not block its restart",
+  "a hung writer process is replaced, and one that outlives its node does not block the restart",
   needsLinux,
   async () => {
     const cluster = await plannedCluster({ nodes: 1, settings: watchful });
     const node = await cluster.start(0);
     expect((await node.transact(["INSERT INTO kv VALUES ('a', '1')"])).version).toBe(1);
-    const store = childrenOf(node.pid).find((pid) =>
-      /runtime\/(engine\/)?writer\//.test(commandOf(pid)),
-    );
-    if (store === undefined) throw new Error("the node has a writer process");
-    process.kill(store, "SIGSTOP");
-    // One with a time of its own would be cut off at that.
+    expect(stopWriterOf(node)).toBeDefined();
+    // A write with a timeout would have the writer replaced for that.
     const insert = "INSERT INTO kv VALUES ('b', '1')";
-    const lost = node.transact([insert], "?timeout=0").catch(() => "no answer");
-    expect(await node.exited).toEqual({ code: 1, signal: null });
-    expect(await lost).toBe("no answer");
-    expect(cluster.log(0)).toMatch(/the writer process is not responding/);
+    expect((await node.transact([insert], "?timeout=0")).version).toBe(2);
+    expect(cluster.log(0)).toMatch(/the writer process is being restarted/);
 
+    const orphan = stopWriterOf(node) as number;
+    process.kill(node.pid, "SIGKILL");
+    await node.exited;
     const again = await cluster.start(0);
-    expect(await again.rows("SELECT k FROM kv")).toEqual([["a"]]);
-    expect((await again.transact(["INSERT INTO kv VALUES ('c', '1')"])).version).toBe(2);
-    expect(commandOf(store)).toBe("");
+    expect(await again.rows("SELECT k FROM kv")).toEqual([["a"], ["b"]]);
+    expect((await again.transact(["INSERT INTO kv VALUES ('c', '1')"])).version).toBe(3);
+    expect(commandOf(orphan)).toBe("");
   },
 );

@@ -38,3 +38,65 @@ test("a replacement of the authority waits for a suspect member, and leaves no p
     },
     /refused by this node: the certificate was not issued.*patina tls replace-authority"/s,
   ));
+
+test("LN07 a rebuilt node keeps its origin, so a member that cannot store need not change its own", () =>
+  expectToPass(
+    {
+      nodes: 2,
+      faults: [
+        { kind: "operator", atMs: 0, node: 0, variant: "purge" },
+        { kind: "join", atMs: 2000 },
+        { kind: "full-disk", atMs: 2450, node: 0, stays: true },
+      ],
+    },
+    /the node was rebuilt from a peer's snapshot/,
+  ));
+
+test("the live query process starts again on a full disk", () =>
+  expectToPass(
+    {
+      nodes: 1,
+      faults: [
+        { kind: "full-disk", atMs: 2500, untilMs: 6000, node: 0 },
+        { kind: "kill", atMs: 2900, node: 0, variant: "live" },
+      ],
+    },
+    /the disk is full/,
+  ));
+
+test("a node whose file is locked while it stops ends without a crash", () =>
+  expectToPass(
+    {
+      nodes: 2,
+      faults: [
+        { kind: "leave", atMs: 2100, node: 0 },
+        { kind: "file-lock", atMs: 2480, untilMs: 5570, node: 0 },
+      ],
+    },
+    /"file-lock"/,
+  ));
+
+test("a locked file during an operator's command is not taken for a bug", () =>
+  expectToPass(
+    {
+      nodes: 2,
+      faults: [
+        { kind: "operator", atMs: 1720, node: 1, variant: "canary" },
+        { kind: "file-lock", atMs: 1960, node: 1, stays: true },
+      ],
+    },
+    /canary/,
+  ));
+
+test("CT21 a purge that a member with a full disk holds up lets a new host become ready", () =>
+  expectToPass(
+    {
+      faults: [
+        { kind: "crash", atMs: 1540, node: 0 },
+        { kind: "operator", atMs: 4520, node: 1, variant: "purge" },
+        { kind: "join", atMs: 5540 },
+        { kind: "full-disk", atMs: 7000, node: 1, stays: true },
+      ],
+    },
+    /the disk is full/,
+  ));

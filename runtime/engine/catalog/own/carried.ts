@@ -1,10 +1,16 @@
-/** Carries a node's registrations over a reseed, in a file beside the database: its programs keep running meanwhile. */
+/**
+ * Keeps a node's registrations in a file beside the database while the database lacks them: over a reseed, and while the
+ * writer is busy. A start takes the file in place of the table.
+ */
 import { existsSync, readFileSync, renameSync, writeFileSync } from "node:fs";
+import { rename, rm, writeFile } from "node:fs/promises";
+import { dirname } from "node:path";
 import Database from "better-sqlite3";
 import * as v from "valibot";
 import { ConfigError } from "../../config/config-error.ts";
 import { copyAccess } from "../../store/copies/backup-access.ts";
 import type { StoredRow } from "./stored.ts";
+import { syncFolderLater } from "../../store/file/sync.ts";
 
 const rowsForm = v.array(
   v.object({
@@ -18,7 +24,7 @@ export const carriedFileOf = (dbPath: string): string => `${dbPath}-registration
 /** Call before the database is replaced. Saves nothing if it has no catalog, or is damaged. */
 export function carryRegistrations(dbPath: string): void {
   const file = carriedFileOf(dbPath);
-  // If the file exists, no node has run since the last reseed.
+  // If the file exists, it is newer than the table.
   if (existsSync(file) || !existsSync(dbPath)) return;
   let db: Database.Database | undefined;
   try {
@@ -31,6 +37,42 @@ export function carryRegistrations(dbPath: string): void {
     if (!(error instanceof Database.SqliteError)) throw error;
   } finally {
     db?.close();
+  }
+}
+
+/** Nothing here blocks the thread, which also answers DNS. */
+export class CarriedFile {
+  readonly path: string;
+  /** Whether the file may exist. It must then be updated before a change is acknowledged. */
+  isInUse = false;
+  readonly #rows: () => readonly StoredRow[] | null;
+  #last: Promise<void> = Promise.resolve();
+  #next: Promise<void> | null = null;
+
+  /** @param rows null if the table has them all */
+  constructor(dbPath: string, rows: () => readonly StoredRow[] | null) {
+    this.path = carriedFileOf(dbPath);
+    this.#rows = rows;
+  }
+
+  /** Resolves when a start would find all changes so far. Calls share their writes. @throws errors of the file system */
+  update(): Promise<void> {
+    const begin = (): Promise<void> => (this.#last = this.#write());
+    return (this.#next ??= this.#last.then(begin, begin));
+  }
+
+  async #write(): Promise<void> {
+    this.#next = null;
+    const { path } = this;
+    const rows = this.#rows();
+    this.isInUse = true;
+    if (rows === null) await rm(path, { force: true });
+    else {
+      await writeFile(`${path}.partial`, JSON.stringify(rows), { mode: 0o600, flush: true });
+      await rename(`${path}.partial`, path);
+    }
+    await syncFolderLater(dirname(path));
+    this.isInUse = rows !== null;
   }
 }
 

@@ -86,6 +86,9 @@ export function splitKey(key: string): [Kind, string] {
   return [key.slice(0, at) as Kind, key.slice(at + 1)];
 }
 
+/** Stands for the node's own row among such keys. */
+export const nodeKey = "node";
+
 /** Consul's clients recognise maintenance by these ids. @param instance "" for the node */
 export function maintenanceId(instance: string): string {
   return instance === "" ? "_node_maintenance" : `_service_maintenance:${instance}`;

@@ -1,13 +1,29 @@
 /** Writes this node's registrations: to the local table and to the replicated ones, in one transaction. */
-import { isDeepStrictEqual } from "node:util";
+import type { OwnNote } from "../../../../core/stall/own-notes.ts";
 import type { Entry } from "../../../../core/catalog/view.ts";
 import type { Logger } from "../../observe/logger.ts";
 import type { NodeService, Statement } from "../../service/node-service.ts";
-import { type CheckRecord, type InstanceRecord, type NodeRecord, worse } from "../records.ts";
+import {
+  agrees,
+  type AnyRecord,
+  type CheckRecord,
+  type InstanceRecord,
+  type NodeRecord,
+  worse,
+} from "../records.ts";
 import type { CatalogState, NodeEntry } from "../state/catalog-state.ts";
-import * as statements from "../statements.ts";
+import { writeRow } from "../statements.ts";
+import { noteOf } from "../unstored/note.ts";
+import type { TellNotes } from "../unstored/notes.ts";
 import { WriteBehind } from "../write-behind.ts";
-import { type Kind, type Own, type OwnCheck, type OwnInstance, splitKey } from "./definitions.ts";
+import {
+  type Kind,
+  nodeKey,
+  type Own,
+  type OwnCheck,
+  type OwnInstance,
+  splitKey,
+} from "./definitions.ts";
 import { storeHeartbeat, storeRow } from "./stored.ts";
 
 export interface OwnOptions {
@@ -15,10 +31,15 @@ export interface OwnOptions {
   readonly node: Pick<NodeService, "transact">;
   readonly state: CatalogState;
   readonly log: Logger;
+  /** Hears of each change of a row, and again when it is stored. */
+  readonly tell?: TellNotes;
+  /** Called when a write has ended with rows that are stored or refused. */
+  readonly wrote?: () => void;
 }
 
 /** Keys are "KIND:ID". */
 interface Registrations {
+  readonly instances: ReadonlyMap<string, OwnInstance>;
   readonly checks: ReadonlyMap<string, OwnCheck>;
   /** Also finds one that was removed for good. */
   find(kind: Kind, id: string): Own | undefined;
@@ -28,9 +49,11 @@ interface Registrations {
   undo(keys: readonly string[], why: Error): boolean;
 }
 
-const nodeKey = "node";
-
 export class OwnRows {
+  /** Rises with each change that must be written. */
+  changes = 0;
+  readonly #tell: TellNotes | undefined;
+  readonly #unnoted: string[] = [];
   readonly #self: NodeRecord;
   readonly #state: CatalogState;
   readonly #own: Registrations;
@@ -40,7 +63,8 @@ export class OwnRows {
   /** While this node may not write under its name: the rows to write when it may. */
   #held: Set<string> | null = new Set([nodeKey]);
 
-  constructor({ self, node, state, log }: OwnOptions, own: Registrations) {
+  constructor({ self, node, state, log, tell, wrote }: OwnOptions, own: Registrations) {
+    this.#tell = tell;
     this.#self = self;
     this.#state = state;
     this.#own = own;
@@ -48,7 +72,16 @@ export class OwnRows {
       statements: (keys) => keys.flatMap((key) => this.#statements(key)),
       ties: (keys) => [...own.awaited(), ...keys.map((key) => [key, this.#ownerOf(key)])],
       undo: (keys, why) => own.undo(keys, why),
-      fallback: (keys) => keys.flatMap((key) => [...this.#local(key), ...this.#worsened(key)]),
+      fallback: (keys) =>
+        keys.flatMap((key) => [...this.#local(key), ...this.#replicated(key, this.#worsened(key))]),
+      stored: (keys, version) => {
+        this.#note(keys, version ?? 0);
+        wrote?.();
+      },
+      refused: (keys) => {
+        this.#note(keys, 0);
+        wrote?.();
+      },
     });
     this.#heartbeats = new WriteBehind(node, log, {
       statements: (ids) => ids.flatMap((id) => own.checks.get(id) ?? []).map(storeHeartbeat),
@@ -59,9 +92,13 @@ export class OwnRows {
     return this.#writes.failure;
   }
 
+  get hasUnwritten(): boolean {
+    return this.#writes.hasUnwritten;
+  }
+
   /** Writes a row as it is registered, or deletes it if it is not. */
   mark(kind: Kind, id: string): void {
-    this.#writes.mark(`${kind}:${id}`);
+    this.#mark(`${kind}:${id}`);
   }
 
   markHeartbeat(id: string): void {
@@ -70,15 +107,19 @@ export class OwnRows {
 
   /** Like `mark`, but leaves a refused row to its next retry. @param key the node's own row if absent */
   repair(key = nodeKey): void {
-    if (!this.#writes.isRefused(key)) this.#writes.mark(key);
+    if (!this.#writes.isRefused(key)) this.#mark(key);
   }
 
   /** While it holds, changes go to the local table only, but for checks that get worse. It holds at first. */
   hold(holds: boolean): void {
     if (holds) this.#held ??= new Set();
-    else {
-      for (const key of this.#held ?? []) this.#writes.mark(key);
+    else if (this.#held !== null) {
+      for (const key of this.#held) this.#mark(key);
       this.#held = null;
+      // A stalled member may still show the notes of this node's last run.
+      const instances = Array.from(this.#own.instances.keys(), (id) => `instance:${id}`);
+      const checks = Array.from(this.#own.checks.keys(), (id) => `check:${id}`);
+      this.#note([...instances, ...checks], 0);
     }
   }
 
@@ -141,7 +182,7 @@ export class OwnRows {
 
   #statements(key: string): Statement[] {
     this.#held?.add(key);
-    return [...this.#local(key), ...(this.#held ? this.#worsened(key) : this.#replicated(key))];
+    return [...this.#local(key), ...this.#replicated(key, this.#published(key))];
   }
 
   #local(key: string): Statement[] {
@@ -149,32 +190,46 @@ export class OwnRows {
     return key === nodeKey ? [] : [storeRow(this.#self.name, kind, id, this.#own.find(kind, id))];
   }
 
-  #replicated(key: string): Statement[] {
-    if (key === nodeKey) return [statements.putNode(this.#self)];
-    const [kind, id] = splitKey(key);
-    const record = this.#record(kind, id);
-    if (record !== undefined)
-      return ["status" in record ? statements.putCheck(record) : statements.putInstance(record)];
-    return (kind === "check" ? statements.dropCheck : statements.dropInstance)(this.#self.name, id);
+  #replicated(key: string, record: AnyRecord | null | undefined): Statement[] {
+    return record === undefined ? [] : writeRow(this.#self.name, key, record);
+  }
+
+  /** What the catalog's row is to be: null if it is to be deleted, undefined if it is to stay as it is. */
+  #published(key: string): AnyRecord | null | undefined {
+    if (this.#held !== null) return this.#worsened(key);
+    return key === nodeKey ? this.#self : (this.#record(...splitKey(key)) ?? null);
   }
 
   /** Peers list this node's rows as soon as they see it alive, so a failure cannot wait until it is ready. */
-  #worsened(key: string): Statement[] {
+  #worsened(key: string): CheckRecord | undefined {
     const [kind, id] = splitKey(key);
-    if (kind !== "check" || this.#shown?.record?.member !== this.#self.member) return [];
+    if (kind !== "check" || this.#shown?.record?.member !== this.#self.member) return undefined;
     const [own, row] = [this.#own.checks.get(id), this.#shown.checks.get(id)];
-    if (!own || !row || worse(row.status, own.status) === row.status) return [];
-    return [statements.putCheck({ ...row, status: own.status, output: own.output })];
+    if (!own || !row || own.status === "passing") return undefined;
+    // What is shown may be this node's own note, which is still to be written.
+    if (row.status === own.status) return row;
+    const { status, output } = own;
+    return worse(row.status, status) === status ? { ...row, status, output } : undefined;
   }
-}
 
-/** Whether the row has the record's values. A check's output is written only with its status, so it may be older. */
-function agrees(row: object | null | undefined, record: object): boolean {
-  if (row === null || row === undefined) return false;
-  // Through JSON, as the row went: that drops prototypes and undefined values.
-  const values: object = JSON.parse(JSON.stringify(record));
-  return Object.entries(values).every(
-    ([column, value]) =>
-      column === "output" || !(column in row) || isDeepStrictEqual(Reflect.get(row, column), value),
-  );
+  #mark(key: string): void {
+    this.changes++;
+    this.#writes.mark(key);
+    // Once the caller has made all its changes.
+    if (this.#unnoted.push(key) === 1)
+      queueMicrotask(() => this.#note(this.#unnoted.splice(0), null));
+  }
+
+  /** @param version null while the rows are not stored */
+  #note(keys: readonly string[], version: number | null): void {
+    if (this.#tell === undefined || keys.length === 0) return;
+    const notes: OwnNote[] = [];
+    const withdrawn: string[] = [];
+    for (const key of new Set(keys)) {
+      const record = this.#writes.isRefused(key) ? this.#worsened(key) : this.#published(key);
+      if (record === undefined) withdrawn.push(key);
+      else notes.push(noteOf(key, record, version));
+    }
+    this.#tell(notes, withdrawn);
+  }
 }

@@ -19,6 +19,9 @@ import {
   splitKey,
 } from "./definitions.ts";
 import { type OwnOptions, OwnRows } from "./own-rows.ts";
+import { type StoredRow, storedRowOf } from "./stored.ts";
+import { isDelay } from "../write-behind.ts";
+import { endsWithin } from "../../../base/process/ends-within.ts";
 
 /** Bounds the writes for one check's heartbeats. Across a restart its TTL may end this much too early. */
 const renewEveryMs = 1000;
@@ -49,6 +52,7 @@ export class Registry {
     this.self = options.self;
     this.#log = options.log;
     this.rows = new OwnRows(options, {
+      instances: this.#instances,
       checks: this.#checks,
       find: (kind, id) => this.#find(kind, id),
       awaited: () => Array.from(this.#attempts, ({ steps }) => steps.map(({ key }) => key)),
@@ -76,10 +80,10 @@ export class Registry {
   }
 
   /**
-   * Runs a client's calls of `register` and `deregister`, and resolves when they are committed.
+   * Runs a client's calls of `register` and `deregister`, and resolves when they are committed or `waitMs` is over.
    * @throws ServiceError; if the schema has refused a row, nothing has changed
    */
-  async attempt<T>(change: () => T): Promise<T> {
+  async attempt<T>(change: () => T, waitMs: number): Promise<{ result: T; isCommitted: boolean }> {
     const attempt: Attempt = { steps: [], refusal: null };
     let result: T;
     try {
@@ -89,9 +93,19 @@ export class Registry {
       this.#recording = null;
     }
     this.#attempts.add(attempt);
-    await this.rows.written().finally(() => this.#attempts.delete(attempt));
+    const isCommitted = await endsWithin(this.rows.written(), waitMs)
+      .catch((error: Error) => (isDelay(error) ? false : Promise.reject(error)))
+      .finally(() => this.#attempts.delete(attempt));
     if (attempt.refusal !== null) throw attempt.refusal;
-    return result;
+    return { result, isCommitted };
+  }
+
+  /** What the local table has once everything is written. */
+  storedRows(): StoredRow[] {
+    const all = [...this.#instances.values(), ...this.#checks.values(), ...this.#removed.values()];
+    return all.map((own) =>
+      storedRowOf(this.self.name, "status" in own ? "check" : "instance", own),
+    );
   }
 
   /**

@@ -29,19 +29,19 @@ export type Stored =
   | { readonly kind: "invalid"; readonly why: string };
 
 const textWhere = (test: (text: string) => boolean) => v.pipe(v.string(), v.check(test));
-const text = textWhere((one) => one.isWellFormed());
+export const text = textWhere((one) => one.isWellFormed());
 const name = v.pipe(text, v.nonEmpty());
 const texts = v.array(v.string());
 const atLeast = (min: number) => v.pipe(v.number(), v.finite(), v.minValue(min));
 const uint16 = v.pipe(atLeast(0), v.integer(), v.maxValue(65_535));
-const status = v.picklist(["passing", "warning", "critical"]);
+export const status = v.picklist(["passing", "warning", "critical"]);
 // `v.record` takes arrays, and skips keys such as "constructor".
-const tableOf = <T>(form: v.GenericSchema<T>) =>
+export const tableOf = <T>(form: v.GenericSchema<T>) =>
   v.custom<Record<string, T>>(
     (table) => isObject(table) && Object.values(table).every((one) => v.is(form, one)),
   );
 
-const instanceForm: v.GenericSchema<InstanceDefinition> = v.object({
+export const instanceForm = v.object({
   id: name,
   service: name,
   tags: texts,
@@ -127,6 +127,11 @@ export function storeRow(node: string, kind: Kind, id: string, own: Own | undefi
     sql: "REPLACE INTO catalog_registrations (kind, id, node, registration, source, definition) VALUES (?, ?, ?, ?, ?, ?)",
     parameters: [kind, id, node, own.registration, own.source, jsonOf(own)],
   };
+}
+
+export function storedRowOf(node: string, kind: Kind, own: Own): StoredRow {
+  const { registration, source } = own;
+  return { kind, id: own.definition.id, node, registration, source, definition: jsonOf(own) };
 }
 
 /** Changes nothing if the check's registration is not the stored one. */

@@ -1,4 +1,6 @@
 /** Keeps the local table `catalog_members` equal to the members in memory, for the view `catalog_health`. */
+import { isDeepStrictEqual } from "node:util";
+import type { OverlaidTable } from "../../readers/overlay.ts";
 import type { Logger } from "../../observe/logger.ts";
 import type { MemberInfo, NodeService, Statement } from "../../service/node-service.ts";
 import { WriteBehind } from "../write-behind.ts";
@@ -9,6 +11,7 @@ const tables = new Set(["catalog_members"]);
 const anyRow = "*";
 /** The node's own writes are reported too, so comparing at once would read the table for each of them. */
 const compareAfterMs = 1000;
+const lateMs = 200;
 
 function stateOf({ state, silence }: MemberInfo): string {
   return silence ? "silent" : state;
@@ -19,19 +22,26 @@ export class MembersTable {
   readonly #reader: TableReader;
   readonly #writes: WriteBehind;
   readonly #unsubscribe: () => void;
+  readonly #lateChanged: () => void;
   #timer: NodeJS.Timeout | undefined;
+  #lateTimer: NodeJS.Timeout | undefined;
+  /** What the table still lacks a while after a change, and SQL must see all the same; null if it lacks nothing. */
+  late: OverlaidTable | null = null;
 
   constructor(
     node: Pick<NodeService, "transact" | "onChange">,
     reader: TableReader,
     members: ReadonlyMap<string, MemberInfo>,
     log: Logger,
+    lateChanged: () => void,
   ) {
+    this.#lateChanged = lateChanged;
     this.#members = members;
     this.#reader = reader;
     this.#writes = new WriteBehind(node, log, {
       statements: (addrs) =>
         (addrs.includes(anyRow) ? this.#differing() : addrs).map((addr) => this.#statement(addr)),
+      stored: () => this.late !== null && this.#findLate(),
     });
     const compare = (): void => {
       this.#timer = undefined;
@@ -49,11 +59,34 @@ export class MembersTable {
 
   mark(addr: string): void {
     this.#writes.mark(addr);
+    this.#lateTimer ??= setTimeout(() => {
+      this.#lateTimer = undefined;
+      if (this.#writes.hasUnwritten) this.#findLate();
+    }, lateMs);
+  }
+
+  #findLate(): void {
+    let addrs: string[] = [];
+    try {
+      addrs = this.#differing();
+    } catch {
+      // The write fails too, and says why.
+    }
+    const rows = addrs
+      .flatMap((addr) => this.#members.get(addr) ?? [])
+      .map((member) => ({ addr: member.addr, name: member.name, state: stateOf(member) }));
+    const hidden = addrs.map((addr) => [addr]);
+    const table = { name: "catalog_members", keyColumns: ["addr"], hidden, rows };
+    const late = addrs.length === 0 ? null : table;
+    if (isDeepStrictEqual(late, this.late)) return;
+    this.late = late;
+    this.#lateChanged();
   }
 
   close(): void {
     this.#unsubscribe();
     clearTimeout(this.#timer);
+    clearTimeout(this.#lateTimer);
     this.#writes.close();
   }
 

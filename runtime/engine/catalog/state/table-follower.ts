@@ -28,6 +28,8 @@ export class TableFollower {
   readonly #unsubscribe: () => void;
   /** A queue without duplicates. */
   #stale = new Map<string, Stale>();
+  /** Rows that have changed outside the file. */
+  #noted = new Map<string, Stale>();
   #isAllStale = true;
   /** The last commit whose changed rows have all been reported. */
   #reported = 0;
@@ -66,6 +68,12 @@ export class TableFollower {
   /** Reads all rows again, including those whose change has not been reported yet. */
   reread(): void {
     this.#changed(null);
+  }
+
+  /** Call when the reader gives other values for these rows, although no commit has changed them. */
+  refresh(rows: readonly Stale[]): void {
+    for (const row of rows) mark(this.#noted, row);
+    this.#start();
   }
 
   close(): void {
@@ -115,7 +123,8 @@ export class TableFollower {
     let readsAll = this.#isAllStale;
     this.#stale = new Map();
     this.#isAllStale = false;
-    if (!readsAll && commit > this.#reported) {
+    // A stalled writer reports nothing, and noted rows must not wait for it.
+    if (!readsAll && rows.length > 0 && commit > this.#reported) {
       await this.#reportsUpTo(commit);
       // These stay stale, since some may belong to commits after the snapshot.
       rows = [...rows, ...this.#stale.values()];
@@ -124,7 +133,9 @@ export class TableFollower {
     if (this.#isClosed) return [];
     const slice = new TimeSlice();
     const updates: Update[] = [];
-    for (const row of readsAll ? this.#allRows() : rows) {
+    const noted = this.#noted.values();
+    this.#noted = new Map();
+    for (const row of [...(readsAll ? this.#allRows() : rows), ...noted]) {
       updates.push(...this.#updatesOf(row));
       if (slice.isOver) await slice.next();
       if (this.#isClosed) return [];
@@ -170,7 +181,7 @@ export class TableFollower {
     }
     if (table !== "catalog_checks") return this.#updatesWithChecks(first, second);
     const before = this.#state.nodes.get(first)?.checks.get(second)?.instance;
-    const instances = new Set([before, this.#reader.instanceOfCheck(first, second)]);
+    const instances = new Set([before, this.#reader.check(first, second)?.instance]);
     return [...instances].flatMap((id) =>
       id === undefined ? [] : this.#updatesWithChecks(first, id),
     );

@@ -17,6 +17,8 @@ const nodeSql = `SELECT id, address, region, ${json("meta")}, ${json("tagged_add
 const instanceSql = `SELECT service, ${json("tags")}, address, port, ${json("meta")}, ${json("tagged_addresses")},
     weight_passing AS passing, weight_warning AS warning, tag_override AS override, registration
   FROM catalog_instances WHERE node = ? AND id = ?`;
+const checkSql =
+  "SELECT node, id, instance, name, type, status, output, notes, registration FROM catalog_checks";
 
 const isText = (value: unknown): value is string => typeof value === "string";
 const isUint16 = (value: unknown): boolean =>
@@ -107,16 +109,19 @@ export class TableReader {
   /** @param instance "" for the node's own checks */
   checks(node: string, instance: string): CheckRecord[] {
     return this.all<CheckRecord>(
-      `SELECT node, id, instance, name, type, status, output, notes, registration
-       FROM catalog_checks INDEXED BY catalog_checks_instance WHERE node = ? AND instance = ? ORDER BY id`,
+      `${checkSql} INDEXED BY catalog_checks_instance WHERE node = ? AND instance = ? ORDER BY id`,
       node,
       instance,
     );
   }
 
-  instanceOfCheck(node: string, id: string): string | undefined {
-    const sql = "SELECT instance FROM catalog_checks WHERE node = ? AND id = ?";
-    return this.all<Row<"instance">>(sql, node, id)[0]?.instance;
+  check(node: string, id: string): CheckRecord | null {
+    return this.all<CheckRecord>(`${checkSql} WHERE node = ? AND id = ?`, node, id)[0] ?? null;
+  }
+
+  isRemoved(node: string, registration: string): boolean {
+    const sql = "SELECT 1 FROM catalog_removals WHERE node = ? AND registration = ?";
+    return this.all(sql, node, registration).length > 0;
   }
 
   key(key: string): KeyRecord | null {

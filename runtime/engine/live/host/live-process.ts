@@ -26,6 +26,7 @@ import type { LiveAnswer, LiveCalls, LiveCommand, LiveOptions, PageRequest } fro
 import { TableUpdates } from "./table-updates.ts";
 import { WriteReports } from "./write-reports.ts";
 import { Calls } from "../../../base/process/rpc.ts";
+import type { CurrentOverlay } from "../../readers/overlay.ts";
 
 /** Where the engine runs: in a child process or on this thread. */
 export interface LiveHost {
@@ -44,6 +45,7 @@ export interface LiveProcessOptions
   /** The memory budget for live queries. Default: the largest that any node allows. */
   readonly room?: LiveRoom;
   readonly node: Pick<NodeService, "onChange" | "onSchema" | "schema">;
+  readonly overlay?: CurrentOverlay;
   /** Starts the live query engine. Default: in a child process. */
   readonly start?: StartLive;
   readonly log?: (level: "info" | "warn" | "error", message: string, fields?: object) => void;
@@ -80,6 +82,7 @@ export class LiveProcess implements LiveQueries {
   changes = 0;
   #lastId = 0;
   readonly #reports: WriteReports;
+  #forgetOverlay: (() => void) | undefined;
   #forgetSchema: (() => void) | null = null;
   readonly #expired = new ExpiredSubscriptions();
   readonly #stuckQueries = new StuckQueries();
@@ -333,6 +336,9 @@ export class LiveProcess implements LiveQueries {
     this.#wasTooLarge = false;
     host.send({ type: "open", options: { path, logPath, keepMs, logBytes, room, ...past } });
     this.#forgetSchema = node.onSchema(() => this.#host?.send({ type: "schema" }));
+    this.#forgetOverlay = this.#options.overlay?.follow((overlay) =>
+      host.send({ type: "overlay", overlay }),
+    );
     this.#pinging = setInterval(() => this.#checkStuck(), pingMs);
     this.#pinging.unref();
     return host;
@@ -343,6 +349,7 @@ export class LiveProcess implements LiveQueries {
     this.#hasAnswered = false;
     this.subscriptions = 0;
     this.#reports.stop();
+    this.#forgetOverlay?.();
     this.#forgetSchema?.();
     this.#forgetSchema = null;
     if (this.#pinging !== null) clearInterval(this.#pinging);

@@ -96,6 +96,13 @@ export class LiveEngine {
       case "changed":
         this.#changed(command);
         break;
+      case "overlay": {
+        const tables = [runner.overlay.value, command.overlay].flatMap((one) => one?.tables ?? []);
+        const changes = tables.map(({ name }) => ({ table: name, keys: null }));
+        runner.overlay.set(command.overlay);
+        scheduler.heard(changes, null);
+        break;
+      }
       case "call":
         answerCall(this.#calls, command, send, plainError);
         break;

@@ -34,17 +34,19 @@ import { answerCall, Calls, type Reply } from "../../../base/process/rpc.ts";
 import { afterDamage } from "../../../base/sqlite/store-error.ts";
 import { Admission } from "./peers/admission.ts";
 import { RevocationHost } from "./peers/revocation-host.ts";
-import type { TurnCalls } from "../../service/turn/fences.ts";
+import type { TurnCalls } from "../../service/turn/node-turn.ts";
 import { DecreeHost } from "./peers/decree-host.ts";
 import { Authorship, doubtOf } from "./authorship.ts";
-import { CollectionSchedule } from "./collection-schedule.ts";
 import { MemberReports } from "./monitoring/member-reports.ts";
 import { OwnCertificates } from "./signatures/own-certificates.ts";
 import { transportEvents } from "./transport-events.ts";
+import { StallHost } from "./stall-host.ts";
 
 export type OpenTransport = (options: TransportOptions) => Promise<Transport>;
 
 const epochAgainMs = 1000;
+/** From then on the main thread watches the store closely. With the time to the next tick, it is less than a stall. */
+const slowStoreMs = 250;
 const damageMessage = `the database is damaged: ${afterDamage}`;
 const leftMessage = "parts of the cluster's schema cannot be applied on this node";
 const movingMessage =
@@ -64,16 +66,10 @@ export class NetNode {
   readonly #certificates: OwnCertificates;
   readonly #members: MemberReports;
   readonly #authorship: Authorship;
-  readonly #collections = new CollectionSchedule();
   #left: (() => void) | null = null;
   #stopping = false;
   /** The latest identity epoch taken since startup. */
   #newestEpoch = 0;
-  readonly #storeFailures = new StoreFailures(
-    (level, message, fields) => this.#reports.log(level, message, fields),
-    (why) => this.#reports.send({ type: "storing", failing: why }),
-    ofPeers,
-  );
   readonly #main = new Calls<MainCalls & TurnCalls, string>((call) => this.#reports.send(call));
   readonly #clocks: ClockReports;
   readonly #loggedMembers = new Set<string>();
@@ -84,7 +80,7 @@ export class NetNode {
     isCutOff: () => this.#parts.revocations?.isCutOff,
     onRound: () => this.#tick(),
     forgettable: (regional) => {
-      if (this.#collections.takeRound(performance.now()))
+      if (this.#requests.collections.takeRound(performance.now()))
         this.#parts.host?.handle({ type: "collect", regional });
     },
     damaged: (what) => this.#reports.log("error", damageMessage, { what }),
@@ -100,6 +96,11 @@ export class NetNode {
     this.#openTransport = transport;
     this.#parts = {
       reports: this.#reports,
+      storeFailures: new StoreFailures(
+        (level, message, fields) => this.#reports.log(level, message, fields),
+        (why) => this.#reports.send({ type: "storing", failing: why }),
+        ofPeers,
+      ),
       store: null,
       host: null,
       transport: null,
@@ -168,6 +169,15 @@ export class NetNode {
     const isImage = doubt === "moved" && opened.isComplete;
     if (isImage) void this.#parts.store?.call({ type: "markRestored" });
     this.#parts.host = this.#makeHost(identity, opened, doubt, transport);
+    this.#parts.stalls = new StallHost({
+      replica: this.#parts.host.replica,
+      send: (to, bytes) => transport.send(to, "host", true, bytes),
+      changed: (about) => {
+        this.#members.report(about);
+        this.#requests.stallChanged();
+      },
+      noted: (about, values) => this.#reports.send({ type: "notes", about, values }),
+    });
     if (this.#certificates.signing !== null) {
       this.#parts.revocations = new RevocationHost({
         parts: this.#parts,
@@ -221,6 +231,8 @@ export class NetNode {
     this.#requests.start(this.#parts.host, this.#parts.lifeHost.life, {
       fence: this.#main.method("fence"),
       catchUp: () => void this.#main.call("catchUp"),
+      lostTurn: (stall) => void this.#main.call("lostTurn", stall),
+      endSession: (id) => void this.#main.call("endSession", id),
     });
     await this.#parts.lifeHost.start();
     this.#requests.ranges.view = () => this.#parts.lifeHost?.view() ?? null;
@@ -258,6 +270,12 @@ export class NetNode {
         break;
       case "refuseSnapshot":
         this.#snapshots.refuse(command.why);
+        break;
+      case "stall":
+        this.#parts.stalls?.setStall(command.stall);
+        break;
+      case "notes":
+        this.#parts.stalls?.setNotes(command.notes, command.withdrawn);
         break;
       case "restartStore":
         this.#parts.store?.restart(command.why);
@@ -308,6 +326,7 @@ export class NetNode {
     this.#parts.store = result.client;
     this.#admission.history = result.opened.history;
     this.#admission.claims = result.opened.claims;
+    this.#requests.ranges.mandate = result.opened.mandate;
     logOpened(result.opened, (message, fields) => this.#reports.log("warn", message, fields));
     return result.opened;
   }
@@ -399,7 +418,7 @@ export class NetNode {
         this.#parts.store?.protocol(request, (response) => {
           if (!this.#stopping && request.type === "receive") {
             const why = response.type === "failed" ? response.why : null;
-            this.#storeFailures.note(performance.now(), why);
+            this.#parts.storeFailures.note(performance.now(), why);
           }
           done(response);
         }),
@@ -443,6 +462,7 @@ export class NetNode {
 
   #onNotice(notice: Notice): void {
     logNotice(notice, this.#reports, this.#loggedMembers);
+    this.#parts.stalls?.notice(notice);
     this.#members.notice(notice);
     switch (notice.type) {
       case "member":
@@ -450,7 +470,7 @@ export class NetNode {
         this.#requests.ranges.membersChanged();
         break;
       case "collected":
-        this.#collections.ended(notice.why === null);
+        this.#requests.collections.ended(performance.now(), notice.why);
         break;
       case "schema":
         this.#reports.send({ type: "otherSchema", peer: notice.peer, hash: notice.hash });
@@ -469,9 +489,10 @@ export class NetNode {
     }
   }
 
-  /** Periodic work: checks clocks and load, drives snapshots and reports round-trip times. */
+  /** Periodic work: checks the store, clocks and load, drives snapshots and reports round-trip times. */
   #tick(): void {
-    const { host } = this.#parts;
+    const { host, store } = this.#parts;
+    if ((store?.waitedMs ?? 0) > slowStoreMs) this.#reports.send({ type: "slowStore" });
     if (host !== null) this.#clocks.poll(performance.now(), host.clocks);
     this.#load.poll(host?.replica.membership.pace ?? 1, this.#reports);
     this.#parts.revocations?.tick();
@@ -496,6 +517,7 @@ export class NetNode {
     await store?.close(storeGraceMs);
     host?.handle({ type: "hurry" });
     host?.stop();
+    this.#parts.stalls?.stop();
     this.#requests.stop();
     await transport?.close(closeGraceMs);
     this.#reports.send({ type: "stopped" });

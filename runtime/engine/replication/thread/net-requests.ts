@@ -12,7 +12,7 @@ import type {
   StoreAnswer,
   StoreInfo,
 } from "../../writer/messages.ts";
-import type { StoreClient } from "../../writer/client/store-client.ts";
+import type { StoreClient, WriterState } from "../../writer/client/store-client.ts";
 import type { HandedOver } from "../../../../core/life/departure.ts";
 import type { LifeCycle } from "../../../../core/life/life-cycle.ts";
 import type { LifeHost } from "./peers/life-host.ts";
@@ -45,16 +45,21 @@ import type { RevokeAnswer, RevokeRequest } from "../../../client/wire/revocatio
 import { TurnHost } from "./turn-host.ts";
 import type { TurnWish } from "../../../../core/turn/asker.ts";
 import type { HeldTurn } from "../../../../core/turn/port.ts";
-import type { TurnCalls } from "../../service/turn/fences.ts";
+import type { TurnCalls } from "../../service/turn/node-turn.ts";
 import type { Decree } from "../../../../core/wire/decree-messages.ts";
 import type { DecreesAnswer } from "../../../client/wire/decrees.ts";
 import type { Authority } from "../../security/authority.ts";
 import type { DecreeHost } from "./peers/decree-host.ts";
 import type { RosterEntry } from "../../writer/messages.ts";
+import type { StoreFailures } from "../store-failures.ts";
+import { CollectionSchedule } from "./collection-schedule.ts";
+import type { StallHost } from "./stall-host.ts";
 
 /** The components of a node. Each is null until it has started. */
 export interface NodeParts {
   readonly reports: Reports;
+  readonly storeFailures: StoreFailures;
+  stalls?: StallHost;
   store: StoreClient | null;
   host: ReplicaHost | null;
   transport: Transport | null;
@@ -78,6 +83,7 @@ const awaitPeersMs = 5000;
 
 export class NetRequests {
   readonly loopDelay = new LoopDelay();
+  readonly collections = new CollectionSchedule();
   readonly quarantined = new QuarantinedVersions();
   /** Unknown peers and malformed data that the transport rejected. */
   rejectedDoors = 0;
@@ -132,6 +138,18 @@ export class NetRequests {
     this.#turn?.release();
   }
 
+  terminateSession(id: number): void {
+    this.#turn?.terminate(id);
+  }
+
+  /** Call when a member has stalled, or makes progress again. The turn looks by itself. */
+  stallChanged(): void {
+    this.#parts.host?.handle({ type: "stall" });
+    this.#waits?.stalled();
+    this.ranges.membersChanged();
+    this.collections.retrySoon();
+  }
+
   /** The ids of the tables whose writes must wait for this command. */
   async tablesOf(command: OperatorCommand): Promise<readonly string[]> {
     const answer = await this.#parts.store?.call({ type: "tablesOf", command });
@@ -171,9 +189,8 @@ export class NetRequests {
     return this.questions.askLive(this.#reachable(), names);
   }
 
-  /** How long the writer process has been running its current command. */
-  writerBusyMs(): number {
-    return this.#parts.store?.busyMs ?? 0;
+  writerState(): WriterState {
+    return this.#parts.store?.state ?? { waitedMs: 0, workedMs: null, job: "other", author: null };
   }
 
   /** Handles a message on the `host` channel, outside the protocol. */
@@ -182,6 +199,7 @@ export class NetRequests {
     try {
       if (this.#parts.revocations?.heard(from, bytes) === true) return;
       if (this.#parts.decrees?.heard(from, bytes) === true) return;
+      if (this.#parts.stalls?.heard(from, bytes) === true) return;
       message = decodeHost(bytes);
     } catch (error) {
       if (!(error instanceof WireError)) throw error;
@@ -229,7 +247,7 @@ export class NetRequests {
   async status(): Promise<NetStatus> {
     const info = await this.#storeInfo();
     const { host, store, transport } = this.#parts;
-    return netStatus({
+    const status = netStatus({
       host,
       store,
       info,
@@ -253,6 +271,7 @@ export class NetRequests {
         peer_waits: this.#waits?.machine.forPeers ?? 0,
       },
     });
+    return { ...status, whyNoPurge: this.collections.whyBlocked(performance.now()) };
   }
 
   async #storeInfo(): Promise<StoreInfo | null> {
@@ -262,7 +281,7 @@ export class NetRequests {
     if (store === null) return this.#info?.info ?? null;
     let asked: Promise<boolean> | undefined;
     // A status request must not wait behind a long command, even one that has only just begun.
-    while (store.busyMs <= storeInfoKeptMs) {
+    while (store.waitedMs <= storeInfoKeptMs) {
       asked ??= store.call({ type: "info" }).then((answer) => {
         if (answer.type === "info") this.#info = { at: nowMs, info: answer.info };
         return true;

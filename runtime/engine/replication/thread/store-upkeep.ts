@@ -1,6 +1,5 @@
 /** Schedules the store's upkeep in slices: back to back while there is work, and rarely when nothing is written. */
 import type { StoreClient } from "../../writer/client/store-client.ts";
-import { assert } from "../../../../core/base/assert.ts";
 import { Alarm } from "../../../base/process/alarm.ts";
 
 const everyMs = 1000;
@@ -28,6 +27,7 @@ export class StoreUpkeep {
   readonly #alarm = new Alarm(() => void this.#round());
   #left: "now" | "later" | "no" = "later";
   #dueMs = 0;
+  #isAsking = false;
   #stopped = false;
 
   constructor(options: StoreUpkeepOptions) {
@@ -45,20 +45,24 @@ export class StoreUpkeep {
 
   #schedule(delayMs: number): void {
     if (this.#stopped) return;
-    assert(this.#alarm.dueMs === Infinity, "one round of upkeep is scheduled at a time");
     if (delayMs === everyMs) this.#alarm.setRoughly(delayMs);
     else this.#alarm.set(performance.now() + delayMs);
   }
 
   async #round(): Promise<void> {
     this.#options.onRound();
+    // Rounds go on while the store does not answer.
+    this.#schedule(everyMs);
+    if (this.#isAsking) return;
     const store = this.#options.store();
     const dirty = store?.takeDirty() === true;
     const nowMs = performance.now();
     if (dirty || this.#left !== "no" || nowMs >= this.#dueMs) {
       this.#dueMs = nowMs + idleMs;
       const isCutOff = this.#options.isCutOff?.();
+      this.#isAsking = true;
       const answer = await store?.call({ type: "upkeep", dirty, isCutOff }, "upkeep");
+      this.#isAsking = false;
       this.#left = answer?.type === "upkeep" ? answer.more : "no";
       if (answer?.type === "upkeep" && answer.forgettable !== null) {
         this.#dueMs = nowMs + idleWithTombstonesMs;
@@ -66,6 +70,6 @@ export class StoreUpkeep {
       }
       if (answer?.type === "upkeep") for (const what of answer.damage) this.#options.damaged(what);
     }
-    this.#schedule(this.#left === "now" ? pauseMs : everyMs);
+    if (this.#left === "now") this.#schedule(pauseMs);
   }
 }

@@ -7,7 +7,7 @@ import { Unreached } from "./peers/unreached.ts";
 import { explainRefusal } from "./peers/other-cluster.ts";
 import type { Calls } from "../../../base/process/rpc.ts";
 import type { Admission } from "./peers/admission.ts";
-import type { TurnCalls } from "../../service/turn/fences.ts";
+import type { TurnCalls } from "../../service/turn/node-turn.ts";
 import type { MemberReports } from "./monitoring/member-reports.ts";
 
 const faultMessage =

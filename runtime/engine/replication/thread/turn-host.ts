@@ -9,7 +9,7 @@ import { ReplicaView } from "../../../../core/turn/replica-view.ts";
 import { SystemRng } from "../../../base/process/random.ts";
 import type { TurnWish } from "../../../../core/turn/asker.ts";
 import type { Now } from "../../../../core/node/event.ts";
-import type { TurnCalls } from "../../service/turn/fences.ts";
+import type { TurnCalls } from "../../service/turn/node-turn.ts";
 
 export class TurnHost {
   readonly #machine: Turn;
@@ -31,7 +31,7 @@ export class TurnHost {
     this.#send = send;
   }
 
-  /** @returns null if the turn was released first */
+  /** @returns null if the turn was released first, which the main thread also does when it is lost */
   hold(wish: TurnWish): Promise<HeldTurn | null> {
     return new Promise((resolve) => {
       this.#waiting.push(resolve);
@@ -42,6 +42,10 @@ export class TurnHost {
   release(): void {
     this.#answer(null);
     this.#carryOut(this.#machine.release(readClocks()));
+  }
+
+  terminate(session: number): void {
+    this.#carryOut(this.#machine.terminate(readClocks(), session));
   }
 
   heard(from: Address, message: TurnMessage | null): void {
@@ -61,6 +65,8 @@ export class TurnHost {
       if (effect.type === "send") this.#send(effect.to, effect.message);
       else if (effect.type === "held") this.#answer(effect.turn);
       else if (effect.type === "catchUp") this.#main.catchUp();
+      else if (effect.type === "lost") this.#main.lostTurn(effect.stall);
+      else if (effect.type === "terminate") this.#main.endSession(effect.session);
       else void this.#fence(effect);
     }
     if (!this.#machine.isActive || this.#timer !== null) return;

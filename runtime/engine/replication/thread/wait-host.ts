@@ -46,6 +46,10 @@ export class WaitHost {
     this.#run((nowMs, out) => this.machine.moved(nowMs, actor, out));
   }
 
+  stalled(): void {
+    this.#run((_nowMs, out) => this.machine.stalled(out));
+  }
+
   stop(): void {
     this.#timers.stop();
   }

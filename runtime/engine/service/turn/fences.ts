@@ -1,35 +1,43 @@
 /** Makes this node's clients wait for the tables and advisory locks of a migration, wherever that runs. */
-import { ServiceError, type TransactRequest, type TransactResult } from "../node-service.ts";
+import {
+  ServiceError,
+  type TransactRequest,
+  type TransactResult,
+  type Withdrawal,
+} from "../node-service.ts";
 import { fencedCode } from "../../store/database/fence.ts";
 import type { OwnHeads } from "../../../../core/turn/port.ts";
 import { cancelled, TransactionError } from "../transaction-error.ts";
 import { machineMs } from "../../../base/process/clock.ts";
+import type { Claim } from "./claim.ts";
 
 const tablePrefix = "table ";
 const lockPrefix = "lock ";
-/** A fence that stands this long is logged. */
-const longMs = 10_000;
+/** Only tells who migrates. Release 0.5.0 ignores it. */
+const sessionPrefix = "session ";
 
-export function fenceNames(tables: Iterable<string>, locks: Iterable<string>): string[] {
+export function fenceNames({ tables, locks, session }: Claim): string[] {
   return [
     ...Array.from(tables, (id) => tablePrefix + id),
-    ...Array.from(locks, (key) => lockPrefix + key),
+    ...locks.map((key) => lockPrefix + key),
+    ...(session === null ? [] : [`${sessionPrefix}${session.id} (${session.describe()})`]),
   ];
 }
 
-export function isFenced(result: TransactResult): boolean {
+function isFenced(result: TransactResult): boolean {
   return result.type === "failed" && result.error.sqlite === fencedCode;
 }
 
-/** What the network thread asks of the main thread, through which all clients' writes pass. */
-export interface TurnCalls {
-  /** @param holder the name of the migrating node; null if it is this one, or none */
-  fence(holder: string | null, names: readonly string[]): Promise<OwnHeads>;
-  catchUp(): void;
-}
-
-interface WarningLog {
-  warn(fields: Record<string, unknown>, message: string): void;
+/** The turn to migrate, as a member that has granted it sees it. */
+export interface OpenTurn {
+  readonly node: string;
+  /** Null for an operator's command, and for a node of an older release. */
+  readonly session: number | null;
+  /** Both, in words. */
+  readonly who: string;
+  /** The ids of the fenced tables. */
+  readonly tables: readonly string[];
+  readonly forMs: number;
 }
 
 interface FencedWriter {
@@ -40,34 +48,31 @@ interface FencedWriter {
   };
 }
 
-export class Fences implements TurnCalls {
+export class Fences {
   /** The name of the other node that has the turn; null if none has. */
   holder: string | null = null;
   /** Rises with each change. */
   generation = 0;
   readonly #writer: FencedWriter;
-  readonly #log: WarningLog;
+  readonly #ownName: string;
   #names: ReadonlySet<string> = new Set();
+  #sinceMs = 0;
   readonly #waiting = new Set<() => void>();
-  #warning: NodeJS.Timeout | undefined;
 
-  constructor(writer: FencedWriter, log: WarningLog) {
+  constructor(writer: FencedWriter, ownName: string) {
     this.#writer = writer;
-    this.#log = log;
+    this.#ownName = ownName;
   }
 
-  fence(holder: string | null, names: readonly string[]): Promise<OwnHeads> {
-    const tables = names
-      .filter((name) => name.startsWith(tablePrefix))
-      .map((name) => name.slice(tablePrefix.length));
+  set(holder: string | null, names: readonly string[]): Promise<OwnHeads> {
+    const before = this.turn?.who;
     this.holder = holder;
     this.#names = new Set(names);
     this.generation++;
-    clearTimeout(this.#warning);
-    if (tables.length > 0) this.#warning = setTimeout(() => this.#warn(tables), longMs).unref();
+    if (this.turn?.who !== before) this.#sinceMs = machineMs();
     // A migration here has lost its turn, and its versions must not be reported.
     if (holder !== null) this.catchUp();
-    const heads = this.#writer.fence.set(tables);
+    const heads = this.#writer.fence.set(this.#named(tablePrefix));
     for (const wake of this.#waiting) wake();
     return heads;
   }
@@ -76,9 +81,27 @@ export class Fences implements TurnCalls {
     this.#writer.fence.interruptMigration();
   }
 
-  #warn(tables: readonly string[]): void {
-    const fields = { node: this.holder ?? "this node", tables };
-    this.#log.warn(fields, "writes to these tables wait for a migration that is still open");
+  /** Null if no client migrates. */
+  get turn(): OpenTurn | null {
+    if (this.#names.size === 0) return null;
+    const node = this.holder ?? this.#ownName;
+    // An earlier session keeps the turn only for its advisory lock, and for a short time.
+    const session = Number.parseInt(this.#named(sessionPrefix).at(-1) ?? "", 10) || null;
+    const who = this.describeSession(session) ?? `node ${node}`;
+    const tables = this.#named(tablePrefix);
+    return { node, session, who, tables, forMs: machineMs() - this.#sinceMs };
+  }
+
+  /** Null unless this session has the turn. */
+  describeSession(id: number | null): string | null {
+    const text = this.#named(sessionPrefix).find((one) => one.startsWith(`${id} `));
+    return text === undefined ? null : `session ${text} on node ${this.holder ?? this.#ownName}`;
+  }
+
+  #named(prefix: string): string[] {
+    return [...this.#names].flatMap((name) =>
+      name.startsWith(prefix) ? name.slice(prefix.length) : [],
+    );
   }
 
   /** Whether a session that migrates on another node holds this advisory lock. */
@@ -87,7 +110,7 @@ export class Fences implements TurnCalls {
   }
 
   /** Resolves once the fence is no longer that of this generation. @throws TransactionError */
-  async changed(generation: number, timeoutMs: number, signal: AbortSignal): Promise<void> {
+  async changed(generation: number, timeoutMs: number, signal?: AbortSignal): Promise<void> {
     if (generation !== this.generation) return;
     const { promise, resolve: wake } = Promise.withResolvers<void>();
     this.#waiting.add(wake);
@@ -112,26 +135,44 @@ export class Fences implements TurnCalls {
 
   get hint(): string {
     const node = this.holder === null ? "this node" : `node ${this.holder}`;
-    return `a migration is running on ${node}; try again when it has ended`;
+    const session = this.turn?.session;
+    const place = session ? `${node}, in session ${session}` : node;
+    return `a migration is running on ${place}; try again when it has ended`;
   }
 
   /** Runs a transaction of one request. Those over several round trips wait by themselves, since they hold locks. */
   async transact(request: TransactRequest): Promise<TransactResult> {
-    const { timeoutMs, withdrawal } = request;
+    const { timeoutMs, atFence } = request;
     const untilMs = machineMs() + (timeoutMs ?? Infinity);
+    let fence = typeof atFence === "number" ? atFence : null;
     for (let next = request; ; ) {
-      const { generation } = this;
-      const result = await this.#writer.transact(next);
-      if (result.type === "committed" || !isFenced(result) || request.replay) return result;
-      const withdrawn = new AbortController();
-      if (withdrawal !== undefined) withdrawal.withdrawn = () => withdrawn.abort();
-      try {
-        await this.changed(generation, untilMs - machineMs(), withdrawn.signal);
-      } catch {
-        const timeout = new ServiceError("timeout", result.error.message, { hint: this.hint });
-        return { ...result, error: withdrawal?.why ?? timeout };
+      if (fence !== null) {
+        const error = await this.#awaitChange(fence, untilMs, request.withdrawal);
+        if (error !== null) return { type: "failed", statement: 0, error, seconds: 0, fence };
+        next = { ...request, timeoutMs: timeoutMs === null ? null : untilMs - machineMs() };
       }
-      next = { ...request, timeoutMs: timeoutMs === null ? null : untilMs - machineMs() };
+      fence = this.generation;
+      const result = await this.#writer.transact(next);
+      if (result.type === "committed" || !isFenced(result)) return result;
+      if (request.replay || atFence === "fail") return { ...result, fence };
+    }
+  }
+
+  /** @returns why the transaction must not run; null if it may */
+  async #awaitChange(
+    generation: number,
+    untilMs: number,
+    withdrawal?: Withdrawal,
+  ): Promise<ServiceError | null> {
+    if (withdrawal?.why) return withdrawal.why;
+    const withdrawn = new AbortController();
+    if (withdrawal !== undefined) withdrawal.withdrawn = () => withdrawn.abort();
+    try {
+      await this.changed(generation, untilMs - machineMs(), withdrawn.signal);
+      return null;
+    } catch {
+      const message = "a table is locked by a migration";
+      return withdrawal?.why ?? new ServiceError("timeout", message, { hint: this.hint });
     }
   }
 }

@@ -1,29 +1,34 @@
 /** Shares the node's turn to migrate (`core/turn`) among its sessions and its operators' commands. */
 import type { TurnWish } from "../../../../core/turn/asker.ts";
-import type { Absentee, HeldTurn } from "../../../../core/turn/port.ts";
+import type { Absentee, HeldTurn, OwnHeads } from "../../../../core/turn/port.ts";
 import { fenceNames, type Fences } from "./fences.ts";
 import type { ChangeHistory } from "../../store/migration/conversion/change-history.ts";
 import type { ActorId } from "../../../../core/base/ids.ts";
+import type { Stall } from "../../../../core/stall/stall.ts";
 import type { Head } from "../../../../core/wire/turn-messages.ts";
+import { ServiceError } from "../node-service.ts";
 import { cancelled } from "../transaction-error.ts";
+import { Claim } from "./claim.ts";
 
 /** How long the answer to a migration waits for the members to apply it. Their fences stand until they have. */
 const publishMs = 5000;
+const terminateMs = 5000;
+const idleCheckMs = 250;
+const idled = "it idled for longer than patina.idle_in_migration_timeout";
 
 interface Network {
+  /** @returns null if the turn was released or lost first */
   hold(wish: TurnWish): Promise<HeldTurn | null>;
   release(): void;
+  /** Has the node that holds the turn end this session. */
+  terminate(session: number): void;
   /** A node that is still joining does not know the members. @throws ServiceError */
   ready(): Promise<void>;
 }
 
-/** One user of the turn. Changes take effect with the next `hold`. */
-export class Claim {
-  /** By id. */
-  readonly tables = new Set<string>();
-  /** The keys of advisory locks. */
-  locks: readonly string[] = [];
-}
+/** What the network thread asks of the main thread, through which all clients' writes pass. */
+export type TurnCalls = Pick<NodeTurn, (typeof turnCalls)[number]>;
+export const turnCalls = ["fence", "catchUp", "lostTurn", "endSession"] as const;
 
 export class NodeTurn {
   readonly fences: Fences;
@@ -34,6 +39,9 @@ export class NodeTurn {
   /** The last version that the node has committed during its turn, and the last that the members must have. */
   #written: Head | null = null;
   #published: Head | null = null;
+  /** Why the node has last lost the turn. */
+  #stall: Stall | null = null;
+  #idleCheck: NodeJS.Timeout | undefined;
 
   constructor(fences: Fences, network: Network, author: () => ActorId) {
     this.fences = fences;
@@ -47,14 +55,26 @@ export class NodeTurn {
 
   /**
    * Resolves when the members have fenced the claim's tables, and their writes to those are here. `end` must follow.
-   * @throws TransactionError
+   * @throws ServiceError
    */
-  async hold(claim: Claim, timeoutMs: number, signal?: AbortSignal): Promise<HeldTurn> {
-    await this.#network.ready();
-    this.#claims.add(claim);
-    const turn = await this.fences.limited(this.#holdAll(), timeoutMs, signal);
-    if (turn === null) throw cancelled();
-    return turn;
+  hold(claim: Claim, timeoutMs: number, signal = new AbortController().signal): Promise<HeldTurn> {
+    return claim.during(async () => {
+      await this.#network.ready();
+      const untilMs = performance.now() + timeoutMs;
+      for (;;) {
+        const { losses } = claim;
+        await claim.session?.resume(untilMs - performance.now(), signal);
+        this.#claims.add(claim);
+        this.#idleCheck ??= setInterval(() => this.#endIdleClaims(), idleCheckMs).unref();
+        const turn = await this.fences.limited(
+          this.#holdAll(),
+          untilMs - performance.now(),
+          signal,
+        );
+        if (claim.losses === losses) return turn ?? Promise.reject(cancelled());
+        if (this.#stall?.cause === "failing") throw cannotMigrate(this.#stall);
+      }
+    });
   }
 
   /** Frees the claim's tables on each member as soon as it has what this node has committed. */
@@ -71,16 +91,80 @@ export class NodeTurn {
   end(claim: Claim): void {
     if (!this.#claims.delete(claim)) return;
     // Tools record a migration after its commit, and whoever gets their lock next must see that.
-    if (claim.locks.length > 0 && this.#published !== this.#written) void this.publish(claim);
+    if (claim.locks.length > 0 && this.#published !== this.#written) void this.publish(new Claim());
     else if (this.#claims.size > 0) this.#holdAll().catch(() => {});
     else this.#network.release();
   }
 
-  #holdAll(): Promise<HeldTurn | null> {
-    const names = [...this.#claims].flatMap(({ tables, locks }) => fenceNames(tables, locks));
-    const own = this.#published === null ? [] : [this.#published];
-    return this.#network.hold({ names, after: [...this.history.latest, ...own] });
+  /** Ends a session that has the turn, on whichever node. @returns what was done @throws ServiceError */
+  async terminate(id: number): Promise<string> {
+    const { fences } = this;
+    const who = fences.describeSession(id);
+    if (who === null)
+      throw new ServiceError("not_found", `no such session has the turn to migrate: ${id}`, {
+        hint: fences.turn === null ? "no migration is running" : `${fences.turn.who} has it`,
+      });
+    this.#network.terminate(id);
+    const untilMs = performance.now() + terminateMs;
+    try {
+      while (fences.describeSession(id) !== null)
+        await fences.changed(fences.generation, untilMs - performance.now());
+    } catch {
+      const why = `${who} still has the turn after ${terminateMs / 1000} s`;
+      throw new ServiceError("timeout", why, { hint: "try again, or stop that node" });
+    }
+    return `terminated ${who}`;
   }
+
+  // Calls of the network thread
+
+  /** @param holder the name of the migrating node; null if it is this one, or none */
+  fence(holder: string | null, names: readonly string[]): Promise<OwnHeads> {
+    return this.fences.set(holder, names);
+  }
+
+  catchUp(): void {
+    this.fences.catchUp();
+  }
+
+  lostTurn(stall: Stall): void {
+    this.#stall = stall;
+    for (const claim of this.#claims) claim.lose(`its node was stalled: ${stall.detail}`);
+    this.#claims.clear();
+    // A further request may have been on its way.
+    this.#network.release();
+  }
+
+  endSession(id: number): void {
+    for (const { session } of this.#claims) if (session?.id === id) session.terminate();
+  }
+
+  #endIdleClaims(): void {
+    for (const claim of this.#claims) {
+      if (!claim.hasIdledTooLong) continue;
+      this.end(claim);
+      claim.lose(idled);
+    }
+    if (this.#claims.size > 0) return;
+    clearInterval(this.#idleCheck);
+    this.#idleCheck = undefined;
+  }
+
+  #holdAll(): Promise<HeldTurn | null> {
+    const claims = [...this.#claims];
+    const own = this.#published === null ? [] : [this.#published];
+    return this.#network.hold({
+      names: claims.flatMap(fenceNames),
+      after: [...this.history.latest, ...own],
+      blocksWrites: claims.some(({ tables }) => tables.size > 0),
+    });
+  }
+}
+
+function cannotMigrate({ detail }: Stall): ServiceError {
+  return new ServiceError("disk_full", `cannot migrate on this node: ${detail}`, {
+    hint: "run the migration on another node",
+  });
 }
 
 const maxNamed = 10;

@@ -1,5 +1,6 @@
 /** Makes files and directory entries survive a power loss. */
 import { closeSync, fsyncSync, mkdirSync, openSync, renameSync, writeFileSync } from "node:fs";
+import { open } from "node:fs/promises";
 import { dirname, resolve } from "node:path";
 
 /** Syncs the file's content to disk. */
@@ -12,6 +13,13 @@ export function syncFile(path: string): void {
 export function syncFolder(path: string): void {
   // Windows cannot open folders, and its file systems keep directory changes in order anyway.
   if (process.platform !== "win32") sync(path, "r");
+}
+
+/** As `syncFolder`, without blocking the thread. */
+export async function syncFolderLater(path: string): Promise<void> {
+  if (process.platform === "win32") return;
+  const folder = await open(path, "r");
+  await folder.sync().finally(() => folder.close());
 }
 
 /** Replaces a file whole or not at all. */

@@ -13,6 +13,10 @@ export class FenceClient {
     this.#send = send;
   }
 
+  get isAwaited(): boolean {
+    return this.#waiting.length > 0;
+  }
+
   /** Resolves when all transactions that were sent before have run. */
   set(tables: readonly string[]): Promise<OwnHeads> {
     this.#tables = tables;

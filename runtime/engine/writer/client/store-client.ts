@@ -17,7 +17,7 @@ import {
   type StoreCommand,
 } from "../messages.ts";
 import { afterBug, changes, type Job, JobQueue, type Lane, mayRepeat } from "./job-queue.ts";
-import { beginProgress, readMerging, readProgress } from "../progress.ts";
+import { beginProgress, forgetMerging, readMerging } from "../progress.ts";
 import { maxExits } from "../../store/database/isolation.ts";
 import type { History } from "../../../../core/lineage/greeting.ts";
 import type { Claim } from "../../../../core/sequence/claims.ts";
@@ -47,6 +47,17 @@ export interface StoreClientOptions {
   claims?(claims: readonly Claim[]): void;
   log(level: "info" | "warn" | "error", message: string, fields?: object): void;
   ended(end: StoreEnd): void;
+}
+
+/** What the writer process does with the node's own commands. */
+export interface WriterState {
+  /** How long a command has gone without an answer; 0 if none waits. */
+  readonly waitedMs: number;
+  /** The processor time of the process; null if the system does not tell. */
+  readonly workedMs: number | null;
+  readonly job: "merge" | "schema change" | "other";
+  /** The actor of the largest version in that merge. */
+  readonly author: string | null;
 }
 
 export type Opened = Extract<StoreAnswer, { type: "opened" }>;
@@ -124,11 +135,21 @@ export class StoreClient {
     return this.#child?.pid ?? 0;
   }
 
-  /** How long the store has been working on the node's commands without answering, in ms. */
-  get busyMs(): number {
-    if (this.#inFlight.length === 0) return 0;
-    const { sinceMs } = readProgress(this.#progressPath);
-    return machineMs() - Math.max(sinceMs, this.#busySinceMs);
+  /** How long a command, or a restart, has gone without an answer. */
+  get waitedMs(): number {
+    const isWaiting = !this.#stopped && (this.#inFlight.length > 0 || !this.#ready);
+    return isWaiting ? machineMs() - this.#busySinceMs : 0;
+  }
+
+  get state(): WriterState {
+    const command = this.#inFlight[0]?.command;
+    const state = { waitedMs: this.waitedMs, workedMs: this.#child?.workedMs() ?? null };
+    if (command?.type === "protocol" && command.request.type === "receive") {
+      const [largest] = command.request.chunks.toSorted((a, b) => b.count - a.count);
+      return { ...state, job: "merge", author: largest?.actor ?? null };
+    }
+    const changesSchema = ["operate", "backfill", "tablesOf"].includes(command?.type ?? "");
+    return { ...state, job: changesSchema ? "schema change" : "other", author: null };
   }
 
   get waitingRequests(): number {
@@ -192,6 +213,7 @@ export class StoreClient {
   restart(why: string): void {
     this.#options.log("warn", "the writer process is being restarted", { why });
     this.#kill();
+    forgetMerging(this.#progressPath);
   }
 
   #add(lane: Lane, command: StoreCommand, done: (answer: StoreAnswer) => void): void {
@@ -257,6 +279,8 @@ export class StoreClient {
       starting(answer);
       return;
     }
+    // The commands of a process that was given up have failed already.
+    if (this.#stopped) return;
     const job = this.#inFlight.shift();
     assert(job !== undefined, "every answer belongs to a command in flight");
     this.#busySinceMs = machineMs();
@@ -315,13 +339,18 @@ export class StoreClient {
   }
 
   #kill(): void {
+    this.#becomeUnready();
     this.#killed = true;
-    this.#ready = false;
     this.#child?.kill();
   }
 
-  #gone(code: number | null, signal: string | null, failed: string | null): void {
+  #becomeUnready(): void {
+    if (this.waitedMs === 0) this.#busySinceMs = machineMs();
     this.#ready = false;
+  }
+
+  #gone(code: number | null, signal: string | null, failed: string | null): void {
+    this.#becomeUnready();
     this.#child = null;
     if (this.#closed !== null && code === 0) this.#stopped = true;
     if (this.#stopped) {

@@ -33,6 +33,10 @@ export interface TransactionClientOptions {
   readonly progressPath: string;
   /** Called before transactions are answered. */
   answering(): void;
+  /** Called when the writer is given work. */
+  asked?(): void;
+  /** Called when another program's lock has kept a transaction out, which is then tried again. */
+  locked?(why: string): void;
   /** Asks for the writer process to be killed and restarted. */
   restart(why: string): void;
   /** Called on a fatal failure of the store. */
@@ -56,8 +60,8 @@ export class TransactionClient {
   #ready = false;
   /** The groups in flight, at most two, in the order in which the store answers. */
   #inFlight: Group[] = [];
-  /** When the store last answered a group. */
-  #answeredMs = machineMs();
+  /** When the store last answered, or was given work while it had none. */
+  #movedMs = machineMs();
   #killed = false;
   /** The rehearsal that the writer keeps open, as far as is known here. */
   #kept: (KeptRehearsal & { readonly id: number }) | null = null;
@@ -69,6 +73,7 @@ export class TransactionClient {
     if (this.#ready) this.#pipe?.send({ type: "listen", order } satisfies TransactCommand);
   });
   readonly fence = new FenceClient((command) => {
+    this.#ask();
     if (this.#ready) this.#pipe?.send(command);
   });
   #timer: NodeJS.Timeout | null = null;
@@ -112,20 +117,33 @@ export class TransactionClient {
     return this.#inFlight.length + this.#queue.size > 0;
   }
 
-  /**
-   * How long the store has been running one piece of work, in ms; 0 for a transaction that has a deadline.
-   * @param ofNode the same figure for the node's own commands, which may include waiting behind a transaction
-   */
-  busyMs(ofNode: number): number {
-    const nowMs = machineMs();
-    if (this.#inFlight.length > 0) {
-      const at = readProgress(this.#options.progressPath);
-      const members = this.#membersOf(at.group);
-      if (members.length > 0 && !at.job) {
-        return earliestOf(members) < Infinity ? 0 : nowMs - at.sinceMs;
-      }
-    }
-    return Math.min(ofNode, nowMs - this.#answeredMs);
+  /** How long transactions or a fence have gone without an answer. The network thread times a restart. */
+  get waitedMs(): number {
+    const isWaiting = this.#ready && (this.isAsked || this.fence.isAwaited);
+    return isWaiting ? machineMs() - this.#movedMs : 0;
+  }
+
+  /** The clients' work that the writer has begun; null if there is none. A kept migration waits for its next statement. */
+  get activity(): "transaction" | "migration" | "kept migration" | null {
+    if (!this.#ready) return null;
+    const at = readProgress(this.#options.progressPath);
+    if (at.job) return null;
+    if (this.#inFlight[0]?.members[0]?.transaction.replay?.migration) return "migration";
+    if (this.#membersOf(at.group).length > 0) return "transaction";
+    const kept = this.#kept;
+    return kept?.isMigration && machineMs() < yieldsAtMs(kept, Infinity) ? "kept migration" : null;
+  }
+
+  /** Has the writer process killed and restarted. No transaction in flight is blamed. */
+  replaceWriter(why: string): void {
+    this.#killed = true;
+    this.#options.restart(why);
+  }
+
+  /** Call before work is added. */
+  #ask(): void {
+    if (!this.isAsked && !this.fence.isAwaited) this.#movedMs = machineMs();
+    this.#options.asked?.();
   }
 
   /** Transactions that are queued together share a commit. */
@@ -134,6 +152,7 @@ export class TransactionClient {
     const { withdrawal = null, replay, writesMirror } = request;
     const statements = request.statements.map(({ sql, parameters }) => [sql, parameters] as const);
     const deadlineMs = timeoutMs === null ? null : machineMs() + timeoutMs;
+    this.#ask();
     return new Promise((resolve) => {
       const waiting: Waiting = {
         transaction: {
@@ -261,6 +280,7 @@ export class TransactionClient {
   }
 
   #answer(answer: TransactAnswer): void {
+    if (answer.type !== "changed") this.#movedMs = machineMs();
     if (answer.type === "hello") {
       this.#onHello(answer.groups);
       return;
@@ -275,14 +295,13 @@ export class TransactionClient {
     }
     const members = this.#inFlight.shift()?.members;
     if (members === undefined) return;
-    this.#answeredMs = machineMs();
     this.#options.answering();
     if (answer.type === "group") {
       assert(answer.results.length === members.length, "groups are answered in order, and whole");
       const first = answer.results[0];
       const isRehearsed = first?.type === "failed" && first.replay?.end === "rehearsed";
       const kept = isRehearsed ? keptBy(members[0] as Waiting) : null;
-      this.#kept = kept && { ...kept, answeredMs: this.#answeredMs };
+      this.#kept = kept && { ...kept, answeredMs: this.#movedMs };
       this.#retry(
         members.filter((member, i) => {
           const result = answer.results[i] as PlainResult;
@@ -302,6 +321,7 @@ export class TransactionClient {
   /** Retries if another program held the file lock past SQLite's busy timeout: nothing was done then. */
   #mayTryAgain({ answered, transaction }: Waiting, result: PlainResult): boolean {
     if (result.type !== "failed" || classOfCode(result.error.sqlite) !== "locked") return false;
+    this.#options.locked?.(result.error.message);
     return !answered && !this.#closing && machineMs() < (transaction.deadlineMs ?? Infinity);
   }
 
@@ -339,6 +359,7 @@ export class TransactionClient {
     for (const [member, why] of found.refused) this.#refuse(member, why);
     this.#retry(found.again);
     this.#ready = true;
+    this.#ask();
     this.listeners.renew();
     this.fence.renew();
     this.#pump();
@@ -369,10 +390,8 @@ export class TransactionClient {
     this.#timerMs = Infinity;
     const nowMs = machineMs();
     for (const late of this.#queue.takeOverdue(nowMs)) this.#refuse(late, refusals.timedOut);
-    if (!this.#killed && this.#ready && this.#expireInFlight(nowMs)) {
-      this.#killed = true;
-      this.#options.restart("a transaction exceeded its timeout");
-    }
+    if (!this.#killed && this.#ready && this.#expireInFlight(nowMs))
+      this.replaceWriter("a transaction exceeded its timeout");
     this.#armTimer(this.#earliestMs());
   }
 

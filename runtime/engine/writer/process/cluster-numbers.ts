@@ -39,14 +39,14 @@ export class ClusterNumbers implements NumberSource {
     return allocator && allocator.peers.ranges === this.#pool.ranges ? allocator : undefined;
   }
 
-  step(input: AllocatorInput): AllocatorOutput {
+  step(input: AllocatorInput): AllocatorOutput & Pick<Allocator, "mandate"> {
     const pool = this.#pool;
     pool.mayBeLow = false;
     this.#allocator = this.#current ?? new Allocator(pool.ranges, new SystemRng(), input.view);
     const windows = [...this.#sequences.windows().values()].filter(([from, max]) => from <= max);
     const output = this.#allocator.step(performance.now(), input, windows);
     pool.save();
-    return output;
+    return { ...output, mandate: this.#allocator.mandate };
   }
 
   /** Without sequences nothing would keep the roster current, so it is left empty. */
@@ -79,8 +79,9 @@ export class ClusterNumbers implements NumberSource {
     const more = awaited.length > maxNamed ? ` and ${awaited.length - maxNamed} more` : "";
     const names = awaited.slice(0, maxNamed).join(", ") || "the other members";
     // The member that claims numbers for all may wait for others, which only it knows.
-    const hint =
-      peers.away.length === 0 && peers.leader !== peers.view.self
+    const hint = awaited.some((one) => peers.isStalled(one))
+      ? "a member is stalled: repair it, or stop it and run: patina members forget ADDRESS"
+      : peers.away.length === 0 && peers.leader !== peers.view.self
         ? "that member is running; if this lasts, run patina doctor there to see whom it waits for"
         : "try again when they are reachable; for one that is gone for good, run: patina members forget ADDRESS";
     return new OpError(shortageCodes.awaited, `${what}, and is waiting for ${names}${more}`, hint);
@@ -103,10 +104,13 @@ export class ClusterNumbers implements NumberSource {
       return { name, next: from, left, last: ranges.lastGiven(from, max) };
     });
     const isLow = !isAlone && allocator.low([...windows.values()]).length > 0;
-    const away = peers.away.map((address) => ({
-      address,
-      name: ranges.holders.get(address)?.name,
-    }));
+    // A stalled member has its own problem, and delays no claim unless most witnesses are stalled.
+    const away = peers.away
+      .filter((one) => !peers.isStalled(one))
+      .map((address) => ({
+        address,
+        name: ranges.holders.get(address)?.name,
+      }));
     return { sequences, isLow, away };
   }
 }

@@ -31,7 +31,7 @@ import { RowLocks } from "./row-locks.ts";
 import { ReplayRun, rehearsed } from "../../service/replay-run.ts";
 import { requestFingerprint } from "../../service/request-fingerprint.ts";
 import { OpenMigration } from "./open-migration.ts";
-import { storeError } from "../../../base/sqlite/store-error.ts";
+import { StoreError, storeError } from "../../../base/sqlite/store-error.ts";
 import type { CommitOutcome } from "../../../../core/node/store.ts";
 
 export interface GroupAnswer {
@@ -182,7 +182,8 @@ export class GroupRunner {
     this.endRehearsal();
     const saved = this.#store.commit(wallMs, []);
     if (saved.type === "committed") return outcomes;
-    const error = new Error(`could not save the position of a sequence: ${saved.error}`);
+    const why = `could not save the position of a sequence: ${saved.error}`;
+    const error = new StoreError(saved.code, why, false);
     return outcomes.map((one) => (one.type === "committed" ? one : { type: "threw", error }));
   }
 
@@ -417,6 +418,8 @@ export class GroupRunner {
       return { type: "failed", statement: replay.results.length, error, seconds, replay: report };
     }
     if (outcome.type === "threw") {
+      if (outcome.error instanceof StoreError)
+        return failedResult(statement, sqlFailure(outcome.error), seconds);
       const message = outcome.error instanceof Error ? outcome.error.message : "";
       return failedResult(statement, { code: "internal", message }, seconds);
     }
@@ -462,7 +465,11 @@ function timedOut(seconds: number): PlainResult {
 
 /** @throws Error if the commit failed */
 export function versionsOf(outcome: CommitOutcome): CommittedVersion[] {
-  if (outcome.type === "failed") throw new Error(`${outcome.code}: ${outcome.error}`);
+  if (outcome.type === "failed") {
+    const { code, error } = outcome;
+    // With its code, a failure of the file is not taken for a bug.
+    throw Object.assign(new Error(`${code}: ${error}`), { code });
+  }
   const versions = Map.groupBy(outcome.chunks, ({ actor, version }) => `${actor}/${version}`);
   return [...versions.values()].map((chunks) => ({ chunks, summary: outcome.summary }));
 }

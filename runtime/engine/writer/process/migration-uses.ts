@@ -22,6 +22,15 @@ import { idOf } from "../../../../core/crdt/schema.ts";
 import { outlineUpdates, outlineWrite } from "../../../../core/sql/outline-write.ts";
 import { wordsOf } from "../../../../core/sql/token-lists.ts";
 
+/** The replicated tables that the nodes themselves write for service discovery. */
+const catalogTables = [
+  "catalog_nodes",
+  "catalog_instances",
+  "catalog_checks",
+  "catalog_removals",
+  "catalog_absences",
+];
+
 /** A program that sends more statements for one table computes the values itself. */
 const maxRepeated = 32;
 const maxStepChars = 64 * 1024;
@@ -65,7 +74,18 @@ export class MigrationUses {
       (use) => use.isCopied || (use.isChanged && (use.isRedefined || use.changedRows > 1)),
     );
     const names = new Set(converted.map(({ name }) => name));
-    return { tables: [...this.#uses.keys()], converted: [...names] };
+    // A look at the catalog must not keep every host's checks out of the files.
+    const tables = [...this.#uses].filter(
+      ([, use]) => use.isRedefined || use.isCopied || use.isChanged || !this.#isOfCatalog(use.name),
+    );
+    return { tables: tables.map(([id]) => id), converted: [...names] };
+  }
+
+  #isOfCatalog(table: string): boolean {
+    // Unless all are there, such names are the user's.
+    return (
+      catalogTables.includes(table) && catalogTables.every((one) => this.#engine.plans.has(one))
+    );
   }
 
   /** The steps since the last call. */

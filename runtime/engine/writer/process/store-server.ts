@@ -52,6 +52,7 @@ import { readLineage, writeLineage } from "../../store/database/lineage-table.ts
 import { readRevocations, writeRevocation } from "../../store/database/revocation-table.ts";
 import type { OwnHeads } from "../../../../core/turn/port.ts";
 import type { Claim } from "../../../../core/sequence/claims.ts";
+import { mandateOf } from "../../../../core/sequence/stand-in.ts";
 
 /** The result of a group: the answer for the clients, and the versions for the node. */
 export interface GroupDone {
@@ -392,6 +393,7 @@ export class StoreServer {
       revocations: readRevocations(store.engine.db),
       history: this.#history.history,
       claims: store.engine.numbers.ranges.claims,
+      mandate: mandateOf(store.engine.numbers.ranges),
       renewal: renewal === null ? null : { ...renewal, why: why ?? renewal.why },
       holdings,
       staged: store.gate.staged(),

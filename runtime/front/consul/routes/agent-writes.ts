@@ -1,4 +1,4 @@
-/** Changes what is registered at this node. Each is answered once it is committed and shows in this node's answers. */
+/** Changes what is registered at this node. Each is answered once it is on disk and shows in this node's answers. */
 import { Fields } from "../../../engine/catalog/definitions/fields.ts";
 import { parseCheck, parseService } from "../../../engine/catalog/definitions/parse.ts";
 import {
@@ -60,11 +60,12 @@ const changes: readonly Change[] = [
     change: (call) => register(call, parseService(jsonOf(call.body))),
   },
   { path: "agent/check/register", change: (call) => register(call, parseCheck(jsonOf(call.body))) },
-  { path: "agent/check/update/", needs: "check ID", change: update },
+  { path: "agent/check/update/", needs: "check ID", isHeartbeat: true, change: update },
   ...Object.entries(verbs).map(([verb, status]) => ({
     path: `agent/check/${verb}/`,
     needs: "check ID",
     parameters: ["note"],
+    isHeartbeat: true,
     change: (call: Call) => heartbeat(call, status, call.parameters.get("note") ?? ""),
   })),
   {
@@ -101,7 +102,7 @@ export const agentWrites = changes.map(
     ...route,
     method: "PUT",
     call: async (call) => {
-      await call.catalog.change(() => change(call));
+      await call.catalog[route.isHeartbeat ? "report" : "change"](() => change(call));
       return done;
     },
   }),

@@ -5,12 +5,16 @@
 import { ServiceError } from "../../../engine/service/node-service.ts";
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { ApiConfig } from "../../../engine/config/node-config.ts";
-import type { ConcurrencyLimit } from "../../../engine/service/concurrency-limit.ts";
+import type { ConcurrencyLimit } from "../../../engine/service/limits/concurrency-limit.ts";
 import type { ClientTimeouts } from "../../common/client-timeouts.ts";
 import { type ApiError, HttpError } from "../api-error.ts";
 
 /** Responses shorter than this do not count against the memory limit. */
 const longAnswer = 16 * 1024;
+/** Enough for most queries, registrations and heartbeats. */
+const smallBody = 16 * 1024;
+/** Small bodies may exceed the memory limit by this share of it. */
+const smallShare = 1 / 32;
 /** At the request limit, a body that has been idle for this long is dropped to admit a new one. */
 const stalledMs = 1_000;
 /** How many times per `bodyByteMs` the timer checks for stalled bodies. */
@@ -103,7 +107,10 @@ export class BodyReader {
 
   read(request: IncomingMessage, response: ServerResponse, done: Done): void {
     const declared = Number(request.headers["content-length"] ?? 0);
-    const refusal = this.#refusalFor(declared);
+    // A heartbeat that is kept out takes a healthy service out of every node's answers.
+    const isSmall = declared > 0 && declared <= Math.min(smallBody, this.#limit);
+    const isVital = isSmall && request.url?.startsWith("/v1/services/") === true;
+    const refusal = isVital ? null : this.#refusalFor(declared, isSmall);
     if (refusal !== null) {
       done(refusal);
       return;
@@ -174,11 +181,13 @@ export class BodyReader {
   }
 
   /** @param declared the content length; 0 if the request gives none. */
-  #refusalFor(declared: number): ApiError | null {
+  #refusalFor(declared: number, isSmall: boolean): ApiError | null {
     if (declared > this.#limit) return this.#tooLong();
     const { bodies, bytes } = this.elsewhere;
     const held = this.heldBytes + bytes;
-    if (held + declared > this.#maxBytes && held > 0) return this.#outOfMemory(held);
+    // Large writes that wait for the writer must leave room for queries.
+    const maxBytes = this.#maxBytes * (isSmall ? 1 + smallShare : 1);
+    if (held + declared > maxBytes && held > 0) return this.#outOfMemory(held);
     const max = this.#maxRequests;
     const underWay = this.#running.inside + this.#running.elsewhere + bodies;
     if (this.#arriving.size + underWay < max || this.#dropStalled()) return null;

@@ -39,10 +39,10 @@ const orderBody = v.variant("order", [
 export async function agreement({ service }: ApiContext, exchange: Exchange): Promise<unknown> {
   const order = exchange.request.method === "POST" ? jsonBody(exchange, orderBody) : null;
   if (order !== null) service.permissions.access(callerOf(exchange), "admin");
-  service.running.enter();
+  const slot = service.slots.take("voters");
   try {
     return (await service.node.orderAgreement?.(order)) ?? { group: null, notes: [] };
   } finally {
-    service.running.leave();
+    slot.release();
   }
 }

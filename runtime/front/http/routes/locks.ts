@@ -66,7 +66,7 @@ export async function locks(
     if (result?.is === "failure") throw errorOf(result);
     return result;
   };
-  const limit = "wait" in body && body.wait > 0 ? service.streams : service.running;
+  const limit = "wait" in body && body.wait > 0 ? service.streams : service.slots.of.voters;
   const stream = { queuedBytes: 0, end: (why: ApiError) => over.abort(why) };
   exchange.response.once("close", () =>
     stream.end(new ServiceError("refused", "the request was cancelled")),

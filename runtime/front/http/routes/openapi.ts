@@ -207,6 +207,13 @@ const member = {
         witness: text,
       },
     },
+    stall: {
+      type: "object",
+      properties: {
+        cause: { type: "string", enum: ["busy", "merging", "migrating", "failing", "hung"] },
+        detail: text,
+      },
+    },
   },
 };
 
@@ -659,6 +666,17 @@ export const schemas = {
     summary: "Adopts rows that are waiting for a lost node that changed their table's primary key",
     response: {
       200: json("The adopted rows", {
+        type: "object",
+        properties: { changes: { type: "array", items: text } },
+      }),
+      ...failed,
+    },
+  }),
+  schemaTerminate: described({
+    summary: "Ends a PostgreSQL session that has the turn to migrate, on whichever node it runs",
+    body: { type: "object", required: ["session"], properties: { session: integer } },
+    response: {
+      200: json("What was done", {
         type: "object",
         properties: { changes: { type: "array", items: text } },
       }),

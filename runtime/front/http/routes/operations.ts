@@ -32,6 +32,10 @@ const canaryBody = v.object({
 
 const forgetBody = v.object({ name: v.pipe(v.string(), v.minLength(1), v.maxLength(255)) });
 
+const terminateBody = v.object({
+  session: v.pipe(v.number(), v.integer(), v.minValue(1), v.maxValue(2 ** 31)),
+});
+
 const revokeBody = v.object({
   name: v.pipe(v.string(), v.minLength(1), v.maxLength(64)),
   force: v.optional(v.boolean()),
@@ -98,6 +102,11 @@ export const undo: Handler = async (ctx, request) => {
 };
 
 export const adopt: Handler = (ctx, request) => operate(ctx, request, { type: "adoptRows" });
+
+export const terminate: Handler = async (ctx, request) => {
+  const { session } = jsonBody(request, terminateBody);
+  return { changes: [await ctx.service.terminateSession(callerOf(request), session)] };
+};
 
 export const canary: Handler = async (ctx, request) => {
   const { order, tables, first = null, after = null } = jsonBody(request, canaryBody);

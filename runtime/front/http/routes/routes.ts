@@ -68,6 +68,7 @@ export const routes: readonly Route[] = [
   post("/v1/canary", schemas.canary, operations.canary, "admin"),
   post("/v1/schema/undo", schemas.schemaUndo, operations.undo, "admin"),
   post("/v1/schema/adopt", schemas.schemaAdopt, operations.adopt, "admin"),
+  post("/v1/schema/terminate", schemas.schemaTerminate, operations.terminate, "admin"),
   get("/v1/schema", schemas.schema, operations.schemaOf, "reader"),
   post("/v1/schema/plan", schemas.schemaPlan, operations.plan, "admin"),
   post("/v1/schema/draft", schemas.schemaDraft, operations.draft, "admin"),

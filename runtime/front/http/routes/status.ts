@@ -61,7 +61,7 @@ export function statusBody(status: NodeStatus, readsAll: boolean): Required<Stat
 }
 
 export function memberBody(member: MemberInfo): Member {
-  const { name, actorId, addr, state, incarnation, region, rttMs, silence } = member;
+  const { name, actorId, addr, state, incarnation, region, rttMs, silence, stall } = member;
   return {
     name,
     actor_id: actorId,
@@ -71,5 +71,6 @@ export function memberBody(member: MemberInfo): Member {
     region,
     rtt_ms: rttMs,
     ...(silence && { silence }),
+    ...(stall && { stall }),
   };
 }

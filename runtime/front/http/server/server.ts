@@ -86,10 +86,10 @@ export async function startApi(options: ApiOptions): Promise<ApiServer> {
   ctx.metrics.watchOpen(() => {
     let queuedBytes = 0;
     for (const stream of ctx.live) queuedBytes += stream.queuedBytes;
-    return { requests: service.running.inside, streams: streams.inside, queuedBytes };
+    return { requests: service.slots.inside, streams: streams.inside, queuedBytes };
   });
   const limits = new SharedLimits({
-    running: service.running,
+    slots: service.slots,
     streams,
     bodies: ctx.bodies,
     listeners: tcp,
@@ -124,7 +124,7 @@ export async function startApi(options: ApiOptions): Promise<ApiServer> {
       sniffer.closeIdle();
       const why = new ServiceError("shutting_down", "the node is being stopped");
       for (const stream of ctx.live) stream.end(why);
-      await tcp.close(graceMs, () => service.running.inside > 0);
+      await tcp.close(graceMs, () => service.slots.inside > 0);
       ctx.admission.stop();
       sniffer.destroy();
       ctx.statements.close();

@@ -21,6 +21,8 @@ export class AdvisoryLocks {
   readonly #ofSession = new Map<string, number>();
   /** In the order in which they were taken. */
   readonly #ofTransaction = new Set<string>();
+  /** Whether the schema lock is among those, but free for others. */
+  #isSuspended = false;
 
   constructor(table: LockTable<LockOwner>, turn: SessionTurn, warn: (message: string) => void) {
     this.turn = turn;
@@ -68,6 +70,19 @@ export class AdvisoryLocks {
     return tries ? 1 : "";
   }
 
+  /** Frees the schema lock for other sessions while this one has lost its turn. */
+  suspend(): void {
+    if (!this.#ofTransaction.has(schemaLockName)) return;
+    this.#isSuspended = true;
+    this.#table.release(schemaLockName, this.owner);
+    this.owner.released();
+  }
+
+  /** @throws TransactionError */
+  async resume(timeoutMs: number, signal: AbortSignal): Promise<void> {
+    if (this.#isSuspended) await this.call(schemaLock, timeoutMs, signal);
+  }
+
   /** Releases the transaction's locks. */
   releaseFrom(position: number): void {
     if (position === this.position) return;
@@ -81,7 +96,10 @@ export class AdvisoryLocks {
   }
 
   #take(lock: string, isOfTransaction: boolean): void {
-    if (!(isOfTransaction ? this.#ofTransaction : this.#ofSession).has(lock)) {
+    if (lock === schemaLockName && this.#isSuspended) {
+      this.#isSuspended = false;
+      this.#table.take(lock, this.owner);
+    } else if (!(isOfTransaction ? this.#ofTransaction : this.#ofSession).has(lock)) {
       if (this.#ofSession.size + this.#ofTransaction.size >= maxLocks)
         throw new PgError("54000", `too many advisory locks: the limit is ${maxLocks}`);
       this.#table.take(lock, this.owner);
@@ -103,6 +121,7 @@ export class AdvisoryLocks {
     held.delete(lock);
     this.#table.release(lock, this.owner);
     this.owner.released();
-    if (lock !== schemaLockName) this.turn.unlocked();
+    if (lock === schemaLockName) this.#isSuspended = false;
+    else this.turn.unlocked();
   }
 }

@@ -2,7 +2,8 @@
  * A session's use of the cluster's turn to migrate. Tools take an advisory lock, read their history, migrate and record
  * that. So the turn lasts as long as the lock, and a tool fails if what it has read is outdated.
  */
-import { Claim, type NodeTurn } from "../../../engine/service/turn/node-turn.ts";
+import { Claim, type ClaimSession } from "../../../engine/service/turn/claim.ts";
+import type { NodeTurn } from "../../../engine/service/turn/node-turn.ts";
 import type { Fences } from "../../../engine/service/turn/fences.ts";
 
 /** A session may hold a lock for life, so its turn ends this long after its last migration. */
@@ -12,7 +13,7 @@ const noticeMs = 2000;
 
 export class SessionTurn {
   readonly #turn: NodeTurn;
-  readonly claim = new Claim();
+  readonly claim: Claim;
   /** The number of other nodes' changes when the transaction began, and when the first advisory lock was taken. */
   #atBegin = 0;
   #atLock: number | null = null;
@@ -20,7 +21,8 @@ export class SessionTurn {
   #isInTransaction = false;
   #timer: NodeJS.Timeout | undefined;
 
-  constructor(turn: NodeTurn) {
+  constructor(turn: NodeTurn, session: ClaimSession) {
+    this.claim = new Claim(session);
     this.#turn = turn;
   }
 

@@ -131,6 +131,7 @@ const unreported: readonly Row[] = [
   ["idle_session_timeout", "0", duration],
   ["jit", "off", flag],
   ["patina.allow_absent", "off", flag],
+  ["patina.idle_in_migration_timeout", "30s", duration],
   ["lc_collate", "C"],
   ["lc_messages", "C", only(/^(C|POSIX|en_\w+)(\.|$)/, "Messages are in English.")],
   ["lock_timeout", "0", duration],

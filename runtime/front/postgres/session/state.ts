@@ -18,6 +18,7 @@ import { Settings } from "./settings.ts";
 import { Transaction } from "./transaction.ts";
 import { assert } from "../../../../core/base/assert.ts";
 import { SessionTurn } from "./session-turn.ts";
+import type { ClaimSession } from "../../../engine/service/turn/claim.ts";
 
 /** Each holds rows, and perhaps a reader's snapshot. */
 const maxOpenPortals = 16;
@@ -69,14 +70,35 @@ export class SessionState implements SessionFacts {
       this.settings,
       (isCommitted) => this.#endPortals(isCommitted),
       this.holder("notifications and savepoints"),
-      new AdvisoryLocks(shared.advisoryLocks, new SessionTurn(service.turn), (message) =>
-        this.warn("01000", message),
+      new AdvisoryLocks(
+        shared.advisoryLocks,
+        new SessionTurn(service.turn, this.#asClaimant()),
+        (message) => this.warn("01000", message),
       ),
     );
     this.pipeline = new Pipeline(this);
     this.listening = new Listening(channels, connection, service, caller);
     this.statements = new Named(this.holder("prepared statements"));
     this.portals = new Named(this.holder("portals"));
+  }
+
+  #asClaimant(): ClaimSession {
+    return {
+      id: this.processId,
+      describe: () => {
+        const application = this.settings.get("application_name");
+        const user = `user ${this.user.replace(/[^ -~]/g, "?").slice(0, 63)}`;
+        return application ? `${user}, application ${application}` : user;
+      },
+      idleLimitMs: () => this.settings.milliseconds("patina.idle_in_migration_timeout"),
+      suspend: () => this.transaction.advisory.suspend(),
+      resume: (timeoutMs, signal) => this.transaction.advisory.resume(timeoutMs, signal),
+      terminate: () => {
+        const why = "terminating connection due to administrator command";
+        this.connection.close(new PgError("57P01", why));
+        this.interrupt.raise("administrator command");
+      },
+    };
   }
 
   get transactionMs(): number {

@@ -129,6 +129,13 @@ function createWriteStream(path: Path, { flags = "w", mode = 0o666 } = {}): Writ
   });
 }
 
+function readFileSync(path: Path, options: BufferEncoding): string | Buffer {
+  if (path === packageFile) return real.readFileSync(path, options);
+  const pid = /^\/proc\/(\d+)\/schedstat$/.exec(String(path))?.[1];
+  const process = running().machine.processes.get(Number(pid));
+  return process ? `${Math.round(process.main.ranUs * 1000)} 0 0\n` : readFile(path, options);
+}
+
 function* contentOf(path: Path): Generator<Buffer> {
   yield readFile(path);
 }
@@ -163,8 +170,7 @@ export const fs = {
   openAsBlob: notSimulated("fs.openAsBlob"),
   openSync,
   readdirSync: onDisk(real.readdirSync),
-  readFileSync: ((path, options) =>
-    path === packageFile ? real.readFileSync(path, options) : readFile(path, options)) as Call,
+  readFileSync: readFileSync as Call,
   readlinkSync: givingPath(real.readlinkSync),
   readSync: onDisk(real.readSync),
   realpathSync: givingPath(real.realpathSync),

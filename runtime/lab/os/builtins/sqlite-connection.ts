@@ -45,7 +45,7 @@ export class Connection {
     thread.work(costs.statementUs);
     if (!this.#isFile) return statement();
     if (kind === "endless") {
-      thread.halt();
+      thread.spin();
       throw halted;
     }
     const isOpen = (kind !== "read" || this.#hasWritten) && this.db.inTransaction;

@@ -41,6 +41,7 @@ export class Thread {
   readonly #resources = new Set<() => void>();
   #busyUntilUs = 0;
   #haltedUs = Infinity;
+  #isSpinning = false;
   #isWakeDue = false;
 
   constructor(process: Process, rng: Rng) {
@@ -59,6 +60,14 @@ export class Thread {
 
   get hasHalted(): boolean {
     return this.#haltedUs !== Infinity;
+  }
+
+  /** Its processor time, as the system reports it to others. A turn that blocks still wakes now and then. */
+  get ranUs(): number {
+    const { nowUs } = this.#scheduler;
+    const untilUs = this.process.isStopped ? this.startedUs : nowUs;
+    const spunUs = this.#isSpinning ? Math.max(0, untilUs - this.#haltedUs) : 0;
+    return this.workedUs + spunUs + (Math.min(nowUs, this.#busyUntilUs) - this.startedUs) / 1e4;
   }
 
   /** Takes time of the processor, within a turn. */
@@ -119,6 +128,12 @@ export class Thread {
   halt(): void {
     this.#haltedUs = Math.min(this.#haltedUs, this.nowUs);
     this.#waiting.length = 0;
+  }
+
+  /** As `halt`, for an endless loop. */
+  spin(): void {
+    this.halt();
+    this.#isSpinning = true;
   }
 
   /** Halts the thread, and releases what it holds. */

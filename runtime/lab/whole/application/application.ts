@@ -46,7 +46,7 @@ export class Application {
   async run(): Promise<void> {
     const { bridge, nodes } = this.#now;
     const deadlines = new Deadlines(this.#now);
-    const judges = new Judges(this.#now, deadlines, this.#records);
+    const judges = new Judges(this.#now, deadlines, this.#records, this.#instances);
     for (const node of nodes) this.boot(node);
     for (let pastMs = 0; pastMs < aftermathMs.most; ) {
       await sleep(roundMs);

@@ -12,11 +12,17 @@ export const bounds = {
   locks: ["progress", 30],
   migration: ["progress", 30],
   join: ["progress", 30],
+  "idle-session": ["progress", 35],
+  "hung-writer": ["progress", 15],
+  "busy-unready": ["progress", 5],
+  "failed-check": ["discovery", 3],
+  "failed-check-stalled": ["discovery", 5],
   "dead-service": ["discovery", 10],
   "dead-host": ["discovery", 15],
   "dead-host-alone": ["discovery", 40],
   "healthy-service": ["discovery", 15],
-  unreported: ["problems", 20],
+  unreported: ["problems", 15],
+  unnamed: ["problems", 15],
   groundless: ["problems", 30],
 } as const satisfies Record<string, readonly [CheckName, number]>;
 
@@ -37,14 +43,18 @@ export class Deadlines {
     return this.#wrong.values().some((sinceMs) => sinceMs !== null);
   }
 
-  /** Notes that something is wrong in this round. @param subject tells apart several of one symptom on one node */
-  wrong(symptom: Symptom, node: HostedNode, detail: string, subject = ""): void {
+  /**
+   * Notes that something is wrong in this round.
+   * @param subject tells apart several of one symptom on one node
+   * @param forMs how long it has been wrong, if that is known better than by counting rounds
+   */
+  wrong(symptom: Symptom, node: HostedNode, detail: string, subject = "", forMs?: number): void {
     const { bridge } = this.#now;
     const [check, seconds] = bounds[symptom];
     const key = `${symptom} ${node.n} ${subject}`;
     const known = this.#wrong.get(key);
     const sinceMs = known === undefined ? bridge.nowMs : known;
-    const isOverdue = sinceMs !== null && bridge.nowMs - sinceMs >= seconds * 1000;
+    const isOverdue = sinceMs !== null && (forMs ?? bridge.nowMs - sinceMs) >= seconds * 1000;
     this.#thisRound.set(key, isOverdue ? null : sinceMs);
     if (isOverdue)
       bridge.inWorld(() => this.#now.report(check, symptom, node, `for ${seconds} s, ${detail}`));

@@ -10,7 +10,7 @@ import { type Lookup, startProxy } from "./proxy.ts";
 import type { Records } from "./records.ts";
 import { migrate, type Release, type ToolOptions } from "./releases.ts";
 import { insertItem } from "./schema.ts";
-import { serve } from "./service.ts";
+import { type Service, serve } from "./service.ts";
 
 const writeEveryMs = 4000;
 const statusEveryMs = 4000;
@@ -21,6 +21,7 @@ const adminShutdown = "57P01";
 
 export class Instance {
   readonly node: HostedNode;
+  readonly service: Service;
   readonly lookups: ReadonlyMap<string, Lookup>;
   readonly writers = {
     writes: new Attempts(),
@@ -51,7 +52,8 @@ export class Instance {
     const { host } = node;
     const { signal } = this.#clients;
     setMaxListeners(0, signal);
-    void serve(host, () => !now.has("service-down", node), this.#life.signal);
+    this.service = { isUp: () => !now.has("service-down", node), failsUs: Infinity };
+    void serve(host, this.service, this.#life.signal);
     this.lookups = startProxy(host, signal);
     void this.status.repeat(statusEveryMs, signal, async () => {
       this.problems = await host.problems();

@@ -14,12 +14,22 @@ const membersAbsent = "55000";
 const aboutOtherThings =
   /^(member_|schema_files_differ|checks_critical|conflicts|writes_left_out|no_issuer|clock_off)/;
 
+/** After one of these, messages may be late for a while, although the hosts reach each other. */
+const outages = ["partition", "link", "crash", "leave", "pause", "slow", "kill", "join"] as const;
+
 export class Judges {
   readonly #now: Circumstances;
   readonly #deadlines: Deadlines;
   readonly #records: Records;
+  readonly #instances: ReadonlyMap<HostedNode, Instance>;
 
-  constructor(now: Circumstances, deadlines: Deadlines, records: Records) {
+  constructor(
+    now: Circumstances,
+    deadlines: Deadlines,
+    records: Records,
+    instances: ReadonlyMap<HostedNode, Instance>,
+  ) {
+    this.#instances = instances;
     this.#now = now;
     this.#deadlines = deadlines;
     this.#records = records;
@@ -31,7 +41,8 @@ export class Judges {
     if (node.host.token === null) this.#judgeJoining(node);
     if (!this.#now.runs(node)) return;
     if (this.#mustServe(instance)) this.#judgeProgress(instance);
-    this.#judgeDiscovery(instance);
+    else if (this.#hasData(node)) this.#judgeSickNode(instance);
+    if (this.#hasData(node)) this.#judgeDiscovery(instance);
     if (node.live) this.#judgeProblems(instance);
   }
 
@@ -52,16 +63,60 @@ export class Judges {
     );
   }
 
+  /** Whether the node is ready, or was until it fell sick. */
+  #hasData(node: HostedNode): boolean {
+    const hasBeenReady = this.#instances.get(node)?.hasBeenReady === true && !node.wasRebuilt;
+    return node.isReady || (hasBeenReady && node.live && this.#now.isSick(node));
+  }
+
+  #judgeSickNode(instance: Instance): void {
+    const { node, writers, status, problems } = instance;
+    const [now, deadlines] = [this.#now, this.#deadlines];
+    const { trouble } = writers.writes;
+    if (!now.isSick(node)) return;
+    this.#judgeReads(instance);
+    if (now.hasOnly("hung-writer", node) && trouble !== null)
+      deadlines.wrong("hung-writer", node, `the writer has not been replaced: ${trouble}`);
+    const isUnready =
+      status.trouble === null && problems.some(({ code }) => code === "store_failing");
+    if (
+      now.hasOnly("long-write", node) &&
+      isUnready &&
+      !now.hasHad("full-disk") &&
+      !now.hasHad("file-lock")
+    )
+      deadlines.wrong("busy-unready", node, "a long write has kept the node from being ready");
+    if (trouble === null) return;
+    for (const other of this.#healthyAround(node)) {
+      const listed = this.#instances.get(other)?.problems ?? [];
+      const text = `no problem has named ${node.name}, which takes no writes`;
+      if (
+        other.isReady &&
+        !listed.some(({ message }) => message.includes(`${node.name} is stalled`))
+      )
+        deadlines.wrong("unnamed", other, text, node.name);
+    }
+  }
+
+  #judgeReads({ node, lookups }: Instance): void {
+    for (const [way, { trouble }] of lookups)
+      if (trouble !== null)
+        this.#deadlines.wrong("reads", node, `${way} has failed: ${trouble}`, way);
+  }
+
   /** The healthy members that a node reaches, itself included. */
   #healthyAround(node: HostedNode): HostedNode[] {
     const now = this.#now;
     return now.members.filter((other) => now.isHealthy(other) && now.reaches(node, other));
   }
 
-  #judgeProgress({ node, lookups, writers, unmigrated }: Instance): void {
+  #judgeProgress(instance: Instance): void {
+    const { node, writers, unmigrated, problems } = instance;
     const [now, deadlines] = [this.#now, this.#deadlines];
-    for (const [way, { trouble }] of lookups)
-      if (trouble !== null) deadlines.wrong("reads", node, `${way} has failed: ${trouble}`, way);
+    this.#judgeReads(instance);
+    // Each session that idles has its own time, provided that the node names it.
+    const blocker = problems.find(({ code }) => code === "migration_blocking")?.remedy;
+    const idler = now.has("idle-migration") ? blocker : undefined;
     const around = this.#healthyAround(node);
     const { voters } = this.#records;
     const votes = around.filter((one) => voters.includes(one.name) && one.lostDiskAfter === null);
@@ -74,25 +129,28 @@ export class Judges {
     ] as const;
     for (const [symptom, what, isExpected] of expected) {
       const { trouble } = writers[symptom];
-      if (isExpected && trouble !== null)
-        deadlines.wrong(symptom, node, `${what} have failed: ${trouble}`);
+      if (!isExpected || trouble === null) continue;
+      const text = `${what} have failed: ${trouble}`;
+      if (symptom === "migrated-writes" && idler)
+        deadlines.wrong("idle-session", node, text, idler);
+      else deadlines.wrong(symptom, node, text);
     }
     if (unmigrated === null || unmigrated === dirtyMessage) return;
     const isRefused = unmigrated.startsWith(membersAbsent) && around.length < now.members.length;
     // Each migration has the whole time.
     const progress = String(this.#records.migrated.size);
-    if (2 * around.length > now.members.length && !isRefused)
-      deadlines.wrong("migration", node, `the migration tool has failed: ${unmigrated}`, progress);
+    if (2 * around.length <= now.members.length || isRefused) return;
+    const text = `the migration tool has failed: ${unmigrated}`;
+    deadlines.wrong(idler ? "idle-session" : "migration", node, text, idler ?? progress);
   }
 
   #judgeDiscovery({ node, lookups }: Instance): void {
     const now = this.#now;
-    // A node that is not ready, or cannot store, says so: its answers may be old.
-    if (!node.isReady || now.has("full-disk", node)) return;
+    const isCalm = !outages.some((kind) => now.hasHad(kind));
     for (const other of now.members) {
       const symptom = this.#wrongAbout(other, node);
       if (symptom === null) continue;
-      for (const [way, { trouble, offered }] of lookups) {
+      for (const [way, { trouble, offered, askedUs }] of lookups) {
         const isOffered = offered.includes(other.host.machine.ip);
         if (trouble !== null || isOffered === (symptom === "healthy-service")) continue;
         const text = {
@@ -102,6 +160,17 @@ export class Judges {
           "healthy-service": `left out the instance on ${other.name}, which is healthy`,
         }[symptom];
         this.#deadlines.wrong(symptom, node, `${way} has ${text}`, `${way} ${other.n}`);
+        const failedMs =
+          (askedUs - (this.#instances.get(other)?.service.failsUs ?? Infinity)) / 1000;
+        if (symptom !== "dead-service" || !isCalm || !other.live || failedMs < 0) continue;
+        const late = `${way} has offered the instance on ${other.name}, whose check has failed`;
+        this.#deadlines.wrong(
+          now.isSick(node) ? "failed-check-stalled" : "failed-check",
+          node,
+          late,
+          `${way} ${other.n}`,
+          failedMs,
+        );
       }
     }
   }
@@ -117,7 +186,7 @@ export class Judges {
     }
     if (!now.reaches(asked, other)) return null;
     if (now.has("service-down", other)) return "dead-service";
-    return now.isHealthy(other) && other.isReady && now.isHealthy(asked) ? "healthy-service" : null;
+    return now.runs(other) && this.#hasData(other) ? "healthy-service" : null;
   }
 
   #judgeProblems({ node, problems, status, writers }: Instance): void {

@@ -178,7 +178,8 @@ export class Operator implements Record<Variant<"operator">, (node: HostedNode) 
     try {
       await command();
     } catch (error) {
-      node.isRemoved = node.life === "left";
+      // A revocation that is half done already shuts the member out.
+      node.isRemoved = node.life === "left" || /connections of .* are refused/.test(String(error));
       throw error;
     }
   }
@@ -191,7 +192,7 @@ export class Operator implements Record<Variant<"operator">, (node: HostedNode) 
     const outcome = code === 0 ? "" : `: exit code ${code}: ${stderr.trim().split("\n")[0]}`;
     this.#now.bridge.note(n, `the operator on ${name}`, `patina ${command}${outcome}`);
     if (code === usageError && /unknown|missing required/.test(stderr)) throw new Error(stderr);
-    if (code !== 0) throw new Refusal();
+    if (code !== 0) throw new Refusal(stderr);
     return stdout.trim();
   }
 

@@ -2,6 +2,7 @@
 import { LiveRows } from "../clients/live-rows.ts";
 import type { WholeHost } from "../hosts/host.ts";
 import { Attempts } from "./attempts.ts";
+import { running } from "../../os/kernel/thread.ts";
 
 const routes = "SELECT address FROM catalog_health WHERE service = 'web' AND state <> 'critical'";
 const everyMs = 2000;
@@ -11,6 +12,8 @@ const options = { timeoutMs: 5000 };
 export class Lookup extends Attempts {
   /** The addresses in the last answer. */
   offered: readonly string[] = [];
+  /** When that answer was asked for. */
+  askedUs = 0;
 }
 
 /** Asks until the signal is aborted. @returns the lookups by name */
@@ -43,7 +46,9 @@ export function startProxy(host: WholeHost, signal: AbortSignal): Map<string, Lo
     const lookup = new Lookup();
     lookups.set(name, lookup);
     void lookup.repeat(everyMs, signal, async () => {
+      const { nowUs } = running();
       lookup.offered = await ask();
+      lookup.askedUs = nowUs;
     });
   }
   return lookups;

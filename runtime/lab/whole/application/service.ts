@@ -2,21 +2,30 @@
 import { createServer } from "../../os/builtins/net.ts";
 import { sleep } from "../../os/builtins/timers.ts";
 import type { WholeHost } from "../hosts/host.ts";
+import { running } from "../../os/kernel/thread.ts";
 
 const port = 80;
 const heartbeatMs = 1500;
 const probed = { http: `http://127.0.0.1:${port}/`, interval: "2s" };
-const beating = { ttl: "5s" };
+const ttlSeconds = 5;
+const beating = { ttl: `${ttlSeconds}s` };
+
+export interface Service {
+  isUp(): boolean;
+  /** From when its check fails, unless the instance shows itself again. */
+  failsUs: number;
+}
 
 /** Runs until the signal is aborted. While `isUp` is false, the instance answers nobody and sends nothing. */
 export async function serve(
   { machine, consul }: WholeHost,
-  isUp: () => boolean,
+  service: Service,
   signal: AbortSignal,
 ): Promise<void> {
   const server = createServer((socket) => {
     socket.on("error", () => {});
-    if (!isUp()) socket.destroy();
+    service.failsUs = service.isUp() ? Infinity : Math.min(service.failsUs, running().nowUs);
+    if (!service.isUp()) socket.destroy();
     else socket.once("data", () => socket.end("HTTP/1.1 200 OK\r\ncontent-length: 0\r\n\r\n"));
   }).listen({ machine, port });
   signal.addEventListener("abort", () => server.close());
@@ -25,7 +34,8 @@ export async function serve(
   const put = async (path: string, body?: object): Promise<boolean> =>
     (await consul.put(`/v1/agent/${path}`, body, { timeoutMs: heartbeatMs })).status === 200;
   for (let isRegistered = false; !signal.aborted; await sleep(heartbeatMs)) {
-    if (!isUp()) continue;
+    if (!service.isUp()) continue;
+    if (check === beating) service.failsUs = running().nowUs + ttlSeconds * 1e6;
     if (!isRegistered) isRegistered = await put("service/register", instance);
     else if (check === beating) await put("check/pass/service:web");
   }

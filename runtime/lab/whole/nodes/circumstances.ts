@@ -65,6 +65,14 @@ export class Circumstances {
     return this.#faultsOn(node).some(({ kind }) => isSickness(kind) || kind === "slow");
   }
 
+  /** Whether this fault is the node's only sickness. */
+  hasOnly(kind: FaultKind, node: HostedNode): boolean {
+    const sicknesses = this.#faultsOn(node).filter(
+      (one) => isSickness(one.kind) || one.kind === "slow",
+    );
+    return sicknesses.length === 1 && sicknesses[0]?.kind === kind;
+  }
+
   isHealthy(node: HostedNode): boolean {
     return this.runs(node) && !this.isSick(node);
   }

@@ -332,7 +332,7 @@ describe("a round of collection", () => {
     cluster.run(25_000);
     expect(eras(cluster)).toEqual([0, 0, 0]);
     expect(collections(cluster).every(({ agreed }) => agreed === null)).toBe(true);
-    expect(whys(cluster)).toEqual(["not all members have answered"]);
+    expect(whys(cluster)).toEqual(["n1 has not answered"]);
   });
 
   test("CT03: a member with collection disabled leads no round, and blocks those of others", () => {
@@ -480,7 +480,7 @@ describe("who missed a round", () => {
     cluster.handle(0, { type: "collect" });
     cluster.run(25_000);
     // It is a member, and answers nothing before it is rebuilt.
-    expect(whys(cluster).at(-1)).toBe("not all members have answered");
+    expect(whys(cluster).at(-1)).toBe("n2 has not answered");
   });
 });
 

@@ -9,6 +9,8 @@ import { defineModule } from "../../../../sim/module/api.ts";
 import type { FullProtocolNode, Protocol } from "../../../../sim/protocol/api.ts";
 import { runScenario } from "../../../../sim/run/run.ts";
 import { defineScenario } from "../../../../sim/scenario/parse.ts";
+import { mandateOf, standIn } from "../../../../core/sequence/stand-in.ts";
+import type { RangeMessage } from "../../../../core/wire/range-messages.ts";
 
 const seeds = Number(process.env["SEQUENCE_SEEDS"] ?? 20);
 const max = 2 ** 40;
@@ -23,6 +25,9 @@ class Fleet {
   readonly problems = new Set<string>();
   readonly lastGivenMs = new Map<number, number>();
   restores = 0;
+  standIns = 0;
+  /** The chance that a node's store stalls, at each piece of work. */
+  stallChance = 0;
   readonly #backups: SavedRanges[] = [];
   readonly #running = new Map<number, Ranges>();
   #authors = 0;
@@ -36,14 +41,25 @@ class Fleet {
     const heardMs = new Map<number, number>();
     let hasJoined = isFirst || (disk.get("joined") as unknown) === ranges.author;
     let isLeaving = false;
+    const stalledPeers = new Set<number>();
+    let stalledUntilMs = 0;
+    let mandate = mandateOf(ranges);
+    /** Lost with the process, as in the network thread. */
+    const unread: AllocatorInput["heard"][number][] = [];
     const view = (): MemberView => {
-      const up = [...heardMs].flatMap(([peer, ms]) => (node.nowMs - ms < 1000 ? at(peer) : []));
-      return { self: at(n), seeds: 0, hasJoined, up, down: [], left: [], forgotten: [], isLeaving };
+      const heard = [...heardMs].flatMap(([peer, ms]) => (node.nowMs - ms < 1000 ? peer : []));
+      const up = heard.filter((peer) => !stalledPeers.has(peer)).map(at);
+      const stalled = heard.filter((peer) => stalledPeers.has(peer)).map(at);
+      const others = { up, stalled, down: [], left: [], forgotten: [] };
+      return { self: at(n), seeds: 0, hasJoined, isLeaving, ...others };
     };
     const begin = () => new Allocator(ranges, createRng(String(rng.unit())), view());
     let allocator = begin();
     let from = 1;
-    const step = (heard: AllocatorInput["heard"] = []): void => {
+    const step = (arrived: AllocatorInput["heard"] = []): void => {
+      unread.push(...arrived);
+      if (node.nowMs < stalledUntilMs) return;
+      const heard = unread.splice(0);
       const { sends, delayMs, hasLeft } = allocator.step(node.nowMs, { view: view(), heard }, [
         [from, max],
       ]);
@@ -55,6 +71,7 @@ class Fleet {
         this.#backups.push(ranges.toSave());
         this.#check(ranges);
       }
+      ({ mandate } = allocator);
       for (const [to, message] of sends)
         for (let copies = rng.chance(0.1) ? 2 : 1; copies > 0; copies--)
           node.send(Number(to), message, { bytes: 100 });
@@ -62,7 +79,7 @@ class Fleet {
       if (hasLeft) [isLeaving, allocator] = [false, begin()];
       if (delayMs !== null) node.setTimer("step", delayMs);
     };
-    const work = (): void => {
+    const take = (): void => {
       isLeaving ||= node.nowMs < 25_000 && rng.chance(0.03);
       const need = { from, max, count: 1 };
       if (allocator.isAlone) ranges.gain(ranges.free(need, 1) as [number, number]);
@@ -71,8 +88,21 @@ class Fleet {
       else this.lastGivenMs.set(n, node.nowMs);
       from = rng.chance(0.02) ? 1 : (taken ?? from) + rng.below(200_000);
       step();
+    };
+    const voteWhileStalled = (peer: number, claim: RangeMessage<"claim">): void => {
+      const answer = mandate && standIn(mandate, view(), createRng("unused"), [at(peer), claim]);
+      if (answer === null) return;
+      this.standIns++;
+      unread.push([at(peer), answer.reminder]);
+      node.send(peer, answer.vote, { bytes: 100 });
+    };
+    const work = (): void => {
+      const mayStall = this.stallChance > 0 && node.nowMs >= stalledUntilMs && node.nowMs < 20_000;
+      if (mayStall && rng.chance(this.stallChance)) stalledUntilMs = node.nowMs + rng.below(4000);
+      const isStalled = node.nowMs < stalledUntilMs;
+      if (!isStalled) take();
       const others = [...this.#running.keys()].filter((other) => other !== n);
-      node.send(others, { kind: "hello", hasJoined });
+      node.send(others, { kind: "hello", hasJoined, isStalled });
       node.setTimer("work", 250);
     };
     return {
@@ -80,8 +110,14 @@ class Fleet {
       timer: (name) => (name === "work" ? work() : step()),
       message: (peer, message) => {
         heardMs.set(peer, node.nowMs);
-        if (message.kind !== "hello") step([[at(peer), message]]);
-        else if (!hasJoined && message.hasJoined) {
+        if (message.kind !== "hello") {
+          step([[at(peer), message]]);
+          if (message.kind === "claim" && node.nowMs < stalledUntilMs)
+            voteWhileStalled(peer, message);
+          return;
+        }
+        stalledPeers[message.isStalled ? "add" : "delete"](peer);
+        if (!hasJoined && message.hasJoined && node.nowMs >= stalledUntilMs) {
           hasJoined = true;
           step();
         }
@@ -119,10 +155,11 @@ class Fleet {
   }
 }
 
-test("SQ01: no number has two authors under the nemesis", { timeout: seeds * 15_000 }, () => {
-  let restores = 0;
+test("SQ01, SQ13: no number has two authors under the nemesis", { timeout: seeds * 15_000 }, () => {
+  let [restores, standIns] = [0, 0];
   for (let seed = 1; seed <= seeds; seed++) {
     const fleet = new Fleet();
+    fleet.stallChance = seed % 5 < 2 ? 0.3 : 0;
     const scenario = defineScenario({
       nodes: 2 + (seed % 4),
       durationMs: 40_000,
@@ -142,6 +179,8 @@ test("SQ01: no number has two authors under the nemesis", { timeout: seeds * 15_
     expect([...fleet.problems], `seed ${seed}`).toEqual([]);
     expect(Math.min(...fleet.lastGivenMs.values()), `seed ${seed}`).toBeGreaterThan(30_000);
     restores += fleet.restores;
+    standIns += fleet.standIns;
   }
   expect(restores).toBeGreaterThan(0);
+  expect(standIns).toBeGreaterThan(0);
 });

@@ -11,7 +11,16 @@ import { NodeProblems } from "../../../../runtime/node/problems/node-problems.ts
 import { Probe } from "../../../../runtime/node/problems/probe.ts";
 
 const db = { conflicts: 0, quarantined: 0, walBytes: 0 };
-const healthy = { addr: "n0", storeFailing: null, lag: [], gaps: 0, p99Lag: 0, counters: {}, db };
+const healthy = {
+  addr: "n0",
+  storeFailing: null,
+  lag: [],
+  gaps: 0,
+  p99Lag: 0,
+  counters: {},
+  db,
+  schema: { tables: [] },
+};
 const statusWith = (changes: object) => ({ ...healthy, ...changes }) as unknown as NodeStatus;
 
 function completed(
@@ -30,6 +39,7 @@ function completed(
     catalogFailure: null,
     members: () => members,
     agreement: { group: null, catalog: null },
+    turn: { fences: { turn: null } },
     live: { list: async () => [] },
   };
   return new NodeProblems(node as unknown as LocalNode).addTo(statusWith(changes), {

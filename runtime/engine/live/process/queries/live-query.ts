@@ -255,6 +255,8 @@ export class SubscribedQuery implements QueryDependencies {
   mayRunInline(): boolean {
     if (this.#runner.readers === null) return true;
     if (this.isSlow || !this.request.prompt) return false;
+    const overlaid = this.#runner.overlay.value?.tables ?? [];
+    if (overlaid.some(({ name }) => this.sources?.has(name) ?? true)) return false;
     if (this.#boundUnder !== this.#runner.schemaVersion)
       this.#boundWork(this.#runner.programOf(this.request.statement));
     return this.#inlineSql !== null || (!this.asksAll && this.result.byKey !== null);

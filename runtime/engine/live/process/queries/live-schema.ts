@@ -13,6 +13,7 @@ import { storedStatements } from "../../../store/file/stored-statements.ts";
 import { type SchemaObject, storedObjects } from "../../../../../core/schema/schema-source.ts";
 import { readTrigger } from "../../../../base/sqlite/text/trigger-text.ts";
 import { readVirtual } from "../../../../base/sqlite/text/virtual-table.ts";
+import { mayName } from "../../../readers/shadows.ts";
 
 export interface LiveTable {
   readonly name: string;
@@ -133,11 +134,8 @@ export class LiveSchema {
     // The loop also visits the texts that it adds.
     for (const text of texts) {
       const folded = foldCase(text);
-      for (const [name, object] of this.#objects) {
-        // A quote within a name may be doubled in the text, so the parts around it are looked for.
-        const isNamed = (): boolean => name.split(/["'`]/).every((part) => folded.includes(part));
-        if (object.kind === "view" && isNamed()) texts.add(object.sql);
-      }
+      for (const [name, object] of this.#objects)
+        if (object.kind === "view" && mayName(folded, name)) texts.add(object.sql);
     }
     return [...texts];
   }

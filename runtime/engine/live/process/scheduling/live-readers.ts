@@ -14,6 +14,7 @@ import {
 } from "../../../readers/reader-pool.ts";
 import { ServiceError, type Statement } from "../../../service/node-service.ts";
 import { RunSlots } from "../../../../base/process/run-slots.ts";
+import type { CurrentOverlay } from "../../../readers/overlay.ts";
 
 /** A query whose last run took more CPU time than this is not quick. */
 const quickMs = 50;
@@ -60,9 +61,9 @@ export class LiveReaders {
   readonly #lanes: Readonly<Record<"scans" | "quick" | "slow", Lane>>;
 
   /** @param readers the number of readers per lane; the slow one gets twice as many. */
-  constructor(path: string, readers: number) {
+  constructor(path: string, readers: number, overlay?: CurrentOverlay) {
     const lane = (slots: number, options: Partial<ReaderPoolOptions>): Lane => {
-      const usual = { path, maxReaders: readers, idleMs: 60_000, lastIdleMs: 300_000 };
+      const usual = { path, overlay, maxReaders: readers, idleMs: 60_000, lastIdleMs: 300_000 };
       return { pool: new ReaderPool({ ...usual, ...options }), slots: new RunSlots(slots) };
     };
     this.#lanes = {

@@ -23,6 +23,7 @@ import {
 } from "../../../../base/sqlite/analysis/bytecode.ts";
 import { type RunLimits, defaultLimits } from "../limits.ts";
 import { RunMemory } from "../results/run-memory.ts";
+import { CurrentOverlay } from "../../../readers/overlay.ts";
 
 const cacheKiB = 8192;
 /** A byte that is passed to a function counts as this many bytes that are only returned. */
@@ -44,6 +45,8 @@ export class QueryRunner {
   readonly limits: RunLimits;
   /** The reader processes; null if every query runs inline, however slow. */
   readonly readers: LiveReaders | null;
+  /** Only reader processes apply it. */
+  readonly overlay = new CurrentOverlay();
   readonly #connection: ReadConnection;
   #schema: LiveSchema | null = null;
   #depth = 0;
@@ -56,7 +59,7 @@ export class QueryRunner {
   constructor(path: string, readers: number, resultBytes = Infinity, limits = defaultLimits) {
     this.memory = new RunMemory(resultBytes);
     this.limits = limits;
-    this.readers = readers === 0 ? null : new LiveReaders(path, readers);
+    this.readers = readers === 0 ? null : new LiveReaders(path, readers, this.overlay);
     this.#connection = new ReadConnection(path, cacheKiB, (db) => {
       db.function(visitFunction, (_row: unknown) => {
         if (--this.#visitsLeft < 0) throw tooMuch;

@@ -1,4 +1,4 @@
-/** Tells the main thread about the members: their states, their silences and their round-trip times. */
+/** Tells the main thread about the members: their states, silences and stalls, and their round-trip times. */
 import type { Address } from "../../../../../core/base/ids.ts";
 import type { Notice } from "../../../../../core/node/event.ts";
 import type { MemberInfo } from "../../../service/node-service.ts";
@@ -52,6 +52,7 @@ export class MemberReports {
     if (member === undefined) return;
     const { name, actor, address, state, incarnation, region, epoch } = member;
     const rttMs = this.rtts.get(address) ?? null;
+    const stall = this.#parts.host?.replica.stallOf(about);
     const description: MemberInfo = {
       name,
       actorId: actor,
@@ -62,6 +63,7 @@ export class MemberReports {
       rttMs,
       epoch,
       silence: this.#parts.host?.replica.silenceOf(about) ?? null,
+      ...(stall && { stall: { cause: stall.cause, detail: stall.detail } }),
     };
     this.#parts.reports.send({ type: "members", list: [description] });
   }

@@ -77,6 +77,8 @@ export class KnownPeers {
   readonly members: readonly FormerMember[];
   readonly retired: readonly RetiredMember[];
   readonly sharedVersions: number;
+  /** The peers that the file lists. */
+  saved: readonly Address[];
   readonly #options: KnownPeersOptions;
   readonly #path: string;
   /** When each peer was last seen, in ms since 1970. */
@@ -92,6 +94,7 @@ export class KnownPeers {
     this.#path = knownPeersPath(options.dbPath);
     const { seen, absent, members, retired, shared = 0 } = read(this.#path, options.clusterId);
     this.#seen = seen;
+    this.saved = this.addresses;
     this.#absent = absent;
     this.members = members;
     this.retired = retired;
@@ -110,10 +113,12 @@ export class KnownPeers {
   /** Call when a member joins or leaves. Schedules a save. */
   changed(): void {
     if (this.#timer !== null) return;
+    // Without any peer in the file, a node that has no seeds would restart as a cluster of its own.
+    const delayMs = this.#seen.size === 0 ? 0 : settleMs;
     this.#timer = setTimeout(() => {
       this.#timer = null;
       this.#save();
-    }, settleMs);
+    }, delayMs);
     this.#timer.unref();
   }
 
@@ -146,9 +151,16 @@ export class KnownPeers {
     if (content === this.#written) return;
     this.#written = content;
     const text = `${JSON.stringify({ cluster_id: clusterId, seen: Object.fromEntries(this.#seen), absent: this.#absent, members, retired, shared })}\n`;
+    const { addresses } = this;
     this.#writing = this.#writing
-      .then(() => replace(this.#path, text))
-      .catch((error: unknown) => this.#options.failed((error as Error).message));
+      .then(async () => {
+        await replace(this.#path, text);
+        this.saved = addresses;
+      })
+      .catch((error: unknown) => {
+        this.#written = "";
+        this.#options.failed((error as Error).message);
+      });
   }
 }
 

@@ -173,6 +173,7 @@ export class LifeHost {
     const others = members.filter(({ address }) => address !== self && !retired.has(address));
     const inState = (...states: string[]): Address[] =>
       others.flatMap(({ state, address }) => (states.includes(state) ? address : []));
+    const running = inState("alive", "suspect");
     const hasPeers = !membership.joining && membership.size > 1 && !this.life.hasOnlyBackup;
     // The first view is taken when the schema has a sequence. Members that left before that own no numbers.
     const isLater = performance.now() > this.#settledMs + schemaKnownMs;
@@ -186,9 +187,11 @@ export class LifeHost {
       hasJoined: hasNoSeeds || (hasPeers && admission.lineage?.isInCluster === true),
       claims: admission.lineage?.claims ?? [],
       members,
-      up: inState("alive", "suspect"),
+      up: running.filter((address) => !host.replica.stallOf(address)),
+      stalled: running.filter((address) => host.replica.stallOf(address)),
       down: [...inState("down"), ...this.life.unmet(performance.now())],
       left: inState("left").filter((address) => !leftEarlier.includes(address)),
+      remembered: [...this.#seeds, ...this.#known.saved],
       unheard: this.life.restoredWithout,
       forgotten: retired.list().map(({ address }) => address),
     };

@@ -6,6 +6,8 @@ import { encodeHost, rangesId } from "../../../../../core/wire/host-messages.ts"
 import type { RangeMessage } from "../../../../../core/wire/range-messages.ts";
 import type { NodeParts } from "../net-requests.ts";
 import { handOverMs } from "../../../../../core/sequence/succession.ts";
+import { keepsMandate, type Mandate, standIn } from "../../../../../core/sequence/stand-in.ts";
+import { SystemRng } from "../../../../base/process/random.ts";
 
 /** Overflow policy: further messages are dropped, as if the network had lost them. */
 const maxHeard = 16_384;
@@ -16,6 +18,8 @@ const retryMs = 500;
 export class RangeRelay {
   /** Null until the node has begun to join. */
   view: () => MemberView | null = () => null;
+  /** As the writer last reported it. */
+  mandate: Mandate | null = null;
   readonly #parts: NodeParts;
   readonly #heard: AllocatorInput["heard"][number][] = [];
   #timer: NodeJS.Timeout | undefined;
@@ -30,8 +34,24 @@ export class RangeRelay {
   }
 
   heard(from: Address, message: RangeMessage | null): void {
-    if (this.#heard.length < maxHeard) this.#heard.push([from, message]);
+    if (this.#heard.length >= maxHeard) return;
+    this.#heard.push([from, message]);
+    if (message?.kind === "claim") this.#standIn(from, message);
     this.wake();
+  }
+
+  #standIn(from: Address, claim: RangeMessage<"claim">): void {
+    const view = this.mandate && this.view();
+    if (!this.mandate || !view || !this.#parts.host?.replica.stallOf(view.self)) return;
+    const answer = standIn(this.mandate, view, new SystemRng(), [from, claim]);
+    if (answer === null) return;
+    this.#heard.push([from, answer.reminder]);
+    this.#send(from, answer.vote);
+  }
+
+  #send(to: Address, message: RangeMessage): void {
+    const bytes = encodeHost({ kind: "ranges", id: rangesId, message });
+    this.#parts.transport?.send(to, "host", true, bytes);
   }
 
   membersChanged(): void {
@@ -59,11 +79,12 @@ export class RangeRelay {
 
   async #step(): Promise<void> {
     if (this.#isRunning || this.#hasLeft) return;
-    const { store, transport } = this.#parts;
+    const { store } = this.#parts;
     const view = this.view();
     this.#dueMs = Infinity;
     if (view === null || store === null) return this.wake(gatherMs);
     this.#isRunning = true;
+    if (!keepsMandate(view)) this.mandate = null;
     const answer = await store.call({
       type: "ranges",
       view: { ...view, isLeaving: this.#left !== null },
@@ -72,9 +93,11 @@ export class RangeRelay {
     this.#isRunning = false;
     // The timer may have fired meanwhile.
     if (this.#dueMs < Infinity) this.#timer?.refresh();
+    if (answer.type === "failed" && answer.code === "disk")
+      this.#parts.storeFailures.note(performance.now(), answer.why);
     if (answer.type !== "ranges") return this.wake(retryMs);
-    for (const [to, message] of answer.sends)
-      transport?.send(to, "host", true, encodeHost({ kind: "ranges", id: rangesId, message }));
+    this.mandate = answer.mandate;
+    for (const [to, message] of answer.sends) this.#send(to, message);
     if (answer.hasLeft) this.#left?.();
     this.wake(answer.delayMs ?? Infinity);
   }

@@ -153,7 +153,8 @@ export class RevocationHost {
     const refusal = this.#whyNotHere(name, force) ?? this.#take(request);
     if (refusal !== null) return refusal;
     await this.#carryOut();
-    if (this.#unsaved.size > 0) return "could not store the revocation; see the node's log";
+    if (this.#unsaved.size > 0)
+      return `this node could not store the revocation: the connections of ${name} are refused, but the command must be run again; see the node's log`;
     const { silent, lacking } = await this.#survey(name);
     const answer = { cluster: this.#cluster, unreached: silent.map((one) => one.name) };
     const known = machine.get(name);

@@ -82,7 +82,14 @@ export class SnapshotExchange {
     const purpose = `${replica.actor} ${this.#need.era}`;
     const { region } = members.identity;
     const isNear = (peer: Address): boolean => members.identityOf(peer)?.region === region;
-    this.#receiver.want(nearestFirst(this.#need.peers, isNear, this.#rtts), purpose);
+    const peers = this.#need.peers.filter((peer) => members.stateOf(peer) !== "left");
+    // A stalled member's copy is old, and its disk may have no room for one.
+    const lateness = (peer: Address): number => Number(replica.stallOf(peer) !== null);
+    const senders = nearestFirst(peers, isNear, this.#rtts);
+    this.#receiver.want(
+      senders.sort((a, b) => lateness(a) - lateness(b)),
+      purpose,
+    );
   }
 
   close(): Promise<void> {

@@ -3,26 +3,9 @@ import { describe, expect, test } from "vitest";
 import type { ActorId } from "../../../../../core/base/ids.ts";
 import type { Chunk } from "../../../../../core/node/store.ts";
 import { RefusedVersions } from "../../../../../runtime/engine/replication/thread/refused-versions.ts";
-import { LastStoreFailure } from "../../../../../runtime/engine/replication/store-failures.ts";
 
 const a = "a".repeat(32) as ActorId;
 const b = "b".repeat(32) as ActorId;
-
-test("a node cannot store from the first failure to the next success", () => {
-  const storing = new LastStoreFailure();
-  expect(storing.whyNot(0)).toBe(null);
-  storing.note(1000, "the disk is full");
-  expect(storing.whyNot(11_000)).toBe("the disk is full");
-  storing.note(12_000, null);
-  expect(storing.whyNot(12_000)).toBe(null);
-});
-
-test("a failure is forgotten when no peer is left to try again with", () => {
-  const storing = new LastStoreFailure();
-  storing.note(1000, "the disk is full");
-  expect(storing.whyNot(120_999)).toBe("the disk is full");
-  expect(storing.whyNot(121_000)).toBe(null);
-});
 
 describe("versions that the store refused", () => {
   const heads = new Map<ActorId, number>();

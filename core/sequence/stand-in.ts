@@ -1,0 +1,58 @@
+/** Votes for a node whose store is stalled, in the claims that no witness can win without it (SQ13). */
+import type { ActorId, Address } from "../base/ids.ts";
+import type { Interval } from "../base/interval-set.ts";
+import type { Rng } from "../base/rng.ts";
+import type { RangeMessage } from "../wire/range-messages.ts";
+import { type MemberView, Peers } from "./peers.ts";
+import { Ranges } from "./ranges.ts";
+import { Voter } from "./voter.ts";
+
+/** What such a vote needs of the stored state. */
+export interface Mandate {
+  readonly author: ActorId;
+  readonly granted: readonly Interval[];
+  readonly roster: readonly Address[];
+}
+
+/**
+ * Null if the node is a witness, or may become one through another node's claim. It could then help to win a later claim
+ * without the nodes that remember this one.
+ * @param ownClaim the id of the claim that the node is making
+ */
+export function mandateOf(ranges: Ranges, ownClaim?: number): Mandate | null {
+  const { author, granted, roster, openVote } = ranges;
+  if (!ranges.isBeforeFirstClaim || (openVote !== null && openVote.id !== ownClaim)) return null;
+  return { author, granted: granted.ranges(), roster: [...roster] };
+}
+
+/** Whether the mandate still holds once a step with this view has been asked for. A node that is alone takes numbers unasked. */
+export function keepsMandate({ up, stalled = [], hasJoined }: MemberView): boolean {
+  return !hasJoined || up.length + stalled.length > 0;
+}
+
+export interface StandIn {
+  /** For the claimant. It is not stored. */
+  readonly vote: RangeMessage<"vote">;
+  /** For the allocator's next step, after the claim itself. Its own claim thus ends with its process, or learns of this one. */
+  readonly reminder: RangeMessage<"lent">;
+}
+
+/** Null if the claim must wait for the allocator. */
+export function standIn(
+  { author, granted, roster }: Mandate,
+  view: MemberView,
+  rng: Rng,
+  [from, claim]: readonly [Address, RangeMessage<"claim">],
+): StandIn | null {
+  if (claim.term > 0 || claim.absent.length > 0) return null;
+  // A restart loses the vote. It must then lead the node to a voter that has stored the claim.
+  const remembered = new Set([...roster, ...(view.remembered ?? [])]);
+  if (![from, ...view.up].some((one) => remembered.has(one))) return null;
+  const peers = new Peers(new Ranges(author), rng, view);
+  peers.ranges.grant([...granted, ...claim.granted]);
+  peers.enrol([...roster, from, ...claim.roster]);
+  peers.see(view);
+  if (!peers.hasJoined) return null;
+  const vote = new Voter(peers).vote(claim);
+  return { vote, reminder: { kind: "lent", id: 0, ranges: [], granted: vote.granted } };
+}

@@ -1,0 +1,17 @@
+/** Chooses who writes the rows that a stalled member has announced and cannot store (ST05). */
+
+/** Longer than a version takes to reach every member. */
+const stepMs = 700;
+
+/**
+ * How long a node leaves such a row to others. Each step doubles the number of deputies, so that few write the same row,
+ * and members that never will, such as those of older releases, cost little time.
+ * @param able the addresses of the members that answer and are not stalled
+ * @returns Infinity if the node is not among them
+ */
+export function deputyDelayMs(self: string, owner: string, able: readonly string[]): number {
+  const sorted = able.toSorted();
+  const order = [...sorted.filter((one) => one > owner), ...sorted.filter((one) => one < owner)];
+  const place = order.indexOf(self);
+  return place < 0 ? Infinity : stepMs * (32 - Math.clz32(place));
+}

@@ -1,0 +1,74 @@
+/** Keeps the notes of all bulletins for as long as this node's file may lack their rows (ST04). */
+import type { ActorId, Address } from "../base/ids.ts";
+import { maxNotesSize, type Note, sizeOfNotes } from "../wire/bulletin-messages.ts";
+import type { Head } from "../wire/turn-messages.ts";
+import type { StallEffect } from "./port.ts";
+
+type Heard = Note & { readonly actor: ActorId };
+
+const sweepMs = 500;
+/** For one origin. Overflow policy: the oldest notes are dropped, and the file's rows show again. */
+const maxSize = 4 * maxNotesSize;
+
+export class HeardNotes {
+  dueMs = Infinity;
+  readonly #holds: (head: Head) => boolean;
+  /** By origin and key, oldest first. */
+  readonly #notes = new Map<Address, Map<string, Heard>>();
+  #isStalled = false;
+
+  constructor(holds: (head: Head) => boolean) {
+    this.#holds = holds;
+  }
+
+  /** A stalled node keeps all notes: their rows may have been written by a deputy, in a version that no note names. */
+  setStalled(nowMs: number, isStalled: boolean): void {
+    this.#isStalled = isStalled;
+    this.dueMs = isStalled ? Infinity : nowMs + sweepMs;
+  }
+
+  /** Call with the notes of each new bulletin, and with none when its origin has started again. */
+  take(nowMs: number, origin: Address, notes: readonly Heard[], out: StallEffect[]): void {
+    const kept = new Map<string, Heard>();
+    // What the origin no longer calls unstored is in one of its versions, or never will be.
+    for (const [key, note] of this.#notes.get(origin) ?? [])
+      kept.set(key, { ...note, version: note.version ?? 0 });
+    for (const note of notes) {
+      kept.delete(note.key);
+      kept.set(note.key, note);
+    }
+    let excess = sizeOfNotes([...kept.values()]) - maxSize;
+    for (const [key, note] of kept) {
+      if (excess <= 0 && !this.#isInFile(note)) continue;
+      excess -= sizeOfNotes([note]);
+      kept.delete(key);
+    }
+    this.#replace(origin, kept, out);
+    if (kept.size > 0 && !this.#isStalled) this.dueMs = Math.min(this.dueMs, nowMs + sweepMs);
+  }
+
+  forget(origin: Address, out: StallEffect[]): void {
+    this.#replace(origin, new Map(), out);
+  }
+
+  tick(nowMs: number, out: StallEffect[]): void {
+    if (nowMs < this.dueMs) return;
+    this.dueMs = Infinity;
+    for (const [origin, notes] of this.#notes) {
+      const kept = new Map(notes.entries().filter(([, note]) => !this.#isInFile(note)));
+      if (kept.size < notes.size) this.#replace(origin, kept, out);
+      if (kept.values().some(({ version }) => version !== null)) this.dueMs = nowMs + sweepMs;
+    }
+  }
+
+  #isInFile({ actor, version }: Heard): boolean {
+    return version !== null && !this.#isStalled && this.#holds({ actor, version });
+  }
+
+  #replace(about: Address, notes: Map<string, Heard>, out: StallEffect[]): void {
+    if (notes.size > 0) this.#notes.set(about, notes);
+    else if (!this.#notes.delete(about)) return;
+    const values = new Map(notes.values().map(({ key, value }) => [key, value]));
+    out.push({ type: "notes", about, values });
+  }
+}

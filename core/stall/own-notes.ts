@@ -1,0 +1,87 @@
+/** Chooses the changes of this node's own rows that its bulletin carries: those that some member may not store soon (ST03). */
+import { maxNotesSize, type Note, sizeOfNotes } from "../wire/bulletin-messages.ts";
+import { repeatMs } from "./port.ts";
+
+export interface OwnNote extends Note {
+  /** If a bulletin has no room for all notes, it takes those with the lowest rank. */
+  readonly rank: number;
+}
+
+interface Entry {
+  readonly note: OwnNote;
+  readonly changedMs: number;
+  /** Until when bulletins carry it. */
+  untilMs: number;
+}
+
+/** A healthy cluster has stored a change by then, and needs no note. */
+export const announceAfterMs = 500;
+/** Overflow policy: the oldest change is forgotten, and only its row tells of it. */
+const maxEntries = 32_768;
+
+export class OwnNotes {
+  /** Whether `take` would return something new. */
+  isChanged = false;
+  /** Oldest change first. */
+  readonly #entries = new Map<string, Entry>();
+  /** When to decide on each changed key, earliest first. */
+  readonly #undecided = new Map<string, number>();
+
+  get dueMs(): number {
+    return this.#undecided.values().next().value ?? Infinity;
+  }
+
+  /** Call when a row changes, and again when it is stored. */
+  set(nowMs: number, note: OwnNote): void {
+    const { key } = note;
+    const untilMs = this.#entries.get(key)?.untilMs ?? -Infinity;
+    this.#entries.delete(key);
+    this.#entries.set(key, { note, changedMs: nowMs, untilMs });
+    if (!this.#undecided.has(key)) this.#undecided.set(key, nowMs + announceAfterMs);
+    if (this.#entries.size > maxEntries)
+      this.withdraw(nowMs, this.#entries.keys().next().value as string);
+  }
+
+  /** Call when a change will not be stored. */
+  withdraw(nowMs: number, key: string): void {
+    this.isChanged ||= nowMs < (this.#entries.get(key)?.untilMs ?? -Infinity);
+    this.#entries.delete(key);
+    this.#undecided.delete(key);
+  }
+
+  decide(nowMs: number, isAnyStalled: boolean): void {
+    for (const [key, dueMs] of this.#undecided) {
+      if (dueMs > nowMs) return;
+      this.#undecided.delete(key);
+      const entry = this.#entries.get(key) as Entry;
+      // Members that have the former note would otherwise go on showing it.
+      const wasAnnounced = nowMs < entry.untilMs;
+      if (entry.note.version === null || isAnyStalled || wasAnnounced) this.#announce(nowMs, entry);
+    }
+  }
+
+  /** Announces the changes since this time, which a stalled member may lack. */
+  recall(nowMs: number, sinceMs: number): void {
+    for (const entry of this.#entries.values()) {
+      // When many members stall one after the other, one bulletin serves them all.
+      const isOnItsWay = entry.untilMs - nowMs > repeatMs / 2;
+      if (entry.changedMs >= sinceMs && !isOnItsWay) this.#announce(nowMs, entry);
+    }
+  }
+
+  /** The notes of the next bulletin. */
+  take(nowMs: number): Note[] {
+    this.isChanged = false;
+    let room = maxNotesSize;
+    return [...this.#entries.values()]
+      .filter(({ untilMs }) => nowMs < untilMs)
+      .sort((a, b) => a.note.rank - b.note.rank || b.changedMs - a.changedMs)
+      .map(({ note }) => note)
+      .filter((note) => (room -= sizeOfNotes([note])) >= 0);
+  }
+
+  #announce(nowMs: number, entry: Entry): void {
+    entry.untilMs = entry.note.version === null ? Infinity : nowMs + repeatMs;
+    this.isChanged = true;
+  }
+}

@@ -1,0 +1,20 @@
+/** What the machines of this folder read from their node, and what they ask of its host. */
+import type { Address } from "../base/ids.ts";
+import type { Membership } from "../swim/membership.ts";
+import type { BulletinMessage } from "../wire/bulletin-messages.ts";
+
+export type Members = Pick<
+  Membership,
+  "identity" | "identityOf" | "isPeer" | "aliveAddresses" | "aliveByRegion" | "regionOf" | "leaving"
+>;
+
+/** A bulletin that only tells of stored rows, or of the end of a stall, is repeated for this long. */
+export const repeatMs = 15_000;
+
+export type StallEffect =
+  /** A message to send reliably. */
+  | { readonly type: "send"; readonly to: Address; readonly message: BulletinMessage }
+  /** `stallOf` has changed for this member. */
+  | { readonly type: "stall"; readonly about: Address }
+  /** All values of this member's rows that the local file may lack, by key. The member may be this node. */
+  | { readonly type: "notes"; readonly about: Address; readonly values: Map<string, string> };

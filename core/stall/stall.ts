@@ -1,0 +1,16 @@
+/** The one state of a node whose store makes no progress (ST01). Whatever waits for a member reads it. */
+import type { Address } from "../base/ids.ts";
+import type { Stall } from "../wire/bulletin-messages.ts";
+
+export type { Stall };
+
+/** A node is stalled when work has waited this long for its store. */
+export const stalledAfterMs = 2000;
+
+/** Null for a node that makes progress, does not run, or is of a release that announces nothing. */
+export type StallOf = (member: Address) => Stall | null;
+
+/** Whether waiting is of no use. With any other cause, the store is at work. */
+export function cannotStore(stall: Pick<Stall, "cause"> | null | undefined): boolean {
+  return stall?.cause === "failing" || stall?.cause === "hung";
+}

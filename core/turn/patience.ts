@@ -1,0 +1,30 @@
+/** How long one node may hold up a migration, and with it the writes that wait for its fences (TU05). */
+import { unreachable } from "../base/assert.ts";
+import type { Stall } from "../stall/stall.ts";
+
+/** For any answer. */
+export function answerMs(isKnownSilent: boolean): number {
+  return isKnownSilent ? 500 : 5000;
+}
+
+/** For the exchange of versions. Less than the default `statement_timeout`, so that an error can name the member. */
+export function catchUpMs(blocksWrites: boolean, isKnownBehind = false): number {
+  if (isKnownBehind) return 1000;
+  return blocksWrites ? 10_000 : 45_000;
+}
+
+/** Counted from the start of the stall, so a member that is known to be stuck costs no time at all. */
+export function stallMs(cause: Stall["cause"], blocksWrites: boolean): number {
+  switch (cause) {
+    case "failing":
+    case "hung":
+      return 0;
+    case "busy":
+      return 5000;
+    case "merging":
+    case "migrating":
+      return catchUpMs(blocksWrites);
+    default:
+      return unreachable(cause);
+  }
+}

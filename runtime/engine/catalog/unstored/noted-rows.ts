@@ -1,0 +1,140 @@
+/** Finds the rows that their nodes have announced in notes, and that this node's file lacks. */
+import { isDeepStrictEqual } from "node:util";
+import { TimeSlice } from "../../../base/process/time-slice.ts";
+import type { Notes } from "./notes.ts";
+import type { MemberInfo, NodeService, TableChange } from "../../service/node-service.ts";
+import { nodeKey, splitKey } from "../own/definitions.ts";
+import { agrees, type AnyRecord } from "../records.ts";
+import type { TableReader } from "../state/table-reader.ts";
+import { recordIn } from "./note.ts";
+
+/** The rows of one node, by the keys of their notes; null for a deleted row. */
+export type Rows = ReadonlyMap<string, AnyRecord | null>;
+
+export interface NotedRowsOptions {
+  readonly node: Pick<NodeService, "onChange">;
+  readonly notes: Notes;
+  readonly members: ReadonlyMap<string, MemberInfo>;
+  readonly reader: TableReader;
+  /** These keys of a node have entered `lacking`, changed in it or left it. */
+  changed(node: string, keys: readonly string[]): void;
+}
+
+const tables = new Set([
+  "catalog_nodes",
+  "catalog_instances",
+  "catalog_checks",
+  "catalog_removals",
+]);
+/** Each change of the overlay costs every reader some work. */
+const gatherMs = 100;
+
+export class NotedRows {
+  /** By the node's name. */
+  readonly lacking = new Map<string, { readonly addr: string; readonly rows: Rows }>();
+  readonly #options: NotedRowsOptions;
+  readonly #unsubscribe: () => void;
+  /** The notes that were last compared with the file, by address. Dropped when the file's rows of that node change. */
+  readonly #compared = new Map<string, ReadonlyMap<string, string>>();
+  readonly #stale = new Set<string>();
+  #timer: NodeJS.Timeout | null = null;
+  #isClosed = false;
+
+  constructor(options: NotedRowsOptions) {
+    this.#options = options;
+    options.notes.changed = (addr) => this.#mark(addr);
+    this.#unsubscribe = options.node.onChange((changes) => this.#fileChanged(changes), { tables });
+    this.#fileChanged(null);
+  }
+
+  memberChanged(addr: string): void {
+    if (!this.#options.notes.heard.has(addr)) return;
+    this.#compared.delete(addr);
+    this.#mark(addr);
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#unsubscribe();
+    clearTimeout(this.#timer ?? undefined);
+  }
+
+  #fileChanged(changes: readonly TableChange[] | null): void {
+    const { notes, members } = this.#options;
+    if (notes.heard.size === 0 || changes?.length === 0) return;
+    const isAny = changes?.some(({ keys }) => keys === null) ?? true;
+    const nodes = new Set(changes?.flatMap(({ keys }) => keys?.map(([node]) => node) ?? []));
+    for (const addr of notes.heard.keys())
+      if (isAny || nodes.has(members.get(addr)?.name)) this.memberChanged(addr);
+  }
+
+  #mark(addr: string): void {
+    this.#stale.add(addr);
+    if (!this.#isClosed) this.#timer ??= setTimeout(() => void this.#compareStale(), gatherMs);
+  }
+
+  async #compareStale(): Promise<void> {
+    const slice = new TimeSlice();
+    // The loop also visits those that are marked meanwhile.
+    for (const addr of this.#stale) {
+      this.#stale.delete(addr);
+      // The follower reports tables that cannot be read.
+      const rows = await this.#compare(addr, slice).catch((): Rows => new Map());
+      if (this.#isClosed) return;
+      const name = this.#options.members.get(addr)?.name;
+      for (const [other, entry] of this.lacking)
+        if (entry.addr === addr && (other !== name || rows.size === 0)) this.#set(other, addr);
+      if (name !== undefined && rows.size > 0) this.#set(name, addr, rows);
+    }
+    this.#timer = null;
+  }
+
+  #set(name: string, addr: string, rows: Rows = new Map()): void {
+    const before: Rows = this.lacking.get(name)?.rows ?? new Map();
+    if (rows.size === 0) this.lacking.delete(name);
+    else this.lacking.set(name, { addr, rows });
+    const keys = [...new Set([...before.keys(), ...rows.keys()])];
+    const changed = keys.filter((key) => !isDeepStrictEqual(before.get(key), rows.get(key)));
+    if (changed.length > 0) this.#options.changed(name, changed);
+  }
+
+  async #compare(addr: string, slice: TimeSlice): Promise<Rows> {
+    const { notes, members, reader } = this.#options;
+    const [member, values] = [members.get(addr), notes.heard.get(addr)];
+    const compared = this.#compared.get(addr);
+    const rows = new Map<string, AnyRecord | null>();
+    this.#compared.delete(addr);
+    if (values === undefined || (member?.state !== "alive" && member?.state !== "suspect"))
+      return rows;
+    const { name } = member;
+    // A name belongs to one machine (CA04), which announces its own row only once it has the name.
+    const holder = reader.snapshot(() => reader.node(name))?.member;
+    if (holder !== addr && !values.has(nodeKey)) return rows;
+    this.#compared.set(addr, values);
+    for (const [key, value] of values) {
+      const record =
+        compared?.get(key) === value
+          ? this.lacking.get(name)?.rows.get(key)
+          : reader.snapshot(() => this.#ifLacking(name, key, value));
+      if (record !== undefined) rows.set(key, record);
+      if (slice.isOver) await slice.next();
+      if (this.#isClosed) break;
+    }
+    return rows;
+  }
+
+  /** The row that a note describes, unless the file has it or an operator has removed it. */
+  #ifLacking(node: string, key: string, value: string): AnyRecord | null | undefined {
+    const { reader } = this.#options;
+    const record = recordIn(node, key, value);
+    if (record === undefined) return undefined;
+    const [kind, id] = splitKey(key);
+    const row = key === nodeKey ? reader.node(node) : reader[kind](node, id);
+    if (record === null) return row === null ? undefined : null;
+    if ("node" in record && reader.isRemoved(node, record.registration)) return undefined;
+    const hasForeignTags = "service" in record && record.tagOverride && row && "service" in row;
+    return agrees(row, hasForeignTags ? { ...record, tags: row.tags } : record)
+      ? undefined
+      : record;
+  }
+}

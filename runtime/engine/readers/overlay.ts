@@ -1,0 +1,37 @@
+/** Rows that queries must see, although the file does not have them yet: those of a catalog that waits for its writer. */
+import type { Value } from "../../../core/crdt/value.ts";
+
+export interface OverlaidTable {
+  /** In lower case. */
+  readonly name: string;
+  readonly keyColumns: readonly string[];
+  /** The keys of the stored rows to leave out. */
+  readonly hidden: readonly (readonly Value[])[];
+  /** The rows to add. All have the same columns. */
+  readonly rows: readonly Readonly<Record<string, Value>>[];
+}
+
+export interface Overlay {
+  readonly tables: readonly OverlaidTable[];
+  /** By name: the CREATE VIEW statements that replace stored ones which would be slow over these tables. */
+  readonly views: ReadonlyMap<string, string>;
+}
+
+/** The overlay of one process. Nearly always there is none. */
+export class CurrentOverlay {
+  value: Overlay | null = null;
+  readonly #listeners = new Set<(overlay: Overlay | null) => void>();
+
+  set(overlay: Overlay | null): void {
+    if (overlay === this.value) return;
+    this.value = overlay;
+    for (const listener of this.#listeners) listener(overlay);
+  }
+
+  /** Also reports the present overlay, if there is one. Returns a function that unsubscribes. */
+  follow(listener: (overlay: Overlay | null) => void): () => void {
+    if (this.value !== null) listener(this.value);
+    this.#listeners.add(listener);
+    return () => this.#listeners.delete(listener);
+  }
+}

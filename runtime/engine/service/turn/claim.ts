@@ -1,0 +1,58 @@
+/** One user of the node's turn to migrate: a session, or an operator's command. */
+
+/** The client's session behind a claim. */
+export interface ClaimSession {
+  readonly id: number;
+  /** Who it is, for operators on all nodes. */
+  describe(): string;
+  /** How long it keeps the turn while it sends no statement; null for no limit. */
+  idleLimitMs(): number | null;
+  /** Lets the node's other sessions migrate, until `resume`. */
+  suspend(): void;
+  /** @throws TransactionError */
+  resume(timeoutMs: number, signal: AbortSignal): Promise<void>;
+  terminate(): void;
+}
+
+/** Changes of `tables` and `locks` take effect with the next `NodeTurn.hold`. */
+export class Claim {
+  /** By id. */
+  readonly tables = new Set<string>();
+  /** The keys of advisory locks. */
+  locks: readonly string[] = [];
+  readonly session: ClaimSession | null;
+  /** How often it has lost the turn, and why it did last. Others may have written and migrated meanwhile (TU08). */
+  losses = 0;
+  whyLost = "";
+  /** Called at each loss. */
+  lost: () => void = () => {};
+  #working = 0;
+  #workedMs = 0;
+
+  constructor(session: ClaimSession | null = null) {
+    this.session = session;
+  }
+
+  get hasIdledTooLong(): boolean {
+    const limitMs = this.session?.idleLimitMs() ?? Infinity;
+    return this.#working === 0 && performance.now() - this.#workedMs >= limitMs;
+  }
+
+  /** The claim does not idle while `work` lasts. */
+  async during<T>(work: () => Promise<T>): Promise<T> {
+    this.#working++;
+    try {
+      return await work();
+    } finally {
+      this.#working--;
+      this.#workedMs = performance.now();
+    }
+  }
+
+  lose(why: string): void {
+    this.losses++;
+    this.whyLost = why;
+    this.session?.suspend();
+    this.lost();
+  }
+}

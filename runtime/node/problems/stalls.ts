@@ -1,0 +1,60 @@
+/** Problems by which one host or session holds up others. Each names the one at fault. */
+import { cannotStore } from "../../../core/stall/stall.ts";
+import { listed, type NodeProblem, problem } from "../../engine/observe/problem.ts";
+import type { MemberInfo } from "../../engine/service/node-service.ts";
+import type { OpenTurn } from "../../engine/service/turn/fences.ts";
+
+/** Most migrations are over by then. */
+const longTurnMs = 5000;
+
+export function* stallProblems(
+  self: string,
+  members: readonly MemberInfo[],
+): Generator<NodeProblem> {
+  const own = members.find(({ addr }) => addr === self)?.stall;
+  // A node that cannot store says so as `store_failing`.
+  if (own && !cannotStore(own))
+    yield problem(
+      "store_stalled",
+      `writes are waiting: ${own.detail}`,
+      "wait, or end that work; split large transactions",
+    );
+  const others = members
+    .flatMap(({ addr, name, stall }) => (stall && addr !== self ? { name, stall } : []))
+    .sort((a, b) => Number(cannotStore(b.stall)) - Number(cannotStore(a.stall)))
+    .map(({ name, stall }) => `member ${name} is stalled: ${stall.detail}`);
+  if (others.length > 0)
+    yield problem("member_stalled", listed(others, "; "), "if this lasts, run patina doctor there");
+}
+
+/** @param tables the names of the node's tables. A fence has their ids, which differ after a rename */
+export function* turnProblems(
+  turn: OpenTurn | null,
+  tables: readonly string[],
+): Generator<NodeProblem> {
+  if (turn === null || turn.forMs < longTurnMs) return;
+  const since = `has had the turn to migrate for ${Math.floor(turn.forMs / 1000)} s`;
+  const isNamed = turn.tables.every((id) => tables.includes(id));
+  const writes = ` and writes to ${isNamed ? listed(turn.tables) : "its tables"}`;
+  const message = `${turn.who} ${since}; other migrations${turn.tables.length > 0 ? writes : ""} wait`;
+  const remedy =
+    turn.session === null
+      ? "wait, or end the migration on that node"
+      : `wait, or run patina schema terminate ${turn.session} on any node`;
+  const publicMessage = `node ${turn.node} ${since}`;
+  yield { ...problem("migration_blocking", message, remedy), publicMessage };
+}
+
+/** @param why from the protocol, which knows members by their addresses */
+export function* purgeProblems(
+  why: string | null,
+  members: readonly MemberInfo[],
+): Generator<NodeProblem> {
+  if (why === null) return;
+  const names = new Map(members.map(({ addr, name }) => [addr, `${name} (${addr})`]));
+  yield problem(
+    "purge_blocked",
+    `deleted rows cannot be purged: ${why.replace(/\S+/g, (word) => names.get(word) ?? word)}`,
+    "run patina doctor on the member that is named, or else on this node; the database grows meanwhile",
+  );
+}

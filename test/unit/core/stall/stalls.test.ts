@@ -1,0 +1,132 @@
+import fc from "fast-check";
+import { expect, test } from "vitest";
+import { deputyDelayMs } from "../../../../core/stall/deputy.ts";
+import { decodeBulletinMessage } from "../../../../core/wire/bulletin-messages.ts";
+import { decodeHost } from "../../../../core/wire/host-messages.ts";
+import { WireError } from "../../../../core/wire/wire-error.ts";
+import { createRng, pick } from "../../../../sim/kernel/rng.ts";
+import { StallingFleet } from "./stalling-fleet.ts";
+
+test("ST02: 800 nodes learn of a stall within a second, for a few messages each, and fall quiet after it", () => {
+  const fleet = new StallingFleet(800, 40);
+  fleet.stall(417, "failing");
+  fleet.run(600);
+  expect(new Set(fleet.causesOf(417))).toEqual(new Set(["failing"]));
+  expect(fleet.messages).toBeLessThan(800 * 5);
+  fleet.stall(417, null);
+  fleet.run(16_000);
+  expect(new Set(fleet.causesOf(417))).toEqual(new Set([undefined]));
+  fleet.messages = 0;
+  fleet.run(10_000);
+  expect(fleet.messages).toBe(0);
+});
+
+test("ST02: when all nodes stall at once, their bulletins share messages", () => {
+  const fleet = new StallingFleet(200, 10);
+  for (const n of fleet.nodes.keys()) fleet.stall(n, "merging");
+  fleet.run(1000);
+  const causes = fleet.nodes.flatMap((_, n) => fleet.causesOf(n));
+  expect(new Set(causes)).toEqual(new Set(["merging"]));
+  expect(fleet.messages).toBeLessThan((200 * 200) / 2);
+});
+
+test("ST02, ST03, ST04: despite losses and nodes of an older release, all end with each node's last word", () => {
+  for (let seed = 0; seed < Number(process.env["STALL_SEEDS"] ?? 10); seed++) {
+    const rng = createRng(`script ${seed}`);
+    const fleet = new StallingFleet(24, 1 + (seed % 5), String(seed));
+    const older = 6;
+    for (const node of fleet.nodes.slice(0, older)) node.isDeaf = true;
+    fleet.loss = 0.2;
+    const causes = new Map<number, string | undefined>();
+    const unstored = new Map<number, string | undefined>();
+    for (let step = 0; step < 60; step++, fleet.run(10 * rng.below(80))) {
+      const n = older + rng.below(6);
+      const cause = pick(rng, ["busy", "failing", null] as const);
+      const version = pick(rng, [null, 0]);
+      fleet.stall(n, cause);
+      fleet.note(n, "check", String(step), version);
+      causes.set(n, cause ?? undefined);
+      unstored.set(n, version === null ? String(step) : undefined);
+    }
+    fleet.run(60_000);
+    for (const [n, cause] of causes) {
+      expect(new Set(fleet.causesOf(n).slice(older)), `seed ${seed}`).toEqual(new Set([cause]));
+      const healthy = fleet.valuesOf(n, "check").filter((_, i) => i >= older && !causes.get(i));
+      expect(new Set(healthy), `seed ${seed}`).toEqual(new Set([unstored.get(n)]));
+    }
+  }
+});
+
+test("ST02: a node refutes a bulletin that it has not written, and a restart voids its own", () => {
+  const fleet = new StallingFleet(4);
+  const [victim, liar] = fleet.nodes;
+  const stall = { cause: "hung", detail: "", sinceMs: 0 } as const;
+  const bulletins = [{ origin: victim!.address, epoch: 1, serial: 99, stall, notes: [] }];
+  fleet.act(2, (machine, out) =>
+    machine.message(0, liar!.address, { kind: "bulletins", bulletins }, out),
+  );
+  fleet.run(30_000);
+  expect(new Set(fleet.causesOf(0))).toEqual(new Set([undefined]));
+  fleet.stall(0, "busy");
+  fleet.run(500);
+  victim!.identity.epoch++;
+  const notice = { type: "member", about: victim!.address, state: "alive" } as never;
+  fleet.act(2, (machine, out) => machine.notice(fleet.nowMs, notice, out));
+  expect(fleet.causesOf(0).slice(1)).toEqual(["busy", undefined, "busy"]);
+});
+
+test("ST03: a change that is stored at once costs a healthy cluster no message", () => {
+  const fleet = new StallingFleet(5);
+  fleet.note(0, "check", "critical", null);
+  fleet.run(100);
+  fleet.note(0, "check", "critical", 7);
+  fleet.run(5000);
+  expect(fleet.messages).toBe(0);
+});
+
+test("ST03, ST04: a stalled node is told of earlier changes, and keeps them until it holds their version", () => {
+  const fleet = new StallingFleet(3);
+  for (const { store } of fleet.nodes.slice(0, 2)) store.held = 8;
+  fleet.note(0, "check", "critical", 7);
+  fleet.run(2000);
+  fleet.stall(2, "busy");
+  fleet.run(60_000);
+  fleet.note(0, "other", "passing", 8);
+  fleet.run(1000);
+  expect(fleet.valuesOf(0, "check")).toEqual([undefined, undefined, "critical"]);
+  fleet.stall(2, null);
+  fleet.nodes[2]!.store.held = 7;
+  fleet.run(1000);
+  expect(fleet.valuesOf(0, "check")[2]).toBeUndefined();
+  expect(fleet.valuesOf(0, "other")[2]).toBe("passing");
+});
+
+test("ST03: a bulletin that has no room for all notes takes those of the lowest rank", () => {
+  const fleet = new StallingFleet(2);
+  fleet.note(0, "failure", "critical", null);
+  for (let i = 0; i < 100; i++) fleet.note(0, `instance ${i}`, "x".repeat(10_000), null, 2);
+  fleet.run(1000);
+  expect(fleet.valuesOf(0, "failure")).toEqual(["critical", "critical"]);
+  expect(fleet.nodes[1]!.shown.get(fleet.nodes[0]!.address)!.size).toBe(53);
+});
+
+test("ST05: the next able member writes at once, and each step doubles the deputies", () => {
+  const able = "abdefgh".split("");
+  const steps = "defghabz".split("").map((self) => deputyDelayMs(self, "c", able) / 700);
+  expect(steps).toEqual([0, 1, 2, 2, 3, 3, 3, Infinity]);
+});
+
+test("ST02: any bytes are decoded or refused, and the channel's older decoder ignores them", () => {
+  const bytes = fc.uint8Array({ max: 5, maxLength: 40, size: "max" });
+  fc.assert(
+    fc.property(fc.constantFrom(50, 51), bytes, (kind, rest) => {
+      const message = Uint8Array.of(1, kind, ...rest);
+      expect(decodeHost(message)).toBeNull();
+      try {
+        decodeBulletinMessage(message, 0);
+      } catch (error) {
+        if (!(error instanceof WireError)) throw error;
+      }
+    }),
+  );
+});
